@@ -1,4 +1,4 @@
-//! Services: a number of tasks of one definition, kept running and rolled from one to the next.
+//! Services keep a number of tasks running and roll out new task definitions.
 
 mod architecture;
 mod balancer;
@@ -64,19 +64,19 @@ pub enum ServiceStatus {
     Active,
     /// Deleted; its tasks are being stopped.
     Draining,
-    /// Deleted; kept to be described.
+    /// Deleted, but still visible to describe calls.
     Inactive,
 }
 
-/// Whether a deployment fails when too many of its tasks do, and is rolled back then.
+/// Settings for failing, and optionally rolling back, a deployment when too many of its tasks fail.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub struct CircuitBreaker {
     pub enable: bool,
     pub rollback: bool,
-    /// `None` is true.
+    /// Defaults to true.
     #[serde(default)]
     pub reset_on_healthy_task: Option<bool>,
-    /// `None` is a bounded 50 percent.
+    /// Defaults to a bounded 50 percent.
     #[serde(default)]
     pub threshold: Option<(ThresholdType, u32)>,
     /// Whether it stays closed until the service has completed a deployment. A new application may fail until its database is up.
@@ -84,21 +84,21 @@ pub struct CircuitBreaker {
     pub retry_first_deployment: bool,
 }
 
-/// What the threshold of a circuit breaker counts.
+/// The unit of a circuit breaker's threshold.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum ThresholdType {
     Count,
-    /// Of the desired count, but 3 to 200 tasks.
+    /// A percentage of the desired count, clamped to between 3 and 200 tasks.
     BoundedPercent,
     UnboundedPercent,
 }
 
-/// How far a rollout may go below and above the desired count, in percent, and what becomes of it when it fails.
+/// A rollout's task count bounds, as percentages of the desired count, and its failure handling.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct DeploymentConfiguration {
     pub minimum_healthy_percent: u32,
     pub maximum_percent: u32,
-    /// `None` when the user has not said anything of it.
+    /// `None` if not specified.
     #[serde(default)]
     pub circuit_breaker: Option<CircuitBreaker>,
 }
@@ -115,8 +115,8 @@ impl Default for DeploymentConfiguration {
 }
 
 impl DeploymentConfiguration {
-    /// Returns the defaults for a service with tasks of that definition: ECS's, unless two tasks could write to one
-    /// volume. A database would not survive that, so its old task stops before the new one starts.
+    /// Returns the defaults for a service that runs `definition`. They match ECS's, unless tasks write to a shared
+    /// volume. Two writers would corrupt a database, so in that case the old task stops before the new one starts.
     #[must_use]
     pub fn default_for(definition: &TaskDefinition) -> Self {
         if !definition.content.writes_to_shared_volume() {
@@ -130,7 +130,7 @@ impl DeploymentConfiguration {
     }
 }
 
-/// What the user says of a service when creating it.
+/// A service's user-specified configuration.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ServiceSpec {
     pub task_definition: TaskDefinitionId,
@@ -146,7 +146,7 @@ pub struct ServiceSpec {
 }
 
 impl ServiceSpec {
-    /// Returns the target groups that the service's tasks can be targets of, alternate ones too.
+    /// Returns all of the service's target groups, including alternates.
     pub fn target_groups(&self) -> impl Iterator<Item = &TargetGroupName> {
         self.load_balancers
             .iter()
@@ -165,7 +165,7 @@ impl ServiceSpec {
     }
 }
 
-/// What an update changes; `None` leaves a field as it is.
+/// A partial service update. `None` leaves a field unchanged.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub struct ServiceUpdate {
     pub task_definition: Option<TaskDefinitionId>,
@@ -174,7 +174,7 @@ pub struct ServiceUpdate {
     pub maximum_percent: Option<u32>,
     pub health_check_grace_period_seconds: Option<u32>,
     pub force_new_deployment: bool,
-    /// It undoes a deployment, and so waits for no hook and no bake time.
+    /// Whether this is a rollback, which skips hooks and bake time.
     #[serde(default)]
     pub rolls_back: bool,
     /// The images that a rollback restores. Without them, the new deployment resolves its tags.
@@ -188,10 +188,10 @@ pub struct ServiceUpdate {
     pub network_configuration: Option<NetworkConfiguration>,
     #[serde(default)]
     pub platform_version: Option<String>,
-    /// What the service must have before, or somebody else was faster.
+    /// The task definition that the service must currently have. Guards against concurrent updates.
     #[serde(default)]
     pub from: Option<TaskDefinitionId>,
-    /// An empty one brings the default back.
+    /// An empty list restores the default.
     #[serde(default)]
     pub placement_strategy: Option<Vec<Strategy>>,
     #[serde(default)]
@@ -200,12 +200,14 @@ pub struct ServiceUpdate {
     pub settings: SettingsUpdate,
 }
 
-/// How far a deployment has come.
+/// The state of a deployment.
 ///
-///              as wanted
-///     IN_PROGRESS ─────► COMPLETED
-///          │ the circuit breaker, an alarm, a hook, worse answers, a user
-///          └───────────► FAILED ──► a new deployment of the revision that completed last, if the service asks for that
+/// ```text
+///             success
+/// IN_PROGRESS ─────► COMPLETED
+///      │ circuit breaker, alarm, hook, response regression or user
+///      └───────────► FAILED ──► redeploy the last completed revision, if rollback is enabled
+/// ```
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum RolloutState {
     InProgress,
@@ -213,7 +215,7 @@ pub enum RolloutState {
     Failed,
 }
 
-/// What the load balancers counted while a deployment was the primary one.
+/// Load balancer request counts for the period when a deployment was primary.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub struct Counts {
     pub served: u64,
@@ -233,25 +235,25 @@ pub struct Deployment {
     pub created_at: Timestamp,
     pub updated_at: Timestamp,
     pub rollout_state: RolloutState,
-    /// Tasks that ended by themselves before they were healthy, or were stopped because their checks failed; counted anew
-    /// when one is healthy.
+    /// Tasks that exited before becoming healthy or were stopped for failing health checks. Reset when a task becomes
+    /// healthy.
     pub failed_tasks: u32,
-    /// What the rollout cost; set when it has completed.
+    /// Request counts during the rollout. Set on completion.
     pub receipt: Option<Counts>,
-    /// How many tasks the service had when this began: until it has taken over, so many of older revisions are kept at
-    /// most. Unknown of deployments that older versions began.
+    /// The service's task count when this deployment began. Caps the tasks of older revisions until this one takes
+    /// over. `None` for deployments started by older versions.
     #[serde(default)]
     pub replaces: Option<u32>,
-    /// What the tags of its containers led to.
+    /// The digests that its image tags resolved to.
     #[serde(default)]
     pub images: Vec<ResolvedImage>,
-    /// Why the task ended that was the last to end by itself or by failing its checks.
+    /// Stop reason of the most recent task that exited or failed its health checks.
     #[serde(default)]
     pub newest_failure: Option<String>,
-    /// And when.
+    /// When `newest_failure` occurred.
     #[serde(default)]
     pub failed_at: Option<Timestamp>,
-    /// It undoes another one.
+    /// Whether this deployment is a rollback.
     #[serde(default)]
     pub rolls_back: bool,
     /// The deployment that served when this one began.
@@ -262,14 +264,14 @@ pub struct Deployment {
     pub alternate: bool,
     #[serde(default)]
     pub progress: Progress,
-    /// How its answers compared with those of `source`: when they were found worse, or else at its end.
+    /// How its responses compared with those of `source`, as of a detected regression or the end of the deployment.
     #[serde(default)]
     pub comparison: Option<Comparison>,
     #[serde(default)]
     pub failure: Option<Failure>,
     #[serde(default)]
     pub rolled_back_by: Option<DeploymentId>,
-    /// What it had, where the service has another by now.
+    /// The deployment's own connectivity settings, if the service's have since changed.
     #[serde(default)]
     pub connectivity: Option<Arc<Connectivity>>,
     #[serde(default)]
@@ -294,18 +296,18 @@ pub struct Service {
     pub events: Vector<Arc<ServiceEvent>>,
     /// False from the first task that is started or stopped until nothing is left to do.
     pub steady: bool,
-    /// The trouble that was reported last; not reported again until it is solved.
+    /// The last reported problem. It is not reported again until it has been resolved.
     pub problem: Option<String>,
     /// Tasks in a row that failed to start.
     pub failed_starts: u32,
     /// No task is started before this.
     pub retry_at: Option<Timestamp>,
-    /// The revisions whose rollouts completed last, newest first, each once.
+    /// The most recently completed revisions, newest first, without duplicates.
     pub completed: Vec<TaskDefinitionId>,
-    /// Its requests wait at the load balancers until then.
+    /// Load balancers hold the service's requests until this time.
     #[serde(default)]
     pub paused_until: Option<Timestamp>,
-    /// How the tasks start that replace those of older deployments during a rollout.
+    /// Backoff state for replacing tasks of older deployments during a rollout.
     #[serde(default)]
     pub older_starts: Attempts,
     /// With the `sameInstance` constraint, the instance that runs its tasks.
@@ -342,7 +344,7 @@ impl Service {
         primary.alternate != primary.progress.keeps_old_tasks()
     }
 
-    /// Returns a rolling deployment of the revision that the service names now.
+    /// Returns a rolling deployment of the service's current revision.
     fn next_deployment(&self, id: DeploymentId, replaces: u32, at: Timestamp) -> Deployment {
         Deployment {
             alternate: self.serves_from_alternate(),
@@ -350,7 +352,7 @@ impl Service {
         }
     }
 
-    /// Returns whether a task is of the newest deployment.
+    /// Returns whether a task belongs to the primary deployment.
     pub(crate) fn is_primary(&self, task: &Task) -> bool {
         let of = task.service.as_ref();
         of.is_some_and(|of| of.deployment == self.primary().id)
@@ -381,7 +383,7 @@ impl Service {
 }
 
 impl Deployment {
-    /// Returns it with the steps that the service asks for, and on the other side where they shift traffic.
+    /// Plans the deployment's steps. If they shift traffic, switches it to the other set of target groups.
     fn with_steps(self, spec: &ServiceSpec, source: Option<DeploymentId>) -> Self {
         let replaces = source.is_some() && self.replaces != Some(0);
         let progress = Progress::plan(spec, replaces, self.created_at);

@@ -1,4 +1,4 @@
-//! What `valueFrom` means: a secret or a parameter, by the ARN that it has here or had in AWS, or by its name.
+//! Resolves `valueFrom` to a secret or parameter, by name, local ARN or original AWS ARN.
 
 use super::{CURRENT, Secret};
 use crate::ClusterState;
@@ -7,13 +7,13 @@ use crate::id::{ParameterName, SecretName};
 use crate::state::sealed::Sealed;
 use crate::state::secret::SecretVersion;
 
-/// Where a value is.
+/// The secret or parameter that holds a value.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Source<'a> {
     Secret {
         secret: &'a Secret,
         version: &'a SecretVersion,
-        /// The member of the value, which then is a JSON object.
+        /// The field to extract. If set, the value must be a JSON object.
         json_key: Option<&'a str>,
     },
     Parameter {
@@ -33,7 +33,7 @@ impl Source<'_> {
     }
 }
 
-/// Why there is no value, and what to do.
+/// An error resolving `valueFrom`, with a suggested fix.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum Missing {
     #[error("there is no secret {0}; create it with `ctl secret set {0}`")]
@@ -57,10 +57,10 @@ pub enum Missing {
 }
 
 impl ClusterState {
-    /// Finds what a `valueFrom` names. Region and account are not looked at: definitions are taken along from AWS.
+    /// Resolves a `valueFrom`. Ignores the region and account, so that definitions copied from AWS work.
     ///
     /// # Errors
-    /// Says what is missing.
+    /// Fails if the reference is malformed or its target is missing.
     pub fn value_source<'a>(&'a self, value_from: &'a str) -> Result<Source<'a>, Missing> {
         let Some(resource) = resource(value_from) else {
             let found = self.parameter_source(value_from)?;
@@ -86,7 +86,7 @@ impl ClusterState {
                     .ok_or_else(|| Missing::Reference(value_from.to_owned()))?;
                 let found = self.parameter_source(name)?;
                 let name = name.split(':').next().unwrap_or(name);
-                // In an ARN a name has one slash in front, whether it begins with one or not.
+                // In an ARN, exactly one slash precedes the name, whether or not the name starts with one.
                 let shown = if name.matches('/').count() > 1 {
                     name
                 } else {
@@ -98,7 +98,7 @@ impl ClusterState {
         }
     }
 
-    /// Finds a secret by its name or by an ARN, with or without the letters that AWS puts behind the name.
+    /// Finds a secret by name or ARN, with or without AWS's random suffix.
     #[must_use]
     pub fn find_secret(&self, reference: &str) -> Option<&Secret> {
         match resource(reference) {
@@ -110,7 +110,8 @@ impl ClusterState {
         }
     }
 
-    /// `secret:NAME-XXXXXX:JSON-KEY:VERSION-STAGE:VERSION-ID`, where what stands behind the name may be empty or absent.
+    /// Resolves `secret:NAME-XXXXXX:JSON-KEY:VERSION-STAGE:VERSION-ID`. The parts after the name may be empty or
+    /// omitted.
     fn secret_source<'a>(
         &'a self,
         resource: &'a str,
@@ -172,7 +173,7 @@ impl ClusterState {
     }
 }
 
-/// Splits an ARN into service and resource; `None` for a text that is none.
+/// Splits an ARN into service and resource. Returns `None` if it is not an ARN.
 fn resource(arn: &str) -> Option<(&str, &str)> {
     let mut parts = arn.splitn(6, ':');
     if parts.next()? != "arn" {
@@ -182,10 +183,10 @@ fn resource(arn: &str) -> Option<(&str, &str)> {
     Some((service, parts.nth(2)?))
 }
 
-/// Cuts off the hyphen and six letters with which Secrets Manager ends an ARN.
+/// Strips the hyphen and six characters that Secrets Manager appends to an ARN.
 fn without_suffix(name: &str) -> Option<&str> {
     let (name, suffix) = name.rsplit_once('-')?;
-    // A word such as `backup` belongs to the name: AWS's letters are random, and hardly ever all small.
+    // A word such as `backup` is part of the name. AWS's suffix is random and rarely all lowercase.
     let word = suffix.bytes().all(|byte| byte.is_ascii_lowercase());
     let letters = suffix.bytes().all(|byte| byte.is_ascii_alphanumeric());
     let sound = suffix.len() == 6 && letters && (!word || suffix == secret_suffix(name));

@@ -1,4 +1,4 @@
-//! How a service hangs behind a load balancer: in one target group, or in two between which deployments shift requests.
+//! A service's load balancer attachment: one target group, or a pair between which deployments shift traffic.
 
 use serde::{Deserialize, Serialize};
 
@@ -9,7 +9,7 @@ use crate::id::{ListenerRef, RuleId, ServiceId, TargetGroupName};
 use crate::state::ClusterState;
 use crate::state::load_balancer::Action;
 
-/// Registers the service's tasks: which port of which container, in which target group.
+/// A container port to register in a target group.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ServiceLoadBalancer {
     pub target_group: TargetGroupName,
@@ -23,11 +23,12 @@ pub struct ServiceLoadBalancer {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct AdvancedConfiguration {
     pub alternate_target_group: TargetGroupName,
-    /// Checked and described. Every rule that forwards to the service is shifted: one that was left out would lead nowhere.
+    /// Only validated and returned by describe calls. All rules that forward to the service are shifted, because any
+    /// rule left out would have no targets.
     pub production_rule: Option<RuleRef>,
-    /// It leads to the new revision before the others do.
+    /// Routes to the new revision before the other rules do.
     pub test_rule: Option<RuleRef>,
-    /// Kept to be described.
+    /// Stored only for describe calls.
     pub role_arn: Option<String>,
 }
 
@@ -87,7 +88,7 @@ impl ClusterState {
         })
     }
 
-    /// Checks that a service has what its strategy needs.
+    /// Checks that a service meets the requirements of its deployment strategy.
     pub(super) fn check_strategy(&self, spec: &ServiceSpec) -> Result<(), Rejection> {
         if !spec.rollout.shifts_traffic() {
             return Ok(());

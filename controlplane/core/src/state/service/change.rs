@@ -1,4 +1,4 @@
-//! What moves a deployment that is under way: its steps, hooks, pauses, and what load balancers have seen of it.
+//! Changes to an in-progress deployment: steps, hooks, pauses and load balancer reports.
 
 use std::sync::Arc;
 
@@ -11,14 +11,13 @@ use crate::id::{DeploymentId, ServiceId};
 use crate::state::ClusterState;
 use crate::{Event, Exception, Rejection, Timestamp};
 
-/// One change of a deployment that is under way.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum DeploymentChange {
     /// The next step begins.
     FinishStep {
         step: usize,
     },
-    /// The hook of a step has ended. What follows from that is decided by the next pass.
+    /// A step's hook has finished. The next pass acts on the result.
     EndHook {
         step: usize,
         status: HookStatus,
@@ -27,7 +26,7 @@ pub enum DeploymentChange {
     Pause,
     Resume,
     Prefetch(PrefetchChange),
-    /// The new revision answers worse than the old one.
+    /// The new revision's responses have regressed compared with the old revision's.
     ReportWorse(Comparison),
     /// `rollback` is the deployment that brings the old revision back.
     Fail {
@@ -113,7 +112,7 @@ impl ClusterState {
 }
 
 impl Deployment {
-    /// Returns what to tell the user.
+    /// Returns the service event message.
     fn begin_next_step(&mut self, routing_version: u64, at: Timestamp) -> String {
         self.progress.step += 1;
         self.progress.since = at;
@@ -121,7 +120,7 @@ impl Deployment {
         self.progress.describe()
     }
 
-    /// Returns what to tell the user.
+    /// Returns the service event message.
     fn end_hook(
         &mut self,
         step: usize,

@@ -1,9 +1,9 @@
-//! Services with one task on each instance, and what the failure of a critical one does to its instance.
+//! Daemon services, which run one task per instance. When a critical daemon fails, its instance is drained.
 //!
 //! ```text
-//!           the task ends or is unhealthy
-//! ACTIVE ─────────────────────────────────► DRAINING, by the daemon ──► DRAINING, by a user: stays so
-//!    ▲    its next task there is healthy            │
+//!          the task stops or is unhealthy
+//! ACTIVE ─────────────────────────────────► DRAINING, by the daemon ──► DRAINING, by a user: not reverted
+//!    ▲    the replacement task is healthy           │
 //!    └──────────────────────────────────────────────┘
 //! ```
 
@@ -20,20 +20,20 @@ use crate::state::container_instance::InstanceStatus;
 use crate::state::task::{HealthStatus, StopCode, Task};
 use crate::{Event, Rejection, Timestamp};
 
-/// How many tasks a service has, and where. It keeps its kind for life.
+/// A service's scheduling strategy. The variant cannot change after creation.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub enum Scheduling {
-    /// As many as its desired count says.
+    /// Runs the desired number of tasks.
     #[default]
     Replica,
-    /// One on each instance that meets its constraints.
+    /// Runs one task on each instance that meets the constraints.
     Daemon,
-    /// One on each instance of its capacity providers: what `CreateDaemon` makes.
+    /// Runs one task on each instance of its capacity providers. Created by `CreateDaemon`.
     Managed(ManagedDaemon),
 }
 
 impl Scheduling {
-    /// Returns its turn on an instance: tasks of a lower one start sooner and stop later.
+    /// Returns the start order on an instance. Tasks with a lower value start earlier and stop later.
     pub(crate) fn turn(&self) -> u8 {
         match self {
             Self::Managed(_) => 0,
@@ -43,23 +43,24 @@ impl Scheduling {
     }
 }
 
-/// What only a managed daemon has.
+/// Settings specific to managed daemons.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 #[serde(default)]
 pub struct ManagedDaemon {
-    /// Whether an instance takes no other task without it, and drains when it fails.
+    /// Whether an instance needs this daemon before it accepts other tasks, and drains if the daemon fails.
     pub critical: bool,
-    /// None means every instance of the cluster.
+    /// If empty, the daemon covers every instance in the cluster.
     pub capacity_providers: Vec<String>,
-    /// Whether one of them had no instance when it was named, and so stands for those that are in none. This is decided once:
-    /// a daemon must not spread over the cluster because the last instance of its provider has left.
+    /// Whether the daemon also covers instances without a capacity provider. Set if a listed provider had no instances
+    /// when it was specified. This is decided once, so the daemon does not spread across the cluster when its
+    /// provider's last instance leaves.
     pub covers_ungrouped: bool,
     /// How long the new tasks of one step of a rollout run before the next step.
     pub bake_minutes: u32,
 }
 
 impl ManagedDaemon {
-    /// Returns whether it is meant for the instances of this capacity provider, or for those without one.
+    /// Returns whether the daemon covers the instances of `provider`. `None` means instances without a provider.
     pub(crate) fn covers(&self, provider: Option<&str>) -> bool {
         let named = |name| self.capacity_providers.iter().any(|one| one == name);
         self.capacity_providers.is_empty() || provider.map_or(self.covers_ungrouped, named)
@@ -67,7 +68,8 @@ impl ManagedDaemon {
 }
 
 impl Service {
-    /// Returns whether instances depend on this daemon. One that was given up before it ever worked holds up nothing.
+    /// Returns whether instances depend on this daemon. A daemon that failed without ever completing a deployment
+    /// blocks nothing.
     pub(crate) fn is_critical(&self) -> bool {
         self.spec
             .settings
@@ -79,7 +81,7 @@ impl Service {
 }
 
 impl ClusterState {
-    /// Gives a new daemon the number of its instances as its desired count.
+    /// Sets a new daemon's desired count to the number of eligible instances.
     pub(super) fn with_daemon_count(&self, id: &ServiceId, mut spec: ServiceSpec) -> ServiceSpec {
         if let Some(count) = Reach::of_spec(self, id, &spec).map(|reach| reach.count()) {
             spec.desired_count = count;
@@ -87,7 +89,7 @@ impl ClusterState {
         spec
     }
 
-    /// Checks what a service says of where its tasks go.
+    /// Validates a service's placement settings.
     pub(super) fn check_placement(&self, spec: &ServiceSpec) -> Result<(), Rejection> {
         let settings = &spec.settings;
         let definition = self
@@ -154,7 +156,7 @@ impl ClusterState {
         Ok(vec![Event::ServiceUpdated(id.clone())])
     }
 
-    /// Drains the instance of a task that has just been reported, if that was the failure of a critical daemon.
+    /// Drains a task's instance if the latest report shows that a critical daemon has failed.
     pub(in crate::state) fn drain_if_critical(&mut self, task: &Task, at: Timestamp) {
         let failed = task.stopped() || task.health == HealthStatus::Unhealthy;
         if !failed || task.stop_code == Some(StopCode::ServiceSchedulerInitiated) {
@@ -212,10 +214,10 @@ impl ClusterState {
     }
 }
 
-/// Checks the desired count of a request for a service of this kind.
+/// Validates a requested desired count against the scheduling strategy.
 ///
 /// # Errors
-/// Refuses one for a daemon.
+/// Fails if a count is given for a daemon.
 pub fn check_desired_count(scheduling: &Scheduling, count: Option<u32>) -> Result<(), Rejection> {
     if *scheduling == Scheduling::Replica || count.is_none() {
         return Ok(());

@@ -1,4 +1,4 @@
-//! The names that a service has beside its own: in Cloud Map, and in a namespace of Service Connect.
+//! Service discovery names in Cloud Map and Service Connect.
 
 use std::collections::BTreeMap;
 
@@ -11,7 +11,7 @@ use crate::state::task_definition::{NetworkMode, TaskDefinition};
 
 const MOST_ALIASES: usize = 50;
 
-/// The service of Cloud Map whose instances the tasks are.
+/// The Cloud Map service in which tasks are registered as instances.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ServiceRegistry {
     pub arn: String,
@@ -21,13 +21,13 @@ pub struct ServiceRegistry {
     pub container_port: Option<u16>,
 }
 
-/// What a service says of Service Connect.
+/// A service's Service Connect configuration.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ServiceConnect {
-    /// The name of the namespace whose aliases its tasks know; `None` when it is switched off.
+    /// The namespace whose aliases its tasks can resolve. `None` if disabled.
     pub namespace: Option<String>,
     pub aliases: Vec<ClientAlias>,
-    /// The configuration in JSON, to be described as it was sent.
+    /// The original JSON configuration, returned by describe calls.
     pub sent: String,
 }
 
@@ -35,13 +35,14 @@ pub struct ServiceConnect {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ClientAlias {
     pub dns_name: String,
-    /// `None` is the container's own.
+    /// Defaults to the container port.
     pub port: Option<u16>,
     /// The name of a port mapping.
     pub port_name: String,
 }
 
-/// What decides whether the tasks of a service are reached. A mistake in it fails a deployment, so a rollback undoes it too.
+/// The settings that determine whether a service's tasks are reachable. A mistake here fails a deployment, so a
+/// rollback reverts them too.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Connectivity {
     network_configuration: Option<NetworkConfiguration>,
@@ -58,7 +59,7 @@ impl Connectivity {
         }
     }
 
-    /// Returns the settings with this in the place of their own.
+    /// Returns `settings` with the connectivity fields replaced by these.
     pub(crate) fn within(&self, settings: &ServiceSettings) -> ServiceSettings {
         let Self {
             network_configuration,
@@ -92,7 +93,7 @@ impl Service {
             .any(|subnet| subnet == id)
     }
 
-    /// Returns what the deployment of a task has said of Service Connect, so that a change of it rolls out with the tasks.
+    /// Returns the Service Connect configuration of a task's deployment, so that changes roll out with the tasks.
     #[must_use]
     pub fn service_connect_of(&self, task: &Task) -> Option<&ServiceConnect> {
         let own = task.service.as_ref()?.deployment;
@@ -122,7 +123,7 @@ impl ClientAlias {
     }
 }
 
-/// Tells whether a text can be asked for in DNS.
+/// Returns whether `text` is a valid DNS name.
 #[must_use]
 pub fn is_dns_name(text: &str) -> bool {
     let fits = |label: &str| {
@@ -142,7 +143,7 @@ impl ServiceSettings {
             .map_or(&[], |connect| &connect.aliases)
     }
 
-    /// Returns its namespace of Service Connect.
+    /// Returns the Service Connect namespace.
     #[must_use]
     pub fn namespace(&self) -> Option<&str> {
         self.service_connect.as_ref()?.namespace.as_deref()

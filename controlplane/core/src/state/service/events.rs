@@ -1,4 +1,4 @@
-//! What a service tells its user, in ECS's words ("Service event messages" in the ECS guide).
+//! Service events, worded as in "Service event messages" in the ECS guide.
 
 use std::sync::Arc;
 
@@ -13,11 +13,10 @@ use crate::{Event, Rejection, Timestamp};
 
 /// ECS keeps the newest hundred.
 const MOST_EVENTS: usize = 100;
-/// How ECS ends the events that tell of a problem.
+/// The suffix that ECS appends to events that report a problem.
 pub(crate) const SEE_TROUBLESHOOTING: &str =
     " For more information, see the Troubleshooting section of the Amazon ECS Developer Guide.";
 
-/// One message of a service.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ServiceEvent {
     pub id: String,
@@ -74,14 +73,14 @@ impl ClusterState {
         self.with_service(&id, |service| service.steady = false);
     }
 
-    /// A task has become RUNNING: it is now a target, and starting works again.
+    /// Records target registration events for a task that has become RUNNING.
     pub(in crate::state) fn note_running(&mut self, task: &Task, at: Timestamp) {
         if task.desired_status == DesiredStatus::Running {
             self.tell_of_targets(task, "registered 1 targets", at);
         }
     }
 
-    /// A check of a task passes, of its containers or by a load balancer; with the last of them the task is healthy.
+    /// Handles a passing container or load balancer health check. The task becomes healthy once all its checks pass.
     pub(in crate::state) fn note_checked(&mut self, task: &Task, at: Timestamp) {
         let Some(id) = task.service_id() else { return };
         if !self.is_healthy(task, at) {
@@ -119,7 +118,7 @@ impl ClusterState {
         }
     }
 
-    /// A task has ended; a start that failed makes the next one wait.
+    /// Handles a stopped task. A failed start delays the next attempt.
     pub(in crate::state) fn note_ended(&mut self, task: &Task, before: LastStatus, at: Timestamp) {
         let Some(id) = task.service_id() else { return };
         if self.apply_exit_policy(&id, task, at) {
@@ -134,7 +133,7 @@ impl ClusterState {
         let mut worth_telling = false;
         self.with_service(&id, |service| {
             service.steady = false;
-            // What an old revision does says nothing of the one that is started now.
+            // An old revision's failures must not count against the revision being deployed.
             let newest = service.is_primary(task);
             if !asked {
                 if others_are_healthy {
@@ -244,7 +243,7 @@ impl ClusterState {
         }
     }
 
-    /// Says for each target group of a task what has become of targets there.
+    /// Records a target change event for each of a task's target groups.
     fn tell_of_targets(&mut self, task: &Task, change: &str, at: Timestamp) {
         let Some(id) = task.service_id() else { return };
         let arns = self.arns();
@@ -255,7 +254,7 @@ impl ClusterState {
         }
     }
 
-    /// ECS names the deployment inside the brackets here, as the task set that it is.
+    /// Records a drain event. As in ECS, its subject includes the deployment as a task set.
     fn tell_of_drain(&mut self, id: &ServiceId, count: usize, at: Timestamp) {
         let Some(primary) = self.services.get(id).map(|service| service.primary().id) else {
             return;

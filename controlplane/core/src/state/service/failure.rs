@@ -1,4 +1,4 @@
-//! A deployment that fails, and the way back.
+//! Deployment failure and rollback.
 
 use std::fmt;
 use std::sync::Arc;
@@ -13,7 +13,7 @@ use crate::state::ClusterState;
 use crate::state::task::{DesiredStatus, Task};
 use crate::{Event, Rejection, Timestamp};
 
-/// Why a deployment was given up.
+/// Why a deployment failed.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Failure {
     CircuitBreaker,
@@ -40,10 +40,10 @@ impl fmt::Display for Failure {
     }
 }
 
-/// What a failed deployment is rolled back to.
+/// The target of a rollback.
 pub(super) struct WayBack {
     task_definition: TaskDefinitionId,
-    /// What its tags led to: since then somebody may have pushed the image that fails.
+    /// The digests that its tags resolved to. The tags may now point to the failing image.
     images: Vec<ResolvedImage>,
     /// The deployment whose tasks may still run.
     deployment: Option<DeploymentId>,
@@ -51,7 +51,7 @@ pub(super) struct WayBack {
 }
 
 impl ClusterState {
-    /// Gives up a deployment whose circuit breaker is open. Where its service asks for that, `rollback` begins.
+    /// Fails a deployment whose circuit breaker is open, and starts `rollback` if the service enables rollbacks.
     pub(in crate::state) fn fail_deployment(
         &mut self,
         id: &ServiceId,
@@ -72,7 +72,7 @@ impl ClusterState {
         Ok(self.give_up(id, Failure::CircuitBreaker, rollback, at))
     }
 
-    /// Marks the primary deployment as failed, and begins `rollback` if there is a way back.
+    /// Marks the primary deployment as failed, and starts `rollback` if there is a rollback target.
     pub(super) fn give_up(
         &mut self,
         id: &ServiceId,
@@ -86,7 +86,7 @@ impl ClusterState {
             service.primary().id,
             service.primary().progress.keeps_old_tasks(),
         );
-        // Stored logs have rollbacks of the circuit breaker that replace every task, and must replay as they ran.
+        // Existing raft logs contain circuit breaker rollbacks that replace every task, and must replay identically.
         // They predate the minimum ready time.
         let adopts = shifted
             || failure != Failure::CircuitBreaker
@@ -123,7 +123,8 @@ impl ClusterState {
         events
     }
 
-    /// Gives a rollback the tasks that run its revision already: nothing is faster, and they have proved themselves.
+    /// Moves tasks that already run the target revision into the rollback. This is the fastest option, and they are
+    /// known to work.
     fn adopt(&mut self, id: &ServiceId, from: DeploymentId, rollback: DeploymentId) {
         let alternate = self.services[id].serves_from_alternate();
         let serves = |task: &&Arc<Task>| {
@@ -142,13 +143,14 @@ impl ClusterState {
                 of.deployment = rollback;
             }
         }
-        // Without tasks it is nothing that the next deployment could be compared with, or go back to.
+        // With no tasks left, it cannot serve as a comparison baseline or a rollback target.
         self.with_service(id, |service| {
             service.deployments.retain(|one| one.id != from);
         });
     }
 
-    /// Returns what is kept beside the primary deployment, or else what completed last. There is no way back from a rollback.
+    /// Returns the rollback target: the deployment kept running alongside the primary, or else the last completed one.
+    /// A rollback cannot itself be rolled back.
     pub(super) fn way_back(&self, service: &Service) -> Option<WayBack> {
         let primary = service.primary();
         if primary.rolls_back {
@@ -201,7 +203,7 @@ impl ClusterState {
 }
 
 impl ClusterState {
-    /// Returns whether a task of the newest deployment has proved itself since another one failed, where only time shows that.
+    /// Returns whether a primary task has become healthy through elapsed time since the last failure.
     pub(super) fn became_healthy_since_a_failure(&self, id: &ServiceId, now: Timestamp) -> bool {
         let Some(service) = self.services.get(id) else {
             return false;
@@ -219,7 +221,7 @@ impl ClusterState {
 }
 
 impl Service {
-    /// Notes why a task ended that nobody wanted to end, and whether it counts as failed.
+    /// Records why a task stopped unexpectedly. Increments the failure count if `counts` is set.
     pub(super) fn note_failure(
         &mut self,
         task: &Task,
@@ -237,7 +239,8 @@ impl Service {
         }
     }
 
-    /// A task of the newest deployment is healthy: what failed before it does not count, unless the circuit breaker says so.
+    /// Handles a healthy primary task. Resets the backoff and, unless `reset_on_healthy_task` is false, the failure
+    /// count.
     pub(super) fn note_healthy(&mut self) {
         self.forgive();
         let breaker = self.spec.deployment_configuration.circuit_breaker;

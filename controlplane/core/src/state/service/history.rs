@@ -1,4 +1,4 @@
-//! The deployments that a service has had, each with its revision and its receipt.
+//! A service's deployment history, with each deployment's revision and receipt (request counts).
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -13,24 +13,25 @@ use crate::{Event, Timestamp};
 
 /// As in ECS.
 const KEPT_FOR: Duration = Duration::from_hours(90 * 24);
-/// Of each service: every server has them in its memory.
+/// Per-service limit. Every server holds the history in memory.
 const MOST_KEPT: usize = 1000;
 
-/// Later, the counts are of other times. And a new leader that has replayed an old log must not write receipts while older
-/// servers, which cannot read them, are still being upgraded.
+/// Deadline for writing a receipt. Later counts would cover a different period. It also stops a new leader that has
+/// replayed an old log from writing receipts during an upgrade, when older servers cannot read them.
 const RECEIPT_WITHIN: Duration = Duration::from_secs(60);
 
-/// A deployment as it was at its end. One that was IN_PROGRESS then was replaced by a newer one.
+/// A deployment's final state. IN_PROGRESS means that a newer deployment superseded it.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PastDeployment {
     pub deployment: Deployment,
     pub spec: ServiceSpec,
-    /// The leader has yet to add what the load balancers have counted.
+    /// The leader has not yet added the load balancers' request counts.
     awaits_receipt: bool,
 }
 
 impl Service {
-    /// Returns the deployments of the last 90 days and the primary one, newest first, each with what the service said then.
+    /// Returns the primary deployment and those of the last 90 days, newest first, each with the service's spec at the
+    /// time.
     pub fn all_deployments(
         &self,
         now: Timestamp,
@@ -59,7 +60,7 @@ impl Service {
             .is_some_and(|newest| newest.deployment.id == self.primary().id)
     }
 
-    /// Keeps the primary deployment, which has ended or is about to be replaced.
+    /// Adds the primary deployment to the history, once it has ended or is about to be replaced.
     pub(super) fn archive(&mut self, at: Timestamp) {
         if self.is_archived() {
             // Tasks may have failed since it completed, and a rollback must know that.
@@ -96,7 +97,8 @@ impl PastDeployment {
 }
 
 impl ClusterState {
-    /// Never refused: a server that began from a snapshot without histories must count versions as the others do.
+    /// Never rejected, so that a server started from a snapshot without history increments the state version like the
+    /// others.
     pub(in crate::state) fn record_receipt(
         &mut self,
         id: &ServiceId,

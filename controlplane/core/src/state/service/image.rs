@@ -1,7 +1,7 @@
-//! Which images the tags of a deployment's containers lead to.
+//! Resolves a deployment's image tags to digests.
 //!
-//! A tag is resolved once for each deployment ("Container image resolution" in the ECS guide): the first task that has
-//! pulled says which image it found, and those that follow get the same one, whatever was pushed since.
+//! Each tag is resolved once per deployment ("Container image resolution" in the ECS guide). The first task to pull
+//! reports the digest, and later tasks use it even if the tag has moved.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -13,11 +13,11 @@ use crate::state::ClusterState;
 use crate::state::task::Task;
 use crate::state::task_definition::ContainerDefinition;
 
-/// An agent with this attribute knows an image by its digest also where no registry has it.
+/// Agents with this attribute can find an image by digest even if it is in no registry.
 const BY_DIGEST: &str = "roadstead.capability.image-by-digest";
 const ARCHITECTURE: &str = "ecs.cpu-architecture";
 
-/// What a container's tag led to. Each architecture has an image of its own.
+/// The digest that a container's tag resolved to on one architecture.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ResolvedImage {
     pub container: String,
@@ -26,8 +26,8 @@ pub struct ResolvedImage {
 }
 
 impl ClusterState {
-    /// Returns the images that a host should keep though no container has them: those of services, and of the newest
-    /// revision of each family, which people run next. `cluster` is the one in the settings of the host's agent.
+    /// Returns the images that a host should keep even when unused: those of services, and of each family's latest
+    /// revision, which is likely to run next. `cluster` is the cluster configured in the host's agent.
     #[must_use]
     pub fn needed_images(&self, cluster: &ClusterName) -> BTreeSet<String> {
         let mut images = BTreeSet::new();
@@ -90,7 +90,7 @@ impl ClusterState {
         }
     }
 
-    /// Keeps what the tags led to, for tasks that follow; the first to tell counts.
+    /// Records resolved digests for later tasks. The first report wins.
     pub(in crate::state) fn note_images(&mut self, task: &Task) {
         let (Some(of), Some(id)) = (task.service.as_ref(), task.service_id()) else {
             return;
@@ -122,7 +122,7 @@ impl ClusterState {
             })
         };
         let new: Vec<ResolvedImage> = found.into_iter().filter(|image| !known(image)).collect();
-        // Most reports tell nothing new, and a changed service costs a copy.
+        // Most reports add nothing, and modifying the service would clone it.
         if !new.is_empty() {
             Arc::make_mut(service).deployments[at].images.extend(new);
         }

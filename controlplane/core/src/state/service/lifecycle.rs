@@ -1,4 +1,4 @@
-//! How a service comes, changes and goes.
+//! Service creation, update and deletion.
 
 use std::collections::{BTreeSet, VecDeque};
 use std::sync::Arc;
@@ -31,10 +31,10 @@ impl ClusterState {
         self.services.get(id).ok_or_else(missing)
     }
 
-    /// Returns the service, if it is not on its way out.
+    /// Returns the service if it is active.
     ///
     /// # Errors
-    /// Those of [`ClusterState::service`], and `ServiceNotActiveException`.
+    /// The errors of [`ClusterState::service`], and `ServiceNotActiveException`.
     pub(super) fn active_service(&self, id: &ServiceId) -> Result<&Arc<Service>, Rejection> {
         let service = self.service(id)?;
         if service.status == ServiceStatus::Active {
@@ -61,7 +61,7 @@ impl ClusterState {
         }
         let spec = self.with_daemon_count(&id, spec);
         self.check_placement(&spec)?;
-        // Services of 0.1.0 do not know whether the user has named the placement strategy that they have.
+        // Version 0.1.0 did not record whether the placement strategy was set explicitly.
         let same = |known: &ServiceSpec| {
             let mut asked = spec.clone();
             asked.settings.names_placement_strategy = known.settings.names_placement_strategy;
@@ -118,8 +118,8 @@ impl ClusterState {
         ])
     }
 
-    /// Returns how a service is deployed unless the update says otherwise: one that begins to write to a shared volume, and
-    /// for which nobody has chosen, stops the old task first.
+    /// Returns the deployment configuration to use unless the update overrides it. A service on the defaults that
+    /// starts writing to a shared volume switches to stopping the old task first.
     fn configuration_for(
         &self,
         before: &ServiceSpec,
@@ -220,7 +220,7 @@ impl ClusterState {
         if spec == *before && !rolls && !ends_dormancy {
             return Ok(Vec::new());
         }
-        // A service may go on with a revision that was deregistered, but not begin a rollout of it.
+        // A service may keep running a deregistered revision, but cannot start a rollout of it.
         if rolls {
             self.check_spec(id, &spec)?;
         } else {
@@ -239,7 +239,7 @@ impl ClusterState {
                 && task.last_status == LastStatus::Running
         });
         if rolls {
-            // Version 0.1.0 did not keep what the tags have led to, but its tasks know it.
+            // Version 0.1.0 did not store resolved digests in the deployment, so recover them from the tasks.
             let tasks: Vec<_> = self.live_tasks_of(id).cloned().collect();
             for task in &tasks {
                 self.note_images(task);
@@ -255,7 +255,7 @@ impl ClusterState {
         if ends_dormancy {
             service.dormancy = super::Dormancy::default();
         }
-        // Logs from before the task network must replay as they ran.
+        // Raft logs that predate the task network must replay identically.
         if Connectivity::of(&service.spec.settings) != connectivity
             && !self.network.hosts.is_empty()
         {
@@ -267,7 +267,7 @@ impl ClusterState {
         }
         let breaker = |spec: &ServiceSpec| spec.deployment_configuration.circuit_breaker;
         if breaker(&before) != breaker(&service.spec) {
-            // It counts from now on.
+            // The new circuit breaker counts only future failures.
             service.deployments[0].failed_tasks = 0;
         }
         service.steady = false;
@@ -276,7 +276,7 @@ impl ClusterState {
         service.forgive();
         service.older_starts = Attempts::default();
         if !rolls && !newest_runs {
-            // Only an older revision can serve what the service grows for.
+            // Only an older revision can provide the added capacity.
             let replaces = &mut service.deployments[0].replaces;
             *replaces = (*replaces).max(Some(service.spec.desired_count));
         }
@@ -291,7 +291,7 @@ impl ClusterState {
             } else {
                 next.with_steps(&service.spec, source)
             };
-            // One that completed stays also without tasks: it replaces those that it has just lost.
+            // Keep a completed deployment even if it has no tasks, so it can replace those it has just lost.
             service.deployments.retain(|one| {
                 with_tasks.contains(&one.id) || one.rollout_state == RolloutState::Completed
             });
@@ -393,7 +393,7 @@ impl ClusterState {
             )));
         }
         if service.min_ready().is_some() {
-            // Only now has a task proved itself.
+            // With a minimum ready time, tasks only count as proven at this point.
             service.note_healthy();
         }
         service.deployments.truncate(1);

@@ -7,11 +7,11 @@ use crate::id::ServiceId;
 use crate::state::ClusterState;
 use crate::{Event, Rejection, Timestamp};
 
-/// A client has long given up by then.
+/// Clients will have timed out long before this.
 const LONGEST_PAUSE: Duration = Duration::from_secs(600);
 
 impl ClusterState {
-    /// Pauses a service until some moment, after which it goes on by itself; `None` lets it go on now.
+    /// Pauses a service until the given time, when it resumes automatically. `None` resumes it now.
     pub(in crate::state) fn pause_service(
         &mut self,
         id: &ServiceId,

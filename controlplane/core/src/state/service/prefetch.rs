@@ -9,19 +9,18 @@ use super::{Deployment, Service};
 use crate::id::{ContainerInstanceId, ServiceId};
 use crate::{ClusterState, Event, Rejection, Timestamp};
 
-/// After so long a deployment goes on without its images.
+/// After this timeout, the deployment proceeds without waiting for images.
 const LONGEST_WAIT: Duration = Duration::from_mins(10);
 
 /// Which hosts still lack the images of a deployment.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Prefetch {
     until: Timestamp,
-    /// With whether each has failed already.
+    /// The value is whether the host's pull has already failed.
     lacking: BTreeMap<ContainerInstanceId, bool>,
     has_succeeded: bool,
 }
 
-/// One change of a prefetch.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum PrefetchChange {
     Begin(BTreeSet<ContainerInstanceId>),
@@ -32,8 +31,8 @@ pub enum PrefetchChange {
 }
 
 impl Deployment {
-    /// Returns the hosts that have to fetch. Once one has the images, a host that fails holds up nobody. Before that the images may
-    /// not exist at all, and the old tasks are all that the service has.
+    /// Returns the hosts that still have to pull. Once any host has succeeded, failing hosts no longer block the
+    /// deployment. Until then the images may not exist at all, so the old tasks must be preserved.
     pub fn prefetching_hosts(&self) -> impl Iterator<Item = &ContainerInstanceId> {
         self.prefetch.iter().flat_map(|prefetch| {
             prefetch
@@ -46,7 +45,7 @@ impl Deployment {
 }
 
 impl Service {
-    /// Returns until when its healthy tasks stay at most, while hosts fetch the images that are to replace them.
+    /// Returns the prefetch deadline while hosts are still pulling. Healthy tasks are not replaced during this wait.
     pub(crate) fn awaits_images(&self, state: &ClusterState, now: Timestamp) -> Option<Timestamp> {
         let deployment = self.deployment_under_way()?;
         let until = deployment.prefetch.as_ref()?.until;
@@ -101,7 +100,8 @@ impl ClusterState {
                 Some(prefetch),
             ) if prefetch.lacking.contains_key(&host) && at < prefetch.until => {
                 let is_news = prefetch.lacking.insert(host.clone(), true) == Some(false);
-                // Where the old tasks leave no room, no task can fail, and the circuit breaker would never hear of it.
+                // Count the failure here. If the old tasks leave no room, no new task can fail, and the circuit breaker
+                // would never trip.
                 if !has_started
                     && !prefetch.has_succeeded
                     && prefetch.lacking.values().all(|has_failed| *has_failed)

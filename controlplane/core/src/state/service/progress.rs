@@ -1,8 +1,10 @@
-//! The steps of a deployment, and how far it has come.
+//! Deployment steps and progress.
 //!
-//!     scale up ─► test requests ─► (shift ─► bake)… ─► all requests ─► bake ─► clean up      with hooks in between
+//! ```text
+//! scale up ─► test requests ─► (shift ─► bake)… ─► all requests ─► bake ─► clean up      with hooks in between
+//! ```
 //!
-//! The steps are fixed when the deployment begins. A rolling deployment without hooks and bake time has none.
+//! The steps are fixed when the deployment begins. A rolling deployment without hooks or bake time has none.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -18,16 +20,16 @@ use crate::Timestamp;
 /// How long a shift waits for load balancers that do not confirm the new weights.
 const LONGEST_SHIFT: Duration = Duration::from_secs(10);
 
-/// What a deployment does in one step.
+/// The action of a deployment step.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Activity {
     /// Waits for the hook with this index.
     Hook(usize),
     /// Waits until its tasks are healthy.
     ScaleUp,
-    /// Takes the requests of the test rule.
+    /// Shifts the test rule's traffic to the new tasks.
     ShiftTest,
-    /// Takes this share of all other requests.
+    /// Shifts this share of production traffic to the new tasks.
     Shift {
         permille: u32,
     },
@@ -44,21 +46,21 @@ pub enum HookStatus {
     TimedOut,
 }
 
-/// Where a deployment stands. After its last step it cleans up.
+/// A deployment's position in its steps. Cleanup follows the last step.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub struct Progress {
     pub steps: Arc<[(Stage, Activity)]>,
     pub hooks: Arc<[Hook]>,
     /// The index of the current step.
     pub step: usize,
-    /// When that began.
+    /// When the current step began.
     pub since: Timestamp,
-    /// The first routing table that has its weights.
+    /// The first routing table version that includes this step's weights.
     pub routing_version: u64,
-    /// With the index of their step.
+    /// Hook results with their step indexes.
     pub ended_hooks: Vec<(usize, HookStatus)>,
     pub paused: bool,
-    /// Whether the old tasks stay complete beside the new ones until the last step is over.
+    /// Whether all old tasks keep running alongside the new ones until the last step ends.
     pub side_by_side: bool,
 }
 
@@ -124,7 +126,7 @@ impl Progress {
         }
     }
 
-    /// Returns what the deployment does now; `None` after its last step.
+    /// Returns the current activity, or `None` after the last step.
     #[must_use]
     pub fn activity(&self) -> Option<Activity> {
         self.steps.get(self.step).map(|(_, activity)| *activity)
@@ -138,7 +140,7 @@ impl Progress {
             .map_or(Stage::CleanUp, |(stage, _)| *stage)
     }
 
-    /// Returns the hook of a step, if it is one.
+    /// Returns a step's hook, if it is a hook step.
     #[must_use]
     pub fn hook_of(&self, step: usize) -> Option<&Hook> {
         let Some((_, Activity::Hook(index))) = self.steps.get(step) else {
@@ -161,7 +163,7 @@ impl Progress {
             .filter(|_| self.hook_status(self.step).is_none())
     }
 
-    /// Returns when the time of the current step is over, if it has one.
+    /// Returns the current step's deadline, if any.
     #[must_use]
     pub fn deadline(&self) -> Option<Timestamp> {
         let duration = match self.activity()? {
@@ -173,19 +175,19 @@ impl Progress {
         Some(self.since.after(duration))
     }
 
-    /// Returns whether the old tasks are kept complete now, so that requests can go back to them at once.
+    /// Returns whether all old tasks are being kept, so that traffic can shift back immediately.
     #[must_use]
     pub fn keeps_old_tasks(&self) -> bool {
         self.side_by_side && self.activity().is_some()
     }
 
-    /// Says what the deployment does now, as the rest of a sentence.
+    /// Describes the current step as a verb phrase.
     #[must_use]
     pub fn describe(&self) -> String {
         self.describe_step(self.step)
     }
 
-    /// Says the same of any step.
+    /// Describes a step as a verb phrase.
     #[must_use]
     pub fn describe_step(&self, step: usize) -> String {
         let Some((stage, activity)) = self.steps.get(step) else {
@@ -213,7 +215,7 @@ impl Progress {
     }
 }
 
-/// Returns the shares that a deployment takes before it takes all requests.
+/// Returns the traffic steps that precede the shift to 100%.
 fn partial_shifts(configuration: &RolloutConfiguration) -> Vec<TrafficStep> {
     let (step, count) = match configuration.strategy.unwrap_or_default() {
         DeploymentStrategy::Rolling | DeploymentStrategy::BlueGreen => return Vec::new(),

@@ -1,4 +1,4 @@
-//! How long a service waits before it starts again what does not start.
+//! Backoff for tasks that fail to start.
 
 use std::time::Duration;
 
@@ -9,27 +9,26 @@ use crate::registry::Reference;
 use crate::state::task::{LastStatus, Task};
 use crate::{ClusterState, Timestamp};
 
-/// The first and the longest pause between tasks that fail to start.
+/// The initial and maximum backoff.
 const FIRST_PAUSE: Duration = Duration::from_secs(1);
 const LONGEST_PAUSE: Duration = Duration::from_secs(15 * 60);
-/// A task that ends by itself sooner than this counts as one that failed to start. ECS restarts
-/// what has once been RUNNING without a pause; it is slow enough to afford that.
+/// A task that exits sooner than this counts as a failed start. ECS applies no backoff to tasks that reached RUNNING,
+/// but its restarts are slow enough not to need one.
 const SHORT_LIFE: Duration = Duration::from_secs(10);
-/// From this many failures in a row on, the service says that it cannot start tasks.
+/// Consecutive failures after which the service reports that it cannot start tasks.
 const FAILURES_WORTH_TELLING: u32 = 3;
 
-/// Returns whether a task that has ended failed to start, by the agent's clock; `before` is what was
-/// last known of it.
+/// Returns whether a stopped task failed to start, using the agent's timestamps. `before` is its previous status.
 pub(super) fn is_failed_start(task: &Task, before: LastStatus) -> bool {
     let times = task.times.started.zip(task.times.stopped);
     let lived = times.map(|(from, to)| to.since(from));
     before < LastStatus::Running || lived.is_none_or(|lived| lived < SHORT_LIFE)
 }
 
-/// How the last attempts to start tasks went.
+/// Backoff state for task starts.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub struct Attempts {
-    /// In a row.
+    /// Consecutive failures.
     pub failed: u32,
     /// No task is started before this.
     pub retry_at: Option<Timestamp>,
@@ -43,7 +42,7 @@ impl Attempts {
             .is_some_and(|retry_at| now.awaits(retry_at, pause_after(self.failed)))
     }
 
-    /// Notes that a task failed to start; returns whether that has become worth telling.
+    /// Records a failed start. Returns whether the reporting threshold has just been reached.
     pub(super) fn note_failed(&mut self, at: Timestamp) -> bool {
         // Tasks that were started together and fail together are one attempt.
         if self.pause(at) {
@@ -64,7 +63,7 @@ impl Service {
         }
     }
 
-    /// Notes that a task of the newest deployment failed to start; returns whether that has become worth telling.
+    /// Records a failed start in the primary deployment. Returns whether the reporting threshold has just been reached.
     pub(super) fn note_failed_start(&mut self, at: Timestamp) -> bool {
         let mut attempts = self.attempts();
         let worth_telling = attempts.note_failed(at);
@@ -72,7 +71,7 @@ impl Service {
         worth_telling
     }
 
-    /// Lets the next task start at once, whatever the last ones did.
+    /// Resets the backoff.
     pub(super) fn forgive(&mut self) {
         self.failed_starts = 0;
         self.retry_at = None;
@@ -80,7 +79,7 @@ impl Service {
 }
 
 impl ClusterState {
-    /// Ends the pause of the services whose image has just been pushed.
+    /// Ends the backoff of services whose image has just been pushed.
     pub(in crate::state) fn retry_services_with_image(
         &mut self,
         repository: &str,
