@@ -1,4 +1,4 @@
-//! The flags that say where tasks go, of `service create`, `service update` and `task run`.
+//! Task placement flags for `service create`, `service update` and `task run`.
 
 use roadstead_client::proto::ecs::{
     CapacityProviderStrategyItem, CreateServiceRequest, PlacementConstraint, PlacementStrategy,
@@ -72,7 +72,7 @@ impl Switch {
 }
 
 impl Placement {
-    /// Lays the flags over what a file says.
+    /// Overrides the file's settings with the flags.
     pub(super) fn over(&self, mut file: RunTaskRequest) -> RunTaskRequest {
         self.replace(
             &mut file.placement_constraints,
@@ -110,7 +110,7 @@ impl Placement {
 }
 
 impl OfNewService {
-    /// Lays the flags over what a file says.
+    /// Overrides the file's settings with the flags.
     pub(super) fn over(&self, mut file: CreateServiceRequest) -> CreateServiceRequest {
         self.placement.replace(
             &mut file.placement_constraints,
@@ -129,11 +129,11 @@ impl OfNewService {
 }
 
 impl OfUpdate {
-    /// Returns an update that says nothing but these flags.
+    /// Returns an update request that sets only these flags.
     pub(super) fn request(&self) -> UpdateServiceRequest {
         let mut request = UpdateServiceRequest {
             availability_zone_rebalancing: self.rebalancing.map(Switch::to_proto),
-            // One without members says that there are none.
+            // A single empty constraint clears the list.
             placement_constraints: Vec::from_iter(
                 self.no_constraints.then(PlacementConstraint::default),
             ),
@@ -148,7 +148,7 @@ impl OfUpdate {
     }
 }
 
-/// Reads `distinctInstance`, or the expression of a `memberOf`.
+/// Parses `distinctInstance`, `sameInstance` or a `memberOf` expression.
 pub(super) fn constraint(text: &str) -> PlacementConstraint {
     let (kind, expression) = match text {
         "distinctInstance" | "sameInstance" => (text, None),
@@ -160,7 +160,7 @@ pub(super) fn constraint(text: &str) -> PlacementConstraint {
     }
 }
 
-/// Reads `TYPE[:FIELD]`.
+/// Parses `TYPE[:FIELD]`.
 pub(super) fn strategy(text: &str) -> PlacementStrategy {
     let (kind, field) = match text.split_once(':') {
         Some((kind, "zone")) => (kind, Some("attribute:ecs.availability-zone")),
@@ -173,7 +173,7 @@ pub(super) fn strategy(text: &str) -> PlacementStrategy {
     }
 }
 
-/// Reads `NAME[:WEIGHT[:BASE]]`; the weight is 1 unless it is given.
+/// Parses `NAME[:WEIGHT[:BASE]]`. The weight defaults to 1.
 pub(super) fn capacity_provider(text: &str) -> Result<CapacityProviderStrategyItem, &'static str> {
     let mut parts = text.splitn(3, ':');
     let capacity_provider = parts.next().map(str::to_owned);

@@ -1,4 +1,4 @@
-//! `ctl plan`: asks what a change would do. The exit code says whether every service would get to its steady state.
+//! `ctl plan`: previews a change. The exit code reports whether every service would reach a steady state.
 
 use clap::Subcommand;
 use roadstead_client::proto::ecs::{PlanRequest, placement_rpc};

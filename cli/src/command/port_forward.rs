@@ -65,10 +65,10 @@ fn ports(text: &str) -> Result<Ports, String> {
     }
 }
 
-/// Carries connections to ports of a container until the user ends it.
+/// Forwards connections to a container's ports until interrupted.
 ///
 /// # Errors
-/// Fails when nothing is there by the name, or a port of this host is taken.
+/// Fails if no task or service matches the name, or a local port is in use.
 pub(super) async fn run(connection: &Connection, forward: PortForward) -> Result<(), Error> {
     let forwarding = Forwarding {
         connection,
@@ -111,12 +111,12 @@ struct Forwarding<'a> {
     connection: &'a Connection,
     name: &'a str,
     container: Option<String>,
-    /// Where connections go now.
+    /// The task that new connections are forwarded to.
     task: RefCell<String>,
 }
 
 impl Forwarding<'_> {
-    /// Carries one connection to its end. What goes wrong with it is said, and concerns no other.
+    /// Forwards one connection until it closes. Errors are printed and do not affect other connections.
     async fn carry(&self, client: TcpStream, port: u16) {
         let carried = async {
             let stream = self.open(port).await?;
@@ -128,7 +128,7 @@ impl Forwarding<'_> {
         }
     }
 
-    /// Opens a stream to the task, or to another one of the service when that is gone.
+    /// Opens a stream to the task, failing over to another task of the service.
     async fn open(&self, port: u16) -> Result<Stream, Error> {
         let task = self.task.borrow().clone();
         let error = match self.open_to(&task, port).await {
@@ -157,13 +157,13 @@ impl Forwarding<'_> {
     }
 }
 
-/// Carries what both sides say, until both have ended or one has gone.
+/// Copies data in both directions until both sides finish or one disconnects.
 async fn relay(client: TcpStream, stream: Stream) -> Result<(), Error> {
     let Stream {
         sender, receiver, ..
     } = stream;
     let (from_client, to_client) = client.into_split();
-    // The sender stays: with it the stream would end.
+    // Only borrow the sender, because dropping it would close the stream.
     let sent = async {
         let sent = send(from_client, &sender).await;
         match sent {
@@ -173,7 +173,7 @@ async fn relay(client: TcpStream, stream: Stream) -> Result<(), Error> {
     };
     tokio::select! {
         received = receive(receiver, to_client) => received,
-        // The client has hung up: nobody needs more.
+        // The client disconnected.
         _ = sent => Ok(()),
     }
 }
@@ -199,7 +199,7 @@ async fn receive(mut receiver: Receiver, mut client: OwnedWriteHalf) -> Result<(
             Message::Join(_) | Message::Opened(_) | Message::ErrorData(_) => Ok(()),
         };
         if written.is_err() {
-            // The client has hung up: nobody needs more.
+            // The client disconnected.
             return Ok(());
         }
     }

@@ -1,4 +1,4 @@
-//! What a listener speaks, as it is written on the command line.
+//! Command-line flags for a listener's protocol.
 
 use roadstead_client::proto::elb::{Certificate, MutualAuthenticationAttributes};
 
@@ -64,7 +64,7 @@ impl Args {
         }
     }
 
-    /// Returns what was said of clients' certificates.
+    /// Returns the mutual TLS settings, if any were given.
     pub(super) fn mutual_authentication(
         &self,
     ) -> Result<Option<MutualAuthenticationAttributes>, Error> {
@@ -85,7 +85,7 @@ impl Args {
     }
 }
 
-/// Names a certificate.
+/// Resolves a domain name or ARN to a listener certificate.
 pub(super) async fn certificate(connection: &Connection, name: &str) -> Result<Certificate, Error> {
     Ok(Certificate {
         certificate_arn: Some(name::certificate(connection, name).await?),

@@ -156,7 +156,7 @@ async fn put(settings: Settings, create: bool, connection: &Connection) -> Resul
     )
 }
 
-/// Returns the texts of files as one. An empty text clears a setting, which an empty file must not do.
+/// Concatenates files. An empty string clears a setting, so an empty file must not produce one.
 fn text(files: &[String], clear: bool) -> Result<Option<String>, Error> {
     let text: Result<String, _> = files
         .iter()

@@ -140,7 +140,7 @@ pub(super) async fn run(command: Command, connection: &Connection) -> Result<(),
     }
 }
 
-/// Returns a rule and its new priority.
+/// Parses `RULE=PRIORITY`.
 fn pair(text: &str) -> Result<(&str, i32), Error> {
     let parts = text.rsplit_once('=');
     let parts = parts.and_then(|(rule, priority)| Some((rule, priority.parse().ok()?)));

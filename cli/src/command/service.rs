@@ -21,7 +21,7 @@ use crate::connection::{Connection, every_page};
 use crate::error::Error;
 use crate::output::{self, Format};
 
-/// DescribeServices takes at most so many (ECS).
+/// The maximum number of services per DescribeServices call (an ECS limit).
 const AT_ONCE: usize = 10;
 
 #[derive(Debug, Subcommand)]
@@ -244,7 +244,8 @@ pub(super) async fn describe(
     Ok(all)
 }
 
-/// Returns one service. A description lists what is missing; here that is the refusal it would be elsewhere.
+/// Returns one service. DescribeServices lists a missing service under `failures`, which becomes a
+/// `ServiceNotFoundException` here.
 pub(super) async fn find(connection: &Connection, service: &str) -> Result<Service, Error> {
     let response = describe(connection, &[service.to_owned()]).await?;
     response

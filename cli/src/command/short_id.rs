@@ -1,4 +1,4 @@
-//! The beginning of an id in place of the whole, as long as it means one.
+//! Resolves unique ID prefixes to full IDs.
 
 use crate::connection::Connection;
 use crate::error::Error;
@@ -6,14 +6,14 @@ use crate::output::arn::last_part;
 
 use super::{instance, task};
 
-/// How many a refusal lists.
+/// The maximum number of matches listed in an ambiguity error.
 const MOST_CANDIDATES: usize = 10;
-/// Fewer letters may be a name that was meant for something else.
+/// The minimum prefix length. Shorter text may be the name of something else.
 const SHORTEST: usize = 4;
-/// An id is so long.
+/// The length of a full ID.
 const WHOLE: usize = 32;
 
-/// Returns the id of a task.
+/// Resolves a task ID prefix.
 pub(super) async fn task(connection: &Connection, given: String) -> Result<String, Error> {
     if !may_be_short(&given) {
         return Ok(given);
@@ -22,7 +22,7 @@ pub(super) async fn task(connection: &Connection, given: String) -> Result<Strin
     only("task", given, &arns)
 }
 
-/// Returns the ids of tasks.
+/// Resolves task ID prefixes.
 pub(super) async fn tasks(
     connection: &Connection,
     given: Vec<String>,
@@ -79,7 +79,8 @@ fn may_be_short(text: &str) -> bool {
     (SHORTEST..WHOLE).contains(&text.len()) && text.bytes().all(|one| one.is_ascii_hexdigit())
 }
 
-/// What means none is left to the control plane, which may know more.
+/// Returns the only ID that starts with `given`. An unmatched prefix is passed through, because the control plane may
+/// still recognize it.
 fn only(kind: &str, given: String, arns: &[String]) -> Result<String, Error> {
     if !may_be_short(&given) {
         return Ok(given);

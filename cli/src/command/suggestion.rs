@@ -76,7 +76,7 @@ pub(super) async fn clusters_with_service(
     found
 }
 
-/// Returns what an error says was not found.
+/// Returns the kind and name of the resource in a not-found error.
 fn not_found(error: &Error) -> Option<(Kind, &str)> {
     match error {
         Error::UnknownName { name, .. } => Some((Kind::Service, name)),

@@ -154,7 +154,7 @@ pub(super) async fn run(command: Command, connection: &Connection) -> Result<(),
     }
 }
 
-/// Adds what each load balancer's last probe of a target came to.
+/// Adds each load balancer's latest probe result to the targets.
 fn add_last_probes(
     targets: &mut [TargetHealthDescription],
     group: &str,
@@ -176,7 +176,7 @@ fn add_last_probes(
     }
 }
 
-/// Load balancers know a target by its task, and a remote one by its address.
+/// Load balancers identify a target by task ID, or by address if it is remote.
 fn target_id(described: &TargetHealthDescription) -> Option<String> {
     if let Some(task) = &described.task_arn {
         return Some(last_part(task).to_owned());

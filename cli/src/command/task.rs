@@ -15,7 +15,7 @@ use crate::connection::{Connection, every_page};
 use crate::error::Error;
 use crate::output::{self, Format};
 
-/// DescribeTasks takes at most so many (ECS).
+/// The maximum number of tasks per DescribeTasks call (an ECS limit).
 pub(super) const AT_ONCE: usize = 100;
 const STOPPED: &str = "STOPPED";
 

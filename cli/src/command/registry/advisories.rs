@@ -1,4 +1,5 @@
-//! `ctl registry import-advisories`. OSV's files have gigabytes, so they are read here, and the servers get only what a scan needs.
+//! `ctl registry import-advisories`. OSV files are gigabytes in size, so the client parses them and uploads only the
+//! data that scans need.
 
 use std::path::PathBuf;
 
@@ -10,7 +11,7 @@ use crate::connection::Connection;
 use crate::error::Error;
 use crate::output;
 
-/// Progress is told after so many records.
+/// The number of records between progress messages.
 const TOLD_AFTER: usize = 10_000;
 
 pub(super) async fn import(files: &[PathBuf], connection: &Connection) -> Result<(), Error> {

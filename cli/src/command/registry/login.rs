@@ -1,4 +1,4 @@
-//! `ctl registry login`: has the container tools of this host trust the registry, and logs them in.
+//! `ctl registry login`: configures local container tools to trust the registry, and logs them in.
 
 use std::io::{self, Write as _};
 use std::path::{Path, PathBuf};
@@ -13,11 +13,11 @@ use crate::connection::Connection;
 use crate::error::Error;
 use crate::output::Format;
 
-/// The tools of each family share their passwords.
+/// Tools in the same family share a credential store.
 const FAMILIES: [&[&str]; 2] = [&["docker"], &["skopeo", "buildah", "podman"]];
-/// All of these tools trust an authority here, for one registry alone.
+/// The per-registry CA directory that all of these tools read.
 const SYSTEM_CERTIFICATES: &str = "/etc/docker/certs.d";
-/// All but Docker look here too.
+/// The per-user CA directory, read by every tool except Docker.
 const USER_CERTIFICATES: &str = ".config/containers/certs.d";
 
 #[derive(Debug, clap::Args)]
@@ -79,7 +79,7 @@ fn is_installed(tool: &str) -> bool {
         .any(|directory| directory.join(tool).is_file())
 }
 
-/// Writes the authority's certificate where the tools look for it, and returns where.
+/// Installs the CA certificate for the container tools and returns its path.
 fn trust(login: &RegistryLogin) -> Result<PathBuf, Error> {
     let home = env::home_dir().filter(|_| !nix::unistd::geteuid().is_root());
     let name = Path::new(login.address()).file_name().unwrap_or_default();

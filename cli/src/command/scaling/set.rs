@@ -65,7 +65,7 @@ fn tracked(text: &str) -> Result<Tracked, &'static str> {
 pub(super) async fn run(connection: &Connection, set: Set) -> Result<(), Error> {
     let service = threshold::service(connection, &set.service).await?;
     let resource = threshold::resource(service.service_arn());
-    // Every request is made before the first is sent, so that a mistake changes nothing.
+    // Build all requests before sending any, so that invalid input changes nothing.
     let thresholds = Vec::from_iter(set.scale_out.iter().chain(&set.scale_in));
     set.reading.check_dimensions(thresholds.iter().copied())?;
     let mut policies = Vec::new();

@@ -1,4 +1,4 @@
-//! The flags of `ctl service create` and `update` that say how the service is deployed. The service keeps what they say.
+//! Deployment flags for `ctl service create` and `update`. The settings are stored with the service.
 
 use roadstead_client::proto::ecs::{
     CanaryConfiguration, DeploymentAlarms, DeploymentCircuitBreaker, DeploymentConfiguration,
@@ -145,7 +145,7 @@ struct Step {
 }
 
 impl Rollout {
-    /// Returns the configuration with what the flags say; `None` when neither says anything.
+    /// Overrides `below` with the flags. Returns `None` if neither sets anything.
     pub(crate) fn over(
         &self,
         below: Option<DeploymentConfiguration>,
@@ -236,7 +236,7 @@ impl Rollout {
         (analysis != TrafficAnalysis::default()).then_some(analysis)
     }
 
-    /// Returns a service's load balancers with what the flags say; `None` when they say nothing of them.
+    /// Applies the flags to a service's load balancers. Returns `None` if no flag affects them.
     pub(super) async fn load_balancers(
         &self,
         connection: &Connection,

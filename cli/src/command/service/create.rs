@@ -99,7 +99,7 @@ pub(super) async fn run(connection: &Connection, create: Create) -> Result<(), E
     let connection = &connection.to_cluster(request.cluster.clone());
     let outcome = rollout::follow_first(connection, service, watch).await;
     if connection.format == Format::Json {
-        // As the AWS CLI describes a new service, but as it is now.
+        // Use the AWS CLI's `create-service` format, but with the service's current state.
         let name = service.service_name.as_deref().unwrap_or_default();
         let service = find(connection, name).await.ok();
         show(&CreateServiceResponse {
@@ -156,7 +156,8 @@ async fn definition(
         .map(Some)
 }
 
-/// The file says which cluster only where neither flag, environment nor context does.
+/// Overrides the file with the flags. The file's cluster applies only if no flag, environment variable or context sets
+/// one.
 fn overlaid(
     file: CreateServiceRequest,
     flags: Create,

@@ -1,4 +1,4 @@
-//! `ctl service deployments` and `ctl service deployment`: the history, and the deployment that is under way.
+//! `ctl service deployments` lists past deployments, and `ctl service deployment` controls the current one.
 
 use clap::Subcommand;
 use roadstead_client::proto::console::{
@@ -16,7 +16,7 @@ use crate::error::Error;
 use crate::output;
 use crate::rollout::{self, Follow};
 
-/// DescribeServiceDeployments takes at most so many (ECS).
+/// The maximum number of deployments per DescribeServiceDeployments call (an ECS limit).
 const AT_ONCE: usize = 20;
 
 #[derive(Debug, Subcommand)]
@@ -90,7 +90,7 @@ async fn go_on(
     }
 }
 
-/// Stops a deployment, and brings back what served before it.
+/// Stops a deployment and rolls back to the previous revision.
 pub(super) async fn roll_back(connection: &Connection, arn: String) -> Result<(), Error> {
     let request = StopServiceDeploymentRequest {
         service_deployment_arn: Some(arn),
@@ -136,7 +136,7 @@ pub(super) async fn list(connection: &Connection, service: &str) -> Result<(), E
             .await?;
         all.service_deployments.extend(response.service_deployments);
     }
-    // The leader has counts of the newest ones that are not stored yet.
+    // The leader has live counters for recent deployments that are not persisted yet.
     for live in view(connection, service).await?.service_deployments {
         let mut listed = all.service_deployments.iter_mut();
         if let Some(stored) =

@@ -1,4 +1,5 @@
-//! `ctl service expose`: from a service to an HTTPS address. Each step makes only what is missing, so the command can be repeated.
+//! `ctl service expose`: publishes a service over HTTPS. Each step creates only missing resources, so the command is
+//! idempotent.
 
 mod front;
 
@@ -86,7 +87,7 @@ pub(super) async fn run(connection: &Connection, expose: &Expose) -> Result<(), 
     })
 }
 
-/// Returns the container and port that are meant, with their target group if they have one.
+/// Returns the selected container and port, with their target group if they have one.
 async fn target(
     connection: &Connection,
     service: &Service,

@@ -1,4 +1,4 @@
-//! Which revision comes next: `--image` copies the current one with another image.
+//! Builds the next task definition revision: `--image` copies the current one with a different image.
 
 use roadstead_client::proto::ecs::{
     DescribeTaskDefinitionResponse, RegisterTaskDefinitionRequest, TaskDefinition,
@@ -19,7 +19,7 @@ pub(crate) fn with_images(
         task_definition,
         tags,
     } = current;
-    // Named one by one, so that a member which a copy would lose does not compile.
+    // Destructure exhaustively, so that a new field causes a compile error instead of being dropped from the copy.
     let TaskDefinition {
         mut container_definitions,
         family,

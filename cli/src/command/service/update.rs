@@ -13,7 +13,7 @@ use crate::error::Error;
 use crate::output::{self, Format};
 use crate::rollout::{self, Follow, Watch};
 
-/// The exception of an update that is based on a revision which the service no longer has.
+/// The exception returned for an update that is based on a stale revision.
 const CONFLICT: &str = "ConflictException";
 
 #[derive(Debug, clap::Args)]
@@ -67,7 +67,7 @@ pub(crate) struct Rollback {
 pub(super) async fn run(connection: &Connection, update: Update) -> Result<(), Error> {
     let watch = update.follow.watch()?;
     match attempt(connection, &update.change, watch).await {
-        // Somebody else has just changed the revision that was copied: theirs is copied now, so that both changes are there.
+        // A concurrent update replaced the revision that we copied. Retry from the new one to keep both changes.
         Err(Error::Refused { exception, .. }) if exception == CONFLICT => {
             attempt(connection, &update.change, watch).await
         }
@@ -113,7 +113,7 @@ async fn attempt(
     send(connection, &before, request, watch).await
 }
 
-/// Returns the same update as a question, for which nothing is registered.
+/// Returns a plan request for the update, without registering a revision.
 pub(crate) async fn planned(
     connection: &Connection,
     update: &Change,

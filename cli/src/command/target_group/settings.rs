@@ -1,4 +1,4 @@
-//! How the targets of a group are probed, chosen and drained, as it is written on the command line.
+//! Command-line flags for a target group's health checks, balancing and draining.
 
 use clap::ValueEnum;
 use roadstead_client::proto::elb::{
@@ -207,7 +207,7 @@ pub(super) fn create_request(
     })
 }
 
-/// Returns what is to change, of a group that is still to be named.
+/// Builds a modify request. The caller must set the target group's ARN.
 pub(super) fn modify_request(settings: Settings) -> Result<ModifyTargetGroupRequest, Error> {
     let attributes = settings.attributes()?;
     let request = ModifyTargetGroupRequest {

@@ -1,4 +1,4 @@
-//! The listeners and rules of an exposed host. No rule that is there is changed.
+//! The listeners and rules for an exposed hostname. Existing rules are never modified.
 
 use roadstead_client::proto::elb::{
     Action, AddListenerCertificatesRequest, Certificate, CreateListenerRequest,
@@ -12,13 +12,13 @@ use crate::error::Error;
 
 pub(super) struct Front<'a> {
     pub(super) connection: &'a Connection,
-    /// It gets the listeners that are missing.
+    /// The load balancer on which missing listeners are created.
     pub(super) load_balancer: &'a str,
     pub(super) host: &'a str,
 }
 
 impl Front<'_> {
-    /// Returns the ARN of the listener on this port, which speaks HTTPS if it is to have a certificate.
+    /// Finds or creates the listener on `port` and returns its ARN. The listener uses HTTPS if `certificate` is given.
     pub(super) async fn listener(
         &self,
         port: u16,
@@ -50,7 +50,8 @@ impl Front<'_> {
         Ok(known.listener_arn.unwrap_or_default())
     }
 
-    /// Of the listeners that share the port, prefers that of the chosen load balancer, and then the one that gets unknown names.
+    /// Finds a listener on `port`. On a shared port, prefers the chosen load balancer's listener, then the fallback for
+    /// unknown hostnames.
     async fn find(&self, port: u16) -> Result<Option<Listener>, Error> {
         let mut found = Vec::new();
         for owner in load_balancer::list(self.connection, Vec::new())
@@ -150,7 +151,7 @@ impl Front<'_> {
         self.add_rule(listener, redirect).await.map(drop)
     }
 
-    /// Adds a rule for the host behind all others, or returns the one that asks for nothing but the host.
+    /// Appends a rule for the host, or returns the existing rule whose only condition is that host.
     async fn add_rule(&self, listener: &str, action: Action) -> Result<Option<Rule>, Error> {
         let rules = name::rules(self.connection, listener.to_owned())
             .await?
