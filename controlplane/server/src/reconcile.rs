@@ -1,5 +1,5 @@
-//! The leader's loops. A wake-up carries no data: each pass looks at the newest whole snapshot,
-//! and the next pass is the retry, so restart, failover and missed events are one path.
+//! The leader's reconcile loops. They are level-triggered: each pass reads the latest snapshot, and the next pass is
+//! the retry. Restarts, failovers and missed events therefore need no special handling.
 
 mod alarm_calls;
 pub(crate) mod capacity;
@@ -34,17 +34,17 @@ use crate::{Config, sealed_url};
 pub(crate) use leadership::follow;
 pub(crate) use outages::Outages;
 
-/// A pass without a wake-up: for what only time changes.
+/// The interval between periodic passes, which handle time-based changes.
 const TICK: Duration = Duration::from_millis(250);
-/// The same for a loop that is not woken at all.
+/// The interval for low-frequency loops, which changes do not wake.
 const SELDOM: Duration = Duration::from_secs(1);
-/// The pass after a longer one than this begins no sooner than so many times its length after it, so that a loop leaves most of
-/// a core to requests and reports.
+/// After a pass longer than this, the next is delayed to `PASS_TO_PASS` times its duration. This leaves most of a core
+/// for requests and reports.
 const LONG_PASS: Duration = Duration::from_millis(5);
 const PASS_TO_PASS: u32 = 6;
 /// With more tasks than this, passes run on another thread, so that requests and heartbeats do not wait for them.
 const MANY_TASKS: usize = 10_000;
-/// The most commands in one entry of the log.
+/// Maximum number of commands per log entry.
 const MOST_COMMANDS: usize = 256;
 
 /// The parts of the server that loops use, apart from the log.
@@ -55,7 +55,7 @@ pub(crate) struct Dependencies {
     pub(crate) outages: Outages,
 }
 
-/// Starts every loop; they end with `reign`.
+/// Starts all loops, which run until the leader term ends.
 fn spawn<L: Log>(
     log: &Arc<L>,
     config: &Arc<Config>,
@@ -184,12 +184,12 @@ fn spawn<L: Log>(
     loops.spawn(network::issue_views(Arc::clone(log), Arc::clone(reign)));
 }
 
-/// When a loop looks again.
+/// The trigger for a loop's passes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Wakes {
-    /// With every change and report, and with time.
+    /// On every state change, report and tick.
     WithChanges,
-    /// With every tick.
+    /// On every tick.
     Often,
     /// Once a second.
     Seldom,
@@ -211,7 +211,8 @@ async fn run<L: Log>(
     tick.set_missed_tick_behavior(MissedTickBehavior::Delay);
     loop {
         tokio::select! {
-            // In this order, so that a simulation can be repeated. Nothing starves: all but the end lead to the same pass.
+            // A fixed order keeps simulations deterministic. Starvation is harmless, because all branches except
+            // cancellation run the same pass.
             biased;
             () = reign.ended.cancelled() => return,
             _ = tick.tick() => {}
@@ -237,7 +238,7 @@ async fn run<L: Log>(
     }
 }
 
-/// Writes what a pass of the loop `name` has decided.
+/// Proposes the commands from one pass of the loop `name`.
 async fn propose(name: &'static str, log: &impl Log, commands: &[Command]) {
     for some in commands.chunks(MOST_COMMANDS).flat_map(in_entries) {
         match log.propose(some).await {

@@ -1,9 +1,12 @@
-//! The registry at work on one server. `roadstead_core::registry` has its rules, and `front::oci` and `api::aws::ecr` its wires.
+//! The server side of the image registry. The rules are in `roadstead_core::registry`, and the protocols in
+//! `front::oci` and `api::aws::ecr`.
 //!
-//!     push    uploads ──► blobs ──► peers, or a bucket      images: the manifest, last
-//!     pull    agents ──► cache ──► checks (signature, scanner) ──► sources ──► blobs
+//! ```text
+//! push    uploads ──► blobs ──► peers, or a bucket      images: the manifest, last
+//! pull    agents ──► cache ──► checks (signature, scanner) ──► sources ──► blobs
+//! ```
 //!
-//! `upkeep` has the loops that copy blobs again and collect garbage.
+//! `upkeep` runs the re-replication and garbage collection loops.
 
 mod address;
 mod agents;
@@ -45,7 +48,7 @@ pub(crate) use peers::ForServers;
 pub(crate) use referrers::Referrers;
 pub(crate) use uploads::Upload;
 
-/// Where AWS's tools reach this server now.
+/// The bound address of this server's AWS API listener.
 pub(crate) type Address = Arc<OnceLock<SocketAddr>>;
 
 /// One server's part of the registry.
@@ -54,7 +57,7 @@ pub(crate) struct Registry {
     node: Arc<Node>,
     sealing: Arc<Sealing>,
     config: Arc<Config>,
-    /// Where clients reach it.
+    /// The address that clients connect to.
     pub(crate) listening: Address,
     disk: Disk,
     bucket: secrets::OpenBucket,
@@ -72,7 +75,7 @@ impl Registry {
         config: &Arc<Config>,
         stop: CancellationToken,
     ) -> Self {
-        // For buckets and upstream registries. Another provider that is installed already serves as well.
+        // Needed for buckets and upstream registries. An already installed provider works too.
         let _ = rustls::crypto::ring::default_provider().install_default();
         Self {
             node: Arc::clone(node),
@@ -98,7 +101,7 @@ impl Registry {
         Ok(self.node.newest())
     }
 
-    /// Changes the settings, and decides again when somebody else was faster.
+    /// Updates the settings, retrying after a concurrent change.
     pub(crate) async fn configure(
         &self,
         change: impl Fn(&mut RegistrySettings) -> Result<(), Refusal>,
@@ -123,7 +126,7 @@ impl Registry {
         ))
     }
 
-    /// Says that this server cannot do something at the moment, and why.
+    /// Returns a retryable error that names this server, the operation and the cause.
     fn cannot(&self, what: &str, cause: &(dyn Error + 'static)) -> Refusal {
         unavailable(format!(
             "server {} cannot {what}: {}",
@@ -140,14 +143,14 @@ fn command(change: RegistryChange) -> Command {
     }
 }
 
-/// Returns a refusal after which clients try again.
+/// Returns an error that clients retry.
 fn unavailable(message: impl Into<String>) -> Refusal {
     Fault::new("ServiceUnavailable", message)
         .with_status(StatusCode::SERVICE_UNAVAILABLE)
         .into()
 }
 
-/// Does long work on another thread, so that raft does not wait for it.
+/// Runs slow work on another thread to avoid blocking raft.
 pub(crate) async fn blocking<T: Send + 'static>(
     work: impl FnOnce() -> T + Send + 'static,
 ) -> Result<T, Refusal> {

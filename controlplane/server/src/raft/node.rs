@@ -1,4 +1,4 @@
-//! This server's part in the consensus: propose, and know who leads. `read` is how it reads.
+//! This server's raft node: proposals and leadership. Reads are in `read`.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -35,9 +35,9 @@ use crate::actions::trail::Trail;
 use crate::actions::{ActionLog, author};
 use crate::raft::log::{Endpoints, Leadership};
 
-/// A write or a linearizable read that takes longer has no quorum.
+/// The timeout for writes and linearizable reads, after which quorum is presumed lost.
 pub(super) const DEADLINE: Duration = Duration::from_secs(5);
-/// While no leader is known, one is looked for this often, and then less often.
+/// The initial retry delay while no leader is known.
 pub(super) const FIRST_PAUSE: Duration = Duration::from_millis(20);
 pub(super) const LONGEST_PAUSE: Duration = Duration::from_millis(200);
 
@@ -47,11 +47,11 @@ pub(crate) struct Member {
     pub(crate) id: MemberId,
     pub(crate) endpoint: String,
     pub(crate) leads: bool,
-    /// False while it still catches up.
+    /// False while the member is catching up.
     pub(crate) votes: bool,
 }
 
-/// This server's raft.
+/// This server's raft node.
 pub(crate) struct Node {
     id: MemberId,
     pub(super) raft: Raft<TypeConfig>,
@@ -82,7 +82,7 @@ impl std::fmt::Debug for Node {
 }
 
 impl Node {
-    /// Opens the log, starts raft, and makes the first membership if the log is empty.
+    /// Opens the log, starts raft, and initializes the membership if the log is empty.
     pub(crate) async fn start(config: &Config) -> Result<Self, RaftError> {
         let directory = &config.data_dir;
         let log =
@@ -145,10 +145,10 @@ impl Node {
         Ok(node)
     }
 
-    /// Every first member proposes the same membership; raft lets exactly one of them win.
+    /// All initial members propose the same membership, and raft lets exactly one win.
     async fn make_first_membership(&self, config: &Config) -> Result<(), RaftError> {
         if config.members.is_empty() {
-            // It joins, and learns the membership from the others.
+            // A joining server learns the membership from the others.
             return Ok(());
         }
         let members: BTreeMap<MemberId, BasicNode> = config
@@ -179,21 +179,22 @@ impl Node {
         Arc::clone(&self.newest.borrow())
     }
 
-    /// Writes one command, here or through the leader, and waits until it is applied here.
+    /// Writes one command, forwarding to the leader if needed, and waits until it is applied locally.
     ///
-    /// The outer error is the log's, the inner one a rule's.
+    /// The outer error is a log failure, and the inner one is the state machine's rejection.
     pub(crate) async fn write(&self, command: Command) -> Result<Result<(), Rejection>, RaftError> {
         let mut results = self.propose(vec![command]).await?;
         Ok(results.pop().unwrap_or(Ok(())))
     }
 
-    /// Writes several commands as one; each is accepted or rejected by itself.
+    /// Writes several commands in one entry. Each is accepted or rejected independently.
     pub(crate) fn propose(
         &self,
         commands: Vec<Command>,
     ) -> BoxFuture<'_, Result<Vec<Result<(), Rejection>>, RaftError>> {
         Box::pin(async move {
-            // The loops of a leader cannot wait for an upgrade; an older member leads whenever it can.
+            // Leader loops have no author and skip the check, because they cannot wait for an upgrade. Elections favor
+            // older members instead.
             if author().is_some()
                 && let Err(rejection) = self.formats.check(&commands)
             {
@@ -255,7 +256,7 @@ impl Node {
         }
     }
 
-    /// Writes as the leader; the inner error names the leader when it is another server.
+    /// Writes without forwarding. On a follower, the inner error identifies the leader.
     pub(super) async fn propose_here(
         &self,
         commands: Vec<Command>,
@@ -268,7 +269,8 @@ impl Node {
         self.proposer.propose(commands, author).await
     }
 
-    /// A leader whom no majority has answered for so long leads nobody: others may have one already.
+    /// A leader without a quorum acknowledgement for this long stops acting as leader, because another may have been
+    /// elected.
     fn forsaken(&self) -> Duration {
         self.patience * 2
     }
@@ -293,7 +295,7 @@ impl Node {
         self.servers.clone()
     }
 
-    /// Returns whether another member reads only stored formats that are older than this one.
+    /// Returns whether another member only reads formats older than `format`.
     pub(crate) fn has_member_before_format(&self, format: u32) -> bool {
         self.formats.has_before(format)
     }
@@ -311,22 +313,21 @@ impl Node {
                 || self.members().iter().all(is_known))
     }
 
-    /// Rejects commands of which an older member would misread one.
+    /// Rejects the commands if an older member would misread any of them.
     pub(crate) fn check_formats(&self, commands: &[Command]) -> Result<(), Rejection> {
         self.formats.check(commands)
     }
 
-    /// Returns this server's number among the members.
     pub(crate) fn id(&self) -> MemberId {
         self.id
     }
 
-    /// Returns who leads now.
+    /// Returns the current leader.
     pub(crate) fn leadership(&self) -> Leadership {
         self.led(&self.raft.metrics().borrow())
     }
 
-    /// Waits until who leads is no longer `known`; returns `None` when raft has stopped.
+    /// Waits until the leadership differs from `known`. Returns `None` if raft has stopped.
     pub(crate) async fn leadership_changed(&self, known: &Leadership) -> Option<Leadership> {
         let mut metrics = self.raft.metrics();
         let changed = metrics
@@ -336,7 +337,7 @@ impl Node {
         Some(self.led(&changed))
     }
 
-    /// Does the same without waking for each entry of the log, for the many that wait at once.
+    /// Like `leadership_changed`, but does not wake on every log entry, so it suits many concurrent waiters.
     pub(crate) async fn until_led_otherwise(&self, known: &Leadership) {
         let mut metrics = self.raft.server_metrics();
         while self.leadership() == *known && metrics.changed().await.is_ok() {}
@@ -359,7 +360,7 @@ impl Node {
         }
     }
 
-    /// Returns the term and the index of what is applied here.
+    /// Returns the current term and the last applied index.
     pub(crate) fn progress(&self) -> (u64, u64) {
         let metrics = self.raft.metrics();
         let metrics = metrics.borrow();
@@ -369,7 +370,6 @@ impl Node {
         )
     }
 
-    /// Returns every member.
     pub(crate) fn members(&self) -> Vec<Member> {
         let metrics = self.raft.metrics();
         let metrics = metrics.borrow();
@@ -397,7 +397,7 @@ impl Node {
         RaftError::Stopped(fatal.map_or_else(|| "raft is gone".into(), Into::into))
     }
 
-    /// Stops raft; the log stays.
+    /// Stops raft, leaving the log on disk.
     pub(crate) async fn shutdown(&self) {
         if let Err(error) = self.raft.shutdown().await {
             tracing::warn!(

@@ -1,4 +1,4 @@
-//! The log and the snapshot of a server that does not run: read to their end, or replaced by a state with one member.
+//! Offline access to a stopped server's log and snapshot: replay them, or replace them with a single-member state.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
@@ -18,16 +18,16 @@ use super::{MemberId, RaftError};
 /// The files that [`replace`] changes.
 pub(crate) const FILES: [&str; 2] = ["log.redb", "snapshot"];
 
-/// All that one server's disk knows.
+/// The state recovered from one server's disk.
 #[derive(Debug, Default)]
 pub(crate) struct Stored {
-    /// With every entry of the log, also those that no majority is known to have.
+    /// Includes every log entry, even those not known to be committed.
     pub(crate) state: ClusterState,
     pub(crate) members: BTreeMap<MemberId, String>,
-    /// Of the last entry.
+    /// The term of the last entry.
     pub(crate) term: u64,
     pub(crate) index: u64,
-    /// When the last entry was proposed that says so.
+    /// The proposal time of the last entry that has one.
     pub(crate) written_at: Option<Timestamp>,
 }
 
@@ -56,7 +56,7 @@ pub(crate) fn read(directory: &Path) -> Result<Stored, RaftError> {
             EntryPayload::Normal(proposal) => {
                 stored.written_at = proposal.at.or(stored.written_at);
                 for command in proposal.commands {
-                    // A rejection is part of the history.
+                    // The log also contains rejected commands.
                     drop(stored.state.apply(command));
                 }
             }
@@ -70,8 +70,8 @@ pub(crate) fn read(directory: &Path) -> Result<Stored, RaftError> {
     Ok(stored)
 }
 
-/// Makes `stored` all that a data directory knows, with one server as the only member. The snapshot decides: before it is written nothing
-/// has changed, and raft drops a log that ends before it.
+/// Replaces a data directory's state with `stored`, with one server as the only member. Writing the snapshot is the
+/// commit point, because raft discards a log that ends before it.
 pub(crate) fn replace(
     directory: &Path,
     stored: &Stored,

@@ -1,7 +1,7 @@
-//! Gathers writes: what has come in while one proposal was on its way becomes the next.
+//! Batches writes: those that arrive while a proposal is in flight form the next proposal.
 //!
-//! Sixty-four writers share an entry of the log, and so its fsync and its round to the followers. What is large goes in several:
-//! a follower has little time for each message.
+//! Concurrent writers share one log entry, and therefore one fsync and one round trip to the followers. Large batches
+//! are split, because each message to a follower has a short timeout.
 
 use openraft::error::{ClientWriteError, RaftError as OpenraftError};
 use openraft::{BasicNode, Raft};
@@ -12,17 +12,17 @@ use super::error::Leader;
 use super::{MemberId, Proposal, RaftError, TypeConfig, size};
 use crate::clock;
 
-/// Writers that may wait; one more waits to be let in.
+/// Queue capacity. Further writers wait for space.
 const QUEUE: usize = 1024;
-/// The most writers whose commands become one entry.
+/// Maximum number of writes per entry.
 const TOGETHER: usize = 256;
 
-/// A written proposal: where it stands in the log, and what became of each command.
+/// A committed proposal's log index and the result of each command.
 pub(super) type Written = (u64, Vec<Result<(), Rejection>>);
-/// The inner error names the leader when it is another server: then nothing was proposed.
+/// On a follower, nothing is proposed and the inner error identifies the leader.
 pub(super) type Answer = Result<Result<Written, Leader>, RaftError>;
 
-/// What is gathered into one entry, unless a single write is larger.
+/// Maximum entry size in bytes, unless a single write is larger.
 pub(super) const ENTRY: usize = 256 << 10;
 
 struct Write {
@@ -32,12 +32,11 @@ struct Write {
     answer: oneshot::Sender<Answer>,
 }
 
-/// The way to the task that proposes. The task ends with the last of them.
+/// A handle to the proposer task, which exits when the last handle is dropped.
 #[derive(Debug, Clone)]
 pub(super) struct Proposer(mpsc::Sender<Write>);
 
 impl Proposer {
-    /// Starts the task.
     pub(super) fn start(raft: Raft<TypeConfig>) -> Self {
         let (sender, mut writes) = mpsc::channel(QUEUE);
         roadstead_client::spawn(async move {
@@ -69,12 +68,12 @@ impl Proposer {
     }
 }
 
-/// Parts commands that need not be written together, so that no entry is larger than it has to be.
+/// Splits independent commands into entries of limited size.
 pub(crate) fn in_entries(commands: &[Command]) -> Vec<Vec<Command>> {
     entries(commands.to_vec(), size)
 }
 
-/// Parts writes, in their order, into entries of at most [`ENTRY`].
+/// Splits writes, in order, into entries of at most [`ENTRY`] bytes.
 fn entries<T>(writes: Vec<T>, size: impl Fn(&T) -> usize) -> Vec<Vec<T>> {
     let mut entries: Vec<Vec<T>> = Vec::new();
     let mut room = 0;
@@ -111,7 +110,7 @@ async fn propose(raft: &Raft<TypeConfig>, writes: Vec<Write>) {
         Ok(response) => (response.log_id.index, response.data.results.into_iter()),
         Err(error) => {
             for (_, answer) in writers {
-                // A writer that has given up needs no answer.
+                // The writer may have been cancelled.
                 drop(answer.send(refusal(&error)));
             }
             return;

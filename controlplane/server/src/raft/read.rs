@@ -1,4 +1,5 @@
-//! Linearizable reads: a quorum confirms who leads, and this server waits until it has applied what the leader had.
+//! Linearizable reads: a quorum confirms the leader, then this server waits until it has applied the leader's read
+//! index.
 
 use std::sync::Arc;
 
@@ -23,7 +24,7 @@ impl Node {
             let index = timeout(DEADLINE, async {
                 loop {
                     match self.read_index().await {
-                        // A read may be repeated whatever became of it.
+                        // Reads are always safe to retry.
                         Err(RaftError::NoLeader | RaftError::Leader(_)) => {
                             sleep(pauses.pause()).await;
                         }
@@ -62,7 +63,7 @@ impl Node {
             Err(OpenraftError::APIError(CheckIsLeaderError::ForwardToLeader(leader))) => {
                 Ok(Err(Leader(leader)))
             }
-            // openraft asks each member once; the caller asks again.
+            // openraft tries each member once, so let the caller retry.
             Err(OpenraftError::APIError(CheckIsLeaderError::QuorumNotEnough(_))) => {
                 Err(RaftError::NoLeader)
             }
@@ -71,16 +72,17 @@ impl Node {
     }
 }
 
-/// Returns the entry that a linearizable read must wait for, from the one that openraft says.
+/// Corrects openraft's choice of the entry that a linearizable read must wait for.
 ///
-/// A leader that was killed, and is back before anybody else is elected, leads on in its term. What it had acknowledged
-/// before is committed, but it does not know that any more, and openraft 0.9 takes the first entry of the term for the
-/// one to wait for. All that it may have acknowledged was in its log when it started.
+/// A leader that restarts before another is elected continues in the same term. It no longer knows that its
+/// acknowledged writes are committed, so openraft 0.9 only waits for the term's first entry. Waiting for the end of the
+/// log at startup covers all those writes.
 fn read_log_id(
     said: Option<LogId<MemberId>>,
     end_at_start: Option<LogId<MemberId>>,
 ) -> Option<LogId<MemberId>> {
-    // Of another term, the first entry of this one comes after all that is committed; and what was there may be gone.
+    // In a new term, the first entry already follows every committed entry, and the old end of the log may have been
+    // truncated.
     let same_term =
         |end: &LogId<MemberId>| said.is_some_and(|said| said.leader_id == end.leader_id);
     said.max(end_at_start.filter(same_term))
@@ -98,7 +100,7 @@ mod tests {
         // The first entry of its term was the 10th, and it had acknowledged up to the 90th.
         assert_eq!(read_log_id(entry(2, 10), entry(2, 90)), entry(2, 90));
         assert_eq!(read_log_id(entry(2, 95), entry(2, 90)), entry(2, 95));
-        // Elected anew: the end of the log of then may have been replaced.
+        // After a new election, the old end of the log may have been replaced.
         assert_eq!(read_log_id(entry(3, 80), entry(2, 90)), entry(3, 80));
         assert_eq!(read_log_id(None, None), None);
     }

@@ -17,7 +17,7 @@ impl Node {
         let entries: AppendEntriesRequest<TypeConfig> = question(request)?;
         self.elections.hear_from(&entries.vote);
         let appended = self.raft.append_entries(entries).await;
-        // A deposed leader is no leader.
+        // Only a successful append resets the election timer, so a deposed leader cannot.
         if let Ok(AppendEntriesResponse::Success | AppendEntriesResponse::PartialSuccess(_)) =
             &appended
         {

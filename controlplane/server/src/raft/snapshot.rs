@@ -1,5 +1,5 @@
-//! A snapshot as a file: a checksum, then meta data and state. Written beside the old one and
-//! renamed over it, so that there is always one that is whole.
+//! The snapshot file: a checksum, then metadata and state. It is replaced by an atomic rename, so it is always
+//! complete.
 
 use std::fs;
 use std::io::{self, Write};
@@ -31,7 +31,7 @@ pub(crate) enum SnapshotError {
     Encode(#[from] msgpack::EncodeError),
 }
 
-/// A snapshot in memory: where it stands in the log, and the encoded state.
+/// A snapshot in memory: its log position and the encoded state.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub(crate) struct StoredSnapshot {
     pub(crate) meta: SnapshotMeta<MemberId, BasicNode>,

@@ -27,7 +27,7 @@ use crate::blocking::blocking;
 /// The last entry of the snapshot on disk. The lock is held while a snapshot is stored.
 type SnapshotEnd = Mutex<watch::Sender<Option<LogId<MemberId>>>>;
 
-/// The applied state. Readers see it through the `watch` channel, whole and immutable.
+/// The applied state. Readers get immutable snapshots through a `watch` channel.
 #[derive(Debug)]
 pub(crate) struct StateMachine {
     directory: PathBuf,
@@ -133,7 +133,7 @@ fn apply_proposal(
         }
         for event in events {
             let version = state.version;
-            // Thousands may come in a second, and the action log tells of each task.
+            // There can be thousands of task events per second, and the action log already records them.
             match event {
                 Event::TaskStarted(..) | Event::TaskStatusChanged(..) | Event::TaskForgotten(_) => {
                     debug!(?event, version, "applied");
@@ -265,7 +265,7 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
     }
 }
 
-/// Encodes and stores one consistent state while the machine goes on.
+/// Encodes and stores a consistent state while the state machine keeps applying entries.
 #[derive(Debug)]
 pub(crate) struct SnapshotBuilder {
     directory: PathBuf,

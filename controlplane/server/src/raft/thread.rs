@@ -1,5 +1,5 @@
-//! Raft's own thread. Thousands of sessions may wait for the server's thread at once; a leader whose heartbeats waited with them
-//! would be deposed, and the sessions would do the same to the next one.
+//! A dedicated thread for raft. Thousands of sessions can queue on the server's thread. If heartbeats queued behind
+//! them, the leader would be deposed, and the same load would then depose its successor.
 
 use std::io;
 
@@ -8,7 +8,7 @@ use tokio::runtime::{Builder, Handle, Runtime};
 /// For the log, the state machine, and a snapshot that is built while another is read.
 const BLOCKING_THREADS: usize = 4;
 
-/// What runs on it ends when this is dropped.
+/// Dropping this cancels all tasks on the thread.
 #[derive(Debug)]
 pub(super) struct Thread {
     pub(super) handle: Handle,
@@ -32,7 +32,7 @@ impl Thread {
 
 impl Drop for Thread {
     fn drop(&mut self) {
-        // A task may not wait for a runtime to end.
+        // An async task must not block on a runtime's shutdown.
         if let Some(runtime) = self.runtime.take() {
             runtime.shutdown_background();
         }

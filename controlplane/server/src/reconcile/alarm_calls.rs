@@ -1,7 +1,7 @@
-//! Makes the calls that alarms owe.
+//! Makes alarms' pending webhook calls.
 //!
-//! A call is struck off after it was made, so the next leader may repeat it; its `Id` stays the same. One URL gets the
-//! changes of one alarm in their order.
+//! A call is marked finished after it is made, so the next leader may repeat it with the same `Id`. Each URL receives
+//! an alarm's transitions in order.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -49,7 +49,7 @@ pub(super) async fn run<L: Log>(log: Arc<L>, reign: Arc<Reign>, client: sealed_u
     }
 }
 
-/// Makes a call and strikes it off; returns its alarm and its URL.
+/// Makes a call and marks it finished. Returns the alarm name and URL.
 async fn make(
     log: &impl Log,
     client: &sealed_url::Client,
@@ -69,7 +69,7 @@ async fn make(
         "NewStateValue": state,
         "NewStateReason": transition.reason,
         "StateChangeTime": humantime::format_rfc3339_millis(time).to_string(),
-        // What the incoming webhooks of chat services show.
+        // The field that chat services' incoming webhooks display.
         "text": webhook::escape_chat(&format!("{state}: {name}: {}", transition.reason)),
     });
     let outcome = deliver(client, &call.url, &body)
@@ -84,7 +84,7 @@ async fn make(
         outcome,
         at: clock::now(),
     };
-    // A rejection means that the call is struck off already.
+    // A rejection means that the call is already marked finished.
     while let Err(error) = log.write(finish.clone()).await {
         warn!(alarm = name, %error, "cannot note that a call was made; trying again");
         sleep(SELDOM).await;
@@ -92,7 +92,8 @@ async fn make(
     (name, call.url)
 }
 
-/// Returns a line for the alarm's history either way. It names the host alone: the rest of a URL is often a secret.
+/// Both `Ok` and `Err` hold a line for the alarm's history. It only includes the host, because the rest of a URL is
+/// often secret.
 async fn deliver(client: &sealed_url::Client, url: &str, body: &Value) -> Result<String, String> {
     if url.starts_with("arn:") {
         return Err(format!(

@@ -17,9 +17,9 @@ use tokio_util::task::AbortOnDropHandle;
 use crate::effects::automation::authorize;
 use crate::{clock, sealed_url};
 
-/// After IN_PROGRESS, unless the answer names another time; as in ECS.
+/// The default delay after IN_PROGRESS, as in ECS.
 const CALL_BACK_SECONDS: u64 = 30;
-/// So many calls in a row without a usable answer fail the hook.
+/// The hook fails after this many consecutive calls without a usable response.
 const MOST_ATTEMPTS: u32 = 3;
 const RETRY_AFTER: Duration = Duration::from_secs(5);
 
@@ -114,7 +114,7 @@ impl Call {
 }
 
 async fn ask(client: &sealed_url::Client, url: &str, mut event: Value) -> Result<(), String> {
-    // The answer is not repeated: whoever reads events may not be meant to read that URL.
+    // Omit the response body: users who can read events may not be allowed to read that URL.
     let unfit = |_| {
         "the answer is not JSON with the hookStatus SUCCEEDED, FAILED or IN_PROGRESS".to_owned()
     };

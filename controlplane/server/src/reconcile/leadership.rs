@@ -23,7 +23,7 @@ use unrest::Unrest;
 const FIRST_PAUSE: Duration = Duration::from_millis(50);
 const LONGEST_PAUSE: Duration = Duration::from_secs(1);
 
-/// Follows the leadership until `stop`, on a task of `tasks`.
+/// Spawns a task on `tasks` that follows leadership changes until `stop` is cancelled.
 pub(crate) fn follow<L: Log>(
     log: &Arc<L>,
     config: &Arc<Config>,
@@ -40,7 +40,7 @@ pub(crate) fn follow<L: Log>(
         let mut leadership = log.leadership();
         let mut unrest = Unrest::default();
         loop {
-            // An election shows twice: there is no leader, then another one.
+            // Count each election once: it appears first as no leader, then as a new leader.
             if !matches!(leadership, Leadership::Elsewhere(None)) && unrest.grows(Instant::now()) {
                 warn!(
                     election_timeout = ?config.election_timeout,
@@ -69,7 +69,7 @@ pub(crate) fn follow<L: Log>(
     reigns
 }
 
-/// Leads until another server does; returns who leads then, or `None` at the end of this server.
+/// Runs one leader term. Returns the next leadership, or `None` on shutdown.
 async fn reign<L: Log>(
     log: &Arc<L>,
     config: &Arc<Config>,
@@ -78,7 +78,8 @@ async fn reign<L: Log>(
     current: &watch::Sender<Option<Arc<Reign>>>,
     stop: &CancellationToken,
 ) -> Option<Leadership> {
-    // Sessions hand out the control plane's name: there are none before it has one, nor before a restore is finished.
+    // Accept no sessions until the control plane has an identity, which sessions distribute, and any restore has
+    // finished.
     tokio::select! {
         biased;
         next = moved(&**log, leadership, stop) => return next,
@@ -113,9 +114,9 @@ async fn moved(log: &impl Log, known: &Leadership, stop: &CancellationToken) -> 
     }
 }
 
-/// The first leader of all gives the control plane its name; every later one finds it there.
+/// Creates the control plane's identity, unless an earlier leader did.
 async fn name_control_plane(log: &impl Log, config: &Config) {
-    // Without jitter: only one server leads, so there is no herd to spread.
+    // No jitter is needed, because only the leader retries.
     let mut pause = FIRST_PAUSE;
     loop {
         let named = async {
@@ -134,7 +135,7 @@ async fn name_control_plane(log: &impl Log, config: &Config) {
                 any_region: config.any_region,
                 home_region: None,
             };
-            // A rejection means that another leader was faster: it has a name.
+            // A rejection means that another leader already created the identity.
             drop(log.write(Command::NameControlPlane(identity)).await?);
             Ok::<_, Box<dyn std::error::Error + Send + Sync>>(())
         };

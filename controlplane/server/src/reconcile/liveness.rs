@@ -1,4 +1,4 @@
-//! Notices who has fallen silent: agents get no new tasks, load balancers are no longer waited for.
+//! Detects heartbeat timeouts. Silent agents get no new tasks, and silent load balancers are no longer waited for.
 
 use roadstead_core::state::container_instance::InstanceStatus;
 use roadstead_core::{ClusterState, Command};
@@ -15,7 +15,7 @@ pub(super) fn decide(state: &ClusterState, reign: &Reign, config: &Config) -> Ve
         .filter(|instance| instance.status != InstanceStatus::Inactive)
         .filter_map(|instance| {
             let connected = presence.agent_silence(&instance.id) < config.agent_timeout;
-            // Only an agent that has spoken to this leader can be found connected again.
+            // Only mark an agent connected again if it has a session with this leader.
             let changed = connected != instance.agent_connected
                 && (!connected || presence.agent(&instance.id).is_some());
             changed.then(|| Command::SetAgentConnected {

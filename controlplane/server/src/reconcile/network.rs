@@ -1,4 +1,4 @@
-//! Keeps the task network true: turns probes into links, and gives each agent its view.
+//! Reconciles the task network: derives links from probe results and sends each agent its view.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -15,11 +15,11 @@ use crate::leader::Reign;
 use crate::network::Views;
 use crate::raft::log::Log;
 
-/// Changes that come together go out together.
+/// Coalesces bursts of changes.
 const SHORTEST_PAUSE: Duration = Duration::from_millis(20);
-/// A pass is followed by a pause of so many times its length, so views take a quarter of a core at most.
+/// The pause after a pass, as a multiple of its duration. Limits view building to a quarter of a core.
 const PAUSE_FACTOR: u32 = 3;
-/// A silent load balancer stays in its security groups for so long.
+/// How long a silent load balancer stays in its security groups.
 const TRUSTED_WHILE_SILENT: Duration = Duration::from_hours(24);
 
 pub(super) fn decide(state: &ClusterState, reign: &Reign, links: &mut Judge) -> Vec<Command> {
@@ -39,7 +39,7 @@ pub(super) async fn issue_views<L: Log>(log: Arc<L>, reign: Arc<Reign>) {
     let mut issued = None;
     let passes = async {
         loop {
-            // In this order: an agent's first view is not older than its registration, and no view is older than it says.
+            // Read the state last, so that no view predates its agent's registration or its own timestamp.
             let (began, now, agents) = (Instant::now(), clock::now(), reign.network.agents());
             let state = Arc::clone(&newest.borrow_and_update());
             let silent = targets::silent_nodes(&state, &reign);

@@ -1,5 +1,5 @@
-//! Forgets what ended long ago: stopped tasks, deleted services and task definitions, deregistered instances, and the secrets and volumes
-//! that nobody has recovered.
+//! Removes expired records: stopped tasks, deleted services and task definitions, deregistered instances, and secrets
+//! and volumes past their recovery period.
 
 use std::time::Duration;
 
@@ -12,10 +12,10 @@ use tokio::time::Instant;
 use crate::clock;
 use crate::leader::Reign;
 
-/// All tasks are looked at so often within the retention: there may be a million.
+/// Full task scans per retention period. Limited because there may be a million tasks.
 const LOOKS_AT_TASKS: u32 = 60;
 
-/// What the passes of one reign remember.
+/// State kept between passes during one leader term.
 #[derive(Debug, Default)]
 pub(super) struct Reaper {
     looked_at_tasks: Option<Instant>,
@@ -88,8 +88,8 @@ fn forget(
         .filter(|service| is_over(service.primary().updated_at))
         .map(|service| service.id.clone())
         .collect();
-    // An agent that still asks must go on to hear that its instance was deregistered: forgotten, it
-    // would be taken for a new one.
+    // Keep a deregistered instance while its agent still connects. Otherwise the agent would register as a new
+    // instance.
     let container_instances: Vec<_> = state
         .container_instances
         .values()

@@ -1,6 +1,6 @@
-//! Keeps alarms true to their metrics, and desired counts to their policies and scheduled actions.
+//! Evaluates alarms, and applies scaling policies and scheduled actions to desired counts.
 //!
-//! A pass may read a week of points for each of its alarms. It runs on another thread, so that raft and the API do not wait.
+//! A pass may read a week of data points per alarm. It runs on another thread to avoid blocking raft and the API.
 
 mod targets;
 mod timetable;
@@ -53,7 +53,7 @@ fn is_of_a_policy(command: &Command) -> bool {
     matches!(command, Command::ScaleService { change, .. } if change.base.is_some())
 }
 
-/// What lasts from one pass to the next.
+/// State kept between passes.
 #[derive(Debug, Default)]
 struct Passes {
     /// The rules were read from the documents of this state, and checked against its authors and roles.

@@ -10,7 +10,7 @@ use crate::launch::scheduled;
 
 pub(super) fn decide(state: &ClusterState) -> Vec<Command> {
     let now = clock::now();
-    // Many are due at the full hour: each is placed in the room that those before it leave.
+    // Many schedules are due on the hour. Use a scratch state so that each placement accounts for the earlier ones.
     let mut scratch = state.clone();
     let mut commands = Vec::new();
     for (id, schedule) in &state.schedules {
@@ -25,7 +25,7 @@ pub(super) fn decide(state: &ClusterState) -> Vec<Command> {
         let Some(mut run) = schedule.decide(state, now, place) else {
             continue;
         };
-        // A refused run is over, while a run without room waits.
+        // An unauthorized run fails, while a run that lacks capacity waits.
         run.tasks = refusal.map_or(run.tasks, Err);
         if let Err(why) = &run.tasks {
             warn!(cluster = %id.cluster, schedule = id.name, why, "a schedule is due and starts no task");

@@ -1,8 +1,8 @@
-//! Keeps every service at its desired count, and its rollouts going.
+//! Maintains each service's desired count and advances its rollouts.
 //!
-//! A pass looks at the services that something has happened to since the last one, and at those that wait for time or
-//! room. What has happened is read from the two snapshots, which share all that is the same: a control plane with fifty
-//! thousand quiet tasks does not look at each of them for every report.
+//! A pass only examines services that changed since the previous pass, and those waiting for a timer or capacity.
+//! Changes are found by diffing two snapshots that share unchanged data, so a report does not cause a scan of 50,000
+//! idle tasks.
 
 use roadstead_core::deployment::analysis::Comparison;
 use roadstead_core::deployment::{self, Outside, Reported, Rest, Resting, Turns};
@@ -16,7 +16,7 @@ use super::TICK;
 use crate::leader::Reign;
 use crate::{clock, id};
 
-/// What the passes of one reign remember.
+/// State kept between passes during one leader term.
 #[derive(Debug, Default)]
 pub(super) struct Passes {
     resting: Resting,
@@ -44,7 +44,7 @@ impl Passes {
     }
 }
 
-/// Holds every deployment against its alarms and against what the load balancers report.
+/// Checks every deployment against its alarms and the load balancers' reports.
 pub(super) fn monitor(state: &ClusterState, reign: &Reign) -> Vec<Command> {
     let now = clock::now();
     let services = state.services.values();
@@ -65,7 +65,7 @@ pub(super) fn provisioning(
     commands
 }
 
-/// Many tasks come of age one shortly after the other: one look for those of a tick.
+/// Delays a wake-up by at least one tick, to coalesce task timers that expire close together.
 fn at_a_tick(rest: Rest, now: Timestamp) -> Rest {
     match rest {
         Rest::Until(until) => Rest::Until(until.max(now.after(TICK))),

@@ -1,7 +1,7 @@
-//! Wakes the sessions of the agents whose tasks have changed, so that a write does not wake all of them.
+//! Wakes only the sessions of agents whose tasks changed.
 //!
-//! An agent is told all its tasks each time. When very many change or connect at once, the agents take turns, and each hears of
-//! several changes in one message.
+//! Each update contains all of an agent's tasks. When many agents change or connect at once, they take turns, and each
+//! receives several changes in one message.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -12,17 +12,17 @@ use tokio::time::{Instant, sleep};
 use crate::leader::Reign;
 use crate::raft::log::Log;
 
-/// When sessions with so many tasks are woken, the next ones wait for a pause.
+/// Pause after waking sessions with this many tasks in total.
 const TASKS_AT_ONCE: usize = 2_000;
-/// A message and its answer cost as much as so many tasks in them.
+/// The fixed cost of a message and its response, expressed in tasks.
 const TASKS_PER_MESSAGE: usize = 10;
-/// The pause is twice as long as those sessions have kept the server's thread, within these bounds. So reports, heartbeats and
-/// requests have most of it, on a slow host too.
+/// Bounds on the pause, which is twice the time that the woken sessions spent on the server's thread. This leaves most
+/// of the thread for reports, heartbeats and requests, even on a slow host.
 const PAUSES: (Duration, Duration) = (Duration::from_millis(25), Duration::from_secs(1));
 
 pub(super) async fn wake<L: Log>(log: Arc<L>, reign: Arc<Reign>) {
     let (mut newest, presence) = (log.watch(), &reign.presence);
-    // A session that is older than this loop has asked for its turn.
+    // Sessions that opened before this loop started are already queued.
     let mut before = Arc::clone(&newest.borrow());
     let passes = async {
         loop {

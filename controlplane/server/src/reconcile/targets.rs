@@ -10,8 +10,8 @@ use roadstead_core::{ClusterState, Command, verdict};
 use crate::clock;
 use crate::leader::Reign;
 
-/// A load balancer reports every second. When one has left out two reports, the others judge without it; the tasks of a host
-/// that is lost together with its load balancer are then replaced as soon as those of any other.
+/// Load balancers report every second, and one that misses two reports is ignored. A host that fails together with its
+/// load balancer then has its tasks replaced as quickly as any other.
 const SILENT: Duration = Duration::from_millis(2_500);
 
 pub(super) fn decide(state: &ClusterState, reign: &Reign) -> Vec<Command> {

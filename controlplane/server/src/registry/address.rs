@@ -1,4 +1,5 @@
-//! The addresses of the registry. The state learns each one that is used, so that it knows which names in task definitions are its own.
+//! The registry's addresses. Each address in use is recorded in the state, to recognize this registry's images in task
+//! definitions.
 
 use std::net::{Ipv4Addr, SocketAddr};
 
@@ -10,7 +11,8 @@ use super::Registry;
 use crate::error::Refusal;
 
 impl Registry {
-    /// Returns the address for the names of a caller's images. `used` is the one by which the caller has come.
+    /// Returns the registry address to put in a caller's image names. `used` is the address that the caller connected
+    /// to.
     pub(crate) async fn address(&self, caller: &Principal, used: &str) -> Result<String, Refusal> {
         let state = self.node.newest();
         if let Some(address) = &state.registry.settings.address {
@@ -26,7 +28,7 @@ impl Registry {
         Ok(address)
     }
 
-    /// Notes the address by which a caller pushes.
+    /// Records the address that a caller pushes to.
     pub(crate) async fn note_address(&self, caller: &Principal, used: &str) -> Result<(), Refusal> {
         let state = self.node.newest();
         match self.believed(&state, caller, used) {
@@ -35,7 +37,8 @@ impl Registry {
         }
     }
 
-    /// A client writes its own `Host`. Only an operator may bring a new one, or anybody who can push could claim `docker.io`.
+    /// Validates the client-controlled `Host`. Only operators may add an address. Otherwise anyone with push access
+    /// could claim `docker.io`.
     fn believed(&self, state: &ClusterState, caller: &Principal, used: &str) -> Option<String> {
         let mut used = used.to_ascii_lowercase();
         if used.starts_with("api.ecr.") && used.ends_with(".amazonaws.com") {
@@ -76,7 +79,7 @@ impl Registry {
         names.map(|name| self.at_port(&name)).collect()
     }
 
-    /// Returns the address of this server's registry for one of its host's names; nothing where it does not listen.
+    /// Appends the registry's port to `host`. Returns an empty string if the registry is not listening.
     pub(crate) fn at_port(&self, host: &str) -> String {
         self.listening
             .get()

@@ -1,4 +1,5 @@
-//! The registry for agents. They pull with their certificates and by the port of their sessions, so a host needs no password for it.
+//! The registry API for agents. They pull over their session port with their certificates, so hosts need no registry
+//! password.
 
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -29,11 +30,10 @@ use crate::access::caller;
 use crate::clock;
 use crate::error::Refusal;
 
-/// Serves agents.
 #[derive(Debug, Clone)]
 pub(crate) struct ForAgents(pub(crate) Arc<Registry>);
 
-/// Returns what the agent of a host has to know of images.
+/// Returns the registry settings and prefetches for a host's agent.
 pub(crate) fn desired_images(state: &ClusterState, host: &ContainerInstanceId) -> DesiredImages {
     let settings = &state.registry.settings;
     let prefetches = state.services.values().filter_map(|service| {
@@ -71,7 +71,7 @@ impl ForAgents {
             return Ok(None);
         };
         let mut state = self.0.pull_through(state, &name).await?;
-        // Images move here from ECR one by one.
+        // Images can be migrated from ECR individually.
         let is_here = state
             .repository(&name.repository)
             .is_ok_and(|contents| contents.image(&name.reference).is_ok());
@@ -114,7 +114,7 @@ impl ForAgents {
         Ok(Some(digest.clone()))
     }
 
-    /// A blob never changes, so a state that has it is new enough.
+    /// Blobs are immutable, so a stale read is fine if it finds the blob.
     async fn blob(&self, digest: &str) -> Result<(Digest, Blob), Refusal> {
         let (digest, mut state) = (digest.parse()?, self.0.node.newest());
         if state.registry.blob(&digest).is_err() {
@@ -159,7 +159,7 @@ impl ImageSources for ForAgents {
             Ok(digest) => Ok(Response::new(ResolveImageResponse {
                 digest: digest.map(|digest| digest.to_string()),
             })),
-            // After any other failure of a cache, an agent asks the upstream registry itself.
+            // After any other cache error, the agent falls back to the upstream registry.
             Err(Refusal::Rejected(Rejection {
                 exception: Exception::OperationNotPermitted,
                 message,
@@ -189,7 +189,7 @@ impl ImageSources for ForAgents {
         holders.retain(|member| {
             blob.copies.contains(&Location::Server(member.id)) && !self.0.peers.is_away(member.id)
         });
-        // The leader has other work.
+        // Prefer followers, because the leader is busier.
         holders.sort_by_key(|member| member.leads);
         let source = BlobSource {
             neighbour: neighbour.map(|at| at.to_string()),
@@ -242,7 +242,7 @@ impl ImageSources for ForAgents {
             host: instance.id.clone(),
             error: error.map(|error| format!("{error:.1024}")),
         };
-        // The report names no cluster, and the host may be lent to several.
+        // The report does not name a cluster, and several clusters may share the host.
         let state = self.0.node.newest();
         let mut services = state.services.values();
         let Some(service) = services.find(|one| {
@@ -258,7 +258,7 @@ impl ImageSources for ForAgents {
             change: DeploymentChange::Prefetch(report),
             at: clock::now(),
         };
-        // A rejection says that the deployment waits no longer.
+        // A rejection means that the deployment is no longer waiting.
         let is_taken = self.0.node.write(command).await?.is_ok();
         let awaited = desired_images(&self.0.node.newest(), &instance.id).prefetches;
         Ok(Response::new(ReportPrefetchResponse {

@@ -1,4 +1,4 @@
-//! Keeps a blob on two servers or in the bucket, and reads it from wherever it is.
+//! Stores blobs on two servers or in the bucket, and reads them from any copy.
 
 use std::io;
 use std::ops::Range;
@@ -19,13 +19,13 @@ use super::{Registry, unavailable};
 use crate::disk;
 use crate::error::Refusal;
 
-/// As in ECR, about.
+/// Roughly ECR's limit.
 const LARGEST_BLOB: u64 = 50 << 30;
-/// A source that sends nothing for so long has failed.
+/// The idle timeout for reads from a source.
 const SILENCE: Duration = Duration::from_secs(30);
 
 impl Registry {
-    /// Makes a draft a blob that outlives this server.
+    /// Stores a draft as a blob that survives the loss of this server.
     pub(super) async fn keep(&self, draft: Draft) -> Result<Digest, Refusal> {
         let (digest, size) = (Digest::of_hex(&draft.hex)?, draft.size);
         let state = self
@@ -60,7 +60,7 @@ impl Registry {
         Ok(digest)
     }
 
-    /// Does the same with bytes in memory.
+    /// Like `keep`, for bytes in memory.
     pub(crate) async fn keep_bytes(&self, bytes: Bytes) -> Result<Digest, Refusal> {
         let draft = self
             .receive(bytes.len() as u64, stream::iter([Ok(bytes)]).boxed())
@@ -101,14 +101,14 @@ impl Registry {
             .await
     }
 
-    /// Writes at most so many bytes into a draft.
+    /// Writes at most `size` bytes into a draft.
     pub(super) async fn receive(&self, size: u64, chunks: Chunks) -> Result<Draft, Refusal> {
         check_size(size)?;
         self.check_room(size)?;
         let (mut left, directory) = (size, self.config.data_dir.clone());
         let bounded = chunks.map(move |chunk| {
             let chunk = chunk?;
-            // Others write to the disk too.
+            // Check again for each chunk, because other writers also use disk space.
             if !disk::has_room_for_images(&directory, 0) {
                 return Err(io::ErrorKind::StorageFull.into());
             }
@@ -169,7 +169,7 @@ impl Registry {
         Err(Rejection::new(Exception::LimitExceeded, message))
     }
 
-    /// Reads a range of a blob. A source that breaks off is replaced by the next one.
+    /// Reads a range of a blob, failing over to the next source on errors.
     pub(crate) fn read(
         self: &Arc<Self>,
         digest: &Digest,
@@ -241,15 +241,15 @@ impl Registry {
     }
 }
 
-/// A read of one blob, under way.
+/// An in-progress blob read.
 struct Reading {
     registry: Arc<Registry>,
     blob: BlobId,
-    /// What is left.
+    /// The remaining byte range.
     range: Range<u64>,
-    /// The best is the last.
+    /// The preferred source is last.
     sources: Vec<Location>,
-    /// Of the last source, once it has given something.
+    /// The stream from the last source, once it has returned data.
     open: Option<Chunks>,
     failures: Vec<String>,
 }
@@ -272,11 +272,11 @@ impl Reading {
                     self.range.start += chunk.len() as u64;
                     return Ok(Some((chunk, self)));
                 }
-                // What it has given so far may be wrong, so no other source can go on from here.
+                // The bytes already returned may be corrupt, so another source cannot resume from here.
                 Err(error) if was_open && error.kind() == io::ErrorKind::InvalidData => {
                     return Err(error);
                 }
-                // It has made progress, and may go on over a new connection.
+                // The source made progress, so retry it on a new connection.
                 Err(_) if was_open => {}
                 Err(error) => {
                     self.failures

@@ -1,6 +1,7 @@
-//! The pull-through cache. A tag costs the upstream registry a HEAD, which rate limits do not count, and a GET only when it has moved.
+//! The pull-through cache. Resolving a tag costs an upstream HEAD, which is exempt from rate limits, and a GET only if
+//! the tag changed.
 //!
-//! An image is fetched whole before its manifest is served, so it is complete here when the upstream registry is away.
+//! An image is fetched completely before its manifest is served, so it stays available during an upstream outage.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -27,12 +28,12 @@ use crate::clock;
 use crate::error::Refusal;
 use crate::store::document;
 
-/// For a question about a manifest, with its token. Then the cached image is served.
+/// The timeout for a manifest request, including its token. On timeout, the cached image is served.
 const MANIFEST_DEADLINE: Duration = Duration::from_secs(10);
 const BLOBS_AT_ONCE: usize = 3;
 const IMPORTS_AT_ONCE: usize = 64;
 
-/// The imports under way. Each goes on when its client gives up, and the client's next attempt joins it.
+/// Imports in progress. An import continues if its client disconnects, and a retry joins it.
 pub(super) type Imports =
     Mutex<BTreeMap<(String, Reference), Shared<BoxFuture<'static, Result<(), Fault>>>>>;
 
@@ -46,7 +47,7 @@ struct Upstream {
 #[derive(Deserialize)]
 struct Login {
     username: String,
-    /// ECR's name.
+    /// ECR calls this field `accessToken`.
     #[serde(alias = "accessToken")]
     password: String,
 }
@@ -155,7 +156,7 @@ impl Registry {
                 .write(document::replacement(&state, &new.name, &new)?)
                 .await?
             {
-                // Another import was faster.
+                // A concurrent import already created it.
                 Err(Rejection {
                     exception: Exception::Stale,
                     ..
@@ -195,7 +196,7 @@ impl Registry {
         digest: Digest,
         size: u64,
     ) -> Result<(), Refusal> {
-        // A blob of another repository is fetched again: to know its digest is no right to it.
+        // Fetch the blob even if another repository has it: knowing a digest does not grant access.
         let state = self.node.newest();
         if state
             .registry

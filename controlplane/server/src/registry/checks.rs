@@ -1,6 +1,7 @@
-//! Whether an image may start: by its signatures, and by what its scan has found.
+//! Checks an image's signatures and scan findings before it starts.
 //!
-//! An image that a service runs already always may. A new advisory or a new key must not keep a service from replacing its tasks.
+//! An image that a service already runs is always allowed, so that a new advisory or key cannot stop the service from
+//! replacing its tasks.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -17,11 +18,11 @@ use crate::error::Refusal;
 
 const SCAN_DEADLINE: Duration = Duration::from_mins(10);
 const BETWEEN_LOOKS: Duration = Duration::from_millis(200);
-/// So many signatures of one image are tried.
+/// Maximum number of signatures checked per image.
 const MOST_SIGNATURES: usize = 100;
 
 impl Registry {
-    /// Refuses an image that may not start, or of which that cannot be told.
+    /// Rejects an image that fails the checks or cannot be checked.
     pub(super) async fn check_may_start(
         self: &Arc<Self>,
         state: &Arc<ClusterState>,
@@ -87,7 +88,7 @@ impl Registry {
         }
     }
 
-    /// The signature of an index counts for its manifests.
+    /// An index's signature also covers its manifests.
     async fn is_signed(
         self: &Arc<Self>,
         state: &ClusterState,

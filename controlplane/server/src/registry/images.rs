@@ -1,4 +1,4 @@
-//! Takes the manifest that ends a push, and answers what a client asks before one.
+//! Handles manifest uploads, and the blob checks and mounts that precede them.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -14,7 +14,7 @@ use crate::clock;
 use crate::error::Refusal;
 
 impl Registry {
-    /// Takes a manifest from a client.
+    /// Stores a manifest pushed by a client.
     pub(crate) async fn push(
         &self,
         state: &ClusterState,
@@ -26,7 +26,7 @@ impl Registry {
             .await
     }
 
-    /// Gives a repository a blob that another one has.
+    /// Links a blob from another repository into this one.
     pub(crate) async fn mount(
         &self,
         state: &ClusterState,
@@ -39,7 +39,8 @@ impl Registry {
             .map(drop)
     }
 
-    /// Returns the size of a blob to a client that will not push it then. So it must stay until that client's manifest comes.
+    /// Returns a blob's size and keeps it from being collected before the manifest arrives, because the client will
+    /// skip uploading it.
     pub(crate) async fn promise(
         &self,
         state: &ClusterState,
@@ -57,7 +58,7 @@ impl Registry {
         Ok(size)
     }
 
-    /// Returns a blob of a repository. One whose servers are all away counts as absent, so that a push brings it back.
+    /// Returns a repository's blob. It counts as absent if all its servers are unreachable, so that a push restores it.
     pub(crate) fn reachable<'a>(
         &self,
         state: &'a ClusterState,
@@ -152,7 +153,7 @@ pub(super) fn for_push(state: &ClusterState, name: &str) -> Result<Repository, R
     }
 }
 
-/// Returns the bytes of an image's blobs, with those of its children.
+/// Returns the total size of an image's blobs in bytes, including its children's.
 pub(crate) fn size(state: &ClusterState, contents: &Contents, digest: &Digest) -> u64 {
     let own = contents.images.get(digest);
     let children = own

@@ -4,7 +4,6 @@ use roadstead_core::Rejection;
 use roadstead_core::registry::lifecycle::LifecyclePolicy;
 use roadstead_wire::{json, request};
 
-/// Reads a lifecycle policy.
 pub(crate) fn lifecycle_policy(text: &str) -> Result<LifecyclePolicy, Rejection> {
     let read = || {
         let policy: LifecyclePolicy = request::read(&json::parse(

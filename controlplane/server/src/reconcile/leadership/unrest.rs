@@ -1,21 +1,21 @@
-//! Notices that servers elect again and again: the network between them, or a host, is slower than they allow for.
+//! Detects leadership flapping, a sign that the network or a host is too slow for the election timeout.
 
 use std::time::Duration;
 
 use tokio::time::Instant;
 
-/// So many changes of the leadership within [`WHILE`] are no accident.
+/// This many leadership changes within [`WHILE`] count as flapping.
 const MANY: usize = 6;
 const WHILE: Duration = Duration::from_secs(60);
 
-/// The last changes of the leadership.
+/// Recent leadership changes.
 #[derive(Debug, Default)]
 pub(super) struct Unrest {
     changes: Vec<Instant>,
 }
 
 impl Unrest {
-    /// Takes a change in; returns whether there are many of late. Then it counts anew, so that it is said now and then.
+    /// Records a change and returns whether leadership is flapping. If so, resets the count to rate-limit the warning.
     pub(super) fn grows(&mut self, now: Instant) -> bool {
         self.changes.retain(|change| now - *change < WHILE);
         self.changes.push(now);

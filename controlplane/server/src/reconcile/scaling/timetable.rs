@@ -1,5 +1,5 @@
-//! Carries scheduled actions out. The write that gives a target its new bounds also marks the actions as done, so each
-//! time acts once.
+//! Runs scheduled scaling actions. One write both updates a target's bounds and marks the actions done, so each
+//! occurrence runs once.
 
 use std::collections::BTreeMap;
 
@@ -13,7 +13,7 @@ use tracing::warn;
 use crate::convert::count;
 use crate::store::document;
 
-/// The scheduled actions of one target. It holds while the documents are those that it was read from.
+/// The scheduled actions of one target. Valid until the source documents change.
 #[derive(Debug)]
 pub(crate) struct Timetable {
     target: ScalableTarget,
@@ -59,7 +59,8 @@ impl Timetable {
         service_of(&self.target.resource)
     }
 
-    /// Returns the commands for what is due. The count changes first: if the rest is lost, the actions are still due.
+    /// Returns the commands for due actions. The count changes first, so the actions remain due if the later commands
+    /// are lost.
     pub(crate) fn due(
         &self,
         state: &ClusterState,
