@@ -1,4 +1,4 @@
-//! What was acknowledged is there after kill -9, however often.
+//! Acknowledged writes survive repeated `kill -9`.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -26,7 +26,7 @@ async fn every_acknowledged_write_is_there_after_kill_9() -> anyhow::Result<()> 
             ecs.create_cluster(request).await?;
             acknowledged.insert(name);
         }
-        // In mid-write: this one may be there afterwards or not, and either is right.
+        // Kill the server during a write, which may or may not survive.
         let in_flight = tokio::spawn(async move {
             let name = Some(format!("in-flight-{round}"));
             ecs.create_cluster(CreateClusterRequest {

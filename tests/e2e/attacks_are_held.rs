@@ -1,4 +1,5 @@
-//! What attackers' tools find: slow clients hold nothing that others need (slowhttptest), and TLS has no weakness above low (testssl).
+//! Security scans: slow clients cannot starve other clients (slowhttptest), and TLS has no finding above low severity
+//! (testssl).
 
 use std::fs;
 use std::path::Path;
@@ -17,15 +18,16 @@ const DEADLINE: Duration = Duration::from_secs(30);
 /// A whole scan takes less than a minute on a quiet machine.
 const SCAN_DEADLINE: Duration = Duration::from_secs(240);
 const ATTACKERS: usize = 400;
-/// So long attackers hold on; a load balancer that let them would have them all until then.
+/// How long attackers keep their connections open unless the load balancer closes them.
 const PATIENCE: Duration = Duration::from_secs(60);
-/// Answers when it has the whole body of a request, however long that takes.
+/// A service that responds only after receiving the whole request body, with no timeout.
 const SERVICE: &str = "const [large, small] = [1 << 20, 10].map((size) => Buffer.alloc(size, 'x')); \
     const service = require('http').createServer((request, response) => \
     request.on('end', () => response.end(request.url.length > 1 ? large : small)).resume()); \
     service.requestTimeout = 0; service.listen(process.argv[2], '127.0.0.1');";
 
-/// Slow clients come; meanwhile others are served, and the slow ones lose their connections long before they give up.
+/// Runs a slow-client attack. Checks that other clients are served and that attackers are disconnected long before they
+/// give up.
 async fn is_held(path: &str, attack: &[&str]) -> anyhow::Result<()> {
     let folder = tempfile::tempdir()?;
     let (target, port, metrics) = (free_port()?, free_port()?, free_port()?);
@@ -39,7 +41,7 @@ async fn is_held(path: &str, attack: &[&str]) -> anyhow::Result<()> {
     let flags = [
         "--client-timeout",
         "3s",
-        // Of a service that gives attackers all that they ask for, on a machine that has other things to do.
+        // The service may be slow: it serves the attackers in full, and the machine may be busy.
         "--target-timeout",
         "5s",
         "--metrics",
@@ -66,7 +68,7 @@ async fn is_held(path: &str, attack: &[&str]) -> anyhow::Result<()> {
     })
     .await?;
     eventually(PATIENCE, "they have lost their connections", async || {
-        // Those of the others are fewer.
+        // The legitimate clients' connections stay below this threshold.
         Ok((front::connections(&page).await? < ATTACKERS / 4).then_some(()))
     })
     .await?;
@@ -95,13 +97,13 @@ async fn slow_readers() -> anyhow::Result<()> {
     .await
 }
 
-/// What it says of the certificate, which is ours and made for this test, and of headers, which are the application's.
+/// Matches findings about the test's own certificate and about headers, which are the application's responsibility.
 fn is_not_ours(id: &str) -> bool {
     id.starts_with("cert") || id == "security_headers"
 }
 
-/// A check that a scan may fail to make of any server: its client leaves as soon as the handshake is over, and TLS 1.3
-/// sends tickets only after that (RFC 8446 section 4.6.1), so that now and then there is none to resume with.
+/// Matches a check that is flaky against any server. The scanner disconnects right after the handshake, but TLS 1.3
+/// sends tickets only afterwards (RFC 8446 section 4.6.1), so it sometimes has no ticket to resume with.
 fn is_a_race_of_the_scanner(id: &str) -> bool {
     id == "sessionresumption_ticket"
 }
@@ -132,7 +134,7 @@ async fn tls_has_no_weakness_above_low() -> anyhow::Result<()> {
         ])
         .arg(&findings)
         .arg(format!("127.0.0.1:{port}"))
-        // Or it warns that openssl lacks an engine for the ciphers of GOST, where it does.
+        // Suppresses a warning on systems where openssl has no GOST engine.
         .env("NO_ENGINE", "true")
         .current_dir(folder.path())
         .kill_on_drop(true)

@@ -1,4 +1,4 @@
-//! AWS's own clients against a server: nothing is changed for them but the endpoint.
+//! Runs AWS's own clients against a server, changing only the endpoint.
 
 use std::path::Path;
 use std::process::Command;
@@ -6,7 +6,7 @@ use std::process::Command;
 use anyhow::ensure;
 use roadstead_tests::{Cluster, binaries};
 
-/// Runs a program for which AWS is Roadstead.
+/// Runs a program with Roadstead as its AWS endpoint.
 fn run(program: &str, scripts: &[&str], arguments: &[&str]) -> anyhow::Result<()> {
     let own = Path::new(env!("CARGO_MANIFEST_DIR")).join("e2e/aws_clients");
     let directory = tempfile::tempdir()?;
@@ -39,7 +39,7 @@ fn an_sdk_manages_daemon_services_and_constraints() -> anyhow::Result<()> {
     run(binaries::python_with_boto3()?, &["daemons.py"], &[])
 }
 
-/// Each member of each request is sent once.
+/// Sends every field of every request once.
 #[test]
 fn members_are_taken_and_refused_as_the_guide_says() -> anyhow::Result<()> {
     run(binaries::python_with_boto3()?, &["members.py"], &[])

@@ -1,5 +1,5 @@
-//! A bad command line, file or value is refused by every command: with the exit code that `ctl --help` promises, an
-//! error that names what is wrong, and nothing changed.
+//! Every command rejects a bad command line, file or value. It exits with the code documented in `ctl --help`, names
+//! the problem, and changes nothing.
 
 use std::fs;
 
@@ -8,10 +8,10 @@ use roadstead_tests::Cluster;
 
 const UNKNOWN_ID: &str = "0123456789abcdef0123456789abcdef";
 
-/// The command line, its exit code, and what its error must name.
+/// The command line, the expected exit code, and text that the error must contain.
 type Case = (&'static str, i32, &'static str);
 
-/// What the control plane refuses, or what is wrong with a file.
+/// Requests that the control plane rejects, and invalid files.
 const REFUSED: &[Case] = &[
     ("cluster create not.a.name", 1, "clusterName"),
     ("cluster describe nowhere", 1, "nowhere"),
@@ -139,7 +139,7 @@ const REFUSED: &[Case] = &[
     ),
 ];
 
-/// What is wrong with the command line itself, or with a setting.
+/// Usage errors and invalid settings.
 const WRONG: &[Case] = &[
     ("cluster", 2, "Usage"),
     ("cluster list --everything", 2, "--everything"),

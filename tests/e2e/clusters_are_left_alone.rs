@@ -1,4 +1,4 @@
-//! What an operator needs who leaves a cluster alone for years: certificates, people, backups, recovery, upgrades and drills.
+//! Long-term operation of a cluster: certificates, users, backups, recovery, upgrades and drills.
 
 mod backups;
 mod certificates;

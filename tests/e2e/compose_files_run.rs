@@ -1,5 +1,5 @@
-//! A Compose file as tutorials have it, with a web application, a worker, Redis and PostgreSQL: it is applied, changed, and applied
-//! again under load. No request is lost, and only what has changed is replaced.
+//! Applies a typical Compose file (web application, worker, Redis and PostgreSQL), changes it, and applies it again
+//! under load. No request is lost, and only the changed services are replaced.
 
 use std::collections::BTreeMap;
 use std::fs;

@@ -1,4 +1,4 @@
-//! The console in a real browser. The stories are the scripts beside this file, and `browser.mjs` is what they share.
+//! Tests the console in a real browser. The scenarios are scripts that share the helpers in `browser.mjs`.
 
 use std::fs;
 use std::path::Path;

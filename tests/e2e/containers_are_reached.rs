@@ -1,4 +1,4 @@
-//! Commands in containers, their files, their ports and what they use, by `ctl` from outside.
+//! Access to containers through `ctl`: exec, file copy, port forwarding and resource usage.
 
 mod terminal;
 
@@ -19,7 +19,7 @@ use terminal::Terminal;
 const DEADLINE: Duration = Duration::from_secs(20);
 const SERVICE: &str = "box";
 
-/// A cluster with a service of one task, which serves a page on its own localhost alone.
+/// Starts a cluster with a one-task service that serves a page only on the task's localhost.
 async fn start() -> anyhow::Result<Cluster> {
     let mut cluster = Cluster::control_plane_alone().await?;
     cluster.add_agent(&[]).await?;
@@ -80,7 +80,7 @@ fn succeeds(cluster: &Cluster, arguments: &[&str]) -> anyhow::Result<String> {
     Ok(String::from_utf8(output.stdout)?)
 }
 
-/// `ctl` with everything but its ends.
+/// Builds a `ctl` command, leaving stdin, stdout and stderr to the caller.
 fn ctl(cluster: &Cluster, arguments: &[&str]) -> Command {
     let mut command = Command::new(binaries::ctl());
     command
@@ -192,7 +192,7 @@ async fn a_command_ends_with_its_client(cluster: &Cluster) -> anyhow::Result<()>
     )
     .stdout(Stdio::null())
     .spawn()?;
-    // The client's own line has it too.
+    // Match exactly, because the client's command line also contains the command.
     let inside = || {
         anyhow::Ok(
             processes(command)?
@@ -229,7 +229,7 @@ async fn a_terminal_is_a_terminal(cluster: &Cluster) -> anyhow::Result<()> {
     .await?;
     terminal.types("echo sleep''ing; sleep 86397\n")?;
     terminal.until("sleeping", DEADLINE)?;
-    // Ctrl-C ends what runs there, and nothing else.
+    // Ctrl-C interrupts only the foreground command in the container.
     terminal.types("\u{3}")?;
     terminal.types("echo code=$?\n")?;
     terminal.until("code=130", DEADLINE)?;
@@ -284,7 +284,7 @@ fn trees_are_copied(cluster: &Cluster) -> anyhow::Result<()> {
         fs::read_to_string(format!("{back}/renamed"))?,
         "echo hello\n"
     );
-    // Without what the kernel makes up: some of it cannot be read, and some never ends.
+    // Kernel-generated files are skipped: some are unreadable and some are infinite.
     let whole = cluster.directory().join("whole").display().to_string();
     let copied = cluster.ctl(&["cp", "box:/", &whole])?;
     let said = String::from_utf8(copied.stderr)?;
@@ -315,12 +315,12 @@ fn trees_are_copied(cluster: &Cluster) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Killed when a test fails in the middle.
+/// Kills the child on drop, so that a failing test does not leak it.
 struct Running(Child);
 
 impl Drop for Running {
     fn drop(&mut self) {
-        // It fails only when it has ended by itself.
+        // Fails only if the child has already exited.
         let _ = self.0.kill();
         let _ = self.0.wait();
     }
@@ -378,7 +378,7 @@ fn usage_is_shown(cluster: &Cluster) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// `aws ecs execute-command` brings a terminal, and tasks hear at 169.254.170.2 who they are.
+/// `aws ecs execute-command` opens a terminal, and tasks can read their metadata at 169.254.170.2.
 #[tokio::test]
 async fn aws_s_tools_reach_containers_and_these_know_their_task() -> anyhow::Result<()> {
     let cluster = start().await?;
@@ -391,7 +391,8 @@ async fn aws_s_tools_reach_containers_and_these_know_their_task() -> anyhow::Res
     cluster.finish().await
 }
 
-/// Services live by AWS's other clients as by `ctl`. `tests/setup.sh long` installs them; the AWS CLI may be there in two versions.
+/// AWS's other clients can manage a service's lifecycle as `ctl` does. `tests/setup.sh long` installs them. Two
+/// versions of the AWS CLI may be present.
 #[tokio::test]
 #[ignore = "takes a minute: `make test-long`"]
 async fn aws_s_clients_run_services() -> anyhow::Result<()> {

@@ -1,5 +1,5 @@
-//! PostgreSQL as docs/guides/database.md has it: its rows outlive deployments and the power of its host, a web application reads them, and
-//! a migration that fails stops the deployment.
+//! Runs PostgreSQL as described in docs/guides/database.md. Its rows survive deployments and a host power loss, a web
+//! application reads them, and a failed migration stops the deployment.
 
 use std::fs;
 use std::process::Command;
@@ -31,7 +31,7 @@ targetGroups: [{name: web, healthCheckPath: /health, healthCheckIntervalSeconds:
 loadBalancers: [{name: shop, listeners: [{port: PORT, targetGroup: web}]}]
 "#;
 
-/// Returns a file of the guide.
+/// Returns the named example file from the guide.
 fn example(name: &str) -> anyhow::Result<&'static str> {
     let begin = GUIDE.split_once(&format!("```yaml {name}\n"));
     let (example, _) = begin
@@ -67,7 +67,7 @@ fn succeed(cluster: &Cluster, script: &str) -> anyhow::Result<String> {
     run(cluster, script)?.map_err(|said| anyhow::anyhow!("{script}: {said}"))
 }
 
-/// Waits until the web application says so.
+/// Waits until the web application responds with `expected`.
 async fn says(url: &Url, expected: &str) -> anyhow::Result<()> {
     eventually(DEADLINE, expected, async || {
         let answer = http::get(url, DEADLINE).await?.text();

@@ -1,4 +1,5 @@
-//! `ctl why` tells the chain from a command to the end of a task, and the action log outlives any server.
+//! `ctl why` traces a stopped task back to the command that caused it, and the action log survives the loss of any
+//! server.
 
 use std::fs;
 use std::path::Path;
@@ -21,7 +22,7 @@ fn printed(output: Output) -> anyhow::Result<String> {
     Ok(String::from_utf8(output.stdout)?)
 }
 
-/// Waits until a text has all these parts in this order, and returns it.
+/// Waits until the output of `read` contains all `parts` in order, and returns it.
 async fn until_told(
     parts: &[&str],
     read: impl Fn() -> anyhow::Result<String>,
@@ -139,7 +140,7 @@ async fn events_are_followed_through_a_failover_and_read_without_a_quorum() -> a
     let create = async |server, name: &str| {
         until_told(&[name], || ctl(server, &["cluster", "create", name])).await
     };
-    // Two of these are passed on to the leader, with their author.
+    // Two of these requests are forwarded to the leader, along with the caller's identity.
     for (server, name) in [(1, "default"), (2, "second"), (3, "third")] {
         create(server, name).await?;
     }

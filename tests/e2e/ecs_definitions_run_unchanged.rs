@@ -1,4 +1,4 @@
-//! A task definition that was written for Fargate runs as it stands, has an address of its own, and its log can be read.
+//! A Fargate task definition runs unchanged, its tasks get their own IP addresses, and their logs are readable.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -35,7 +35,7 @@ async fn behind_a_load_balancer_with_a_log() -> anyhow::Result<()> {
     let at = port.to_string();
     ctl(&[&listener[..], &["--port", &at, "--target-group", "poc"]].concat())?;
 
-    // Once as it stands, and once as an editor of Windows saves it.
+    // Register it as is, and as a Windows editor saves it (UTF-16 with BOM and CRLF).
     let plain = file(&cluster, "plain.json", DEFINITION.as_bytes())?;
     let lines = format!("\u{feff}{}", DEFINITION.replace('\n', "\r\n"));
     let wide: Vec<u8> = lines.encode_utf16().flat_map(u16::to_le_bytes).collect();

@@ -1,5 +1,5 @@
-//! `ctl apply` has everything be as a file says, and a second run finds nothing to do. `ctl task run --wait` is a step of
-//! a script.
+//! `ctl apply` makes the cluster match a file and is idempotent. `ctl task run --wait` can be used as a step in a
+//! script.
 
 use std::fs;
 use std::time::Duration;
@@ -39,7 +39,7 @@ services:
     mem_limit: 32m
 "#;
 
-/// Runs `ctl` and returns its exit code with all that it said.
+/// Runs `ctl` and returns its exit code and combined output.
 fn ctl(cluster: &Cluster, line: &str) -> anyhow::Result<(Option<i32>, String)> {
     let output = cluster.ctl(&line.split(' ').collect::<Vec<_>>())?;
     let said = [output.stdout, output.stderr].map(|one| String::from_utf8_lossy(&one).into_owned());

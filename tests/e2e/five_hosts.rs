@@ -1,4 +1,4 @@
-//! Three servers, two agents and a load balancer on five hosts: what they survive, and what traffic notices of it.
+//! Fault tolerance of three servers, two agents and a load balancer on five hosts, and the effect of faults on traffic.
 
 mod drain;
 mod https;

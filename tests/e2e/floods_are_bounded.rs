@@ -1,4 +1,4 @@
-//! What connections cost that come in their thousands and ask for nothing: memory that is bounded, and no answer of others.
+//! A flood of idle connections uses bounded memory and does not affect other clients.
 
 use std::fs;
 use std::time::Duration;
@@ -12,16 +12,16 @@ use tokio::net::TcpStream;
 use tokio::time::timeout;
 
 const DEADLINE: Duration = Duration::from_secs(30);
-/// An answer that could come would come sooner.
+/// Long enough to conclude that no response is coming.
 const A_WHILE: Duration = Duration::from_millis(500);
-/// So many that a buffer for each would be seen, and that all of them are there before the first has to shake hands.
+/// Large enough to reveal a per-connection buffer, and small enough to open before the first handshake times out.
 const FLOOD: usize = 500;
-/// The preface of HTTP/2 and the client's settings, which are none (RFC 9113 3.4).
+/// The HTTP/2 connection preface with an empty SETTINGS frame (RFC 9113 3.4).
 const HTTP2: &[u8] = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\0\0\0\x04\0\0\0\0\0";
-/// The beginning of a record of 512 bytes that begins a handshake (RFC 8446 5.1).
+/// The first bytes of a 512-byte TLS record containing a ClientHello (RFC 8446 5.1).
 const HALF_A_HANDSHAKE: &[u8] = b"\x16\x03\x01\x02\x00\x01\x00\x01\xfc\x03\x03";
 
-/// A load balancer that answers by itself, on one port without TLS and on one with it.
+/// A load balancer with fixed responses on one plaintext port and one TLS port.
 struct Answering {
     _folder: tempfile::TempDir,
     front: Process,
@@ -53,7 +53,7 @@ impl Answering {
         })
     }
 
-    /// Opens that many connections, each of which begins like this and goes no further.
+    /// Opens `FLOOD` connections that each send `beginning` and then stall.
     async fn flood(&self, port: u16, beginning: &[u8]) -> anyhow::Result<Vec<TcpStream>> {
         let mut flood = Vec::with_capacity(FLOOD);
         for _ in 0..FLOOD {
@@ -64,7 +64,7 @@ impl Answering {
         Ok(flood)
     }
 
-    /// Waits until it has so many connections.
+    /// Waits until the load balancer has exactly `count` connections.
     async fn has(&self, count: usize) -> anyhow::Result<()> {
         eventually(DEADLINE, &format!("{count} connections"), async || {
             let open = front::connections(&self.metrics).await?;
@@ -74,7 +74,7 @@ impl Answering {
         .await
     }
 
-    /// Returns its memory, in bytes: what it shares with others in parts (proc(5)).
+    /// Returns the load balancer's proportional set size (PSS) in bytes. See proc(5).
     fn memory(&mut self) -> anyhow::Result<usize> {
         let file = format!("/proc/{}/smaps_rollup", self.front.pid()?);
         let text = fs::read_to_string(&file)?;
@@ -91,7 +91,8 @@ impl Answering {
     }
 }
 
-/// Measured were 1.8, 12, 16, 5 and 18 KiB; the bounds are about twice that, and tell a leak or one more buffer from none.
+/// The measured costs were 1.8, 12, 16, 5 and 18 KiB. The bounds are at least twice that, and are meant to catch a leak
+/// or an extra buffer.
 #[tokio::test]
 async fn each_connection_of_a_flood_costs_little_memory() -> anyhow::Result<()> {
     for (kind, is_tls, beginning, most_kibibytes) in [
@@ -123,7 +124,7 @@ async fn each_connection_of_a_flood_costs_little_memory() -> anyhow::Result<()> 
     Ok(())
 }
 
-/// Those beyond the most wait in the kernel, and have their turn when others end.
+/// Connections over the limit wait in the kernel's backlog until others close.
 #[tokio::test]
 async fn no_more_connections_are_open_than_there_may_be() -> anyhow::Result<()> {
     const MOST: usize = 100;

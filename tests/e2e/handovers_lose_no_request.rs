@@ -1,4 +1,4 @@
-//! A load balancer is told to hand over: its successor has the next request, and no client notices.
+//! A load balancer hands over to a successor process, which serves new requests without clients noticing.
 
 mod alone;
 mod conversations;

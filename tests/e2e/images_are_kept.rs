@@ -1,6 +1,6 @@
-//! The registry in the cluster: real clients push to it, hosts pull from it, and it loses nothing that is in use.
+//! The built-in registry: real clients push to it, hosts pull from it, and images in use are never lost.
 //!
-//! The steps are functions in the Python files beside this one; `oci.py` is their client.
+//! The steps are functions in this module's Python files. `oci.py` is their registry client.
 
 use std::process::Command;
 use std::time::Duration;
@@ -12,11 +12,11 @@ use tempfile::TempDir;
 
 const DEADLINE: Duration = Duration::from_secs(60);
 
-/// Hosts of which the first are servers and the rest have agents.
+/// A cluster whose first `servers` hosts run servers and whose other hosts run agents.
 struct Site {
     hosts: Hosts,
     servers: usize,
-    /// The home of the steps.
+    /// The home directory for the steps.
     directory: TempDir,
 }
 

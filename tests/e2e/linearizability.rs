@@ -1,5 +1,5 @@
-//! Clients of all three servers write and read at once while servers are killed, cut off, deaf, mute and slow: what they
-//! saw can be put into one order in which each read returns the last write.
+//! Clients read and write concurrently through all three servers while servers are killed, partitioned in one or both
+//! directions, or slowed. The observed history must be linearizable.
 
 mod clients;
 mod register;
@@ -22,11 +22,11 @@ use self::clients::Clients;
 const SERVERS: [usize; 3] = [0, 1, 2];
 const REGISTERS: usize = 4;
 const DEADLINE: Duration = Duration::from_secs(30);
-/// The operations that succeed while a fault lasts, and before the next.
+/// How many operations must succeed during each fault, and again before the next.
 const BETWEEN: usize = 150;
-/// The same among sixty faults.
+/// Like `BETWEEN`, for the test with sixty faults.
 const BETWEEN_MANY: usize = 20;
-/// Runs the same faults once more; when they happen is another matter.
+/// Set this variable to replay a sequence of faults. Their timing is not reproduced.
 const SEED: &str = "ROADSTEAD_SEED";
 
 #[derive(Debug, Clone, Copy)]
@@ -37,9 +37,9 @@ enum Fault {
     Deafen,
     Mute,
     SlowDisk,
-    /// It and the next server do not hear each other, and both hear the third.
+    /// The victim and the next server cannot reach each other, but both can reach the third.
     Part,
-    /// It does not hear the next server, which hears it.
+    /// The victim receives nothing from the next server, but can still send to it.
     PartOneWay,
     Stop,
     BrokenDisk,
@@ -90,7 +90,7 @@ async fn fifty_kills_and_every_other_fault_cost_no_write_and_no_request() -> any
     hosts.start_load_balancer(5).await?;
     let web = Web::start(&hosts.client()?, 4).await?;
     let load = Load::start(Options::new(web.url_at(hosts[5].address())))?;
-    // A register has 5,000 values, so each round has registers of its own. Without a victim it is the leader.
+    // A register has only 5,000 values, so each round uses new registers. `None` makes the leader the victim.
     let mut rounds = vec![vec![(Fault::Kill, None); 5]; 10];
     rounds.extend(
         [Fault::Part, Fault::PartOneWay]
@@ -194,7 +194,7 @@ async fn what_clients_see_is_linearizable(
     let clients = Clients::start(&hosts, 0, REGISTERS).await?;
 
     for fault in choose(&mut random) {
-        // The leader half of the time: most is decided there.
+        // Pick the leader half of the time, since it makes most decisions.
         let mut victim = random.random_range(0..SERVERS.len());
         if random.random_bool(0.5) {
             victim = hosts.leader().await?;
@@ -216,7 +216,7 @@ async fn go_through(
     let disk = begin(hosts, fault, victim).await?;
     let begun = Instant::now();
     if !matches!(fault, Fault::KillAll) {
-        // More than were under way.
+        // More calls than were in flight when the fault began.
         clients.go_on(SERVERS.len() * REGISTERS + 1).await?;
         eprintln!(
             "{fault:?} on {victim}: calls succeed after {} ms",
@@ -321,7 +321,7 @@ async fn end(hosts: &mut Hosts, fault: Fault, victim: usize) -> anyhow::Result<(
             .host(victim)
             .role(Role::Server)?
             .signal(Signal::SIGCONT)?,
-        // A server that cannot write its log ends.
+        // A server exits if it cannot write its log.
         Fault::BrokenDisk => {
             let server = hosts.host(victim).role(Role::Server)?;
             assert!(!server.ended(DEADLINE).await?.success());

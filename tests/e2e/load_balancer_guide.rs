@@ -1,4 +1,4 @@
-//! Every example of docs/guides/load-balancer.md, and of the pages that it leads to, does what the page says.
+//! Checks every example in docs/guides/load-balancer.md and the pages that it links to.
 
 use std::net::TcpListener;
 use std::path::Path;
@@ -41,7 +41,7 @@ const GUIDE: &str = concat!(
     "\n",
     include_str!("../../docs/guides/load-balancer/differences.md"),
 );
-/// The ports that it takes on this host.
+/// The host ports that the guide uses.
 const PORTS: [&str; 8] = [
     "8000", "8443", "8022", "8444", "8445", "8446", "9464", "9465",
 ];
@@ -58,7 +58,7 @@ async fn carry_out(cluster: &Cluster, folder: &Path, example: &Example) -> anyho
         ensure!(same, "`{}` printed:\n{printed}", example.command);
         Ok(())
     };
-    // A look may be repeated until what was changed is in force; a change is made once.
+    // Read-only commands are retried until earlier changes take effect. Other commands run once.
     let looks = [
         "curl ",
         "ctl listener list",
@@ -77,13 +77,13 @@ async fn carry_out(cluster: &Cluster, folder: &Path, example: &Example) -> anyho
     .await
 }
 
-/// Returns the guide with free ports in the place of its own, which may be somebody's on this machine.
+/// Replaces the guide's ports, which may be in use on this machine, with free ones.
 fn on_free_ports(guide: &str) -> anyhow::Result<String> {
     let mut changed = guide.to_owned();
     for (number, told) in PORTS.iter().enumerate() {
         changed = changed.replace(told, &mark(number));
     }
-    // All of them at once, or two might be the same.
+    // Bind them all at once so that the ports are distinct.
     let listeners = PORTS.map(|_| TcpListener::bind("127.0.0.1:0"));
     for (number, listener) in listeners.into_iter().enumerate() {
         let free = listener?.local_addr()?.port().to_string();
@@ -92,12 +92,13 @@ fn on_free_ports(guide: &str) -> anyhow::Result<String> {
     Ok(changed)
 }
 
-/// What no port has in it.
+/// Returns a placeholder that cannot be mistaken for a port.
 fn mark(number: usize) -> String {
     format!("<port {number}>")
 }
 
-/// The load balancers that examples start and others end, with their successors. If one of those between fails, they must end too.
+/// Kills the load balancers started by examples, and their successors, if the test fails before the example that stops
+/// them.
 struct Alone<'a>(&'a Path);
 
 impl Drop for Alone<'_> {
@@ -105,7 +106,7 @@ impl Drop for Alone<'_> {
         for name in ["lb.pid", "small.pid"] {
             let pid = std::fs::read_to_string(self.0.join(name));
             if let Some(pid) = pid.ok().and_then(|text| text.trim().parse().ok()) {
-                // They are mostly gone already, if all went well.
+                // After a successful run they have usually exited already.
                 let _gone = killpg(Pid::from_raw(pid), Signal::SIGKILL);
             }
         }

@@ -1,4 +1,4 @@
-//! A load balancer writes down each request, also when its log is moved away, and says what it does not serve.
+//! A load balancer logs every request, even during log rotation, and reports listeners that it cannot serve.
 
 use std::fs;
 use std::net::TcpListener;
@@ -26,7 +26,7 @@ async fn sample(folder: &Path, port: u16) -> anyhow::Result<Process> {
     Ok(sample)
 }
 
-/// Returns how many lines a file has; an error if the last is not whole.
+/// Counts the JSON lines in a file. Fails if the last line is incomplete.
 fn lines(file: &Path) -> anyhow::Result<u64> {
     let text = fs::read_to_string(file)?;
     let number = text.lines().map(serde_json::from_str::<Value>);
@@ -112,7 +112,7 @@ async fn a_log_that_cannot_be_opened_yet_keeps_nobody_from_being_served() -> any
     Ok(())
 }
 
-/// Returns a listener of a table that answers by itself.
+/// Returns the table entry for a fixed-response listener.
 fn answering(port: u16) -> String {
     format!(
         "[[listener]]\nport = {port}\n[[listener.rule]]\nfixed_response = {{ status = 200, body = \"hello\" }}\n"
@@ -171,7 +171,7 @@ async fn a_taken_port_is_refused_and_status_says_which_one_was_taken_later() -> 
     let [taken, other] = ports.map(|address| address.port().to_string());
     let output = cluster.ctl(&["load-balancer", "create", "shop"])?;
     ensure!(output.status.success(), "{output:?}");
-    // There is no load balancer yet that could say anything.
+    // No load balancer is running yet to report the port conflict.
     let output = create_listener(&cluster, &taken)?;
     ensure!(output.status.success(), "{output:?}");
     cluster.add_load_balancer(&["--bind", "127.0.0.1"]).await?;

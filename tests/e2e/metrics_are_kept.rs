@@ -1,4 +1,4 @@
-//! What tasks use and serve is counted exactly, every client reads it, and it outlives a server.
+//! Task usage and request metrics are exact, are readable by every client, and survive the loss of a server.
 
 use std::fs;
 use std::path::Path;
@@ -66,7 +66,7 @@ async fn samples_outlive_the_leader_and_return_to_its_empty_store() -> anyhow::R
     hosts.finish().await
 }
 
-/// Returns the times at which the server on a host has samples of agents.
+/// Returns the timestamps of the agent samples stored by the server on `host`.
 fn samples(hosts: &mut Hosts, host: usize) -> anyhow::Result<Vec<Value>> {
     let query = "sum(count_over_time(roadstead_instance_memory_bytes[1s]))";
     let answer: Value = serde_json::from_str(

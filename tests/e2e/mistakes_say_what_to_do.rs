@@ -1,5 +1,7 @@
-//! What people get wrong in their first days, and what `ctl` says: each message names the thing, what was expected, and
-//! the next step. `UPDATE_EXPECT=1` writes them anew; they are to be read as who has just made the mistake.
+//! Common beginner mistakes and `ctl`'s errors for them. Each message names the problem, the expected input and the
+//! next step.
+//!
+//! `UPDATE_EXPECT=1` regenerates the snapshots. Review them from the view of a user who has just made the mistake.
 
 use std::fmt::Write as _;
 use std::fs;
@@ -8,7 +10,7 @@ use anyhow::ensure;
 use expect_test::expect_file;
 use roadstead_tests::Cluster;
 
-/// What is there when the mistakes are made.
+/// The resources that exist before each mistake.
 const PROJECT: &str = "
 services:
   - serviceName: web

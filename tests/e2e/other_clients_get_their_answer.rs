@@ -1,4 +1,5 @@
-//! Clients of other projects get the answer that a load balancer gives, whatever they are doing when it comes: curl, Python, OpenSSL.
+//! Third-party clients (curl, Python, OpenSSL) receive the load balancer's response, even if it arrives while they are
+//! still sending.
 
 use std::fs;
 use std::path::Path;
@@ -10,7 +11,7 @@ use roadstead_tests::front;
 use roadstead_tests::web::free_port;
 use tokio::process::Command;
 
-/// More than the buffers of both kernels hold, so that a client that is reset notices.
+/// Larger than the send and receive socket buffers combined, so that the client would notice a reset.
 const UPLOAD: usize = 20 * 1024 * 1024;
 
 const PYTHON_UPLOAD: &str = "import http.client, ssl, sys\n\
@@ -18,7 +19,7 @@ const PYTHON_UPLOAD: &str = "import http.client, ssl, sys\n\
     where.request('POST', '/', b'x' * int(sys.argv[2]))\n\
     print(where.getresponse().status)\n";
 
-/// Runs a program; returns both its outputs, whatever its exit code.
+/// Runs a program and returns its stdout and stderr, ignoring the exit code.
 async fn said(program: &str, arguments: &[&str]) -> anyhow::Result<String> {
     let mut command = Command::new(program);
     command.args(arguments).kill_on_drop(true);
@@ -85,7 +86,7 @@ async fn a_client_without_a_common_cipher_is_told_so() -> anyhow::Result<()> {
     let table = refusing(folder.path(), plain, secure)?;
     let _front = front::start(folder.path(), plain, &table, &[]).await?;
     let to = format!("127.0.0.1:{secure}");
-    // The certificate has a key of ECDSA.
+    // The certificate has an ECDSA key.
     let only_rsa = [
         "-tls1_2",
         "-cipher",

@@ -1,6 +1,6 @@
-//! Two control planes serve one name: DNS, certificates from a real authority, failover, and one file for both.
+//! Two control planes serve one domain name: DNS, ACME certificates, failover, and one project file for both.
 //!
-//! Everything is on loopback. The authority is pebble, and its only resolver is a load balancer of the test.
+//! Everything runs on loopback. The CA is pebble, and its only resolver is one of the test's load balancers.
 
 mod world;
 
@@ -89,7 +89,8 @@ async fn a_wildcard_is_validated_by_dns(world: &World) -> anyhow::Result<()> {
         .await
 }
 
-/// The authority asks the west, which passes on the challenges that are not its own. That works by HTTP-01 alone.
+/// The CA validates against the west region, which forwards challenges that are not its own. This works only with
+/// HTTP-01.
 async fn the_other_region_gets_the_name_too(world: &World) -> anyhow::Result<()> {
     world.run(
         "register east --agree-to-terms

@@ -1,5 +1,4 @@
-//! What the load balancer passes on, its target reads as the load balancer did: no request hides in another one (request
-//! smuggling). The targets are servers of others.
+//! Request smuggling: third-party servers must parse each forwarded request the same way as the load balancer.
 
 mod attempt;
 mod corpus;
@@ -22,7 +21,7 @@ use tokio::time::timeout;
 
 const DEADLINE: Duration = Duration::from_secs(30);
 
-/// Sends bytes; returns what is answered, until `enough` or the end of the connection.
+/// Sends bytes, and reads the response until `enough` returns true or the connection closes.
 async fn send(
     port: u16,
     bytes: &[u8],
@@ -30,7 +29,7 @@ async fn send(
     enough: impl Fn(&str) -> bool,
 ) -> anyhow::Result<String> {
     let mut stream = TcpStream::connect(("127.0.0.1", port)).await?;
-    // Who refuses the beginning need not take the rest.
+    // The peer may reject the request and close without reading all of it.
     drop(stream.write_all(bytes).await);
     if and_no_more {
         drop(stream.shutdown().await);
@@ -49,7 +48,7 @@ async fn send(
     }
 }
 
-/// Asks as anybody would, and is answered what was asked for.
+/// Sends an ordinary request and checks that the response belongs to it.
 async fn ask(port: u16, path: &str) -> anyhow::Result<()> {
     let request = format!("GET {path} HTTP/1.1\r\nHost: shop.example\r\n\r\n");
     let answer = send(port, request.as_bytes(), false, is_whole).await?;
@@ -63,7 +62,7 @@ async fn ask(port: u16, path: &str) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Asks often enough to meet every connection that an attempt may have left behind.
+/// Sends enough requests to use every pooled connection that an attempt may have left behind.
 async fn ask_as_others(port: u16, path: &str, attempt: &str) -> anyhow::Result<()> {
     for other in 0..3 {
         let asked = ask(port, &format!("{path}/{other}")).await;
@@ -77,7 +76,7 @@ fn is_whole(answer: &str) -> bool {
     answer.ends_with("\r\n\r\nok")
 }
 
-/// Returns the requests that were passed on, by the load balancer's own log.
+/// Returns the forwarded requests according to the load balancer's access log.
 fn passed_on(log: &Path) -> anyhow::Result<Vec<String>> {
     let text = fs::read_to_string(log)?;
     let mut passed_on = Vec::new();
@@ -85,7 +84,7 @@ fn passed_on(log: &Path) -> anyhow::Result<Vec<String>> {
         let line: serde_json::Value = serde_json::from_str(line)?;
         if !line["target"].is_null() {
             let (method, path) = (&line["method"], line["path"].as_str().unwrap_or_default());
-            // In absolute form the host is not part of it.
+            // Strip the scheme and host from an absolute-form target.
             let path = path.strip_prefix("http://a.example").unwrap_or(path);
             passed_on.push(format!("{} {path}", method.as_str().unwrap_or_default()));
         }
@@ -93,7 +92,7 @@ fn passed_on(log: &Path) -> anyhow::Result<Vec<String>> {
     Ok(passed_on)
 }
 
-/// What broke off is seen by some and by others not.
+/// Sorts the requests and drops the aborted ones, which only some servers log.
 fn whole(mut requests: Vec<String>) -> Vec<String> {
     requests.retain(|request| !request.ends_with("/broken"));
     requests.sort();
@@ -120,7 +119,8 @@ async fn nothing_hides_from(name: &'static str) -> anyhow::Result<()> {
                 let first = answer.trim_start_matches("HTTP/1.1 100 Continue\r\n\r\n");
                 ensure!(first.starts_with("HTTP/1.1 200 "), "{named}: {answer}");
             }
-            // Its client has gone, and need not be told; but some origins answer before they have read it.
+            // The client has disconnected, so no response is required. Some origins respond before reading the whole
+            // request.
             Outcome::CutShort => ensure!(answers <= 1, "{named}: {answer}"),
             Outcome::Refused | Outcome::BrokenOff => {
                 let refused = ["400", "501"].map(|code| format!("HTTP/1.1 {code} "));
@@ -154,7 +154,7 @@ async fn nothing_hides_from(name: &'static str) -> anyhow::Result<()> {
         let unknown = all.iter().filter(|one| !others.contains(one));
         unknown.cloned().collect()
     };
-    // Some of them write their log a little later.
+    // Some origins write their log with a delay.
     let whole_log = format!("{name} logs what it was asked");
     eventually(DEADLINE, &whole_log, async || {
         let known = whole(origin.asked()?);

@@ -1,4 +1,5 @@
-//! Under 300 requests a second, a good revision loses no request by any strategy, and a bad one goes back by itself.
+//! At 300 requests per second, a good revision loses no request with any strategy, and a bad one is rolled back
+//! automatically.
 
 use std::collections::BTreeMap;
 use std::process::Command;
@@ -38,7 +39,7 @@ impl Shop {
         Ok(shop)
     }
 
-    /// Runs `ctl`, which must end with `code`, and returns what it has printed.
+    /// Runs `ctl`, checks that it exits with `code`, and returns its output.
     fn ctl(&self, code: i32, line: &str) -> anyhow::Result<String> {
         let output = self.cluster.ctl(&line.split(' ').collect::<Vec<_>>())?;
         let said = String::from_utf8([output.stdout, output.stderr].concat())?;
@@ -51,7 +52,7 @@ impl Shop {
         Ok(said)
     }
 
-    /// Deploys a revision under load. Returns what `ctl` has said, and what the clients have seen.
+    /// Deploys a revision under load. Returns `ctl`'s output and the load report.
     async fn deploy(
         &mut self,
         environment: Environment,
@@ -63,7 +64,7 @@ impl Shop {
             .register(web::definition(&[web::container("sample:v2", environment)]))
             .await?;
         let load = Load::start(Options::new(self.web.url.clone()))?;
-        // The old revision has to have answered some requests to be compared with.
+        // The old revision must serve some requests first, as a baseline.
         load.wait_for_answers(if code == 0 { 100 } else { 1000 })
             .await?;
         let began = Instant::now();
@@ -110,7 +111,7 @@ async fn a_good_revision_loses_no_request_and_a_failing_canary_goes_back() -> an
         assert_eq!(report.failed, 0, "{report}");
         assert!(said.contains(shown) && said.contains("verdict  not worse"));
     }
-    // Twice: the tasks that a rollback has kept are what the next canary is compared with.
+    // Run twice, because the tasks kept by a rollback are the baseline for the next canary.
     for _ in 0..2 {
         let (said, report) = shop.deploy(FAILING, "--canary 20%:1m", ROLLED_BACK).await?;
         assert!(said.contains("verdict  more errors"));

@@ -1,4 +1,5 @@
-//! A container has the secrets that its definition names, in the version that was there when it began; no disk ever has them.
+//! A container receives the secret versions that were current when it started, and their plaintext never reaches a
+//! disk.
 
 use std::fs;
 use std::path::Path;
@@ -15,7 +16,7 @@ use roadstead_tests::{Cluster, binaries, eventually, http, sample};
 use serde_json::Value;
 
 const DEADLINE: Duration = Duration::from_secs(30);
-/// Found nowhere but where it belongs.
+/// A unique value that the test can search for.
 const TOKEN: &str = "b1946ac92492d2347c6235b4d2611184";
 
 #[tokio::test]
@@ -137,7 +138,7 @@ async fn greeting(web: &Web) -> anyhow::Result<String> {
     Ok(http::get(&web.url, DEADLINE).await?.text())
 }
 
-/// Sets a secret from a file that is gone when the disk is searched.
+/// Sets a secret from a temporary file, which is deleted before the disk is searched.
 fn set(cluster: &Cluster, name: &str, value: &str) -> anyhow::Result<()> {
     let folder = tempfile::tempdir()?;
     let file = folder.path().join("value");
@@ -146,7 +147,7 @@ fn set(cluster: &Cluster, name: &str, value: &str) -> anyhow::Result<()> {
     ctl(cluster, &["secret", "set", name, "--file", &file]).map(drop)
 }
 
-/// Returns the files below a directory that have a text, but for those on other file systems, such as in memory.
+/// Lists the files under `directory` that contain `text`, skipping other file systems such as tmpfs.
 fn files_with(text: &str, directory: &Path) -> anyhow::Result<String> {
     let mut find = Command::new("find");
     find.arg(directory).args(["-xdev", "-type", "f", "-exec"]);
@@ -154,7 +155,8 @@ fn files_with(text: &str, directory: &Path) -> anyhow::Result<String> {
     Ok(String::from_utf8(find.output()?.stdout)?)
 }
 
-/// Tells whether the variable is in the environment of a process, where the search above would have found it too.
+/// Returns whether any process has the token in its environment, which shows that the disk search had something to
+/// find.
 fn has_token() -> anyhow::Result<bool> {
     let variable = format!("TOKEN={TOKEN}");
     let has = |process: fs::DirEntry| {

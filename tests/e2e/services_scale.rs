@@ -15,7 +15,7 @@ use tokio::net::{TcpListener, TcpStream};
 
 const DEADLINE: Duration = Duration::from_secs(40);
 
-/// Splits a line of `ctl`, in which single quotes keep words together.
+/// Splits a `ctl` command line on spaces, honoring single quotes.
 fn words(line: &str) -> Vec<&str> {
     let parts = line.split('\'').zip([false, true].into_iter().cycle());
     let words = parts.flat_map(|(part, quoted)| part.split(move |letter| letter == ' ' && !quoted));
@@ -46,7 +46,7 @@ async fn says(cluster: &Cluster, line: &str, text: &str) -> anyhow::Result<()> {
     .await
 }
 
-/// Waits until so many tasks of `web` run, and no other shall; returns their ARNs.
+/// Waits until `web` has exactly `count` tasks, all RUNNING, and returns their ARNs.
 async fn runs(cluster: &Cluster, count: usize) -> anyhow::Result<Vec<String>> {
     eventually(DEADLINE, &format!("{count} tasks"), async || {
         let tasks = cluster.client.tasks(WEB, "RUNNING").await?;
@@ -57,13 +57,13 @@ async fn runs(cluster: &Cluster, count: usize) -> anyhow::Result<Vec<String>> {
     .await
 }
 
-/// Returns an expression for a moment from now.
+/// Returns an `at(...)` schedule expression for three seconds from now.
 fn soon() -> String {
     let time = humantime::format_rfc3339_seconds(SystemTime::now() + Duration::from_secs(3));
     format!("at({})", time.to_string().trim_end_matches('Z'))
 }
 
-/// Takes a call of an alarm or a hook, and leaves it unanswered.
+/// Accepts an HTTP request from an alarm or a hook, without responding.
 async fn called(listener: &TcpListener) -> anyhow::Result<(Value, TcpStream)> {
     let (mut stream, _) = tokio::time::timeout(DEADLINE, listener.accept()).await??;
     let mut request = Vec::new();
@@ -91,7 +91,7 @@ async fn alarms_policies_and_schedules_act() -> anyhow::Result<()> {
     a_schedule_and_a_call_outlast_the_leader(&mut cluster).await?;
     the_count_follows_bounds_alarms_and_times(&cluster).await?;
     an_alarm_rolls_a_deployment_back(&cluster).await?;
-    // By now a second start would have shown.
+    // A duplicate run would be visible by now.
     let started = ctl(&cluster, "task list --started-by schedule/once -o json")?;
     assert_eq!(started.matches(":task/").count(), 1, "{started}");
     ctl(&cluster, "schedule delete once")?;
@@ -179,7 +179,7 @@ async fn the_count_follows_bounds_alarms_and_times(cluster: &Cluster) -> anyhow:
     let example = "scaling set web --min 2 --max 10 --out 'cpu>70 for 2m' --in 'cpu<30 for 5m'";
     says(cluster, example, "CPUUtilization < 30 for 5 x 60s").await?;
     runs(cluster, 2).await?;
-    // Any task uses some memory: what the agent measures makes the service grow.
+    // Every task uses some memory, so the agent's measurements trigger a scale-out.
     ctl(
         cluster,
         "scaling set web --out memory>0 --period 10s --track requests=1000",

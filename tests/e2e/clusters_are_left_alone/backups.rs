@@ -1,4 +1,4 @@
-//! All servers are lost, or most of them, while containers serve on.
+//! Recovery from the loss of all or most servers while containers keep serving.
 
 use std::fs::{self, Permissions};
 use std::os::unix::fs::PermissionsExt as _;
@@ -88,7 +88,7 @@ async fn hosts_find_a_server_that_is_restored_at_another_address() -> anyhow::Re
         Ok((known == running.collect()).then_some(()))
     })
     .await?;
-    // Agent and load balancer take the restored state's revisions: else no task would start and become healthy.
+    // New tasks start and become healthy only if the agent and the load balancer accept the restored state's revisions.
     ctl(
         &hosts[NEW],
         &format!("service update {WEB} --force-new-deployment"),
@@ -112,7 +112,7 @@ async fn a_restore_lists_the_tasks_of_a_host_that_has_joined_after_the_backup() 
     ctl(&hosts[SERVER], &format!("backup {file} --key-file {key}"))?;
     hosts.start_agent(2).await?;
     Web::start(&hosts.client()?, 4).await?;
-    // The restore waits for this one, and meanwhile the newer one comes.
+    // The restore waits for this agent, which gives the newer host time to connect.
     hosts.host(KNOWN).role(Role::Agent)?.kill()?;
     hosts.host(SERVER).lose_server()?;
 
@@ -177,7 +177,7 @@ async fn a_survivor_says_what_may_be_lost_and_goes_on_alone() -> anyhow::Result<
         hosts.host(host).role(Role::Server)?.kill()?;
     }
     assert!(refused(&hosts[survivor], &recover)?.contains("nothing was changed"));
-    // After an upgrade to a newer format, the program that wrote the data recovers it.
+    // After an upgrade to a newer format, recovery is delegated to the binary that wrote the data.
     let programs = hosts[survivor]
         .data_directory("controlplane")
         .join("program");
@@ -198,7 +198,7 @@ async fn a_survivor_says_what_may_be_lost_and_goes_on_alone() -> anyhow::Result<
     until_well(&hosts[survivor], 4).await?;
     assert!(ctl(&hosts[survivor], "cluster list")?.contains("acknowledged"));
 
-    // One that comes back after all disturbs nobody.
+    // A lost server that comes back does not disrupt the cluster.
     let returned = hosts.host(lost[0]).role(Role::Server)?;
     returned.start_again()?;
     let log = returned.log().to_owned();

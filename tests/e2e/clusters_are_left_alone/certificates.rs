@@ -1,4 +1,4 @@
-//! Certificates and their authority are replaced while the roles run, and after they were switched off for too long.
+//! Certificates and the CA are replaced while the roles run, and after the certificates expired during a shutdown.
 
 use std::fs;
 
@@ -10,7 +10,7 @@ use super::story::{
     until_well,
 };
 
-/// Of each role: its host, and its data directory there.
+/// Each role with its host and data directory.
 const ROLES: [(usize, Role, &str); 6] = [
     (0, Role::Server, "controlplane"),
     (1, Role::Server, "controlplane"),
@@ -33,7 +33,7 @@ async fn five(flags: &[&'static str]) -> anyhow::Result<Hosts> {
     Ok(hosts)
 }
 
-/// Waits until the certificates that the roles have now would have expired.
+/// Waits until the roles' current certificates have expired.
 async fn outlive_certificates(hosts: &Hosts) -> anyhow::Result<()> {
     let copy = hosts[0].data_directory("known.pem");
     let known: Result<Vec<_>, _> = ROLES
@@ -81,7 +81,7 @@ async fn certificates_and_the_authority_renew_themselves_under_load() -> anyhow:
         },
     )
     .await?;
-    // Every connection is made anew, with nothing of what there was at first.
+    // Force every role to reconnect, now that none of the original certificates is in use.
     let leader = json(&hosts[0], "status")?["members"]
         .as_array()
         .and_then(|all| all.iter().position(|one| one["leader"] == true));
@@ -146,7 +146,7 @@ async fn an_authority_is_rotated_by_hand_and_a_revoked_host_is_out_at_once() -> 
     .await?;
     let roles = until_well(&hosts[0], ROLES.len() - 1).await?;
     assert!(roles.iter().all(|role| role["id"] != id), "{roles:?}");
-    // Each server has it, whichever was asked.
+    // Every server has the audit record, regardless of which one handled the request.
     for host in SERVERS {
         assert!(ctl(&hosts[host], "audit --action Revoke")?.contains(&id));
     }

@@ -1,4 +1,4 @@
-//! `ctl drill` causes its four faults for real, and `ctl doctor` finds what was done to a host.
+//! `ctl drill` injects its four faults, and `ctl doctor` diagnoses a misconfigured host.
 
 use roadstead_tests::Hosts;
 use rustix::fs::{CWD, RenameFlags, renameat_with};
@@ -49,7 +49,7 @@ async fn a_drill_proves_that_the_cluster_survives_and_the_doctor_says_what_to_do
             .count(),
         2
     );
-    // The task that was killed, and what was too much when the host that was cut off came back.
+    // Expect the killed task, plus the surplus tasks stopped when the partitioned host returned.
     let stopped = ctl(&hosts[0], "task list --desired-status STOPPED")?;
     assert!(stopped.lines().skip(1).count() >= 2, "{stopped}");
     assert_eq!(
@@ -72,7 +72,7 @@ async fn a_drill_proves_that_the_cluster_survives_and_the_doctor_says_what_to_do
     sick.change_firewall(&format!(
         "table inet own {{ chain input {{ type filter hook input priority 0; policy drop; ip saddr {server} drop; meta l4proto tcp accept; }}; }}"
     ))?;
-    // A role that cannot look at its host is no role of an older version.
+    // A role that cannot inspect its host must not be reported as running an older version.
     let (data, moved) = (
         hosts[0].data_directory("lb"),
         hosts[0].data_directory("moved"),

@@ -1,4 +1,4 @@
-//! Stories of one host, in the Python files beside this one. Each has a network of its own.
+//! Runs the single-host Python scenarios in this directory, each in its own network namespace.
 
 use anyhow::ensure;
 use roadstead_tests::{Hosts, binaries};

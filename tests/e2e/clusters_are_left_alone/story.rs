@@ -1,4 +1,4 @@
-//! What the stories have in common.
+//! Helpers shared by the scenarios.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -13,7 +13,7 @@ pub(crate) const DEADLINE: Duration = Duration::from_secs(60);
 pub(crate) const SERVERS: [usize; 3] = [0, 1, 2];
 pub(crate) const AGENTS: [usize; 2] = [3, 4];
 
-/// Runs a line of `ctl` whose words have no spaces.
+/// Runs `ctl` with `line` split on spaces.
 pub(crate) fn ctl(host: &Host, line: &str) -> anyhow::Result<String> {
     host.ctl(&Vec::from_iter(line.split(' ')), "")
 }
@@ -25,7 +25,7 @@ pub(crate) fn json(host: &Host, line: &str) -> anyhow::Result<Value> {
     )?)?)
 }
 
-/// Returns what a command says that must fail.
+/// Runs a command that must fail, and returns its error message.
 pub(crate) fn refused(host: &Host, line: &str) -> anyhow::Result<String> {
     match ctl(host, line) {
         Ok(said) => bail!("`ctl {line}` was not refused: {said}"),
@@ -33,7 +33,7 @@ pub(crate) fn refused(host: &Host, line: &str) -> anyhow::Result<String> {
     }
 }
 
-/// Starts a service of four tasks, and a load on the load balancer of host 0.
+/// Starts a service with four tasks, and generates load through the load balancer on host 0.
 pub(crate) async fn under_load(hosts: &Hosts) -> anyhow::Result<Load> {
     let web = Web::start(&hosts.client()?, 4).await?;
     Ok(Load::start(Options::new(web.url_at(hosts[0].address())))?)
@@ -44,7 +44,7 @@ pub(crate) fn assert_none_failed(load: Load) {
     assert!(report.ok > 0 && report.failed == 0, "{report:?}");
 }
 
-/// Returns the ids of the service's tasks that are to run.
+/// Returns the IDs of the service's tasks whose desired status is RUNNING.
 pub(crate) fn tasks(host: &Host) -> anyhow::Result<BTreeSet<String>> {
     let listed = json(host, &format!("task list --service {WEB}"))?;
     let arns = listed["taskArns"].as_array().context("no tasks")?.iter();
@@ -53,10 +53,10 @@ pub(crate) fn tasks(host: &Host) -> anyhow::Result<BTreeSet<String>> {
         .collect())
 }
 
-/// Waits until so many roles are known and all are well, and returns what `ctl doctor` says of them.
+/// Waits until `ctl doctor` reports exactly `roles` roles, all healthy, and returns their entries.
 pub(crate) async fn until_well(host: &Host, roles: usize) -> anyhow::Result<Vec<Value>> {
     eventually(DEADLINE, "all roles", async || {
-        // The disk of this machine may be a problem of its own, which ends `ctl doctor` with 1.
+        // `ctl doctor` may exit with code 1 because of an unrelated problem with this machine's disk.
         let socket = host.data_directory("controlplane").join("server.sock");
         let line = format!(
             "{} doctor -o json --endpoint unix:{} || true",

@@ -1,4 +1,4 @@
-//! `ctl upgrade` under load, and this version beside the last release.
+//! `ctl upgrade` under load, and compatibility with the last release.
 
 use std::fs;
 use std::os::unix::fs::PermissionsExt as _;
@@ -23,7 +23,7 @@ const ROLES: [(usize, Role); 5] = [
     (0, Role::LoadBalancer),
 ];
 
-/// Returns the programs that these roles run.
+/// Returns the paths of the binaries that these roles run.
 fn programs(hosts: &mut Hosts, roles: &[(usize, Role)]) -> anyhow::Result<Vec<PathBuf>> {
     let program = |(host, role): &(usize, Role)| {
         Ok(fs::read_link(format!(
@@ -58,20 +58,20 @@ async fn an_upgrade_goes_host_by_host_and_back_by_itself() -> anyhow::Result<()>
         )
     };
     until_well(&hosts[0], ROLES.len()).await?;
-    // All roles read their programs for the first time, on the same cores, which takes patience.
+    // Use a long timeout: all roles read their binaries for the first time, on the same cores.
     let planned = json(&hosts[0], &format!("{} --dry-run", upgrade(&new, 120)))?;
     assert_eq!(
         planned["planned"].as_array().map(Vec::len),
         Some(ROLES.len())
     );
 
-    // It ends at once on the first server.
+    // The broken binary exits immediately on the first server.
     let said = refused(&hosts[0], &upgrade(&broken, 5))?;
     assert!(
         said.contains("stopped at server") && said.contains("Every role runs its previous binary"),
         "{said}"
     );
-    // The load balancer cannot take it, after all servers have.
+    // The load balancer fails to store the binary after all servers have been upgraded.
     let obstacle = hosts[0].data_directory("lb").join("program/draft");
     fs::create_dir_all(&obstacle)?;
     let said = refused(&hosts[0], &upgrade(&new, 30))?;
@@ -101,7 +101,7 @@ async fn an_upgrade_goes_host_by_host_and_back_by_itself() -> anyhow::Result<()>
         said.contains("every role must be healthy first; agent"),
         "{said}"
     );
-    // It waits for a role that is on its way, and finds nothing left to do.
+    // The upgrade waits for the restarting role, and then finds nothing left to do.
     hosts.host(3).role(Role::Agent)?.start_again()?;
     assert_eq!(
         json(&hosts[0], &upgrade(&new, 30))?["upgraded"]
@@ -137,7 +137,7 @@ async fn this_version_and_the_last_release_work_side_by_side() -> anyhow::Result
         hosts.host(host).server_flags.clear();
     }
     hosts.start_control_plane(&SERVERS).await?;
-    // A new agent at old servers, and later an old agent and an old load balancer at new ones.
+    // First a new agent connects to old servers. Later an old agent and an old load balancer connect to new servers.
     for host in AGENTS {
         hosts.start_agent(host).await?;
     }
@@ -151,7 +151,7 @@ async fn this_version_and_the_last_release_work_side_by_side() -> anyhow::Result
             ctl(&hosts[host], "cluster list").map(Some)
         })
         .await?;
-        // By the old `ctl` too, until its host has the new one.
+        // This uses the old `ctl` until host 0 is upgraded.
         ctl(
             &hosts[0],
             &format!("service update {WEB} --force-new-deployment"),
@@ -176,7 +176,7 @@ async fn this_version_and_the_last_release_work_side_by_side() -> anyhow::Result
         .contains("of an older version")
     );
     assert_none_failed(load);
-    // The release does not know the flags with which a host is cleaned.
+    // The released binary lacks the flags used to clean up a host.
     hosts.host(AGENTS[0]).program = binaries::ctl();
     hosts.finish().await
 }

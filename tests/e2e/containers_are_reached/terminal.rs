@@ -1,4 +1,4 @@
-//! A terminal with a test in front of it.
+//! A pseudoterminal driven by a test.
 
 use std::fs::{File, OpenOptions};
 use std::io::{Read as _, Write as _};
@@ -13,10 +13,10 @@ use rustix::termios::{Winsize, tcgetattr, tcsetwinsize};
 #[derive(Debug)]
 pub(super) struct Terminal {
     keys: File,
-    /// The end that programs have.
+    /// The side of the PTY that is given to child processes.
     program: File,
     shown: Receiver<Vec<u8>>,
-    /// What was shown and not looked at yet.
+    /// Output that has not been consumed yet.
     rest: String,
 }
 
@@ -58,7 +58,7 @@ impl Terminal {
         Ok(tcsetwinsize(&self.keys, size)?)
     }
 
-    /// Returns how the terminal treats what is typed.
+    /// Returns the terminal's termios modes.
     pub(super) fn settings(&self) -> anyhow::Result<String> {
         let settings = tcgetattr(&self.program)?;
         Ok(format!(
@@ -71,7 +71,7 @@ impl Terminal {
         ))
     }
 
-    /// Starts a program that has this terminal, as a shell would.
+    /// Starts a program with this as its controlling terminal.
     pub(super) fn run(&self, program: &Command) -> anyhow::Result<Child> {
         let mut command = Command::new("setsid");
         command
@@ -97,7 +97,7 @@ impl Terminal {
         Ok(self.keys.write_all(text.as_bytes())?)
     }
 
-    /// Returns what is shown up to a text.
+    /// Waits for `text`, and returns the output up to and including it.
     pub(super) fn until(&mut self, text: &str, deadline: Duration) -> anyhow::Result<String> {
         let until = Instant::now() + deadline;
         loop {

@@ -1,4 +1,4 @@
-//! A host is taken out of service, as before an upgrade of its kernel.
+//! Draining a host, for example before a kernel upgrade.
 
 use roadstead_tests::proto::ecs::{Task, UpdateContainerInstancesStateRequest};
 use roadstead_tests::web::WEB;
@@ -20,7 +20,7 @@ async fn set_state(client: &Client, instance: &str, status: &str) -> anyhow::Res
     Ok(())
 }
 
-/// Returns how many tasks have reached RUNNING and are not told to stop, on all hosts and on the one.
+/// Counts the tasks that are RUNNING and not being stopped, in total and on `instance`.
 async fn serving(client: &Client, instance: &str) -> anyhow::Result<(usize, usize)> {
     let tasks = client.tasks(WEB, "RUNNING").await?;
     let up = |task: &&Task| task.last_status.as_deref() == Some("RUNNING");

@@ -1,4 +1,4 @@
-//! A certificate that a user brings: on every load balancer, in no log, and replaced while servers fall.
+//! An imported certificate reaches every load balancer, stays out of logs, and can be replaced while servers fail.
 
 use std::net::Ipv4Addr;
 use std::path::Path;
@@ -14,7 +14,7 @@ use super::story::{DEADLINE, SERVERS};
 
 const NAME: &str = "shop.example";
 
-/// Asks a load balancer as curl does, which trusts this authority alone; returns what it answers.
+/// Sends a request with curl, trusting only this CA, and returns the response body.
 fn ask(authority: &Path, address: Ipv4Addr, port: u16) -> anyhow::Result<String> {
     let output = Command::new("curl")
         .args(["--silent", "--show-error", "--max-time", "5", "--cacert"])
@@ -27,7 +27,7 @@ fn ask(authority: &Path, address: Ipv4Addr, port: u16) -> anyhow::Result<String>
     Ok(String::from_utf8_lossy(&output.stdout).into_owned())
 }
 
-/// Returns whether a file below a folder holds the secret.
+/// Returns whether any file under `folder` contains the secret.
 fn holds(folder: &Path, secret: &str) -> anyhow::Result<bool> {
     for entry in std::fs::read_dir(folder)? {
         let entry = entry?;
@@ -87,7 +87,7 @@ async fn a_certificate_serves_on_every_load_balancer_and_is_replaced_without_the
     let leader = hosts.leader().await?;
     let follower = (leader + 1) % 3;
 
-    // By a follower: whoever is asked can seal.
+    // Import through a follower, since any server can seal.
     import(
         &mut hosts,
         follower,
@@ -141,7 +141,7 @@ async fn a_certificate_serves_on_every_load_balancer_and_is_replaced_without_the
         ensure!(ask(&trusts_first, address, port).is_err());
     }
 
-    // The server that was away has the sealing key again, and no server has a private key to read.
+    // The restarted server has the sealing key, and no server stores the private key in plaintext.
     hosts.host(leader).role(Role::Server)?.start_again()?;
     let key = replacement.private_key.lines().nth(1).unwrap_or_default();
     for host in SERVERS {

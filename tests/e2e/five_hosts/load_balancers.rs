@@ -1,4 +1,4 @@
-//! Two load balancers before one service.
+//! Two load balancers in front of one service.
 
 use std::time::Duration;
 
@@ -12,7 +12,7 @@ use super::story::{DEADLINE, LOAD_BALANCER, complete, roll_out};
 
 const SECOND: usize = 1;
 const TASKS: i32 = 4;
-/// Longer than a rollout that waits for nobody, shorter than the deregistration delay of 30 s.
+/// Longer than a rollout that does not wait for draining, but shorter than the 30 s deregistration delay.
 const SLOW: Duration = Duration::from_secs(6);
 
 #[tokio::test]
@@ -21,14 +21,14 @@ async fn a_rollout_waits_for_the_drain_of_both_and_one_serves_without_the_other(
     let mut hosts = Hosts::five().await?;
     hosts.start_load_balancer(SECOND).await?;
     let client = hosts.client()?;
-    // Its containers end as soon as they are told to: a request that is under way then is lost.
+    // These containers exit as soon as they are signalled, dropping any in-flight request.
     let hasty = |image| web::definition(&[web::container(image, &[("HASTY", "true")])]);
     let web = Web::start_with(&client, TASKS, hasty("sample:v1")).await?;
     let [first, second] =
         [LOAD_BALANCER, SECOND].map(|host| web.url_at(hosts.host(host).address()));
     let load = [first.clone(), second.clone()].map(|url| Load::start(Options::new(url)));
 
-    // Enough of them that each task has some, all by the second.
+    // Send enough slow requests through the second load balancer that every task gets some.
     let slow = second.path(&format!("/slow?ms={}", SLOW.as_millis()));
     let mut requests = JoinSet::new();
     for _ in 0..4 * TASKS {
@@ -48,7 +48,8 @@ async fn a_rollout_waits_for_the_drain_of_both_and_one_serves_without_the_other(
     hosts.host(SECOND).role(Role::LoadBalancer)?.kill()?;
     let at_first = at_first?;
     at_first.wait_for_answers(300).await?;
-    // Nobody knows yet that the second is gone: this one waits for it as long as it may be on its way back.
+    // The loss of the second load balancer is not detected yet, so this rollout waits until its time to reconnect runs
+    // out.
     roll_out(&client, "sample:v1").await?;
     hosts.host(SECOND).role(Role::LoadBalancer)?.start_again()?;
     eventually(DEADLINE, "the second one's return", async || {

@@ -1,4 +1,4 @@
-//! What containers have written, once their host is gone.
+//! Container logs remain available after their host is lost.
 
 use std::fs;
 use std::path::Path;
@@ -10,7 +10,7 @@ use roadstead_tests::{Hosts, eventually};
 
 use super::story::{AGENT, DEADLINE, SERVERS};
 
-/// What the sample service writes when it starts.
+/// The sample service's startup message.
 const LINE: &str = "v1 serves on port 8080";
 
 #[tokio::test]
@@ -40,7 +40,7 @@ async fn a_log_outlives_its_host_and_one_of_the_servers() -> anyhow::Result<()> 
     })
     .await?;
     hosts.host(AGENT).cut_off()?;
-    // Nobody knows yet that the host is gone: its agent is asked in vain.
+    // The loss of the host is not detected yet, so the server first tries its agent and fails.
     let early = hosts.host(keepers[0]).ctl(&["task", "logs", task], "")?;
     assert!(early.contains(LINE), "{early}");
     hosts.host(keepers[0]).role(Role::Server)?.kill()?;

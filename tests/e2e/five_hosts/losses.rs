@@ -60,10 +60,10 @@ async fn traffic_goes_on_without_any_server_and_nothing_acknowledged_is_lost() -
 async fn a_host_that_is_cut_off_is_replaced_and_its_surplus_stops_when_it_is_back()
 -> anyhow::Result<()> {
     const TASKS: usize = 6;
-    /// The promises: traffic gone in three seconds, tasks elsewhere in six. The deadlines leave room for a busy machine.
+    /// Traffic should move within three seconds and tasks within six. This deadline leaves slack for a busy machine.
     const SOON: Duration = Duration::from_secs(12);
     let mut hosts = Hosts::five().await?;
-    // Lost with the host: what it said last is that all is well.
+    // This load balancer is lost with the host, so its last report shows all targets as healthy.
     hosts.start_load_balancer(AGENT).await?;
     let client = hosts.client()?;
     let web = Web::start(&client, i32::try_from(TASKS)?).await?;
@@ -92,7 +92,7 @@ async fn a_host_that_is_cut_off_is_replaced_and_its_surplus_stops_when_it_is_bac
     .await?;
 
     hosts.host(AGENT).heal()?;
-    // As many tasks as are too many stop, on the host that has more of them.
+    // The surplus tasks are stopped, on the host that runs more tasks.
     eventually(DEADLINE, "the end of the surplus", async || {
         let running = running(&client).await?.len();
         let stopping = client.tasks(WEB, "STOPPED").await?;
@@ -111,7 +111,7 @@ async fn the_loss_of_the_leaders_host_restarts_nothing() -> anyhow::Result<()> {
     const TASKS: i32 = 4;
     let mut hosts = Hosts::five().await?;
     let client = hosts.client()?;
-    // No load balancer sees these: only their agents can tell how they fare.
+    // These tasks have no load balancer, so only their agents report their state.
     let revision = client
         .register(web::definition(&[web::container("sample:v1", &[])]))
         .await?;
@@ -125,7 +125,7 @@ async fn the_loss_of_the_leaders_host_restarts_nothing() -> anyhow::Result<()> {
     until_running(&client, TASKS).await?;
     let before = running(&client).await?;
 
-    // Without power nobody says goodbye: the agents notice by themselves.
+    // As in a power loss, no connection is closed. The agents must detect the failure themselves.
     let leader = hosts.leader().await?;
     hosts.host(leader).cut_off()?;
     write(&client, "without-the-leader").await?;

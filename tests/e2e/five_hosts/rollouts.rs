@@ -1,4 +1,4 @@
-//! A rollout over two agents, and what happens beside it.
+//! Rollouts across two agents, alone and during other events.
 
 use roadstead_tests::cluster::Role;
 

@@ -1,4 +1,4 @@
-//! What befalls servers of the control plane.
+//! Control plane server faults.
 
 use std::time::Duration;
 
@@ -12,7 +12,7 @@ use super::story::{AGENT, DEADLINE, SERVERS, roll_out, write};
 
 type Fault = fn(&Host) -> anyhow::Result<()>;
 
-/// Longer than many elections take.
+/// Long enough for many elections.
 const LONG: Duration = Duration::from_secs(5);
 
 async fn three() -> anyhow::Result<(Hosts, Client)> {
@@ -25,7 +25,7 @@ async fn three() -> anyhow::Result<(Hosts, Client)> {
 #[tokio::test]
 async fn a_server_that_is_cut_off_refuses_and_catches_up() -> anyhow::Result<()> {
     let (mut hosts, client) = three().await?;
-    // A list is a linearizable read: it cannot be had without a majority. Nor can a write.
+    // Listing is a linearizable read, so it needs a quorum just as a write does.
     for refused in [
         ["cluster", "list"].as_slice(),
         &["cluster", "create", "lost"],
@@ -58,7 +58,7 @@ async fn the_leader_is_removed_from_the_host_of_another_server() -> anyhow::Resu
     let other = (leader + 1) % SERVERS.len();
     let remove = ["server", "remove", &id.to_string()];
     hosts.host(other).ctl(&remove, "")?;
-    // The one that is gone may not know it.
+    // The removed server may not know that it was removed.
     let client = hosts.client_of(other)?;
     eventually(DEADLINE, "two members", async || {
         let left = client.members().await?;
@@ -81,7 +81,7 @@ async fn who_joined_the_first_server_goes_on_and_starts_again_without_it() -> an
     let client = hosts.client()?;
     let web = Web::start(&client, 2).await?;
 
-    // The agent and the load balancer were told of the others only while they were at work.
+    // The agent and the load balancer learned about the other servers only after they started.
     hosts.host(FIRST).role(Role::Server)?.kill()?;
     write(&client, "without-the-first").await?;
     roll_out(&client, "sample:v2").await?;
@@ -130,7 +130,7 @@ async fn an_entry_that_takes_longer_than_a_heartbeat_arrives() -> anyhow::Result
     for server in SERVERS {
         hosts.host(server).throttle(5)?;
     }
-    // To two followers that takes 200 ms, and a heartbeat 75.
+    // Replicating this to two followers takes 200 ms, compared with 75 ms for a heartbeat.
     let value = "x".repeat(60_000);
     let large = web::container("sample:v1", &[("LARGE", &value)]);
     let leader = hosts.client_of(hosts.leader().await?)?;
@@ -139,7 +139,7 @@ async fn an_entry_that_takes_longer_than_a_heartbeat_arrives() -> anyhow::Result
     hosts.finish().await
 }
 
-/// Waits for so long while the others go on writing; returns how many writes there were.
+/// Writes continuously for `LONG`, and returns the number of writes.
 async fn write_on(client: &Client, what: &str) -> anyhow::Result<usize> {
     let until = Instant::now() + LONG;
     let mut written = 0;
@@ -221,7 +221,7 @@ async fn a_server_whose_disk_is_full_steps_aside_and_comes_back() -> anyhow::Res
     hosts.start_control_plane(&SERVERS).await?;
     let client = hosts.client()?;
     for round in 0..2 {
-        // The leader in both rounds: for it the others have to find another.
+        // Fill the leader's disk in both rounds, so that the other servers must elect a new leader.
         let full = hosts.leader().await?;
         let name = format!("before-{round}");
         write(&client, &name).await?;
@@ -294,7 +294,7 @@ async fn a_follower_with_a_slow_disk_holds_up_nobody() -> anyhow::Result<()> {
         .host((leader + 1) % 3)
         .slow_disk(Duration::from_secs(1))
         .await?;
-    // Each write would wait a second or more for it.
+    // If writes waited for the slow disk, each would take at least a second.
     assert!(write_on(&client, "beside-a-slow-one").await? > 20);
     drop(slow);
     assert_eq!(

@@ -1,4 +1,4 @@
-//! What the stories have in common.
+//! Helpers shared by the scenarios.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -77,7 +77,7 @@ pub(crate) async fn running(client: &Client) -> anyhow::Result<BTreeSet<String>>
     Ok(each.collect())
 }
 
-/// Waits until so many tasks of the service are RUNNING.
+/// Waits until exactly `count` tasks of the service are RUNNING.
 pub(crate) async fn until_running(client: &Client, count: i32) -> anyhow::Result<()> {
     let count = usize::try_from(count)?;
     eventually(2 * DEADLINE, "the tasks", async || {

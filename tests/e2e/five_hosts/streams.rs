@@ -1,4 +1,4 @@
-//! Containers on other hosts, reached by way of any server.
+//! Containers on other hosts are reachable through any server.
 
 use std::fs;
 

@@ -16,13 +16,13 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::watch;
 
-/// Longer than a successor may take.
+/// Longer than a successor's startup timeout.
 pub(crate) const DEADLINE: Duration = Duration::from_secs(45);
 
-/// What a successor says that serves.
+/// The message that a successor logs once it is serving.
 pub(crate) const TAKEN_OVER: &str = "taken over; the predecessor ends its requests";
 
-/// A load balancer with a table file, and a target that answers `/slow` when it is let go.
+/// A load balancer with a table file, and a target that holds `/slow` requests until released.
 pub(crate) struct Alone {
     pub(crate) balancer: Process,
     pub(crate) directory: PathBuf,
@@ -36,7 +36,7 @@ impl Alone {
         Self::start_with(name, "", "health_check = false").await
     }
 
-    /// Starts one with these settings; `more` goes on behind the target group of its table.
+    /// Starts a load balancer with these settings. `more` is appended to the table after the target group.
     pub(crate) async fn start_with(name: &str, settings: &str, more: &str) -> anyhow::Result<Self> {
         let directory = std::env::temp_dir().join(format!("{name}-{}", std::process::id()));
         fs::create_dir(&directory)?;
@@ -78,7 +78,7 @@ impl Alone {
         Ok(alone)
     }
 
-    /// Waits until its log has said this so often.
+    /// Waits until `text` appears in the log at least `times` times.
     pub(crate) async fn has_said(&self, text: &str, times: usize) -> anyhow::Result<()> {
         let log = self.balancer.log();
         eventually(DEADLINE, text, async || {
@@ -88,12 +88,12 @@ impl Alone {
         .await
     }
 
-    /// What is only in the command line of its processes.
+    /// Returns a string that appears only in the command lines of this load balancer's processes.
     pub(crate) fn line(&self) -> String {
         self.directory.join("lb.toml").display().to_string()
     }
 
-    /// Returns the process of its line that is not the one which was started first.
+    /// Returns the successor's PID.
     pub(crate) fn successor(&mut self) -> anyhow::Result<Pid> {
         let old = i32::try_from(self.balancer.pid()?)?;
         let found = processes(&self.line())?;
@@ -104,7 +104,7 @@ impl Alone {
         Ok(Pid::from_raw(successor.pid))
     }
 
-    /// Puts another program under the name of the load balancer's, as an upgrade does.
+    /// Replaces the load balancer's binary with a script, to simulate an upgrade.
     pub(crate) fn replace_program(&self, script: &str) -> anyhow::Result<()> {
         let next = self.directory.join("next");
         fs::write(&next, format!("#!/bin/sh\n{script}\n"))?;
@@ -118,7 +118,8 @@ impl Alone {
     }
 }
 
-/// Its directory is there when a test has failed, and then a successor may be too, which is no child of the test.
+/// Cleans up after a failed test, which leaves the directory behind and possibly a successor that is not the test's
+/// child.
 impl Drop for Alone {
     fn drop(&mut self) {
         if !self.directory.exists() {
@@ -126,7 +127,7 @@ impl Drop for Alone {
         }
         eprint!("{}", self.balancer.log_tail());
         for process in processes(&self.line()).unwrap_or_default() {
-            // It may be ending just now.
+            // The process may already be exiting.
             kill(Pid::from_raw(process.pid), Signal::SIGKILL).ok();
         }
         fs::remove_dir_all(&self.directory).ok();

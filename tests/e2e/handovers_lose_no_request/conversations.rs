@@ -1,4 +1,4 @@
-//! What lasts: an answer, a call of gRPC, a WebSocket and a connection that is passed on, which go on for as long as the test wants.
+//! Long-lived streams under the test's control: an HTTP response, a gRPC call, a WebSocket and a TCP connection.
 
 use std::convert::Infallible;
 use std::net::SocketAddr;
@@ -26,12 +26,12 @@ use tokio_tungstenite::{WebSocketStream, accept_async, client_async};
 use super::alone::{Alone, DEADLINE};
 
 const GRPC: HeaderValue = HeaderValue::from_static("application/grpc");
-/// Stands before each message of gRPC, of one byte in this case.
+/// The gRPC length prefix for a one-byte message.
 const PREFIX: [u8; 5] = [0, 0, 0, 0, 1];
 
-/// One of each kind, through the same load balancer. Whatever is read may only be what was said last.
+/// One stream of each kind through the same load balancer. Every read must return the most recently sent message.
 pub(crate) struct Conversations {
-    /// What the targets say; they end when it does.
+    /// The byte that the targets send. Dropping the sender ends their responses.
     words: watch::Sender<u8>,
     answer: Incoming,
     call: Incoming,
@@ -40,7 +40,7 @@ pub(crate) struct Conversations {
 }
 
 impl Conversations {
-    /// Starts a load balancer with these settings, and begins one of each kind.
+    /// Starts a load balancer with these settings, and opens one stream of each kind.
     pub(crate) async fn start(name: &str, settings: &str) -> anyhow::Result<(Alone, Self)> {
         let (http, tcp) = (free_port()?, free_port()?);
         let (words, said) = watch::channel(0);
@@ -91,12 +91,12 @@ forward = "connections"
             })
         };
         let mut begun = timeout(DEADLINE, begun).await??;
-        // By now each is with its target.
+        // Make sure that every stream has reached its target.
         begun.go_on().await?;
         Ok((alone, begun))
     }
 
-    /// Says something in each, which must be heard.
+    /// Sends a message on each stream and checks that it arrives.
     pub(crate) async fn go_on(&mut self) -> anyhow::Result<()> {
         let word = *self.words.borrow() + 1;
         self.words.send_replace(word);
@@ -126,7 +126,7 @@ forward = "connections"
         timeout(DEADLINE, heard).await?
     }
 
-    /// Ends each by its own rules, which both sides must keep to.
+    /// Closes each stream and checks that it shuts down cleanly according to its protocol.
     pub(crate) async fn end(mut self) -> anyhow::Result<()> {
         drop(self.words);
         let ended = async {
@@ -150,7 +150,7 @@ forward = "connections"
         timeout(DEADLINE, ended).await?
     }
 
-    /// Waits until each is cut off, which none may take for its end.
+    /// Waits until each stream is aborted, which must appear as an error and not as a clean end.
     pub(crate) async fn are_cut(mut self) -> anyhow::Result<()> {
         let cut = async {
             for body in [&mut self.answer, &mut self.call] {
@@ -175,7 +175,7 @@ async fn connect(port: u16) -> std::io::Result<TcpStream> {
     TcpStream::connect(("127.0.0.1", port)).await
 }
 
-/// Returns the body of an answer of HTTP/1.1.
+/// Sends an HTTP/1.1 request and returns the response body.
 async fn ask(port: u16) -> anyhow::Result<Incoming> {
     let (mut sender, connection) = http1::handshake(TokioIo::new(connect(port).await?)).await?;
     tokio::spawn(connection);
@@ -185,7 +185,7 @@ async fn ask(port: u16) -> anyhow::Result<Incoming> {
     Ok(sender.send_request(request).await?.into_body())
 }
 
-/// Returns what a call says that does not end.
+/// Starts a streaming gRPC call and returns the response body.
 async fn call(port: u16) -> anyhow::Result<Incoming> {
     let stream = TokioIo::new(connect(port).await?);
     let (mut sender, connection) = http2::handshake(TokioExecutor::new(), stream).await?;
@@ -199,7 +199,7 @@ async fn call(port: u16) -> anyhow::Result<Incoming> {
     Ok(sender.send_request(request).await?.into_body())
 }
 
-/// Starts a target that does this with each connection.
+/// Starts a target that runs `with` on each connection.
 async fn serve<F: Future<Output = anyhow::Result<()>> + Send + 'static>(
     with: impl Fn(TcpStream) -> F + Send + 'static,
 ) -> anyhow::Result<SocketAddr> {
@@ -213,7 +213,7 @@ async fn serve<F: Future<Output = anyhow::Result<()>> + Send + 'static>(
     Ok(address)
 }
 
-/// Answers each request, in HTTP/1.1 or HTTP/2, with every word from then on.
+/// Responds to each HTTP/1.1 or HTTP/2 request by streaming all later values of `words`.
 async fn tell(stream: TcpStream, words: watch::Receiver<u8>) -> anyhow::Result<()> {
     let service = service_fn(move |_request| {
         let response = told(words.clone());

@@ -1,4 +1,4 @@
-//! What has begun goes on in the predecessor, for as long as it may.
+//! Open streams continue in the predecessor until the handover timeout.
 
 use std::fs;
 use std::path::Path;
@@ -14,12 +14,12 @@ use tokio::time::timeout;
 use super::alone::{Alone, DEADLINE, TAKEN_OVER};
 use super::conversations::Conversations;
 
-/// What a worker says that has closed connections in the middle of something.
+/// The message that a worker logs when it closes connections with requests in flight.
 const CUT: &str = "connections are closed with their requests under way";
-/// What a predecessor may take to end with a `stop_timeout` of a second.
+/// How long a predecessor may take to exit with a `stop_timeout` of one second.
 const STOPPED: Duration = Duration::from_secs(11);
 
-/// Asks once, and keeps the connection.
+/// Sends one request and returns the open connection.
 async fn asked_once(alone: &Alone) -> anyhow::Result<TcpStream> {
     let mut stream = TcpStream::connect(alone.url.authority()).await?;
     stream
@@ -42,7 +42,7 @@ async fn what_lasts_goes_on_after_stop_timeout_and_ends_in_order() -> anyhow::Re
     alone.has_said(TAKEN_OVER, 1).await?;
     lasting.go_on().await?;
     assert_eq!(http::get(&alone.url, DEADLINE).await?.text(), "hello");
-    // The predecessor closes what is unused after five seconds, and then `stop_timeout` has passed.
+    // The predecessor closes idle connections after five seconds, which is after `stop_timeout` has elapsed.
     assert_eq!(timeout(DEADLINE, unused.read(&mut [0])).await??, 0);
     lasting.go_on().await?;
     assert!(runs(old));
@@ -64,7 +64,8 @@ async fn what_lasts_longer_than_handover_timeout_is_cut() -> anyhow::Result<()> 
     alone.finish().await
 }
 
-/// Hands over while something lasts, sends SIGTERM to the successor, and to the predecessor too if `both`; each must end soon.
+/// Hands over with streams open, then sends SIGTERM to the successor, and also to the predecessor if `both`. Both
+/// processes must exit promptly.
 async fn stops(name: &str, both: bool) -> anyhow::Result<()> {
     let settings = "stop_timeout = \"1s\"\nhandover_timeout = \"60s\"";
     let (mut alone, lasting) = Conversations::start(name, settings).await?;
@@ -108,7 +109,7 @@ async fn a_log_that_is_moved_away_is_opened_anew_by_both() -> anyhow::Result<()>
     alone.balancer.begin_handover()?;
     alone.has_said(TAKEN_OVER, 1).await?;
     fs::rename(&log, &away)?;
-    // As systemd tells all processes of a unit.
+    // systemd signals all processes in a unit.
     kill(alone.successor()?, Signal::SIGHUP)?;
     alone.balancer.signal(Signal::SIGHUP)?;
     alone.has_said("the access log is open", 2).await?;

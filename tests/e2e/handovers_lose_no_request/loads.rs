@@ -1,4 +1,4 @@
-//! Clients that ask all the time.
+//! Clients that send requests continuously.
 
 use std::num::NonZeroUsize;
 
@@ -10,7 +10,7 @@ pub(crate) fn loads(url: &Url) -> anyhow::Result<[Load; 2]> {
     loads_with(Options::new(url.clone()))
 }
 
-/// As `loads`, of clients that shake hands.
+/// Like `loads`, but over TLS.
 pub(crate) fn loads_in_tls(url: &Url, tls: Tls) -> anyhow::Result<[Load; 2]> {
     loads_with(Options {
         tls: Some(tls),
@@ -36,7 +36,7 @@ pub(crate) async fn answered(loads: &[Load]) -> anyhow::Result<()> {
 
 pub(crate) async fn without_loss(loads: [Load; 2]) -> anyhow::Result<()> {
     for load in loads {
-        // It waits for the last answers, which targets on this thread have to give.
+        // `stop` blocks on the last responses, which come from targets running on this thread.
         let report = tokio::task::spawn_blocking(|| load.stop()).await?;
         assert_eq!(report.failed, 0, "{report}");
     }

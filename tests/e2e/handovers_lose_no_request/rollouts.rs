@@ -1,4 +1,4 @@
-//! Handovers of a load balancer that a control plane tells what to do.
+//! Handovers of a load balancer that is managed by a control plane.
 
 use std::fs;
 
@@ -31,7 +31,7 @@ async fn five_handovers_in_a_row_and_a_rollout_after_them() -> anyhow::Result<()
         assert_eq!(owner.trim(), after.to_string());
         answered(&loads).await?;
     }
-    // The last of them speaks for the node: a rollout needs its word on what is healthy, and what has drained.
+    // The last successor must report for the node: a rollout depends on its health and drain reports.
     let revision = client
         .register(web::definition(&[web::container("sample:v2", &[])]))
         .await?;
@@ -41,7 +41,7 @@ async fn five_handovers_in_a_row_and_a_rollout_after_them() -> anyhow::Result<()
     cluster.finish().await
 }
 
-/// Waits until that many tasks have stopped, of those that shall.
+/// Waits until exactly `number` tasks have reached STOPPED.
 async fn have_stopped(client: &Client, number: usize) -> anyhow::Result<()> {
     eventually(DEADLINE, "tasks that have stopped", async || {
         let tasks = client.tasks(WEB, "STOPPED").await?;
@@ -53,11 +53,11 @@ async fn have_stopped(client: &Client, number: usize) -> anyhow::Result<()> {
 
 #[tokio::test]
 async fn only_the_task_with_a_tunnel_in_the_predecessor_waits_for_its_end() -> anyhow::Result<()> {
-    // Later than that the predecessor says where it still has something.
+    // After this timeout, the predecessor reports which targets it still uses.
     let mut cluster = Cluster::start_with(&["--stop-timeout", "1s"]).await?;
     let client = cluster.client.clone();
     let web = Web::start(&client, 2).await?;
-    // Nothing is to be stopped because its time is over.
+    // Keep the deregistration delay from expiring during the test.
     let longer = [
         "target-group",
         "modify",

@@ -1,4 +1,4 @@
-//! What a process that was told to hand over does, and what becomes of its successor.
+//! The behavior of the old process and its successor during a handover.
 
 use std::fs;
 use std::os::unix::fs::symlink;
@@ -13,7 +13,7 @@ use roadstead_tests::{binaries, eventually};
 use super::alone::{Alone, DEADLINE, TAKEN_OVER, configure};
 use super::loads::{answered, loads, loads_in_tls, without_loss};
 
-/// Nobody answers such probes, so a successor is not ready for a while.
+/// These health checks get no response, which delays the successor's readiness.
 const UNANSWERED: &str = "health_check = { path = \"/slow\" }";
 
 #[tokio::test]
@@ -26,7 +26,7 @@ async fn a_request_that_began_before_is_answered_by_the_old_process() -> anyhow:
     alone.balancer.begin_handover()?;
     alone.has_said(TAKEN_OVER, 1).await?;
     assert_eq!(http::get(&alone.url, DEADLINE).await?.text(), "hello");
-    // As everything in a unit gets it, when that is stopped meanwhile.
+    // Stopping the unit during a handover sends SIGTERM to all of its processes.
     alone.balancer.signal(Signal::SIGTERM)?;
     assert!(runs(old));
     alone.release.send_replace(true);
@@ -49,7 +49,7 @@ async fn the_number_of_workers_may_change() -> anyhow::Result<()> {
     alone.finish().await
 }
 
-/// Hands over several times under loads of clients that speak `protocol` in TLS.
+/// Hands over several times under load from clients that use `protocol` over TLS.
 async fn hands_over_in_tls(name: &str, protocol: &str) -> anyhow::Result<()> {
     let folder = tempfile::tempdir()?;
     let (authority, trusted) = (Authority::new(name)?, folder.path().join("authority.pem"));
@@ -197,7 +197,8 @@ async fn a_successor_that_dies_leaves_nobody_who_seems_to_serve() -> anyhow::Res
     alone.has_said(TAKEN_OVER, 1).await?;
     let successor = alone.successor()?;
     kill(successor, Signal::SIGKILL)?;
-    // Though its request has not ended: whatever starts it again waits for its end.
+    // The predecessor exits despite its in-flight request, because a supervisor waits for that exit before restarting
+    // it.
     let status = alone.balancer.ended(DEADLINE).await?;
     assert_eq!(status.code(), Some(1));
     assert!(slow.await?.is_err());

@@ -1,4 +1,4 @@
-//! Clients that write and read at once. A register is the desired count of a service that nothing can run.
+//! Clients that read and write concurrently. Each register is the desired count of a service that no host can run.
 
 use std::sync::atomic::{AtomicU32, AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -15,30 +15,30 @@ use tokio_util::sync::CancellationToken;
 
 use super::register::{Calls, Operation, Outcome, Value};
 
-/// Faults end elections and time limits of several seconds.
+/// Recovering from a fault can involve elections and timeouts of several seconds.
 const DEADLINE: Duration = Duration::from_secs(60);
 const SERVERS: usize = 3;
 /// In MiB.
 const TOO_MUCH_MEMORY: i32 = 10_000_000;
 
-/// The clients at work: one for each server and register.
+/// The running clients, one per server and register.
 pub(crate) struct Clients {
     shared: Arc<Shared>,
     tasks: JoinSet<()>,
 }
 
 struct Shared {
-    /// Tells its registers from those of earlier clients.
+    /// Distinguishes these registers from those of earlier rounds.
     round: usize,
     calls: Vec<Mutex<Calls>>,
-    /// Values differ, so that a read tells which write it saw.
+    /// Written values are unique, so each read identifies the write that it saw.
     next: AtomicU32,
     done: AtomicUsize,
     stop: CancellationToken,
 }
 
 impl Clients {
-    /// Creates the registers and sets the clients to work.
+    /// Creates the registers and starts the clients.
     pub(crate) async fn start(
         hosts: &Hosts,
         round: usize,
@@ -74,7 +74,7 @@ impl Clients {
         Ok(Self { shared, tasks })
     }
 
-    /// Waits until so many more calls have succeeded.
+    /// Waits until `more` additional calls have succeeded.
     pub(crate) async fn go_on(&self, more: usize) -> anyhow::Result<()> {
         let enough = self.shared.done.load(Ordering::Relaxed) + more;
         eventually(DEADLINE, "calls that succeed", async || {
@@ -83,7 +83,7 @@ impl Clients {
         .await
     }
 
-    /// Waits for the calls under way and returns what was seen of each register.
+    /// Waits for in-flight calls and returns each register's history.
     pub(crate) async fn stop(mut self) -> anyhow::Result<Vec<Calls>> {
         self.shared.stop.cancel();
         while let Some(ended) = self.tasks.join_next().await {
@@ -98,7 +98,7 @@ impl Clients {
 }
 
 impl Shared {
-    /// Writes and reads one register in turn by one server.
+    /// Alternately writes and reads one register through one server.
     async fn work(self: Arc<Self>, client: Client, register: usize) {
         let service = name(self.round, register);
         for turn in 0_u64.. {

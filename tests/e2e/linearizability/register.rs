@@ -1,4 +1,4 @@
-//! A register, and what clients saw of it.
+//! The register model, and the history that clients observed.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
@@ -7,14 +7,14 @@ use todc_utils::{Action, History, Specification, WGLChecker};
 
 pub(crate) type Value = u32;
 
-/// An operation, with what a read returned once it has.
+/// A register operation. A completed read carries the value that it returned.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Operation {
     Read(Option<Value>),
     Write(Value),
 }
 
-/// A register holds what was written last.
+/// A register holds the last value written.
 struct Register;
 
 impl Specification for Register {
@@ -33,23 +33,24 @@ impl Specification for Register {
     }
 }
 
-/// What became of a call.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Outcome {
     Done(Operation),
-    /// It has certainly done nothing.
+    /// The call definitely had no effect.
     Nothing,
-    /// It may have been done, or may still be.
+    /// The call may have taken effect, or may do so later.
     Unknown,
 }
 
-/// When a value was there, by Gibbons and Korach, Testing Shared Memories (1997), 4: from the first end to the last beginning of
-/// the calls on it, or, where these are in the other order, at some moment between them.
+/// The interval in which the register held a value (Gibbons and Korach, Testing Shared Memories (1997), section 4).
+///
+/// It spans from the earliest end to the latest start of the calls on that value. If the latest start comes first, the
+/// register held the value at some instant between the two.
 #[derive(Debug)]
 struct Zone {
     first_end: usize,
     last_begin: usize,
-    /// What became of its write; the value that was there at first has none.
+    /// The outcome of the value's write. `None` for the initial value.
     fate: Option<Outcome>,
 }
 
@@ -73,7 +74,7 @@ impl Zone {
         self.first_end < self.last_begin
     }
 
-    /// Whether the other value has no time but while this one, which lasts, is there.
+    /// Whether `other` could only have been held while this value was. `self` must be a zone that `lasts`.
     fn excludes(&self, other: &Self) -> bool {
         self.first_end < other.last_begin && other.first_end < self.last_begin
     }
@@ -86,7 +87,7 @@ struct Call {
     ended: Option<(usize, Outcome)>,
 }
 
-/// Every call on one register, in the order of beginnings and ends.
+/// The history of one register, with the order in which calls started and ended.
 #[derive(Debug, Default)]
 pub(crate) struct Calls {
     calls: Vec<Call>,
@@ -94,7 +95,7 @@ pub(crate) struct Calls {
 }
 
 impl Calls {
-    /// Notes that a call begins; returns its number.
+    /// Records the start of a call and returns its index.
     pub(crate) fn begin(&mut self, operation: Operation) -> usize {
         self.events += 1;
         self.calls.push(Call {
@@ -105,13 +106,13 @@ impl Calls {
         self.calls.len() - 1
     }
 
-    /// Notes what became of it.
+    /// Records a call's outcome.
     pub(crate) fn end(&mut self, call: usize, outcome: Outcome) {
         self.events += 1;
         self.calls[call].ended = Some((self.events, outcome));
     }
 
-    /// Whether reads and writes were both answered, so that there is something to check.
+    /// Whether at least one read and one write succeeded, so that the check is meaningful.
     pub(crate) fn has_both(&self) -> bool {
         let done = self.calls.iter().filter_map(|call| call.ended);
         let mut done = done.filter_map(|(_, outcome)| match outcome {
@@ -122,12 +123,12 @@ impl Calls {
         first.is_some() && done.any(|one| Some(one) != first)
     }
 
-    /// Whether one order explains it all.
+    /// Whether some sequential order explains the history.
     pub(crate) fn is_linearizable(&self) -> bool {
         WGLChecker::<Register>::is_linearizable(History::from_actions(self.actions()))
     }
 
-    /// Returns pairs of values that cannot both have been there when they were seen, and refused ones that were read.
+    /// Returns pairs of values whose zones conflict, and values that were read although their write was rejected.
     pub(crate) fn contradictions(&self) -> Vec<String> {
         let zones = self.zones();
         let mut found = Vec::new();
@@ -136,7 +137,7 @@ impl Calls {
                 found.push(format!("{value}, {zone:?}, was refused and read"));
             }
             for (other, within) in zones.iter().filter(|(other, _)| *other != value) {
-                // Of two that last each pair is found from both sides.
+                // A pair of lasting zones is visited twice. Report it once.
                 let new = !within.lasts() || value < other;
                 if new && zone.lasts() && zone.excludes(within) {
                     found.push(format!("{value}, {zone:?}, and {other}, {within:?}"));
@@ -172,19 +173,20 @@ impl Calls {
     fn actions(&self) -> Vec<(usize, Action<Operation>)> {
         let returned: BTreeSet<Value> = self.calls.iter().filter_map(Call::returned).collect();
         let mut actions = Vec::new();
-        // Each call as by a process of its own: who does not know what became of one goes on as another.
+        // Model each call as a separate process, because a client continues after a call with an unknown outcome.
         for (process, call) in self.calls.iter().enumerate() {
             let (ended, operation) = match call.ended {
                 Some((ended, Outcome::Done(operation))) => (ended, operation),
                 Some((_, Outcome::Unknown)) | None => match call.operation {
-                    // It took effect some time: when, the reads must agree on.
+                    // The value was read, so the write took effect. The reads must agree on when.
                     Operation::Write(value) if returned.contains(&value) => {
                         (usize::MAX, call.operation)
                     }
-                    // Values are written once: what nobody has read explains nothing, and would only double the work.
+                    // Values are unique, so a write that was never read explains nothing and would only double the
+                    // search.
                     Operation::Write(_) | Operation::Read(_) => continue,
                 },
-                // Had it been done all the same, a read of its value would have no explanation.
+                // If the write did take effect, a read of its value fails the check.
                 Some((_, Outcome::Nothing)) => continue,
             };
             actions.push((call.began, process, Action::Call(call.operation)));

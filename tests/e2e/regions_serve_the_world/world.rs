@@ -1,4 +1,4 @@
-//! Two regions, an authority, and a shell in which an operator types.
+//! Two regions, an ACME CA, and a shell for operator commands.
 
 use std::fs;
 use std::path::Path;
@@ -22,7 +22,7 @@ get() { curl -sS --max-time 5 --cacert root.pem --resolve shop.test:$HTTPS:$1 "$
 "#;
 const PORTS: [&str; 5] = ["DNS", "HTTP", "HTTPS", "ACME", "MANAGEMENT"];
 
-/// The west runs tasks and serves names. The east has only a server and a load balancer.
+/// The west region runs tasks and serves DNS. The east region has only a server and a load balancer.
 pub(crate) struct World {
     pub(crate) west: Cluster,
     east: Cluster,
@@ -50,7 +50,7 @@ impl World {
         Ok(world)
     }
 
-    /// Starts pebble, whose certificates live for so many seconds, and leaves their root in `root.pem`.
+    /// Starts pebble with a certificate lifetime of `seconds`, and writes its root certificate to `root.pem`.
     pub(crate) async fn start_authority(&self, seconds: u32) -> anyhow::Result<Process> {
         let (folder, [dns, http, https, acme, management]) = (self.west.directory(), self.ports);
         let authority = Authority::new("pebble")?;
@@ -82,7 +82,7 @@ impl World {
         Ok(fs::write(self.west.directory().join(file), text)?)
     }
 
-    /// Returns what the lines print; the error has what they complain of.
+    /// Runs shell commands and returns their stdout. On failure, the error contains their stderr.
     pub(crate) fn run(&self, lines: &str) -> anyhow::Result<String> {
         let output = Command::new("timeout")
             .args(["60", "bash", "-ec", &format!("{WORDS}{lines}")])

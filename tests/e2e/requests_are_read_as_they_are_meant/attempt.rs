@@ -1,21 +1,21 @@
 //! One request of the corpus.
 
-/// What becomes of a request.
+/// The expected outcome of a request.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Outcome {
-    /// It never reaches a target, and its connection ends.
+    /// The request never reaches a target, and its connection is closed.
     Refused,
-    /// It is refused when its head has been passed on already: its target sees it break off.
+    /// The request is rejected after its head was forwarded, so the target sees it aborted.
     BrokenOff,
-    /// So it is when its client hangs up before its end.
+    /// The client disconnects mid-request, so the target sees it aborted.
     CutShort,
-    /// It is odd, and can be read in one way only.
+    /// The request is unusual but unambiguous.
     Accepted,
 }
 
 use Outcome::{Accepted, BrokenOff, CutShort, Refused};
 
-/// One request, what it tries, and what becomes of it.
+/// A smuggling attempt and its expected outcome.
 pub(crate) struct Attempt {
     pub(crate) name: &'static str,
     pub(crate) outcome: Outcome,
@@ -23,10 +23,10 @@ pub(crate) struct Attempt {
     body: &'static str,
 }
 
-/// What stands for HIDDEN.
+/// The request that replaces the placeholder `HIDDEN`.
 pub(crate) const HIDDEN: &str = "GET /smuggled HTTP/1.1\r\nHost: shop.example\r\n\r\n";
 
-/// Returns the path of an attempt. What breaks off is known by its own.
+/// Returns the request path. Aborted requests use a separate path so that they can be recognized.
 pub(crate) fn path_of(outcome: Outcome) -> &'static str {
     match outcome {
         BrokenOff | CutShort => "/broken",
@@ -35,7 +35,6 @@ pub(crate) fn path_of(outcome: Outcome) -> &'static str {
 }
 
 impl Attempt {
-    /// Returns its bytes.
     pub(crate) fn bytes(&self) -> Vec<u8> {
         let head = self.head.replace("PATH", path_of(self.outcome));
         let body = self.body.replace("HIDDEN", HIDDEN);

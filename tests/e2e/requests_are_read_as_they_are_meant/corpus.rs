@@ -1,10 +1,10 @@
-//! Requests that two servers could read differently. In each of them stands, for who reads it so, another request to
+//! Requests that two servers could parse differently. A server that misparses one sees a second request for
 //! `/smuggled`.
 
 use super::attempt::Outcome::{Accepted, BrokenOff, CutShort, Refused};
 use super::attempt::{Attempt, attempt};
 
-/// The corpus: after RFC 9112 (2.2, 3.2, 5.1, 5.2, 6.1, 6.3, 7.1), and what is known of real attacks.
+/// Based on RFC 9112 (2.2, 3.2, 5.1, 5.2, 6.1, 6.3, 7.1) and known attacks.
 pub(crate) const CORPUS: &[Attempt] = &[
     attempt(
         "length and coding",

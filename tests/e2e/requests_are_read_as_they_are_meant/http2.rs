@@ -1,4 +1,4 @@
-//! Requests in HTTP/2 that would be two of HTTP/1.1, in which the targets get them.
+//! HTTP/2 requests that could split in two when translated to HTTP/1.1 for the target.
 
 use std::net::{Ipv4Addr, SocketAddr};
 
@@ -10,16 +10,16 @@ use crate::frames::{
     DATA, END_HEADERS, END_STREAM, Frames, GOAWAY, HEADERS, OK, RST_STREAM, frame, literals,
 };
 
-/// How an answer with 400 begins: with an index of the static table (RFC 7541 A).
+/// The HPACK static table index for `:status: 400` (RFC 7541 Appendix A).
 const BAD_REQUEST: &[u8] = &[0x8c];
 
 type Field = (&'static str, &'static str);
 
-/// A request, what it tries, and what becomes of it.
+/// A smuggling attempt and its expected outcome.
 pub(crate) struct Attempt {
     pub(crate) name: &'static str,
     pub(crate) outcome: Outcome,
-    /// In the place of the usual pseudo-header of its name.
+    /// Overrides the default pseudo-header of the same name.
     instead: Option<Field>,
     fields: &'static [Field],
     body: &'static [&'static str],
@@ -42,7 +42,7 @@ const fn attempt(
     }
 }
 
-/// What is nowhere accepted in a pseudo-header.
+/// Builds an attempt with an invalid pseudo-header, which must be rejected.
 const fn instead(name: &'static str, field: Field) -> Attempt {
     Attempt {
         instead: Some(field),
@@ -50,7 +50,7 @@ const fn instead(name: &'static str, field: Field) -> Attempt {
     }
 }
 
-/// After RFC 9113 (8.1.1, 8.2.1, 8.2.2, 8.3, 10.3), and what is known of real attacks.
+/// Based on RFC 9113 (8.1.1, 8.2.1, 8.2.2, 8.3, 10.3) and known attacks.
 pub(crate) const CORPUS: &[Attempt] = &[
     attempt(
         "a length of nothing",
@@ -222,7 +222,7 @@ pub(crate) const CORPUS: &[Attempt] = &[
 ];
 
 impl Attempt {
-    /// Returns its frames, on the first stream of a connection.
+    /// Encodes the request as frames on stream 1.
     fn bytes(&self) -> Vec<u8> {
         let usual = [
             (":method", "POST"),
@@ -247,7 +247,7 @@ impl Attempt {
         bytes
     }
 
-    /// Sends it on a connection of its own; fails if it becomes of it what must not.
+    /// Sends the request on a new connection and checks the outcome.
     pub(crate) async fn send(&self, port: u16) -> anyhow::Result<()> {
         let mut connection = Frames::open(SocketAddr::from((Ipv4Addr::LOCALHOST, port))).await;
         connection.send(self.bytes()).await;
@@ -263,7 +263,7 @@ impl Attempt {
         let mut heads = answered.iter().filter(|frame| frame.kind == HEADERS);
         let is_as_expected = match (self.outcome, heads.next()) {
             (Accepted, head) => head.is_some_and(|head| head.payload.starts_with(OK)),
-            // The stream, or the connection, is over without a word.
+            // The stream or connection was closed without a response.
             (_, None) => true,
             (_, Some(head)) => head.payload.starts_with(BAD_REQUEST),
         };

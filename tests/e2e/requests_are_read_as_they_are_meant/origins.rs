@@ -1,4 +1,4 @@
-//! Servers of others, each of which says in `X-Path` what it was asked for, and keeps a log of `METHOD PATH`.
+//! Third-party origin servers. Each echoes the request path in `X-Path` and logs `METHOD PATH`.
 
 use std::ffi::OsString;
 use std::fs;
@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 use anyhow::Context;
 use roadstead_tests::{Process, front};
 
-/// One of them, running.
+/// A running origin server.
 pub(crate) struct Origin {
     pub(crate) port: u16,
     log: PathBuf,
@@ -15,7 +15,7 @@ pub(crate) struct Origin {
 }
 
 impl Origin {
-    /// Returns what it was asked, in its order.
+    /// Returns the logged requests in order.
     pub(crate) fn asked(&self) -> anyhow::Result<Vec<String>> {
         let text = fs::read_to_string(&self.log).unwrap_or_default();
         let lines = text.lines().filter_map(|line| {
@@ -29,7 +29,7 @@ impl Origin {
 
 pub(crate) const NAMES: [&str; 5] = ["nginx", "apache", "gunicorn", "node", "haproxy"];
 
-/// Starts one in a folder of its own.
+/// Starts the named server in its own subdirectory.
 pub(crate) async fn start(name: &'static str, folder: &Path, port: u16) -> anyhow::Result<Origin> {
     let folder = folder.join(name);
     fs::create_dir_all(&folder)?;
@@ -118,7 +118,7 @@ pub(crate) async fn start(name: &'static str, folder: &Path, port: u16) -> anyho
         }
     };
     fs::write(&file, text)?;
-    // One of them logs to its output.
+    // haproxy logs to its output instead of a file.
     let output = if name == "haproxy" {
         log.clone()
     } else {
