@@ -1,14 +1,18 @@
-//! What a backup holds, and how a server gets a state back: from a backup, or from its own log when the majority is lost.
+//! Backup and disaster recovery: restoring from a backup, or from a server's own log after quorum is lost. A backup
+//! contains:
 //!
-//!     manifest               JSON: format, time, and what was asked for
-//!     state                  as a snapshot has it, with the authority
-//!     sealing/FINGERPRINT    the keys to secrets
-//!     settings               JSON: the settings of the server that wrote the backup
-//!     logs/NUMBER            lines of containers, each part with whose they are
-//!     registry/BLOB          layers and manifests
-//!     volumes/CLUSTER/NAME   tar archives
+//! ```text
+//! manifest               JSON: format, time, and raft position
+//! state                  the state in snapshot format, including the certificate authority
+//! sealing/FINGERPRINT    the keys that seal secrets
+//! settings               JSON: the settings of the server that wrote the backup
+//! logs/NUMBER            container log lines, each part labeled with its stream
+//! registry/BLOB          layers and manifests
+//! volumes/CLUSTER/NAME   tar archives
+//! ```
 //!
-//! `schedule` writes backups by itself, `restore` and `recover` make a data directory, and `resume` brings the hosts back to it.
+//! `schedule` writes automatic backups, `restore` and `recover` build a data directory, and `resume` reconnects the
+//! hosts.
 
 mod coverage;
 mod images;
@@ -49,18 +53,18 @@ pub use images::{NamedImage, named_images};
 pub use recover::Recovery;
 pub use restore::{Contents, Restored, inspect, restore, verify};
 
-/// The most bytes of one message.
+/// Maximum bytes per message.
 const PIECE: usize = 1 << 20;
 const QUEUE: usize = 2;
 /// Keeps a list of uncovered images below gRPC's message limit.
 const NAMES_PER_PART: usize = 2000;
 
-/// The first part. Fields are added with a default.
+/// The first part of a backup. New fields need a default.
 #[derive(Debug, Serialize, Deserialize)]
 struct Manifest {
     format: u32,
     created_at: Timestamp,
-    /// Where raft was; a restored log goes on behind it.
+    /// The raft position of the backup. A restored log continues after it.
     term: u64,
     index: u64,
 }
@@ -76,7 +80,7 @@ pub(crate) struct Sources {
     pub(crate) registry: Arc<Registry>,
 }
 
-/// Begins a backup. It is whole when the parts end without an error.
+/// Starts a backup. It is complete if the stream of parts ends without an error.
 pub(crate) async fn parts(
     sources: &Sources,
     wanted: CreateBackupRequest,
@@ -87,7 +91,7 @@ pub(crate) async fn parts(
     roadstead_client::spawn(async move {
         let to = Parts(sender);
         if let Err(status) = Box::pin(send_all(&sources, state, wanted, &left_out, &to)).await {
-            // A caller that has hung up needs no answer.
+            // The caller may have disconnected.
             drop(to.0.send(Err(status)).await);
         }
     });
@@ -104,7 +108,7 @@ impl Parts {
         Ok(())
     }
 
-    /// Reports what the part `name`, which was just sent, does not preserve.
+    /// Sends warnings about data that the just-sent part `name` does not preserve.
     async fn warn(&self, name: &str, warnings: Vec<String>) -> Result<(), Status> {
         if warnings.is_empty() {
             return Ok(());
@@ -190,7 +194,7 @@ async fn send_all(
     let blobs = state.registry.blobs.iter().filter(|_| wanted.registry());
     // A bucket outlives the servers.
     for (digest, blob) in blobs.filter(|(_, blob)| blob.references > 0 && !blob.is_in_bucket()) {
-        // It was lost with its servers. The rest is still worth a backup, whose summary counts what it lacks.
+        // The blob was lost with its servers. Back up the rest; the summary counts the missing blobs.
         if !servers.iter().any(|server| blob.copies.contains(server)) {
             warn!(%digest, "the backup lacks a blob that no server has");
             continue;

@@ -1,11 +1,11 @@
-//! Long work that holds up no other task.
+//! Runs blocking work without stalling async tasks.
 
-/// Does the work on another thread, and passes its panic on.
+/// Runs `work` on a blocking thread and propagates its panic.
 pub(crate) async fn blocking<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) -> T {
     match roadstead_client::spawn_blocking(work).await {
         Ok(done) => done,
         Err(error) if error.is_panic() => std::panic::resume_unwind(error.into_panic()),
-        // The runtime ends, and the caller with it.
+        // The runtime is shutting down and will drop the caller.
         Err(_) => std::future::pending().await,
     }
 }

@@ -1,4 +1,4 @@
-//! Reads the certificates that users bring, before they are taken in. Pure: time comes in.
+//! Parses and validates imported certificates. Performs no I/O: the time is passed in.
 
 use std::sync::Arc;
 
@@ -17,10 +17,10 @@ use x509_parser::certificate::X509Certificate;
 use x509_parser::extensions::GeneralName;
 use x509_parser::prelude::FromDer as _;
 
-/// A chain of more is a mistake.
+/// Maximum chain length. A longer chain is a mistake.
 const MOST_CERTIFICATES: usize = 10;
 
-/// Why a certificate is not taken in.
+/// The reason a certificate is rejected.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum CertificateError {
     #[error("the {0} is not PEM with a BEGIN CERTIFICATE block")]
@@ -47,7 +47,7 @@ pub(crate) enum CertificateError {
     Expired(String),
 }
 
-/// What a certificate says.
+/// A parsed and validated certificate.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) struct Said {
     /// PEM, the leaf first.
@@ -60,7 +60,7 @@ pub(crate) struct Said {
 }
 
 impl Said {
-    /// Returns what the state keeps.
+    /// Builds the stored certificate record.
     pub(crate) fn with_key(self, id: CertificateId, key: Sealed, now: Timestamp) -> Certificate {
         Certificate {
             id,
@@ -78,7 +78,7 @@ impl Said {
     }
 }
 
-/// Reads a certificate with its private key, and the chain between it and its authority; all PEM.
+/// Parses and validates a certificate, its private key and its intermediate chain, all in PEM.
 pub(crate) fn read(
     certificate: &[u8],
     private_key: &[u8],
@@ -160,7 +160,8 @@ fn parse<'a>(
     }
 }
 
-/// Each was issued by the next (RFC 8446 4.4.2 lets clients be lax; not all are).
+/// Checks that each certificate was issued by the next. RFC 8446 4.4.2 lets clients accept other orders, but not all
+/// do.
 fn check_order(chain: &[CertificateDer<'static>]) -> Result<(), CertificateError> {
     for at in 1..chain.len() {
         let (below, above) = (parse(chain, at - 1)?, parse(chain, at)?);
@@ -171,7 +172,7 @@ fn check_order(chain: &[CertificateDer<'static>]) -> Result<(), CertificateError
     Ok(())
 }
 
-/// RFC 9525 6.1: clients look at the alternative names alone.
+/// Returns the DNS subject alternative names, the only names that clients check (RFC 9525 6.1).
 fn domains(leaf: &X509Certificate<'_>) -> Vec<String> {
     let names = leaf.subject_alternative_name().ok().flatten();
     let names = names
@@ -184,7 +185,7 @@ fn domains(leaf: &X509Certificate<'_>) -> Vec<String> {
     dns.collect()
 }
 
-/// Writes certificates anew: what else stood beside them, such as a private key, is nobody's business.
+/// Re-encodes certificates, so that other content of the input, such as a private key, is not exposed.
 fn pem(certificates: &[CertificateDer<'static>]) -> String {
     let block = |der: &CertificateDer<'static>| Pem::new("CERTIFICATE", der.to_vec());
     let blocks: Vec<Pem> = certificates.iter().map(block).collect();
@@ -192,7 +193,7 @@ fn pem(certificates: &[CertificateDer<'static>]) -> String {
     pem::encode_many_config(&blocks, settings)
 }
 
-/// Reads the authorities of clients, as a load balancer will use them; returns them as PEM.
+/// Validates client CA certificates as a load balancer will load them, and returns them as PEM.
 pub(crate) fn read_authority(
     text: &str,
     provider: &Arc<CryptoProvider>,
@@ -252,7 +253,7 @@ mod tests {
         }
     }
 
-    /// Reads a certificate in the hundredth hour of the epoch.
+    /// Parses a certificate with the clock at 100 hours after the epoch.
     fn said(certificate: &str, key: &str, chain: &str) -> Result<Said, CertificateError> {
         let now = Timestamp(100 * 3600 * 1000);
         let provider = rustls::crypto::ring::default_provider();

@@ -32,7 +32,7 @@ pub(crate) fn now() -> Timestamp {
     Timestamp(i64::try_from(since.as_millis()).unwrap_or(i64::MAX))
 }
 
-/// Returns the time now, for what people and other programs compare it with.
+/// Returns the wall-clock time, for values that users or other programs compare with their own clocks.
 pub(crate) fn system_time() -> SystemTime {
     roadstead_client::faults::system_time()
 }

@@ -1,4 +1,4 @@
-//! What a server has to know before it starts.
+//! Server configuration.
 
 mod capacity;
 
@@ -15,22 +15,22 @@ use serde::{Deserialize, Serialize};
 use crate::webhook;
 pub use capacity::{DriverUrl, HostDriver, ManagedProvider};
 
-/// The configuration of one server, validated by whoever builds it.
+/// The configuration of one server. The caller must validate it.
 #[derive(Debug, Clone)]
 pub struct Config {
-    /// This server's number among the members.
+    /// This server's member ID.
     pub id: u64,
-    /// Holds log and snapshots; belongs to this server alone.
+    /// Holds the raft log and snapshots. Must not be shared with another server.
     pub data_dir: PathBuf,
-    /// The socket on which this host's operator reaches it.
+    /// The Unix socket for local operators.
     pub socket: PathBuf,
-    /// Where other hosts reach it, and where it listens for them; `None` when there are none.
+    /// The advertised and listening addresses for other hosts, or `None` on a single host.
     pub remote: Option<Remote>,
-    /// Where AWS's tools reach it on this host.
+    /// The address of the local endpoint for AWS tools.
     pub aws: Option<SocketAddr>,
     /// Every voter with its endpoint, this server included. Read when the log is empty; empty on a server that joins.
     pub members: BTreeMap<u64, Endpoint>,
-    /// Asked to make this server a member, if it is none.
+    /// Servers to ask for membership, if this server is not a member.
     pub contacts: Vec<Endpoint>,
     /// The region in ARNs.
     pub region: String,
@@ -40,24 +40,25 @@ pub struct Config {
     pub load_balancer_domain: Option<String>,
     /// The account in ARNs: twelve digits.
     pub account: String,
-    /// An agent that is silent for so long counts as disconnected: it gets no new task, its targets are probed at once, and
-    /// soon after its tasks are replaced, as far as no load balancer sees them answer.
+    /// Silence after which an agent counts as disconnected. It gets no new tasks, and its targets are probed
+    /// immediately. Its tasks are replaced soon after, unless they still respond to a load balancer.
     pub agent_timeout: Duration,
-    /// A load balancer that is silent for so long is no longer waited for when targets drain.
+    /// Silence after which target draining stops waiting for a load balancer.
     pub load_balancer_timeout: Duration,
-    /// A follower that hears nothing for so long stands for election; up to half as much again is drawn by lot.
+    /// Silence after which a follower starts an election, plus random jitter of up to 50%.
     pub election_timeout: Duration,
-    /// What has ended (a task, a service, a container instance) can be described for so long.
+    /// How long stopped tasks, deleted services and deregistered container instances can still be described.
     pub retention: Duration,
-    /// A snapshot is taken, and the log cut, after so many entries.
+    /// Number of log entries after which a snapshot is taken and the log is compacted.
     pub snapshot_after: u64,
-    /// So many bytes of containers' logs are kept here; the oldest make room for new ones.
+    /// Maximum bytes of container logs on this server. The oldest are deleted first.
     pub log_storage: u64,
-    /// The most percent of the disk that these take; the oldest logs and metrics make room, and images are refused.
+    /// Maximum percentage of the disk for logs, metrics and the registry. At the limit, the oldest logs and metrics are
+    /// deleted, and new images are rejected.
     pub log_share: u8,
     pub metric_share: u8,
     pub registry_share: u8,
-    /// How long the certificate of a host lasts.
+    /// Lifetime of host certificates.
     pub certificate_lifetime: Duration,
     pub authority_lifetime: Duration,
     /// Where this server sends its audit log.
@@ -70,7 +71,7 @@ pub struct Config {
     pub saved_settings: Option<SavedSettings>,
 }
 
-/// A server's settings as a backup stores them. Fields are added with a default.
+/// A server's settings as stored in a backup. New fields need a default.
 #[derive(Clone, Default, Serialize, Deserialize)]
 #[serde(default)]
 pub struct SavedSettings {
@@ -94,14 +95,14 @@ impl std::fmt::Debug for SavedSettings {
 /// How other hosts reach a server.
 #[derive(Debug, Clone)]
 pub struct Remote {
-    /// `https://host:port`, as others know it.
+    /// The advertised `https://host:port`.
     pub endpoint: Endpoint,
-    /// The address that is bound.
+    /// The listening address.
     pub bind: SocketAddr,
 }
 
 impl Config {
-    /// Returns the defaults for a control plane of one server, for its own host alone.
+    /// Returns the defaults for a single-server control plane that serves only its own host.
     #[must_use]
     pub fn new(id: u64, data_dir: PathBuf, socket: PathBuf) -> Self {
         Self {

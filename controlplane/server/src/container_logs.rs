@@ -1,7 +1,8 @@
-//! The logs of containers, stored on this server and one other, and read wherever they are.
+//! Container logs, stored on this server and one other, and readable from any location.
 //!
-//! `intake` stores new lines, and feeds the `metric_filters`. `read` streams one log, and `search` scans many, with blocks from each
-//! `peer` and from the `archive`. `upkeep` compresses and expires. `hosts` has what the leader and the agents tell each other.
+//! `intake` stores new lines and feeds the `metric_filters`. `read` streams one log, and `search` scans many, with
+//! blocks from each `peer` and from the `archive`. `upkeep` compresses and expires logs. `hosts` handles control
+//! messages between the leader and the agents.
 
 mod archive;
 mod hosts;
@@ -60,7 +61,7 @@ pub(crate) struct ContainerLogs {
     hosts: hosts::Hosts,
     buckets: archive::Buckets,
     filters: Arc<metric_filters::Filters>,
-    /// What currently fails on this server, by activity.
+    /// Current errors on this server, by activity.
     failures: Mutex<BTreeMap<&'static str, String>>,
     summary: Mutex<Arc<upkeep::Summary>>,
 }

@@ -1,4 +1,4 @@
-//! Between the wire's types and the core's. Nothing else knows both.
+//! Conversions between wire types and core types. Only this module maps between the two.
 
 pub(crate) mod action;
 pub(crate) mod attribute;
@@ -31,7 +31,7 @@ use std::time::{Duration, UNIX_EPOCH};
 
 use roadstead_core::{Rejection, Timestamp};
 
-/// Returns seconds since the epoch, with a fraction, as AWS's JSON has them.
+/// Returns fractional seconds since the epoch, AWS's JSON timestamp format.
 #[expect(
     clippy::cast_precision_loss,
     reason = "milliseconds since the epoch fit a double exactly"
@@ -40,12 +40,12 @@ pub(crate) fn seconds(at: Timestamp) -> f64 {
     at.0 as f64 / 1000.0
 }
 
-/// Returns a count for the wire; more than it holds reads as the most.
+/// Converts a count to `i32`, saturating at the maximum.
 pub(crate) fn count(number: impl TryInto<i32>) -> i32 {
     number.try_into().unwrap_or(i32::MAX)
 }
 
-/// Returns a text that a request must have.
+/// Returns a required string field, rejecting it if missing or empty.
 pub(crate) fn given<'a>(text: Option<&'a str>, field: &str) -> Result<&'a str, Rejection> {
     text.filter(|text| !text.is_empty())
         .ok_or_else(|| Rejection::invalid(format!("{field} is required.")))
@@ -69,7 +69,7 @@ pub(crate) fn simple_name<'a>(
     )))
 }
 
-/// Refuses a list in a request that is longer than ECS takes.
+/// Rejects a list that exceeds its length limit.
 pub(crate) fn within(length: usize, most: usize, field: &str) -> Result<(), Rejection> {
     if length <= most {
         return Ok(());
@@ -79,7 +79,7 @@ pub(crate) fn within(length: usize, most: usize, field: &str) -> Result<(), Reje
     )))
 }
 
-/// Returns a time as XML has it.
+/// Formats a time as RFC 3339, for XML responses.
 pub(crate) fn date(at: Timestamp) -> String {
     let since = Duration::from_millis(at.0.try_into().unwrap_or(0));
     humantime::format_rfc3339_seconds(UNIX_EPOCH + since).to_string()

@@ -1,4 +1,4 @@
-//! Makes a server whose majority is gone for good the only member, with all that its own disk knows.
+//! Recovery from permanent quorum loss: makes this server the only member, using the state on its own disk.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -14,7 +14,7 @@ use crate::convert::seconds;
 use crate::raft::offline::{self, Stored};
 use crate::{clock, sealing};
 
-/// What a recovery would go on from.
+/// The on-disk state that a recovery starts from.
 #[derive(Debug)]
 pub struct Recovery {
     data_dir: PathBuf,
@@ -23,10 +23,10 @@ pub struct Recovery {
 }
 
 impl Recovery {
-    /// Reads the data directory of a server that does not run, and changes nothing.
+    /// Reads the data directory of a stopped server without modifying it.
     ///
     /// # Errors
-    /// Fails when it cannot be read, or has no control plane.
+    /// Fails if the directory cannot be read or contains no control plane.
     pub fn read(data_dir: &Path, id: u64) -> io::Result<Self> {
         let stored = offline::read(data_dir).map_err(io::Error::other)?;
         if stored.state.authority().is_none() {
@@ -55,7 +55,7 @@ impl Recovery {
         (self.stored.index, self.stored.written_at.map(seconds))
     }
 
-    /// Returns how many blobs of images only the other servers have.
+    /// Counts the image blobs stored only on the other servers.
     #[must_use]
     pub fn missing_blobs(&self) -> usize {
         let blobs = self.stored.state.registry.blobs.values();
@@ -65,10 +65,10 @@ impl Recovery {
             .count()
     }
 
-    /// Returns whether only the other servers have the key to secrets.
+    /// Returns whether the sealing key is missing from this server.
     ///
     /// # Errors
-    /// Fails when the keys here cannot be read.
+    /// Fails if the local keys cannot be read.
     pub fn lacks_sealing_key(&self) -> io::Result<bool> {
         match &self.stored.state.sealing_key {
             Some(fingerprint) => Ok(sealing::Store::new(&self.data_dir)
@@ -78,10 +78,10 @@ impl Recovery {
         }
     }
 
-    /// Recovers, and returns the folder that keeps log and snapshot as they were.
+    /// Performs the recovery, and returns the directory that holds a copy of the original log and snapshot.
     ///
     /// # Errors
-    /// Fails when the data directory cannot be written; the server is then as it was.
+    /// Fails if the data directory cannot be written, leaving the server unchanged.
     pub fn carry_out(mut self, endpoint: &Endpoint, grace: Duration) -> io::Result<PathBuf> {
         let at = clock::now();
         let before = self.data_dir.join(format!("before-recovery-{}", at.0));

@@ -1,4 +1,4 @@
-//! Reads a backup: to see that it is whole, or into the data directory of a server that has none yet.
+//! Verifies a backup, or restores it into a new data directory.
 
 use std::collections::BTreeSet;
 use std::fs::{self, File};
@@ -26,7 +26,7 @@ use crate::convert::seconds;
 use crate::raft::offline::{self, Stored};
 use crate::{clock, container_logs, id, sealing};
 
-/// What a backup holds.
+/// A summary of a backup's contents.
 #[derive(Debug, Default, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Contents {
@@ -49,23 +49,23 @@ pub struct Contents {
     /// Never printed, because settings can contain passwords.
     #[serde(skip)]
     pub settings: Option<SavedSettings>,
-    /// The ids of those that had not stopped.
+    /// IDs of the tasks that had not stopped.
     #[serde(skip)]
     pub tasks: BTreeSet<String>,
 }
 
-/// A data directory that a backup has filled.
+/// The result of restoring a backup into a data directory.
 #[derive(Debug)]
 pub struct Restored {
     pub contents: Contents,
-    /// The server's number.
+    /// The server's member ID.
     pub id: u64,
 }
 
-/// Reads a whole backup and keeps nothing.
+/// Reads a whole backup without writing anything.
 ///
 /// # Errors
-/// Fails when it does not open, or could not be restored.
+/// Fails if the backup cannot be decrypted or is not restorable.
 pub fn verify(file: impl Read, key: &Key) -> io::Result<Contents> {
     unpack(file, key, None).map(|(contents, _)| contents)
 }
@@ -78,10 +78,10 @@ pub fn inspect(file: impl Read, key: &Key) -> io::Result<(Contents, Box<ClusterS
     unpack(file, key, None).map(|(contents, stored)| (contents, Box::new(stored.state)))
 }
 
-/// Fills an empty data directory for a control plane of one server at `endpoint`.
+/// Restores a backup into an empty data directory, as a single-server control plane at `endpoint`.
 ///
 /// # Errors
-/// Fails as [`verify`] does, and when the directory cannot be written.
+/// Fails as [`verify`] does, or if the directory cannot be written.
 pub fn restore(
     file: impl Read,
     key: &Key,
@@ -91,7 +91,7 @@ pub fn restore(
 ) -> io::Result<Restored> {
     let (contents, mut stored) = unpack(file, key, Some(data_dir))?;
     let (state, at) = (&mut stored.state, clock::now());
-    // The first server of all was never admitted.
+    // Server 1 founded the control plane, so it has no admission record.
     let lost_servers = Vec::from_iter(state.servers.keys().copied().chain([1]));
     let id = if endpoint.host().is_some() {
         let admission = id::hex32();
@@ -200,7 +200,7 @@ fn unpack(file: impl Read, key: &Key, data_dir: Option<&Path>) -> io::Result<(Co
 struct Unpacking<'a> {
     data_dir: Option<&'a Path>,
     logs: Option<LogStore>,
-    /// The entry whose parts come now. A blob goes to its file, and anything else that is kept to `data`.
+    /// The entry being read. A blob is written to its file; other retained entries are buffered in `data`.
     name: String,
     data: Vec<u8>,
     blob: Option<File>,

@@ -1,7 +1,8 @@
-//! Brings the hosts back to a restored state: tells them where the servers are now, and lists the tasks that it does not know.
+//! Reconnects hosts after a restore: announces the new server address, and lists tasks that the restored state does not
+//! know.
 //!
-//! A role that reaches no server listens for a datagram with a port, and tries that port of the sender. The datagram proves nothing:
-//! TLS does, as with every server.
+//! A role that cannot reach any server listens for a datagram containing a port, then tries that port on the sender.
+//! The datagram is unauthenticated: TLS verifies the server as usual.
 
 use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
@@ -26,17 +27,17 @@ use crate::raft::log::Leadership;
 use crate::{Config, clock};
 
 const BETWEEN_LOOKS: Duration = Duration::from_secs(1);
-/// So long hosts are waited for that do not answer.
+/// How long to wait for unresponsive hosts.
 const PATIENCE: Duration = Duration::from_secs(30);
-/// A host that was switched off meanwhile is still told for so long.
+/// How long announcements continue, to reach hosts that were off during the restore.
 const ANNOUNCED_FOR: Duration = Duration::from_hours(7 * 24);
 
-/// What the leader has found last. Clones share it.
+/// The leader's latest restore status, shared between clones.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Resumption(Arc<Mutex<RestoreStatus>>);
 
 impl Resumption {
-    /// Returns how far a restore is, unless it is finished.
+    /// Returns the progress of an unfinished restore.
     pub(crate) fn status(&self, state: &ClusterState) -> Option<RestoreStatus> {
         let restore = state.restore.as_ref().filter(|restore| !restore.finished)?;
         Some(RestoreStatus {
@@ -45,7 +46,8 @@ impl Resumption {
         })
     }
 
-    /// Ends when there is nothing to do. A restore is in the snapshot with which a server starts, or that it gets when it joins.
+    /// Runs until there is nothing left to do. A restore only arrives in the snapshot that a server starts with or
+    /// receives on joining.
     pub(crate) async fn run(self, node: Arc<Node>, hosts: Arc<Hosts>, config: Arc<Config>) {
         if node
             .watch()

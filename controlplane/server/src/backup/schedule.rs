@@ -1,4 +1,4 @@
-//! Backups that the leader writes by itself, to a folder or a bucket, and how many of them stay.
+//! Scheduled backups, which the leader writes to a directory or a bucket, and their retention.
 
 use std::error::Error;
 use std::fs::{self, File};
@@ -24,7 +24,7 @@ use crate::raft::log::Leadership;
 use crate::store::document::{self};
 use crate::{clock, disk};
 
-/// There is one schedule.
+/// Document name of the only schedule.
 pub(crate) const NAME: &str = "backup-schedule";
 const BETWEEN_LOOKS: Duration = Duration::from_secs(1);
 const EXTENSION: &str = ".tar.age";
@@ -96,7 +96,8 @@ pub(crate) async fn run(sources: Sources) {
     }
 }
 
-/// Returns the volumes whose hosts are away. They fail one try, since a host may be back soon, and then hold the rest up no longer.
+/// Returns the volumes to skip because their hosts are disconnected. They are skipped only after a failed attempt,
+/// since a host may return soon.
 fn left_out(sources: &Sources, state: &ClusterState, schedule: &Schedule) -> Vec<VolumeId> {
     let reign = sources.reigns.current().ok();
     let Some(reign) = reign.filter(|_| schedule.volumes && schedule.failure.is_some()) else {
@@ -118,7 +119,7 @@ fn lack(left_out: &[VolumeId]) -> Option<String> {
     })
 }
 
-/// Returns where the backup is.
+/// Writes a backup and returns its location.
 async fn write(
     sources: &Sources,
     state: &ClusterState,
@@ -131,7 +132,7 @@ async fn write(
     } else {
         u32::MAX
     };
-    // Control planes that share a place must not remove each other's backups.
+    // Control planes that share a destination must not delete each other's backups.
     let prefix = format!("roadstead-{:.8}-", state.identity.control_plane_id);
     let time = humantime::format_rfc3339_seconds(clock::system_time())
         .to_string()
@@ -241,7 +242,7 @@ fn failed(path: &Path, error: &io::Error) -> String {
     format!("cannot write {}: {error}", path.display())
 }
 
-/// Returns the backups that are older than the newest `keep`, and the drafts that a crash has left.
+/// Returns the backups older than the newest `keep`, and partial files left by a crash.
 fn surplus(names: Vec<String>, prefix: &str, keep: u32) -> Vec<String> {
     let own = names.into_iter().filter(|name| name.starts_with(prefix));
     let (drafts, mut backups): (Vec<_>, Vec<_>) = own.partition(|name| name.ends_with(DRAFT));

@@ -1,4 +1,4 @@
-//! The volumes in a backup. The server reads them from their hosts by its own socket, as `ctl volume backup` does.
+//! Volume backups. The server reads volumes from their hosts through its own socket, as `ctl volume backup` does.
 
 use std::path::Path;
 
@@ -11,7 +11,7 @@ use tonic::Status;
 
 use super::{PIECE, Parts};
 
-/// An agent sends one line for each kind of warning, which is fewer.
+/// An agent sends one line per kind of warning, which stays below this limit.
 const MAX_WARNINGS: usize = 20;
 
 /// Returns `CLUSTER/NAME`.
@@ -19,7 +19,7 @@ pub(super) fn name(volume: &VolumeId) -> String {
     format!("{}/{}", volume.cluster, volume.name)
 }
 
-/// Sends the files of a volume, also while tasks have it.
+/// Sends a volume's files, even if tasks are using it.
 pub(super) async fn send(socket: &Path, volume: &VolumeId, to: &Parts) -> Result<(), Status> {
     copy(socket, volume, to).await.map_err(|status| {
         Status::failed_precondition(format!(
@@ -44,7 +44,7 @@ async fn copy(socket: &Path, volume: &VolumeId, to: &Parts) -> Result<(), Status
         ..Open::default()
     };
     let message = Some(to_agent::Message::Open(open));
-    // An agent stops when this side ends.
+    // Keep the request stream open: the agent stops when it closes.
     let sent = stream::iter([ToAgent { message }]).chain(stream::pending());
     let mut console = crate::own_socket::console(socket).await?;
     let opened = console.open_stream(sent).await?;

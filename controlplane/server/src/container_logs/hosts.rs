@@ -1,4 +1,4 @@
-//! What the leader and the agents exchange besides lines: flushes, forwarding destinations and forwarding problems.
+//! Control messages between the leader and the agents: flushes, forwarding destinations and forwarding problems.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};

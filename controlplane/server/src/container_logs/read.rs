@@ -23,7 +23,7 @@ use super::ContainerLogs;
 use super::peer::List;
 use super::stream::{self, from_proto, to_proto};
 
-/// Lines on their way to one caller.
+/// Number of lines buffered per caller.
 const QUEUE: usize = 256;
 /// A client can read hundreds of logs at once, each of which holds one piece.
 const PIECE_BYTES: u64 = 256 << 10;
@@ -34,15 +34,15 @@ pub(crate) type Lines = mpsc::Receiver<Result<LogChunk, Status>>;
 pub(crate) struct Wanted {
     pub(crate) task: TaskId,
     pub(crate) container: String,
-    /// The last so many lines, or all with 0.
+    /// Return only the last N lines, or all lines if 0.
     pub(crate) tail: u32,
-    /// Starts at the first line that was written then or later, in milliseconds since the epoch.
+    /// Starts at the first line written at or after this time, in milliseconds since the epoch.
     pub(crate) since: i64,
     /// Stops at this offset.
     pub(crate) end: u64,
     /// Starts about this many bytes before the end at the earliest.
     pub(crate) max_bytes: u64,
-    /// The error to end with, if more may come from elsewhere.
+    /// The error that ends the stream, if more lines may exist elsewhere.
     pub(crate) goes_on: Option<Status>,
 }
 
@@ -74,7 +74,7 @@ impl Wanted {
 }
 
 impl ContainerLogs {
-    /// Returns the logs that this server has by a name.
+    /// Returns this server's log streams that match `name`.
     pub(crate) async fn streams_here(
         &self,
         cluster: String,
@@ -270,7 +270,7 @@ impl ContainerLogs {
                 .err()
                 .or(wanted.goes_on)
             {
-                // A caller that has hung up needs no answer.
+                // The caller may have disconnected.
                 drop(lines.send(Err(end)).await);
             }
         });

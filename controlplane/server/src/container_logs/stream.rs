@@ -78,7 +78,7 @@ fn logs_to(
     service == Some(name) || names.contains(&name)
 }
 
-/// Returns whose log a part is; `None` unless the agent's own task has such a container.
+/// Returns the stream that a log part belongs to, or `None` unless its container is in a task on `instance`.
 pub(super) fn stream_of(state: &ClusterState, instance: &str, part: &LogPart) -> Option<LogStream> {
     let task = state.tasks.get(&TaskId::new(part.task_id.clone()))?;
     let definition = state.task_definitions.get(&task.task_definition)?;

@@ -1,4 +1,4 @@
-//! What listeners and rules do with a request.
+//! Listener and rule actions.
 
 use roadstead_core::Rejection;
 use roadstead_core::arn::Arns;
@@ -10,7 +10,7 @@ use super::{count, login, name, setting};
 /// ELB's default for group stickiness, when it is enabled without a duration.
 const STICKINESS: i32 = 3600;
 
-/// Describes an action, after its login if it has one.
+/// Converts an action, preceded by its authentication action if it has one.
 pub(super) fn to_proto(arns: &Arns, action: &Action) -> Vec<elb::Action> {
     action
         .login()

@@ -1,4 +1,4 @@
-//! The attributes of target groups: keys and values, as ELB has them.
+//! Target group attributes, as ELB key-value pairs.
 
 use std::collections::BTreeSet;
 use std::net::SocketAddr;
@@ -15,24 +15,25 @@ use crate::webhook;
 const DELAY: &str = "deregistration_delay.timeout_seconds";
 const SLOW_START: &str = "slow_start.duration_seconds";
 const ALGORITHM: &str = "load_balancing.algorithm.type";
-/// ALB keeps to a zone even if nothing is healthy there; we do not lose a request for it.
+/// With this off, ALB stays in a zone that has no healthy target. Roadstead uses another zone instead of failing the
+/// request.
 const CROSS_ZONE: &str = "load_balancing.cross_zone.enabled";
 const STICKY: &str = "stickiness.enabled";
 const STICKY_BY: &str = "stickiness.type";
 const STICKY_FOR: &str = "stickiness.lb_cookie.duration_seconds";
 const COOKIE: &str = "stickiness.app_cookie.cookie_name";
 const COOKIE_FOR: &str = "stickiness.app_cookie.duration_seconds";
-/// NLB has it; version 1 is ours.
+/// Version 2 is an NLB attribute. Version 1 is a Roadstead extension.
 const PROXY_V2: &str = "proxy_protocol_v2.enabled";
 const PROXY_V1: &str = "roadstead.proxy_protocol_v1.enabled";
-// ELB has none of these.
+// Roadstead extensions.
 const REQUESTS: &str = "roadstead.capacity.requests_per_target";
 const WAITING: &str = "roadstead.capacity.waiting";
 const WAITING_FOR: &str = "roadstead.capacity.waiting_seconds";
 const REMOTE: &str = "roadstead.remote.addresses";
 const CHECK_HOST: &str = "roadstead.health_check.host";
 const FAILOVER: &str = "roadstead.failover.target_group";
-/// What cannot be otherwise here.
+/// Attributes with only one supported value.
 const ALWAYS: [(&str, &str); 9] = [
     ("load_balancing.algorithm.anomaly_mitigation", "off"),
     ("lambda.multi_value_headers.enabled", "false"),
@@ -65,7 +66,6 @@ const ALWAYS: [(&str, &str); 9] = [
 const BY_LOAD_BALANCER: &str = "lb_cookie";
 const BY_APPLICATION: &str = "app_cookie";
 
-/// Describes the attributes of a group.
 pub(crate) fn to_proto(spec: &TargetGroupSpec) -> Vec<TargetGroupAttribute> {
     let (sticky, capacity) = (&spec.stickiness, &spec.capacity);
     let by = if sticky.by_application {
@@ -108,7 +108,7 @@ pub(crate) fn to_proto(spec: &TargetGroupSpec) -> Vec<TargetGroupAttribute> {
     .into()
 }
 
-/// Changes what is given.
+/// Applies the given attributes to `spec`.
 pub(crate) fn change(
     spec: &mut TargetGroupSpec,
     attributes: &[TargetGroupAttribute],
@@ -121,7 +121,7 @@ pub(crate) fn change(
             DELAY => spec.deregistration_delay = number(key, value)?,
             SLOW_START => spec.slow_start = number(key, value)?,
             ALGORITHM => spec.algorithm = algorithm(value)?,
-            // A load balancer here has no setting of its own.
+            // Roadstead has no cross-zone setting at the load balancer level.
             CROSS_ZONE if value == "use_load_balancer_configuration" => {
                 spec.prefers_own_zone = false;
             }
@@ -143,7 +143,7 @@ pub(crate) fn change(
             CHECK_HOST => spec.elsewhere.health_check_host = host_name(value)?,
             FAILOVER if value.is_empty() => spec.elsewhere.failover = None,
             FAILOVER => spec.elsewhere.failover = Some(TargetGroupName::new(value)),
-            // Clients write these unasked.
+            // Clients send these defaults even if the user did not set them.
             other if ALWAYS.contains(&(other, value)) => {}
             other => {
                 return Err(Rejection::validation(format!(
@@ -168,13 +168,13 @@ fn addresses(list: &str) -> Result<BTreeSet<SocketAddr>, Rejection> {
     all.map_err(Rejection::validation)
 }
 
-/// Reads the value of an attribute that is a number.
+/// Parses a numeric attribute.
 pub(super) fn number(key: &str, value: &str) -> Result<u32, Rejection> {
     let number = value.parse();
     number.map_err(|_| Rejection::validation(format!("{key} '{value}' is not a whole number")))
 }
 
-/// Turns a version on, in the place of the other, or off.
+/// Enables or disables a PROXY protocol version. Enabling one replaces the other.
 fn proxy_protocol(
     spec: &mut TargetGroupSpec,
     key: &str,
@@ -189,7 +189,7 @@ fn proxy_protocol(
     Ok(())
 }
 
-/// Returns whether it is the second of the two.
+/// Parses a two-valued attribute: `true` for `yes`, `false` for `no`.
 pub(super) fn one_of(key: &str, value: &str, [no, yes]: [&str; 2]) -> Result<bool, Rejection> {
     match value {
         _ if value == no => Ok(false),

@@ -1,4 +1,4 @@
-//! Certificates, without their keys: those never leave the control plane but for load balancers.
+//! Certificate descriptions. They omit private keys, which the control plane sends only to load balancers.
 
 use roadstead_core::document;
 use roadstead_core::document::acme::{KEY_ALGORITHM, Order};
@@ -8,7 +8,6 @@ use roadstead_proto::acm;
 
 use super::seconds;
 
-/// Describes a certificate.
 pub(crate) fn detail(
     state: &ClusterState,
     certificate: &Certificate,

@@ -1,4 +1,4 @@
-//! What rules ask of a request.
+//! Listener rule conditions.
 
 use roadstead_core::Rejection;
 use roadstead_core::state::load_balancer::{Condition, QueryParameter, RegexSubject};
@@ -6,7 +6,7 @@ use roadstead_proto::elb;
 
 use super::setting;
 
-/// Describes a condition: in the short form too where there is one, as ELB does.
+/// Converts a condition. As in ELB, the short `values` form is also set where it exists.
 pub(super) fn to_proto(condition: &Condition) -> elb::RuleCondition {
     let mut described = elb::RuleCondition {
         field: Some(condition.field().to_owned()),
@@ -82,7 +82,6 @@ pub(super) fn to_proto(condition: &Condition) -> elb::RuleCondition {
     described
 }
 
-/// Reads a condition.
 pub(super) fn from_proto(condition: &elb::RuleCondition) -> Result<Condition, Rejection> {
     let field = condition.field.as_deref().unwrap_or_default();
     check_alone(field, condition)?;
@@ -168,7 +167,7 @@ fn without_regexes(field: &str, condition: &elb::RuleCondition) -> Result<Condit
     })
 }
 
-/// Two forms of one thing: given both, they must say the same, as in what a describe returns.
+/// Accepts either the short form or the config form. If both are given, as in describe output, they must match.
 fn either(
     field: &str,
     short: &[String],

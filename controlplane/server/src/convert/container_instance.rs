@@ -17,13 +17,12 @@ pub(crate) fn status(status: InstanceStatus) -> &'static str {
     }
 }
 
-/// Describes an instance.
 pub(crate) fn to_proto(
     state: &ClusterState,
     instance: &ContainerInstance,
 ) -> ecs::ContainerInstance {
     let total = &instance.registered;
-    // ECS lists under remaining PORTS the ports that are taken.
+    // In ECS, the remaining `PORTS` resource lists the ports in use.
     let mut taken = instance.reserved.ports.clone();
     taken.extend(&total.ports);
     let gpus = instance.reserved.free_gpus(total);

@@ -10,7 +10,6 @@ use roadstead_proto::elb;
 
 use super::{action, condition, listener_attribute, protocol, seconds, transform};
 
-/// Describes a load balancer.
 pub(crate) fn load_balancer_to_proto(arns: &Arns, balancer: &LoadBalancer) -> elb::LoadBalancer {
     let settings = &balancer.settings;
     elb::LoadBalancer {
@@ -48,9 +47,8 @@ pub(crate) fn load_balancer_to_proto(arns: &Arns, balancer: &LoadBalancer) -> el
     }
 }
 
-/// Describes a listener.
 pub(crate) fn to_proto(arns: &Arns, listener: &Listener) -> elb::Listener {
-    // As ELB does, without saying that it is the default one.
+    // As in ELB, list only the default certificate, without `is_default`.
     let default = listener.protocol.certificates().iter().take(1);
     let default = default.map(|id| elb::Certificate {
         certificate_arn: Some(arns.certificate(id)),
@@ -91,7 +89,6 @@ pub(crate) fn rules_to_proto(arns: &Arns, listener: &Listener) -> Vec<elb::Rule>
     rules
 }
 
-/// Describes one rule.
 pub(crate) fn rule_to_proto(
     arns: &Arns,
     listener: &Listener,
@@ -108,7 +105,6 @@ pub(crate) fn rule_to_proto(
     }
 }
 
-/// Reads a rule.
 pub(crate) fn rule_from_request(
     request: &elb::CreateRuleRequest,
     action: Action,
@@ -127,13 +123,12 @@ fn pair(tag: &elb::Tag) -> (String, String) {
     (text(&tag.key), text(&tag.value))
 }
 
-/// Reads a priority.
 pub(crate) fn priority(given: Option<i32>) -> Result<u32, Rejection> {
     let priority = given.and_then(|priority| u32::try_from(priority).ok());
     priority.ok_or_else(|| Rejection::validation("priority must be 1 to 50000"))
 }
 
-/// Reads the conditions of a rule. What no rule may have is refused before it takes up room in the log.
+/// Parses and validates a rule's conditions, so that invalid ones never reach the raft log.
 pub(crate) fn conditions(given: &[elb::RuleCondition]) -> Result<Vec<Condition>, Rejection> {
     let conditions = given.iter().map(condition::from_proto);
     let conditions = conditions.collect::<Result<Vec<_>, _>>()?;

@@ -1,4 +1,4 @@
-//! The attributes of listeners. ELB has others, under names of its own; these are Roadstead's.
+//! Listener attributes. These are Roadstead extensions, distinct from ELB's.
 
 use roadstead_core::Rejection;
 use roadstead_core::state::load_balancer::{ListenerAttribute, ListenerAttributes};
@@ -12,7 +12,6 @@ const ALLOWED: &str = "roadstead.source_ips.allowed";
 const DENIED: &str = "roadstead.source_ips.denied";
 const PROXY_PROTOCOL: &str = "roadstead.proxy_protocol.enabled";
 
-/// Describes the attributes of a listener.
 pub(crate) fn to_proto(attributes: &ListenerAttributes) -> Vec<elb::ListenerAttribute> {
     [
         (
@@ -31,7 +30,7 @@ pub(crate) fn to_proto(attributes: &ListenerAttributes) -> Vec<elb::ListenerAttr
     .into()
 }
 
-/// Reads changes.
+/// Parses attribute updates.
 pub(crate) fn from_proto(
     given: &[elb::ListenerAttribute],
 ) -> Result<Vec<ListenerAttribute>, Rejection> {
@@ -54,7 +53,7 @@ pub(crate) fn from_proto(
     each.collect()
 }
 
-/// Takes a list apart; the core looks at each.
+/// Splits a comma-separated list. The core crate validates each range.
 fn ranges(value: &str) -> Vec<String> {
     let each = value.split(',').map(str::trim);
     each.filter(|one| !one.is_empty())

@@ -1,4 +1,4 @@
-//! The registry for `ctl`: its settings in this file, and `repository` and `image` beside it.
+//! Registry operations for `ctl`. This file has the settings; `repository` and `image` have the rest.
 
 mod image;
 mod repository;

@@ -68,7 +68,7 @@ async fn call(api: &Api, sections: Sections, request: JsonRequest) -> Result<Jso
 }
 
 fn status(fault: Fault) -> Status {
-    // Each of these operations may be repeated, as AWS's clients do.
+    // All of these operations are safe to retry, as AWS clients do.
     if fault.code == "ServiceUnavailable" {
         return Status::unavailable(fault.message);
     }

@@ -74,7 +74,7 @@ pub(super) async fn put(
         let mut schedule = known.map(|one| Schedule::clone(one)).unwrap_or_default();
         schedule.request = scheduled::write(state, &run_task)?;
         schedule.skip_if_running = request.skip_if_running == Some(true);
-        // A script that puts the same times again must not keep pushing the next run away.
+        // Reapplying the same schedule must not postpone the next run.
         if schedule.expression != expression || schedule.timezone != request.timezone {
             schedule.expression = expression.to_owned();
             schedule.timezone = request.timezone.clone();

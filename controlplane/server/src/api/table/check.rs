@@ -335,7 +335,7 @@ impl Operation {
         !Check::of(self, fields([])).is_audited()
     }
 
-    /// Returns what a gRPC call needs, given its first message.
+    /// Returns the permissions that a gRPC call requires, given its first message.
     pub(crate) fn requirement(&self, user: Option<&Principal>, message: &[u8]) -> Requirement {
         let path = self.grpc.map_or("", |grpc| grpc.path);
         let text = (message.len() <= MAX_INSPECTED)

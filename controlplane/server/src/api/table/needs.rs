@@ -75,7 +75,7 @@ pub(crate) fn to_send_credential(subject: &Subject<'_>) -> Vec<Permission> {
     secrets(subject, "credentialArn")
 }
 
-/// A caller who may not read one of the secrets reads none.
+/// The caller needs permission for every listed secret, or the whole request is denied.
 pub(crate) fn to_read_secrets(subject: &Subject<'_>) -> Vec<Permission> {
     secrets(subject, "SecretIdList")
 }

@@ -80,7 +80,7 @@ fn to_arns(texts: Vec<&str>, to_arn: &dyn Fn(&str) -> Option<String>) -> Vec<Str
         .collect()
 }
 
-/// The members of a request as its reader takes them: whatever the case of their names, and out of what `describe` has printed.
+/// A request's fields as the deserializer sees them: names are case-insensitive, and `describe` output is unwrapped.
 #[derive(Debug)]
 pub(crate) struct Members<'a>(Vec<(&'a str, &'a Value)>);
 
@@ -104,7 +104,7 @@ impl<'a> Members<'a> {
             .any(|(field, _)| field.eq_ignore_ascii_case(name))
     }
 
-    /// Returns the texts of the first of these members that is there.
+    /// Returns the string values of the first of these fields that is present.
     pub(super) fn texts(&self, names: &[&str]) -> Vec<&'a str> {
         let found = names.iter().find_map(|name| self.get(name));
         match found {
@@ -114,7 +114,7 @@ impl<'a> Members<'a> {
         }
     }
 
-    /// Returns a text of each message in a list.
+    /// Returns the string field `name` of each element of `list`.
     fn within(&self, list: &str, name: &str) -> Vec<&'a str> {
         let Some(Value::List(values)) = self.get(list) else {
             return Vec::new();
@@ -127,7 +127,7 @@ impl<'a> Members<'a> {
         self.texts(names).first().copied()
     }
 
-    /// Returns the tags that a request gives, in either of the forms that services have for them.
+    /// Returns the request's tags, given either as a list or as a map.
     pub(super) fn tags(&self) -> Vec<(String, String)> {
         let text = |value: Option<&Value>| {
             let text = value.and_then(Value::text);

@@ -108,7 +108,7 @@ fn a_user_may_do_what_its_policies_say_however_it_is_written() {
             r#"{"taskRoleArn": "arn:aws:iam::1:role/admin"}"#,
             false,
         ),
-        // What `describe` has printed is a request too.
+        // The output of `describe` is also accepted as a request.
         (
             Service::Ecs,
             "RegisterTaskDefinition",
@@ -139,14 +139,14 @@ fn a_user_may_do_what_its_policies_say_however_it_is_written() {
             r#"{"Name": "/app/secret:1"}"#,
             false,
         ),
-        // It reaches the control plane's own files.
+        // This mount exposes the control plane's files.
         (
             Service::Ecs,
             "RegisterTaskDefinition",
             r#"{"volumes": [{"name": "all", "host": {"sourcePath": "/"}}]}"#,
             false,
         ),
-        // The task would read it for who may not.
+        // The task would expose a secret that the caller may not read.
         (
             Service::Ecs,
             "RegisterTaskDefinition",
@@ -160,7 +160,7 @@ fn a_user_may_do_what_its_policies_say_however_it_is_written() {
             r#"{"cluster": 2024, "service": "web"}"#,
             false,
         ),
-        // A name may be written as another kind of value.
+        // A name can be given as a non-string value.
         (
             Service::Ecs,
             "RunTask",

@@ -1,5 +1,5 @@
-//! A bad request to any operation is refused with the exception that AWS has for it and a message that names what is wrong,
-//! and every description and list says afterwards what it said before.
+//! Checks that every operation rejects bad requests with the matching AWS exception and a message that names the
+//! problem, and that all descriptions and lists are unchanged afterward.
 
 mod acm;
 mod ecs;
@@ -21,14 +21,14 @@ use crate::api::table;
 use crate::error::Refusal;
 use fixture::Fixture;
 
-/// A request that must be refused.
+/// A request that must be rejected.
 #[derive(Debug)]
 struct Case {
     operation: &'static str,
     request: Value,
     /// The exception's name; several, separated by `|`, where AWS itself is not consistent.
     exception: &'static str,
-    /// What the message must name; capitals do not count.
+    /// Text that the message must contain, ignoring case.
     names: &'static str,
 }
 
@@ -54,7 +54,7 @@ fn cases(fixture: &Fixture) -> impl Iterator<Item = Case> {
     ecs.chain(elb).chain(secrets::cases())
 }
 
-/// Sets members of a request.
+/// Sets fields of a request.
 fn merge(request: &mut Value, change: Value) {
     if let Value::Object(members) = change {
         for (name, value) in members {

@@ -232,7 +232,7 @@ fn target_health(
 ) -> elb::TargetHealthDescription {
     let task = state.tasks.get(&target.task);
     let verdict = task.and_then(|task| task.target_health.get(group));
-    // ELB identifies the target by instance, which operators know by its host name.
+    // As in ELB, a target is identified by its instance.
     let instance = task.and_then(|task| state.container_instances.get(&task.container_instance));
     elb::TargetHealthDescription {
         target: Some(elb::TargetDescription {

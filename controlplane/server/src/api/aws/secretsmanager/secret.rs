@@ -29,7 +29,7 @@ use crate::convert::{seconds, secret as convert};
 use crate::error::Refusal;
 use crate::{clock, id, sealing};
 
-/// The maximum and default recovery window of a deleted secret, in days.
+/// The default recovery window of a deleted secret, in days.
 const LONGEST_RECOVERY: i64 = 30;
 
 /// A plaintext value from a request.

@@ -31,7 +31,7 @@ pub(super) const CHECKS: [&str; 13] = [
 const CLOCK_OFFSETS: (f64, f64) = (2.0, 240.0);
 /// Free disk space thresholds, in percent. Below the first, agents remove images early.
 const FREE_PERCENT: (u64, u64) = (15, 5);
-/// What RHEL 8 has.
+/// The minimum supported kernel version.
 const OLDEST_KERNEL: (u32, u32) = (5, 6);
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]

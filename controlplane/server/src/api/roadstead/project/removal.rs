@@ -1,4 +1,5 @@
-//! Deletes a project, on request or when a preview expires. Each pass deletes what it can, and the next one continues.
+//! Deletes a project, on request or when a preview expires. Each pass deletes as much as it can, and the next one
+//! continues.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;

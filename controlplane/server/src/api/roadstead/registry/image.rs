@@ -100,7 +100,7 @@ pub(super) async fn scan(
     Ok(wire::ScanImageResponse { scans })
 }
 
-/// Reads the name of an image with or without the registry's address. The first twelve digits of a digest are enough.
+/// Parses an image name, with or without the registry address. A digest can be shortened to 12 digits.
 fn named(state: &ClusterState, text: &str) -> Result<ImageName, Rejection> {
     let (tagged, digits) = text
         .split_once("@sha256:")

@@ -27,7 +27,7 @@ pub(in crate::api::table) fn cluster_of(state: &ClusterState, resource: &str) ->
     }
 }
 
-/// Finds the revision that a request means: a family alone is its newest one.
+/// Resolves a task definition reference. A bare family means its newest active revision.
 pub(in crate::api::table) fn registered<'a>(
     state: &'a ClusterState,
     name: &str,

@@ -1,4 +1,4 @@
-//! Bad requests to the operations of Certificate Manager, and those of listeners that have certificates.
+//! Bad requests to Certificate Manager, and to listener operations that involve certificates.
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;

@@ -9,7 +9,6 @@ const PARAMETER: &str = "InvalidParameterException";
 const EITHER: &str = "ClientException|InvalidParameterException";
 const NO_CLUSTER: &str = "ClusterNotFoundException";
 const NO_SERVICE: &str = "ServiceNotFoundException";
-/// Nobody has this id.
 const UNKNOWN_ID: &str = "0123456789abcdef0123456789abcdef";
 
 pub(super) fn cases(fixture: &Fixture) -> Vec<Case> {

@@ -1,4 +1,4 @@
-//! One of everything, on a control plane without agents, and a look at all of it.
+//! One resource of each type on a control plane without agents, and a way to read them all.
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
@@ -14,13 +14,13 @@ pub(super) struct Certificate {
     pub(super) private_key: String,
 }
 
-/// The names of what there is.
+/// Identifiers of the created resources.
 #[derive(Debug, Default)]
 pub(super) struct Fixture {
     pub(super) load_balancer: String,
-    /// Of the secure listener.
+    /// The secure listener's certificate.
     pub(super) shop: Certificate,
-    /// Of another certificate.
+    /// The key of an unrelated certificate.
     pub(super) other_key: String,
     pub(super) certificate: String,
     pub(super) secure_listener: String,
@@ -34,8 +34,8 @@ pub(super) struct Fixture {
 }
 
 impl Fixture {
-    /// Creates the service `web` of `web:1`, which wants a task and finds no instance, with its listener and rule;
-    /// `web:2` is inactive.
+    /// Creates the service `web` from `web:1`, with its listener and rule. Its task has no instance to run on. `web:2`
+    /// is inactive.
     pub(super) async fn create(server: &Server) -> Self {
         let definition = json!({
             "family": "web",
@@ -113,7 +113,7 @@ impl Fixture {
     }
 }
 
-/// Returns all that the lists and descriptions say, but for the events: a loop may tell of an old problem again.
+/// Returns all lists and descriptions. Omits events, because a control loop may report an old problem again.
 pub(super) async fn everything(server: &Server) -> Value {
     let mut seen = Vec::new();
     for operation in [

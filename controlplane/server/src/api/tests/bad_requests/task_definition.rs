@@ -79,7 +79,7 @@ fn task_definitions() -> Vec<Case> {
     ]
 }
 
-/// RegisterTaskDefinition, each time with one thing wrong.
+/// `RegisterTaskDefinition` requests with one error each.
 fn containers() -> Vec<Case> {
     let definition = |change: Value, names| {
         let mut request = json!({"family": "bad", "containerDefinitions": [container(json!({}))]});
@@ -177,7 +177,7 @@ fn containers() -> Vec<Case> {
     ]
 }
 
-/// A good container, but for `change`.
+/// A valid container with `change` applied.
 fn container(change: Value) -> Value {
     let mut container = json!({"name": "web", "image": "sample:v1", "memory": 32});
     merge(&mut container, change);

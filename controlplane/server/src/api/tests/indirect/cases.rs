@@ -22,7 +22,7 @@ pub(super) struct Case {
     /// Calls with full access that prepare it.
     pub(super) after: Vec<Call>,
     pub(super) needs: Vec<String>,
-    /// What its author needs whenever it acts.
+    /// Permissions that the automation's author needs each time it runs.
     pub(super) later: Vec<String>,
     /// The error of a permitted call that needs a real agent.
     pub(super) ends_with: Option<&'static str>,

@@ -1,10 +1,10 @@
-//! A server with one pretended host, on which a task behaves as the tag of its image says.
+//! A server with one fake host, on which the image tag determines a task's behavior.
 //!
 //! | Tag | Service | Job |
 //! |---|---|---|
 //! | `crash` | exits with code 1 | exits with code 1 |
 //! | `slow` | never becomes healthy while the fixture holds it | runs while the fixture holds it |
-//! | `moving` | becomes healthy, with another digest for each revision | |
+//! | `moving` | becomes healthy, with a different digest for each revision | |
 //! | any other | becomes healthy | exits with code 0 |
 
 use std::cell::Cell;

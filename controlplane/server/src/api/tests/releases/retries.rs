@@ -1,4 +1,4 @@
-//! What follows a release that has not finished.
+//! Tests of releases that follow an unfinished one.
 
 use std::time::Duration;
 

@@ -1,4 +1,4 @@
-//! What a rollback undoes, and what it leaves alone.
+//! Tests of which changes a rollback reverts.
 
 use roadstead_core::Command;
 use roadstead_core::id::ClusterName;
