@@ -1,10 +1,10 @@
-//! The network of containers in the modes `bridge` and `awsvpc`: a bridge, a pair of interfaces and a namespace
-//! for each container, or for each task, and one map element of nftables for each host port.
+//! Container networking for the `bridge` and `awsvpc` modes: one bridge, a veth pair and a namespace per container or
+//! task, and an nftables map element per host port.
 //!
-//! Netlink and one `nft` per change, no CNI plugins: those cost more than starting the container does.
-//! Everything is named after the agent or the container, so attaching again or detaching twice is fine.
+//! Uses netlink and one `nft` call per change, because CNI plugins take longer than starting the container. Resources
+//! are named after the agent or the container, which makes attaching and detaching idempotent.
 //!
-//! A task with an address in the task network is not on the bridge: the host routes to it. `task_network` has that part.
+//! A task with an address in the task network is routed by the host instead of bridged. See `task_network`.
 
 pub(crate) mod docker_resolver;
 mod firewall;
@@ -35,7 +35,7 @@ use link::Links;
 pub(crate) use task_network::TaskNetwork;
 use task_network::{Interfaces, Views};
 
-/// Why the network is not as it should be.
+/// An error configuring the network.
 #[derive(Debug, thiserror::Error)]
 pub enum NetworkError {
     #[error("cannot {operation}")]
@@ -86,10 +86,10 @@ pub(crate) struct Network {
 }
 
 impl Network {
-    /// Returns the network of an agent; nothing is changed yet.
+    /// Creates a handle to the agent's network without changing the host.
     ///
     /// # Errors
-    /// Fails when the kernel gives no netlink socket.
+    /// Fails if a netlink socket cannot be opened.
     pub(crate) fn new(config: &Config) -> Result<Self, NetworkError> {
         Ok(Self {
             bridge: config.bridge(),
@@ -104,22 +104,22 @@ impl Network {
         })
     }
 
-    /// Makes bridge and rules be there, with the ports of exactly these containers, and removes the
-    /// namespaces of all others.
+    /// Ensures that the bridge and firewall rules exist, with host ports for exactly these containers. Removes the
+    /// namespaces of all other containers.
     ///
     /// # Errors
-    /// Fails when the kernel refuses something.
+    /// Fails if the kernel rejects a change.
     pub(crate) async fn restore(
         &self,
         attached: &BTreeMap<ContainerId, Attachment>,
     ) -> Result<(), NetworkError> {
         let subnets = self.links.bridge(&self.bridge, self.subnet).await?;
-        // Or a container could make itself this host's router.
+        // Otherwise a container could advertise itself as this host's router.
         namespace::refuse_routers(&self.bridge)?;
         self.firewall.restore(subnets, attached.values()).await?;
         write("/proc/sys/net/ipv4/ip_forward", "1")?;
-        // Lets 127.0.0.1 reach a container's port by a host port. The firewall, which is up, keeps
-        // containers from using it the other way.
+        // Makes host ports reachable on 127.0.0.1. The firewall, installed above, prevents containers from using this
+        // to reach the host's loopback addresses.
         let localnet = format!("/proc/sys/net/ipv4/conf/{}/route_localnet", self.bridge);
         write(&localnet, "1")?;
         for name in self.namespace_names()? {
@@ -134,31 +134,31 @@ impl Network {
         Ok(())
     }
 
-    /// Keeps the rules in force, whatever else changes the firewall of this host.
+    /// Repairs the agent's rules whenever another program changes the host's firewall.
     ///
     /// # Errors
-    /// Fails when the kernel does not tell of changes.
+    /// Fails if change notifications cannot be received from the kernel.
     pub(crate) async fn keep(&self) -> Result<(), NetworkError> {
         self.firewall.keep().await
     }
 
-    /// Returns where containers reach this host.
+    /// Returns the address at which containers reach this host.
     #[must_use]
     pub(crate) fn gateway(&self) -> Ipv4Addr {
         self.subnet.gateway()
     }
 
-    /// Returns where a container's namespace is held.
+    /// Returns the mount point of a container's network namespace.
     #[must_use]
     pub(crate) fn path(&self, id: &ContainerId) -> PathBuf {
         self.namespaces.join(id.to_string())
     }
 
-    /// Gives a container a namespace with its address, and opens its host ports. `gateway` is the host's address in the task
-    /// network, for a task that is in it.
+    /// Creates a container's namespace, assigns its address and opens its host ports. For a task in the task network,
+    /// `gateway` is the host's address in that network.
     ///
     /// # Errors
-    /// Fails when the kernel refuses something; `detach` clears what is left.
+    /// Fails if the kernel rejects a change. Call `detach` to clean up.
     pub(crate) async fn attach(
         &self,
         id: &ContainerId,
@@ -168,7 +168,7 @@ impl Network {
     ) -> Result<(), NetworkError> {
         let path = self.path(id);
         if path.exists() {
-            // Left by a launch that was cut short.
+            // Left over from an interrupted launch.
             self.detach(id, attachment).await?;
         }
         let (namespace, ()) = tokio::try_join!(namespace::create(&path), async {
@@ -197,10 +197,10 @@ impl Network {
             .await
     }
 
-    /// Opens the host ports of a container that lives in a namespace with others.
+    /// Opens the host ports of a container that shares a namespace.
     ///
     /// # Errors
-    /// Fails when the kernel refuses a port.
+    /// Fails if the kernel rejects a port.
     pub(crate) async fn join(
         &self,
         address: Ipv4Addr,
@@ -209,25 +209,25 @@ impl Network {
         self.firewall.open(address, &attachment.bindings).await
     }
 
-    /// Closes a container's host ports and removes its namespace. Nothing left to do is a success.
+    /// Closes a container's host ports and removes its namespace. Idempotent.
     ///
     /// # Errors
-    /// Fails when the kernel refuses something.
+    /// Fails if the kernel rejects a change.
     pub(crate) async fn detach(
         &self,
         id: &ContainerId,
         attachment: &Attachment,
     ) -> Result<(), NetworkError> {
-        // Ports first: a client is then refused, instead of waiting for an address that is gone.
+        // Close the ports first, so that clients get "connection refused" instead of a timeout.
         self.firewall.close(&attachment.bindings).await?;
         self.disconnect(id).await?;
         namespace::remove(&self.path(id))
     }
 
-    /// Removes everything that carries the agent's name.
+    /// Removes all of the agent's network resources.
     ///
     /// # Errors
-    /// Fails when the kernel refuses something.
+    /// Fails if the kernel rejects a change.
     pub(crate) async fn remove(&self) -> Result<(), NetworkError> {
         self.firewall.remove().await?;
         task_network::remove(self).await?;
@@ -284,7 +284,7 @@ impl Network {
     }
 }
 
-/// Tells whether nothing on this machine listens on a port.
+/// Returns whether a port can be bound on this host.
 #[must_use]
 pub(crate) fn is_free(protocol: Protocol, port: u16) -> bool {
     let any = (Ipv4Addr::UNSPECIFIED, port);

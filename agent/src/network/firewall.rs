@@ -1,13 +1,12 @@
-//! Host ports, by nftables: one table for the agent, one map element for each port.
+//! Publishes host ports with nftables, using one table per agent and one map element per port.
 //!
-//! The maps turn a host port into a container's address and port, for what comes from outside and
-//! for local clients, also on 127.0.0.1. A change is one element; rules are written once at the start.
-//! What lets 127.0.0.1 reach a container must not let a container reach 127.0.0.1 (CVE-2020-8558): that
-//! is dropped before anything else looks at it.
+//! The maps translate a host port to a container's address and port, for remote and local clients, including on
+//! 127.0.0.1. Rules are written once at startup, and later changes only touch map elements. Publishing on 127.0.0.1
+//! must not let containers reach the host's 127.0.0.1 (CVE-2020-8558), so such packets are dropped first.
 //!
-//! Others change the same firewall: a reload flushes this table too, and Docker or ufw drop what is forwarded. `mend`
-//! puts that right whenever the rules of the host have changed. What is not ours may refuse to be read or changed, as
-//! tables with an owner do; people are told, and the rest is done all the same.
+//! Other programs share the firewall: a reload flushes this table, and Docker and ufw drop forwarded traffic. `mend`
+//! repairs the rules after each change to the host's ruleset. If a foreign table cannot be read or changed, for example
+//! because it has an owner, the agent logs a warning and makes the remaining repairs.
 
 mod changes;
 mod firewalld;
@@ -37,9 +36,9 @@ use changes::Changes;
 use script::{Ports, closing, leading_to, names, opening, rules};
 pub(super) use table::Table;
 
-/// Who changes rules mostly changes several; so long after the first one the rest has come.
+/// Debounce delay: rule changes usually come in bursts.
 const SETTLE: Duration = Duration::from_millis(200);
-/// After this it is tried again to put the rules right.
+/// The delay before a failed repair is retried.
 const AGAIN: Duration = Duration::from_secs(30);
 
 #[derive(Debug)]
@@ -48,11 +47,11 @@ pub(super) struct Firewall {
     bridge: String,
     gateway: Ipv4Addr,
     published: Vec<Ipv4Addr>,
-    /// The table of the task network, and the pattern of the names of its tasks' interfaces.
+    /// The task network's table, and the name pattern of its tasks' interfaces.
     network_table: String,
     tasks: String,
     metadata_rules: String,
-    /// Held while `nft` runs: two of them would only wait for each other in the kernel.
+    /// Held while `nft` runs. The kernel would serialize concurrent calls anyway.
     state: Mutex<State>,
     /// Why the host's firewall blocks containers. Not in `state`, so that reading it never waits for `nft`.
     obstacle: parking_lot::Mutex<Option<String>>,
@@ -60,13 +59,13 @@ pub(super) struct Firewall {
 
 #[derive(Debug, Default)]
 struct State {
-    /// The ports that shall be open; `None` before the first restore.
+    /// The ports that should be open. `None` before the first restore.
     ports: Option<Ports>,
-    /// The table of the task network, as the kernel has it.
+    /// The task network's table, as installed in the kernel.
     network: Option<Table>,
     /// The name server on loopback that containers reach by the bridge's address.
     name_server: Option<Ipv4Addr>,
-    /// Those of the bridge, whose containers reach others by this host's address.
+    /// The bridge's subnets, whose outbound traffic is masqueraded.
     subnets: Vec<Subnet>,
     /// This host's subnet in the task network.
     task_subnet: Option<Ipv4Net>,
@@ -78,13 +77,13 @@ struct State {
     awaits_reload: bool,
     /// Input chains that could not be changed, and have been logged.
     closed_inputs: BTreeSet<String>,
-    /// Why the rules could not be put right, of which people have been told.
+    /// The last repair error that was logged.
     trouble: Option<String>,
 }
 
 impl Firewall {
     pub(super) fn new(config: &Config) -> Self {
-        // Not the name alone: that could be a keyword of nft.
+        // The bare name could be an nft keyword.
         let table = format!("{}-agent", config.name);
         let (bridge, tasks) = (config.bridge(), Interfaces::of(&config.name).of_tasks());
         Self {
@@ -105,8 +104,8 @@ impl Firewall {
         self.obstacle.lock().clone()
     }
 
-    /// Makes the table be there with exactly these ports, in one transaction, and then lets tasks through the chains of
-    /// others as far as those allow it.
+    /// Installs the table with exactly these ports in one transaction. Then allows task traffic through foreign chains
+    /// where possible.
     pub(super) async fn restore(
         &self,
         subnets: Vec<Subnet>,
@@ -128,7 +127,7 @@ impl Firewall {
         Ok(())
     }
 
-    /// Makes the table of the task network be this one, in one transaction.
+    /// Updates the task network's table in one transaction.
     pub(super) async fn set_network(
         &self,
         table: Table,
@@ -157,7 +156,7 @@ impl Firewall {
         Ok(())
     }
 
-    /// Lets containers ask a name server on loopback, at the bridge's address.
+    /// Forwards DNS queries for the bridge's address to a server on loopback.
     pub(super) async fn pass_on_names(&self, to: Option<Ipv4Addr>) -> Result<(), NetworkError> {
         let mut state = self.state.lock().await;
         if state.name_server != to {
@@ -180,16 +179,16 @@ impl Firewall {
         let opened: Ports = leading_to(address, bindings).collect();
         state.ports.get_or_insert_default().extend(&opened);
         match self.apply(&opening(&self.table, &opened)).await {
-            // Somebody has flushed the table a moment ago.
+            // Another program has just flushed the table.
             Err(NetworkError::Refused(..)) => self.apply(&self.whole(&state)).await?,
             other => other?,
         }
-        // Who sent before the port was open would not get through it.
+        // UDP flows that began before the port opened would not be translated.
         forget_flows(routes(&opened)).await;
         Ok(())
     }
 
-    /// Closes ports; closed ones are a success.
+    /// Closes host ports. Idempotent.
     pub(super) async fn close(&self, bindings: &[Binding]) -> Result<(), NetworkError> {
         let mut state = self.state.lock().await;
         for binding in bindings {
@@ -206,7 +205,7 @@ impl Firewall {
         Ok(())
     }
 
-    /// Removes the tables, and the agent's rules in those of others as far as they allow it.
+    /// Removes the agent's tables and, where possible, its rules in foreign tables.
     pub(super) async fn remove(&self) -> Result<(), NetworkError> {
         let _turn = self.state.lock().await;
         self.remove_foreign_rules().await;
@@ -214,10 +213,10 @@ impl Firewall {
             .await
     }
 
-    /// Keeps the rules in force, whatever else changes the firewall of this host.
+    /// Repairs the agent's rules whenever another program changes the host's firewall.
     ///
     /// # Errors
-    /// Fails when the kernel does not tell of changes.
+    /// Fails if change notifications cannot be received from the kernel.
     pub(super) async fn keep(&self) -> Result<(), NetworkError> {
         let mut changes = Changes::listen().map_err(NetworkError::Socket)?;
         // The first pass, in `restore`, may fail without causing a change.
@@ -232,7 +231,7 @@ impl Firewall {
         }
     }
 
-    /// Brings back what is missing of the agent's rules, and says what could not be done. Returns whether all was.
+    /// Restores the agent's missing rules and logs failures. Returns whether the repair was complete.
     async fn mend(&self, state: &mut State) -> bool {
         if state.ports.is_none() {
             return true;
@@ -257,7 +256,7 @@ impl Firewall {
         state.trouble.is_none()
     }
 
-    /// Makes the agent's own tables again when somebody has removed them. Nothing of others is read for that.
+    /// Recreates the agent's own tables if they were deleted. Does not read foreign tables.
     async fn bring_back(&self, state: &State) -> Result<(), NetworkError> {
         if let Some(table) = &state.network
             && list(&self.network_table).await?.is_none()
@@ -283,7 +282,7 @@ impl Firewall {
             .map(drop)
     }
 
-    /// Returns the script that makes the table as it shall be.
+    /// Returns the script that builds the complete table.
     fn whole(&self, state: &State) -> String {
         let (table, bridge, subnets) = (&self.table, &self.bridge, &state.subnets);
         let ports = state.ports.iter().map(|ports| opening(table, ports));
@@ -294,7 +293,7 @@ impl Firewall {
     }
 }
 
-/// Returns where host ports of UDP lead.
+/// Returns the destinations of the UDP host ports.
 fn routes(ports: &Ports) -> Routes {
     let udp = ports
         .iter()
@@ -302,7 +301,8 @@ fn routes(ports: &Ports) -> Routes {
     udp.map(|((_, port), end)| (*port, Some(*end))).collect()
 }
 
-/// Has clients of these ports reach what has them now. A kernel that refuses costs only those that keep sending from before.
+/// Deletes stale conntrack entries, so that UDP clients reach each port's current container. A failure only affects
+/// existing flows.
 async fn forget_flows(routes: Routes) {
     if routes.is_empty() {
         return;
@@ -326,7 +326,7 @@ async fn list(table: &str) -> Result<Option<String>, NetworkError> {
     }
 }
 
-/// Tells whether `nft` refused because what it was asked about is not there.
+/// Returns whether `nft` failed because the object does not exist.
 fn is_absence(error: &NetworkError) -> bool {
     matches!(error, NetworkError::Refused(_, text) if text.contains("No such file"))
 }

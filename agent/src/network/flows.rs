@@ -1,8 +1,7 @@
-//! What the kernel remembers of UDP flows to host ports.
+//! Deletes stale conntrack entries for UDP host ports.
 //!
-//! Addresses are translated by the first packet of a flow, and UDP has no last one: a client that keeps sending from one
-//! socket would go on speaking to a container that is gone. Such flows are forgotten, so that their next packet counts as a
-//! first one.
+//! NAT is decided on a flow's first packet, and UDP has no close. A client that keeps sending from one socket would
+//! stay routed to a removed container. After its entry is deleted, its next packet starts a new flow.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -11,7 +10,7 @@ use std::net::{Ipv4Addr, UdpSocket};
 use netlink_sys::protocols::NETLINK_NETFILTER;
 use netlink_sys::{Socket, SocketAddr};
 
-/// Host ports and where they lead now: an address and a port, or nowhere.
+/// The current destination of each host port, or `None` if the port is closed.
 pub(super) type Routes = BTreeMap<u16, Option<(Ipv4Addr, u16)>>;
 
 /// `NFNL_SUBSYS_CTNETLINK << 8` with `IPCTNL_MSG_CT_GET` and `IPCTNL_MSG_CT_DELETE`.
@@ -22,7 +21,7 @@ const NLM_F_ACK: u16 = 0x004;
 const NLM_F_DUMP: u16 = 0x300;
 const NLMSG_ERROR: u16 = 2;
 const NLMSG_DONE: u16 = 3;
-/// `nlmsghdr`, and with `nfgenmsg` behind it.
+/// The size of `nlmsghdr`, without and with the following `nfgenmsg`.
 const HEADER: usize = 16;
 const HEADERS: usize = HEADER + 4;
 
@@ -36,18 +35,18 @@ const UDP: u8 = 17;
 /// One end of a flow.
 type End = (Ipv4Addr, u16);
 
-/// A flow as the kernel lists it.
+/// A conntrack entry.
 #[derive(Debug, PartialEq, Eq)]
 struct Flow {
-    /// To whom the client sends.
+    /// The original destination.
     to: End,
-    /// Who answers.
+    /// The source of replies.
     answers: End,
-    /// What names it to the kernel.
+    /// The attributes that identify the entry to the kernel.
     key: Vec<u8>,
 }
 
-/// Forgets the flows to these ports that lead elsewhere than they should.
+/// Deletes the flows to these ports that have an outdated destination.
 pub(super) fn forget(routes: &Routes) -> io::Result<()> {
     let mut socket = Socket::new(NETLINK_NETFILTER)?;
     socket.bind_auto()?;
@@ -59,7 +58,7 @@ pub(super) fn forget(routes: &Routes) -> io::Result<()> {
     })?;
     for flow in stale {
         match ask(&socket, &message(DELETE, NLM_F_ACK, &flow.key), |_| ()) {
-            // It has ended by itself.
+            // The entry has already expired.
             Err(error) if error.raw_os_error() == Some(nix::libc::ENOENT) => {}
             other => other?,
         }
@@ -67,7 +66,7 @@ pub(super) fn forget(routes: &Routes) -> io::Result<()> {
     Ok(())
 }
 
-/// A flow that this host only passes on to somebody else's port is none of ours.
+/// Flows that this host only forwards to another host's port are never stale.
 fn is_stale(flow: &Flow, routes: &Routes, is_here: impl Fn(Ipv4Addr) -> bool) -> bool {
     let (address, port) = flow.to;
     let Some(route) = routes.get(&port) else {
@@ -77,12 +76,12 @@ fn is_stale(flow: &Flow, routes: &Routes, is_here: impl Fn(Ipv4Addr) -> bool) ->
     *route != Some(flow.answers) && (translated || is_here(address))
 }
 
-/// Tells whether this host has an address: others cannot be bound to.
+/// Returns whether an address is local, by trying to bind to it.
 fn is_here(address: Ipv4Addr) -> bool {
     UdpSocket::bind((address, 0)).is_ok()
 }
 
-/// Sends a request and reads the messages of its answer up to the end.
+/// Sends a request and calls `each` for every message in the response.
 fn ask(socket: &Socket, request: &[u8], mut each: impl FnMut(&[u8])) -> io::Result<()> {
     socket.send(request, 0)?;
     loop {
@@ -112,7 +111,7 @@ fn message(kind: u16, flags: u16, attributes: &[u8]) -> Vec<u8> {
     let mut message = length.to_ne_bytes().to_vec();
     message.extend(kind.to_ne_bytes());
     message.extend((NLM_F_REQUEST | flags).to_ne_bytes());
-    // Sequence and sender are for who asks several things at once.
+    // The sequence number and port ID are only needed for concurrent requests.
     message.extend([0; 8]);
     let family = u8::try_from(nix::libc::AF_INET).unwrap_or_default();
     message.extend([family, 0, 0, 0]);
@@ -120,7 +119,7 @@ fn message(kind: u16, flags: u16, attributes: &[u8]) -> Vec<u8> {
     message
 }
 
-/// Reads a message of the kernel's list; `None` for what is not UDP of IPv4.
+/// Parses a conntrack entry. Returns `None` unless it is UDP over IPv4.
 fn flow(message: &[u8]) -> Option<Flow> {
     let (mut to, mut answers, mut key) = (None, None, Vec::new());
     for (kind, value, whole) in attributes(message.get(HEADERS..)?) {
@@ -141,7 +140,7 @@ fn flow(message: &[u8]) -> Option<Flow> {
     })
 }
 
-/// Returns who sends and who receives, from `CTA_TUPLE_IP` (1) and `CTA_TUPLE_PROTO` (2).
+/// Parses the source and destination from `CTA_TUPLE_IP` (1) and `CTA_TUPLE_PROTO` (2).
 fn ends(tuple: &[u8]) -> Option<(End, End)> {
     let within = |kind| attributes(tuple).find(|one| one.0 == kind);
     let (_, addresses, _) = within(1)?;
@@ -161,19 +160,19 @@ fn ends(tuple: &[u8]) -> Option<(End, End)> {
     Some(((address(1)?, port(2)?), (address(2)?, port(3)?)))
 }
 
-/// Returns each attribute's kind and value, and the whole of it.
+/// Iterates over netlink attributes as (type, value, raw bytes).
 fn attributes(mut rest: &[u8]) -> impl Iterator<Item = (u16, &[u8], &[u8])> {
     std::iter::from_fn(move || {
         let length = |rest: &[u8]| Some(u16::from_ne_bytes(*rest.first_chunk()?).into());
         let (whole, next) = first(rest, length)?;
         rest = next;
-        // The upper two bits say how the value is to be read.
+        // The upper two bits are the nested and byte-order flags.
         let kind = u16::from_ne_bytes([*whole.get(2)?, *whole.get(3)?]) & 0x3fff;
         Some((kind, whole.get(4..)?, whole))
     })
 }
 
-/// Splits what begins with its length from what follows it, which begins at a multiple of four.
+/// Splits off one length-prefixed item. The next item is 4-byte aligned.
 fn first(bytes: &[u8], length: impl Fn(&[u8]) -> Option<usize>) -> Option<(&[u8], &[u8])> {
     let length = length(bytes).filter(|length| *length >= 4)?;
     let next = bytes.get(length.next_multiple_of(4)..).unwrap_or_default();

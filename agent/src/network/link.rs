@@ -1,4 +1,4 @@
-//! Interfaces, by netlink: the bridge, and a veth pair for each container.
+//! Manages the bridge and each container's veth pair through netlink.
 
 use std::fmt;
 use std::future::ready;
@@ -21,12 +21,12 @@ use super::namespace::{self, Namespace};
 use crate::runtime::ContainerId;
 use crate::subnet::Subnet;
 
-/// What a container sees.
+/// The interface name inside a container.
 const CONTAINER_END: &str = "eth0";
 const USUAL_MTU: u32 = 1500;
 pub(super) const LARGEST_MTU: u32 = 65_535;
 
-/// A netlink socket in the machine's own namespace.
+/// A netlink socket in the host's network namespace.
 pub(super) struct Links {
     pub(super) handle: Handle,
 }
@@ -37,7 +37,7 @@ impl fmt::Debug for Links {
     }
 }
 
-/// Returns the name of the machine's end of a container's veth pair: at most 15 bytes, so a hash.
+/// Returns the name of the host end of a container's veth pair. Hashed to fit the 15-byte limit.
 pub(super) fn host_end(bridge: &str, id: &ContainerId) -> String {
     let hash = Sha256::digest(format!("{bridge}/{id}"));
     let [a, b, c, d, e, f, ..] = hash[..] else {
@@ -46,8 +46,8 @@ pub(super) fn host_end(bridge: &str, id: &ContainerId) -> String {
     format!("rs{a:02x}{b:02x}{c:02x}{d:02x}{e:02x}{f:02x}")
 }
 
-/// Returns the hardware address for an IP address, so that a neighbour's old entry stays true when an
-/// address is used again. The first byte says that it is administered locally.
+/// Derives a MAC address from an IP address, so that cached ARP entries stay valid when the IP address is reused. The
+/// first byte marks it as locally administered.
 pub(super) fn hardware_address(address: Ipv4Addr) -> Vec<u8> {
     let [a, b, c, d] = address.octets();
     vec![0x02, 0x52, a, b, c, d]
@@ -68,14 +68,14 @@ impl Links {
         Ok(Self { handle })
     }
 
-    /// Makes a bridge be there and up, with the subnet's gateway address. Returns all subnets that it has: after a change,
-    /// containers that run keep their addresses in an older one.
+    /// Ensures that the bridge exists, is up and has the subnet's gateway address. Returns all of its subnets, because
+    /// running containers keep their old addresses after a subnet change.
     pub(super) async fn bridge(
         &self,
         name: &str,
         subnet: Subnet,
     ) -> Result<Vec<Subnet>, NetworkError> {
-        // An address of its own, so that it does not change with the ports that come and go.
+        // Set a fixed MAC address, or it would change as bridge ports are added and removed.
         let bridge = LinkBridge::new(name)
             .address(hardware_address(subnet.gateway()))
             .up()
@@ -105,7 +105,7 @@ impl Links {
         subnets.map_err(failed("list the addresses of the bridge"))
     }
 
-    /// Connects a namespace to the bridge, with an address and a way out.
+    /// Connects a namespace to the bridge, with an address and a default route.
     pub(super) async fn connect(
         &self,
         bridge: &str,
@@ -132,8 +132,8 @@ impl Links {
         .await
     }
 
-    /// Connects a namespace to this host alone, so that each of its packets passes the firewall. The host sends `destination` there;
-    /// that route comes last, and so tells that all is done.
+    /// Connects a namespace point-to-point to the host, so that all of its packets pass through the firewall. The
+    /// host's route to `destination` is added last, so its presence means that setup is complete.
     pub(super) async fn route_to(
         &self,
         host_end: &str,
@@ -156,7 +156,8 @@ impl Links {
             .await
     }
 
-    /// Gives an interface an address with a peer. The kernel makes the route to the peer, and network managers leave those alone.
+    /// Adds an address with a peer to an interface. The kernel creates the route to the peer, and network managers
+    /// leave kernel routes alone.
     pub(super) async fn add_address(
         &self,
         index: u32,
@@ -194,7 +195,7 @@ impl Links {
             .map_err(failed("raise an interface"))
     }
 
-    /// Deletes an interface; one that is not there is a success.
+    /// Deletes an interface if it exists.
     pub(super) async fn delete(&self, name: &str) -> Result<(), NetworkError> {
         let message = LinkUnspec::new_with_name(name).build();
         match self.handle.link().del_with_message(message).execute().await {
@@ -203,8 +204,8 @@ impl Links {
         }
     }
 
-    /// Lets the bridge send a container's packets back to it. Where the bridge asks the firewall (`br_netfilter`), that is the
-    /// way from a container to a host port of its own. An interface that is not there is a success.
+    /// Enables hairpin mode on a bridge port, if the interface exists. With `br_netfilter`, a container needs this to
+    /// reach its own host ports.
     pub(super) async fn reflect(&self, host_end: &str) -> Result<(), NetworkError> {
         let Some(index) = self.index(host_end).await? else {
             return Ok(());
@@ -218,7 +219,7 @@ impl Links {
         self.mtu(mtu::way_out().as_deref()).await
     }
 
-    /// Returns the MTU of an interface; the usual one without any.
+    /// Returns an interface's MTU, or the default if there is no such interface.
     pub(super) async fn mtu(&self, name: Option<&str>) -> u32 {
         let Some(name) = name else { return USUAL_MTU };
         let link = self.find(name).await.ok().flatten();
@@ -229,7 +230,7 @@ impl Links {
                 LinkAttribute::Mtu(mtu) => Some(mtu),
                 _ => None,
             });
-        // The kernel takes no more than this for a veth pair; a loopback interface has it.
+        // Cap at the maximum for a veth pair, which matters for a loopback interface.
         found.map_or(USUAL_MTU, |mtu| mtu.min(LARGEST_MTU))
     }
 
@@ -241,7 +242,7 @@ impl Links {
         Ok(self.find(name).await?.map(|link| link.header.index))
     }
 
-    /// Returns the index of an interface that must be there.
+    /// Returns an interface's index, or an error if it does not exist.
     pub(super) async fn existing(&self, name: &str) -> Result<u32, NetworkError> {
         existing(&self.handle, name).await
     }
@@ -278,7 +279,7 @@ fn pair(
         .up()
 }
 
-/// Returns the subnet that an interface has with an address of IPv4.
+/// Returns the subnet of an interface's IPv4 address.
 fn subnet_of(address: &AddressMessage) -> Option<Subnet> {
     let local = address.attributes.iter().find_map(|one| match one {
         AddressAttribute::Local(IpAddr::V4(address)) => Some(*address),
@@ -298,7 +299,7 @@ async fn configure(
     let loopback = inside.link().set(loopback).execute().await;
     loopback.map_err(failed("raise the loopback interface"))?;
     let index = existing(inside, CONTAINER_END).await?;
-    // Not at its creation: a veth interface cannot be up before it knows its peer.
+    // A separate step, because a veth interface cannot be brought up before it is linked to its peer.
     let up = LinkUnspec::new_with_index(index).up().build();
     let up = inside.link().set(up).execute().await;
     up.map_err(failed("raise a container's interface"))?;

@@ -1,19 +1,19 @@
-//! How large the packets of containers may be: as large as those that leave this host.
+//! Finds the host's outbound interface, whose MTU containers use.
 //!
-//! A larger one would have to be refused on the way, and what says so (ICMP) is often lost: connections then hang as soon as
-//! they carry more than a little.
+//! A larger MTU would rely on ICMP "fragmentation needed" messages, which are often lost. Connections would then hang
+//! on their first large packet.
 
 use std::fs;
 
 const ROUTES: &str = "/proc/net/route";
 
-/// Returns the interface by which this host reaches the world; `None` for a host that does not.
+/// Returns the interface of the default route, if any.
 pub(super) fn way_out() -> Option<String> {
     default_route(&fs::read_to_string(ROUTES).ok()?).map(str::to_owned)
 }
 
-/// Reads the kernel's table: interface, destination, gateway, flags, two counters, metric and mask. Of several default routes
-/// that with the lowest metric counts.
+/// Finds the default route with the lowest metric. The columns are interface, destination, gateway, flags, two
+/// counters, metric and mask.
 fn default_route(table: &str) -> Option<&str> {
     let routes = table.lines().skip(1).filter_map(|line| {
         let fields: Vec<&str> = line.split_ascii_whitespace().collect();

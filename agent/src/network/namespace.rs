@@ -1,4 +1,4 @@
-//! Network namespaces that outlive the agent: each is held by a bind mount, as `ip netns` does it.
+//! Network namespaces that outlive the agent. Each is pinned by a bind mount, as with `ip netns`.
 
 use std::fs::{self, File};
 use std::io;
@@ -13,12 +13,12 @@ use tokio::task::AbortHandle;
 
 use super::NetworkError;
 
-/// A new namespace, seen from outside and from inside.
+/// Handles for configuring a new namespace.
 #[derive(Debug)]
 pub(super) struct Namespace {
-    /// Names the namespace to the kernel.
+    /// The namespace's file descriptor.
     pub(super) file: File,
-    /// Speaks netlink inside: a socket belongs to the namespace in which it was opened.
+    /// A netlink connection inside the namespace. A socket stays in the namespace in which it was opened.
     pub(super) inside: Handle,
     connection: AbortHandle,
 }
@@ -35,11 +35,11 @@ pub(super) async fn create(path: &Path) -> Result<Namespace, NetworkError> {
     let (send, receive) = oneshot::channel();
     let runtime = tokio::runtime::Handle::current();
     let target = path.to_owned();
-    // A thread of its own, because it never comes back to the namespace it was born in.
+    // Use a dedicated thread, because it never returns to its original namespace.
     std::thread::Builder::new()
         .name("netns".to_owned())
         .spawn(move || {
-            // Nobody waits any more if the launch was given up.
+            // The receiver is gone if the launch was cancelled.
             let _ = send.send(create_here(&target, &runtime));
         })
         .map_err(NetworkError::Socket)?;
@@ -67,7 +67,7 @@ fn create_here(path: &Path, runtime: &tokio::runtime::Handle) -> Result<Namespac
     mount(this, path, none, MsFlags::MS_BIND, none)
         .map_err(|errno| error("mount")(errno.into()))?;
     let file = File::open(path).map_err(error("open"))?;
-    // For the interface that comes in later.
+    // Applies to the veth interface that is added later.
     refuse_routers("default")?;
     let _context = runtime.enter();
     let (connection, inside, _) = rtnetlink::new_connection().map_err(NetworkError::Socket)?;
@@ -95,12 +95,13 @@ pub(crate) fn open_in<T: Send>(
     })
 }
 
-/// Lets an interface of the thread's namespace take no router that only announces itself (IPv6); `default` is every later one.
+/// Ignores IPv6 router advertisements on an interface in the current thread's namespace. `default` applies to future
+/// interfaces.
 pub(super) fn refuse_routers(interface: &str) -> Result<(), NetworkError> {
     set_ipv6(interface, "accept_ra", "0")
 }
 
-/// Security groups know only IPv4, so a link-local address must not lead around them.
+/// Security groups only cover IPv4, so an IPv6 link-local address could bypass them.
 pub(super) fn disable_ipv6(interface: &str) -> Result<(), NetworkError> {
     set_ipv6(interface, "disable_ipv6", "1")
 }
@@ -116,7 +117,7 @@ fn set_ipv6(interface: &str, setting: &str, value: &str) -> Result<(), NetworkEr
     }
 }
 
-/// Removes a namespace; one that is not there is a success.
+/// Removes a namespace if it exists.
 pub(super) fn remove(path: &Path) -> Result<(), NetworkError> {
     let error = |operation, cause| NetworkError::File {
         operation,
@@ -124,7 +125,7 @@ pub(super) fn remove(path: &Path) -> Result<(), NetworkError> {
         cause,
     };
     match umount2(path, MntFlags::MNT_DETACH) {
-        // Not a mount point: the launch was cut before the mount.
+        // Not a mount point if the launch was interrupted before the mount.
         Ok(()) | Err(Errno::ENOENT | Errno::EINVAL) => {}
         Err(errno) => return Err(error("unmount", errno.into())),
     }

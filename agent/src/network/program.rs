@@ -1,4 +1,4 @@
-//! Runs the programs by which the agent changes the network: `nft` and `wg`.
+//! Runs the external network tools, `nft` and `wg`.
 
 use std::path::Path;
 use std::process::Stdio;
@@ -12,7 +12,7 @@ use super::NetworkError;
 
 pub(super) const DEADLINE: Duration = Duration::from_secs(10);
 
-/// Runs a program and returns what it prints.
+/// Runs a program and returns its stdout.
 pub(crate) async fn run(
     program: &'static str,
     arguments: &[&str],
@@ -32,7 +32,7 @@ pub(super) async fn run_in(
     let mut command = Command::new(program);
     command
         .args(arguments)
-        // Its refusals are told apart by their text.
+        // Errors are identified by their text.
         .env("LC_ALL", "C")
         .stdin(Stdio::piped())
         .stdout(Stdio::piped())
@@ -64,7 +64,7 @@ pub(super) async fn run_in(
     Err(NetworkError::Refused(program, refusal(&text).to_owned()))
 }
 
-/// Returns why a program refused: its first error, before which `nft` may warn of tables that `iptables` looks after.
+/// Extracts the first error line. `nft` may print warnings about `iptables`-managed tables before it.
 fn refusal(text: &str) -> &str {
     let error = text.lines().find(|line| line.contains("Error: "));
     error.or_else(|| text.lines().next()).unwrap_or_default()

@@ -1,12 +1,15 @@
-//! This host's part of the task network: makes the kernel and the resolver be as the control plane's view says.
+//! This host's part of the task network. Configures the kernel and the resolver to match the control plane's view.
 //!
-//!     task ── veth ──┐                        ┌── route to the peer's address
-//!     task ── veth ──┼── host: `rules` ───────┼── `vxlan`
-//!     agent ─ veth ──┘   and `routes`         └── `wireguard`
+//! ```text
+//! task ── veth ──┐                        ┌── route to the peer's address
+//! task ── veth ──┼── host: `rules` ───────┼── `vxlan`
+//! agent ─ veth ──┘   and `routes`         └── `wireguard`
+//! ```
 //!
-//! The agent has a namespace like a task's, with the sockets of the resolver and of the probes. So probes take the way of tasks, and
-//! no rule of the host's own input holds either back. Each pass compares all routes, neighbours and forwarding entries with the
-//! view, so none goes stale. Everything keeps working while the agent is away.
+//! The resolver and probe sockets live in a namespace that is connected like a task's. Probes therefore follow the same
+//! path as task traffic, and the host's input rules block neither probes nor DNS. Each pass compares all routes,
+//! neighbours and forwarding entries with the view, so none goes stale. The network keeps working while the agent is
+//! down.
 
 mod host_ports;
 mod interfaces;
@@ -44,26 +47,26 @@ use views::InForce;
 pub(super) use views::Views;
 use wireguard::WireGuard;
 
-/// Others change routes too, and an interface that goes down takes its routes along.
+/// Resync periodically: other programs change routes, and an interface loses its routes when it goes down.
 const RESYNC: Duration = Duration::from_secs(2);
 
-/// The loop that carries out views.
+/// The loop that applies network views.
 #[derive(Debug)]
 pub(crate) struct TaskNetwork {
     network: Arc<Network>,
-    /// Where other hosts reach this one.
+    /// The address at which other hosts reach this host.
     address: IpAddr,
     resolver: resolver::Process,
     wireguard: WireGuard,
     probes: Option<Probes>,
     /// The peers whose probes have stopped.
     silent: watch::Sender<BTreeSet<String>>,
-    /// The view that is in force as a whole.
+    /// The view that has been fully applied.
     done: Option<Arc<NetworkView>>,
 }
 
 impl TaskNetwork {
-    /// Prepares the first report, and goes on with the view of the last agent.
+    /// Prepares the first report and restores the view saved by the previous agent process.
     pub(crate) async fn new(config: &Config, network: Arc<Network>) -> Result<Self, NetworkError> {
         match network.resolver.read_view() {
             Ok(view) => network.views.want(view),
@@ -147,7 +150,7 @@ impl TaskNetwork {
         }
         let own_interface = self.keep_namespace(topology.own, &underlay.routes).await?;
 
-        // Tasks start and the other links work, whichever of these fails.
+        // A failure in one of these steps must not block task starts or the other links.
         let resolver = self.resolver.ensure().await;
         let tunnel = Box::pin(self.keep_tunnel(&topology, &underlay)).await;
         let tunnel_interface = tunnel.as_ref().ok().copied().flatten();
@@ -177,7 +180,7 @@ impl TaskNetwork {
         tunnel.and(routed)
     }
 
-    /// Looks at the host's own network, and reports it.
+    /// Inspects and reports the host's underlay network.
     async fn survey(&self) -> Result<Underlay, NetworkError> {
         let Network {
             links,
@@ -205,7 +208,8 @@ impl TaskNetwork {
         })
     }
 
-    /// Makes the agent's namespace be there, with the probes in it; returns the host's end of its veth pair.
+    /// Ensures that the agent's namespace exists and its probes are running. Returns the index of the host end of its
+    /// veth pair.
     async fn keep_namespace(&mut self, own: Host, routes: &Routes) -> Result<u32, NetworkError> {
         let Network {
             links,
@@ -243,7 +247,7 @@ impl TaskNetwork {
         links.existing(&name).await
     }
 
-    /// Returns the interface of the tunnel; a host without peers has none.
+    /// Configures the tunnel and returns its interface index, or `None` if the host has no peers.
     async fn keep_tunnel(
         &mut self,
         topology: &Topology,
@@ -277,7 +281,7 @@ impl TaskNetwork {
     }
 }
 
-/// The network between hosts, as this one has it.
+/// This host's configuration of the network between hosts.
 struct Underlay {
     routes: Routes,
     /// The agent's address, unless the host is behind NAT.
@@ -297,7 +301,7 @@ async fn remove_tunnels(network: &Network, but: Option<Transport>) -> Result<(),
     Ok(())
 }
 
-/// Removes what an agent has made for the task network.
+/// Removes the agent's task network resources.
 pub(super) async fn remove(network: &Network) -> Result<(), NetworkError> {
     let Network {
         links,

@@ -1,6 +1,6 @@
-//! Tells when somebody changes the tables, chains or rules of this host's firewall.
+//! Watches for changes to the host's nftables tables, chains and rules.
 //!
-//! The kernel says it to whoever listens on a netlink socket; nobody has to ask again and again.
+//! Uses netlink notifications, so no polling is needed.
 
 use std::fmt;
 use std::io;
@@ -11,8 +11,8 @@ use netlink_sys::{AsyncSocket, AsyncSocketExt as _, SocketAddr, TokioSocket};
 /// `NFNLGRP_NFTABLES`, the group to which the kernel reports changes of nftables.
 const GROUP: u32 = 7;
 const HEADER: usize = 16;
-/// Messages of nftables whose last byte says that a table, a chain or a rule came or went. Ports come and go as elements
-/// of sets, which are the agent's own.
+/// The low byte of the nftables message types for adding or deleting a table, chain or rule. Set elements are ignored,
+/// because the agent itself changes them for host ports.
 const OF_INTEREST: [u8; 6] = [0, 2, 3, 5, 6, 8];
 
 pub(super) struct Changes {
@@ -33,7 +33,7 @@ impl Changes {
         Ok(Self { socket })
     }
 
-    /// Waits for the next change. Where the kernel had more to say than the socket holds, that is one too.
+    /// Waits for the next change. A socket buffer overflow counts as a change.
     pub(super) async fn next(&mut self) -> io::Result<()> {
         loop {
             match self.socket.recv_from_full().await {
@@ -46,14 +46,14 @@ impl Changes {
     }
 }
 
-/// Tells whether one of the messages, each with its length and type in front, is of interest.
+/// Returns whether any netlink message in the buffer has a relevant type.
 fn concern(mut messages: &[u8]) -> bool {
     while let [a, b, c, d, kind, ..] = *messages {
         if OF_INTEREST.contains(&kind) {
             return true;
         }
         let length = u32::from_ne_bytes([a, b, c, d]) as usize;
-        // Each begins at a multiple of four.
+        // Netlink messages are 4-byte aligned.
         let next = length.max(HEADER).next_multiple_of(4);
         messages = messages.get(next..).unwrap_or_default();
     }

@@ -134,7 +134,7 @@ impl Firewall {
         }
     }
 
-    /// Returns what the host's rules mean for the bridge, and for the interfaces of the task network.
+    /// Analyses the host's ruleset for the bridge and for the task network's interfaces.
     async fn read_ruleset(&self) -> Result<[Seen; 2], NetworkError> {
         let listing = program::run("nft", &["--terse", "--json", "list", "ruleset"], "").await?;
         let read = |table, interface| {

@@ -1,7 +1,7 @@
-//! What this host's whole ruleset means for the agent: a pure reading of `nft --json list ruleset`.
+//! Analyses the output of `nft --json list ruleset`. Performs no I/O.
 //!
-//! A packet is dropped when any table drops it. Docker, ufw and many hand-written rules drop what is forwarded unless
-//! somebody allows it, so the agent's own table cannot let a task be reached: their chains need a rule for its bridge.
+//! A packet is dropped if any table drops it. Docker, ufw and many custom rulesets drop forwarded traffic by default,
+//! so the agent's own table cannot make a task reachable. Their chains need rules that accept the bridge's traffic.
 
 use std::fmt;
 
@@ -10,17 +10,17 @@ use serde_json::{Value, json};
 
 use super::firewalld;
 
-/// Both ways through a bridge, as nft calls them: a chain that drops needs a rule for each.
+/// The nft keys for both directions through the bridge. A dropping chain needs a rule for each.
 pub(super) const WAYS: [&str; 2] = ["iifname", "oifname"];
 
-/// What a look at the ruleset has found.
+/// The result of analysing the ruleset.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub(super) struct Seen {
     /// Whether the agent's own table guards the bridge already.
     pub(super) guarded: bool,
-    /// Chains of others that drop what is forwarded and have no rule of the agent.
+    /// Foreign chains that drop forwarded traffic and lack the agent's rules.
     pub(super) closed: Vec<Chain>,
-    /// The agent's rules in chains of others.
+    /// The agent's rules in foreign chains.
     pub(super) rules: Vec<Rule>,
     /// Input chains, except firewalld's: that accepts translated connections, which is all that containers need.
     pub(super) inputs: Vec<InputChain>,
@@ -74,10 +74,10 @@ struct Ruleset {
     nftables: Vec<Object>,
 }
 
-/// Reads a listing for the agent whose table is `own`.
+/// Analyses a listing for the agent whose table is `own`.
 ///
-/// Its rules elsewhere carry that name as their comment. `iptables-restore` puts them back with a comment of its own kind,
-/// which nft does not show, so they are then known by what they say.
+/// The agent's rules in foreign chains have that name as their comment. `iptables-restore` recreates them with an
+/// iptables comment, whose text nft does not show, so those rules are recognised by their expressions.
 pub(super) fn read(listing: &[u8], own: &str, bridge: &str) -> Result<Seen, serde_json::Error> {
     let Ruleset { nftables } = serde_json::from_slice(listing)?;
     let (mut seen, mut chains, mut rules) = (Seen::default(), Vec::new(), Vec::new());
@@ -129,8 +129,8 @@ pub(super) fn read(listing: &[u8], own: &str, bridge: &str) -> Result<Seen, serd
     Ok(seen)
 }
 
-/// Tells whether the rules of a chain have both of the agent's as `iptables-restore` puts them back. One alone may be
-/// somebody's own, with a condition that is listed like a comment.
+/// Returns whether a chain contains both of the agent's rules as recreated by `iptables-restore`. A single one could be
+/// a foreign rule with a match that nft lists like a comment.
 fn are_restored(rules: &[&Rule], bridge: &str) -> bool {
     let is_there = |way: &&str| {
         let mut rules = rules.iter();
@@ -139,7 +139,7 @@ fn are_restored(rules: &[&Rule], bridge: &str) -> bool {
     WAYS.iter().all(is_there)
 }
 
-/// As nft names it in a script.
+/// Formats the chain for use in an nft script.
 impl fmt::Display for Chain {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Self {
@@ -153,12 +153,12 @@ impl fmt::Display for Chain {
 }
 
 impl Chain {
-    /// Tells whether it filters IPv4 packets at a hook.
+    /// Returns whether the chain filters IPv4 packets at `hook`.
     fn filters(&self, hook: &str) -> bool {
         self.kind == "filter" && self.hook == hook && matches!(&*self.family, "ip" | "inet")
     }
 
-    /// Tells whether it drops what no rule speaks of: by its policy, or by its last rule.
+    /// Returns whether the chain drops unmatched packets, through its policy or its last rule.
     fn drops(&self, rules: &[&Rule]) -> bool {
         self.policy == "drop" || rules.last().is_some_and(|rule| rule.drops_all())
     }
@@ -169,13 +169,14 @@ impl Rule {
         (&self.family, &self.table, &self.chain) == (&chain.family, &chain.table, &chain.name)
     }
 
-    /// Tells whether it accepts all that goes one way through the bridge.
+    /// Returns whether the rule accepts all bridge traffic in one direction.
     fn accepts(&self, way: &str, bridge: &str) -> bool {
         let between = self.between(way, bridge);
         between.is_some_and(|between| between.iter().all(|one| one.get("counter").is_some()))
     }
 
-    /// Tells the same of a rule with a comment of `iptables`. That is an `xt` here, which some versions of nft do not name.
+    /// Like `accepts`, for a rule with an `iptables` comment. nft lists the comment as `xt`, in some versions without a
+    /// name.
     fn accepts_with_comment(&self, way: &str, bridge: &str) -> bool {
         let is_comment = |xt: &Value| xt.is_null() || xt["name"] == "comment";
         let Some([comment, counter @ ..]) = self.between(way, bridge) else {
@@ -185,7 +186,7 @@ impl Rule {
             && counter.iter().all(|one| one.get("counter").is_some())
     }
 
-    /// Returns what stands between the condition that something goes this way and its acceptance.
+    /// Returns the statements between the bridge interface match and the accept verdict.
     fn between(&self, way: &str, bridge: &str) -> Option<&[Value]> {
         let [condition, between @ .., verdict] = &*self.expr else {
             return None;
@@ -195,7 +196,7 @@ impl Rule {
         accepts.then_some(between)
     }
 
-    /// Tells whether it drops or rejects whatever comes to it.
+    /// Returns whether the rule drops or rejects all packets.
     fn drops_all(&self) -> bool {
         if self.rejects_by_iptables() {
             return true;
@@ -210,8 +211,8 @@ impl Rule {
                 .all(|one| has(one, &["drop", "reject", "counter", "log", "limit"]))
     }
 
-    /// Tells whether it is `-j REJECT` of `iptables-nft` and nothing else. What nft has no words for it lists as `xt`,
-    /// which some versions of it do not name; matches of that kind come before the counter, and the target after it.
+    /// Returns whether the rule is a bare `-j REJECT` from `iptables-nft`. nft lists iptables extensions as `xt`, in
+    /// some versions without a name. `xt` matches precede the counter, and the target follows it.
     fn rejects_by_iptables(&self) -> bool {
         let [counter, target] = &*self.expr else {
             return false;
@@ -292,7 +293,7 @@ mod tests {
         let [into, out] = WAYS.map(|way| accept(way, None));
         let theirs = seen(&[drops.clone(), into.clone(), out]);
         assert_eq!((theirs.closed.len(), theirs.rules.len()), (0, 0));
-        // nft 1.0.6 lists `-m conntrack --ctstate ESTABLISHED` so.
+        // This is how nft 1.0.6 lists `-m conntrack --ctstate ESTABLISHED`.
         let answers = accept("oifname", Some(json!({"xt": null})));
         let theirs = seen(&[drops, into, answers]);
         assert_eq!((theirs.closed.len(), theirs.rules.len()), (1, 0));

@@ -1,4 +1,4 @@
-//! What the agent says to `nft`, as text.
+//! Generates `nft` scripts.
 
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
@@ -9,7 +9,7 @@ use crate::subnet::Subnet;
 use crate::task::{Binding, Protocol};
 use crate::task_endpoint::{ADDRESS as TASK_ENDPOINT, PORT};
 
-/// Where a host port leads.
+/// Maps each host port to a container address and port.
 pub(super) type Ports = BTreeMap<(Protocol, u16), (Ipv4Addr, u16)>;
 
 pub(super) fn leading_to(
@@ -22,11 +22,11 @@ pub(super) fn leading_to(
     })
 }
 
-/// Returns the table without ports. Chains are flushed and filled in one transaction, so a running
-/// table is replaced without a gap.
+/// Returns the script for the table, without ports. Chains are flushed and refilled in one transaction, so a live table
+/// is replaced atomically.
 ///
-/// Older agents masquerade one subnet, in a chain `outgoing`. One that is put back makes that again and leaves `leaving` as
-/// it is, so containers of other subnets still reach the world.
+/// Older agents masquerade a single subnet in the chain `outgoing`. After a rollback, an older agent recreates that
+/// chain and ignores `leaving`, so containers in other subnets retain outbound access.
 pub(super) fn rules(
     table: &str,
     bridge: &str,
@@ -52,7 +52,7 @@ pub(super) fn rules(
         "{here} dnat ip to tcp dport map @tcp_ports
         {here} dnat ip to udp dport map @udp_ports"
     );
-    // Tasks ask there who they are, also those in the host's own network.
+    // The task endpoint, which tasks in host network mode also use.
     let endpoint = format!("ip daddr {TASK_ENDPOINT} tcp dport 80 dnat to {gateway}:{PORT}");
     format!(
         "add table ip {table}
@@ -91,8 +91,8 @@ table ip {table} {{
     )
 }
 
-/// Passes on what containers ask the bridge's address for names, to a server on loopback. To that server its own host asks:
-/// most answer nobody else.
+/// Forwards containers' DNS queries for the bridge's address to a server on loopback. The source is rewritten to
+/// 127.0.0.1, because most such servers only answer local clients.
 pub(super) fn names(
     table: &str,
     bridge: &str,
@@ -137,8 +137,9 @@ pub(super) fn opening(table: &str, ports: &Ports) -> String {
     script
 }
 
-/// Where others' chains let everything through to the bridge, only what came for a host port is meant. The chain runs
-/// before theirs, and what it accepts they still see. nft before 0.9.9 cannot say `ct status ! dnat`, hence two rules.
+/// Restricts new inbound connections to host ports, because the agent's rules in foreign chains accept all bridge
+/// traffic. This chain runs before those chains, which still see the packets that it accepts. It needs two rules
+/// because nft before 0.9.9 lacks `ct status ! dnat`.
 ///
 /// The firewalld policy trusts the bridge's source addresses, so those must come from the bridge.
 pub(super) fn guard(table: &str, bridge: &str, tasks: &str, subnets: &[Subnet]) -> String {
@@ -155,7 +156,7 @@ add rule ip {table} forwarded iifname != \"{bridge}\" iifname != \"{tasks}\" oif
     )
 }
 
-/// Lets the bridge through a chain of others, before anything else there.
+/// Inserts rules that accept bridge traffic at the top of a foreign chain.
 pub(super) fn passage(table: &str, bridge: &str, chain: &Chain) -> String {
     WAYS.map(|way| format!("insert rule {chain} {way} \"{bridge}\" accept comment \"{table}\"\n"))
         .concat()

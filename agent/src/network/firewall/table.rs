@@ -1,11 +1,11 @@
-//! A table of nftables as a value, and the script that leads from one to the next.
+//! An in-memory model of an nftables table, and scripts that apply the difference between two versions.
 //!
-//! A transaction is atomic for rules, but not for a packet on its way through them: the old rules can look it up in a map that has just
-//! been deleted, and then reset its connection. So a set or map that is still needed is never deleted.
+//! A transaction is atomic for rules, but not for a packet in flight: the old rules can look it up in a map that has
+//! just been deleted, and then reset its connection. A set or map that is still needed is therefore never deleted.
 
 use std::collections::BTreeMap;
 
-/// A table of the family `ip`. The declaration of a set or a chain of one name never changes.
+/// A table in the `ip` family. A set or chain with a given name must always have the same declaration.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub(in crate::network) struct Table {
     sets: BTreeMap<String, Set>,
@@ -17,7 +17,7 @@ pub(in crate::network) struct Table {
 struct Set {
     kind: &'static str,
     declaration: &'static str,
-    /// By its key, each as it is written.
+    /// Each element in nft syntax, by key.
     elements: BTreeMap<String, String>,
 }
 
@@ -65,7 +65,7 @@ impl Table {
         );
     }
 
-    /// Adds a chain with a rule for each line that is no comment.
+    /// Adds a chain with one rule per non-comment line.
     pub(in crate::network) fn chain(&mut self, name: &str, declaration: &'static str, rules: &str) {
         let lines = rules.lines().map(str::trim);
         let rules = lines
@@ -76,7 +76,7 @@ impl Table {
             .insert(name.to_owned(), Chain { declaration, rules });
     }
 
-    /// Returns the script that makes this table, whatever has its name now.
+    /// Returns the script that creates this table, replacing any table with the same name.
     pub(in crate::network) fn whole(&self, table: &str) -> String {
         format!(
             "{}add table ip {table}\n{}",
@@ -111,7 +111,8 @@ impl Table {
         )
     }
 
-    /// Returns the script that turns `before` into this table. Nothing is named before it is there, or deleted while it is named.
+    /// Returns the script that turns `before` into this table. Objects are created before they are referenced, and
+    /// deleted only once unreferenced.
     pub(in crate::network) fn changes(&self, table: &str, before: &Self) -> String {
         let mut lines = Vec::new();
         for (name, Chain { declaration, .. }) in only_in(&self.chains, &before.chains) {
@@ -177,7 +178,7 @@ fn only_in<'a, T>(
     one.iter().filter(|(key, _)| !other.contains_key(*key))
 }
 
-/// Returns the entries of `one` that `other` lacks or has otherwise.
+/// Returns the entries of `one` that are missing or different in `other`.
 fn differing<'a, T: PartialEq>(
     one: &'a BTreeMap<String, T>,
     other: &BTreeMap<String, T>,

@@ -1,4 +1,4 @@
-//! The names of an agent's interfaces in the task network. The kernel takes 15 bytes, so they begin with a hash of the agent's name.
+//! Interface names in the task network. They use a hash of the agent's name to fit the kernel's 15-byte limit.
 
 use roadstead_client::proto::agent::Transport;
 use sha2::{Digest as _, Sha256};
@@ -8,7 +8,7 @@ use crate::runtime::ContainerId;
 /// Names the interfaces of one agent.
 #[derive(Debug, Clone, Copy)]
 pub(in crate::network) struct Interfaces {
-    /// Tells the agents of a machine apart; also the metric of this one's routes.
+    /// Distinguishes agents on the same host. Also determines the metric of this agent's routes.
     pub(super) tag: u16,
 }
 
@@ -29,7 +29,7 @@ impl Interfaces {
         self.named("tagent")
     }
 
-    /// Returns a pattern for nftables that covers both kinds.
+    /// Returns an nftables pattern that matches the task interfaces and the agent's interface.
     pub(in crate::network) fn of_tasks(self) -> String {
         self.named("t*")
     }
@@ -47,7 +47,7 @@ impl Interfaces {
     }
 }
 
-/// Returns a number for a text that is the same in every version.
+/// Returns a hash that is stable across versions.
 pub(super) fn hash(text: &str) -> u64 {
     Sha256::digest(text)[..8]
         .iter()

@@ -1,6 +1,8 @@
-//! Sends probes to every peer, by routes and through the tunnel, and reports the largest ones that have come from each.
+//! Sends probes to every peer, over direct routes and through the tunnel, and reports the largest probes received from
+//! each.
 //!
-//! A probe is a datagram of zeros that must not be fragmented. Its source says who sent it and which way, and nobody answers it.
+//! A probe is a zero-filled UDP datagram with fragmentation disabled. Its source address identifies the sender and the
+//! transport. There is no reply.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
@@ -18,25 +20,25 @@ use tracing::debug;
 use super::topology::{Host, Peer, Topology};
 use crate::network::{Network, namespace};
 
-/// The port of "discard".
+/// The discard protocol's port.
 pub(super) const PORT: u16 = 9;
-/// Of IP and UDP.
+/// The combined size of the IP and UDP headers.
 const HEADERS: usize = 28;
-/// What the way between two hosts often takes when it takes less than their interfaces.
+/// Common path MTUs, tried in case the path MTU is below the interface MTU.
 const COMMON_MTUS: [u32; 5] = [1500, 1450, 1400, 1350, 1280];
-/// A probe counts for so many rounds.
+/// The number of rounds for which a received probe stays valid.
 const ROUNDS: u32 = 3;
 /// A peer is silent when it has missed two probes.
 const SILENT_ROUNDS: f32 = 2.3;
 
-/// Probes for as long as it is held.
+/// A handle to the background prober. Stops it on drop.
 #[derive(Debug)]
 pub(super) struct Probes {
     topology: watch::Sender<Option<Arc<Topology>>>,
     _task: AbortOnDropHandle<()>,
 }
 
-/// When a probe of each size came last from each peer, by each transport.
+/// The last arrival time of a probe, by peer, transport and size.
 type Arrivals = BTreeMap<(String, Transport, u32), Instant>;
 
 impl Probes {
@@ -76,7 +78,7 @@ impl Probes {
 struct Prober {
     routes: UdpSocket,
     tunnel: UdpSocket,
-    /// For each peer that was ever heard, unless another probe comes.
+    /// When each peer becomes silent unless another probe arrives. Only includes peers that have sent one.
     silent_from: BTreeMap<String, Instant>,
     silent: watch::Sender<BTreeSet<String>>,
 }
@@ -96,7 +98,7 @@ impl Prober {
             .ok()
             .and_then(|one| one.clone())
         {
-            // One peer after the other: a burst would not fit the socket's buffer.
+            // Spread the probes over the interval, because a burst would overflow the socket buffer.
             let pause = topology.probe_interval.div_f64(topology.peers.len() as f64);
             for peer in &topology.peers {
                 self.send(&topology, peer);
@@ -122,7 +124,7 @@ impl Prober {
             };
             let zeros = vec![0; (size as usize).saturating_sub(HEADERS)];
             if let Err(error) = socket.try_send_to(&zeros, (to, PORT).into()) {
-                // The peer reports that it has not come.
+                // The peer's report will show that the probe is missing.
                 debug!(%error, %to, size, "a probe was not sent");
             }
         }
@@ -147,7 +149,7 @@ impl Prober {
         }
     }
 
-    /// Tells which peers are silent, and returns when the next one would be.
+    /// Publishes the set of silent peers, and returns when the next peer would become silent.
     fn tell_silence(&self) -> Option<Instant> {
         let now = Instant::now();
         let silent = self
@@ -166,7 +168,8 @@ impl Prober {
     }
 }
 
-/// Returns the probes of one round. Routes must take packets of full size; the tunnel makes do with what passes.
+/// Returns the probes of one round. Direct routes must carry full-size packets, while the tunnel can adapt to a smaller
+/// path MTU.
 fn round(topology: &Topology, peer: &Peer) -> impl Iterator<Item = (Transport, u32)> {
     let full = peer.interface_mtu;
     let mtus = COMMON_MTUS
@@ -204,7 +207,7 @@ fn identify(
 }
 
 fn largest(arrivals: &Arrivals) -> Vec<ReceivedProbe> {
-    // They are sorted by size, so the largest stays.
+    // Keys are sorted by size, so the largest wins.
     let largest: BTreeMap<_, _> = arrivals
         .keys()
         .map(|(id, transport, size)| ((id, *transport), *size))

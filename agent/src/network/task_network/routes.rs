@@ -1,4 +1,4 @@
-//! The routes to other hosts' subnets: which there shall be, and making the kernel have exactly those.
+//! Computes the routes to other hosts' subnets and syncs them to the kernel.
 
 use std::collections::BTreeSet;
 use std::future::ready;
@@ -31,8 +31,8 @@ pub(super) struct Route {
     mtu: Option<u32>,
 }
 
-/// Returns three routes for each peer: to its subnet, and to each address that it takes probes at. What has no way leads to
-/// `nowhere`, or the default route would carry it out of the task network.
+/// Returns three routes per peer: one to its subnet and one to each probe address. Unreachable destinations are routed
+/// to `nowhere`, so that the default route does not leak their traffic out of the task network.
 pub(super) fn wanted(
     topology: &Topology,
     on_link: &[(Ipv4Net, u32)],
@@ -76,7 +76,7 @@ pub(super) fn wanted(
     routes
 }
 
-/// The routes that the kernel has, in all its tables.
+/// The kernel's routes, from all routing tables.
 #[derive(Debug)]
 pub(super) struct Routes {
     metric: u32,
@@ -122,8 +122,8 @@ impl Routes {
             .collect()
     }
 
-    /// Returns the networks that no subnet may overlap: all but the agent's own subnet, which `own_interface` leads to.
-    /// The bridge counts before it is there.
+    /// Returns the networks that task subnets must not overlap. Excludes the agent's own subnet, which is routed to
+    /// `own_interface`. Includes the bridge subnet even if the bridge does not exist yet.
     pub(super) fn foreign(&self, own_interface: Option<u32>, bridge: Ipv4Net) -> Vec<Ipv4Net> {
         let own = self
             .others
@@ -136,18 +136,18 @@ impl Routes {
         let mut networks: Vec<Ipv4Net> = all.chain([bridge]).collect();
         networks.sort_by_key(|one| (one.addr(), one.prefix_len()));
         networks.dedup();
-        // A route to one address says nothing new within a network.
+        // A /32 route within a listed network is redundant.
         networks.dedup_by(|later, earlier| earlier.contains(&*later) && later.prefix_len() == 32);
         networks.truncate(MOST_NETWORKS);
         networks
     }
 
-    /// Tells whether a route of the agent leads over an interface.
+    /// Returns whether any of the agent's routes uses an interface.
     pub(super) fn uses(&self, interface: u32) -> bool {
         self.own.iter().any(|route| route.interface == interface)
     }
 
-    /// Makes the agent's routes be these. A route that the kernel refuses does not hold up the others.
+    /// Syncs the agent's routes to `wanted`. A route that the kernel rejects does not block the others.
     pub(super) async fn make(
         &self,
         links: &Links,
@@ -191,7 +191,7 @@ impl Routes {
                 .execute()
                 .await
             {
-                // It has gone with its interface.
+                // The route was deleted with its interface.
                 Err(error) if has_errno(&error, Errno::ESRCH) => {}
                 other => outcome = outcome.and(other.map_err(failed("delete a route"))),
             }
@@ -200,7 +200,7 @@ impl Routes {
     }
 }
 
-/// Returns an address with the interface that has it, if that leads to other hosts.
+/// Returns a local, non-loopback IPv4 address together with the name of its interface.
 pub(super) async fn holder(
     links: &Links,
     address: IpAddr,
@@ -228,7 +228,7 @@ pub(super) async fn holder(
         }))
 }
 
-/// What leads to more than a /8 is a way to the internet, which any subnet is a part of.
+/// A route broader than /8 is treated as a default route, which subnets may overlap.
 fn is_way_out(destination: Ipv4Net) -> bool {
     destination.prefix_len() < 8
 }

@@ -1,4 +1,4 @@
-//! The table of nftables for a view: which source addresses are believed, which are translated, and where security groups act.
+//! Builds the nftables table for a view: source address validation, NAT and security group enforcement.
 
 use std::net::Ipv4Addr;
 use std::ops::RangeInclusive;
@@ -93,7 +93,7 @@ fn filter(table: &mut Table, topology: &Topology, tasks: &str, bridge: &str) {
         "#
     );
     if topology.tunnel == Transport::Vxlan {
-        // VXLAN believes anybody, also a container behind its host's address.
+        // VXLAN is unauthenticated and accepts any sender, including a container masqueraded as its host.
         sources += &format!("udp dport {port} @th,96,24 {identifier} ip saddr != @peers drop");
     }
     table.chain(

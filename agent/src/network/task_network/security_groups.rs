@@ -1,7 +1,8 @@
-//! Security groups as chains and sets of nftables.
+//! Implements security groups as nftables chains and sets.
 //!
-//! Every packet is checked, by the two ends of its connection and not by its own direction. So answers pass, and a connection ends
-//! with the rule that allowed it. A task that comes or goes changes only elements of sets.
+//! Every packet is checked against its connection's client and server, regardless of the packet's direction. Replies
+//! are therefore allowed, and deleting a rule cuts off the connections that it allowed. Adding or removing a task only
+//! changes set elements.
 
 use std::collections::BTreeSet;
 use std::net::Ipv4Addr;
@@ -15,13 +16,13 @@ use crate::network::firewall::Table;
 use crate::subnet::Subnet;
 
 const CLIENT: &str = "ct original ip saddr";
-/// After any translation.
+/// The server's address after NAT.
 const SERVER: &str = "ct reply ip saddr";
 const ICMP: u32 = 1;
 const TCP: u32 = 6;
 const UDP: u32 = 17;
 
-/// Adds the chain `security_groups` with all that it needs.
+/// Adds the `security_groups` chain and its dependencies.
 pub(super) fn add(table: &mut Table, view: &NetworkView, own: Host, bridge: Subnet) {
     let Host {
         subnet,
@@ -167,7 +168,8 @@ fn members_of(group: &str) -> String {
     format!("members_{:016x}", hash(group))
 }
 
-/// Returns who a rule is about. The containers on this host's bridge are checked before they get their common address.
+/// Returns the addresses that a rule matches. Containers on the local bridge are checked before SNAT to their shared
+/// address.
 fn peers(rule: &SecurityGroupRule, view: &NetworkView, own: Host, bridge: Subnet) -> Vec<String> {
     let (peer, has_bridge) = match &rule.peer {
         Some(Peer::Range(range)) => (

@@ -1,6 +1,7 @@
-//! Takes the tasks of a host whose probes have stopped out of the names.
+//! Removes a host's tasks from DNS answers when its probes stop arriving.
 //!
-//! The control plane does so too, but late when its leader was on that host, and never when only this host has lost the way there.
+//! The control plane also does this, but slowly if its leader was on that host, and never if only this host has lost
+//! connectivity to it.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::Ipv4Addr;
@@ -9,7 +10,8 @@ use roadstead_client::proto::agent::{NetworkView, Records, Transport};
 
 use super::topology::Topology;
 
-/// Returns a view whose names avoid these hosts. Probes say nothing of a host that has no link.
+/// Returns a view whose DNS records omit the silent hosts. Ignores hosts without a link, whose missing probes prove
+/// nothing.
 pub(super) fn avoiding(
     view: &NetworkView,
     topology: &Topology,
@@ -52,7 +54,7 @@ fn leave_out(records: &mut BTreeMap<String, Records>, is_silent: impl Fn(&u32) -
     }
 }
 
-/// Only their agent may be away, and an empty answer helps nobody.
+/// Never removes every answer: only the agents may be down, and an empty answer is useless.
 fn remove_unless_all<T>(answers: &mut Vec<T>, is_silent: impl Fn(&T) -> bool) {
     if !answers.iter().all(&is_silent) {
         answers.retain(|answer| !is_silent(answer));

@@ -17,7 +17,7 @@ pub(super) struct Topology {
     pub(super) probe_interval: Duration,
 }
 
-/// A host's subnet; `NetworkHost` says what its addresses are for.
+/// A host's subnet. `NetworkHost` documents the purpose of each address.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct Host {
     pub(super) subnet: Ipv4Net,
@@ -61,7 +61,7 @@ impl Topology {
         }
     }
 
-    /// Returns how many bytes the tunnel adds to a packet, at most: WireGuard pads.
+    /// Returns the tunnel's per-packet overhead in bytes. An upper bound, because WireGuard adds padding.
     pub(super) fn overhead(&self) -> u32 {
         if self.tunnel == Transport::Wireguard {
             80

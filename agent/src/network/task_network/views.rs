@@ -1,4 +1,4 @@
-//! Where the session, the task network's loop and launches meet: the view that is wanted, the one in force, and the report.
+//! State shared by the session, the task network loop and launches: the desired view, the applied view and the report.
 
 use std::net::Ipv4Addr;
 use std::sync::Arc;
@@ -11,10 +11,9 @@ use tokio::time::timeout;
 use crate::name_servers::Resolver;
 use crate::network::NetworkError;
 
-/// A view follows the placement of its task at once, unless a leader is being elected.
+/// How long a launch waits for a view. The view arrives right after placement, except during a leader election.
 const DEADLINE: Duration = Duration::from_secs(30);
 
-/// The views of one agent.
 #[derive(Debug, Default)]
 pub(crate) struct Views {
     wanted: watch::Sender<Option<Arc<NetworkView>>>,
@@ -23,7 +22,7 @@ pub(crate) struct Views {
     report: watch::Sender<NetworkReport>,
 }
 
-/// What a launch needs of the view in force.
+/// The parts of the applied view that a launch needs.
 #[derive(Debug, Clone)]
 pub(crate) struct InForce {
     pub(crate) gateway: Ipv4Addr,
@@ -40,8 +39,8 @@ impl Views {
         self.report.subscribe()
     }
 
-    /// Waits until a task may start: one with an address until its security groups act, any other until the resolver has had its
-    /// chance. Returns `None` outside the task network.
+    /// Waits until a task may start. A task with an address waits until its security groups are enforced. Other tasks
+    /// wait for the first attempt to start the resolver. Returns `None` outside the task network.
     pub(crate) async fn in_force_for(
         &self,
         address: Option<Ipv4Addr>,
@@ -59,7 +58,7 @@ impl Views {
                 return Err(NetworkError::Unguarded(address));
             }
         } else if self.wanted.borrow().is_some() {
-            // After that it starts with the name servers of the host.
+            // On timeout, the task starts with the host's DNS servers.
             drop(timeout(DEADLINE, self.attempted.subscribe().wait_for(|done| *done)).await);
         }
         Ok(self.in_force.borrow().clone())
