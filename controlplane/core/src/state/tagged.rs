@@ -1,4 +1,4 @@
-//! Tags of what is there already. Those that come with a creation are checked there.
+//! Tagging of existing resources. Tags supplied at creation are validated by the create operation.
 
 use std::sync::Arc;
 
@@ -14,7 +14,7 @@ use crate::id::{
 };
 use crate::{Event, Exception, Rejection};
 
-/// What has tags of its own.
+/// A taggable resource.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Tagged {
     Cluster(ClusterName),
@@ -33,10 +33,10 @@ pub enum Tagged {
 type Tags = Vec<(String, String)>;
 
 impl ClusterState {
-    /// Returns the tags of a resource.
+    /// Returns a resource's tags.
     ///
     /// # Errors
-    /// Fails when there is no such thing.
+    /// Fails if the resource does not exist.
     pub fn tags(&self, resource: &Tagged) -> Result<&[(String, String)], Rejection> {
         let found = match resource {
             Tagged::Cluster(name) => self.clusters.get(name).map(|one| &one.tags),
@@ -97,7 +97,7 @@ impl ClusterState {
         })
     }
 
-    /// Adds tags, in the place of those with the same keys, and takes others away.
+    /// Adds and removes tags. Added tags overwrite those with the same key.
     pub(super) fn tag(
         &mut self,
         resource: Tagged,

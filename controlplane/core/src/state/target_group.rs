@@ -33,7 +33,7 @@ pub struct TargetHealthCheck {
     pub timeout: u32,
     pub healthy_threshold: u32,
     pub unhealthy_threshold: u32,
-    /// Ranges of status codes that count as success, both ends included: those of gRPC where that is what is asked.
+    /// Inclusive ranges of status codes that count as success. For gRPC health checks, these are gRPC codes.
     pub success_codes: Vec<(u16, u16)>,
 }
 
@@ -47,14 +47,13 @@ pub enum Algorithm {
 }
 
 impl Algorithm {
-    /// Every algorithm.
     pub const ALL: [Self; 3] = [
         Self::RoundRobin,
         Self::LeastOutstandingRequests,
         Self::WeightedRandom,
     ];
 
-    /// Returns its name, as ELB has it.
+    /// Returns ELB's name for the algorithm.
     #[must_use]
     pub fn name(self) -> &'static str {
         match self {
@@ -65,7 +64,7 @@ impl Algorithm {
     }
 }
 
-/// What the user says of a target group.
+/// A target group's user-specified configuration.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct TargetGroupSpec {
     #[serde(default)]
@@ -75,11 +74,11 @@ pub struct TargetGroupSpec {
     #[serde(default)]
     pub protocol_version: ProtocolVersion,
     pub health_check: TargetHealthCheck,
-    /// Seconds that requests under way may take after a target has left.
+    /// Seconds that in-flight requests have to finish after a target is deregistered.
     pub deregistration_delay: u32,
     #[serde(default)]
     pub algorithm: Algorithm,
-    /// Seconds over which the share of a new target grows; 0: at once.
+    /// Seconds over which a new target's share of traffic ramps up. 0 disables slow start.
     #[serde(default)]
     pub slow_start: u32,
     #[serde(default)]
@@ -125,7 +124,7 @@ pub struct TargetGroup {
 }
 
 impl TargetGroup {
-    /// Returns how long requests under way may take after a target has left.
+    /// Returns how long in-flight requests have to finish after a target is deregistered.
     #[must_use]
     pub fn deregistration_delay(&self) -> Duration {
         Duration::from_secs(u64::from(self.spec.deregistration_delay))
@@ -211,10 +210,10 @@ impl TargetGroupSpec {
                 || self.capacity != Capacity::default())
     }
 
-    /// Checks what a user says.
+    /// Validates the spec.
     ///
     /// # Errors
-    /// Names the first value that no target group may have.
+    /// Reports the first invalid value.
     pub fn check(&self) -> Result<(), Rejection> {
         let check = &self.health_check;
         let within = |name: &str, value: u32, least: u32, most: u32| {
@@ -276,13 +275,13 @@ impl TargetGroupSpec {
         Ok(())
     }
 
-    /// Returns whether targets are asked how they fare by a call of gRPC.
+    /// Returns whether health checks use gRPC.
     #[must_use]
     pub fn is_asked_in_grpc(&self) -> bool {
         self.protocol_version == ProtocolVersion::Grpc
             && match self.health_check.protocol {
                 HealthCheckProtocol::Http => true,
-                // Targets that get their calls without TLS have something else there.
+                // If targets serve gRPC in plaintext, their HTTPS endpoint is something else.
                 HealthCheckProtocol::Https => self.protocol == TargetProtocol::Https,
                 HealthCheckProtocol::Tcp => false,
             }

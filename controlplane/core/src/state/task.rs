@@ -1,13 +1,15 @@
 //! Tasks. A task runs once; its replacement is a new task.
 //!
-//! One writer for each field: a loop or the user owns `desired_status` and the placement, the agent
-//! owns what it observes. `last_status` only grows, so a late report is harmless.
+//! Each field has one writer: a control loop or the user owns `desired_status` and the placement, and the agent owns
+//! the observed state. `last_status` only advances, so a late report is harmless.
 //!
-//!     PENDING ─► RUNNING ─► DEACTIVATING ─► STOPPING ─► STOPPED
-//!        │          │     (load balancers let go)          ▲
-//!        └──────────┴──────────────────────────────────────┘
+//! ```text
+//! PENDING ─► RUNNING ─► DEACTIVATING ─► STOPPING ─► STOPPED
+//!    │          │     (load balancers drain)           ▲
+//!    └──────────┴──────────────────────────────────────┘
+//! ```
 //!
-//! Tasks are most of a large state, so a field that is `None` is not stored. Every version reads a missing one as `None`.
+//! Tasks dominate a large state, so `None` fields are not stored. Every version reads a missing field as `None`.
 
 mod index;
 mod protection;
@@ -37,14 +39,13 @@ pub use settings::{ClientToken, TaskSettings};
 pub use size::Size;
 pub use status::TaskStateChange;
 
-/// What shall become of a task.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum DesiredStatus {
     Running,
     Stopped,
 }
 
-/// How far a task has come. The order is the order of its life.
+/// A task's last known status. Variants are in lifecycle order.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum LastStatus {
     Pending,
@@ -62,7 +63,7 @@ pub enum HealthStatus {
     Unhealthy,
 }
 
-/// Who or what ended a task.
+/// The cause of a task's stop.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum StopCode {
     TaskFailedToStart,
@@ -71,7 +72,7 @@ pub enum StopCode {
     ServiceSchedulerInitiated,
 }
 
-/// What all load balancers together say of a target.
+/// A target's health, aggregated over all load balancers.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum TargetHealth {
     /// Not every load balancer has seen it answer yet.
@@ -91,8 +92,8 @@ pub enum TargetHealth {
 pub struct TaskService {
     pub name: ServiceName,
     pub deployment: DeploymentId,
-    /// Whether it replaces a task of an older deployment that died before the newest one had taken over. Version 0.1.0
-    /// refused to start such tasks, and what it wrote says this of none.
+    /// Whether it replaces an older deployment's task that died before the newest deployment took over. Version 0.1.0
+    /// rejected such tasks, so this is always false in its data.
     #[serde(default)]
     pub stands_in: bool,
     /// Whether it is a target of the service's alternate target groups.
@@ -100,19 +101,19 @@ pub struct TaskService {
     pub alternate: bool,
 }
 
-/// What `run task` changes in one container.
+/// Per-container overrides from `run task`.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ContainerOverride {
     pub name: String,
     /// Replaces the command unless empty.
     pub command: Vec<String>,
-    /// Added to the environment; the same name wins over the definition's.
+    /// Added to the environment, overriding the definition's variables of the same name.
     pub environment: Vec<(String, String)>,
     #[serde(default)]
     pub size: Size,
 }
 
-/// A port of a container as the agent has opened it.
+/// A container port that the agent has bound on the host.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PortBinding {
     pub container_port: u16,
@@ -137,7 +138,7 @@ pub struct Container {
     pub port_bindings: Vec<PortBinding>,
 }
 
-/// When the agent saw a step of the task's life.
+/// Lifecycle timestamps observed by the agent.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub struct TaskTimes {
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -198,21 +199,20 @@ pub struct Task {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub stopped_reason: Option<String>,
     pub target_health: BTreeMap<TargetGroupName, TargetHealth>,
-    /// Set while load balancers may still have requests there, or names lead there: the agent is told to stop the task
-    /// only when this is gone. Holds the end of the deregistration delay.
+    /// The end of the deregistration delay. Set while load balancers may still have requests in flight to the task, or
+    /// DNS names still resolve to it. The agent is told to stop the task only after this is cleared.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub draining_until: Option<Timestamp>,
-    /// When the control plane heard that it is RUNNING; what its health is measured from.
+    /// When the control plane learned that the task is RUNNING. Health timers start here.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub running_since: Option<Timestamp>,
     pub version: u64,
     #[serde(default, skip_serializing_if = "TaskSettings::is_default")]
     pub settings: TaskSettings,
-    /// Its own address, in network mode `awsvpc` once its agent has told it.
+    /// The task's address in `awsvpc` mode, once reported by its agent.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub address: Option<Ipv4Addr>,
-    /// The address in the task network that it got with its placement. Without one, its agent chooses an address that only its
-    /// host reaches.
+    /// The task network address assigned at placement. If `None`, the agent picks a host-local address.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub assigned_address: Option<Ipv4Addr>,
     /// Whether it ever was healthy.
@@ -221,7 +221,7 @@ pub struct Task {
     /// When it first passed its checks. Recorded only while its service has a minimum ready time.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub healthy_since: Option<Timestamp>,
-    /// Until then its service stops it neither to shrink nor for a newer deployment.
+    /// Until this time, the task is protected from scale-in and from replacement by a deployment.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub protected_until: Option<Timestamp>,
 }
@@ -249,7 +249,7 @@ impl Task {
         })
     }
 
-    /// Returns what the agent is told: a task stops only after the load balancers have let go.
+    /// Returns the desired status to send to the agent. A task is stopped only after it has drained.
     #[must_use]
     pub fn instruction(&self) -> DesiredStatus {
         match self.draining_until {

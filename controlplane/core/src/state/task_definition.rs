@@ -1,5 +1,4 @@
-//! Task definitions: what a task is made of. A revision never changes and its number is never
-//! used again.
+//! Task definitions. Revisions are immutable, and revision numbers are never reused.
 
 mod advanced;
 mod deletion;
@@ -55,14 +54,14 @@ pub enum NetworkMode {
     None,
 }
 
-/// Whose processes a container sees.
+/// The PID namespace of a task's containers.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum PidMode {
     Host,
     Task,
 }
 
-/// With whom a container shares memory and semaphores.
+/// The IPC namespace of a task's containers.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum IpcMode {
     Host,
@@ -70,7 +69,7 @@ pub enum IpcMode {
     None,
 }
 
-/// What is spoken on a port.
+/// A port's application protocol.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum AppProtocol {
     Http,
@@ -78,8 +77,8 @@ pub enum AppProtocol {
     Grpc,
 }
 
-/// A port of a container. `host_port` 0 lets the agent choose (bridge only); in awsvpc it is the container port, and
-/// no port of the host.
+/// A container port mapping. In `bridge` mode, a `host_port` of 0 lets the agent choose. In `awsvpc` mode it equals the
+/// container port, and no host port is used.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PortMapping {
     pub container_port: u16,
@@ -90,7 +89,7 @@ pub struct PortMapping {
     pub app_protocol: Option<AppProtocol>,
 }
 
-/// A command that tells whether a container works. Times are seconds.
+/// A container's health check command. Times are in seconds.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ContainerHealthCheck {
     pub command: Vec<String>,
@@ -122,17 +121,17 @@ pub struct ContainerDefinition {
     pub log_configuration: Option<LogConfiguration>,
     #[serde(default)]
     pub docker_labels: BTreeMap<String, String>,
-    /// `None` when the user has not said anything of it.
+    /// `None` if not specified.
     #[serde(default)]
     pub readonly_root_filesystem: Option<bool>,
-    /// The image's own when absent.
+    /// Defaults to the image's working directory.
     #[serde(default)]
     pub working_directory: Option<String>,
     #[serde(default, skip_serializing_if = "AdvancedParameters::is_empty")]
     pub advanced: AdvancedParameters,
 }
 
-/// What a request to register carries.
+/// The contents of a RegisterTaskDefinition request.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct NewTaskDefinition {
     pub family: Family,
@@ -144,7 +143,7 @@ pub struct NewTaskDefinition {
     /// The role of the task's own code.
     #[serde(default)]
     pub task_role_arn: Option<String>,
-    /// The role of whoever starts the task.
+    /// The role used to start the task.
     #[serde(default)]
     pub execution_role_arn: Option<String>,
     #[serde(default)]
@@ -162,7 +161,7 @@ pub struct NewTaskDefinition {
     /// Whether it was registered as a daemon task definition; the two kinds are listed apart.
     #[serde(default)]
     pub for_daemons: bool,
-    /// The limit on what a task writes outside its shared volumes and host paths.
+    /// The limit on data that a task writes outside its shared volumes and host paths.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub ephemeral_storage_gib: Option<u32>,
     /// The empty fields that an AWS client sent in `containerDefinitions`, as JSON. They are only returned to AWS clients.
@@ -189,9 +188,9 @@ pub struct TaskDefinition {
     pub id: TaskDefinitionId,
     pub content: NewTaskDefinition,
     pub registered_at: Timestamp,
-    /// Set when it is INACTIVE: running tasks go on, new ones are refused.
+    /// Set when it is INACTIVE. Running tasks continue, but new ones are rejected.
     pub deregistered_at: Option<Timestamp>,
-    /// Set when it goes as soon as nothing uses it.
+    /// Set when it is marked for deletion. It is removed once nothing uses it.
     #[serde(default)]
     pub deleted_at: Option<Timestamp>,
     /// Set if the user who registered it had a role in these clusters only. Schedules and rules of other clusters do not follow it.
@@ -200,10 +199,12 @@ pub struct TaskDefinition {
 }
 
 impl TaskDefinition {
-    /// Returns what a task of this definition reserves on its instance.
+    /// Returns the resources that a task of this definition reserves on its instance.
     ///
-    /// Task memory if set; else each container's memoryReservation, or else its memory. Task CPU if
-    /// set; else the containers' sum. Host ports that are not dynamic, unless the task has an address of its own.
+    /// - Memory: the task's if set, otherwise the sum of each container's `memoryReservation` or, failing that,
+    ///   `memory`.
+    /// - CPU: the task's if set, otherwise the sum over its containers.
+    /// - Static host ports, unless the task has its own address.
     #[must_use]
     pub fn reservation(&self) -> Resources {
         let content = &self.content;

@@ -1,10 +1,10 @@
-//! What a service asks of its deployments beyond floor and ceiling: a strategy, hooks, and what watches them.
+//! Rollout settings beyond the task count bounds: strategy, hooks, alarms and traffic analysis.
 
 use serde::{Deserialize, Serialize};
 
 use crate::Rejection;
 
-/// All of a service's requests, in thousandths: ECS takes shares in tenths of a percent.
+/// 100% of traffic in permille. ECS accepts shares in tenths of a percent.
 pub const ALL_TRAFFIC: u32 = 1000;
 
 const LONGEST_BAKE_SECONDS: u32 = 24 * 60 * 60;
@@ -15,10 +15,10 @@ const MOST_ALARMS: usize = 100;
 const LONGEST_NAME: usize = 255;
 const LONGEST_HOOK_TEXT: usize = 4096;
 
-/// How requests get from the old revision to the new one.
+/// How traffic moves from the old revision to the new one.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub enum DeploymentStrategy {
-    /// Task by task, within floor and ceiling.
+    /// Task by task, within the minimum and maximum percentages.
     #[default]
     Rolling,
     /// All at once, when all new tasks are healthy.
@@ -29,7 +29,7 @@ pub enum DeploymentStrategy {
     Linear,
 }
 
-/// A share of the requests, and how long it is watched.
+/// A share of the traffic and its bake time.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct TrafficStep {
     pub permille: u32,
@@ -97,18 +97,18 @@ impl Stage {
     }
 }
 
-/// Holds a deployment at some stages until a person or a URL lets it go on.
+/// Pauses a deployment at the given stages until a user or webhook approves it.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Hook {
     /// A [`SealedUrl`](crate::sealed_url::SealedUrl), or a clear URL. Without one, the hook waits for `ContinueServiceDeployment`.
     pub url: Option<String>,
     pub stages: Vec<Stage>,
-    /// JSON that the URL gets with each call.
+    /// JSON sent with each webhook call.
     pub details: Option<String>,
-    /// Kept to be described.
+    /// Stored only for describe calls.
     pub role_arn: Option<String>,
     pub timeout_minutes: u32,
-    /// Otherwise the deployment is rolled back then.
+    /// If false, a timeout rolls the deployment back.
     pub continues_at_timeout: bool,
 }
 
@@ -129,17 +129,18 @@ pub struct EarlySuccess {
     pub defers_cleanup: bool,
 }
 
-/// When the answers of a new revision count as worse than the old one's, and what follows. `None` is the default.
+/// Thresholds for detecting a regression in a new revision's responses, and whether to roll back. `None` selects the
+/// default.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub struct TrafficAnalysis {
     pub rollback: Option<bool>,
-    /// How many more of a thousand requests must fail.
+    /// The error rate increase, in permille, that counts as a regression.
     pub error_permille: Option<u32>,
-    /// How long the 95th percentile must be, in percent of the old one.
+    /// The p95 latency, as a percentage of the old revision's, that counts as a regression.
     pub latency_percent: Option<u32>,
 }
 
-/// `None` stands for what the user has not said. An update leaves that as it is.
+/// Rollout settings. `None` means unspecified, and in an update keeps the current value.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 #[serde(default)]
 pub struct RolloutConfiguration {
@@ -163,7 +164,7 @@ impl RolloutConfiguration {
         self.strategy.unwrap_or_default() != DeploymentStrategy::Rolling
     }
 
-    /// Returns whether a revision that answers worse is rolled back, and not only reported.
+    /// Returns whether a regression triggers a rollback rather than just a report.
     #[must_use]
     pub fn rolls_back_when_worse(&self) -> bool {
         let is_gradual = matches!(
@@ -173,23 +174,22 @@ impl RolloutConfiguration {
         self.analysis.rollback.unwrap_or(is_gradual)
     }
 
-    /// Returns the alarms that are in force.
     #[must_use]
     pub fn enabled_alarms(&self) -> Option<&DeploymentAlarms> {
         self.alarms.as_ref().filter(|alarms| alarms.enable)
     }
 
-    /// Returns the criteria of early success that are in force.
     #[must_use]
     pub fn enabled_early_success(&self) -> Option<EarlySuccess> {
         self.early_success.filter(|criteria| criteria.enable)
     }
 
-    /// Returns how long a deployment is watched once it has all requests. Whatever can fail it needs time to do so.
+    /// Returns the bake time after all traffic has shifted. The defaults give alarms and traffic analysis time to
+    /// trigger.
     pub(super) fn final_bake_seconds(&self) -> u32 {
         let for_alarms = self.enabled_alarms().map(|_| 300);
         let for_analysis = self.rolls_back_when_worse().then_some(60);
-        // Descriptions of rolling services say 0, and tools send that back.
+        // Describe calls return 0 for rolling services, and tools echo it back.
         let asked = self
             .bake_seconds
             .filter(|seconds| *seconds > 0 || self.shifts_traffic());

@@ -1,7 +1,7 @@
-//! Changes of a desired count that no user has typed, each kept with its cause.
+//! Automatic changes to a service's desired count, each recorded with its cause.
 //!
-//! Such a change says nothing new about whether tasks can start. So the failures of the service stay counted, and its pause
-//! between starts goes on. Cooldowns are read from these activities, and so outlast a leader.
+//! Scaling does not make tasks more likely to start, so it resets neither the failure count nor the backoff. Cooldowns
+//! are derived from these activities, so they survive a leader change.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -26,7 +26,7 @@ pub type ScalingActivities = VecDeque<ScalingActivity>;
 pub struct ScalingChange {
     pub from: u32,
     pub to: u32,
-    /// The count that a policy has reckoned from; `None` when the minimum or the maximum has moved the count.
+    /// The count that the policy based its calculation on. `None` if the minimum or maximum forced the change.
     pub base: Option<u32>,
     pub cause: String,
     pub at: Timestamp,
@@ -40,7 +40,7 @@ pub enum ActivityEnd {
     Overridden,
 }
 
-/// A change, and what has come of it.
+/// A scaling change and its outcome.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ScalingActivity {
     pub id: u64,
@@ -48,7 +48,7 @@ pub struct ScalingActivity {
     pub end: Option<(ActivityEnd, Timestamp)>,
 }
 
-/// Reads `service/CLUSTER/SERVICE`, by which Application Auto Scaling names a service.
+/// Parses an Application Auto Scaling resource ID, `service/CLUSTER/SERVICE`.
 #[must_use]
 pub fn service_of(resource: &str) -> Option<ServiceId> {
     let (cluster, service) = resource.strip_prefix("service/")?.split_once('/')?;
@@ -75,7 +75,7 @@ impl ClusterState {
         self.scaling_activities.get(service)?.front()
     }
 
-    /// Returns how the activity under way ends, if it ends now.
+    /// Returns the outcome of the in-progress activity, if it has now finished.
     pub(crate) fn scaling_end(&self, id: &ServiceId) -> Option<ActivityEnd> {
         let change = &self
             .last_scaling(id)
@@ -128,7 +128,7 @@ impl ClusterState {
             .live_tasks_of(&id)
             .any(|task| service.is_primary(task) && runs(task))
         {
-            // Only an older revision can serve what the service grows for.
+            // Only an older revision can provide the added capacity.
             let replaces = &mut service.deployments[0].replaces;
             *replaces = (*replaces).max(Some(to));
         }

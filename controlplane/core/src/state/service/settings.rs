@@ -1,4 +1,4 @@
-//! What a service says beside its revision and its rollouts: where its tasks go, and what is only kept to be described as it was sent.
+//! Service settings other than the revision and rollout: task placement, and fields stored only for describe calls.
 
 use serde::{Deserialize, Serialize};
 
@@ -13,7 +13,7 @@ const MOST_CAPACITY_PROVIDERS: usize = 20;
 const LARGEST_WEIGHT: u32 = 1_000;
 const LARGEST_BASE: u32 = 100_000;
 
-/// Where tasks run as the user sees it. Here it is the cluster's own hosts either way.
+/// The launch type shown to the user. Tasks always run on the cluster's own hosts.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum LaunchType {
     Ec2,
@@ -44,7 +44,7 @@ pub enum PropagateTags {
     TaskDefinition,
 }
 
-/// `None`, false and an empty list stand for what the user has not said.
+/// Service settings. `None`, `false` and empty lists mean unspecified.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 #[serde(default)]
 pub struct ServiceSettings {
@@ -52,11 +52,11 @@ pub struct ServiceSettings {
     pub capacity_providers: Vec<CapacityProvider>,
     pub platform_version: Option<String>,
     pub network_configuration: Option<NetworkConfiguration>,
-    /// Whether the user has named a deployment controller.
+    /// Whether a deployment controller was specified explicitly.
     pub names_controller: bool,
     /// Whether the controller is `CODE_DEPLOY`, which lets a deployment group deploy the service.
     pub uses_code_deploy: bool,
-    /// Whether the placement strategy is the user's own.
+    /// Whether the placement strategy was specified explicitly.
     pub names_placement_strategy: bool,
     pub managed_tags: Option<bool>,
     pub propagate_tags: Option<PropagateTags>,
@@ -72,11 +72,11 @@ pub struct ServiceSettings {
     pub role: Option<String>,
 }
 
-/// What an update changes for tasks that begin from then on; `None` leaves it as it is.
+/// A settings update that applies to tasks started afterwards. `None` leaves a field unchanged.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 #[serde(default)]
 pub struct SettingsUpdate {
-    /// In the place of a launch type too.
+    /// Also clears the launch type.
     pub capacity_providers: Option<Vec<CapacityProvider>>,
     pub managed_tags: Option<bool>,
     pub propagate_tags: Option<PropagateTags>,
@@ -90,13 +90,13 @@ pub struct SettingsUpdate {
 }
 
 impl ServiceSettings {
-    /// Returns whether the service has one task on each of its instances, and no desired count of its user's.
+    /// Returns whether the service runs one task per instance instead of a user-set count.
     #[must_use]
     pub fn is_daemon(&self) -> bool {
         self.scheduling != Scheduling::Replica
     }
 
-    /// Returns what only a managed daemon has.
+    /// Returns the managed daemon settings, if this is a managed daemon.
     #[must_use]
     pub fn managed_daemon(&self) -> Option<&ManagedDaemon> {
         match &self.scheduling {
@@ -147,7 +147,7 @@ impl ServiceSettings {
         tag::check(&self.tags)
     }
 
-    /// Returns what a new task of the service has of it.
+    /// Returns the settings that a new task inherits from the service.
     pub(crate) fn of_task(&self, service: &ServiceId, definition: &TaskDefinition) -> TaskSettings {
         let fargate = |one: &CapacityProvider| one.name.starts_with("FARGATE");
         let provided = self.capacity_providers.iter().any(fargate);
@@ -185,10 +185,10 @@ impl ServiceSettings {
     }
 }
 
-/// Checks what says where tasks run.
+/// Validates a launch type and capacity provider strategy.
 ///
 /// # Errors
-/// Refuses a launch type beside capacity providers, and numbers that ECS does not take.
+/// Fails if both are given, or if a number is outside ECS's limits.
 pub fn check_capacity(
     launch_type: Option<LaunchType>,
     providers: &[CapacityProvider],
@@ -225,10 +225,10 @@ pub fn check_capacity(
     Ok(())
 }
 
-/// Checks the tags of a request.
+/// Validates a request's tags.
 ///
 /// # Errors
-/// Refuses what ECS does.
+/// Fails on tags that ECS would reject.
 pub fn check_tags(tags: &[(String, String)]) -> Result<(), Rejection> {
     tag::check(tags)
 }

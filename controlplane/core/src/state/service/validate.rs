@@ -1,4 +1,4 @@
-//! What a service may say.
+//! Service validation.
 
 use std::collections::BTreeSet;
 

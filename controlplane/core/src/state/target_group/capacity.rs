@@ -1,21 +1,21 @@
-//! How much the targets of a group take at once, and what waits for them.
+//! Concurrency and queue limits for a target group.
 
 use serde::{Deserialize, Serialize};
 
 use crate::Rejection;
 
 const MOST: u32 = 1_000_000;
-/// A client has long given up by then.
+/// Clients will have timed out long before this.
 const LONGEST_WAIT: u32 = 300;
 
-/// How much the targets of a group take at once, and what waits for them, on each load balancer process.
+/// Concurrency and queue limits, applied per load balancer process.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Capacity {
-    /// Requests that each target gets at once; 0: any number.
+    /// Maximum concurrent requests per target. 0 means unlimited.
     pub requests_per_target: u32,
-    /// Requests that wait for a target at once.
+    /// Maximum number of queued requests.
     pub waiting: u32,
-    /// Seconds that a request waits for a target; 0: it does not.
+    /// Queue timeout. 0 disables queueing.
     pub waiting_seconds: u32,
 }
 

@@ -13,14 +13,14 @@ use crate::{Exception, Rejection};
 const MOST_ADDRESSES: usize = 32;
 const MAX_REGISTERED: usize = 1000;
 
-/// Where a group leads, other than to tasks.
+/// A group's destinations other than its tasks.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Elsewhere {
     /// Listeners of another control plane, which are the group's targets.
     pub remote: BTreeSet<SocketAddr>,
-    /// The host that health checks ask for, since rules over there choose by it; empty: the target's address.
+    /// The `Host` header for health checks, which remote rules match on. Defaults to the target's address if empty.
     pub health_check_host: String,
-    /// It takes the requests while no target of this group is healthy.
+    /// The group that receives requests while this group has no healthy target.
     pub failover: Option<TargetGroupName>,
     /// Targets from `RegisterTargets`. They share the group's traffic with its tasks.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
@@ -55,7 +55,7 @@ impl ClusterState {
         if remote.is_empty() && failover.is_none() {
             return Ok(());
         }
-        // A connection has no header that would keep two regions from passing it back and forth.
+        // A raw connection has no header with which to detect a loop between two regions.
         if !spec.protocol.is_http() {
             return refuse("speaks TCP; remote addresses and failover go with HTTP or HTTPS");
         }

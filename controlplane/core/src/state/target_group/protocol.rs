@@ -1,25 +1,23 @@
-//! What targets speak, and in what they are asked how they fare.
+//! Target and health check protocols.
 
 use serde::{Deserialize, Serialize};
 
 use crate::resources::Protocol;
 
-/// What is sent to the targets of a group.
+/// The protocol used to reach a group's targets.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub enum TargetProtocol {
-    /// Requests.
     #[default]
     Http,
-    /// Connections as they are.
+    /// Connections are forwarded unchanged.
     Tcp,
-    /// Requests, over TLS.
     Https,
     Udp,
     TcpUdp,
 }
 
 impl TargetProtocol {
-    /// Returns its name, as ELB has it.
+    /// Returns ELB's name for the protocol.
     #[must_use]
     pub fn name(self) -> &'static str {
         match self {
@@ -51,7 +49,7 @@ impl TargetProtocol {
     }
 }
 
-/// How the targets of a TCP group are told whose connection they get.
+/// The PROXY protocol version that passes the client's address to TCP targets.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub enum ProxyProtocol {
     #[default]
@@ -72,7 +70,7 @@ impl ProxyProtocol {
     }
 }
 
-/// What the targets of a group speak.
+/// The HTTP version that a group's targets use.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub enum ProtocolVersion {
     #[default]
@@ -82,10 +80,9 @@ pub enum ProtocolVersion {
 }
 
 impl ProtocolVersion {
-    /// Every version.
     pub const ALL: [Self; 3] = [Self::Http1, Self::Http2, Self::Grpc];
 
-    /// Returns its name, as ELB has it.
+    /// Returns ELB's name for the version.
     #[must_use]
     pub fn name(self) -> &'static str {
         match self {
@@ -96,22 +93,20 @@ impl ProtocolVersion {
     }
 }
 
-/// In what a target is asked how it fares.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub enum HealthCheckProtocol {
-    /// In the version of HTTP that it speaks.
+    /// Uses the target's HTTP version.
     #[default]
     Http,
     Https,
-    /// A connection is enough.
+    /// Passes if a connection can be established.
     Tcp,
 }
 
 impl HealthCheckProtocol {
-    /// Every protocol.
     pub const ALL: [Self; 3] = [Self::Http, Self::Https, Self::Tcp];
 
-    /// Returns its name, as ELB has it.
+    /// Returns ELB's name for the protocol.
     #[must_use]
     pub fn name(self) -> &'static str {
         match self {

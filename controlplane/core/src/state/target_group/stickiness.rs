@@ -1,4 +1,4 @@
-//! How a client stays with a target.
+//! Sticky sessions.
 
 use serde::{Deserialize, Serialize};
 
@@ -9,16 +9,16 @@ use crate::state::token::is_token;
 pub(crate) const LONGEST_STICKINESS: u32 = 604_800;
 const LONGEST_COOKIE_NAME: usize = 128;
 
-/// How a client stays with the target that it got first.
+/// Settings that pin a client to its first target.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Stickiness {
     pub enabled: bool,
     /// Seconds that the load balancer's own cookie lasts.
     pub duration: u32,
-    /// The cookie of the application that it goes with, and how long at most; empty: it goes with none.
+    /// The application cookie that stickiness follows, for up to `application_duration`. Empty if there is none.
     pub application_cookie: String,
     pub application_duration: u32,
-    /// Whether it is the application's cookie that counts.
+    /// Whether stickiness is based on the application's cookie.
     pub by_application: bool,
 }
 
@@ -56,7 +56,7 @@ impl Stickiness {
                 "stickiness.type app_cookie needs stickiness.app_cookie.cookie_name",
             ));
         }
-        // RFC 6265 4.1.1: a token. None is given where the cookie is the load balancer's own.
+        // The name must be a token (RFC 6265 4.1.1). It is empty when the load balancer's own cookie is used.
         if name.len() > LONGEST_COOKIE_NAME || !(name.is_empty() || is_token(name)) {
             return Err(Rejection::validation(format!(
                 "stickiness.app_cookie.cookie_name '{name}' is no cookie name of at most {LONGEST_COOKIE_NAME} characters"

@@ -1,4 +1,4 @@
-//! Finds tasks without a look at all of them: there may be a million. The index is not stored; it is rebuilt after loading.
+//! Secondary indexes that avoid scanning up to a million tasks. They are not persisted, but rebuilt after loading.
 
 use std::sync::Arc;
 
@@ -23,7 +23,7 @@ pub(in crate::state) struct TaskIndex {
 }
 
 impl TaskIndex {
-    /// Takes in a task that starts.
+    /// Indexes a starting task.
     pub(super) fn add(&mut self, task: &Task) {
         self.live_by_instance.insert(by_instance(task));
         self.live_by_service.extend(by_service(task));
@@ -39,7 +39,7 @@ impl TaskIndex {
         self.draining.remove(&task.id);
     }
 
-    /// Lets go of a task that has stopped.
+    /// Removes a stopped task from the remaining index.
     pub(in crate::state) fn forget(&mut self, task: &Task) {
         remove(&mut self.by_token, by_token(task));
     }
@@ -75,7 +75,7 @@ impl ClusterState {
         self.found(under(&self.task_index.live_by_group, key))
     }
 
-    /// Returns the tasks that wait for load balancers or names to let go of them.
+    /// Returns the tasks that are waiting to be removed from load balancers or DNS.
     pub(crate) fn draining_tasks(&self) -> impl Iterator<Item = &Arc<Task>> {
         self.found(self.task_index.draining.iter())
     }
@@ -89,7 +89,7 @@ impl ClusterState {
         self.found(under(&self.task_index.by_token, key))
     }
 
-    /// Rebuilds what is not stored; to be called once after a snapshot has been read.
+    /// Rebuilds the in-memory indexes. Call this once after loading a snapshot.
     pub fn rebuild_indices(&mut self) {
         let all = || self.tasks.values().map(|task| &**task);
         let live = || all().filter(|task| !task.stopped());
@@ -144,7 +144,7 @@ fn remove<T: Ord + Clone>(set: &mut OrdSet<T>, entry: Option<T>) {
     }
 }
 
-/// Entries in order go into nodes that are still in the processor's cache.
+/// Sorts first, so that insertions hit tree nodes that are still in the CPU cache.
 fn set_of<T: Ord + Clone>(entries: impl Iterator<Item = T>) -> OrdSet<T> {
     let mut entries = Vec::from_iter(entries);
     entries.sort_unstable();

@@ -1,4 +1,4 @@
-//! Protects tasks at work from their own service, for a while.
+//! Task protection, which temporarily prevents a service from stopping busy tasks.
 
 use std::sync::Arc;
 
@@ -8,7 +8,7 @@ use crate::state::ClusterState;
 use crate::{Event, Rejection, Timestamp};
 
 impl Task {
-    /// Returns until when it is protected, if it is.
+    /// Returns when the task's protection expires, if it is protected.
     #[must_use]
     pub fn protection(&self, now: Timestamp) -> Option<Timestamp> {
         self.protected_until.filter(|until| now < *until)
@@ -16,7 +16,7 @@ impl Task {
 }
 
 impl ClusterState {
-    /// Protects tasks until then; `None` ends it. What has stopped, or belongs to no service, is passed over.
+    /// Sets when protection expires, or removes it if `until` is `None`. Skips stopped and standalone tasks.
     pub(in crate::state) fn protect_tasks(
         &mut self,
         tasks: &[TaskId],

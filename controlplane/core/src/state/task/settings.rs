@@ -1,4 +1,4 @@
-//! What a request says of the tasks that it starts, beside what they run.
+//! Task settings that come from the request rather than the task definition.
 
 use std::time::Duration;
 
@@ -10,18 +10,18 @@ use crate::state::ClusterState;
 use crate::state::service::LaunchType;
 use crate::{Rejection, Timestamp};
 
-/// So long the same token means the same request, as in ECS; unless its tasks are forgotten before.
+/// How long a client token stays valid, as in ECS. It expires earlier if its tasks are removed from the state.
 const TOKEN_LIFETIME: Duration = Duration::from_secs(24 * 60 * 60);
 
-/// Makes a request that is sent twice start its tasks once.
+/// An idempotency token for starting tasks.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ClientToken {
     pub token: String,
-    /// Stands for all that the request says: the same token with another request is a mistake.
+    /// A fingerprint of the request. Reusing the token with a different request is an error.
     pub request: String,
 }
 
-/// Kept with a task and described.
+/// Settings stored with a task and returned by describe calls.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 #[serde(default)]
 pub struct TaskSettings {
@@ -31,7 +31,7 @@ pub struct TaskSettings {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub client_token: Option<ClientToken>,
     pub size: Size,
-    /// In the place of the definition's.
+    /// Overrides the task definition's role.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub task_role_arn: Option<String>,
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -91,7 +91,7 @@ impl ClusterState {
         (tasks, same)
     }
 
-    /// Refuses tasks of a request that another server has carried out meanwhile.
+    /// Rejects a request that another server has already executed.
     pub(super) fn check_token(&self, tasks: &[NewTask], at: Timestamp) -> Result<(), Rejection> {
         // A task that has waited for a host passed this check when it was created.
         let first = tasks
@@ -120,7 +120,7 @@ impl Task {
         Some(format!("{}-{replica}", self.service.as_ref()?.name))
     }
 
-    /// Returns what its user sees as the place where it runs.
+    /// Returns the launch type shown to the user.
     #[must_use]
     pub fn launch_type(&self) -> LaunchType {
         self.settings.launch_type.unwrap_or(LaunchType::Ec2)

@@ -1,4 +1,4 @@
-//! Other sizes than those of the definition, for tasks of one request.
+//! Per-request resource overrides.
 
 use std::borrow::Cow;
 
@@ -8,7 +8,7 @@ use super::{ContainerOverride, NewTask, Task};
 use crate::resources::Resources;
 use crate::state::task_definition::TaskDefinition;
 
-/// What takes the place of a definition's; `None` leaves it as it is.
+/// Overrides for a task definition's resources. `None` keeps the definition's value.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Size {
@@ -16,16 +16,16 @@ pub struct Size {
     pub cpu_units: Option<u32>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub memory_mib: Option<u32>,
-    /// Only of a container.
+    /// Applies only to containers.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub memory_reservation_mib: Option<u32>,
-    /// Only of a container.
+    /// Applies only to containers.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub gpus: Option<u32>,
 }
 
 impl TaskDefinition {
-    /// Returns the definition as a task of these sizes has it.
+    /// Returns the definition with these overrides applied.
     #[must_use]
     pub fn sized(&self, task: Size, containers: &[ContainerOverride]) -> Cow<'_, Self> {
         let usual = Size::default();
@@ -53,7 +53,7 @@ impl TaskDefinition {
 }
 
 impl NewTask {
-    /// Returns what the task reserves on its instance.
+    /// Returns the resources that the task reserves on its instance.
     #[must_use]
     pub fn reservation(&self, definition: &TaskDefinition) -> Resources {
         let sized = definition.sized(self.settings.size, &self.overrides);
@@ -76,7 +76,7 @@ impl Task {
         self.reserved.gpu_ids.iter().zip(containers)
     }
 
-    /// Returns the definition with the sizes of the task.
+    /// Returns the definition with the task's resource overrides applied.
     #[must_use]
     pub fn sized<'a>(&self, definition: &'a TaskDefinition) -> Cow<'a, TaskDefinition> {
         definition.sized(self.settings.size, &self.overrides)

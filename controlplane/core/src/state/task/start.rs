@@ -1,4 +1,4 @@
-//! Starting tasks: all of them where they were placed, or none.
+//! Starts a batch of placed tasks atomically.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -79,7 +79,7 @@ impl ClusterState {
         Ok(events)
     }
 
-    /// Checks every placement against what is free now, each counting the ones before it.
+    /// Checks each placement against the free resources, accounting for earlier tasks in the batch.
     fn check_start(&self, tasks: &[NewTask]) -> Result<Vec<Arc<TaskDefinition>>, Rejection> {
         let mut scratch: BTreeMap<&ContainerInstanceId, Resources> = BTreeMap::new();
         let mut definitions = Vec::with_capacity(tasks.len());
@@ -215,7 +215,8 @@ impl ClusterState {
         Ok(())
     }
 
-    /// Refuses a task whose instance has got another one of its group meanwhile. Tasks that start together are of one group.
+    /// Rejects a task if its instance has since received another task of the same group. All tasks in a batch share a
+    /// group.
     fn check_distinct(&self, tasks: &[NewTask]) -> Result<(), Rejection> {
         let Some(first) = tasks.first().filter(|one| one.settings.distinct_instance) else {
             return Ok(());

@@ -1,4 +1,4 @@
-//! What agents and load balancers report of tasks, and what follows from it.
+//! Applies task status reports from agents and load balancers.
 
 use std::net::Ipv4Addr;
 use std::sync::Arc;
@@ -16,7 +16,7 @@ use crate::{Event, Rejection, Timestamp};
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct TaskStateChange {
     pub task: TaskId,
-    /// The reporter: a report from another instance than the task's own is refused.
+    /// The reporting instance. The report is rejected if the task is on a different instance.
     pub container_instance: ContainerInstanceId,
     pub last_status: LastStatus,
     pub containers: Vec<Container>,
@@ -33,7 +33,7 @@ pub struct TaskStateChange {
 }
 
 impl Task {
-    /// Returns whether `change` would tell anything new; a status never moves backwards.
+    /// Returns whether `change` contains new information. A status never moves backwards.
     #[must_use]
     pub fn changed_by(&self, change: &TaskStateChange) -> bool {
         !self.stopped()
@@ -44,7 +44,7 @@ impl Task {
                 || change.times != self.times)
     }
 
-    /// Returns why the task ended, with what its containers left: their exit codes, and reasons of their own.
+    /// Returns the stop reason, including each container's exit code and reason.
     #[must_use]
     pub fn why_it_ended(&self) -> String {
         let reason = self.stopped_reason.as_deref().unwrap_or("Task stopped");
@@ -86,7 +86,7 @@ impl Task {
             self.draining_until = None;
             self.stopping_at.get_or_insert(at);
             self.times.stopped.get_or_insert(at);
-            // Who asked for the stop is the cause, whatever the containers did on the way down.
+            // A requested stop remains the cause, regardless of how the containers exited.
             self.stop_code = self.stop_code.or(change.stop_code);
             self.stopped_reason = self.stopped_reason.take().or(change.stopped_reason);
         }
@@ -157,7 +157,7 @@ impl ClusterState {
         Some(Event::TaskStatusChanged(id, task.last_status))
     }
 
-    /// Ends a task whose host is gone for good, without hearing from it.
+    /// Marks a task as stopped without an agent report, because its host is permanently gone.
     pub(in crate::state) fn end_task(
         &mut self,
         id: &TaskId,

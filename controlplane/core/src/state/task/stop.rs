@@ -19,7 +19,7 @@ impl ClusterState {
     ) -> Result<Vec<Event>, Rejection> {
         if let Some(unknown) = tasks.iter().find(|id| !self.tasks.contains_key(*id)) {
             return Err(match code {
-                // It was decided on an older state.
+                // The scheduler acted on stale state.
                 StopCode::ServiceSchedulerInitiated => {
                     Rejection::stale(format!("task {unknown} is gone"))
                 }
@@ -59,7 +59,7 @@ impl ClusterState {
 
     fn fails_checks(&self, id: &TaskId, at: Timestamp) -> bool {
         let task = self.tasks.get(id);
-        // A host that is lost says nothing of a revision.
+        // A lost host must not count against the revision.
         let task = task.filter(|task| {
             let instance = self.container_instances.get(&task.container_instance);
             instance.is_some_and(|instance| instance.agent_connected)
@@ -70,7 +70,7 @@ impl ClusterState {
         })
     }
 
-    /// Returns whether the task was still wanted.
+    /// Requests a stop. Returns `false` if the task is unknown, or already stopping or stopped.
     fn request_stop(&mut self, id: &TaskId, code: StopCode, reason: &str, at: Timestamp) -> bool {
         let drain_until = self.drain_deadline(id, at).or_else(|| {
             let task = self.tasks.get(id)?;
@@ -101,14 +101,14 @@ impl ClusterState {
         true
     }
 
-    /// Returns whether the end of a task that is asked to stop will be heard of: its agent is there.
+    /// Returns `false` if the task has been told to stop but its agent is disconnected and cannot report the stop.
     pub(crate) fn will_tell(&self, task: &Task) -> bool {
         let instance = self.container_instances.get(&task.container_instance);
         task.instruction() == DesiredStatus::Running
             || instance.is_some_and(|instance| instance.agent_connected)
     }
 
-    /// Marks that what the instance's agent shall do has changed.
+    /// Marks the instance's desired state as changed.
     pub(in crate::state) fn touch_instance(&mut self, id: &ContainerInstanceId) {
         let version = self.version;
         if let Some(instance) = self.container_instances.get_mut(id) {

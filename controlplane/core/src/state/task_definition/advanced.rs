@@ -1,5 +1,5 @@
-//! What the ECS guide calls advanced parameters of a container. Agents carry them out; here they are kept, and checked
-//! against the rest of the definition.
+//! Advanced container parameters, as the ECS guide calls them. They are stored and validated here, and applied by
+//! agents.
 
 use std::collections::BTreeSet;
 use std::net::IpAddr;
@@ -12,7 +12,7 @@ use crate::Rejection;
 
 const MOST_ENVIRONMENT_FILES: usize = 10;
 const MOST_IGNORED_EXIT_CODES: usize = 50;
-/// Of each other list.
+/// Limit for each of the other lists.
 const MOST_ENTRIES: usize = 100;
 const LONGEST_HOSTNAME: usize = 253;
 const ULIMITS: [&str; 15] = [
@@ -33,7 +33,7 @@ const ULIMITS: [&str; 15] = [
     "stack",
 ];
 
-/// A variable of the environment whose value is kept apart.
+/// An environment variable whose value comes from a secret or parameter.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Secret {
     pub name: String,
@@ -41,7 +41,7 @@ pub struct Secret {
     pub value_from: String,
 }
 
-/// How long a container restarts by itself.
+/// Controls automatic restarts of a container.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RestartPolicy {
     pub enabled: bool,
@@ -50,7 +50,7 @@ pub struct RestartPolicy {
     pub restart_attempt_period: Option<u32>,
 }
 
-/// A limit of the kernel for processes (getrlimit(2)); -1 for none.
+/// A process resource limit (getrlimit(2)). -1 means unlimited.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Ulimit {
     pub name: String,
@@ -65,7 +65,7 @@ pub struct HostEntry {
     pub ip_address: String,
 }
 
-/// How far another container must have come before one starts.
+/// The state that a dependency must reach before the dependent container starts.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum ContainerCondition {
     Start,
@@ -75,7 +75,7 @@ pub enum ContainerCondition {
 }
 
 impl ContainerCondition {
-    /// Returns ECS's word.
+    /// Returns ECS's name for the condition.
     #[must_use]
     pub fn name(self) -> &'static str {
         match self {
@@ -93,7 +93,7 @@ pub struct ContainerDependency {
     pub condition: ContainerCondition,
 }
 
-/// Each is absent where the user has not said anything of it.
+/// Optional container parameters. Unspecified fields are `None` or empty.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 #[serde(default)]
 pub struct AdvancedParameters {
@@ -117,7 +117,7 @@ pub struct AdvancedParameters {
     pub dns_search_domains: Vec<String>,
     pub linux_parameters: Option<LinuxParameters>,
     pub ulimits: Vec<Ulimit>,
-    /// Names and values, as sysctl(8) has them.
+    /// Kernel parameter names and values, as for sysctl(8).
     pub system_controls: Vec<(String, String)>,
     pub privileged: Option<bool>,
     pub interactive: Option<bool>,
@@ -140,7 +140,7 @@ impl AdvancedParameters {
         *self == Self::default()
     }
 
-    /// Checks them for the container of that name; `environment` has the names of its variables.
+    /// Validates the parameters of `container`. `environment` holds its variable names.
     pub(super) fn check(
         &self,
         task: &NewTaskDefinition,
@@ -281,7 +281,7 @@ impl AdvancedParameters {
     }
 }
 
-/// Takes those that the kernel has for each namespace: what a container sets there concerns no other.
+/// Accepts only namespaced sysctls, which cannot affect the host or other tasks.
 fn check_system_control(name: &str, task: &NewTaskDefinition) -> Result<(), String> {
     let dotted = name.replace('/', ".");
     let of_ipc = ["kernel.msg", "kernel.sem", "kernel.shm", "fs.mqueue."];

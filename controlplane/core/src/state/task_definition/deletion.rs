@@ -1,4 +1,4 @@
-//! Revisions go when nobody wants them and nothing uses them any more.
+//! Task definition deletion. A deleted revision is removed once nothing uses it.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -47,7 +47,7 @@ impl ClusterState {
             for deployment in &service.deployments {
                 deleted.remove(&deployment.task_definition);
             }
-            // A rollback leads there.
+            // Keep rollback targets.
             for completed in &service.completed {
                 deleted.remove(completed);
             }
@@ -55,7 +55,7 @@ impl ClusterState {
         deleted.into_iter().cloned().collect()
     }
 
-    /// Drops each of these that is deleted, and that nothing uses.
+    /// Removes the listed revisions that are deleted and unused.
     pub(in crate::state) fn forget_task_definitions(
         &mut self,
         ids: &[TaskDefinitionId],

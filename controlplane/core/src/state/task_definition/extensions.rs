@@ -51,7 +51,7 @@ pub struct NetworkMembership {
     pub name: String,
     pub access: NetworkAccess,
     pub aliases: Vec<String>,
-    /// What the aliases resolve to. Without it, they resolve to the tasks' own addresses.
+    /// The address that the aliases resolve to. If `None`, they resolve to the tasks' own addresses.
     pub virtual_address: Option<Ipv4Addr>,
 }
 

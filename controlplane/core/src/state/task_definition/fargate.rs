@@ -1,5 +1,5 @@
-//! What FARGATE among the required compatibilities asks of a definition: no host is named, and the task's CPU and memory
-//! are its limits, in pairs that ECS has.
+//! Validation for definitions that require FARGATE compatibility. They must not refer to a host, and their CPU and
+//! memory limits must be a combination that ECS supports.
 
 use std::fmt;
 
@@ -7,12 +7,12 @@ use super::validate::refuse;
 use super::{NetworkMode, NewTaskDefinition};
 use crate::Rejection;
 
-/// The memory that a task with so many CPU units may have, in MiB.
+/// The allowed memory sizes, in MiB, for a number of CPU units.
 struct Configuration {
     cpu_units: u32,
     least: u32,
     most: u32,
-    /// Memory grows by so much; `None` doubles it.
+    /// The increment between sizes. `None` means powers of two.
     step: Option<u32>,
 }
 

@@ -1,4 +1,4 @@
-//! What a container gets of the Linux kernel beyond the usual.
+//! Linux-specific container settings.
 
 use serde::{Deserialize, Serialize};
 
@@ -90,10 +90,10 @@ const MOST_DEVICES: usize = 100;
 pub struct LinuxParameters {
     /// Capabilities beyond Docker's set, by the kernel's names without `CAP_`.
     pub add: Vec<String>,
-    /// Capabilities of Docker's set that it does not get.
+    /// Capabilities to remove from Docker's default set.
     pub drop: Vec<String>,
     pub devices: Vec<Device>,
-    /// Whether its first process reaps others and passes signals on.
+    /// Whether to run an init process that reaps zombies and forwards signals.
     pub init_process_enabled: Option<bool>,
     /// The size of /dev/shm.
     pub shared_memory_mib: Option<u32>,
@@ -111,7 +111,7 @@ pub struct Device {
     pub permissions: Vec<String>,
 }
 
-/// A directory in memory.
+/// A tmpfs mount.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Tmpfs {
     pub container_path: String,
@@ -120,7 +120,6 @@ pub struct Tmpfs {
 }
 
 impl LinuxParameters {
-    /// Says what is wrong with them.
     pub(super) fn check(&self) -> Result<(), String> {
         let unknown = |name: &&String| !CAPABILITIES.contains(&name.as_str());
         if let Some(name) = self.add.iter().chain(&self.drop).find(unknown) {
