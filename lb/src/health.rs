@@ -1,8 +1,8 @@
-//! Decides from the outcomes of its probes whether a target is healthy.
+//! The target health state machine, driven by probe outcomes. The caller supplies the time.
 //!
-//! Pure: the time is a parameter. The thresholds are ELB's: a new target needs one success, an unhealthy one several. One thing differs: a
-//! new target is probed far more often than the group's interval, so that a rollout does not wait for a timer. Until it has answered once,
-//! what counts is therefore how long its failures span, and not their number.
+//! Thresholds follow ELB: a new target needs one success, and an unhealthy one needs several. Unlike in ELB, a new
+//! target is probed far more often than the group's interval, so that rollouts do not wait on a timer. Until its first
+//! success, it is therefore judged by how long it has been failing, not by the number of failures.
 
 use std::fmt;
 use std::ops::RangeInclusive;
@@ -32,13 +32,14 @@ pub(crate) struct HealthCheck {
     pub(crate) healthy_threshold: u32,
     pub(crate) unhealthy_threshold: u32,
     pub(crate) success_codes: Vec<RangeInclusive<u16>>,
-    /// The agent on the target's host is silent. The target is probed often, and counts as gone when it accepts no connection.
+    /// The agent on the target's host is unresponsive. The target is probed often, and counts as down if it accepts no
+    /// connection.
     pub(crate) suspect: bool,
 }
 
 impl HealthCheck {
-    /// Returns how long a target may take to accept a connection. A suspect's host may be gone. If it is there, it accepts at once,
-    /// however long its answer takes.
+    /// Returns the connect timeout, which is shorter for a suspect target: a live host accepts immediately, even if the
+    /// response is slow.
     pub(crate) fn connect_timeout(&self) -> Duration {
         if self.suspect {
             self.timeout.min(SUSPECT_CONNECT_TIMEOUT)
@@ -48,10 +49,10 @@ impl HealthCheck {
     }
 }
 
-/// What a probe asks.
+/// The kind of request that a probe sends.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub(crate) enum Question {
-    /// Nothing: that it accepts a connection is enough.
+    /// No request. Accepting the connection counts as success.
     Connection,
     #[default]
     Http1,
@@ -63,18 +64,18 @@ pub(crate) enum Question {
 /// The result of a probe.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Outcome {
-    /// The target answered with a code that the matcher holds.
+    /// The response code is one of the success codes.
     Success(u16),
-    /// The target answered with a code that the matcher does not hold.
+    /// The response code is not one of the success codes.
     Mismatch(u16),
     Timeout,
     /// No connection.
     Unreachable,
-    /// It does not speak TLS, or does not offer the HTTP/2 that it should speak over it.
+    /// The TLS handshake failed, or did not negotiate HTTP/2 when required.
     NoHandshake,
-    /// No answer in the protocol that was asked for.
+    /// No valid response in the expected protocol.
     Failed,
-    /// It has accepted a connection, and nothing more was asked.
+    /// A connection-only probe succeeded.
     Connected,
 }
 
@@ -100,7 +101,7 @@ pub(crate) enum State {
     Unhealthy = 2,
 }
 
-/// A target's health, and what it takes to change it.
+/// A target's health state and the counters that drive its transitions.
 //
 //             first success
 //   Initial ────────────────► Healthy ──┐ unhealthy_threshold failures in a row
@@ -111,7 +112,7 @@ pub(crate) enum State {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Health {
     state: State,
-    /// Whether the target has ever answered as it should.
+    /// Whether any probe has succeeded.
     proven: bool,
     /// Outcomes in a row that contradict the present state.
     streak: u32,

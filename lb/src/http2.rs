@@ -1,6 +1,7 @@
-//! HTTP/2 with clients: many requests at a time on a connection. The frames are read and written by the crate h2.
+//! Serves HTTP/2 client connections, using the `h2` crate.
 //!
-//! Each request is a task with its own clock. The connection's task has the timer for all of them, and wakes those whose time is over.
+//! Each request runs in its own task with its own clock. The connection task owns a single timer and wakes requests
+//! that have timed out.
 
 mod answer;
 mod connection;
@@ -24,10 +25,10 @@ use gathered::Gathered;
 use stream::Streams;
 pub(crate) use upload::Http2Upload;
 
-/// How long a client may take to close the connection after it was told to.
+/// How long a client has to close the connection after GOAWAY.
 const FAREWELL: Duration = Duration::from_secs(1);
 
-/// Answers the requests of a connection, each by a service of its own.
+/// A `Service` for multiplexed connections, with one instance per request.
 pub(crate) trait ServiceOfMany:
     Service<RequestBody: From<Http2Upload>, AnswerBody: Send, Tunnel: Send> + Send + Sync + 'static
 {
@@ -38,7 +39,7 @@ pub(crate) trait ServiceOfMany:
     fn alarms(&self) -> u64;
 }
 
-/// Serves a connection to its end.
+/// Serves a connection until it closes.
 pub(crate) async fn serve<S, V>(service: V, stream: S)
 where
     S: AsyncRead + AsyncWrite + Unpin,
@@ -46,7 +47,7 @@ where
 {
     let stream = Gathered::new(stream);
     let connection = Connection::new(stream.clone(), service.settings().most_head_bytes);
-    // The end of the connection is the end of its requests: h2 tells their tasks.
+    // When the connection ends, h2 notifies the request tasks, which end too.
     let ended = drive(&service, connection).await;
     if let Err(error) = &ended {
         debug!(
@@ -83,7 +84,7 @@ where
             let polled = connection.poll(cx, |request, respond| {
                 streams.begin(service.for_one(), request, respond);
             });
-            // At the end, h2 has a last frame to send, if the client takes it.
+            // On close, h2 has a final frame to send, which is best effort.
             let _unsent = connection.poll_send(cx)?;
             if let Poll::Ready(ended) = polled {
                 return Poll::Ready(Ok(ended?));

@@ -1,36 +1,36 @@
 //! The load balancer: a reverse proxy for HTTP, TCP and UDP that changes its targets without losing a request.
 //!
-//! Read `proxy` first. It has the steps of a request, each with its reason:
+//! Start with `proxy`, which explains each step of a request:
 //!
 //! ```text
-//! accept ► let in ► TLS ► read head ► admit ► route ► pick ► exchange ► answer ► log
+//! accept ► check source ► TLS ► read head ► admit ► route ► pick ► exchange ► respond ► log
 //! ```
 //!
-//! Each module imports only from the rows below its own; `tests/lb/modules.rs` checks it against this map:
+//! Each module imports only from the rows below its own. `tests/lb/modules.rs` enforces this map:
 //!
 //! ```text
-//! run                                    starts and stops all of it
-//! control  metrics  dns                  puts routing tables in force and reports; serves metrics and health; serves names
-//! worker  udp                            a thread for each core, which accepts connections; UDP listeners
-//! proxy                                  the steps of a request
-//! client  registry                       a client's connection; what outlives a table: targets and counts
-//! shared                                 what all workers have in common
-//! zones                                  what is answered for a name
-//! probe  table                           health checks; the routing table, and how it is read
-//! target                                 what all workers share about a target
-//! upstream  access_log                   connections to targets; a line for each request
-//! tls  trace  web_acl                    handshakes with clients and targets; trace ids and spans; WAF rules
-//! routing  health  request_body          which target group; whether a target is healthy; what clients send
-//! counts  traffic                        what is counted of a deployment, and of a listener, group or target
+//! run                                    startup and shutdown
+//! control  metrics  dns                  applies routing tables and reports; metrics and health endpoints; DNS
+//! worker  udp                            per-core threads that accept connections; UDP listeners
+//! proxy                                  the request pipeline
+//! client  registry                       client connection state; targets and counters that outlive a table
+//! shared                                 state shared by all workers
+//! zones                                  DNS zones and responses
+//! probe  table                           health checks; the routing table and its parser
+//! target                                 per-target state shared by all workers
+//! upstream  access_log                   connections to targets; the access log
+//! tls  trace  web_acl                    TLS with clients and targets; trace IDs and spans; WAF rules
+//! routing  health  request_body          rule matching; target health; request bodies
+//! counts  traffic                        deployment counters; listener, group and target counters
 //! login                                  OpenID Connect logins and their cookies
-//! balance  waiting  addresses            which target; requests without a target; limits of one client address
-//! http2  proxy_protocol  socket          what clients and targets speak, and below it the connection
-//! handover  session  config              the other process during an upgrade; the control plane; settings
-//! alarm  counter  protocol               small parts of these: what wakes tasks, a number, a target's protocol,
-//! reason  trouble                        why a request failed, why a table is not in force
+//! balance  waiting  addresses            target selection; request queueing; per-address limits
+//! http2  proxy_protocol  socket          wire protocols and the underlying socket
+//! handover  session  config              process handover in upgrades; the control plane session; settings
+//! alarm  counter  protocol               task wakeups; a single-writer counter; target protocols
+//! reason  trouble                        why a request failed; why a table is not applied
 //! ```
 //!
-//! HTTP/1.1, with clients and with targets, is the crate `roadstead-http1`.
+//! The `roadstead-http1` crate implements HTTP/1.1 for both clients and targets.
 
 mod access_log;
 mod addresses;

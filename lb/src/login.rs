@@ -76,7 +76,7 @@ impl PartialEq for Login {
 }
 
 impl Login {
-    /// The error names what was expected.
+    /// On failure, returns a description of the expected input.
     pub(crate) fn new(config: &lb::Login) -> Result<Self, &'static str> {
         Ok(Self {
             authorization_endpoint: config

@@ -1,4 +1,4 @@
-//! What Prometheus reads: every counter of this process, by listener, target group and target.
+//! The Prometheus endpoint, which exposes this process's counters by listener, target group and target.
 
 mod page;
 
@@ -42,7 +42,7 @@ pub(crate) fn bind(address: SocketAddr) -> Result<Socket, BindError> {
     listener::open(address).map_err(|cause| BindError { address, cause })
 }
 
-/// Binds the address as soon as that is possible, and answers scrapes until `stop`. Requests are served meanwhile.
+/// Retries binding the address, then serves scrapes until `stop`. Proxying continues meanwhile.
 pub(crate) async fn serve_later(
     address: SocketAddr,
     shared: Arc<Shared>,
@@ -67,7 +67,7 @@ pub(crate) async fn serve_later(
     serve(socket, shared, stop).await;
 }
 
-/// Answers scrapes until `stop`; a successor begins when it serves.
+/// Serves scrapes until `stop`. A successor starts only once it has taken over.
 pub(crate) async fn serve(socket: Socket, shared: Arc<Shared>, stop: CancellationToken) {
     let mut phase = shared.phase.clone();
     tokio::select! {
@@ -123,7 +123,7 @@ pub(crate) async fn serve(socket: Socket, shared: Arc<Shared>, stop: Cancellatio
     }
 }
 
-/// Returns what is not served although it should be, if anything, for clients that choose between load balancers.
+/// Describes any problem that prevents full service, for clients that choose between load balancers.
 fn trouble(shared: &Shared) -> Option<String> {
     if shared.table.load().revision == 0 {
         return Some("there is no routing table yet".to_owned());

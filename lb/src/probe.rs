@@ -1,7 +1,8 @@
-//! Probes one target again and again.
+//! Runs periodic health checks against one target.
 //!
-//! A probe is one short connection and mostly one read: it must stay cheap for a thousand targets, and it must see whether the
-//! target still accepts connections. HTTP/1.1 is written by hand here, because only the status line matters. `http2` uses hyper.
+//! Each probe uses a new, short-lived connection, to verify that the target still accepts connections. It usually needs
+//! one read, which keeps a thousand targets cheap. HTTP/1.1 is hand-written, because only the status line matters.
+//! `http2` uses hyper.
 
 mod http2;
 
@@ -23,7 +24,7 @@ use crate::tls::Connector;
 
 pub(crate) const USER_AGENT: &str = "roadstead-health-check";
 
-/// Probes `target` at once, and then for as long as the task lives.
+/// Probes `target` immediately, then periodically until cancelled.
 pub(crate) async fn keep_probing(target: &Target, check: &HealthCheck) {
     let connector = connector(check);
     let mut address = target.address();
@@ -85,7 +86,7 @@ pub(crate) async fn probe(
     }
 }
 
-/// Sends a header of the PROXY protocol first, if the target expects one and is asked anything. It would not read the question without it.
+/// Sends the PROXY protocol header if the target requires one and the probe sends a request.
 async fn introduced(
     mut stream: TcpStream,
     proxy_protocol: Option<ProxyProtocol>,
@@ -105,7 +106,7 @@ enum Answer {
     Connection,
     Code(u16),
     NoHandshake,
-    /// It has hung up, or has sent something that is no answer.
+    /// The target closed the connection or sent an invalid response.
     Nothing,
 }
 
@@ -162,7 +163,7 @@ where
             read => length += read,
         }
     }
-    // It does not matter whether this succeeds, because the answer is there.
+    // The response has already been read, so ignore shutdown errors.
     drop(stream.shutdown().await);
     Ok(status_code(&head[..length]))
 }

@@ -1,6 +1,6 @@
-//! What targets speak, and whether over TLS.
+//! The protocols and transports used to reach targets.
 
-/// What a target speaks.
+/// A target's HTTP version.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub(crate) enum Protocol {
     #[default]
@@ -9,7 +9,7 @@ pub(crate) enum Protocol {
     Http2,
 }
 
-/// What lies between TCP and what a target speaks.
+/// Whether connections to a target use TLS.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub(crate) enum Transport {
     #[default]

@@ -1,26 +1,26 @@
-//! The steps of a request: read this first. Each step is one call, with its reason beside it.
+//! The request pipeline. Start reading here: each step is one call, with a comment that explains it.
 //!
 //! ```text
-//! accept ► let in ► TLS ► read heads                                   each connection: `worker` accepts it, then `serve`
-//!                             │
-//!                             ▼
-//! select ► begin the log ► admit ► route and pick ► exchange ► answer ► log     each request, in `answer` and `forward`
+//! accept ► check source ► TLS ► read heads                  per connection: `worker`, then `serve`
+//!                                 │
+//!                                 ▼
+//! select ► begin the log ► admit ► route and pick ► exchange ► respond ► log     per request: `answer`, `forward`
 //!                                    ▲                 │
 //!                                    └─ another target ┘
 //! ```
 //!
-//! Routing begins with the listener's web ACL. A rule with a login or a rewrite runs them in `filter`, before its action.
+//! Routing starts with the listener's web ACL. A rule's login and rewrite run in `filter`, before its action.
 //!
-//! A request waits in "route and pick" while there is no target for it, if its target group lets it. `Forward::choose` in `routing.rs` shares
-//! requests between target groups by weight.
+//! If no target is available and the target group allows queueing, the request waits in "route and pick".
+//! `Forward::choose` in `routing.rs` splits requests between target groups by weight.
 //!
-//! A request goes to another target if the first cannot have acted on it: the connection was never made, no byte was sent, or the target says
-//! over HTTP/2 that it did not process the request. A request that only reads (GET, HEAD, OPTIONS or TRACE, without a body) is also repeated
-//! once if the connection ended before the first byte of an answer. A request that was with its target for 100 ms may have crashed it, and is
-//! not sent to the last healthy target.
+//! A request is retried on another target if the first cannot have acted on it: the connection was never established,
+//! no byte was sent, or the target reports over HTTP/2 that it did not process the request. A read-only request (GET,
+//! HEAD, OPTIONS or TRACE, without a body) is also retried once if the connection closed before the first response
+//! byte. A request that spent 100 ms at its target may have crashed it, and is not retried on the last healthy target.
 //!
-//! The load balancer itself gives the other answers: redirects and fixed responses, as their rules say, and errors, with ALB's codes.
-//! `lb/http1` answers a request whose head it cannot read.
+//! The load balancer generates all other responses: redirects, fixed responses, and errors with ALB's status codes.
+//! `lb/http1` responds to requests whose head it cannot parse.
 
 mod admission;
 mod attempt;
@@ -77,23 +77,23 @@ use record::Record;
 use refusal::Refusal;
 use tunnel::Tunnel;
 
-/// How long a handshake may take, even where a client may take longer for a request.
+/// The handshake timeout, which applies even if the client timeout is longer.
 const HANDSHAKE_DEADLINE: Duration = Duration::from_secs(10);
 
-/// Serves a connection to its end. The worker has checked that its address has not too many connections.
+/// Serves a connection until it closes. The worker has already enforced the per-address connection limit.
 pub(crate) async fn serve(mut accepted: Accepted, mut stream: Socket) {
-    // Let in: by the newest table, because an open listener may have changed.
+    // Check source: use the newest table, because the listener may have changed since it was opened.
     let Some(terms) = terms(&mut accepted, &stream) else {
         return refuse_connection(&accepted, "its address may not connect");
     };
-    // Whose connection it is: a proxy before us says so in a header.
+    // With the PROXY protocol, a front proxy supplies the real client address.
     if terms.proxy_protocol {
         match Box::pin(in_time(&accepted, proxy_protocol::read(&mut stream))).await {
             Ok(named) => accepted.peer = named.unwrap_or(accepted.peer),
             Err(error) => return refuse_connection(&accepted, &error.to_string()),
         }
     }
-    // Read heads, after the handshake if the listener speaks HTTPS. What most connections do not need is boxed, so that it takes no room.
+    // Read heads, after the handshake for HTTPS. Less common branches are boxed to keep this future small.
     match terms.speaks {
         Speaks::Http => {
             let responder = responder(Client::new(accepted, None));
@@ -124,14 +124,14 @@ fn refuse_connection(accepted: &Accepted, why: &str) {
     traffic.refused_connection(accepted.worker);
 }
 
-/// What a listener asks of its connections.
+/// The listener settings that apply to a new connection.
 struct Terms {
     speaks: Speaks,
-    /// Each begins with a header of the PROXY protocol.
+    /// Whether connections start with a PROXY protocol header.
     proxy_protocol: bool,
 }
 
-/// Returns the terms for a connection; `None` when its address is not let in, or the listener has just left the table.
+/// Returns the settings for a connection, or `None` if its source is not allowed or the listener was just removed.
 fn terms(accepted: &mut Accepted, stream: &Socket) -> Option<Terms> {
     let table = accepted.shared.table.load();
     select::for_connection(&table, accepted, stream).map(|listener| Terms {
@@ -140,7 +140,7 @@ fn terms(accepted: &mut Accepted, stream: &Socket) -> Option<Terms> {
     })
 }
 
-/// Waits for what a client must send before its first request, and not for too long.
+/// Applies the handshake timeout to a step that precedes the first request.
 async fn in_time<T>(
     accepted: &Accepted,
     said: impl Future<Output = io::Result<T>>,
@@ -173,7 +173,7 @@ async fn secured(mut accepted: Accepted, tls: &Tls, stream: Socket) {
     };
     let stream = match handshake {
         Ok(stream) => stream,
-        // As with nonsense in HTTP, there is nothing that an operator could act on.
+        // Like malformed HTTP, this is not actionable for an operator.
         Err(error) => {
             debug!(client = %accepted.peer, error = &error as &dyn std::error::Error, "no handshake");
             return;
@@ -208,7 +208,7 @@ where
     match next {
         Next::Nothing => {}
         Next::Http2(read, stream) => {
-            // The bytes by which HTTP/2 was recognized are read again.
+            // Replay the bytes consumed while detecting HTTP/2.
             let (reader, writer) = tokio::io::split(stream);
             let stream = tokio::io::join(AsyncReadExt::chain(&*read, reader), writer);
             http2::serve(responder, stream).await;
@@ -273,7 +273,7 @@ async fn answer(
     let begun = responder.progress.begin();
     // Select: where listeners share a port, the host name decides whose rules, counters and log line the request gets.
     let selected = select::for_request(&mut responder.client, &mut head);
-    // Begin the log: its line is written when the record is dropped, which is after the last byte of the answer, however it ends.
+    // Begin the log: the line is written when the record is dropped, once the response has finished or failed.
     let entry = begin_entry(&responder.client, &mut head, begun);
     let mut record = Record::new(responder, &head, entry, begun);
     let forwarded = if record.is_one_too_many() {
@@ -283,7 +283,7 @@ async fn answer(
     } else {
         forward(&mut record, head, body, begun).await
     };
-    // Answer: with the target's answer, or with our own.
+    // Respond: relay the target's response, or generate one.
     match forwarded {
         Ok(TargetAnswer {
             head,
@@ -312,14 +312,14 @@ fn begin_entry(client: &Client, head: &mut request::Parts, begun: Instant) -> Op
         .then(|| Entry::begin(log.clone(), span, &client.sender(), head, begun))
 }
 
-/// Sends a request on to a target. The error is an answer of the load balancer itself.
+/// Forwards a request to a target. `Err` holds a response generated by the load balancer.
 async fn forward(
     record: &mut Record,
     mut head: Box<request::Parts>,
     body: RequestBody,
     begun: Instant,
 ) -> Result<TargetAnswer, OwnAnswer> {
-    // Admit: a request that servers could read in different ways goes to none of them.
+    // Admit: reject requests that servers could interpret in different ways.
     admission::check(&head)?;
     headers::count_hop(&mut head)?;
     headers::to_origin_form(&mut head);
@@ -334,8 +334,8 @@ async fn forward(
     let filtered_head = OnceLock::new();
     let mut attempts = Attempts::new(&responder, &head, body, kind);
     loop {
-        // Route and pick: find the rule, by the newest table each time, and the target whose turn it is. The
-        // request waits here if there is none.
+        // Route and pick: match a rule in the newest table and select a target. The request waits here if none is
+        // available.
         let picked = search.next().await;
         if let Some(priority) = search.tried.rule {
             record.followed(priority, "forward");
@@ -350,7 +350,7 @@ async fn forward(
             }
         };
         record.enter(ticket.target());
-        // Exchange: send it, and read the head of the answer.
+        // Exchange: send the request and read the response head.
         let answered = attempts
             .send(ticket, search.now(), &mut search.tried)
             .await?;
@@ -364,18 +364,18 @@ async fn forward(
     }
 }
 
-/// The head of a target's answer, and where the rest of it comes from.
+/// A target's response head and body stream.
 struct TargetAnswer {
     head: Box<ResponseHead>,
     body: TargetBody,
     ticket: Ticket,
 }
 
-/// An answer of the load balancer itself.
+/// A response generated by the load balancer.
 #[derive(Debug)]
 enum OwnAnswer {
     Refusal(Refusal),
-    /// The rule with this priority gives the answer, by this action.
+    /// A rule's response, with the rule's priority and action name.
     Rule(u32, &'static str, Box<Response<Bytes>>),
 }
 

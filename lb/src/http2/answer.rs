@@ -1,4 +1,4 @@
-//! Sends an answer on its stream, as fast as its client takes it.
+//! Sends a response on its HTTP/2 stream, subject to flow control.
 
 use std::pin::Pin;
 use std::task::{Context, Poll, ready};
@@ -12,7 +12,7 @@ use http_body::Body;
 use roadstead_http1::server::AnswerBody;
 use roadstead_http1::{Clock, ResponseHead, Stage};
 
-/// Why a request was not answered to its end.
+/// Why a response was not sent completely.
 #[derive(Debug, thiserror::Error)]
 pub(super) enum Broken {
     #[error("the stream broke")]
@@ -27,10 +27,10 @@ pub(super) enum Broken {
     Over,
 }
 
-/// Returns a head as a client gets it, with its date and the length of its body (RFC 9110 6.6.1 and 8.6).
+/// Builds the client's response head, adding `Date` and `Content-Length` (RFC 9110 6.6.1 and 8.6).
 pub(super) fn head(head: ResponseHead, body: &impl Body) -> Response<()> {
     let mut parts = head.into_parts();
-    // RFC 9110 8.6: an answer without a body has no length.
+    // RFC 9110 8.6: a 204 response must not have `Content-Length`.
     if parts.status == StatusCode::NO_CONTENT {
         parts.headers.remove(CONTENT_LENGTH);
     }
@@ -47,21 +47,21 @@ pub(super) fn head(head: ResponseHead, body: &impl Body) -> Response<()> {
     Response::from_parts(parts, ())
 }
 
-/// Returns an interim answer as a client gets it.
+/// Builds an interim response for the client.
 pub(super) fn interim(head: ResponseHead) -> Response<()> {
     Response::from_parts(head.into_parts(), ())
 }
 
-/// An answer's body on its way.
+/// A response body being sent.
 pub(super) struct Sending<'a, B: Body> {
     clock: &'a Clock,
     stream: SendStream<Bytes>,
     body: B,
     /// Data that waits for room in the client's window.
     waiting: Bytes,
-    /// Nothing follows what waits.
+    /// Whether `waiting` is the end of the body.
     is_last: bool,
-    /// Why the rest does not come.
+    /// The body's error, held until the stream is reset.
     broken: Option<B::Error>,
 }
 
@@ -77,10 +77,10 @@ impl<'a, B: AnswerBody> Sending<'a, B> {
         }
     }
 
-    /// Sends as much as the client takes now; ready when all is sent, or no more can be.
+    /// Sends as much as flow control allows. Ready on completion or failure.
     pub(super) fn poll(&mut self, cx: &mut Context<'_>) -> Poll<Result<(), Broken>> {
         let polled = self.poll_sent(cx);
-        // An answer that must end does so even if its client does not read.
+        // An aborted or timed-out response ends even if the client is not reading.
         if polled.is_pending() && (self.body.is_cut() || self.clock.stage() == Stage::Over) {
             return Poll::Ready(Err(Broken::Over));
         }
@@ -119,7 +119,7 @@ impl<'a, B: AnswerBody> Sending<'a, B> {
                     return Poll::Ready(Ok(()));
                 }
                 Err(error) => {
-                    // A reset would drop what h2 has not sent yet, so the connection sends first.
+                    // A reset discards h2's unsent data, so yield to let the connection flush first.
                     self.broken = Some(error);
                     cx.waker().wake_by_ref();
                     return Poll::Pending;
@@ -128,7 +128,7 @@ impl<'a, B: AnswerBody> Sending<'a, B> {
         }
     }
 
-    /// Sends what waits as the client's window lets it; ready when nothing waits any more.
+    /// Sends pending data as the client's window allows. Ready once none is left.
     fn poll_waiting(&mut self, cx: &mut Context<'_>) -> Poll<Result<(), Broken>> {
         while !self.waiting.is_empty() {
             self.stream.reserve_capacity(self.waiting.len());
@@ -149,7 +149,7 @@ impl<'a, B: AnswerBody> Sending<'a, B> {
     }
 }
 
-/// Returns the reason for resetting the stream of an answer that broke off: the target's reason, if it has given one.
+/// Returns the reset reason for a failed response, preferring the target's own.
 fn reason(error: &(dyn std::error::Error + 'static)) -> Reason {
     let mut cause = Some(error);
     while let Some(error) = cause {

@@ -1,4 +1,4 @@
-//! The frames of a connection, which h2 reads and writes: its beginning, its requests, its pings and its end.
+//! Drives an h2 server connection: handshake, accepting streams, pings and shutdown.
 
 use std::io;
 use std::pin::{Pin, pin};
@@ -17,19 +17,20 @@ use tracing::debug;
 use super::gathered::Gathered;
 
 const MOST_STREAMS: u32 = 128;
-/// The most requests that a client may reset before they are looked at (rapid reset); more end the connection.
+/// The maximum number of streams that a client may reset before they are accepted (rapid reset). Exceeding it closes
+/// the connection.
 const MOST_RESETS: usize = 20;
-/// How much of a request's body may come before a target takes it. The connection's window has room for sixteen of them: a client with more
-/// requests that no target takes holds up only itself.
+/// How much of a request body may be buffered before a target reads it. The connection window fits sixteen of these. A
+/// client with more stalled requests blocks only itself.
 const STREAM_WINDOW: u32 = 128 * 1024;
 const CONNECTION_WINDOW: u32 = 16 * STREAM_WINDOW;
-/// How much of an answer waits for a client that does not read.
+/// How much of a response is buffered for a client that is not reading.
 const SEND_BUFFER: usize = 64 * 1024;
-/// Finds out that a client is gone while its request is slow.
+/// Pings detect a client that disappears during a slow request.
 const PING_INTERVAL: Duration = Duration::from_secs(30);
 const PING_TIMEOUT: Duration = Duration::from_secs(20);
 
-/// A connection, from its preface on.
+/// An HTTP/2 connection, including its handshake.
 pub(super) struct Connection<S> {
     stream: Gathered<S>,
     stage: Stage<S>,
@@ -45,7 +46,7 @@ impl<S> Connection<S>
 where
     S: AsyncRead + AsyncWrite + Unpin,
 {
-    /// Returns a connection on which heads may have `most_header_bytes`.
+    /// Creates a connection that limits header lists to `most_header_bytes`.
     pub(super) fn new(stream: Gathered<S>, most_header_bytes: usize) -> Self {
         let handshake = Builder::new()
             .max_concurrent_streams(MOST_STREAMS)
@@ -62,7 +63,7 @@ where
         }
     }
 
-    /// Tells the client that further requests will not be answered; returns false if it was told before.
+    /// Starts a graceful shutdown (GOAWAY). Returns false if one was already started.
     pub(super) fn say_goodbye(&mut self) -> bool {
         if std::mem::replace(&mut self.closing, true) {
             return false;
@@ -73,7 +74,7 @@ where
         true
     }
 
-    /// Sends what h2 has written; ready when all is sent.
+    /// Flushes h2's buffered output.
     pub(super) fn poll_send(&self, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
         self.stream.poll_send(cx)
     }
@@ -108,12 +109,12 @@ where
     }
 }
 
-/// Asks the client whether it is still there when nothing has come for a while.
+/// Sends keepalive pings when the client has been silent for a while.
 struct Pulse {
     pings: PingPong,
     timer: Pin<Box<Sleep>>,
     is_asked: bool,
-    /// How many bytes had come when the timer last fired.
+    /// The total bytes received when the timer last fired.
     heard: u64,
 }
 
@@ -127,8 +128,8 @@ impl Pulse {
         }
     }
 
-    /// Ready when nothing has come in time. `heard` is how many bytes have come so far. All of them count, because the answer to a ping
-    /// may be behind much other data.
+    /// Ready when the keepalive times out. `heard` is the total bytes received. Any bytes prove liveness, because the
+    /// pong may be queued behind other data.
     fn poll(&mut self, heard: u64, cx: &mut Context<'_>) -> Poll<()> {
         loop {
             if self.is_asked && self.pings.poll_pong(cx).is_ready() {
@@ -139,7 +140,7 @@ impl Pulse {
             ready!(pin!(unconstrained(self.timer.as_mut())).poll(cx));
             let is_alive = std::mem::replace(&mut self.heard, heard) != heard;
             if !is_alive && (self.is_asked || self.pings.send_ping(Ping::opaque()).is_err()) {
-                // Reported once; the caller decides what follows.
+                // Report the timeout once and let the caller handle it.
                 self.again(PING_INTERVAL);
                 return Poll::Ready(());
             }
@@ -167,20 +168,20 @@ mod tests {
 
     use super::*;
 
-    /// Returns when a connection has found out that its client is gone. `heard` returns how many bytes have come from it.
+    /// Waits for the keepalive to time out. `heard` returns the total bytes received.
     async fn silence(server: DuplexStream, heard: impl Fn() -> u64) {
         let mut connection = server::handshake(server).await.unwrap();
         let mut pulse = Pulse::new(connection.ping_pong().unwrap());
         poll_fn(|cx| {
             let gone = pulse.poll(heard(), cx);
-            // The pings go out, and the answers come in.
+            // Drive the connection to exchange pings and pongs.
             let _none = connection.poll_accept(cx);
             gone
         })
         .await;
     }
 
-    /// Returns both ends of a connection whose client has begun, and sends nothing more by itself.
+    /// Returns both ends of a connection whose client has sent only its preface and settings.
     async fn begun() -> (DuplexStream, DuplexStream) {
         let (mut client, server) = duplex(1024);
         let settings = b"\0\0\0\x04\0\0\0\0\0";

@@ -1,7 +1,7 @@
-//! Sends together what h2 writes in one turn of its connection.
+//! Coalesces the writes that h2 makes during one poll of a connection.
 //!
-//! h2 flushes after each frame with data. Here that flush does nothing: the code that drives the connection sends when the turn is over. So
-//! the answers of several requests are one send, and over TLS one record.
+//! h2 flushes after every data frame. Here that flush is a no-op, and the connection's driver flushes after the poll
+//! instead. Several responses then share one send and one TLS record.
 
 use std::io::{self, IoSlice};
 use std::pin::Pin;
@@ -11,10 +11,10 @@ use std::task::{Context, Poll, ready};
 use parking_lot::Mutex;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 
-/// The most bytes that wait to be sent together, because a TLS record holds no more. More is sent at once.
+/// The buffer limit, equal to the maximum TLS record size. Larger writes are sent immediately.
 const MOST: usize = 16 * 1024;
 
-/// A larger buffer is not kept for the next time.
+/// The largest buffer retained for reuse.
 const KEPT: usize = 4 * 1024;
 
 /// A stream that h2 writes to, and that its driver flushes. The two share it, on one thread.
@@ -26,7 +26,7 @@ struct Gathering<S> {
     stream: S,
     waiting: Vec<u8>,
     sent: usize,
-    /// Bytes that have come since the beginning.
+    /// Total bytes read.
     read: u64,
 }
 
@@ -46,12 +46,11 @@ impl<S: AsyncWrite + Unpin> Gathered<S> {
         })))
     }
 
-    /// Returns how many bytes have come.
     pub(super) fn bytes_read(&self) -> u64 {
         self.0.lock().read
     }
 
-    /// Sends what waits.
+    /// Flushes the buffer.
     pub(super) fn poll_send(&self, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
         let mut gathering = self.0.lock();
         ready!(gathering.poll_send(cx))?;
@@ -76,7 +75,7 @@ impl<S: AsyncWrite + Unpin> Gathering<S> {
         Poll::Ready(Ok(()))
     }
 
-    /// Makes room for `length` bytes; returns whether they may wait.
+    /// Makes room for `length` bytes and returns whether they fit in the buffer.
     fn poll_room(&mut self, length: usize, cx: &mut Context<'_>) -> Poll<io::Result<bool>> {
         if self.waiting.len() + length > MOST {
             ready!(self.poll_send(cx))?;

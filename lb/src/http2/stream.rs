@@ -1,4 +1,4 @@
-//! The requests that are under way on one connection.
+//! The in-flight requests of one HTTP/2 connection.
 
 use std::pin::pin;
 use std::sync::Arc;
@@ -24,7 +24,7 @@ use super::upload::Http2Upload;
 /// Starts a task for each request, and keeps track of them. All of them run on the connection's thread.
 #[derive(Clone)]
 pub(super) struct Streams {
-    /// That of the connection itself; each request has another.
+    /// The connection's progress. Each request has its own.
     connection: Arc<Progress>,
     open: Arc<Mutex<Open>>,
 }
@@ -43,7 +43,7 @@ impl Streams {
         }
     }
 
-    /// Returns how many requests there were.
+    /// Returns the number of requests started so far.
     pub(super) fn begun(&self) -> u64 {
         self.open.lock().begun
     }
@@ -55,7 +55,7 @@ impl Streams {
         }
     }
 
-    /// Wakes those whose time is over, and returns when to look again; `None` when there is no request.
+    /// Wakes timed-out requests and returns the next deadline, or `None` if no request is in flight.
     pub(super) fn due(&self, now: Instant) -> Option<Due> {
         let open = self.open.lock();
         let moments =
@@ -110,7 +110,7 @@ impl Streams {
     }
 }
 
-/// Forgets a request when its task ends, for whatever reason.
+/// Unregisters a request when its task ends.
 struct UnderWay<'a> {
     streams: &'a Streams,
     place: usize,
@@ -121,7 +121,7 @@ impl Drop for UnderWay<'_> {
         let mut open = self.streams.open.lock();
         open.tasks.remove(self.place);
         if open.tasks.is_empty() {
-            // From now on, the client is waited for.
+            // The connection is now idle, so the client timeout applies.
             self.streams.connection.clock.end(Instant::now());
         }
     }

@@ -1,4 +1,4 @@
-//! The body of a request, on its way from its stream to the service.
+//! Streams an HTTP/2 request body to the service.
 
 use std::sync::Arc;
 use std::task::{Context, Poll, ready};
@@ -12,10 +12,10 @@ use roadstead_http1::server::{ALL_PARTS, NEXT_PART};
 use roadstead_http1::{Headers, Progress, ResponseHead, body, hop};
 use tokio::time::timeout;
 
-/// The part of a request's body that is still to come.
+/// The unread part of a request body.
 #[derive(Debug)]
 pub(crate) struct Http2Upload {
-    /// `None` only at the very end.
+    /// `None` only during `drop`.
     incoming: Option<RecvStream>,
     progress: Arc<Progress>,
     left: Option<u64>,
@@ -64,7 +64,7 @@ impl Http2Upload {
             }
             match ready!(data) {
                 Some(Ok(bytes)) => {
-                    // The client may send as much again.
+                    // Replenish the client's flow-control window.
                     let released = incoming.flow_control().release_capacity(bytes.len());
                     self.progress.has_received(bytes.len());
                     self.progress.clock.read(bytes.len());
@@ -102,8 +102,8 @@ impl Http2Upload {
 }
 
 impl Drop for Http2Upload {
-    /// Reads the rest of the body and throws it away: some clients, such as curl 7.88, lose the answer when their
-    /// stream is reset while they send.
+    /// Drains the rest of the body. Some clients, such as curl 7.88, lose the response if their stream is reset during
+    /// an upload.
     fn drop(&mut self) {
         let unread = self.incoming.take().filter(|rest| !rest.is_end_stream());
         if let Some(rest) = unread {

@@ -1,4 +1,4 @@
-//! The headers that tell a target who is logged in.
+//! The headers that pass the authenticated user's identity to a target.
 
 use base64::prelude::{BASE64_URL_SAFE_NO_PAD, Engine as _};
 use http::{HeaderMap, HeaderName, HeaderValue};

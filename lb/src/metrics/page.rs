@@ -1,4 +1,4 @@
-//! Writes the page that a scrape gets.
+//! Renders the Prometheus metrics page.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -224,7 +224,7 @@ const TARGET_COUNTERS: [(&str, &str, Counter); 3] = [
     ),
 ];
 
-/// The page as it is written.
+/// The encoder for the metrics page.
 struct Page<'a>(DescriptorEncoder<'a>);
 
 impl Page<'_> {

@@ -12,16 +12,16 @@ use hyper_util::rt::{TokioExecutor, TokioIo};
 use tokio::io::{AsyncRead, AsyncWrite};
 
 const STATUS: &str = "grpc-status";
-/// A message of no bytes: not compressed, of length 0.
+/// An empty, uncompressed gRPC message.
 const NO_MESSAGE: [u8; 5] = [0; 5];
-/// The most that is read of an answer before its trailers.
+/// The maximum response body size read before the trailers.
 const MOST_ANSWER: usize = 64 * 1024;
 
 /// A stream that hyper can drive in a task of its own.
 pub(super) trait Duplex: AsyncRead + AsyncWrite + Send + Unpin + 'static {}
 impl<S: AsyncRead + AsyncWrite + Send + Unpin + 'static> Duplex for S {}
 
-/// Returns the status code that a target answers.
+/// Sends a GET and returns the status code.
 pub(super) async fn get(stream: impl Duplex, url: &str) -> io::Result<Option<u16>> {
     let request = Request::get(url);
     let request = request.header(USER_AGENT, super::USER_AGENT);
@@ -30,7 +30,7 @@ pub(super) async fn get(stream: impl Duplex, url: &str) -> io::Result<Option<u16
     Ok(Some(response.status().as_u16()))
 }
 
-/// Returns the gRPC status that a target answers. It is in the trailers, or in the head if nothing follows that.
+/// Makes a gRPC call and returns its status, from the trailers or from the head of a trailers-only response.
 pub(super) async fn call(stream: impl Duplex, url: &str) -> io::Result<Option<u16>> {
     let request = Request::builder()
         .method(Method::POST)

@@ -1,7 +1,7 @@
-//! Refuses requests that must not be passed on.
+//! Rejects requests that must not be forwarded.
 //!
-//! The syntax and the framing of HTTP/1.1 are checked where the head is read. What remains is the host, which a proxy must not guess,
-//! and errors that h2 lets through.
+//! The HTTP/1.1 parser checks syntax and framing. This module checks the host, which a proxy must not guess, and errors
+//! that h2 lets through.
 
 use http::header::{CONTENT_LENGTH, COOKIE, HOST};
 use http::uri::Authority;
@@ -12,10 +12,10 @@ use roadstead_http1::server::MOST_HEADERS;
 use super::refusal::Refusal;
 use crate::upstream::X_FORWARDED_FOR;
 
-/// The most addresses in `X-Forwarded-For`, as with ALB.
+/// The maximum number of addresses in `X-Forwarded-For`, as in ALB.
 const MOST_PROXIES: usize = 30;
 
-/// Returns why a request is refused, if it is.
+/// Checks that a request may be forwarded.
 pub(super) fn check(head: &request::Parts) -> Result<(), Refusal> {
     if head.method == Method::CONNECT {
         return Err(Refusal::Connect);
@@ -31,9 +31,9 @@ pub(super) fn check(head: &request::Parts) -> Result<(), Refusal> {
     check_proxies(&head.headers)
 }
 
-/// As ALB: a request that has passed so many proxies is most likely in a loop.
+/// Like ALB, rejects a request that has passed through too many proxies and is probably looping.
 fn check_proxies(headers: &HeaderMap) -> Result<(), Refusal> {
-    // A look at all headers costs less than the hash of a name that is not a standard one.
+    // Scanning all headers is cheaper than hashing a non-standard name.
     let proxies = headers.iter().filter(|(name, _)| **name == X_FORWARDED_FOR);
     let addresses = proxies.flat_map(|(_, value)| hop::elements(value.as_bytes()));
     // RFC 9110 5.6.1.2: empty elements do not count.
@@ -53,7 +53,7 @@ fn check_path(head: &request::Parts) -> Result<(), Refusal> {
     }
 }
 
-/// Cookies count as one header, though HTTP/2 may send them apart (RFC 9113 8.2.3).
+/// Cookies count as one header, although HTTP/2 may split them (RFC 9113 8.2.3).
 fn check_count(headers: &HeaderMap) -> Result<(), Refusal> {
     let further_cookies = headers.get_all(COOKIE).iter().skip(1).count();
     if headers.len() - further_cookies > MOST_HEADERS {
@@ -62,8 +62,8 @@ fn check_count(headers: &HeaderMap) -> Result<(), Refusal> {
     Ok(())
 }
 
-/// HTTP/2 does not need a length, and h2 accepts two that are equal. A target that speaks HTTP/1.1 would get two
-/// lines, where only one is allowed.
+/// Rejects duplicate `Content-Length` headers. h2 accepts identical duplicates, but an HTTP/1.1 target must get only
+/// one.
 fn check_length(headers: &HeaderMap) -> Result<(), Refusal> {
     let mut lengths = headers.get_all(CONTENT_LENGTH).iter();
     if lengths.nth(1).is_some() {
@@ -72,7 +72,7 @@ fn check_length(headers: &HeaderMap) -> Result<(), Refusal> {
     Ok(())
 }
 
-/// Refuses what readers could take for different hosts (RFC 9110 4.2.4).
+/// Rejects an authority that parsers could read as different hosts (RFC 9110 4.2.4).
 fn check_authority(head: &request::Parts) -> Result<(), Refusal> {
     match head.uri.authority().map(Authority::as_str) {
         Some(authority) if authority.contains('@') => {
@@ -109,7 +109,7 @@ fn check_host(head: &request::Parts) -> Result<(), Refusal> {
     Ok(())
 }
 
-/// RFC 9112 3.2: a name with or without a port, or nothing. A value that readers could split in different ways is no host.
+/// Returns whether the value is empty or an unambiguous host with an optional port (RFC 9112 3.2).
 fn is_host(value: &HeaderValue) -> bool {
     let bytes = value.as_bytes();
     if is_usual(bytes) {
@@ -123,14 +123,14 @@ fn is_host(value: &HeaderValue) -> bool {
     bytes.is_empty() || (plain && is_authority())
 }
 
-/// Returns whether a host is a name or an IPv4 address, with or without a port, as most are. Such a host needs no further check.
+/// Fast path for the common case: a DNS name or IPv4 address with an optional port.
 fn is_usual(host: &[u8]) -> bool {
     let is_name = |byte: &u8| byte.is_ascii_alphanumeric() || matches!(byte, b'.' | b'-');
     let name = host.iter().take_while(|byte| is_name(byte)).count();
     name > 0 && is_port(&host[name..])
 }
 
-/// Returns whether nothing but a port follows the name (RFC 3986 3.2.3); `Authority` accepts any word there.
+/// Returns whether only an optional port follows the host (RFC 3986 3.2.3). `Authority` accepts non-numeric ports.
 fn ends_with_its_port(authority: &str) -> bool {
     let bytes = authority.as_bytes();
     let place = |wanted: u8| bytes.iter().position(|byte| *byte == wanted);

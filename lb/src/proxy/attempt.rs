@@ -1,4 +1,4 @@
-//! Sends a request to one target after the other, in the version of HTTP that each speaks.
+//! Sends a request to successive targets, using their HTTP version.
 
 use std::io;
 use std::pin::pin;
@@ -21,7 +21,7 @@ use crate::request_body::RequestBody;
 use crate::target::{Target, Ticket};
 use crate::upstream::{Http2Answer, Http2Connection, Http2Request, TargetBody, connect};
 
-/// A connection that was unused for longer is not trusted with a request that must not be repeated.
+/// The maximum idle time of a pooled connection used for a request that cannot be retried.
 const FRESH: Duration = Duration::from_secs(1);
 
 /// The attempts to send one request.
@@ -35,7 +35,7 @@ pub(super) struct Attempts<'a> {
     form: Option<Form>,
 }
 
-/// The form in which targets take a request.
+/// The request, prepared for the target's HTTP version.
 enum Form {
     Http1(Outgoing<RequestBody>),
     Http2(Http2Request),
@@ -63,7 +63,7 @@ impl<'a> Attempts<'a> {
         self.head = head;
     }
 
-    /// Sends the request to the target of its ticket; `None` when it may go to another target.
+    /// Sends the request to the ticket's target. Returns `None` if it may be retried on another target.
     pub(super) async fn send(
         &mut self,
         ticket: Ticket,
@@ -145,7 +145,7 @@ async fn send_http1(
             body: TargetBody::Http1(connection),
             ticket,
         })),
-        // The client broke off the body, and will not read an answer. That is no failure of the target.
+        // The client aborted its upload and will not read a response. This is not a target failure.
         Ok(Err(SendFailure {
             error: ExchangeError::Client(error),
             ..
@@ -228,16 +228,16 @@ async fn send_http2(
     }
 }
 
-/// Why a request may not wait any longer.
+/// Why waiting for a target was interrupted.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Interrupted {
-    /// Nothing has moved for the target timeout.
+    /// The target timeout elapsed without any traffic.
     Expired,
     /// The target's deregistration delay is over.
     Cut,
 }
 
-/// Waits for `future`, unless the request's time at `target` ends before.
+/// Awaits `future`, unless the request times out or the deregistration delay of `target` expires.
 async fn guard<F: Future>(
     clock: &Clock,
     target: &Target,
@@ -284,10 +284,10 @@ fn fail(mut ticket: Ticket, why: Failure) -> Refusal {
     Refusal::Target(why)
 }
 
-/// Returns the answer to a request whose time with a target was interrupted.
+/// Returns the error response for an interrupted request.
 fn interrupt(ticket: Ticket, interrupted: Interrupted) -> Refusal {
     let why = match interrupted {
-        // The ticket itself recognizes that this is a cut, and not a failure.
+        // The ticket counts this as cut, not as failed.
         Interrupted::Cut => Failure::Cut,
         Interrupted::Expired => Failure::Silent,
     };

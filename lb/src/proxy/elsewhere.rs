@@ -1,5 +1,7 @@
-//! Sends a request to another group than its rule has chosen: when that one has no healthy target, or would take the request out
-//! of a region in which it must stay. A request changes its region once at most, so two regions may point at each other.
+//! Selects an alternative target group when the rule's choice has no healthy target, or is outside a region that the
+//! request must stay in.
+//!
+//! A request crosses regions at most once, so two regions may fail over to each other.
 
 use std::sync::Arc;
 use std::time::Instant;
@@ -14,7 +16,7 @@ use crate::routing::Forward;
 use crate::table::{RoutingTable, TargetGroup};
 use crate::upstream::X_ROADSTEAD_STAY;
 
-/// A health check stays too: it asks about this region.
+/// Returns whether a request must stay in this region. Health checks must, because they test this region.
 pub(super) fn must_stay(headers: &HeaderMap) -> bool {
     let agent = headers.get(USER_AGENT);
     headers.contains_key(&X_ROADSTEAD_STAY) || agent.is_some_and(|agent| agent == probe::USER_AGENT)
@@ -26,11 +28,11 @@ pub(super) fn own_group(
     draw: u32,
 ) -> Option<&Arc<TargetGroup>> {
     let own = forward.groups.iter().filter(|one| !one.group.remote);
-    // Rotated, because the number as it is has just fallen on a remote group.
+    // Rotate the number, because its current value just selected a remote group.
     drawn(draw.rotate_left(8), own.map(|one| (&one.group, one.weight)))
 }
 
-/// Returns the group that takes the request in the place of `group`. The requests of a paused group wait.
+/// Returns the failover group to use instead of `group`, if any. A paused group queues its requests instead.
 pub(super) fn failover<'a>(
     table: &'a RoutingTable,
     group: &TargetGroup,

@@ -51,7 +51,7 @@ pub(super) fn count_hop(head: &mut request::Parts) -> Result<(), Refusal> {
     let digits = left.and_then(|value| value.to_str().ok());
     let is_number =
         |text: &&str| !text.is_empty() && text.bytes().all(|digit| digit.is_ascii_digit());
-    // A value that is no number is passed on as it is.
+    // A non-numeric value is forwarded unchanged.
     let Some(digits) = digits.filter(is_number) else {
         return Ok(());
     };
@@ -61,7 +61,7 @@ pub(super) fn count_hop(head: &mut request::Parts) -> Result<(), Refusal> {
     Ok(())
 }
 
-/// Joins the cookies in one header, because HTTP/2 may send them apart (RFC 9113 8.2.3).
+/// Merges `Cookie` headers, which HTTP/2 may split (RFC 9113 8.2.3).
 pub(super) fn join_cookies(head: &mut request::Parts) {
     if head.version != Version::HTTP_2 {
         return;
@@ -94,7 +94,7 @@ pub(super) fn requested_host(head: &request::Parts) -> &str {
     }
 }
 
-/// Returns what rules can ask of a request; its target must be in origin form.
+/// Returns the request attributes that rules match on. The request target must be in origin form.
 pub(super) fn asked(head: &request::Parts, source: IpAddr) -> Asked<'_> {
     Asked {
         method: head.method.as_str(),

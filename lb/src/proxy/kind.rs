@@ -1,20 +1,20 @@
-//! Which protocol versions of a target group suit a request.
+//! Checks that a request is compatible with a target group's protocol version.
 
 use http::header::CONTENT_TYPE;
 use http::{HeaderValue, Method, Version, request};
 
 use crate::table::ProtocolVersion;
 
-/// The kind of a request, by which targets understand it or not.
+/// Classifies a request for protocol compatibility.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Kind {
     /// A gRPC call.
     Call,
-    /// Another POST over HTTP/2. gRPC calls have the same form.
+    /// A non-gRPC POST over HTTP/2, which has the same shape as a gRPC call.
     Http2Post,
     /// Any other request.
     Request,
-    /// A connection that is passed on as it is.
+    /// A connection that is relayed as raw bytes.
     Connection,
 }
 
@@ -29,8 +29,9 @@ impl Kind {
         }
     }
 
-    /// Returns whether targets of this version understand it; ALB answers 464 if not. A gRPC call ends with trailers, which HTTP/1.1 mostly
-    /// lacks. Unlike with ALB, clients that speak HTTP/1.1 can reach groups that speak HTTP/2.
+    /// Returns whether targets of this version support the request. ALB responds with 464 if not.
+    ///
+    /// gRPC needs trailers, which HTTP/1.1 rarely supports. Unlike in ALB, HTTP/1.1 clients can reach HTTP/2 groups.
     pub(super) fn is_understood_by(self, version: ProtocolVersion) -> bool {
         match (version, self) {
             (_, Self::Connection) | (ProtocolVersion::Http2, _) => true,

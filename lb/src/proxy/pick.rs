@@ -1,4 +1,4 @@
-//! Finds the target of a request, and takes a ticket to it.
+//! Selects a target for a request and acquires a `Ticket` for it.
 
 use std::sync::Arc;
 use std::time::Instant;
@@ -18,7 +18,7 @@ use crate::target::{Target, Ticket};
 const AMBIGUOUS_PATH: Refusal =
     Refusal::BadRequest("servers may read the path in ways for which there are different rules");
 
-/// Where a request goes.
+/// The selected target.
 pub(super) struct Picked {
     pub(super) ticket: Ticket,
     pub(super) sticky: Option<Sticky>,
@@ -30,11 +30,11 @@ pub(super) enum Step {
     Filter(u32, Arc<Filters>),
 }
 
-/// The result of a look at the table.
+/// The result of one routing table lookup.
 enum Decision {
     Filter(u32, Arc<Filters>),
     Go(Picked),
-    /// There is no target yet. The number is how many calls the waiting room had had at the time of the look.
+    /// No target is available yet. Holds the waiting room's notification count at the time of the lookup.
     Wait(Arc<TargetGroup>, u64),
     /// The group has no target for the request.
     Refuse(Arc<TargetGroup>, Refusal),
@@ -53,7 +53,7 @@ pub(super) struct Search<'a> {
 }
 
 impl<'a> Search<'a> {
-    /// Returns the search for a request of that kind, which came at `begun`.
+    /// Starts a search for a request that arrived at `begun`.
     pub(super) fn new(
         responder: &'a Responder,
         asked: Asked<'a>,
@@ -71,12 +71,12 @@ impl<'a> Search<'a> {
         }
     }
 
-    /// Returns when the last look for a target began.
+    /// Returns when the latest lookup started.
     pub(super) fn now(&self) -> Instant {
         self.turn.now()
     }
 
-    /// Waits for the request's turn and takes a ticket to its target, unless its rule gives the answer itself.
+    /// Acquires a ticket for a target, queueing if necessary, unless the rule responds directly.
     pub(super) async fn next(&mut self) -> Result<Step, OwnAnswer> {
         loop {
             match self.look() {
@@ -89,7 +89,7 @@ impl<'a> Search<'a> {
                     return Ok(Step::Filter(priority, filters));
                 }
                 Ok(Decision::Wait(group, calls)) => {
-                    // Gives back the last ticket, so that its target can drain meanwhile.
+                    // Release the previous ticket, so that its target can drain during the wait.
                     self.tried.passed_on();
                     let (clock, again_at) = (&self.responder.progress.clock, self.tried.again_at());
                     if let Err(refusal) = self.turn.wait(clock, &group, calls, again_at).await {
@@ -98,7 +98,7 @@ impl<'a> Search<'a> {
                     }
                     self.tried.forget_unreachable(self.turn.now());
                 }
-                // The request's own last ticket may be what fills the target.
+                // The request's own previous ticket may be holding the target at its limit.
                 Ok(Decision::Refuse(_, Refusal::Overload)) if self.tried.may_fill_a_target() => {
                     self.tried.passed_on();
                 }
@@ -126,7 +126,7 @@ impl<'a> Search<'a> {
         }
     }
 
-    /// Takes a ticket to the target whose turn it is, unless the rule gives the answer itself, or the request must wait.
+    /// Routes the request once and acquires a ticket, unless the rule responds directly or the request must wait.
     fn look(&mut self) -> Result<Decision, OwnAnswer> {
         let client = &self.responder.client;
         let (asked, tried, turn) = (&self.asked, &mut self.tried, &self.turn);
@@ -222,7 +222,8 @@ impl<'a> Search<'a> {
                 }
                 Some(index) if !enough => {
                     let target = &group.targets[index];
-                    // There is no ticket if the target has just begun to drain, or another request has filled it. The next look sees that.
+                    // Fails if the target just started draining or reached its limit. The next iteration sees the
+                    // change.
                     if let Some(ticket) =
                         Ticket::begin(target, group.counts.as_ref(), client.worker)
                     {
@@ -284,7 +285,7 @@ impl Seen<'_> {
         }
     }
 
-    /// Counts the healthy targets that did not have the request yet.
+    /// Counts the healthy targets that this request has not tried.
     fn untouched(&self) -> usize {
         let mut targets = self.group.targets.iter();
         let has_not = |target: &&Arc<Target>| {
@@ -309,7 +310,8 @@ impl Targets for Seen<'_> {
 
     fn standing(&self, index: usize) -> Standing {
         match self.usual_standing(index) {
-            // The target may be ending: its connections end before its socket closes, and meanwhile the kernel still accepts new ones.
+            // The target may be exiting. Its connections close before its listening socket does, and the kernel accepts
+            // new ones in between.
             Standing::Healthy | Standing::Far
                 if self.tried.was_sent_to(&self.group.targets[index]) =>
             {

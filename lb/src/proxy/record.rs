@@ -1,4 +1,4 @@
-//! Records a request, from its head to the last byte of its answer, in counters, in the clock and in the access log.
+//! Tracks a request in the counters, the clock and the access log, until the last byte of its response.
 
 use std::sync::Arc;
 use std::time::Instant;
@@ -12,19 +12,20 @@ use crate::reason::Reason;
 use crate::target::{Target, Ticket};
 use crate::traffic::{By, CountedAnswer};
 
-/// The record of a request; it is closed when this is dropped, however the request ends.
+/// Accounting for one request, finalized on drop.
 pub(super) struct Record {
     responder: Responder,
     pub(super) entry: Option<Box<Entry>>,
-    /// The answer has no body, whatever its head says.
+    /// A HEAD request, whose response has no body regardless of its headers.
     pub(super) is_head: bool,
     is_http2: bool,
     is_one_too_many: bool,
     begun: Instant,
-    /// The time of the answer's head, used as long as its body follows at once, because reading a clock costs as much as a lock. If the
-    /// client is slow to read a large head, this time is too early, and the connection to the target is given up that much sooner.
+    /// The cached time of the response head, reused while the body follows immediately, because reading the clock costs
+    /// as much as a lock. If the client reads a large head slowly, the value is stale and the pooled connection expires
+    /// that much earlier.
     pub(super) now: Option<Instant>,
-    /// Bytes of the answer's body.
+    /// Response body bytes sent.
     pub(super) sent: u64,
 }
 
@@ -49,7 +50,7 @@ impl Record {
         }
     }
 
-    /// Returns whether there are more requests under way than there may be.
+    /// Returns whether this request exceeds the limit on in-flight requests.
     pub(super) fn is_one_too_many(&self) -> bool {
         self.is_one_too_many
     }
@@ -58,7 +59,7 @@ impl Record {
         &self.responder
     }
 
-    /// The request is now sent to this target.
+    /// Records an attempt to send the request to `target`.
     pub(super) fn enter(&mut self, target: &Arc<Target>) {
         if let Some(entry) = &mut self.entry {
             entry.target(target.address(), target.group());
@@ -70,7 +71,7 @@ impl Record {
         *self.now.get_or_insert_with(Instant::now)
     }
 
-    /// The head of an answer has come; `ticket` is that of the target, if one has given it.
+    /// Records the response status. `ticket` is set if the response came from a target.
     pub(super) fn answered(&mut self, status: StatusCode, ticket: Option<&Ticket>) {
         let now = Instant::now();
         // With HTTP/2, the body may wait for its client first, so this time would be too early.
@@ -92,7 +93,7 @@ impl Record {
         }
     }
 
-    /// The request is answered with this instead of a target's answer.
+    /// Records that the load balancer rejected the request.
     pub(super) fn refused(&mut self, refusal: Refusal) {
         if let Some(reason) = refusal.reason() {
             let client = &self.responder.client;
@@ -105,14 +106,14 @@ impl Record {
         }
     }
 
-    /// There is no complete answer from a target.
+    /// Records why no target delivered a complete response.
     pub(super) fn fell_short(&mut self, reason: Reason) {
         if let Some(entry) = &mut self.entry {
             entry.fell_short(reason);
         }
     }
 
-    /// This rule was followed.
+    /// Records the matched rule.
     pub(super) fn followed(&mut self, priority: u32, action: &'static str) {
         if let Some(entry) = &mut self.entry {
             entry.rule(priority, action);

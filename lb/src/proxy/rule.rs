@@ -1,4 +1,4 @@
-//! Answers that a rule gives without a target.
+//! Builds the responses of redirect and fixed-response rules.
 
 use bytes::Bytes;
 use http::Response;

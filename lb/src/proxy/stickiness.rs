@@ -1,4 +1,4 @@
-//! Keeps a client with the target group and the target that it got first, by cookies, as ALB does.
+//! ALB-style sticky sessions: cookies pin a client to its first target group and target.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -18,7 +18,7 @@ const APPLICATION: &str = "AWSALBAPP-0";
 
 type Shares = Forward<Arc<TargetGroup>>;
 
-/// What cookies make a client remember.
+/// The group and target to record in stickiness cookies.
 #[derive(Debug)]
 pub(super) struct Sticky {
     for_group: Option<Duration>,
@@ -26,7 +26,7 @@ pub(super) struct Sticky {
     target: Arc<Target>,
 }
 
-/// Returns the group that the client remembers, if it may still get requests.
+/// Returns the group named by the client's cookie, if it still receives traffic.
 pub(super) fn group<'a>(headers: &HeaderMap, forward: &'a Shares) -> Option<&'a Arc<TargetGroup>> {
     forward.stickiness?;
     let mark = cookie(headers, GROUP)?;
@@ -51,7 +51,7 @@ pub(super) fn group_of_target<'a>(
     })
 }
 
-/// Returns the index of the target that the client remembers; the caller checks whether it is fit.
+/// Returns the index of the target named by the client's cookie. The caller checks its eligibility.
 pub(super) fn target(headers: &HeaderMap, group: &TargetGroup) -> Option<usize> {
     let mark = match group.stickiness.as_ref()? {
         Stickiness::LoadBalancer(_) => cookie(headers, TARGET)?,
@@ -65,7 +65,7 @@ pub(super) fn target(headers: &HeaderMap, group: &TargetGroup) -> Option<usize> 
 }
 
 impl Sticky {
-    /// Returns what the client of a request must remember, if anything.
+    /// Returns the stickiness to record, or `None` if stickiness is disabled.
     pub(super) fn to(
         forward: &Shares,
         group: &Arc<TargetGroup>,
@@ -79,7 +79,7 @@ impl Sticky {
         })
     }
 
-    /// Adds the cookies to an answer.
+    /// Adds the cookies to a response.
     pub(super) fn add_to(&self, headers: &mut Headers) {
         if let Some(duration) = self.for_group {
             add(headers, GROUP, &self.group.mark, duration);
@@ -96,11 +96,11 @@ impl Sticky {
     }
 }
 
-/// Adds a cookie, and its twin for cross-site requests.
+/// Adds a cookie and its `CORS` variant for cross-site requests.
 fn add(headers: &mut Headers, name: &str, mark: &str, duration: Duration) {
     let seconds = duration.as_secs();
     let own = format!("{name}={mark}; Max-Age={seconds}; Path=/");
-    // AWSALBAPP-0 has no twin, as with ALB.
+    // As in ALB, AWSALBAPP-0 has no `CORS` variant.
     let twin = (name != APPLICATION)
         .then(|| format!("{name}CORS={mark}; Max-Age={seconds}; Path=/; SameSite=None; Secure"));
     for cookie in std::iter::once(own).chain(twin) {
@@ -112,7 +112,7 @@ fn add(headers: &mut Headers, name: &str, mark: &str, duration: Duration) {
     }
 }
 
-/// Returns whether an answer sets a cookie.
+/// Returns whether a response sets the cookie `name`.
 fn sets(headers: &Headers, name: &str) -> bool {
     let mut found = false;
     headers.each(|header, value| {
@@ -124,7 +124,7 @@ fn sets(headers: &Headers, name: &str) -> bool {
     found
 }
 
-/// Returns the value of a cookie of a request, or of its twin.
+/// Returns the value of a request cookie or its `CORS` variant.
 fn cookie<'a>(headers: &'a HeaderMap, name: &str) -> Option<&'a str> {
     let lines = headers.get_all(COOKIE).iter();
     let pairs = lines.filter_map(|line| line.to_str().ok());

@@ -1,5 +1,7 @@
-//! A TCP connection that is passed on as it is. If a rule asks for a host, the client's first TLS message is read for the server name
-//! (SNI), and passed on like the rest. A TLS listener decrypts the connection first.
+//! Relays TCP connections.
+//!
+//! If a rule matches on the host, the `ClientHello` is inspected for the server name (SNI) and then forwarded with the
+//! rest. A TLS listener decrypts the connection first.
 
 use std::io;
 use std::net::SocketAddr;
@@ -27,12 +29,12 @@ use crate::target::Ticket;
 use crate::tls::Tls;
 use crate::upstream::{self, Http1Connection};
 
-/// Room for the longest first message of TLS.
+/// The maximum size of a `ClientHello`.
 const MOST_HELLO: usize = 32 * 1024;
-/// Room for most first messages, which come in one read.
+/// Enough capacity for a typical `ClientHello`, which arrives in one read.
 const USUAL_HELLO: usize = 2048;
 
-/// Passes a connection on until it ends. `told` is what its rules ask for.
+/// Relays a connection until it closes. `told` indicates whether the rules need the server name.
 pub(super) async fn serve(accepted: Accepted, mut stream: Socket, told: Told) {
     let (name, read) = if told == Told::Name {
         match in_time(&accepted, server_name(&mut stream)).await {
@@ -120,8 +122,8 @@ async fn relay(
     near.is_whole = tunnel.run(&responder, &mut near.stream, read).await;
 }
 
-/// Connects to the target whose turn it is, or to another one if that cannot be reached; `None` when there is none. `server_name` is
-/// what rules take for the host.
+/// Connects to a target, trying others if it is unreachable. Returns `None` if none is available. Host conditions match
+/// against `server_name`.
 async fn connect(
     responder: &Responder,
     server_name: &str,
@@ -165,7 +167,7 @@ async fn connect(
     }
 }
 
-/// Returns the server name that a TLS client asks for, and what has been read. A client that speaks something else has no name.
+/// Returns the client's SNI name and the bytes consumed. A non-TLS client has no name.
 async fn server_name<S: AsyncRead + Unpin>(
     stream: &mut S,
 ) -> io::Result<(Option<String>, BytesMut)> {

@@ -1,4 +1,4 @@
-//! Random first messages of TLS: all that is read is kept for the target, and it is bounded.
+//! Property tests: `ClientHello` inspection reads a bounded amount and preserves every byte for the target.
 
 use std::sync::Arc;
 
@@ -13,7 +13,7 @@ use crate::mutation::{any_or_mutated, cut};
 
 const NAME: &str = "shop.example";
 
-/// Returns the first message of a client that offers this many protocols.
+/// Returns a `ClientHello` that offers this many ALPN protocols.
 fn hello(
     version: &'static SupportedProtocolVersion,
     name: &'static str,
@@ -32,7 +32,7 @@ fn hello(
     bytes
 }
 
-/// Returns a record of TLS.
+/// Builds a TLS record.
 fn record(kind: u8, content: &[u8]) -> Vec<u8> {
     let length = u16::try_from(content.len()).unwrap().to_be_bytes();
     [&[kind, 3, 3], &length[..], content].concat()
@@ -40,7 +40,7 @@ fn record(kind: u8, content: &[u8]) -> Vec<u8> {
 
 fn messages() -> Vec<Vec<u8>> {
     let usual = hello(&TLS13, NAME, 1);
-    // Each record has a part of it.
+    // Fragmented across several records.
     let in_pieces = usual[5..].chunks(50).map(|piece| record(0x16, piece));
     let long = record(0x16, &[&[1, 0, 0xff, 0xff][..], &[0; 16_000]].concat());
     let farewell = record(0x15, &[1, 0]);
@@ -53,14 +53,14 @@ fn messages() -> Vec<Vec<u8>> {
         [&usual[..], b"\x17\x03\x03\0\x05early"].concat(),
         [&farewell[..], &usual[..]].concat(),
         [&record(0x14, &[1]), &usual[..]].concat(),
-        // Announces more than any message may have.
+        // Declares a length above the message size limit.
         record(0x16, &[1, 0xff, 0xff, 0xff]),
         [&long[..], &long, &long, &long].concat(),
         b"GET / HTTP/1.1\r\nHost: a\r\n\r\n".to_vec(),
     ]
 }
 
-/// Returns the name with what was read, unless that failed, and what is left.
+/// Returns the result of `server_name` and the unread input.
 fn read(first: &[u8], second: &[u8]) -> (io::Result<(Option<String>, BytesMut)>, Vec<u8>) {
     let mut stream = first.chain(second);
     // A slice never keeps a reader waiting, so this is ready at once.
