@@ -1,6 +1,6 @@
-//! How long the leader's pass over 10,000 services takes, when most of them rest. It fails above 50 ms.
+//! Benchmarks the leader's reconciliation pass over 10,000 mostly idle services. Fails above 50 ms.
 //!
-//! Each service has three tasks, and one in ten is held in one of three zones by a constraint. Rebalancing is on.
+//! Each service has three tasks, and one in ten is constrained to one of three zones. Rebalancing is on.
 
 #[path = "../tests/placement/fleet.rs"]
 mod fleet;
@@ -19,12 +19,12 @@ use roadstead_core::state::task::{HealthStatus, LastStatus};
 
 const SERVICES: usize = 10_000;
 const HOSTS: usize = 1_000;
-/// The leader makes a pass at least this often; so many of them are three sweeps.
+/// The leader's maximum interval between passes. `PASSES` ticks cover three sweeps.
 const TICK: Duration = Duration::from_millis(250);
 const PASSES: usize = 120;
 const LIMIT: Duration = Duration::from_millis(50);
 
-/// What happens before the pass with this number.
+/// Changes the fleet before the pass with the given number.
 type Happening = fn(&mut Fleet, usize);
 
 fn main() -> ExitCode {
@@ -126,7 +126,7 @@ fn drain(fleet: &mut Fleet, number: usize) {
     }
 }
 
-/// Makes a pass whose commands the agents follow at once, and returns how long the decisions took.
+/// Runs a pass with agents that respond instantly, and returns the time spent deciding.
 fn pass(fleet: &mut Fleet) -> Duration {
     fleet.now = fleet.now.after(TICK);
     let (commands, took) = timed(|| fleet.decide());

@@ -1,8 +1,8 @@
-//! The action log: what each command has changed, in sentences.
+//! The action log: human-readable descriptions of each command's effects.
 //!
-//! Actions are derived from the states before and after a command, so a new command needs no line here: what it does to tasks,
-//! services and instances is told, and so is every service event that it adds. No action is a part of the state, and no decision reads one.
-//! Only the name of a command is used, never its content, which may have secrets.
+//! Actions are derived by comparing the state before and after a command, so new commands need no code here. The log
+//! covers changes to tasks, services and instances, and new service events. Actions are not part of the state and never
+//! influence decisions. Only a command's name is logged, because its fields may contain secrets.
 
 mod document;
 mod instance;
@@ -22,10 +22,10 @@ use serde::{Deserialize, Serialize};
 use crate::id::{ClusterName, ContainerInstanceId, DeploymentId, ServiceName, TaskId};
 use crate::{ClusterState, Event, Timestamp};
 
-/// The most bytes of a message. A service event may name thousands of tasks.
+/// Maximum message length in bytes. A service event may list thousands of tasks.
 const LONGEST_MESSAGE: usize = 2000;
 
-/// The step that an action is in the chain from a command to the end of a task.
+/// An action's stage in the chain of events from a command to a stopped task.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Kind {
     /// A deployment began.
@@ -45,19 +45,19 @@ pub enum Kind {
     Other,
 }
 
-/// One entry of the action log. This is its format on disk: fields are added, and nothing is renamed.
+/// An action log entry. This is the on-disk format: fields may be added, but never renamed.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Action {
-    /// Grows with each action, and is the same on every server.
+    /// Increases with each action, and is the same on every server.
     pub position: u64,
     pub at: Timestamp,
     /// The name of the command.
     pub command: String,
-    /// Who gave the command; `None` for decisions of the control plane and for reports.
+    /// The caller that issued the command, or `None` for control plane decisions and for reports.
     pub by: Option<String>,
     pub kind: Kind,
-    /// `None` for what all clusters share, such as listeners.
+    /// `None` for resources shared by all clusters, such as listeners.
     pub cluster: Option<ClusterName>,
     pub service: Option<ServiceName>,
     pub deployment: Option<DeploymentId>,
@@ -67,7 +67,7 @@ pub struct Action {
 }
 
 impl Action {
-    /// Returns an action about the same things.
+    /// Returns a copy with a new kind and message, truncating the message if necessary.
     fn saying(&self, kind: Kind, mut message: String) -> Self {
         if message.len() > LONGEST_MESSAGE {
             message.truncate(message.floor_char_boundary(LONGEST_MESSAGE));
@@ -81,7 +81,7 @@ impl Action {
     }
 }
 
-/// Returns the actions of one applied command. Each begins as a copy of `origin`, which has the command, its time and who gave it.
+/// Returns the actions for one applied command. `origin` is their template, with the command's name, time and caller.
 #[must_use]
 pub fn of(
     origin: &Action,
@@ -128,7 +128,7 @@ pub fn of(
     actions
 }
 
-/// Returns what was added or changed, each with what it was. The parts that both maps share are skipped.
+/// Returns added and changed entries as `(old, new)` pairs, skipping structure that the maps share.
 fn changes<'a, K: Ord, V: PartialEq>(
     before: &'a OrdMap<K, Arc<V>>,
     after: &'a OrdMap<K, Arc<V>>,
@@ -151,7 +151,7 @@ pub fn name_of(variant: &impl Debug) -> String {
         }
     }
     let mut name = FirstPiece(String::new());
-    // The error only ends the formatting after the name.
+    // The error is deliberate: it stops formatting after the name.
     let _ended = write!(name, "{variant:?}");
     name.0
 }
@@ -187,12 +187,12 @@ fn in_words(event: &Event) -> String {
     }
 }
 
-/// Returns the beginning of an id, which commands take for the whole.
+/// Abbreviates an ID to a prefix that commands also accept.
 fn short(id: &str) -> &str {
     id.get(..8).unwrap_or(id)
 }
 
-/// Returns a status as the API writes it.
+/// Formats a status as the API spells it.
 fn status(status: &impl Debug) -> String {
     name_of(status).to_uppercase()
 }

@@ -1,9 +1,9 @@
-//! What an alarm makes of its datapoints: it is in ALARM when M of the last N periods breach its threshold.
+//! Alarm evaluation: an alarm is in ALARM when M of the last N periods breach its threshold.
 //!
-//! The periods slide: they end at the last multiple of ten seconds, where samples are taken.
+//! Periods form a sliding window that ends at the latest multiple of ten seconds, when samples are taken.
 //!
-//! Custom metrics can arrive late. As in CloudWatch's evaluation range, older datapoints then replace the missing ones. The control
-//! plane's own samples are never late, so a gap in them counts at once.
+//! Custom metrics can arrive late. As in CloudWatch's evaluation range, older datapoints then replace the missing ones.
+//! The control plane's own samples are never late, so a gap in them counts immediately.
 
 pub mod builtin;
 mod expression;
@@ -22,7 +22,7 @@ pub use statistic::Statistic;
 /// How many extra periods are read for a custom metric. A publisher that reports each period after its end needs both.
 const LATE_PERIODS: u32 = 2;
 
-/// A statistic of a metric, by CloudWatch's names.
+/// Identifies a metric and statistic, using CloudWatch's names.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Metric {
     pub namespace: String,
@@ -31,7 +31,7 @@ pub struct Metric {
     pub statistic: String,
 }
 
-/// So many periods in a row.
+/// A range of consecutive periods.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Window {
     pub period_seconds: u32,
@@ -39,13 +39,13 @@ pub struct Window {
     pub end: Timestamp,
 }
 
-/// One place for each period of a window, oldest first.
+/// One optional datapoint per period of a window, oldest first.
 pub type Series = Vec<Option<f64>>;
 
-/// Reads a metric, or says why it cannot.
+/// Callback that reads a metric, or returns an error message.
 pub type Read<'a> = &'a dyn Fn(&Metric, Window) -> Result<Series, String>;
 
-/// On which side of the threshold a datapoint breaches.
+/// The operator that compares a datapoint with the threshold.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Comparison {
     Greater,
@@ -80,18 +80,18 @@ impl fmt::Display for Comparison {
     }
 }
 
-/// What a period without a datapoint counts as.
+/// How to treat a period without a datapoint.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum MissingData {
-    /// It does not breach; without any datapoint the data is insufficient.
+    /// The period does not breach. If all datapoints are missing, the state is `INSUFFICIENT_DATA`.
     Missing,
-    /// The state stays if the missing datapoints could decide it.
+    /// Keeps the current state if the missing datapoints could change the outcome.
     Ignore,
     Breaching,
     NotBreaching,
 }
 
-/// What an alarm watches.
+/// The condition that triggers an alarm.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Condition {
     pub watched: Expression,
@@ -103,7 +103,7 @@ pub struct Condition {
     pub missing: MissingData,
 }
 
-/// What one look at a metric has found.
+/// The result of one alarm evaluation.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Evaluation {
     pub state: AlarmState,
@@ -114,26 +114,26 @@ pub struct Evaluation {
     pub since: Timestamp,
 }
 
-/// What an alarm does in a state.
+/// An action attached to an alarm state.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Action {
-    /// For as long as the state lasts.
+    /// Applies a scaling policy for as long as the state lasts.
     Scale {
         service: ServiceId,
         policy: String,
     },
     RollBack(ServiceId),
-    /// Once, when the state begins.
+    /// Calls a URL once, on entering the state.
     Call(String),
 }
 
-/// An alarm as it is evaluated.
+/// An alarm in the form used for evaluation.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Alarm {
     pub name: String,
-    /// Or why it cannot be evaluated.
+    /// The condition, or the reason it cannot be evaluated.
     pub condition: Result<Condition, String>,
-    /// Empty while they are disabled.
+    /// Empty while actions are disabled.
     pub actions: Vec<(AlarmState, Action)>,
 }
 
@@ -148,7 +148,7 @@ impl Alarm {
         })
     }
 
-    /// Looks at the periods up to `end`; `before` is the state so far.
+    /// Evaluates the periods up to `end`. `before` is the current state.
     pub(crate) fn evaluate(
         &self,
         before: AlarmState,

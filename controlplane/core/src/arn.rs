@@ -1,6 +1,6 @@
-//! Amazon Resource Names in the long format, made and read.
+//! Builds and parses Amazon Resource Names in the long format.
 //!
-//! Rules: "Amazon Resource Names (ARNs)" in the ECS and Elastic Load Balancing references.
+//! See "Amazon Resource Names (ARNs)" in the ECS and Elastic Load Balancing references.
 
 use crate::id::{
     CertificateId, ClusterName, ContainerInstanceId, DeploymentId, ListenerRef, LoadBalancerName,
@@ -8,7 +8,7 @@ use crate::id::{
     TaskId,
 };
 
-/// The partition in which this control plane's resources live.
+/// Builds ARNs for this control plane's region and account.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Arns {
     ecs: String,
@@ -23,7 +23,6 @@ pub struct Arns {
 }
 
 impl Arns {
-    /// Returns the maker of ARNs for one region and account.
     #[must_use]
     pub fn new(region: &str, account: &str) -> Self {
         Self {
@@ -33,7 +32,7 @@ impl Arns {
             secrets_manager: format!("arn:aws:secretsmanager:{region}:{account}:"),
             ssm: format!("arn:aws:ssm:{region}:{account}:"),
             logs: format!("arn:aws:logs:{region}:{account}:"),
-            // It is the same in every region.
+            // IAM is global, so its ARNs have no region.
             iam: format!("arn:aws:iam::{account}:"),
             region: region.to_owned(),
             account: account.to_owned(),
@@ -125,7 +124,7 @@ impl Arns {
         format!("{}log-group:{name}", self.logs)
     }
 
-    /// Returns the ARN of something in a service that has no resources among the rest.
+    /// Builds an ARN for an AWS service that has no dedicated method here.
     #[must_use]
     pub fn of(&self, service: &str, resource: &str) -> String {
         format!(
@@ -160,14 +159,13 @@ impl Arns {
     }
 }
 
-/// ELB ends an ARN in 16 hex digits. A name is unique here, so they are made from it (FNV-1a).
+/// Derives the 16 hex digits that end an ELB ARN by hashing the name (FNV-1a), which is unique here.
 #[must_use]
 pub fn name_id(name: &str) -> String {
     format!("{:016x}", name_hash(name))
 }
 
-/// Secrets Manager ends an ARN in six letters and digits; made from the name too, so that a secret that is made again has
-/// its ARN again.
+/// Derives the six-character suffix of a Secrets Manager ARN from the name, so a recreated secret gets the same ARN.
 pub(crate) fn secret_suffix(name: &str) -> String {
     const LETTERS: &[u8; 62] = b"ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789";
     let mut rest = name_hash(name);
@@ -185,7 +183,7 @@ fn name_hash(name: &str) -> u64 {
     })
 }
 
-/// Splits an ARN's resource part, such as `service/web/api`; `None` for a text that is no ARN.
+/// Splits an ARN's resource part, such as `service/web/api`. Returns `None` if the input is not an ARN.
 #[must_use]
 pub fn resource(arn: &str) -> Option<Vec<&str>> {
     let mut parts = arn.splitn(6, ':');

@@ -1,6 +1,7 @@
-//! When something is due, by EventBridge's expressions: `cron(0 3 * * ? *)`, `rate(5 minutes)`, `at(2031-01-31T08:00:00)`.
+//! EventBridge schedule expressions: `cron(0 3 * * ? *)`, `rate(5 minutes)`, `at(2031-01-31T08:00:00)`.
 //!
-//! Only those who propose a command ask the calendar. `apply` never does, so newer rules of time zones change no replay.
+//! Expressions are evaluated only when proposing a command, never in `apply`, so time zone updates cannot affect log
+//! replay.
 
 use std::time::Duration;
 
@@ -11,11 +12,11 @@ use jiff::civil::DateTime;
 
 use crate::Timestamp;
 
-/// What could not be done on time, for want of a leader or of room, is still done so much later.
+/// How late a scheduled action may still run after a delay caused by a missing leader or insufficient capacity.
 pub const LATEST: Duration = Duration::from_secs(60 * 60);
 const LONGEST_EXPRESSION: usize = 256;
 
-/// The times that an expression stands for.
+/// A parsed schedule expression.
 #[derive(Debug, Clone)]
 pub enum Calendar {
     At(Timestamp),
@@ -30,10 +31,10 @@ pub enum Calendar {
 }
 
 impl Calendar {
-    /// Reads an expression in a time zone, UTC by default. A rate counts from `origin`.
+    /// Parses an expression in a time zone (UTC by default). Rates count from `origin`.
     ///
     /// # Errors
-    /// Says what was expected.
+    /// Returns a message that describes the expected input.
     pub fn parse(
         expression: &str,
         timezone: Option<&str>,
@@ -69,7 +70,7 @@ impl Calendar {
         read.map_err(|why| format!("schedule expression '{expression}' is not valid: {why}"))
     }
 
-    /// Returns the first of its times that is later than `time`.
+    /// Returns the first occurrence after `time`.
     #[must_use]
     pub fn next_after(&self, time: Timestamp) -> Option<Timestamp> {
         match self {
@@ -82,14 +83,14 @@ impl Calendar {
                 None => Some(*origin),
             },
             Self::Cron { cron, timezone } => {
-                // The search fails when no such time is left.
+                // The search fails if there are no more occurrences.
                 let found = cron.find_next_occurrence(&zoned(time, timezone)?, false);
                 found.ok().as_ref().map(stamp)
             }
         }
     }
 
-    /// Returns the last of its times that is not later than `time`.
+    /// Returns the last occurrence at or before `time`.
     #[must_use]
     pub fn last_until(&self, time: Timestamp) -> Option<Timestamp> {
         match self {
@@ -117,7 +118,7 @@ fn stamp(time: &ZonedDateTime) -> Timestamp {
 }
 
 fn at(time: &str, timezone: &str) -> Option<Calendar> {
-    // An offset behind it would be read and ignored.
+    // Check the length, because the parser would silently ignore a trailing UTC offset.
     let time: DateTime = time
         .parse()
         .ok()
@@ -146,7 +147,7 @@ fn rate(every: &str, origin: Timestamp) -> Option<Calendar> {
 
 fn cron(text: &str, timezone: &str) -> Result<Calendar, String> {
     let mut fields: Vec<&str> = text.split_whitespace().collect();
-    // Application Auto Scaling lets the year be left out.
+    // The year is optional in Application Auto Scaling.
     let ([_, _, day, _, weekday] | [_, _, day, _, weekday, _]) = fields[..] else {
         return Err("expected cron(minutes hours day-of-month month day-of-week year)".to_owned());
     };
@@ -157,7 +158,7 @@ fn cron(text: &str, timezone: &str) -> Result<Calendar, String> {
     }
     let hours = Vec::from_iter(fields[1].split(',').map(split_at_midnight)).join(",");
     fields[1] = &hours;
-    // Sunday is 1, and 0/15 is every fifteenth from 0 on.
+    // Sunday is 1, and 0/15 means every 15, starting at 0.
     let parser = CronParser::builder()
         .alternative_weekdays(true)
         .sloppy_ranges(true)
@@ -172,7 +173,7 @@ fn cron(text: &str, timezone: &str) -> Result<Calendar, String> {
     })
 }
 
-/// EventBridge takes hours such as `20-2`, which the parser knows only as two ranges.
+/// Splits an hour range that wraps, such as `20-2`, in two. EventBridge accepts these, but the parser does not.
 fn split_at_midnight(hours: &str) -> String {
     let ends = hours
         .split_once('-')

@@ -1,4 +1,5 @@
-//! Names what a command does and to which resources, for the audit log. Only names are used, never content, which may hold secrets.
+//! Lists a command's operations and affected resources for the audit log. Uses only names, because content may hold
+//! secrets.
 
 use std::fmt::Display;
 

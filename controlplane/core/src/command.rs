@@ -1,7 +1,7 @@
-//! Every write, as the log stores it.
+//! State machine commands, as stored in the raft log.
 //!
-//! The encoding names variants and fields: fields are added with a default, and nothing is renamed. The order is free, so
-//! variants stand with their resource. Time and ids are made by whoever proposes the command.
+//! Variants and fields are encoded by name, so new fields need a default and nothing may be renamed. Order does not
+//! matter, so variants are grouped by resource. The proposer of a command generates its timestamps and IDs.
 
 use std::time::Duration;
 
@@ -49,7 +49,7 @@ use crate::state::volume::{VolumeChange, VolumeFiles};
 
 pub use crate::state::task::TaskStateChange;
 
-/// One write.
+/// A write to the cluster state.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub enum Command {
     /// Applies all of these commands, or none if one is rejected.
@@ -61,17 +61,17 @@ pub enum Command {
     },
 
     // The control plane
-    /// Gives the control plane its identity; the first leader does it once.
+    /// Sets the control plane's identity. The first leader does this once.
     NameControlPlane(Identity),
     ChangeSetting(SettingChange),
-    /// Names the key that seals secrets, which is on the disks of a majority.
+    /// Records which key seals secrets. The key is already on disk on a majority of servers.
     NameSealingKey {
         fingerprint: String,
-        /// The one that it takes the place of, which no server has any more.
+        /// The key being replaced, which no server still has.
         replaces: Option<String>,
     },
     RotateSealingKey(RotationStep),
-    /// Lets whoever knows the secret of `token` join, for a while.
+    /// Lets anyone with the token's secret join until it expires.
     CreateJoinToken {
         token: JoinToken,
         at: Timestamp,
@@ -79,12 +79,12 @@ pub enum Command {
     DeleteJoinToken {
         id: JoinTokenId,
     },
-    /// Gives a server that joins its number, above all that were ever given and above `above`.
+    /// Assigns a joining server an ID greater than `above` and all previously assigned IDs.
     AdmitServer {
         server: Server,
         above: u64,
     },
-    /// A server is gone for good: its number joins no more.
+    /// Permanently removes a server. Its ID cannot rejoin.
     DismissServer {
         id: u64,
     },
@@ -92,7 +92,8 @@ pub enum Command {
         change: TrustChange,
         at: Timestamp,
     },
-    /// Makes the state one that goes on from an earlier time, without these servers. It is applied while no server runs.
+    /// Marks the state as restored from an earlier point in time, without `lost_servers`. Applied while no server is
+    /// running.
     BeginRestore {
         lost_servers: Vec<u64>,
         grace: Duration,
@@ -102,7 +103,7 @@ pub enum Command {
         at: Timestamp,
     },
     FinishRestore,
-    /// Drops what ended long ago: stopped tasks, deleted services and task definitions, deregistered instances.
+    /// Garbage-collects old records: stopped tasks, deleted services and task definitions, and deregistered instances.
     Forget {
         tasks: Vec<TaskId>,
         services: Vec<ServiceId>,
@@ -115,7 +116,7 @@ pub enum Command {
     CreateCluster {
         cluster: ClusterName,
     },
-    /// Changes what is given, and keeps the rest.
+    /// Updates only the fields that are `Some`.
     UpdateCluster {
         cluster: ClusterName,
         settings: Option<Vec<(String, String)>>,
@@ -160,7 +161,7 @@ pub enum Command {
         id: ContainerInstanceId,
         status: InstanceStatus,
     },
-    /// A critical daemon is healthy again on the instance that it has drained, or no longer needed there.
+    /// Ends a drain caused by a critical daemon, which is healthy again or no longer needed on the instance.
     EndDaemonDrain {
         service: ServiceId,
         container_instance: ContainerInstanceId,
@@ -193,7 +194,7 @@ pub enum Command {
         id: TaskDefinitionId,
         at: Timestamp,
     },
-    /// Has an inactive revision go as soon as nothing uses it.
+    /// Marks an inactive revision for deletion once nothing uses it.
     DeleteTaskDefinition {
         id: TaskDefinitionId,
         at: Timestamp,
@@ -213,7 +214,7 @@ pub enum Command {
         deployment: DeploymentId,
         at: Timestamp,
     },
-    /// Has the load balancers hold a service's requests until then; `None` lets them go.
+    /// Makes load balancers hold a service's requests until the given time. `None` releases them.
     PauseService {
         id: ServiceId,
         until: Option<Timestamp>,
@@ -223,7 +224,7 @@ pub enum Command {
         service: ServiceId,
         at: Timestamp,
     },
-    /// The number of instances that a daemon belongs on has changed.
+    /// Updates the number of instances that a daemon should run on.
     SetDaemonCount {
         service: ServiceId,
         count: u32,
@@ -239,11 +240,11 @@ pub enum Command {
         counts: Counts,
         at: Timestamp,
     },
-    /// Too many tasks of a deployment have failed.
+    /// Fails a deployment because too many of its tasks have failed.
     FailDeployment {
         service: ServiceId,
         deployment: DeploymentId,
-        /// The deployment that brings the last completed revision back, where the service asks for that.
+        /// ID for the deployment that restores the last completed revision, if the service has rollback enabled.
         rollback: DeploymentId,
         at: Timestamp,
     },
@@ -253,7 +254,7 @@ pub enum Command {
         change: DeploymentChange,
         at: Timestamp,
     },
-    /// Keeps what the load balancers have counted for a deployment that has ended.
+    /// Stores the load balancers' request counts for a finished deployment.
     RecordReceipt {
         service: ServiceId,
         deployment: DeploymentId,
@@ -284,12 +285,12 @@ pub enum Command {
         move_to: Option<ContainerInstanceId>,
         at: Timestamp,
     },
-    /// What an agent observed.
+    /// Records task state changes reported by an agent.
     SubmitTaskStateChanges {
         changes: Vec<TaskStateChange>,
         at: Timestamp,
     },
-    /// `None` ends it.
+    /// Protects tasks until the given time. `None` removes the protection.
     ProtectTasks {
         tasks: Vec<TaskId>,
         until: Option<Timestamp>,
@@ -300,14 +301,14 @@ pub enum Command {
         reason: String,
         at: Timestamp,
     },
-    /// The verdict of all load balancers together.
+    /// Records a target's health, aggregated over all load balancers.
     SetTargetHealth {
         task: TaskId,
         target_group: TargetGroupName,
         health: TargetHealth,
         at: Timestamp,
     },
-    /// Every load balancer has let go of the task, or the deregistration delay has passed.
+    /// Ends a task's drain: every load balancer has released the task, or the deregistration delay has passed.
     FinishDrain {
         task: TaskId,
     },
@@ -324,11 +325,11 @@ pub enum Command {
         outcome: String,
         at: Timestamp,
     },
-    /// Drops the state of an alarm that went with its scaling policy.
+    /// Removes the state of an alarm that was deleted with its scaling policy.
     ForgetAlarm {
         name: String,
     },
-    /// Changes the desired count and, unlike an update, forgives no failure.
+    /// Changes the desired count. Unlike an update, it does not reset recorded failures.
     ScaleService {
         service: ServiceId,
         change: ScalingChange,
@@ -352,7 +353,7 @@ pub enum Command {
     DeleteSchedule {
         id: ScheduleId,
     },
-    /// Starts the tasks of a schedule and moves it on: both or neither.
+    /// Atomically starts a schedule's tasks and advances the schedule.
     RunSchedule {
         id: ScheduleId,
         run: ScheduledRun,
@@ -363,7 +364,7 @@ pub enum Command {
         change: VolumeChange,
         at: Timestamp,
     },
-    /// Gives a volume other files, which are on their host already.
+    /// Replaces a volume's files with restored ones that are already on the host.
     RestoreVolume {
         id: VolumeId,
         container_instance: ContainerInstanceId,
@@ -377,7 +378,7 @@ pub enum Command {
         generation: u64,
         at: Timestamp,
     },
-    /// Has a host remove files that were to become a volume, unless they have.
+    /// Tells a host to delete files that were staged for a volume, unless the volume now uses them.
     DiscardVolume {
         volume: VolumeFiles,
         at: Timestamp,
@@ -396,12 +397,12 @@ pub enum Command {
     ModifyLoadBalancer {
         name: LoadBalancerName,
         settings: LoadBalancerSettings,
-        /// What they were when that was decided.
+        /// The settings that this change was based on.
         before: LoadBalancerSettings,
     },
     DeleteLoadBalancer {
         name: LoadBalancerName,
-        /// Also when a service gets its requests by it; the same in what follows.
+        /// Proceed even if a service receives traffic through it. The `force` fields below mean the same.
         #[serde(default)]
         force: bool,
     },
@@ -423,7 +424,7 @@ pub enum Command {
     ModifyTargetGroup {
         name: TargetGroupName,
         spec: TargetGroupSpec,
-        /// What it was when that was decided.
+        /// The spec that this change was based on.
         #[serde(default)]
         before: Option<Box<TargetGroupSpec>>,
     },
@@ -444,7 +445,7 @@ pub enum Command {
     },
     ModifyListener {
         id: ListenerRef,
-        /// What it is to speak, and what it spoke when that was decided.
+        /// The new protocol, and the previous protocol that the change was based on.
         protocol: Option<(ListenerProtocol, ListenerProtocol)>,
         #[serde(default)]
         attributes: Vec<ListenerAttribute>,
@@ -482,7 +483,7 @@ pub enum Command {
         #[serde(default)]
         force: bool,
     },
-    /// Gives rules of one listener other priorities, all at once.
+    /// Atomically changes the priorities of one listener's rules.
     SetRulePriorities {
         priorities: Vec<(ListenerRef, RuleId, u32)>,
     },
@@ -496,7 +497,7 @@ pub enum Command {
     // Certificates
     ImportCertificate {
         certificate: Certificate,
-        /// There must be one with this id.
+        /// If set, a certificate with this ID must already exist.
         replaces: bool,
     },
     DeleteCertificate {
@@ -507,7 +508,7 @@ pub enum Command {
     CreateSecret {
         name: SecretName,
         description: Option<String>,
-        /// A secret can be made before it has a value.
+        /// A secret can be created without a value.
         version: Option<SecretVersion>,
         at: Timestamp,
     },
@@ -533,14 +534,14 @@ pub enum Command {
         move_to: Option<String>,
         at: Timestamp,
     },
-    /// Keeps a deleted secret until then; `None` restores it.
+    /// Schedules a secret's deletion. `None` cancels it.
     ScheduleSecretDeletion {
         name: SecretName,
         delete_at: Option<Timestamp>,
     },
     DeleteSecret {
         name: SecretName,
-        /// When it was to go. Who has restored it meanwhile keeps it.
+        /// The scheduled deletion time. A secret that was restored in the meantime is not deleted.
         #[serde(default)]
         due: Option<Timestamp>,
     },
@@ -553,7 +554,7 @@ pub enum Command {
     DeleteParameter {
         name: ParameterName,
     },
-    /// Keeps a file with variables under the name that it has in S3: `BUCKET/KEY`.
+    /// Stores an environment file under its S3 name, `BUCKET/KEY`.
     PutEnvironmentFile {
         object: String,
         content: Sealed,
@@ -578,12 +579,12 @@ pub enum Command {
         tags: Vec<(String, String)>,
         at: Timestamp,
     },
-    /// `None` keeps logs for as long as there is room.
+    /// Sets a log group's retention. `None` keeps logs until the space is needed.
     PutRetentionPolicy {
         group: String,
         retention_in_days: Option<u32>,
     },
-    /// Removes a log group with what was written to it.
+    /// Deletes a log group and its logs.
     DeleteLogGroup {
         group: String,
         at: Timestamp,
@@ -595,11 +596,11 @@ pub enum Command {
         user: String,
         secret: Sealed,
         at: Timestamp,
-        /// Refuses a key for a user that nobody has created, which may do everything.
+        /// Reject the key if the user does not exist, because such a key would have full access.
         #[serde(default)]
         needs_user: bool,
     },
-    /// Switches a key off or on.
+    /// Activates or deactivates a key.
     SwitchAccessKey {
         id: AccessKeyId,
         inactive: bool,
@@ -643,7 +644,7 @@ pub enum Command {
         /// Keys of tags.
         removed: Vec<String>,
     },
-    /// Writes a document, unless it is another one than its writer has seen. `None` is one that is not there.
+    /// Compare-and-swap on a document: writes `after` only if it still equals `before`. `None` means no document.
     ChangeDocument {
         id: DocumentId,
         before: Option<String>,
@@ -672,7 +673,7 @@ impl Command {
         }
     }
 
-    /// Returns the name by which the action log and the audit log know it.
+    /// Returns the command's name for the action log and the audit log.
     #[must_use]
     pub fn name(&self) -> String {
         if let Self::Atomic(parts) = self {

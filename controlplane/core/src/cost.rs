@@ -1,7 +1,7 @@
-//! What the services of a cluster cost a month, by the prices of its hosts.
+//! Estimates the monthly cost of a cluster's services from host prices.
 //!
-//! Half of a host's price is for its CPU and half for its memory, and a task pays for the shares that it reserves. `size` proposes
-//! reservations from what tasks used, and `spare` looks for a host that could go. Nothing of this is stored.
+//! A host's price is split evenly between CPU and memory, and each task is charged for the share it reserves. `size`
+//! recommends reservations from measured usage, and `spare` looks for a removable host. None of this is stored.
 
 mod size;
 mod spare;
@@ -16,7 +16,7 @@ use crate::state::task::Task;
 use crate::state::task_definition::TaskDefinition;
 pub use spare::{NoSpare, spare, unplaced};
 
-/// The attribute of a container instance that has its price.
+/// The container instance attribute that holds the monthly price.
 pub const PRICE: &str = "price-per-month";
 
 /// CPU and memory of one task.
@@ -35,7 +35,7 @@ impl From<&Resources> for Amount {
     }
 }
 
-/// What a task of a service has used.
+/// Measured per-task usage of a service.
 #[derive(Debug, Clone, Copy)]
 pub struct Use {
     pub mean: Amount,
@@ -47,9 +47,9 @@ pub struct Use {
 #[derive(Debug)]
 pub struct Bill<'a> {
     pub total: f64,
-    /// The dearest first.
+    /// Most expensive first.
     pub groups: Vec<Group<'a>>,
-    /// They count as free.
+    /// Hosts without a price, which count as free.
     pub unpriced: Vec<&'a ContainerInstance>,
 }
 
@@ -62,14 +62,14 @@ pub struct Group<'a> {
     pub cost: f64,
     /// The part of the cost that is reserved and not used.
     pub unused: Option<f64>,
-    /// The mean of its tasks.
+    /// Mean reservation per task.
     pub reserved: Amount,
     pub used: Option<Amount>,
-    /// The service's revision with other sizes, and what that would save.
+    /// A resized version of the service's task definition, and the resulting savings.
     pub proposal: Option<(TaskDefinition, f64)>,
 }
 
-/// Reads a price: a number from 0 to 1,000,000,000.
+/// Parses a price between 0 and 1,000,000,000.
 #[must_use]
 pub fn parse_price(text: &str) -> Option<f64> {
     text.parse()
@@ -94,7 +94,7 @@ pub fn hosts<'a>(state: &'a ClusterState, cluster: &ClusterName) -> Vec<&'a Cont
         .collect()
 }
 
-/// Returns what a month costs with the tasks that run now.
+/// Returns the monthly cost, based on the currently running tasks.
 #[must_use]
 pub fn bill<'a>(
     state: &'a ClusterState,
@@ -133,7 +133,7 @@ pub fn bill<'a>(
     }
 }
 
-/// There is at least one task.
+/// `tasks` must not be empty.
 fn group<'a>(
     state: &ClusterState,
     tasks: &[(&ContainerInstance, &'a Task)],

@@ -1,17 +1,19 @@
 //! Keeps a service at its desired count and rolls it from one task definition to the next.
 //!
-//! One pass looks at the whole service and says what to start and what to stop:
+//! Each pass examines the whole service, and:
 //!
-//!     start   what the primary deployment lacks, and what older ones lose before it has taken over, as far as the
-//!             ceiling lets
-//!     stop    old and unhealthy tasks, and those on a draining instance, as far as the floor lets
+//! - Starts the primary deployment's missing tasks, up to the ceiling. Until the primary has taken over, it also
+//!   replaces tasks that older deployments lose.
+//! - Stops old tasks, unhealthy tasks and tasks on draining instances, down to the floor.
 //!
-//! The floor is `minimumHealthyPercent` of the desired count, rounded up: a healthy task stops only if so many healthy ones
-//! are left after it. Unhealthy tasks stop first. If no task is healthy, they stay until one must make room: they may be all
-//! that still answers. The ceiling is `maximumPercent` of the desired count, rounded down.
+//! The floor is `minimumHealthyPercent` of the desired count, rounded up. A healthy task stops only if at least that
+//! many healthy tasks remain. Unhealthy tasks stop first. If no task is healthy, they keep running until one must make
+//! room, because they may still be serving requests. The ceiling is `maximumPercent` of the desired count, rounded
+//! down.
 //!
-//! Restart, failover, scaling, draining and rollout are this one path. Rules: "Deploy Amazon ECS services by replacing tasks".
-//! The other strategies keep two `sides` by that path, and move requests in `steps`; `monitor` gives up what goes badly.
+//! Restart, failover, scaling, draining and rollout all use this code path. See "Deploy Amazon ECS services by
+//! replacing tasks". The other strategies use it to maintain two `sides`, and shift traffic in `steps`. `monitor`
+//! aborts failing deployments.
 
 pub mod analysis;
 pub mod circuit_breaker;
@@ -50,33 +52,33 @@ use pass::Pass;
 pub use resting::Resting;
 pub use turns::Turns;
 
-/// What a pass needs from outside: fresh ids and what the load balancers have counted.
+/// External inputs to a pass: fresh IDs and load balancer counters.
 pub trait Outside {
-    /// Returns an id that was never used.
+    /// Returns a new, unique task ID.
     fn task_id(&mut self) -> TaskId;
-    /// Returns an id that was never used.
+    /// Returns a new, unique deployment ID.
     fn deployment_id(&mut self) -> DeploymentId;
-    /// Returns what has been counted for a deployment until now.
+    /// Returns a deployment's request counts so far.
     fn counts(&self, deployment: DeploymentId) -> Counts;
 }
 
-/// What one pass found.
+/// The result of one pass.
 #[derive(Debug)]
 pub struct Step {
     pub commands: Vec<Command>,
     pub rest: Rest,
 }
 
-/// How long a service needs no other look: while it, its tasks and the status of their instances are the same.
+/// How long passes can skip a service, provided that it, its tasks and their instances' status do not change.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Rest {
-    /// There is something to do, or something else may make room for it.
+    /// The service has work to do, or is waiting for capacity that others may free.
     No,
     Until(Timestamp),
     UntilChange,
 }
 
-/// Returns what to do for `service` now.
+/// Runs one reconciliation pass over `service`.
 pub fn advance(
     state: &ClusterState,
     scratch: &mut Scratch<'_>,
@@ -113,7 +115,7 @@ pub fn advance(
     if !abandoned.is_empty() {
         commands.push(stop(pass.scaling_reason(), abandoned, now));
     }
-    // What serves now gets room first.
+    // The side that currently serves traffic gets capacity first.
     for side in old.iter().chain([&pass]) {
         let (moves, trouble) = start_and_stop(state, scratch, service, side, outside);
         commands.extend(moves);
@@ -141,7 +143,8 @@ pub fn advance(
     Step { commands, rest }
 }
 
-/// Returns when time alone changes how a service is judged, also of one that waits for room and so does not rest.
+/// Returns when the passage of time will next change a service's evaluation. Also works for services that are waiting
+/// for capacity, which are never skipped.
 pub(crate) fn next_change(
     state: &ClusterState,
     service: &Service,
@@ -150,7 +153,7 @@ pub(crate) fn next_change(
     Pass::new(state, service, now).until
 }
 
-/// Returns what to start and to stop on one side of a service, and what stands in the way.
+/// Returns the start and stop commands for one side of a service, and any problem that blocks progress.
 fn start_and_stop(
     state: &ClusterState,
     scratch: &mut Scratch<'_>,
@@ -183,7 +186,7 @@ fn start_and_stop(
     (commands, problem.or_else(|| pass.stuck()))
 }
 
-/// Returns as many tasks as find room, and why not all of them do.
+/// Places as many tasks as fit. Also returns why the rest do not.
 fn place(
     state: &ClusterState,
     scratch: &mut Scratch<'_>,
@@ -269,7 +272,7 @@ fn stop(reason: String, tasks: Vec<TaskId>, at: Timestamp) -> Command {
     }
 }
 
-/// Nothing is left to start or stop: says what that means.
+/// Returns the status transition, if any, for a service with nothing left to start or stop.
 fn conclude(state: &ClusterState, pass: &Pass<'_>, outside: &impl Outside) -> Option<Command> {
     let service = pass.service;
     let id: ServiceId = service.id.clone();
@@ -299,7 +302,7 @@ fn conclude(state: &ClusterState, pass: &Pass<'_>, outside: &impl Outside) -> Op
     })
 }
 
-/// Refuses a start that was decided on an older snapshot and would now break the ceiling.
+/// Rejects a start that was decided on a stale snapshot and would now exceed the ceiling.
 pub(crate) fn check_ceiling(state: &ClusterState, tasks: &[NewTask]) -> Result<(), Rejection> {
     let Some((first, of)) = tasks
         .first()
@@ -332,7 +335,7 @@ pub(crate) fn check_ceiling(state: &ClusterState, tasks: &[NewTask]) -> Result<(
     }
 }
 
-/// Refuses a stop that was decided on an older snapshot and would now break the floor.
+/// Rejects a stop that was decided on a stale snapshot and would now violate the floor.
 pub(crate) fn check_floor(
     state: &ClusterState,
     tasks: &[TaskId],
@@ -354,7 +357,7 @@ pub(crate) fn check_floor(
     Ok(())
 }
 
-/// Returns floor and ceiling of a service: how many tasks must be healthy, how many may be wanted.
+/// Returns a service's floor (minimum healthy tasks) and ceiling (maximum tasks that are meant to run).
 #[must_use]
 pub fn floor_and_ceiling(desired: u32, configuration: DeploymentConfiguration) -> (usize, usize) {
     let floor = (desired * configuration.minimum_healthy_percent).div_ceil(100);

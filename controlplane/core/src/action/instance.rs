@@ -1,4 +1,4 @@
-//! Tells what happened to a container instance.
+//! Action log entries for container instances.
 
 use super::{Action, Kind, short};
 use crate::ClusterState;

@@ -1,7 +1,7 @@
-//! Tells why a task was started, and why not elsewhere.
+//! Explains why a task was started, and why other instances were ruled out.
 //!
-//! The scheduler's own filter is asked again, on the state just before the command. Tasks that one command starts together share the
-//! answer, so it costs what the placement cost.
+//! Reruns the scheduler's filter on the state just before the command. Tasks started together share one explanation, so
+//! it costs as much as the placement did.
 
 use std::collections::BTreeMap;
 
@@ -17,7 +17,7 @@ use crate::state::task::{DesiredStatus, Task};
 /// Explains the placements of one command.
 pub(super) struct Placements<'a> {
     before: &'a ClusterState,
-    /// By the group and the definition of the tasks.
+    /// Cached explanations, keyed by task group and task definition.
     reasons: BTreeMap<(&'a str, &'a TaskDefinitionId), String>,
 }
 
@@ -29,7 +29,7 @@ impl<'a> Placements<'a> {
         }
     }
 
-    /// Returns sentences about a new task, the first without its subject.
+    /// Explains a new task's placement. The caller supplies the subject of the first sentence.
     pub(super) fn explain(&mut self, task: &'a Task) -> String {
         if task.is_provisioning() {
             return format!(
@@ -68,7 +68,7 @@ impl<'a> Placements<'a> {
     }
 }
 
-/// Says what the service had when it started the task.
+/// Summarizes the service's existing tasks at the time it started this one.
 fn need(state: &ClusterState, service: &Service, new: &Task) -> String {
     let deployment = |task: &Task| task.service.as_ref().map(|of| of.deployment);
     let mut had: BTreeMap<&str, usize> = BTreeMap::new();
@@ -107,7 +107,7 @@ fn need(state: &ClusterState, service: &Service, new: &Task) -> String {
     )
 }
 
-/// Says how many instances had room, and for each reason which ones were ruled out.
+/// Reports how many instances had room, and groups the rejected ones by reason.
 fn choice(state: &ClusterState, task: &Task) -> Option<String> {
     let Nowhere(unfit) = unfit(state, task)?;
     let (all, cluster) = (
@@ -138,7 +138,7 @@ fn choice(state: &ClusterState, task: &Task) -> Option<String> {
             .or_insert((id, 0));
     }
     for (reason, (first, more)) in by_reason {
-        // ECS has only a code for this one.
+        // ECS has only a code for this reason, and no message.
         let reason = if *reason == Unfit::AgentDisconnected {
             crate::wording::NO_AGENT.to_owned()
         } else {

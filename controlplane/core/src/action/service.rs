@@ -1,11 +1,11 @@
-//! Tells what happened to a service, with the events that it has added.
+//! Action log entries for service changes and new service events.
 
 use super::{Action, Kind};
 use crate::state::service::{Service, ServiceStatus};
 use crate::wording;
 
 pub(super) fn changed(origin: &Action, old: Option<&Service>, new: &Service) -> Vec<Action> {
-    // A new service may take the name of a deleted one.
+    // A new service may reuse the name of a deleted one.
     let old = old.filter(|old| old.status != ServiceStatus::Inactive || new.status == old.status);
     let about = Action {
         cluster: Some(new.id.cluster.clone()),
@@ -14,7 +14,7 @@ pub(super) fn changed(origin: &Action, old: Option<&Service>, new: &Service) -> 
         ..origin.clone()
     };
     let steps = steps(old, new);
-    // The events of a command that scales or deploys say why it does, so they belong to that cause.
+    // Events from a scaling or deployment command explain that change, so they get the same kind.
     let kind = steps.first().map_or(Kind::Service, |(kind, _)| *kind);
     let known = old.and_then(|old| old.events.front());
     let added = new.events.iter().take_while(|event| Some(*event) != known);

@@ -1,4 +1,4 @@
-//! Tells the steps of a task after its placement: pull, start, checks and stop.
+//! Action log entries for a task after placement: pull, start, health checks and stop.
 
 use super::{Action, Kind};
 use crate::state::task::{HealthStatus, TargetHealth, Task};
@@ -14,7 +14,7 @@ pub(super) fn about(origin: &Action, task: &Task) -> Action {
     }
 }
 
-/// Returns the steps between two versions of a task, as sentences without their subject.
+/// Describes the changes between two versions of a task. The caller supplies each sentence's subject.
 pub(super) fn changed(old: &Task, new: &Task) -> Vec<(Kind, String)> {
     let mut steps = Vec::new();
     if old.container_instance != new.container_instance && !old.container_instance.is_unplaced() {

@@ -1,4 +1,4 @@
-//! Tells what alarms and schedules did where no task and no service shows it.
+//! Action log entries for alarm and schedule activity that is not visible on any task or service.
 
 use super::task::because;
 use super::{Action, Kind};

@@ -1,4 +1,4 @@
-//! Decides what `ctl why` tells: what a name means, how that thing is now, and which actions explain it.
+//! Logic for `ctl why`: resolves a name, summarizes the resource's state, and selects the actions that explain it.
 
 use std::collections::BTreeSet;
 use std::fmt;
@@ -12,10 +12,10 @@ use crate::id::{ClusterName, ContainerInstanceId, DeploymentId, ServiceId, Servi
 use crate::state::service::Service;
 use crate::{ClusterState, Timestamp, arn, wording};
 
-/// A shorter text is not taken for the beginning of an id.
+/// Minimum length of an ID prefix.
 const SHORTEST_ID: usize = 4;
 
-/// What can be explained.
+/// A resource that `ctl why` can explain.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum Subject {
     Service(ServiceName),
@@ -46,7 +46,7 @@ impl Subject {
         }
     }
 
-    /// Says how it is now.
+    /// Summarizes the resource's current state.
     #[must_use]
     pub fn summary(&self, state: &ClusterState, cluster: &ClusterName) -> String {
         let known = match self {
@@ -162,7 +162,7 @@ fn is_unchecked(state: &ClusterState, service: &Service) -> bool {
     })
 }
 
-/// Rewords the problem of a service for people. It is stored as the event of ECS, which scripts look for.
+/// Rewords a service's problem for display. The stored text is ECS's event message, which scripts match on.
 pub(crate) fn plain_problem(state: &ClusterState, problem: &str) -> String {
     let text = wording::event(problem);
     let named = text
@@ -175,7 +175,7 @@ pub(crate) fn plain_problem(state: &ClusterState, problem: &str) -> String {
     named.unwrap_or(text)
 }
 
-/// What a user has typed: a name, an id or its beginning, `task/ID`, or an ARN.
+/// A user-supplied resource reference: a name, an ID or ID prefix, `task/ID`, or an ARN.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Name {
     resource: Option<String>,
@@ -196,7 +196,7 @@ impl Name {
         }
     }
 
-    /// Returns everything in a cluster that it may mean.
+    /// Returns all matching resources in a cluster.
     #[must_use]
     pub fn in_state(&self, state: &ClusterState, cluster: &ClusterName) -> BTreeSet<Subject> {
         let services = state.services.keys().filter(|id| id.cluster == *cluster);
@@ -220,7 +220,7 @@ impl Name {
         found
     }
 
-    /// Returns everything in an action that it may mean.
+    /// Returns all matching resources that an action refers to.
     pub fn in_action(&self, action: &Action) -> impl Iterator<Item = Subject> {
         let subjects = [
             action.service.clone().map(Subject::Service),
@@ -247,7 +247,7 @@ impl Name {
     }
 }
 
-/// Selects actions: the newest `most` of those that match, or with `after` the oldest.
+/// A filter for actions. Selects the newest `most` matches, or the oldest if `after` is set.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Query {
     pub cluster: ClusterName,
@@ -256,7 +256,7 @@ pub struct Query {
     pub kind: Option<Kind>,
     pub deployment: Option<DeploymentId>,
     pub since: Timestamp,
-    /// Positions, both excluded.
+    /// `after` and `before` are exclusive bounds on the position.
     pub after: Option<u64>,
     pub before: Option<u64>,
 }
@@ -284,7 +284,7 @@ impl Query {
         }
     }
 
-    /// Returns a text that every matching action contains, so that a reader need not parse the others.
+    /// Returns a substring of every matching action, so that readers can skip the others without parsing them.
     #[must_use]
     pub fn text(&self) -> &str {
         self.name.as_ref().map_or("", |name| &name.text)
@@ -310,7 +310,8 @@ impl Query {
     }
 }
 
-/// Returns the queries for what has led to a subject's `own` actions. Of each answer, the actions of the newest command count.
+/// Returns queries for the causes of a subject's `own` actions. In each result, only the newest command's actions are
+/// relevant.
 #[must_use]
 pub fn causes(
     state: &ClusterState,
@@ -318,7 +319,7 @@ pub fn causes(
     cluster: &ClusterName,
     own: &[Action],
 ) -> Vec<Query> {
-    /// More actions of one kind than a command leaves for one subject.
+    /// Upper bound on the actions of one kind that a command produces for one subject.
     const OF_A_COMMAND: usize = 8;
     let (Some(first), Some(last)) = (own.first(), own.last()) else {
         return Vec::new();

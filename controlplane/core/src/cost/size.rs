@@ -1,20 +1,20 @@
-//! Proposes the size of a task from its peaks.
+//! Recommends a task size from peak usage.
 //!
-//! Use is known of whole tasks. So containers share the new reservation as they shared the old one, and the memory limit of a
-//! container is never lowered.
+//! Usage is only measured per task. The new reservation is therefore split among containers in the old proportions, and
+//! container memory limits are never lowered.
 
 use super::Amount;
 use crate::state::task_definition::TaskDefinition;
 
-/// The peak then lies at two thirds of the reservation, below the usual thresholds of scaling.
+/// Puts the peak at two thirds of the reservation, below typical scaling thresholds.
 const CPU_HEADROOM: f64 = 1.5;
 const MEMORY_HEADROOM: f64 = 1.25;
-/// Of CPU units and of MiB.
+/// Rounding granularity, for both CPU units and MiB.
 const STEP: u32 = 16;
-/// ECS's least `cpu` of a task.
+/// ECS's minimum task-level `cpu`.
 const LEAST_TASK_CPU: u32 = 128;
 
-/// Returns the definition with sizes that fit, unless they are within a fifth of those that it has.
+/// Returns a resized definition, or `None` if the new sizes are within 20% of the current ones.
 pub(super) fn propose(definition: &TaskDefinition, peak: Amount) -> Option<TaskDefinition> {
     let (old, mut sized) = (definition.reservation(), definition.clone());
     let content = &mut sized.content;
@@ -29,7 +29,7 @@ pub(super) fn propose(definition: &TaskDefinition, peak: Amount) -> Option<TaskD
         .iter()
         .any(|one| one == "FARGATE")
     {
-        // Its sizes are among these; the smallest that is enough stays.
+        // These candidates include all Fargate sizes. Keep the smallest valid one that is large enough.
         let sizes =
             (8..=14).flat_map(|power| (1..=240).map(move |halves| (1 << power, halves * 512)));
         sizes

@@ -1,4 +1,4 @@
-//! Looks for a host that could go while every task still finds a place with any one other host lost. The scheduler itself answers.
+//! Uses the scheduler to find a removable host: all tasks must still fit without it, even if any one other host fails.
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
@@ -11,10 +11,10 @@ use crate::scheduler::{Demand, Scratch};
 use crate::state::container_instance::{ContainerInstance, InstanceStatus};
 use crate::state::task::{DesiredStatus, Task};
 
-/// The work grows with the square of the hosts and more.
+/// The search is at least quadratic in the number of hosts.
 const MOST_HOSTS: usize = 200;
 
-/// Why no host can go.
+/// Why no host can be removed.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum NoSpare {
     #[error("the cluster needs two hosts to outlive the loss of one")]
@@ -31,10 +31,10 @@ pub enum NoSpare {
     },
 }
 
-/// Returns the dearest host that could go; of equal ones, the emptiest.
+/// Returns the most expensive removable host. Ties go to the least loaded.
 ///
 /// # Errors
-/// Says what keeps the first choice when none could.
+/// If no host is removable, returns the obstacle for the first candidate.
 pub fn spare<'a>(
     state: &'a ClusterState,
     cluster: &ClusterName,
@@ -45,7 +45,7 @@ pub fn spare<'a>(
         3..=MOST_HOSTS => {}
         _ => return Err(NoSpare::TooMany),
     }
-    // The worst loss first, so that a search that fails ends soon.
+    // Try the worst host failure first, so that an unsuccessful search ends early.
     all.sort_by_key(|host| Reverse((host.registered.memory_mib, host.reserved.memory_mib)));
     let mut candidates = all.clone();
     candidates.retain(|host| {
@@ -77,7 +77,7 @@ pub fn spare<'a>(
     Err(first_obstacle.unwrap_or(NoSpare::Volumes))
 }
 
-/// Places the tasks of some hosts on the others, the largest first, and returns a group that finds no place.
+/// Simulates moving the tasks of `gone` to other hosts, largest first. Returns a group that does not fit, if any.
 #[must_use]
 pub fn unplaced(state: &ClusterState, gone: &[&ContainerInstance]) -> Option<String> {
     let (mut without, mut kinds) = (state.clone(), BTreeMap::new());
@@ -110,9 +110,9 @@ pub fn unplaced(state: &ClusterState, gone: &[&ContainerInstance]) -> Option<Str
     })
 }
 
-/// Returns what a task needs elsewhere. Its volumes do not count: no number of hosts brings a lost one back.
+/// Returns a task's requirements on another host. Ignores volumes, because spare hosts cannot recover a lost volume.
 fn demand<'a>(state: &'a ClusterState, task: &'a Task) -> Option<Demand<'a>> {
-    // A daemon goes with its host.
+    // Daemon tasks are not moved to another host.
     if state
         .service_of(task)
         .is_some_and(|one| one.spec.settings.is_daemon())

@@ -17,7 +17,8 @@ fn default() -> ClusterName {
     ClusterName::new("default")
 }
 
-/// Hosts of 1024 units and 1024 MiB, each with its price and so many tasks of `web`, which reserve 128 units and 256 MiB.
+/// Builds a cluster from each host's price and number of `web` tasks. Hosts have 1024 CPU units and 1024 MiB, and tasks
+/// reserve 128 units and 256 MiB.
 fn cluster(hosts: &[(&str, usize)]) -> ClusterState {
     let mut state = ClusterState::default();
     apply(&mut state, json!({"CreateCluster": {"cluster": "default"}}));

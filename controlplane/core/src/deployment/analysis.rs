@@ -1,7 +1,7 @@
-//! Whether a new revision answers worse than the old one, by what load balancers have counted for both.
+//! Detects regressions in a new revision by comparing its load balancer counters with the old revision's.
 //!
-//! It is worse when the difference is large enough to matter and too large to be chance: docs/design/0021. Both are compared over
-//! the same minutes, so a database that is slow for both blames neither.
+//! A difference must be both large enough to matter and statistically significant. See docs/design/0021. Both revisions
+//! are measured over the same period, so a shared cause such as a slow database counts against neither.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::fmt;
@@ -15,40 +15,40 @@ use crate::state::service::TrafficAnalysis;
 const SLOT: Duration = Duration::from_secs(15);
 /// Five minutes.
 const MOST_SLOTS: usize = 20;
-/// Of each revision, before anything is said.
+/// Minimum requests per revision for a verdict.
 const FEWEST_REQUESTS: u64 = 30;
 const FEWEST_ERRORS: u64 = 5;
-/// An old revision that gets few requests or none any more is judged by up to so many of its last ones.
+/// If the old revision now gets little or no traffic, up to this many of its earlier requests form the baseline.
 const BASELINE_REQUESTS: u64 = 1000;
-/// The logarithm of a likelihood ratio that equal revisions reach in about one of 250,000 comparisons.
+/// Log-likelihood ratio threshold. Identical revisions reach it in about one of 250,000 comparisons.
 const SIGNIFICANT: f64 = 10.0;
-/// Slow answers come in bursts, and first of all from cold caches: a few seconds prove nothing.
+/// Minimum observation time for a latency verdict. Slow responses come in bursts, especially while caches are cold.
 const SHORTEST_FOR_LATENCY: Duration = Duration::from_secs(15);
-/// Nobody notices less, whatever the ratio.
+/// Smaller latency increases are ignored, regardless of the ratio.
 const NOTICEABLE_MICROSECONDS: u64 = 5_000;
 const DEFAULT_ERROR_PERMILLE: u32 = 10;
-/// More than the step from one bucket of the load balancers to the next, and less than two steps.
+/// Between one and two steps of the load balancers' histogram buckets.
 const DEFAULT_LATENCY_PERCENT: u32 = 180;
 
-/// Requests that the tasks of one deployment got.
+/// Response statistics for one deployment's tasks.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Answers {
     pub requests: u64,
-    /// Answered with 5xx, or not at all.
+    /// Requests that got a 5xx response or no response.
     pub errors: u64,
-    /// How many answers took from so many microseconds up to so many.
+    /// Latency histogram, keyed by each bucket's lower and upper bound in microseconds.
     pub latencies: BTreeMap<(u64, u64), u64>,
 }
 
-/// The last minutes in which a deployment got requests.
+/// A sliding window over the last minutes in which a deployment received requests.
 #[derive(Debug, Clone, Default)]
 pub struct Window {
-    /// With the time of their first report, newest first.
+    /// Newest first, each with the time of its first report.
     slots: VecDeque<(Timestamp, Answers)>,
     newest: Timestamp,
 }
 
-/// How one revision answered.
+/// Summary of one revision's responses.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Summary {
     pub requests: u64,
@@ -56,7 +56,7 @@ pub struct Summary {
     pub p95_microseconds: u64,
 }
 
-/// What a comparison comes to.
+/// The outcome of a comparison.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Verdict {
     TooFewRequests,
@@ -66,14 +66,14 @@ pub enum Verdict {
 }
 
 impl Verdict {
-    /// Returns whether it speaks against the new revision.
+    /// Returns whether the new revision is a regression.
     #[must_use]
     pub fn is_worse(self) -> bool {
         matches!(self, Self::MoreErrors | Self::Slower)
     }
 }
 
-/// Two revisions side by side.
+/// A comparison of the new and old revisions.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Comparison {
     pub new: Summary,
@@ -82,7 +82,7 @@ pub struct Comparison {
 }
 
 impl Window {
-    /// Adds what was counted since the last report.
+    /// Adds the counts since the last report.
     pub fn add(&mut self, answers: &Answers, now: Timestamp) {
         if answers.requests == 0 {
             return;
@@ -141,7 +141,7 @@ fn is_slower(new: &Answers, old: &Answers, analysis: TrafficAnalysis) -> bool {
     let percent = u64::from(analysis.latency_percent.unwrap_or(DEFAULT_LATENCY_PERCENT));
     let usual = old.p95();
     let limit = (usual.saturating_mul(percent) / 100).max(usual + NOTICEABLE_MICROSECONDS);
-    // A revision that answered nothing has no time to compare with.
+    // If the old revision sent no responses, there is no baseline latency.
     usual > 0 && new.p95() >= limit && new.slower_than(usual).exceeds(old.slower_than(usual))
 }
 
@@ -154,7 +154,7 @@ impl Answers {
         }
     }
 
-    /// Takes the answers of a bucket as spread evenly over it.
+    /// Estimates the 95th percentile, assuming a uniform distribution within each bucket.
     fn p95(&self) -> u64 {
         let mut rank = (self.latencies.values().sum::<u64>() * 95).div_ceil(100);
         for (&(from, to), &count) in &self.latencies {
@@ -194,7 +194,7 @@ impl Rate {
         self.count as f64 / self.of.max(1) as f64
     }
 
-    /// The G-test: whether two rates explain the counts much better than one for both.
+    /// Returns whether this rate is significantly higher than `other`, using a G-test.
     fn exceeds(self, other: Self) -> bool {
         let both = Self {
             count: self.count + other.count,
@@ -214,7 +214,7 @@ impl Rate {
     }
 }
 
-/// The rest of a sentence about the new revision.
+/// Completes a sentence whose subject is the new revision.
 impl fmt::Display for Comparison {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Self { new, old, verdict } = self;

@@ -1,12 +1,12 @@
-//! When a deployment counts as failed: "How the Amazon ECS deployment circuit breaker detects failures".
+//! Deployment circuit breaker. See "How the Amazon ECS deployment circuit breaker detects failures".
 
 use crate::state::service::{CircuitBreaker, Service, ThresholdType};
 
-/// ECS's bounds of the number of failed tasks, however few or many shall run.
+/// ECS's bounds on the failure threshold, regardless of the desired count.
 const FEWEST: u32 = 3;
 const MOST: u32 = 200;
 
-/// Returns whether so many tasks of the newest deployment have failed that it is given up.
+/// Returns whether the newest deployment has reached its failure threshold.
 pub(crate) fn is_open(service: &Service) -> bool {
     let breaker = service.spec.deployment_configuration.circuit_breaker;
     let enabled = breaker.filter(|breaker| {
@@ -19,7 +19,7 @@ pub(crate) fn is_open(service: &Service) -> bool {
         })
 }
 
-/// Returns how many tasks have to fail.
+/// Returns the number of failed tasks that trips the breaker.
 #[must_use]
 pub fn threshold(breaker: CircuitBreaker, desired_count: u32) -> u32 {
     let (kind, value) = breaker

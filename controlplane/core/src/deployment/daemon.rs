@@ -1,11 +1,11 @@
-//! One look at a daemon: one task on each of its instances, and none elsewhere.
+//! Reconciles a daemon: one task on each matching instance, and none elsewhere.
 //!
 //! ```text
-//! start   on each instance that has no task of it, not even one that is stopping
-//! stop    unhealthy tasks; old ones, as far as the floor lets; on a draining instance, after all other tasks there
+//! start   on each instance that has none of the daemon's tasks, not even a stopping one
+//! stop    unhealthy tasks; old tasks, down to the floor; tasks on a draining instance, after all others there
 //! ```
 //!
-//! An instance whose agent is silent keeps its task and is not counted: no other instance can stand in for it.
+//! An instance whose agent is disconnected keeps its task and is not counted, because no other instance can replace it.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -22,10 +22,11 @@ use crate::volumes::writers;
 use crate::wording::SCALING_ACTIVITY;
 use crate::{Command, Timestamp};
 
-/// The pause after failed starts holds for all instances, so one bad instance must not make it as long as a replica's.
+/// Caps the backoff after failed starts. It is lower than for replica services, because one bad instance delays all the
+/// others.
 const LONGEST_PAUSE: Duration = Duration::from_secs(30);
 
-/// Returns what a daemon has to do now.
+/// Runs one reconciliation pass over a daemon.
 pub(super) fn advance(
     scratch: &mut Scratch<'_>,
     pass: &Pass<'_>,
@@ -45,7 +46,7 @@ pub(super) fn advance(
     if count == pass.service.spec.desired_count {
         look.replace_old(scratch);
     } else {
-        // The floor of this pass is out of date. Starts follow at once, before replicas take the room.
+        // This pass's floor is stale. Still start tasks immediately, before replica services take the capacity.
         let service = pass.service.id.clone();
         look.commands
             .push(Command::SetDaemonCount { service, count });
@@ -61,11 +62,11 @@ struct Look<'p, 'a> {
     pass: &'p Pass<'a>,
     reach: &'p Reach<'a>,
     commands: Vec<Command>,
-    /// By the reason that they are given.
+    /// Tasks to stop, grouped by stop reason.
     stops: BTreeMap<String, Vec<TaskId>>,
     problem: Option<String>,
     rest: Rest,
-    /// Whether its rollout is not over, although all its instances may be as they shall be.
+    /// Whether the rollout must stay in progress even if all counted instances are up to date.
     waits: bool,
 }
 
@@ -101,7 +102,7 @@ impl Look<'_, '_> {
             definition.reservation(),
         );
         let occupied = kind.occupied(state, &service.id.cluster);
-        // An older revision may ask for more than the newest one, which has chosen the instances.
+        // The instances were selected for the newest revision, but an older one may have stricter requirements.
         let required = service.requirements(deployment.id, definition);
         let can_run = |instance: &ContainerInstance| {
             required.iter().all(|one| one.met_by(instance))
@@ -152,7 +153,7 @@ impl Look<'_, '_> {
             return;
         }
         let needed = definition.reservation();
-        // An old task that is not checked yet may be doing its work; a new one has to prove that it does.
+        // An old task with pending health is assumed to be serving. A new task must be healthy first.
         let serves = |one: &Member<'_>| {
             one.healthy() || (!one.newest && one.runs() && one.fitness == Fitness::Pending)
         };
@@ -174,7 +175,7 @@ impl Look<'_, '_> {
                 continue;
             }
             let instance = &pass.state.container_instances[&member.task.container_instance];
-            // The old task stays where the new one would not fit.
+            // Keep the old task if the new one would not fit.
             if let Err(unfit) = scratch.fits_in_place(instance, &member.task.reserved, &needed) {
                 self.lacks_room(&instance.id, unfit);
                 continue;
@@ -185,7 +186,7 @@ impl Look<'_, '_> {
         }
     }
 
-    /// Returns when the newest tasks of a rollout have run for their bake time. A first deployment and a rollback have none.
+    /// Returns when the bake time of a rollout's newest tasks ends. First deployments and rollbacks have no bake time.
     fn baked_at(&self) -> Option<Timestamp> {
         let service = self.pass.service;
         let minutes = service.spec.settings.managed_daemon()?.bake_minutes;
@@ -209,7 +210,7 @@ impl Look<'_, '_> {
         }
     }
 
-    /// Looks at the tasks on instances that are not counted.
+    /// Handles tasks on instances that the daemon does not count.
     fn stop_elsewhere(&mut self) {
         let Pass { state, service, .. } = *self.pass;
         let settled = self.pass.settled();
@@ -238,7 +239,7 @@ impl Look<'_, '_> {
             } else if self.is_last(instance) {
                 self.stop(task, "The container instance has been drained");
             } else {
-                // The end of other services' tasks does not wake this one.
+                // Keep polling: this service is not woken when other services' tasks stop.
                 self.rest = Rest::No;
                 if is_old && settled {
                     let id = &instance.id;
@@ -248,7 +249,8 @@ impl Look<'_, '_> {
         }
     }
 
-    /// Returns whether all tasks have stopped that go before this daemon. Only a managed one waits for standalone tasks.
+    /// Returns whether all tasks that must stop before this daemon have stopped. Only managed daemons wait for
+    /// standalone tasks.
     fn is_last(&self, instance: &ContainerInstance) -> bool {
         let Pass { state, service, .. } = *self.pass;
         let own = &service.spec.settings.scheduling;
@@ -260,7 +262,7 @@ impl Look<'_, '_> {
             })
     }
 
-    /// Gives back the instances that it has drained, where it is healthy again or no longer needed.
+    /// Ends the drains that this daemon caused, on instances where it is healthy again or no longer needed.
     fn end_drains(&mut self) {
         let Pass {
             state,
@@ -291,7 +293,7 @@ impl Look<'_, '_> {
         self.pass.service.primary().rollout_state == RolloutState::Failed
     }
 
-    /// Returns whether that time is still to come, and has the service looked at then.
+    /// Returns whether `time` is in the future, and if so schedules a pass for then.
     fn sleeps_until(&mut self, time: Option<Timestamp>) -> bool {
         let time = time.filter(|time| self.pass.now < *time);
         self.rest = self.rest.at_most_until(time);
@@ -306,7 +308,7 @@ impl Look<'_, '_> {
     }
 
     fn lacks_room(&mut self, instance: &ContainerInstanceId, unfit: Unfit) {
-        // Others may make room.
+        // Keep polling: other services may free capacity.
         self.rest = Rest::No;
         self.problem.get_or_insert_with(|| {
             format!("was unable to place a task because (container-instance {instance}) {unfit}.")

@@ -2,7 +2,7 @@ use proptest::prelude::*;
 
 use super::*;
 
-/// Requests a second, errors of a thousand, and the usual time of an answer in microseconds.
+/// Requests per second, errors per thousand requests, and typical latency in microseconds.
 type Revision = (u64, u64, u64);
 
 fn second((requests, errors, usual): Revision, seed: &mut u64) -> Answers {
@@ -22,7 +22,7 @@ fn second((requests, errors, usual): Revision, seed: &mut u64) -> Answers {
     answers
 }
 
-/// Compares once a second, after a minute in which the old revision was well. Returns the first bad verdict.
+/// Compares once a second, after a minute of healthy baseline traffic. Returns the first bad verdict.
 fn watch(
     new: Revision,
     old: Revision,
