@@ -1,7 +1,7 @@
-//! Reads configuration: TOML files and single values, each error naming its file or key.
+//! Parses TOML configuration files and individual values. Each error names its file or key.
 //!
-//! Every role and the context file go through here, so that a bad value looks the same everywhere
-//! and ends with exit code 64 before anything is bound.
+//! All roles and the context file use this module, so invalid values are reported consistently, with exit code 64,
+//! before any socket is bound.
 
 use std::error::Error;
 use std::io;
@@ -48,7 +48,7 @@ pub(crate) enum ConfigError {
     },
     #[error(transparent)]
     Agent(roadstead_agent::ConfigError),
-    /// A value that is fine by itself, and not on this host.
+    /// A well-formed value that cannot be used on this host.
     #[error(transparent)]
     Host(anyhow::Error),
     #[error(transparent)]
@@ -79,10 +79,10 @@ pub(crate) fn read_file<T: DeserializeOwned>(path: &Path) -> Result<T, ConfigErr
     })
 }
 
-/// Reads a TOML file that may be absent; every key is then as if it were not given.
+/// Reads a TOML file, or returns the defaults if it does not exist.
 ///
 /// # Errors
-/// As [`read_file`], but for the absence.
+/// As [`read_file`], except for a missing file.
 pub(crate) fn read_file_if_any<T: DeserializeOwned + Default>(
     path: &Path,
 ) -> Result<T, ConfigError> {
@@ -94,8 +94,7 @@ pub(crate) fn read_file_if_any<T: DeserializeOwned + Default>(
     }
 }
 
-/// Returns the settings of a role: those of the file, if one is named, and key by key over them
-/// those of the environment and the flags.
+/// Returns a role's settings: the optional file, overridden key by key by the environment and flags in `over`.
 ///
 /// # Errors
 /// As [`read_file`].
@@ -103,7 +102,7 @@ pub(crate) fn layered<T>(file: Option<&Path>, over: T) -> Result<T, ConfigError>
 where
     T: Serialize + DeserializeOwned,
 {
-    // Through tables, so that a key added later cannot be forgotten here.
+    // Merge as TOML tables, so that new keys are covered automatically.
     let layers = |cause: Box<dyn Error + Send + Sync>| ConfigError::Layers { cause };
     let mut keys = match file {
         Some(path) => toml::Table::try_from(read_file::<T>(path)?).map_err(|e| layers(e.into()))?,
@@ -114,10 +113,10 @@ where
         .map_err(|e: toml::de::Error| layers(e.into()))
 }
 
-/// Writes a TOML file as a whole: a reader sees the old one or the new one, also after a power cut.
+/// Writes a TOML file atomically and durably.
 ///
 /// # Errors
-/// Fails when the folder or the file cannot be written.
+/// Fails if the directory or the file cannot be written.
 pub(crate) fn write_file<T: Serialize>(path: &Path, value: &T) -> Result<(), ConfigError> {
     let text = toml::to_string(value).map_err(|cause| ConfigError::Encode {
         path: path.to_owned(),
@@ -129,10 +128,10 @@ pub(crate) fn write_file<T: Serialize>(path: &Path, value: &T) -> Result<(), Con
     })
 }
 
-/// Reads one value written as text.
+/// Parses a single value.
 ///
 /// # Errors
-/// Fails with the name of the key and the value.
+/// Returns an error that names the key and the value.
 pub(crate) fn parse<T>(key: &'static str, text: &str) -> Result<T, ConfigError>
 where
     T: FromStr,
@@ -145,7 +144,7 @@ where
     })
 }
 
-/// Reads a duration written as text, such as `30s`; a number alone is seconds.
+/// Parses a duration such as `30s`. A bare number is seconds.
 ///
 /// # Errors
 /// As [`parse`].
@@ -160,7 +159,7 @@ pub(crate) fn duration(key: &'static str, text: &str) -> Result<Duration, Config
     })
 }
 
-/// Reads a share of a disk: `25%`, or the number alone.
+/// Parses a percentage such as `25%` or `25`.
 ///
 /// # Errors
 /// As [`parse`].
@@ -175,10 +174,10 @@ pub(crate) fn percent(key: &'static str, text: &str) -> Result<u8, ConfigError> 
         })
 }
 
-/// Reads the seconds of a flag: `30`, or a duration such as `30s`.
+/// Parses a flag in seconds: `30`, or a duration such as `30s`.
 ///
 /// # Errors
-/// Says what is expected.
+/// Returns a description of the expected format.
 pub(crate) fn seconds(text: &str) -> Result<i32, String> {
     let plain = text.parse().ok();
     let seconds = plain.or_else(|| whole_seconds("seconds", text).ok());

@@ -1,7 +1,7 @@
-//! One command's way to the control plane: connect, call with a deadline, follow the leader.
+//! A command's connection to the control plane, with deadlines and leader redirection.
 //!
-//! A call is tried again only after UNAVAILABLE from a server, which says that nothing was done. A
-//! connection that breaks in mid-call is reported: the request may have been carried out.
+//! A write is retried only after a server returns UNAVAILABLE, which guarantees that it had no effect. If the
+//! connection breaks during a write, the error is reported, because the request may have been applied.
 
 mod attempts;
 #[cfg(test)]
@@ -23,19 +23,19 @@ use crate::error::Error;
 use crate::output::{self, Format};
 use attempts::{Attempts, CallKind};
 
-/// A page of a hundred task definitions of 64 KiB, or a report of tens of thousands of targets.
+/// Large enough for a page of 100 task definitions of 64 KiB each, or a report of tens of thousands of targets.
 pub(crate) const MOST_BYTES: usize = 64 * 1024 * 1024;
 
-/// Long enough for an election, short enough for a person who waits.
+/// Long enough for a leader election, but short enough for interactive use.
 pub(crate) const PATIENCE: Duration = Duration::from_secs(15);
 
-/// What a client command needs: whom to ask, about which cluster, and how to answer.
+/// The control plane, cluster and output format of a client command.
 #[derive(Debug)]
 pub(crate) struct Connection {
     pub(crate) control_plane: ControlPlane,
     pub(crate) cluster: Option<String>,
     pub(crate) format: Format,
-    /// The host of the first server that it knows, if that is another one.
+    /// The host of the first endpoint, unless that is a local socket.
     pub(crate) host: Option<String>,
 }
 
@@ -49,7 +49,7 @@ impl Connection {
         }
     }
 
-    /// Returns a way to the control plane of `context`; nothing is connected yet.
+    /// Creates a lazy connection to the control plane of `context`.
     pub(crate) fn new(context: Context, format: Format) -> Self {
         let first = context.endpoints.first();
         Self {
@@ -60,7 +60,7 @@ impl Connection {
         }
     }
 
-    /// Returns the same way for another cluster.
+    /// Returns a copy that targets another cluster.
     pub(crate) fn to_cluster(&self, cluster: Option<String>) -> Self {
         Self {
             control_plane: self.control_plane.clone(),
@@ -128,7 +128,7 @@ impl Connection {
         }
     }
 
-    /// The cluster is often one that nobody typed: it comes from the context.
+    /// Adds the cluster's name to a not-found error, because the name often comes implicitly from the context.
     fn with_cluster(&self, error: Error) -> Error {
         let unknown = matches!(&error, Error::Refused { exception, .. } if exception == "ClusterNotFoundException");
         if unknown {
@@ -137,7 +137,7 @@ impl Connection {
         error
     }
 
-    /// Writes the answer in the form that was asked for.
+    /// Prints a response in the selected output format.
     pub(crate) fn show<T: Serialize>(
         &self,
         message: &T,
@@ -165,7 +165,7 @@ impl Connection {
     }
 }
 
-/// Whether asking again would get the same answer.
+/// Returns whether a retry would fail in the same way.
 pub(crate) fn is_final(status: &Status) -> bool {
     match status.code() {
         Code::InvalidArgument

@@ -1,8 +1,7 @@
-//! Which control plane and which cluster a client command goes to.
+//! Selects the control plane and cluster for a client command.
 //!
-//! The context file comes first, the environment overrides it, flags override both. Without any of
-//! them, the commands go to the control plane that `ctl dev` starts.
-//! A region has a context file of its own, in the folder `regions` beside the usual one.
+//! Flags override environment variables, which override the context file. The default is the control plane that `ctl
+//! dev` starts. Each region has its own context file, in the `regions` directory next to the default file.
 
 use std::path::{Path, PathBuf};
 
@@ -13,7 +12,7 @@ use crate::args::Globals;
 use crate::config::{self, ConfigError};
 use crate::daemon::dev;
 
-/// What the environment says, read once.
+/// A snapshot of the relevant environment variables.
 #[derive(Debug, Default, Clone)]
 pub(crate) struct Environment {
     /// `ROADSTEAD_ENDPOINT`, separated by commas.
@@ -24,7 +23,7 @@ pub(crate) struct Environment {
     context: Option<PathBuf>,
     /// `HOME`
     home: Option<PathBuf>,
-    /// The region whose context file counts.
+    /// The region whose context file is used.
     region: Option<String>,
 }
 
@@ -43,7 +42,7 @@ impl Environment {
         }
     }
 
-    /// Returns it for a command that names a region. Endpoints in a variable must not lead that command to another one.
+    /// Selects a region. Ignores `ROADSTEAD_ENDPOINT`, which could send the command to a different region.
     pub(crate) fn in_region(&self, region: &str) -> Self {
         Self {
             endpoints: Vec::new(),
@@ -53,7 +52,7 @@ impl Environment {
     }
 }
 
-/// The context file, as written.
+/// The raw contents of a context file.
 #[derive(Debug, Default, Clone, PartialEq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub(crate) struct ContextFile {
@@ -65,7 +64,7 @@ pub(crate) struct ContextFile {
 }
 
 impl ContextFile {
-    /// Returns this file's values with the other's where it has some.
+    /// Overrides these values with those that are set in `other`.
     pub(crate) fn overlaid(self, other: Self) -> Self {
         Self {
             endpoints: if other.endpoints.is_empty() {
@@ -83,18 +82,18 @@ impl ContextFile {
 pub(crate) struct Context {
     /// Never empty.
     pub(crate) endpoints: Vec<Endpoint>,
-    /// What servers on other hosts ask for.
+    /// Client credentials, required by remote servers.
     pub(crate) credentials: Option<Credentials>,
     pub(crate) cluster: Option<String>,
 }
 
-/// Returns where the certificate for the control plane of a context file is kept.
+/// Returns the directory that holds a context file's client certificate.
 pub(crate) fn credentials_directory(file: &Path) -> PathBuf {
-    // Two contexts may lie in one folder.
+    // Named after the file, because several contexts can share a directory.
     file.with_extension("tls")
 }
 
-/// Returns what the environment and the flags say, flags before environment.
+/// Returns the settings from the environment, overridden by the flags.
 pub(crate) fn given(globals: &Globals, environment: &Environment) -> ContextFile {
     let environment = ContextFile {
         endpoints: environment.endpoints.clone(),
@@ -103,7 +102,7 @@ pub(crate) fn given(globals: &Globals, environment: &Environment) -> ContextFile
     environment.overlaid(flags(globals))
 }
 
-/// Returns what the flags alone say.
+/// Returns the settings from the flags only.
 pub(crate) fn flags(globals: &Globals) -> ContextFile {
     ContextFile {
         endpoints: globals.endpoints.clone(),
@@ -111,10 +110,10 @@ pub(crate) fn flags(globals: &Globals) -> ContextFile {
     }
 }
 
-/// Returns the path of the context file, and whether it was asked for by name.
+/// Returns the path of the context file, and whether it was selected explicitly.
 ///
 /// # Errors
-/// Fails when there is neither `ROADSTEAD_CONTEXT` nor a home directory, or the name of the region is none.
+/// Fails if neither `ROADSTEAD_CONTEXT` nor `HOME` is set, or the region name is invalid.
 pub(crate) fn file_path(environment: &Environment) -> Result<(PathBuf, bool), ConfigError> {
     let Some(region) = &environment.region else {
         return usual_path(environment);
@@ -156,10 +155,10 @@ fn usual_path(environment: &Environment) -> Result<(PathBuf, bool), ConfigError>
     }
 }
 
-/// Finds the context of a client command.
+/// Loads the context of a client command.
 ///
 /// # Errors
-/// Fails when a context file that was asked for is absent, a file is no valid TOML, or a value is wrong.
+/// Fails if an explicitly selected context file is missing, or a file or value is invalid.
 pub(crate) fn find(globals: &Globals, environment: &Environment) -> Result<Context, ConfigError> {
     if let Some(region) = &environment.region {
         let file: ContextFile = config::read_file_if_any(&file_path(environment)?.0)?;
@@ -178,7 +177,7 @@ pub(crate) fn find(globals: &Globals, environment: &Environment) -> Result<Conte
             };
             (file, Credentials::load(&credentials_directory(&path))?)
         }
-        // A system service has no home: flags and environment are then all there is.
+        // A system service has no home directory, so only flags and environment variables apply.
         Err(_) => (ContextFile::default(), None),
     };
     let context = resolve(file.overlaid(given(globals, environment)))?;
@@ -188,10 +187,10 @@ pub(crate) fn find(globals: &Globals, environment: &Environment) -> Result<Conte
     })
 }
 
-/// Checks every value.
+/// Validates the settings and applies defaults.
 ///
 /// # Errors
-/// Fails with the key of the value that is wrong.
+/// Returns an error that names the invalid key.
 pub(crate) fn resolve(raw: ContextFile) -> Result<Context, ConfigError> {
     let mut endpoints = endpoints(&raw.endpoints)?;
     if endpoints.is_empty() {
@@ -204,10 +203,10 @@ pub(crate) fn resolve(raw: ContextFile) -> Result<Context, ConfigError> {
     })
 }
 
-/// Reads a list of endpoints.
+/// Parses a list of endpoints.
 ///
 /// # Errors
-/// Fails with the endpoint that is wrong.
+/// Returns an error that names the invalid endpoint.
 pub(crate) fn endpoints(texts: &[String]) -> Result<Vec<Endpoint>, ConfigError> {
     texts
         .iter()

@@ -1,8 +1,8 @@
-//! The composition roots: each file turns settings into a role's configuration and runs the role.
+//! The composition roots: each submodule turns settings into a role's configuration and runs the role.
 //!
-//! Settings are read as written (file, then environment, then flags), resolved and checked before
-//! anything is bound, and handed to the role by value. No role's logic lives here.
-//! `maintenance` and `program` are about the process of any role; `restore` and `recover` make a server's data directory.
+//! Settings are layered (file, then environment, then flags), validated before any socket is bound, and passed to the
+//! role by value. No role logic lives here. `maintenance` and `program` manage the process of any role. `restore` and
+//! `recover` prepare a server's data directory.
 
 mod address;
 pub(crate) mod agent;
@@ -27,7 +27,7 @@ use std::process::ExitCode;
 use crate::config::ConfigError;
 use crate::error::Error;
 
-/// A shell's code for a command that is not there.
+/// The shell's exit code for "command not found".
 const NOT_FOUND: u8 = 127;
 
 /// Runs the log writer of one container until the container ends.
@@ -38,7 +38,7 @@ pub(crate) fn container_logger(directory: &Path) -> Result<(), Error> {
     roadstead_agent::container_logger(directory).map_err(|error| anyhow::Error::from(error).into())
 }
 
-/// Is the first process of a container; ends as the command does.
+/// Runs as a container's init process, and returns the command's exit code.
 pub(crate) fn container_init(command: &[OsString]) -> ExitCode {
     match roadstead_agent::container_init(command) {
         Ok(code) => ExitCode::from(u8::try_from(code).unwrap_or(u8::MAX)),
@@ -50,10 +50,10 @@ pub(crate) fn container_init(command: &[OsString]) -> ExitCode {
     }
 }
 
-/// Becomes the OCI runtime, which gives a container its secrets.
+/// Runs as the OCI runtime wrapper that injects a container's secrets. Does not return on success.
 ///
 /// # Errors
-/// Fails when it cannot be run.
+/// Fails if the runtime cannot be executed.
 pub(crate) fn oci_runtime(line: &[OsString]) -> Result<(), Error> {
     let became = roadstead_agent::oci_runtime(line);
     became
@@ -61,7 +61,7 @@ pub(crate) fn oci_runtime(line: &[OsString]) -> Result<(), Error> {
         .map_err(|error| anyhow::Error::from(error).into())
 }
 
-/// Roles hand paths to other processes, whose working directory is another.
+/// Makes a path absolute, because roles pass paths to processes with a different working directory.
 fn absolute(key: &'static str, path: &Path) -> Result<PathBuf, ConfigError> {
     std::path::absolute(path).map_err(|cause| ConfigError::Value {
         key,

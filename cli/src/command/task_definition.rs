@@ -136,7 +136,7 @@ pub(super) async fn register(
         .await
 }
 
-/// Returns one revision with its tags; a family alone stands for its newest active one.
+/// Returns one revision with its tags. A bare family name selects the newest active revision.
 pub(super) async fn describe(
     connection: &Connection,
     task_definition: &str,
@@ -150,7 +150,7 @@ pub(super) async fn describe(
         .await
 }
 
-/// Returns the ARNs of all revisions that the filters let through.
+/// Returns the ARNs of all revisions that match the filters.
 pub(super) async fn list(
     connection: &Connection,
     family: Option<String>,

@@ -1,6 +1,7 @@
-//! `ctl top`: what tasks and container instances use now. `ctl load-balancer top` does the same for load balancers.
+//! `ctl top`: current resource usage of tasks and container instances. For load balancers, see `ctl load-balancer top`.
 //!
-//! `rates` makes rates of two looks at the counters, `page` makes text of rates, both of them pure. Here is the thin loop.
+//! `rates` computes rates from two counter samples, and `page` renders them. Both are pure. This module is the polling
+//! loop.
 
 mod page;
 mod rates;
@@ -17,7 +18,7 @@ use crate::connection::Connection;
 use crate::error::Error;
 use crate::output::{self, Format};
 
-/// Processors count in hundredths of a second.
+/// CPU time has a resolution of a hundredth of a second.
 const SHORTEST_INTERVAL: Duration = Duration::from_secs(1);
 
 #[derive(Debug, Subcommand)]
@@ -54,10 +55,10 @@ pub(crate) struct Looking {
     once: bool,
 }
 
-/// Shows usage until the user ends it, or once.
+/// Shows usage until interrupted, or once.
 ///
 /// # Errors
-/// Fails when the control plane stays away, or standard output is closed.
+/// Fails if the control plane remains unreachable or standard output is closed.
 pub(super) async fn run(command: Command, connection: &Connection) -> Result<(), Error> {
     let (Command::Tasks { looking, .. } | Command::Instances { looking }) = &command;
     let interval = config::duration("interval", &looking.interval)?;

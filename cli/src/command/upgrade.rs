@@ -1,7 +1,7 @@
-//! `ctl upgrade`: one role after the other runs a new program on trial, and keeps it when it is well.
+//! `ctl upgrade`: upgrades roles one at a time. Each runs the new binary on trial, and keeps it if healthy.
 //!
-//! Nothing depends on this command staying alive: a role whose trial nobody keeps goes back by itself, and a second run leaves out those
-//! that have the program already.
+//! The command is safe to interrupt. A role rolls back automatically if its trial is not confirmed, and a second run
+//! skips roles that are already upgraded.
 
 mod binaries;
 mod order;
@@ -27,10 +27,10 @@ use binaries::Binary;
 use order::{has, plan, why_it_stays};
 
 const PART: u64 = 1 << 20;
-/// A role goes back by itself so long after this command would have given it up.
+/// How long after this command's own timeout a role rolls back automatically.
 const MARGIN: Duration = Duration::from_secs(15);
 const BETWEEN_LOOKS: Duration = Duration::from_secs(2);
-/// After a restart or an election, as an upgrade that has gone back leaves them, roles need a moment to find the leader.
+/// Time for roles to find the leader after a restart or election, as after a rolled-back upgrade.
 const TIME_TO_RECONNECT: Duration = Duration::from_secs(15);
 
 #[derive(Debug, clap::Args)]
@@ -113,7 +113,8 @@ pub(super) async fn run(connection: &Connection, upgrade: Upgrade) -> Result<(),
     })
 }
 
-/// Looks at all roles, and at their programs if all are well. On a slow host the first digest takes longer than one look.
+/// Inspects all roles, and also their binaries if all are healthy. On a slow host, computing the first digest can take
+/// more than one poll.
 async fn inspect(connection: &Connection, patience: Duration) -> Result<Vec<RoleReport>, Error> {
     let limit = patience.min(TIME_TO_RECONNECT);
     let roles = inspect_until_well(connection, InspectHostsRequest::default(), limit).await?;
@@ -127,7 +128,7 @@ async fn inspect(connection: &Connection, patience: Duration) -> Result<Vec<Role
     inspect_until_well(connection, request, patience).await
 }
 
-/// Returns the first look that finds all roles well, or the last one within `limit`.
+/// Polls until all roles are healthy or `limit` expires, and returns the last result.
 async fn inspect_until_well(
     connection: &Connection,
     request: InspectHostsRequest,
@@ -159,12 +160,13 @@ impl Run<'_> {
                     .find_map(hosts::trouble),
             )
         };
-        // The last role may have been well only by itself. If it was the leader, this one takes no orders before it has found the new one.
+        // Only the previous role's own health was checked. If it was the leader, this role accepts no commands until it
+        // finds the new one.
         hosts::until_well(self.patience, Duration::ZERO, all).await?;
         self.send(role, binary)
             .await
             .map_err(|error| roadstead_client::with_causes(&error))?;
-        // Sending takes a while, and a second server must not go while one is away.
+        // Check again after the slow upload: a second server must not restart while one is down.
         hosts::until_well(self.patience, Duration::ZERO, all).await?;
         let seconds = (self.patience + self.settle + MARGIN).as_secs();
         order(Kind::TryProgram(TryProgram {
@@ -184,7 +186,7 @@ impl Run<'_> {
             digest: binary.digest.clone(),
         }))
         .await?;
-        // A server or an agent starts once more, in the place of the process that has watched its trial.
+        // A server or agent restarts once more, to replace the process that supervised its trial.
         let is_final = |facts: &RoleFacts| {
             role.role() == "load-balancer" || facts.started_at != tried.started_at
         };
@@ -232,7 +234,7 @@ impl Run<'_> {
         Ok(hosts::inspect(self.connection, request).await?.pop())
     }
 
-    /// Waits until a role is well and as wanted, and returns what it says then.
+    /// Waits until a role is healthy and satisfies `wanted`, and returns its facts.
     async fn until(
         &self,
         role: &RoleReport,
@@ -255,9 +257,9 @@ impl Run<'_> {
         Ok(said.into_inner().unwrap_or_default())
     }
 
-    /// Takes roles back to the programs that they had, the last first, and says where that has left them.
+    /// Rolls roles back to their previous binaries in reverse order, and describes the result.
     async fn go_back(&self, touched: &[(&RoleReport, &Binary)]) -> String {
-        // Without an answer no server is known to be of the older format, and none goes back.
+        // If this fails, no server is known to use the older data format, so no server is rolled back.
         let now = hosts::inspect(self.connection, InspectHostsRequest::default())
             .await
             .unwrap_or_default();
@@ -297,7 +299,7 @@ impl Run<'_> {
             }
             Ok(hosts::trouble(&now))
         };
-        // One that takes no orders goes back when its trial is over.
+        // A role that accepts no commands rolls back when its trial expires.
         hosts::until_well(
             self.patience + self.settle + 3 * MARGIN,
             Duration::ZERO,

@@ -11,7 +11,7 @@ use crate::connection::Connection;
 use crate::error::Error;
 use crate::output::{self, Format};
 
-/// The most actions in one answer.
+/// The maximum number of actions per response.
 const PAGE: u32 = 1000;
 /// How often `--follow` asks for new actions.
 const INTERVAL: Duration = Duration::from_millis(500);
@@ -98,7 +98,7 @@ pub(super) async fn events(connection: &Connection, events: Events) -> Result<()
     Ok(())
 }
 
-/// Prints new actions until it is interrupted. Positions are the same on all servers, so any of them can go on.
+/// Prints new actions until interrupted. Positions are the same on all servers, so any server can resume the listing.
 async fn follow(connection: &Connection, mut request: ListActionsRequest) -> Result<(), Error> {
     let mut is_failing = false;
     loop {

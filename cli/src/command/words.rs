@@ -1,6 +1,6 @@
 //! Splits a command as a shell splits words, without running anything.
 
-/// Returns the words, or `None` when a quote has no end.
+/// Returns the words, or `None` if a quote is unterminated.
 pub(super) fn split(text: &str) -> Option<Vec<String>> {
     let mut words = Vec::new();
     let mut word: Option<String> = None;

@@ -12,10 +12,10 @@ use tonic::transport::Channel;
 use super::{Connection, PATIENCE, is_final};
 use crate::error::Error;
 
-/// What a call needs beyond the usual retries and deadline.
+/// Selects a call's retry and deadline behavior.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum CallKind {
-    /// It is also repeated if its server fails in the middle of it.
+    /// Also retried if the server fails mid-call.
     Read,
     Write,
     /// After a restore, the server holds it until every host has reported its volumes or counts as lost.

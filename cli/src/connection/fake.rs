@@ -1,4 +1,4 @@
-//! A control plane of a few lines, for tests: answers the console's streams with a script.
+//! A minimal fake control plane for tests, which serves scripted console streams.
 
 use std::convert::Infallible;
 use std::path::Path;
@@ -22,14 +22,14 @@ use crate::context::Context;
 use crate::output::Format;
 use crate::runtime;
 
-/// What the streams say; each then stays open.
+/// The messages to send on each stream. The streams then stay open.
 #[derive(Debug, Default, Clone)]
 pub(crate) struct Script {
     pub(crate) views: Vec<Result<ServiceView, Status>>,
     pub(crate) log: Vec<Result<LogChunk, Status>>,
 }
 
-/// A server that lives until it is dropped, and then hangs up as a killed one does.
+/// Dropping the server closes its connections abruptly, as if it were killed.
 #[derive(Debug)]
 pub(crate) struct Server {
     stop: CancellationToken,
@@ -37,14 +37,14 @@ pub(crate) struct Server {
 }
 
 impl Server {
-    /// Serves a script, and returns the way there.
+    /// Starts serving a script, and returns a connection to the server.
     pub(crate) fn start(directory: &Path, script: Script) -> (Self, Connection) {
         let socket = directory.join("server.sock");
         let listener = std::os::unix::net::UnixListener::bind(&socket).unwrap();
         listener.set_nonblocking(true).unwrap();
         let stop = CancellationToken::new();
         let stopped = stop.clone();
-        // A thread and a runtime of its own: when they end, so do the open connections.
+        // Use a dedicated runtime, so that stopping it closes all open connections.
         let thread = thread::spawn(move || {
             let serve = async {
                 let listener = UnixListenerStream::new(UnixListener::from_std(listener).unwrap());

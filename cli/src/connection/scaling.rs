@@ -8,7 +8,7 @@ use super::Connection;
 use crate::error::Error;
 
 impl Connection {
-    /// Calls one operation of Application Auto Scaling, about the desired counts of services.
+    /// Calls an Application Auto Scaling operation for the `ecs:service:DesiredCount` dimension.
     pub(crate) async fn auto_scaling(
         &self,
         operation: &str,
@@ -20,12 +20,12 @@ impl Connection {
             .await
     }
 
-    /// Calls one operation of CloudWatch on alarms.
+    /// Calls a CloudWatch alarm operation.
     pub(crate) async fn alarms(&self, operation: &str, input: Value) -> Result<Value, Error> {
         self.json(scaling_rpc::Alarms, operation, input).await
     }
 
-    /// Calls one operation of ECS on the protection of tasks.
+    /// Calls an ECS task protection operation.
     pub(crate) async fn task_protection(
         &self,
         operation: &str,

@@ -1,7 +1,7 @@
-//! `ctl agent run`: the agent of this host, and its removal.
+//! `ctl agent`: runs or removes this host's agent.
 //!
-//! The settings in force are kept in the data directory as `agent.toml`, so that `ctl agent delete`
-//! and `ctl image import` later act on the same containerd, under the same name.
+//! The effective settings are saved as `agent.toml` in the data directory, so that `ctl agent delete` and `ctl image
+//! import` later use the same containerd and agent name.
 
 pub(crate) mod settings;
 
@@ -89,10 +89,10 @@ pub(crate) enum Command {
     },
 }
 
-/// Runs the agent until it is told to stop; its containers live on.
+/// Runs the agent until it is told to stop. Its containers keep running.
 ///
 /// # Errors
-/// Fails when a setting is wrong, the data directory is in use, or the agent does.
+/// Fails if a setting is invalid, the data directory is in use, or the agent fails.
 pub(crate) fn run(
     command: Command,
     globals: &Globals,
@@ -195,7 +195,7 @@ async fn work(
     worked.map_err(failed)
 }
 
-/// What the agent itself finds wrong with its configuration is a wrong configuration here too.
+/// Converts an agent error, mapping configuration problems to `ConfigError`.
 pub(super) fn failed(error: AgentError) -> Error {
     match error {
         AgentError::Config(cause) => ConfigError::Agent(cause).into(),
@@ -219,10 +219,10 @@ fn endpoints(settings: &Settings) -> Result<Vec<Endpoint>, ConfigError> {
     Ok(endpoints)
 }
 
-/// Keeps the settings in force.
+/// Saves the effective settings.
 ///
 /// # Errors
-/// Fails when the data directory cannot be written.
+/// Fails if the data directory cannot be written.
 pub(super) fn record(data_dir: &Path, settings: &Settings) -> Result<(), ConfigError> {
     if !record_path(data_dir).exists() {
         config::write_file(&data_dir.join(BLOCKS_METADATA), &toml::Table::new())?;
@@ -235,7 +235,7 @@ fn predates_metadata_block(data_dir: &Path) -> bool {
     record_path(data_dir).exists() && !data_dir.join(BLOCKS_METADATA).exists()
 }
 
-/// Returns where the settings in force are kept.
+/// Returns the path of the saved settings.
 pub(super) fn record_path(data_dir: &Path) -> PathBuf {
     data_dir.join("agent.toml")
 }
@@ -252,7 +252,7 @@ fn remove(data_dir: &Path, name: Option<String>, with_volumes: bool) -> Result<(
             config.data_dir.display()
         )));
     }
-    // A lost directory is not made again, but networks may still be there under the agent's name.
+    // Do not recreate a missing directory. Networks under the agent's name may still need cleanup.
     let claim = if config.data_dir.exists() {
         Some(data_dir::claim(&config.data_dir).map_err(anyhow::Error::from)?)
     } else {
@@ -263,13 +263,13 @@ fn remove(data_dir: &Path, name: Option<String>, with_volumes: bool) -> Result<(
     output::write_line(&format!("agent {} has left nothing behind", config.name))
 }
 
-/// Returns the settings of the agent that is to be removed.
+/// Returns the settings of the agent to remove.
 ///
-/// A removal deletes whole directories and ends containers, so it never guesses whose: a directory without
-/// a record is no agent's, and without a directory only a name tells the agents of this host apart.
+/// Removal deletes directories and kills containers, so it never guesses. An existing directory must contain saved
+/// settings. If the directory is missing, the agent must be identified by name.
 ///
 /// # Errors
-/// Fails when it is not certain which agent is meant.
+/// Fails if the agent cannot be identified with certainty.
 fn removable(data_dir: &Path, name: Option<String>) -> Result<Settings, Error> {
     let record = record_path(data_dir);
     let settings = if record.exists() {
@@ -305,10 +305,10 @@ fn removable(data_dir: &Path, name: Option<String>) -> Result<Settings, Error> {
     })
 }
 
-/// Removes all that the agent has left on this host, its data directory included.
+/// Removes everything that the agent created on this host, including its data directory.
 ///
 /// # Errors
-/// Fails as the agent's own removal does.
+/// Fails if `roadstead_agent::remove` fails.
 pub(super) fn erase(config: &Config) -> Result<(), Error> {
     runtime::block_on(async {
         Box::pin(roadstead_agent::remove(config))

@@ -174,7 +174,7 @@ pub(crate) struct Settings {
 /// Runs a server until it is told to stop.
 ///
 /// # Errors
-/// Fails when a setting is wrong, the data directory is in use, or the server does.
+/// Fails if a setting is invalid, the data directory is in use, or the server fails.
 pub(crate) fn run(args: Args) -> Result<(), Error> {
     logging::start(logging::Level::INFO)?;
     let settings = config::layered(args.config.as_deref(), args.settings)?;

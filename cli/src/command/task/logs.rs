@@ -73,8 +73,7 @@ async fn open_log(
         .await
 }
 
-/// Prints the log, oldest line first, to its end or until the user interrupts; with `-o json` as one
-/// object for each line.
+/// Prints the log, oldest line first, until it ends or the user interrupts. With `-o json`, prints one object per line.
 pub(super) async fn run(connection: &Connection, logs: Logs) -> Result<(), Error> {
     let task = short_id::task(connection, logs.task).await?;
     let request = TaskLogsRequest {
@@ -93,8 +92,8 @@ pub(super) async fn run(connection: &Connection, logs: Logs) -> Result<(), Error
     Ok(())
 }
 
-/// A log that is followed ends with its container. A server or an agent that stops in good order ends the
-/// stream too, and that is not the end of the log.
+/// Checks that a followed log ended because its container stopped. A graceful server or agent shutdown also closes the
+/// stream cleanly.
 async fn ended(
     connection: &Connection,
     task: String,
@@ -119,7 +118,7 @@ async fn ended(
     }
 }
 
-/// Tells whether more may come of a container's log; a task with one container needs no name.
+/// Returns whether a container may still produce output. `container` may be `None` for a single-container task.
 fn runs(task: &Task, container: Option<&str>) -> bool {
     let meant = |one: &&Container| container.is_none() || one.name.as_deref() == container;
     task.last_status.as_deref() != Some("STOPPED")
@@ -141,10 +140,10 @@ async fn print(mut stream: Streaming<LogChunk>, task: String, format: Format) ->
     }
 }
 
-/// Says what happened; the lines until then are out. Following on is left to the user, because the new
-/// stream would begin somewhere else in the log.
+/// Builds the error for an interrupted stream. There is no automatic reconnect, because a new stream would start at a
+/// different position in the log.
 fn broke_off(task: String, status: &Status) -> Error {
-    // What the transport says of itself means nothing to who reads a log.
+    // Transport error details are not useful to the user.
     let reason = if status.source().is_some() {
         LOST.to_owned()
     } else {
@@ -161,7 +160,7 @@ fn write(chunk: &LogChunk, format: Format) -> Result<(), Error> {
             output::terminal::line(message.trim_end_matches('\n')).into_owned()
         }
     };
-    // A follower sees each line when it is written.
+    // Write immediately, so that `--follow` output is not delayed.
     output::write_exact(&text)
 }
 

@@ -160,7 +160,8 @@ async fn with_images(
     from_flags::register_once(connection, definition).await
 }
 
-/// The file says which cluster only where neither flag, environment nor context does.
+/// Overrides the file with the flags. The file's cluster applies only if no flag, environment variable or context sets
+/// one.
 fn overlaid(file: RunTaskRequest, flags: Run, cluster: Option<String>) -> RunTaskRequest {
     let file = flags.placement.over(file);
     RunTaskRequest {
@@ -228,7 +229,7 @@ pub(crate) fn only_essential<'a>(
     }
 }
 
-/// Lays the flags over what the file says of that container.
+/// Applies the flags on top of the file's overrides for container `name`.
 pub(crate) fn set(request: &mut RunTaskRequest, name: &str, flags: ContainerOverride) {
     if flags.command.is_empty() && flags.environment.is_empty() {
         return;
@@ -245,7 +246,7 @@ pub(crate) fn set(request: &mut RunTaskRequest, name: &str, flags: ContainerOver
     }
 }
 
-/// Returns what a request changes in a container.
+/// Returns the request's override for a container, inserting an empty one if needed.
 fn container<'a>(request: &'a mut RunTaskRequest, name: &str) -> &'a mut ContainerOverride {
     let overrides = &mut request
         .overrides

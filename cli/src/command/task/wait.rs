@@ -1,4 +1,4 @@
-//! Stays with one task until it ends: a step of a script.
+//! Waits for a task to finish, for use in scripts.
 
 use std::time::Duration;
 
@@ -14,12 +14,12 @@ use crate::output::{self, Format};
 /// How often the control plane is asked for the state of the task.
 const PAUSE: Duration = Duration::from_millis(200);
 
-/// Where a container of a task stands.
+/// A container's lifecycle stage.
 #[derive(Debug, PartialEq)]
 enum Stage {
     Waits,
     Runs,
-    /// With its exit code; `None` when it never ran, or was lost.
+    /// The exit code, or `None` if the container never ran or was lost.
     Ended(Option<i32>),
 }
 
@@ -49,7 +49,7 @@ async fn follow(connection: &Connection, id: &str, container: &str) -> Result<()
     let json = connection.format == Format::Json;
     if !json && has_started(&task, container) {
         match Box::pin(logs::follow(connection, id, container)).await {
-            // The container goes on without its log, and its exit code is what counts.
+            // Losing the log does not stop the container, so keep waiting for its exit code.
             Err(error @ Error::LogBrokeOff { .. }) => eprintln!("{error}"),
             followed => followed?,
         }
@@ -114,7 +114,7 @@ fn outcome(task: &Task, id: &str, container: &str) -> Result<(), Error> {
     }
 }
 
-/// Returns the task when its container has left a stage.
+/// Polls until the container is no longer in stage `left`, and returns the task.
 async fn next(
     connection: &Connection,
     id: &str,

@@ -1,13 +1,13 @@
-//! `--image [CONTAINER=]IMAGE`: the images that a template leaves open, or that a copy of a revision changes.
+//! `--image [CONTAINER=]IMAGE`: fills in a template's missing images, or replaces images in a copied revision.
 
 use roadstead_client::proto::ecs::ContainerDefinition;
 
 use crate::error::Error;
 
-/// Gives containers their images, each `[CONTAINER=]IMAGE`.
+/// Sets container images from `[CONTAINER=]IMAGE` arguments.
 ///
 /// # Errors
-/// Fails when there is no such container, or none is named and there are several.
+/// Fails if the container does not exist, or if none is named and there are several.
 pub(in crate::command) fn set(
     containers: &mut [ContainerDefinition],
     images: &[String],
@@ -22,10 +22,10 @@ pub(in crate::command) fn set(
     Ok(())
 }
 
-/// Refuses a container without an image, and says how to give one.
+/// Checks that every container has an image.
 ///
 /// # Errors
-/// Fails when a container has none.
+/// Fails with the `--image` flags that are needed.
 pub(super) fn check(containers: &[ContainerDefinition]) -> Result<(), Error> {
     let open = containers.iter().filter(|one| one.image.is_none());
     let missing: Vec<_> = open

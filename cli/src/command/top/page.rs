@@ -1,4 +1,4 @@
-//! Usage as a page for people.
+//! Renders resource usage as text.
 
 use super::rates::{ContainerRow, InstanceRow};
 use crate::output::grid::grid;

@@ -1,12 +1,12 @@
-//! Rates between two looks at the counters of all hosts, each by its own clock.
+//! Computes rates from two samples of each host's counters, using that host's clock.
 
 use roadstead_client::proto::console::{ContainerUsage, InstanceUsage};
 use serde::Serialize;
 
-/// ECS's measure of a processor's whole time.
+/// ECS CPU units per core.
 const UNITS_PER_CORE: f64 = 1024.0;
 
-/// What a container uses. Rates are of a second.
+/// A container's resource usage. Rates are per second.
 #[derive(Debug, Default, PartialEq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub(super) struct ContainerRow {
@@ -14,7 +14,7 @@ pub(super) struct ContainerRow {
     pub(super) container: String,
     pub(super) group: String,
     pub(super) host_name: String,
-    /// Absent until it was seen twice.
+    /// `None` until the container has been sampled twice.
     pub(super) cpu_units: Option<f64>,
     pub(super) memory_bytes: Option<i64>,
     pub(super) memory_limit_bytes: Option<i64>,
@@ -26,7 +26,7 @@ pub(super) struct ContainerRow {
     pub(super) processes: Option<i64>,
 }
 
-/// What a host uses, with everything that runs there.
+/// A host's total resource usage.
 #[derive(Debug, Default, PartialEq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub(super) struct InstanceRow {
@@ -37,18 +37,18 @@ pub(super) struct InstanceRow {
     pub(super) cpu_units_total: Option<f64>,
     pub(super) memory_bytes: Option<i64>,
     pub(super) memory_total_bytes: Option<i64>,
-    /// Of the file system that has the agent's data.
+    /// Usage of the file system that holds the agent's data directory.
     pub(super) disk_bytes: Option<i64>,
     pub(super) disk_total_bytes: Option<i64>,
     pub(super) received_bytes: Option<f64>,
     pub(super) sent_bytes: Option<f64>,
     pub(super) read_bytes: Option<f64>,
     pub(super) written_bytes: Option<f64>,
-    /// Why nothing is known.
+    /// The reason that no data is available.
     pub(super) trouble: Option<String>,
 }
 
-/// Returns the containers of a task or service, or all; the busiest first.
+/// Returns rows for the containers of a task or service, or for all containers, busiest first.
 pub(super) fn containers(
     before: &[InstanceUsage],
     after: &[InstanceUsage],
@@ -93,7 +93,7 @@ pub(super) fn containers(
     rows
 }
 
-/// Returns the hosts.
+/// Returns one row per host.
 pub(super) fn instances(before: &[InstanceUsage], after: &[InstanceUsage]) -> Vec<InstanceRow> {
     let rows = pairs(before, after).map(|(then, now)| {
         let seconds = then.and_then(|then| seconds(then, now));
@@ -147,7 +147,7 @@ fn seconds(then: &InstanceUsage, now: &InstanceUsage) -> Option<f64> {
     (passed > 0).then_some(passed as f64 / 1e6)
 }
 
-/// Returns nothing where a counter began anew.
+/// Returns `None` if the counter was reset.
 #[expect(
     clippy::cast_precision_loss,
     reason = "what is counted between two looks is far less than a double holds exactly"
@@ -157,7 +157,7 @@ fn rate(then: Option<i64>, now: Option<i64>, seconds: Option<f64>) -> Option<f64
     (counted >= 0).then_some(counted as f64 / seconds?)
 }
 
-/// Microseconds of processors in a second, as CPU units.
+/// Converts CPU microseconds per second to CPU units.
 fn units(microseconds: f64) -> f64 {
     (microseconds / 1e6 * UNITS_PER_CORE * 10.0).round() / 10.0
 }

@@ -1,4 +1,4 @@
-//! In which order roles get a new program, and which of them may go back.
+//! The order in which roles are upgraded, and when they can be rolled back.
 
 use roadstead_client::proto::console::{RoleFacts, RoleReport};
 
@@ -41,7 +41,7 @@ pub(super) fn plan<'a>(
     Ok(planned)
 }
 
-/// Returns why a role must not go back to the program that it had `before`.
+/// Returns the reason, if any, that a role must not be rolled back to its `before` binary.
 pub(super) fn why_it_stays(
     before: &RoleReport,
     now: &[RoleReport],
@@ -52,7 +52,7 @@ pub(super) fn why_it_stays(
     }
     let format = |role: &RoleReport| role.facts.as_ref().map(RoleFacts::format);
     let mut servers = now.iter().filter(|role| role.role() == "server");
-    // Once all have a newer format, they may have written it to the log.
+    // Once all servers support a newer format, they may have written it to the Raft log.
     if !servers.any(|server| format(server).is_some_and(|own| Some(own) <= format(before))) {
         return Some("all reachable servers already use the newer data format");
     }

@@ -44,7 +44,7 @@ pub(crate) struct Backup {
     in_use: bool,
 }
 
-/// What was written.
+/// The result of a backup.
 #[derive(Debug, Serialize)]
 struct Written {
     volume: String,
@@ -52,9 +52,9 @@ struct Written {
     bytes: u64,
 }
 
-/// Where an archive goes.
 enum Destination {
-    /// A file gets its name when it is whole: the backup that was there stays until then. Only its owner can read it.
+    /// A temporary file that is renamed when complete, so an existing backup survives until then. Only its owner can
+    /// read it.
     File(NamedTempFile, PathBuf),
     /// A pipe or a device.
     Stream(File),
@@ -63,7 +63,7 @@ enum Destination {
 
 pub(super) async fn run(connection: &Connection, backup: Backup) -> Result<(), Error> {
     let mut terminated = signal(SignalKind::terminate()).map_err(anyhow::Error::from)?;
-    // What was written so far is removed with its owner, which the other branches drop.
+    // The other branches drop the future, which deletes the partial file.
     tokio::select! {
         written = write_to_end(connection, backup) => return written,
         interrupted = tokio::signal::ctrl_c() => interrupted.map_err(anyhow::Error::from)?,
@@ -129,7 +129,7 @@ impl Destination {
             Ok(metadata) if !metadata.is_file() => {
                 return File::options().write(true).open(file).map(Self::Stream);
             }
-            // A link stays, and what it leads to is replaced.
+            // Replace a symlink's target, not the link.
             Ok(_) => fs::canonicalize(file)?,
             Err(_) => file.to_owned(),
         };
@@ -138,7 +138,7 @@ impl Destination {
         Ok(Self::File(draft, path))
     }
 
-    /// Returns what a thread writes to.
+    /// Returns a sink for the writer thread.
     fn open(&self) -> io::Result<Box<dyn Sink>> {
         Ok(match self {
             Self::File(draft, _) => Box::new(draft.as_file().try_clone()?),
@@ -148,7 +148,7 @@ impl Destination {
     }
 }
 
-/// Takes an archive, and keeps it for good where it can.
+/// An archive writer. `keep` makes the data durable where possible.
 trait Sink: Write + Send {
     fn keep(&mut self) -> io::Result<()>;
 }
@@ -159,7 +159,7 @@ impl Sink for File {
     }
 }
 
-/// What is passed on at once.
+/// A sink that is flushed but not synced, such as a pipe.
 struct Unsynced<W>(W);
 
 impl<W: Write> Write for Unsynced<W> {

@@ -1,4 +1,4 @@
-//! Tells the user what a drain does with the volumes on its hosts.
+//! Explains how a drain affects the volumes on its hosts.
 
 use roadstead_client::proto::ecs::ContainerInstance;
 

@@ -1,4 +1,4 @@
-//! Waits for tasks that are on their way out: `--desired-count 0` answers before a database has stopped.
+//! Waits for stopping tasks to release a volume, because `--desired-count 0` returns before a database has stopped.
 
 use std::time::{Duration, Instant};
 
@@ -10,10 +10,11 @@ use crate::output::arn::last_part;
 
 const PAUSE: Duration = Duration::from_millis(500);
 
-/// A nightly backup shall fail before the next one begins.
+/// Bounded so that a nightly backup fails before the next one starts.
 const PATIENCE: Duration = Duration::from_secs(30 * 60);
 
-/// Returns when no task has the volume, or one has it that goes on: then the control plane refuses, and says why.
+/// Waits until no task uses the volume. Returns early if a task is not stopping, so that the control plane rejects the
+/// operation with a reason.
 pub(super) async fn wait(connection: &Connection, volume: &str) -> Result<(), Error> {
     let mut told = false;
     let begun = Instant::now();
@@ -57,7 +58,8 @@ pub(super) async fn tasks(connection: &Connection, volume: &str) -> Result<Vec<T
     Ok(described.tasks)
 }
 
-/// Whether a task was told to stop, or will be: its service shall have none. A host that is away may never say that it did.
+/// Returns whether a task is stopping, or will stop because its service's desired count is 0. Tasks on disconnected
+/// hosts do not count, because their stop may never be reported.
 async fn ends(connection: &Connection, task: &Task) -> Result<bool, Error> {
     if task.connectivity.as_deref() != Some("CONNECTED") {
         return Ok(false);

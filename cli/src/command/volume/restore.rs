@@ -56,7 +56,7 @@ pub(crate) struct Restore {
     instance: Option<String>,
 }
 
-/// What was read.
+/// The result of a restore.
 #[derive(Debug, Serialize)]
 struct Restored {
     volume: String,
@@ -91,7 +91,7 @@ pub(super) async fn run(connection: &Connection, restore: Restore) -> Result<(),
     send(connection, name, instance, open(&file)?, file).await
 }
 
-/// Gives a volume the files of an archive, which people know as `shown`.
+/// Uploads an archive into a volume. `shown` is the archive's display name.
 pub(in crate::command) async fn send(
     connection: &Connection,
     name: String,
@@ -135,7 +135,7 @@ pub(in crate::command) async fn send(
     })
 }
 
-/// Opens an archive, and looks at its beginning.
+/// Opens an archive and checks its format from the first bytes.
 fn open(file: &str) -> Result<Box<dyn Read + Send>, Error> {
     let unfit = |text: String| Error::Unfit(format!("{file}: {text}"));
     let reader: Box<dyn Read + Send> = if file == "-" {

@@ -1,4 +1,4 @@
-//! The agent's settings: as written, and resolved to its configuration.
+//! The agent's raw settings, and their conversion to its configuration.
 
 use std::collections::BTreeMap;
 use std::net::{IpAddr, Ipv4Addr};
@@ -13,7 +13,7 @@ use crate::context::ContextFile;
 use crate::daemon::absolute;
 
 pub(crate) const DEFAULT_DATA_DIR: &str = "/var/lib/roadstead/agent";
-/// What `Config::new` gives, for who has to name it.
+/// The default name set by `Config::new`.
 pub(super) const DEFAULT_NAME: &str = "roadstead";
 const MEBIBYTE: u64 = 1 << 20;
 
@@ -180,7 +180,7 @@ pub(crate) struct Settings {
 }
 
 impl Settings {
-    /// Takes what flags and environment say about the way to the control plane.
+    /// Applies the endpoints and cluster from flags and environment variables.
     pub(super) fn address_control_plane(&mut self, given: ContextFile) {
         if !given.endpoints.is_empty() {
             self.endpoints = given.endpoints;
@@ -188,10 +188,10 @@ impl Settings {
         self.cluster = given.cluster.or(self.cluster.take());
     }
 
-    /// Checks every value.
+    /// Validates the settings and builds the configuration.
     ///
     /// # Errors
-    /// Fails with the key of the value that is wrong.
+    /// Returns an error that names the invalid key.
     pub(crate) fn resolve(&self) -> Result<Config, ConfigError> {
         let data_dir = self
             .data_dir

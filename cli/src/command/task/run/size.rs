@@ -1,4 +1,4 @@
-//! Another size than that of the definition: `--cpu` and `--memory`.
+//! `--cpu` and `--memory`: override the size in the task definition.
 
 use roadstead_client::proto::ecs::{
     ContainerDefinition, RunTaskRequest, RunTaskResponse, TaskDefinition, TaskOverride,
@@ -53,8 +53,8 @@ fn whole(number: &str, size: Option<f64>) -> Option<i32> {
 }
 
 impl Size {
-    /// Gives the container its size. Where the definition limits the whole task too, that limit grows along; where it limits
-    /// only the task, the container has none to replace.
+    /// Overrides the container's size, raising any task-level limit as needed. If the definition has only a task-level
+    /// limit, overrides that limit instead.
     pub(super) fn set(self, request: &mut RunTaskRequest, of: &TaskDefinition, name: &str) {
         let named = |one: &&ContainerDefinition| one.name.as_deref() == Some(name);
         let (own, others): (Vec<_>, Vec<_>) = of.container_definitions.iter().partition(named);
@@ -89,14 +89,14 @@ impl Size {
         let changed = super::container(request, name);
         changed.cpu = size.cpu.or(changed.cpu);
         changed.memory = size.memory.or(changed.memory);
-        // What is reserved cannot be more than the limit.
+        // The reservation cannot exceed the limit.
         let too_much = |reservation: &i32| size.memory.is_some_and(|limit| *reservation > limit);
         if own.memory_reservation.as_ref().is_some_and(too_much) {
             changed.memory_reservation = size.memory;
         }
     }
 
-    /// Says so when a server started a task without knowing of sizes.
+    /// Warns if an older server ignored the size overrides.
     pub(super) fn check(self, response: &RunTaskResponse) {
         let overrides = response
             .tasks
