@@ -1,6 +1,6 @@
-//! Keeps this server's own certificate young, and the authority too while this server leads.
+//! Renews this server's certificate and, on the leader, rotates the CA.
 //!
-//! A server has the authority's key, so it asks nobody and needs no quorum.
+//! Every server has the CA key, so renewing its own certificate needs no quorum.
 
 use std::error::Error;
 use std::sync::Arc;
@@ -20,7 +20,8 @@ use crate::{Config, actions, clock};
 
 type Failure = Box<dyn Error + Send + Sync>;
 
-/// Renews by the state on the disk. Servers whose certificates have all expired could elect nobody, and without a leader none applies its log.
+/// Renews using the state on disk. If all servers' certificates have expired, they cannot elect a leader, and so never
+/// apply their logs.
 pub(crate) fn before_start(config: &Config) {
     let renew = || -> Result<(), Failure> {
         let Some(known) = Credentials::load(&Credentials::directory(&config.data_dir))? else {
@@ -40,7 +41,7 @@ pub(crate) fn before_start(config: &Config) {
     }
 }
 
-/// Renews for as long as it is polled.
+/// Runs the renewal loop forever.
 pub(crate) async fn keep(config: Arc<Config>, node: Arc<Node>) {
     let mut trust = node.trust();
     let pause = renewal::pause(config.certificate_lifetime).max(Duration::from_secs(1));
@@ -69,7 +70,7 @@ async fn look(config: &Config, node: &Node) -> Result<(), Failure> {
     if matches!(node.leadership(), Leadership::Here { .. })
         && let Some(change) = next_step(config, &state, at)?
     {
-        // With an author, so that it waits for older servers and stands in the action log.
+        // Setting an author enables the format check for older servers and records the change in the action log.
         let written = node.write(Command::ChangeTrust { change, at });
         actions::by("the authority's age".to_owned(), written).await??;
     }
@@ -85,7 +86,7 @@ fn renew_own(
     let Some(authority) = state.trusted_authorities() else {
         return Ok(None);
     };
-    // A state that is still catching up must not lead back to an earlier authority.
+    // A state that is still catching up must not revert the certificate to an earlier CA.
     if Details::of(&known.certificate)?.authority > state.trust.number() {
         return Ok(None);
     }
@@ -103,7 +104,7 @@ fn renew_own(
     Ok(Some(renewed))
 }
 
-/// An authority gets a successor when a third of its life is left, and is retired at its end.
+/// A CA is rotated when a third of its lifetime remains, and retired when it expires.
 fn next_step(
     config: &Config,
     state: &ClusterState,
@@ -113,7 +114,7 @@ fn next_step(
         return Ok(None);
     };
     let rotation = state.trust.rotation.as_ref();
-    // Whatever the dates say, everybody has had the time to move to the newest one.
+    // Regardless of expiry dates, give every holder time to move to the newest CA.
     if rotation.is_some_and(|one| now.since(one.at) < config.certificate_lifetime) {
         return Ok(None);
     }

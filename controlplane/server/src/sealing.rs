@@ -1,7 +1,8 @@
-//! Seals secrets before they enter the log, with a key that is in no log, no state and no snapshot.
+//! Encrypts (seals) secrets before they enter the log. The current key is never stored in the log, the state or a
+//! snapshot.
 //!
-//! The key is made with the first secret. It is on the disks of a majority before the state names it, and every server that
-//! lacks it fetches it from another one: level-triggered, as everything here.
+//! The key is generated with the first secret, and persisted on a majority of servers before the state refers to it.
+//! Any server that lacks the key fetches it from another in a level-triggered loop.
 
 mod cipher;
 mod kms;
@@ -31,7 +32,7 @@ pub(crate) use store::Store;
 use crate::RaftError;
 use crate::raft::Node;
 
-/// A member that does not answer within this is passed over.
+/// A member that does not respond within this time is skipped.
 const DEADLINE: Duration = Duration::from_secs(2);
 const FIRST_PAUSE: Duration = Duration::from_millis(100);
 const LONGEST_PAUSE: Duration = Duration::from_secs(5);
@@ -60,7 +61,7 @@ pub(crate) enum SealingError {
 }
 
 impl SealingError {
-    /// Returns whether trying again changes nothing.
+    /// Returns whether the error is permanent.
     pub(crate) fn is_final(&self) -> bool {
         match self {
             Self::Lost(_) | Self::Cipher(_) | Self::KmsKey { .. } => true,
@@ -69,12 +70,12 @@ impl SealingError {
     }
 }
 
-/// This server's part in keeping the key.
+/// Manages the sealing key on this server.
 #[derive(Debug)]
 pub(crate) struct Sealing {
     node: Arc<Node>,
     store: Arc<Store>,
-    /// One at a time fetches a key, or makes one.
+    /// Serializes key fetching and generation.
     turn: Mutex<()>,
 }
 
@@ -87,7 +88,7 @@ impl Sealing {
         }
     }
 
-    /// Seals a secret of the thing with this name; only under the same name is it opened again.
+    /// Seals a secret, bound to `name`. Opening it requires the same name.
     pub(crate) async fn seal(&self, name: &str, secret: &[u8]) -> Result<Sealed, SealingError> {
         let key = self.key_to_seal().await?;
         Ok(Sealed {
@@ -97,7 +98,7 @@ impl Sealing {
         })
     }
 
-    /// Opens what was sealed for the thing with this name.
+    /// Opens a secret that was sealed under `name`.
     pub(crate) async fn open(&self, name: &str, sealed: &Sealed) -> Result<Vec<u8>, SealingError> {
         match &sealed.kms_key {
             Some(id) => Box::pin(self.open_with_kms(id, name, sealed)).await,
@@ -105,7 +106,7 @@ impl Sealing {
         }
     }
 
-    /// Opens what was sealed for the thing with this name, with the key that has this fingerprint.
+    /// Opens a secret that was sealed under `name`, using the key with fingerprint `with`.
     pub(crate) async fn open_with(
         &self,
         name: &str,
@@ -144,7 +145,7 @@ impl Sealing {
             .collect())
     }
 
-    /// Returns a key itself, for a backup.
+    /// Returns the raw key, for a backup.
     pub(crate) async fn export(&self, fingerprint: &str) -> Result<Vec<u8>, SealingError> {
         Ok(self.named(fingerprint).await?.bytes().to_vec())
     }
@@ -158,7 +159,7 @@ impl Sealing {
         }
     }
 
-    /// Returns the key that the state names; makes one where it names none, or one that no server has any more.
+    /// Returns the current key. Generates one if there is none or all servers have lost it.
     fn key_to_seal(&self) -> BoxFuture<'_, Result<Arc<Key>, SealingError>> {
         Box::pin(async move {
             let named = self.node.read().await?.sealing_key.clone();
@@ -220,8 +221,7 @@ impl Sealing {
         })
     }
 
-    /// Makes a key, in the place of one that is lost. Where another server does so at the same time, the log decides which
-    /// one it is.
+    /// Generates the first key or replaces a lost one. If servers race, the log order picks the winner.
     async fn make(&self, replaces: Option<String>) -> Result<(), SealingError> {
         let _turn = self.turn.lock().await;
         if self.node.newest().sealing_key != replaces {

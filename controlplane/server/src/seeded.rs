@@ -1,4 +1,4 @@
-//! Time and randomness from a seed, for the thread that simulates.
+//! Deterministic time and randomness for the simulation thread.
 
 use std::cell::RefCell;
 use std::time::Duration;
@@ -35,7 +35,7 @@ pub(crate) fn end() {
     SOURCE.set(None);
 }
 
-/// Returns the simulated time of day, in a simulation.
+/// Returns the simulated wall-clock time, or `None` outside a simulation.
 pub(crate) fn now() -> Option<Timestamp> {
     SOURCE.with_borrow(|source| {
         let source = source.as_ref()?;
@@ -47,7 +47,7 @@ pub(crate) fn step_clock(step: Duration) {
     SOURCE.with_borrow_mut(|source| source.iter_mut().for_each(|source| source.stepped += step));
 }
 
-/// Returns 128 bits from the seed, in a simulation.
+/// Returns 128 seeded random bits, or `None` outside a simulation.
 pub(crate) fn draw() -> Option<u128> {
     SOURCE.with_borrow_mut(|source| Some(source.as_mut()?.random.random()))
 }

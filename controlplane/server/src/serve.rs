@@ -1,4 +1,4 @@
-//! Starts a server and keeps it going until it is told to stop: wiring only.
+//! Wires up a server's components and runs them until shutdown.
 
 mod aside;
 pub(crate) mod services;
@@ -25,14 +25,14 @@ use crate::pki::PkiError;
 use crate::raft::{Node, RaftError};
 use crate::{Config, clock, front, renewal, sealing};
 
-/// Streams that a client abandoned without a word are noticed after so long.
+/// The HTTP/2 keepalive interval and timeout, for detecting dead clients.
 const KEEPALIVE: Duration = Duration::from_secs(5);
-/// The logs that an agent sends at once are on their way at the same time.
+/// Large enough for an agent's concurrent log streams.
 const CONNECTION_WINDOW: u32 = 24 << 20;
-/// After the stop was asked for, open calls get so long to end.
+/// The grace period for open calls during shutdown.
 const TIME_TO_STOP: Duration = Duration::from_secs(3);
 
-/// Why a server could not start or go on.
+/// A fatal server error.
 #[derive(Debug, thiserror::Error)]
 pub enum ServerError {
     #[error("cannot use data directory {}", .path.display())]
@@ -61,10 +61,10 @@ pub enum ServerError {
     Serve(#[from] tonic::transport::Error),
 }
 
-/// Runs one server of the control plane until `stop` is cancelled. While its disk is full it takes no part, and says so.
+/// Runs a control plane server until `stop` is cancelled. While its disk is full, it stays in standby and reports why.
 ///
 /// # Errors
-/// Fails when the data directory or the endpoint cannot be used, or raft cannot start or go on.
+/// Fails if the data directory or endpoint is unusable, or if raft fails.
 pub async fn run(config: Config, stop: CancellationToken) -> Result<(), ServerError> {
     let config = Arc::new(config);
     make_private_directory(&config.data_dir).map_err(|cause| ServerError::DataDirectory {
@@ -77,7 +77,7 @@ pub async fn run(config: Config, stop: CancellationToken) -> Result<(), ServerEr
             Ok(()) => Box::pin(take_part(&config, stop.child_token())).await,
             Err(full) => Err(full.into()),
         };
-        // Whatever has failed: with a full disk, it failed for that.
+        // If the disk is full, treat that as the cause of any error.
         match (ended, disk::check(&config.data_dir)) {
             (Ok(()), _) => {}
             (Err(_), Err(full)) | (Err(ServerError::DiskFull(full)), Ok(())) => {
@@ -89,7 +89,7 @@ pub async fn run(config: Config, stop: CancellationToken) -> Result<(), ServerEr
     Ok(())
 }
 
-/// Takes part until `stop`.
+/// Runs as an active member until `stop` is cancelled.
 async fn take_part(config: &Arc<Config>, stop: CancellationToken) -> Result<(), ServerError> {
     let listener = listen(&config.socket).await?;
     renewal::before_start(config);
@@ -138,7 +138,7 @@ async fn take_part(config: &Arc<Config>, stop: CancellationToken) -> Result<(), 
     let (served, open) = tokio::select! {
         served = &mut serving => (served, false),
         () = stop.cancelled() => (Ok(()), true),
-        // A server that cannot write its log must not go on as if it could.
+        // A server that cannot write its log must stop serving.
         error = node.failed() => (Err(error.into()), true),
         full = disk::until_full(&config.data_dir) => (Err(full.into()), true),
     };
@@ -163,7 +163,7 @@ pub(crate) fn builder() -> Server {
         .initial_connection_window_size(CONNECTION_WINDOW)
 }
 
-/// Binds the socket so that only this user may connect. A socket that nobody serves is replaced.
+/// Binds the socket so that only this user can connect. Replaces a stale socket file.
 pub(crate) async fn listen(path: &Path) -> Result<UnixListener, ServerError> {
     let endpoint = Endpoint::Unix(path.to_owned());
     if tokio::net::UnixStream::connect(path).await.is_ok() {

@@ -1,5 +1,5 @@
-//! Sessions with agents and load balancers: streams of complete sets in both directions, so that
-//! losing any message is repaired by the next one. Served by the leader only.
+//! The leader's sessions with agents and load balancers. Both sides stream full state, so the next message repairs any
+//! lost one.
 
 mod agent;
 mod agent_convert;

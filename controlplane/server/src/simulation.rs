@@ -1,7 +1,8 @@
-//! One server above a log that somebody else brings: for `tests/simulation` alone, behind a feature that no binary has.
+//! A server that runs on a caller-provided log. Only `tests/simulation` uses it, through a feature that no binary
+//! enables.
 //!
-//! Everything between the log and the wire is the real thing: leadership, presence, loops, sessions. What reads a clock or
-//! makes ids asks `seeded` here, so that a seed decides both.
+//! Leadership, presence, loops and sessions are the production code. Time and ids come from `seeded`, so the seed
+//! determines both.
 
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -22,7 +23,7 @@ use crate::reconcile;
 use crate::session::{Agents, LoadBalancers, LogRelay};
 use crate::{clock, id, seeded};
 
-/// One life of a server, from its start to its crash.
+/// One run of a server, from start to crash.
 #[derive(Debug)]
 pub struct Server<L> {
     agents: Agents<L>,
@@ -31,7 +32,7 @@ pub struct Server<L> {
 }
 
 impl<L: Log> Server<L> {
-    /// Starts a server that remembers nothing but its log; what has ended is forgotten after `retention`.
+    /// Starts a server with no state other than its log. Stopped and deleted resources are removed after `retention`.
     #[must_use]
     pub fn start(log: &Arc<L>, retention: Duration) -> Self {
         let config = crate::Config {
@@ -53,10 +54,10 @@ impl<L: Log> Server<L> {
         }
     }
 
-    /// Opens the session of an agent.
+    /// Opens an agent session.
     ///
     /// # Errors
-    /// As the session of a real agent is refused.
+    /// Fails in the same cases as a real agent's session.
     pub async fn agent_session(
         &self,
         messages: impl Stream<Item = Result<AgentMessage, Status>> + Send + Unpin + 'static,
@@ -64,10 +65,10 @@ impl<L: Log> Server<L> {
         self.agents.open(|_| Ok(()), messages).await
     }
 
-    /// Opens the session of a load balancer.
+    /// Opens a load balancer session.
     ///
     /// # Errors
-    /// As the session of a real load balancer is refused.
+    /// Fails in the same cases as a real load balancer's session.
     pub async fn load_balancer_session(
         &self,
         reports: impl Stream<Item = Result<NodeReport, Status>> + Send + Unpin + 'static,
@@ -75,25 +76,25 @@ impl<L: Log> Server<L> {
         self.load_balancers.open(|_| Ok(()), reports).await
     }
 
-    /// Ends this life: loops and sessions stop where they are.
+    /// Simulates a crash by stopping all loops and sessions.
     pub fn crash(&self) {
         self.stop.cancel();
     }
 }
 
-/// Makes an id as the API does.
+/// Generates a task id as the API does.
 #[must_use]
 pub fn task_id() -> TaskId {
     id::task()
 }
 
-/// Makes an id as the API does.
+/// Generates a deployment id as the API does.
 #[must_use]
 pub fn deployment_id() -> DeploymentId {
     id::deployment()
 }
 
-/// While it exists, this thread's time of day follows the runtime's paused clock, and its ids come from the seed.
+/// A guard that makes this thread's wall clock follow the runtime's paused clock, and derives its ids from the seed.
 #[derive(Debug)]
 pub struct Edge(());
 
@@ -105,13 +106,13 @@ pub fn begin(seed: u64) -> Edge {
 }
 
 impl Edge {
-    /// Returns the time of day, as the servers read it.
+    /// Returns the servers' wall-clock time.
     #[must_use]
     pub fn now(&self) -> Timestamp {
         clock::now()
     }
 
-    /// Steps the time of day ahead. The monotonic clock is not affected.
+    /// Steps the wall clock forward. The monotonic clock is not affected.
     pub fn step_clock(&self, step: Duration) {
         seeded::step_clock(step);
     }

@@ -1,4 +1,4 @@
-//! Reads what a manifest or an index refers to. Its bytes are kept as they came, so members that mean nothing here are passed over.
+//! Parses the references in a manifest or index. The original bytes are stored, so unknown fields can be ignored.
 
 use std::collections::BTreeMap;
 
@@ -13,7 +13,7 @@ use roadstead_core::state::registry::{Child, Image};
 use roadstead_store::blobs::{sha256, sha512};
 use serde::Deserialize;
 
-/// What the distribution specification asks registries to take.
+/// The manifest size that the distribution specification asks registries to accept.
 pub(crate) const LARGEST: usize = 4 << 20;
 pub(super) const MEDIA_TYPES: [&str; 4] = [
     OCI_IMAGE_MEDIA_TYPE,
@@ -21,9 +21,9 @@ pub(super) const MEDIA_TYPES: [&str; 4] = [
     OCI_IMAGE_INDEX_MEDIA_TYPE,
     IMAGE_MANIFEST_LIST_MEDIA_TYPE,
 ];
-/// Of layers, and of the manifests of an index.
+/// Maximum number of layers in a manifest, or of manifests in an index.
 const MOST_PARTS: usize = 1_000;
-/// Of a media type (RFC 6838), and of a platform.
+/// Maximum length of a media type (RFC 6838) or platform.
 const LONGEST_NAME: usize = 255;
 
 pub(crate) type Annotations = BTreeMap<String, String>;
@@ -72,7 +72,7 @@ struct Document {
 }
 
 impl Manifest {
-    /// Reads bytes, of which their sender may have said a media type.
+    /// Parses a manifest, given the media type that its sender declared, if any.
     pub(crate) fn parse(bytes: Bytes, said: Option<&str>) -> Result<Self, Rejection> {
         if bytes.len() > LARGEST {
             return Err(invalid("it has more than 4 MiB"));
@@ -133,7 +133,7 @@ impl Manifest {
         })
     }
 
-    /// Names the manifest with the algorithm of the digest by which a client refers to it.
+    /// Recomputes the manifest's digest with the algorithm of the client's digest.
     pub(crate) fn with_algorithm_of(mut self, digest: &Digest) -> Result<Self, Rejection> {
         if digest.is_sha512() {
             self.digest = Digest::of_hex(&sha512(&self.bytes))?;
@@ -143,7 +143,7 @@ impl Manifest {
 }
 
 impl Document {
-    /// A document that could be read in two ways would be another image to a client than to the scanner.
+    /// Rejects an ambiguous document, which a client and the scanner could interpret as different images.
     fn media_type(&self, said: Option<&str>) -> Result<&'static str, Rejection> {
         let fitting = match (
             self.schema_version,
@@ -175,7 +175,7 @@ impl Document {
 }
 
 impl Descriptor {
-    /// Clients do not push a layer that may only be had from its maker.
+    /// Clients do not push non-distributable layers.
     fn is_foreign(&self) -> bool {
         self.urls.as_ref().is_some_and(|urls| !urls.is_empty())
             && ["foreign", "nondistributable"]

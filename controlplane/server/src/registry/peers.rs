@@ -1,4 +1,4 @@
-//! What servers ask of each other for the registry. It has connections of its own, so that raft never waits behind a layer.
+//! Registry RPCs between servers. They use separate connections, so that layer transfers never delay raft.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
@@ -28,10 +28,10 @@ use super::{Registry, unavailable};
 use crate::error::{EXCEPTION_METADATA, Refusal};
 
 const ANSWER_DEADLINE: Duration = Duration::from_secs(5);
-/// A copy has so long, and a second more for each MiB.
+/// The base timeout for a copy. Each MiB adds one second.
 const COPY_DEADLINE: Duration = Duration::from_secs(30);
 
-/// What this server knows of the others.
+/// Connections to the other servers, and their reachability.
 #[derive(Debug, Default)]
 pub(super) struct Peers {
     channels: Mutex<BTreeMap<u64, Channel>>,
@@ -43,7 +43,7 @@ impl Peers {
         self.away_since.lock().contains_key(&id)
     }
 
-    /// Returns those of these servers that have not been away for so long.
+    /// Removes the members that have been unreachable for at least the given time.
     pub(super) fn present(&self, mut members: BTreeSet<u64>, patience: Duration) -> BTreeSet<u64> {
         let away = self.away_since.lock();
         members.retain(|id| away.get(id).is_none_or(|since| since.elapsed() < patience));
@@ -66,7 +66,7 @@ impl Registry {
         self.node.members().iter().map(|member| member.id).collect()
     }
 
-    /// Notes which servers answer, and returns those that have room.
+    /// Updates each server's reachability, and returns those with free disk space.
     pub(super) async fn probe(&self) -> BTreeSet<u64> {
         let probes = self.members().into_iter().map(|id| async move {
             if id == self.node.id() {
@@ -85,7 +85,7 @@ impl Registry {
         join_all(probes).await.into_iter().flatten().collect()
     }
 
-    /// Has a second server take a blob from this one, and returns which. A server that votes alone needs none.
+    /// Replicates a blob to a second server and returns its id. A sole voter needs no second copy.
     pub(super) async fn give_copy(
         &self,
         digest: &Digest,
@@ -143,7 +143,7 @@ impl Registry {
             };
             io::Error::new(kind, status.message())
         };
-        // Clients that stop reading long blobs would fill the window of a shared connection.
+        // Large blobs get their own connection, because a stalled client would exhaust a shared flow-control window.
         let is_short = self
             .node
             .newest()
@@ -172,7 +172,7 @@ impl Registry {
             .boxed())
     }
 
-    /// Passes a step of an upload on to the server on which it began.
+    /// Forwards an upload step to the server where the upload started.
     pub(super) async fn pass_on(
         &self,
         id: u64,

@@ -1,4 +1,4 @@
-//! Lists the images whose subject is another one: signatures, attestations, lists of packages.
+//! Lists the artifacts that refer to an image: signatures, attestations and SBOMs.
 
 use std::sync::Arc;
 
@@ -13,13 +13,13 @@ use crate::error::Refusal;
 
 const LONGEST_PAGE: usize = 100;
 
-/// Which referrers are wanted.
+/// A query for referrers.
 #[derive(Debug)]
 pub(crate) struct Referrers<'a> {
     pub(crate) subject: &'a Digest,
-    /// All when it is empty.
+    /// An empty list matches all types.
     pub(crate) artifact_types: &'a [String],
-    /// The last digest of the page before.
+    /// The last digest of the previous page.
     pub(crate) after: Option<String>,
     pub(crate) most: Option<usize>,
 }
@@ -38,7 +38,7 @@ pub(crate) struct Referrer {
 }
 
 impl Registry {
-    /// Returns a page that is no larger than a manifest may be, and its last digest if more follow.
+    /// Returns a page within the manifest size limit, and its last digest if more follow.
     pub(crate) async fn referrers(
         self: &Arc<Self>,
         state: &ClusterState,

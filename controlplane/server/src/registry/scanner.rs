@@ -1,4 +1,5 @@
-//! Scans images on the leader, one at a time. A report keeps the packages of its image, so new advisories need no layer again.
+//! Scans images on the leader, one at a time. Reports include the package list, so new advisories can be matched
+//! without rereading layers.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -23,10 +24,10 @@ use crate::clock;
 use crate::error::Refusal;
 
 const TICK: Duration = Duration::from_millis(500);
-/// An image whose blobs cannot be read is passed over for so long.
+/// The retry delay for an image whose blobs cannot be read.
 const AFTER_FAILURE: Duration = Duration::from_secs(30);
 
-/// What a scan has found, as it is stored.
+/// The stored result of a scan.
 #[derive(Debug, Serialize, Deserialize)]
 struct Report {
     inventory: Inventory,
@@ -51,7 +52,8 @@ impl Registry {
         Ok(release)
     }
 
-    /// Returns the scan of an image. One that is missing or out of date goes to the front of the line, and with `retry` a failed one too.
+    /// Returns an image's scan. Queues a priority scan if it is missing or outdated, or if it failed and `retry` is
+    /// set.
     pub(crate) async fn ask_for_scan(
         &self,
         state: &ClusterState,
@@ -78,7 +80,7 @@ impl Registry {
         Ok(Scan::Pending)
     }
 
-    /// Returns what a scan has found, the most severe first.
+    /// Returns a scan's findings, most severe first.
     pub(crate) async fn findings(
         self: &Arc<Self>,
         state: &ClusterState,
@@ -112,7 +114,7 @@ impl Registry {
         }
     }
 
-    /// Scans what is due, up to the first failure.
+    /// Runs all due scans, stopping at the first failure.
     async fn scan_all(
         self: &Arc<Self>,
         failed: &mut BTreeMap<Digest, Instant>,
@@ -198,7 +200,7 @@ impl Registry {
         })
     }
 
-    /// The outer error is the registry's and may pass; the inner one is the image's.
+    /// The outer error is a possibly transient registry failure. The inner one is a problem with the image.
     async fn inventory(
         self: &Arc<Self>,
         state: &ClusterState,
@@ -215,7 +217,7 @@ impl Registry {
                 tokio::io::duplex(CHUNK),
             );
             let feed = async move {
-                // The reader hangs up when it has seen enough.
+                // The reader may close the pipe before the end of the layer.
                 while let Some(chunk) = chunks
                     .try_next()
                     .await
@@ -245,7 +247,7 @@ impl Registry {
     }
 }
 
-/// Returns the image to scan next: one that somebody waits for, and else the newest.
+/// Returns the next image to scan: requested scans first, then the newest image.
 fn next(
     registry: &state::Registry,
     skipped: &BTreeMap<Digest, Instant>,

@@ -1,4 +1,4 @@
-//! What the registry opens with secrets: its bucket, and upstream registries.
+//! Credentials for the registry's bucket and for upstream registries.
 
 use futures_util::{StreamExt as _, stream};
 use parking_lot::Mutex;
@@ -13,11 +13,11 @@ use super::Registry;
 use crate::error::Refusal;
 use crate::sealing;
 
-/// The bucket that was opened last, which keeps its connections.
+/// The most recently opened bucket, cached to reuse its connections.
 pub(super) type OpenBucket = Mutex<Option<(BucketSettings, Option<AccessKey>, Bucket)>>;
 
 impl Registry {
-    /// Reads a secret that is a JSON object with these members.
+    /// Parses a secret as a JSON object. `members` lists the expected fields for the error message.
     pub(crate) async fn secret<T: DeserializeOwned>(
         &self,
         state: &ClusterState,
@@ -39,7 +39,7 @@ impl Registry {
             .await?;
         serde_json::from_slice(value.strip_prefix("\u{feff}".as_bytes()).unwrap_or(&value)).map_err(
             |error| {
-                // The error of a reader may repeat what it has read.
+                // The parser's message could quote the secret, so only report the position.
                 let (line, column) = (error.line(), error.column());
                 Rejection::client(format!(
                     "The secret {name} is no JSON with {members}: see line {line}, column {column}."
@@ -95,7 +95,7 @@ impl Registry {
         }
     }
 
-    /// Tries everything that the registry does with a bucket.
+    /// Tests every bucket operation that the registry needs.
     pub(crate) async fn check_bucket(
         &self,
         state: &ClusterState,

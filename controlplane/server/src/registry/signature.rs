@@ -1,6 +1,6 @@
-//! Checks signatures by key in both formats of cosign: the simple signing payload of its version 2, and the Sigstore bundle of 3.
+//! Verifies key-based cosign signatures: version 2's simple signing payload and version 3's Sigstore bundle.
 //!
-//! No transparency log is asked.
+//! No transparency log is consulted.
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
@@ -18,12 +18,12 @@ use super::manifest::Descriptor;
 const PAYLOAD: &str = "application/vnd.dev.cosign.simplesigning.v1+json";
 const SIGNATURE: &str = "dev.cosignproject.cosign/signature";
 const BUNDLE: &str = "application/vnd.dev.sigstore.bundle";
-/// An attestation by the same key, such as a list of packages, is no consent to run the image.
+/// Other attestations by the same key, such as an SBOM, do not authorize running the image.
 const PREDICATE: &str = "https://sigstore.dev/cosign/sign/v1";
 const LARGEST: u64 = 64 << 10;
 const MOST_KEYS: usize = 10;
 
-/// The keys of which one must have signed.
+/// Trusted public keys. A signature by any one of them is enough.
 #[derive(Debug)]
 pub(crate) struct Keys(Vec<UnparsedPublicKey<Vec<u8>>>);
 

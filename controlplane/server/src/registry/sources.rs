@@ -1,6 +1,7 @@
-//! From where a host gets a blob. The first host takes it from the servers, and each host that has it gives it to two more at a time.
+//! Chooses where a host downloads a blob. The first host gets it from the servers, and each host that has it serves two
+//! others at a time.
 //!
-//! This lives in one server's memory. After a failover the servers send a blob once more, and nothing else is lost.
+//! This state is in one server's memory. Losing it in a failover only means that the servers send a blob again.
 
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
@@ -13,15 +14,15 @@ use tokio::time::{Instant, sleep};
 
 const READERS_OF_A_HOST: usize = 2;
 const BETWEEN_LOOKS: Duration = Duration::from_millis(50);
-/// A host waits for a neighbour for so long, and a second more for each 4 MiB.
+/// How long a host waits for a peer, plus one second per 4 MiB.
 const PATIENCE: Duration = Duration::from_secs(15);
-/// After so many neighbours that have failed, a host goes to the servers.
+/// A host falls back to the servers after this many peers have failed.
 const MOST_FAILURES: usize = 2;
 
 /// A source has one reader for each clone of its token.
 pub(super) type Token = Arc<()>;
 
-/// Who has which blob, and who is busy with it.
+/// The sources of each blob, and their active readers.
 #[derive(Debug, Default)]
 pub(super) struct Sources(Mutex<BTreeMap<Digest, Holders>>);
 
@@ -53,7 +54,7 @@ impl Sources {
         self.0.lock().retain(|digest, _| exists(digest));
     }
 
-    /// Waits for a free neighbour; `None` is the servers.
+    /// Waits for an available peer. `None` means to download from the servers.
     pub(super) async fn take(
         &self,
         digest: &Digest,
@@ -76,7 +77,7 @@ impl Sources {
 }
 
 impl Holders {
-    /// Returns nothing when it is better to wait.
+    /// Returns `None` if the caller should wait.
     fn choose(
         &mut self,
         asker: &Host,

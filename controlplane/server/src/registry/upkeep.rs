@@ -1,5 +1,6 @@
-//! The loops of the registry. Each server keeps its own disk true and takes the copies that others have lost. The leader collects
-//! garbage, keeps the bucket true, and scans. None of them writes before the first push.
+//! The registry's maintenance loops. Each server reconciles its own disk with the state and replaces copies that others
+//! lost. The leader also collects garbage, reconciles the bucket and scans images. No loop writes before the first
+//! push.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -24,12 +25,12 @@ use crate::store::document;
 
 const TICK: Duration = Duration::from_secs(1);
 const LONGEST_PAUSE: Duration = Duration::from_secs(30);
-/// An upload that gets no chunk for so long is removed.
+/// An upload that is idle for this long is removed.
 const ABANDONED_AFTER: Duration = Duration::from_hours(1);
-/// In one entry of the log.
+/// Maximum number of changes per log entry.
 const CHANGES_AT_ONCE: usize = 64;
 
-/// Why each loop has failed in its last pass.
+/// The error from each loop's last pass, if it failed.
 pub(super) type Troubles = Mutex<BTreeMap<&'static str, String>>;
 
 impl Registry {
@@ -55,7 +56,7 @@ impl Registry {
         self.stop.run_until_cancelled(Box::pin(loops)).await;
     }
 
-    /// Says what is wrong with the registry, as this server sees it.
+    /// Lists the registry problems visible to this server.
     pub(crate) async fn problems(&self) -> Result<Vec<String>, Refusal> {
         let (state, members) = (self.node.newest(), self.members());
         let (count, present) = (members.len(), self.peers.present(members, Duration::ZERO));
@@ -71,7 +72,7 @@ impl Registry {
         Ok(problems)
     }
 
-    /// Refuses the removal of a server that answers and has the only copy of a blob.
+    /// Rejects the removal of a reachable server that holds the only copy of a blob.
     pub(crate) async fn check_can_spare(&self, id: u64) -> Result<(), Refusal> {
         let Some(state) = self.used().await?.filter(|_| self.members().len() > 1) else {
             return Ok(());
@@ -106,11 +107,11 @@ count => Err(Rejection::client(format!("Server {id} has the only copy of {count}
         }
     }
 
-    /// Remembers how a pass has ended, and logs a new failure.
+    /// Records the outcome of a pass, and logs a failure if it is new.
     pub(super) fn note(&self, job: &'static str, outcome: Result<(), Refusal>) {
         let mut troubles = self.troubles.lock();
         let before = troubles.remove(job);
-        // `ctl status` tells of a missing majority by itself.
+        // `ctl status` already reports loss of quorum.
         if let Some(reason) = outcome
             .err()
             .filter(|refusal| !matches!(refusal, Refusal::Raft(_)))
@@ -166,7 +167,7 @@ count => Err(Rejection::client(format!("Server {id} has the only copy of {count}
         Ok(())
     }
 
-    /// Has the state say which blobs a location has, and returns the files to remove there.
+    /// Updates the state to match the blobs at a location, and returns the files to delete there.
     async fn correct(
         &self,
         state: Arc<ClusterState>,
@@ -201,7 +202,7 @@ count => Err(Rejection::client(format!("Server {id} has the only copy of {count}
         if !wanted.is_empty() {
             info!(blobs = wanted.len(), "copying blobs that lack a copy");
         }
-        // One blob that cannot be had must not hold up the others.
+        // One unavailable blob must not block the others.
         let mut outcome = Ok(());
         for blob in wanted {
             outcome = outcome.and(Box::pin(self.copy(blob)).await);
@@ -248,7 +249,7 @@ count => Err(Rejection::client(format!("Server {id} has the only copy of {count}
             {
                 match text.as_deref().map(lifecycle_policy).transpose() {
                     Ok(policy) => policies.extend(policy.map(|policy| (name, policy))),
-                    // An older version has kept it unread.
+                    // Older versions stored policies without validating them.
                     Err(rejection) => {
                         outcome = Err(unavailable(format!("repository {name}: {rejection}")));
                     }
@@ -273,7 +274,7 @@ count => Err(Rejection::client(format!("Server {id} has the only copy of {count}
         self.change_all(changes).await.and(outcome)
     }
 
-    /// Writes what a pass has decided. A rejection says that a change came too late, and the next pass decides afresh.
+    /// Proposes a pass's changes. A rejected change was stale, and the next pass recomputes it.
     async fn change_all(&self, changes: Vec<RegistryChange>) -> Result<(), Refusal> {
         for some in changes.chunks(CHANGES_AT_ONCE) {
             self.node

@@ -1,4 +1,5 @@
-//! Uploads of blobs. The id of an upload begins with the number of the server that has its file, so any server can take the next chunk.
+//! Blob uploads. An upload id starts with the id of the server that holds its file, so any server can accept the next
+//! chunk.
 
 use std::io;
 
@@ -70,12 +71,12 @@ impl Registry {
 }
 
 impl Upload<'_> {
-    /// Adds bytes, if the upload ends at `offset` or none is given, and returns its size.
+    /// Appends data and returns the new size. If given, `offset` must equal the current size.
     pub(crate) async fn append(&self, offset: Option<u64>, data: Vec<u8>) -> Result<u64, Refusal> {
         self.step(Step::Append(UploadChunk { offset, data })).await
     }
 
-    /// Makes the upload a blob of its repository.
+    /// Commits the upload as a blob in its repository.
     pub(crate) async fn finish(&self, digest: &Digest) -> Result<(), Refusal> {
         self.step(Step::Finish(digest.to_string())).await.map(drop)
     }
@@ -96,7 +97,7 @@ impl Upload<'_> {
         Box::pin(self.registry.pass_on(self.server, request)).await
     }
 
-    /// Carries out a step on this server's file, and returns how many bytes that has afterwards.
+    /// Runs a step on the local file and returns its new size.
     pub(super) async fn step_here(&self, step: Step) -> Result<u64, Refusal> {
         let (registry, file, failed) = (self.registry, self.file(), |error| self.failed(&error));
         match step {
@@ -135,7 +136,7 @@ impl Upload<'_> {
         Ok(0)
     }
 
-    /// No text of a client becomes a path, and an id is of no use in another repository.
+    /// Hashing keeps client input out of the path, and ties the id to its repository.
     fn file(&self) -> String {
         sha256(format!("{} {}", self.repository, self.id).as_bytes())
     }

@@ -1,4 +1,4 @@
-//! AES-256-GCM (NIST SP 800-38D), each secret with a nonce of its own and bound to the name of what it belongs to.
+//! AES-256-GCM (NIST SP 800-38D). Each secret has its own nonce and is bound to its resource's name.
 
 use std::fmt;
 
@@ -11,7 +11,7 @@ const KEY_BYTES: usize = 32;
 /// The name under which envelopes are sealed. No resource may have this name.
 const ENVELOPE: &str = "resealed value";
 
-/// A secret cannot be sealed or opened. Which of the possible reasons it is, nobody must learn.
+/// An error sealing or opening a secret. It deliberately hides why decryption failed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum CipherError {
     #[error("the system gives no random numbers")]
@@ -61,12 +61,12 @@ impl Key {
         &self.bytes
     }
 
-    /// Returns what names the key without telling it: 32 hex digits.
+    /// Returns 32 hex digits that identify the key without revealing it.
     pub(super) fn fingerprint(&self) -> &str {
         &self.fingerprint
     }
 
-    /// Returns the nonce and what is sealed, one behind the other.
+    /// Returns the nonce followed by the ciphertext.
     pub(super) fn seal(&self, name: &str, secret: &[u8]) -> Result<Vec<u8>, CipherError> {
         let mut nonce = [0; NONCE_LEN];
         let filled = SystemRandom::new().fill(&mut nonce);

@@ -1,4 +1,4 @@
-//! The keys on this server's disk, one file each under its fingerprint: which one counts, the state says.
+//! Stores sealing keys on disk, one file per fingerprint. The cluster state determines which key is current.
 
 use std::fs;
 use std::io;
@@ -12,19 +12,18 @@ use tracing::warn;
 use super::cipher::{CipherError, Key};
 
 const FOLDER: &str = "sealing";
-/// Keys that lost the race to be the one are few.
+/// Leaves room for the few keys that lose a race to become current.
 const MOST_KEYS: usize = 16;
 
 /// The keys that this server has.
 #[derive(Debug)]
 pub(crate) struct Store {
     folder: PathBuf,
-    /// The one that was used last.
+    /// The most recently used key.
     last: Mutex<Option<Arc<Key>>>,
 }
 
 impl Store {
-    /// Returns what is kept in a server's data directory.
     pub(crate) fn new(data_dir: &Path) -> Self {
         Self {
             folder: data_dir.join(FOLDER),
@@ -48,7 +47,7 @@ impl Store {
         };
         match Key::from_bytes(&bytes) {
             Ok(key) if key.fingerprint() == fingerprint => Ok(Some(self.remember(key))),
-            // Another server may still have it whole.
+            // Another server may have an intact copy.
             Ok(_) | Err(_) => {
                 warn!(path = %path.display(), "a sealing key is damaged");
                 Ok(None)
@@ -56,7 +55,7 @@ impl Store {
         }
     }
 
-    /// Keeps a key; it is on the disk when this returns.
+    /// Stores a key durably.
     pub(super) fn save(&self, key: Key) -> io::Result<Arc<Key>> {
         let path = self.path(key.fingerprint());
         let path = path.ok_or(io::ErrorKind::InvalidInput)?;
@@ -77,7 +76,7 @@ impl Store {
         }
     }
 
-    /// Keeps a key that another server gives.
+    /// Stores a key sent by another server.
     pub(crate) fn take(&self, bytes: &[u8]) -> io::Result<()> {
         let key = Key::from_bytes(bytes);
         let key = key.map_err(|error: CipherError| io::Error::other(error))?;
@@ -103,7 +102,7 @@ impl Store {
         }
     }
 
-    /// A fingerprint comes from others: only hex digits become a path.
+    /// Fingerprints are untrusted input, so only hex digits are allowed in the path.
     fn path(&self, fingerprint: &str) -> Option<PathBuf> {
         let is_hex = |byte: u8| byte.is_ascii_digit() || (b'a'..=b'f').contains(&byte);
         let fits = fingerprint.len() == 32 && fingerprint.bytes().all(is_hex);

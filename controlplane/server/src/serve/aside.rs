@@ -1,5 +1,5 @@
-//! A server that takes no part for a while: it answers every call with the reason, so that others turn elsewhere at once
-//! and an operator reads why.
+//! Standby mode. The server fails every call with the reason, so that clients fail over immediately and operators see
+//! the cause.
 
 use std::sync::Arc;
 
@@ -18,7 +18,7 @@ use crate::disk::{self, DiskFull};
 use crate::serve::tls;
 use crate::serve::{self, ServerError};
 
-/// Stays aside until the disk has room, or `stop`.
+/// Stays in standby until the disk has free space or `stop` is cancelled.
 pub(crate) async fn until_there_is_room(config: &Config, full: DiskFull, stop: &CancellationToken) {
     error!(
         directory = %config.data_dir.display(),

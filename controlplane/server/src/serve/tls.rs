@@ -1,4 +1,4 @@
-//! The listener for other hosts: TLS, with a certificate on both sides.
+//! The mutual TLS listener for other hosts.
 
 mod connection;
 
@@ -21,13 +21,13 @@ use crate::serve::{self, ServerError};
 use crate::{Config, Remote};
 use connection::Connection;
 
-/// An election, and the first entry of the log.
+/// Enough time for an election and the first log entry.
 const USUAL_START: Duration = Duration::from_secs(10);
 
-/// Reads this server's credentials, and gives them to raft, which needs them to reach the others.
+/// Loads this server's credentials, which raft needs to connect to the other servers.
 ///
 /// # Errors
-/// Fails when they are there and cannot be read.
+/// Fails if the credentials exist but cannot be read.
 pub(crate) fn load(config: &Config, node: &Node) -> Result<(), CredentialsError> {
     if let Some(credentials) = Credentials::load(&Credentials::directory(&config.data_dir))? {
         node.identify(credentials);
@@ -35,10 +35,10 @@ pub(crate) fn load(config: &Config, node: &Node) -> Result<(), CredentialsError>
     Ok(())
 }
 
-/// Serves other hosts until `stop`, as soon as this server has credentials.
+/// Waits for credentials, then serves other hosts until `stop` is cancelled.
 ///
 /// # Errors
-/// Fails when the address cannot be bound, or the credentials are unsound.
+/// Fails if the address cannot be bound or the credentials are invalid.
 pub(crate) async fn serve(
     config: &Config,
     remote: &Remote,
@@ -57,10 +57,10 @@ pub(crate) async fn serve(
     listen(remote, newest, trust, routes, stop).await
 }
 
-/// Serves other hosts with the newest credentials until `stop`.
+/// Serves other hosts with the latest credentials until `stop` is cancelled.
 ///
 /// # Errors
-/// Fails when the address cannot be bound, or the credentials are unsound.
+/// Fails if the address cannot be bound or the credentials are invalid.
 pub(crate) async fn listen(
     remote: &Remote,
     credentials: impl Fn() -> Arc<Credentials> + Send + 'static,
@@ -73,7 +73,8 @@ pub(crate) async fn listen(
         cause,
     };
     let listener = TcpListener::bind(remote.bind).await.map_err(listen)?;
-    // Who joins has no certificate yet; every other service asks for one (`front::grpc`).
+    // Client certificates are optional here because a joining host has none. `front::grpc` requires one for every other
+    // service.
     let accepted = accept::connections(listener, credentials).map_err(listen)?;
     let incoming =
         accepted.map(move |stream| std::io::Result::Ok(Connection::new(stream, trust.clone())));
@@ -85,7 +86,7 @@ pub(crate) async fn listen(
         .await?)
 }
 
-/// The first server of all, and a restored one, make their own certificate as soon as the state has an authority.
+/// A first or restored server issues its own certificate once the state has a CA.
 async fn issue_own(
     config: &Config,
     node: &Node,

@@ -1,4 +1,4 @@
-//! The session of an agent: which tasks its instance shall run, and what became of them.
+//! Agent sessions: send each instance its desired tasks and receive their observed state.
 
 mod open;
 
@@ -45,7 +45,7 @@ use roadstead_proto::agent::{
     CopyRecord, GetVolumeJobRequest, RenewLeasesRequest, RenewLeasesResponse, VolumeJobSpec,
 };
 
-/// Instructions on their way to one agent.
+/// Capacity of each agent's instruction queue.
 const QUEUE: usize = 16;
 
 /// Answers the HTTP requests that agents relay from containers. The implementation is a front end, which this layer cannot import.
@@ -90,14 +90,14 @@ impl<L: Log> Agents<L> {
         }
     }
 
-    /// Lets agents bring what containers have written.
+    /// Enables container log uploads from agents.
     #[must_use]
     pub(crate) fn with_logs(self, logs: &Arc<ContainerLogs>) -> Self {
         let logs = Some(Arc::clone(logs));
         Self { logs, ..self }
     }
 
-    /// Lets agents have the secrets of their tasks.
+    /// Enables delivery of task secrets to agents.
     #[must_use]
     pub(crate) fn with_secrets(self, sealing: &Arc<Sealing>, roles: &Arc<AwsRoles>) -> Self {
         let secrets = Some(Arc::new(SecretSources::new(sealing, roles)));
@@ -112,14 +112,14 @@ impl<L: Log> Agents<L> {
         }
     }
 
-    /// Lets containers ask by way of their agents.
+    /// Sets the handler for container requests that agents relay.
     #[must_use]
     pub(crate) fn answering_by(self, containers: Arc<dyn ContainerRequests>) -> Self {
         let containers = Some(containers);
         Self { containers, ..self }
     }
 
-    /// Lets agents come to the clients that wait for them, and say what their hosts use.
+    /// Sets the relays for client streams and usage reports.
     #[must_use]
     pub(crate) fn with_clients(self, streams: &StreamRelay, usage: &UsageRelay) -> Self {
         let (streams, usage) = (streams.clone(), usage.clone());
@@ -169,7 +169,7 @@ impl<L: Log> Agents<L> {
         admit(&instance)?;
         Box::pin(self.reject_clone(&instance)).await?;
         let (instructions, outgoing) = mpsc::channel(QUEUE);
-        // Present before it is registered, or it could be found missing in between.
+        // Mark the agent present before registering it, or it could be considered disconnected in between.
         let (superseded, changed) = reign.presence.agent_joined(&id, instructions.clone());
         let register = Box::pin(self.register(instance, report.as_ref(), copies));
         if let Err(refused) = reign.presence.write(&id, register).await {
@@ -205,7 +205,7 @@ impl<L: Log> Agents<L> {
                     warn!(instance = %id, reason = status.message(), "agent session failed");
                 }
             }
-            // With the last sender the agent's stream ends, and it connects again.
+            // Dropping the last sender ends the agent's stream, which makes it reconnect.
             reign.presence.agent_left(&id, &instructions);
         });
         Ok(ReceiverStream::new(outgoing))

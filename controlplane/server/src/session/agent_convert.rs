@@ -1,4 +1,4 @@
-//! Between the core's types and those of the agent's session.
+//! Conversions between core types and agent protocol messages.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::Ipv4Addr;
@@ -26,7 +26,7 @@ use crate::convert::task_definition::{
 const LONGEST_REASON: usize = 1024;
 const MAX_GPU_ID_BYTES: usize = 256;
 
-/// Reads a registration.
+/// Validates and converts a registration.
 pub(super) fn registration(register: agent::Register) -> Result<InstanceRegistration, Status> {
     let id = register.container_instance_id;
     if id.len() != 32 || !id.chars().all(|one| one.is_ascii_hexdigit()) {
@@ -67,7 +67,7 @@ pub(super) fn registration(register: agent::Register) -> Result<InstanceRegistra
     })
 }
 
-/// What names a network namespace is short; who says more is not believed.
+/// Replaces implausibly long input, such as an oversized network namespace id, with an empty string.
 pub(super) fn bounded(namespace: String) -> String {
     match namespace.len() {
         ..=LONGEST_REASON => namespace,
@@ -75,7 +75,7 @@ pub(super) fn bounded(namespace: String) -> String {
     }
 }
 
-/// Builds the complete set of tasks that an instance shall have.
+/// Builds an instance's full set of desired tasks.
 pub(super) fn desired_tasks(
     state: &ClusterState,
     id: &ContainerInstanceId,
@@ -216,7 +216,7 @@ fn desired_task(
     }
 }
 
-/// Returns whether a task's definition, or who has started it, names a variable. The others are the control plane's own.
+/// Returns whether a task's definition or overrides set a variable. Any other variable comes from the control plane.
 pub(super) fn names_variable(
     state: &ClusterState,
     task: &TaskId,
@@ -254,7 +254,7 @@ pub(super) fn merge(
     }
 }
 
-/// Reads what an agent observed of one task.
+/// Converts an agent's report of one task.
 pub(super) fn task_state_change(
     instance: &ContainerInstanceId,
     observed: agent::ObservedTask,
@@ -300,12 +300,12 @@ fn container(observed: agent::ObservedContainer) -> Result<Container, Status> {
     })
 }
 
-/// Says why a container's health check fails, in one line. ECS has no other place for it than the reason,
-/// which running containers may have too.
+/// Formats a failed health check's output as one line for the container's reason. ECS has no other field for it, and
+/// allows a reason on running containers.
 fn unhealthy(output: &str) -> Option<String> {
     let words: Vec<&str> = output.split_whitespace().collect();
     let words = words.join(" ");
-    // The end says what went wrong.
+    // Keep the end of the output, which describes the failure.
     let over = words.chars().count().saturating_sub(LONGEST_REASON);
     let end: String = words.chars().skip(over).collect();
     text(&end).map(|end| format!("Health check failed: {end}"))

@@ -1,4 +1,5 @@
-//! The values that the tasks of one agent need to begin: opened here, sent to that agent alone, and written nowhere.
+//! Resolves the secrets that tasks need to start. Values are decrypted here, sent only to the task's agent, and never
+//! stored.
 
 mod aws;
 
@@ -24,7 +25,7 @@ use crate::access::aws_roles::AwsRoles;
 use crate::access::container::check_execution_role;
 use crate::sealing::{self, Sealing, SealingError};
 
-/// A session that waits for a key longer than this could make its agent seem lost.
+/// Waiting longer for a key could make the session's agent appear disconnected.
 const PATIENCE: Duration = Duration::from_secs(1);
 
 #[derive(Debug)]
@@ -42,12 +43,12 @@ impl SecretSources {
     }
 }
 
-/// Why a task does not get its values.
+/// An error resolving a task's secrets.
 #[derive(Debug)]
 enum Failure {
-    /// What to do about it; trying again changes nothing.
+    /// A permanent failure, with advice for the user.
     Missing(String),
-    /// The sealing key is not to be had at the moment.
+    /// The sealing key is temporarily unavailable.
     Later(SealingError),
     /// AWS has not responded yet.
     Fetching,
@@ -63,7 +64,7 @@ impl From<SealingError> for Failure {
     }
 }
 
-/// Adds the values of the tasks that have not begun. Returns whether all could be had that there are.
+/// Adds secrets to the tasks that have not started. Returns false if any were temporarily unavailable.
 pub(super) async fn add(
     desired: &mut DesiredTasks,
     state: &Arc<ClusterState>,
@@ -92,7 +93,7 @@ pub(super) async fn add(
     opened.await.unwrap_or(false)
 }
 
-/// A task that has begun has its values, and keeps them.
+/// Only starting tasks need secrets. A started task keeps the values it received.
 fn begins(task: &DesiredTask) -> bool {
     task.desired_status == "RUNNING" && task.known_status == "PENDING"
 }
@@ -133,7 +134,7 @@ async fn of_task(
             let name = secret.name.clone().unwrap_or_default();
             let value_from = secret.value_from.as_deref().unwrap_or_default();
             let value = value(value_from, from_aws, state, sealing).await?;
-            // No variable begins so: a secret with a path for a name is a file there.
+            // A name that starts with a slash is a file path, never a variable.
             if name.starts_with('/') {
                 secrets.files.insert(name, value);
             } else {
@@ -149,7 +150,8 @@ async fn of_task(
     Ok(all)
 }
 
-/// Returns the variables of a container's environment files. `environment` is above them, and the first file above the next.
+/// Returns the variables from a container's environment files. `environment` overrides the files, and earlier files
+/// override later ones.
 async fn variables(
     task: &TaskId,
     container: &ContainerDefinition,
@@ -212,14 +214,14 @@ async fn value(
     member.map_err(|what| Failure::Missing(format!("{name} {what}")))
 }
 
-/// Returns a member of a JSON object; one that is no text as JSON writes it.
+/// Returns a field of a JSON object. Non-string values are returned as JSON text.
 fn member(text: &[u8], key: &str) -> Result<String, String> {
     let object: BTreeMap<String, Value> = serde_json::from_slice(text)
         .map_err(|_| format!("is no JSON object, so that it has no key {key}"))?;
     match object.get(key) {
         Some(Value::String(text)) => Ok(text.clone()),
         Some(other) => Ok(number_text(text, key).unwrap_or_else(|| other.to_string())),
-        // Which it has is a part of the secret.
+        // Do not list the existing keys, which are part of the secret.
         None => Err(format!("has no key {key}")),
     }
 }
@@ -268,7 +270,7 @@ async fn environment_file(
     Ok(String::from_utf8_lossy(&content).into_owned())
 }
 
-/// Reads `VARIABLE=VALUE` lines as ecs-agent does: the last one of a name counts, and what is no such line is left out.
+/// Parses `VARIABLE=VALUE` lines like ecs-agent: the last duplicate wins, and malformed lines are ignored.
 fn parse(text: &str) -> BTreeMap<String, String> {
     let lines = text.lines().filter(|line| !line.starts_with('#'));
     let pairs = lines.filter_map(|line| line.split_once('='));

@@ -19,7 +19,7 @@ use roadstead_proto::agent::{
 
 pub(crate) use spec::{BUCKET_PREFIX, VolumeKeys, bucket_prefix, repository_password};
 
-/// Above what the retention settings allow.
+/// More than the retention settings allow.
 const MAX_LISTED_SNAPSHOTS: usize = 2000;
 const MAX_WARNINGS: usize = 20;
 /// Keeps the command within one log entry.
@@ -67,7 +67,8 @@ pub(super) fn desired(state: &ClusterState, host: &ContainerInstanceId) -> Desir
     }
 }
 
-/// Returns what a restored state must learn about a host's copies before that host gets its tasks.
+/// Returns the change that reconciles a restored state with a host's volume copies. It must apply before the host gets
+/// its tasks.
 pub(super) fn copy_check(
     state: &ClusterState,
     host: &ContainerInstanceId,

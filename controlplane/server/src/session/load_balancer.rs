@@ -1,4 +1,4 @@
-//! The session of a load balancer: the routing table, and what became of its targets.
+//! Load balancer sessions: send the routing table and receive target status.
 
 use std::pin::Pin;
 use std::sync::Arc;
@@ -28,7 +28,7 @@ use crate::raft::log::{Endpoints, Log};
 use crate::sealing::Sealing;
 use crate::{clock, network};
 
-/// Tables on their way to one load balancer.
+/// Capacity of each load balancer's table queue.
 const QUEUE: usize = 4;
 
 /// Serves the sessions of load balancers.
@@ -36,7 +36,7 @@ const QUEUE: usize = 4;
 pub(crate) struct LoadBalancers<L = Node> {
     log: Arc<L>,
     reigns: Reigns<L>,
-    /// Opens what a table has of secrets; the simulation has none.
+    /// Decrypts the secrets in routing tables. `None` in simulations.
     sealing: Option<Arc<Sealing>>,
     stop: CancellationToken,
 }
@@ -51,14 +51,14 @@ impl<L: Log> LoadBalancers<L> {
         }
     }
 
-    /// Lets tables have the certificates of listeners.
+    /// Enables listener certificates in routing tables.
     #[must_use]
     pub(crate) fn sealed_by(self, sealing: &Arc<Sealing>) -> Self {
         let sealing = Some(Arc::clone(sealing));
         Self { sealing, ..self }
     }
 
-    /// Opens a session with a load balancer for which `itself` lets the caller speak.
+    /// Opens a session with a load balancer, if `itself` authorizes the caller for that node id.
     pub(crate) async fn open<S>(
         &self,
         itself: impl Fn(&str) -> Result<(), Status>,
@@ -164,7 +164,7 @@ impl<L: Log> Session<L> {
                 sent.map_err(|_| Status::cancelled("the load balancer has hung up"))?;
             }
             tokio::select! {
-                // A load balancer that reports without a pause still hears what changed: every turn begins with that.
+                // Constant reports cannot starve updates, because every iteration starts by sending changes.
                 biased;
                 report = reports.next() => match report.transpose()? {
                     Some(report) => self.receive(report).await?,
@@ -180,7 +180,7 @@ impl<L: Log> Session<L> {
         if convert::node_id(&report)? != self.id {
             return Err(Status::invalid_argument("a session speaks for one node"));
         }
-        // A drain waits for every registered node; one that was forgotten is back with this.
+        // Drains wait for every registered node, so register this one again if it was removed.
         let namespace = bounded(report.network_namespace.clone());
         let newest = self.log.newest();
         let known = newest.load_balancer_nodes.get(&self.id);
@@ -201,7 +201,7 @@ impl<L: Log> Session<L> {
             .presence
             .node_reported(self.id.clone(), report, view, counts);
         if let Some(command) = moved {
-            // It is refused when the node was struck off just now; its next report brings both back.
+            // Rejected if the node was just removed. Its next report restores both the node and its location.
             drop(self.log.write(command).await?);
         }
         Ok(())

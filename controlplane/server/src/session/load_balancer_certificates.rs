@@ -12,13 +12,13 @@ use tracing::error;
 
 use crate::sealing::{self, Sealing, SealingError};
 
-/// What a session has opened: a table costs what is new in it.
+/// A session's cache of decrypted certificates, so that each table only decrypts new ones.
 #[derive(Debug, Default)]
 pub(super) struct Certificates(BTreeMap<CertificateId, (Arc<Certificate>, lb::Certificate)>);
 
 impl Certificates {
-    /// Adds the certificates that listeners use. A key that nobody can open any more costs the listeners that have no other, and
-    /// not the whole table; one that cannot be had at the moment ends the session, and the load balancer serves on as before.
+    /// Adds the certificates that listeners use. A permanently lost key only disables listeners that have no other
+    /// certificate. A temporarily unavailable key ends the session, and the load balancer keeps its previous table.
     pub(super) async fn add(
         &mut self,
         table: &mut Table,
@@ -38,7 +38,7 @@ impl Certificates {
             let known = known.filter(|(from, _)| Arc::ptr_eq(from, certificate));
             let opened = match known {
                 Some((_, opened)) => opened,
-                // The other servers were asked for it a moment ago.
+                // Fetching this key from the other servers has just failed.
                 None if lost_keys.contains(&certificate.sealed_with) => {
                     lost.insert(arn);
                     continue;

@@ -1,4 +1,4 @@
-//! Between the core's types and those of the load balancer's session.
+//! Conversions between core types and load balancer protocol messages.
 
 use std::collections::BTreeMap;
 
@@ -27,7 +27,7 @@ use crate::store::document;
 /// How long a request waits for a sleeping service, unless its target group sets a time.
 const WAKE_TIMEOUT_SECONDS: u32 = 60;
 
-/// Builds the complete routing table; it goes with the endpoints of all servers.
+/// Builds the full routing table, including the endpoints of all servers.
 pub(super) fn table(state: &ClusterState, servers: Vec<String>) -> lb::Table {
     let arns = state.arns();
     let weights = Weights::of(state);
@@ -71,7 +71,7 @@ fn split_by_transport(listener: lb::Listener) -> Vec<lb::Listener> {
         .into()
 }
 
-/// Adds the zones, and the answers to the challenges of certificate authorities.
+/// Adds DNS zones and ACME challenge responses.
 pub(super) fn add_documents(table: &mut lb::Table, state: &ClusterState) -> Result<(), Rejection> {
     table.zones = zones::public(state)?
         .into_iter()
@@ -291,7 +291,7 @@ fn health_check(check: &TargetHealthCheck, host: &str) -> lb::HealthCheck {
     }
 }
 
-/// Reads the name of the node that reports.
+/// Validates and returns the reporting node's id.
 pub(super) fn node_id(report: &lb::NodeReport) -> Result<NodeId, Status> {
     let id = &report.node_id;
     if id.is_empty()
@@ -307,7 +307,7 @@ pub(super) fn node_id(report: &lb::NodeReport) -> Result<NodeId, Status> {
     Ok(NodeId::new(id))
 }
 
-/// Reads what a node says of its targets and what it has counted.
+/// Converts a node's target states and request counts.
 pub(super) fn report(
     report: &lb::NodeReport,
 ) -> Result<(NodeView, BTreeMap<DeploymentId, Counts>), Status> {
@@ -326,7 +326,7 @@ pub(super) fn report(
         }
     }
     let counted = report.counts.iter().filter_map(|one| {
-        // Requests to a group that no service uses are counted for nobody.
+        // Requests to a target group that no service uses belong to no deployment.
         let deployment = one.deployment.strip_prefix("ecs-svc/")?.parse().ok()?;
         let counts = Counts {
             served: one.served,

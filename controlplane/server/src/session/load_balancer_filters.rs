@@ -1,4 +1,4 @@
-//! Adds web ACLs and logins to a routing table. Whatever cannot be enforced blocks the requests that it covers.
+//! Adds web ACLs and logins to a routing table. A filter that cannot be enforced blocks the requests that it covers.
 
 use std::collections::BTreeMap;
 

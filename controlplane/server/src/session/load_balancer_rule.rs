@@ -1,10 +1,9 @@
-//! Rules as a load balancer reads them.
+//! Converts listener rules to the load balancer protocol.
 
 use roadstead_core::arn::Arns;
 use roadstead_core::state::load_balancer::{Action, Condition, RegexSubject, Rule, TransformKind};
 use roadstead_proto::lb;
 
-/// Builds a rule.
 pub(super) fn to_proto(arns: &Arns, arn: String, rule: &Rule) -> lb::Rule {
     let mut built = default_to_proto(arns, arn, &rule.action);
     built.priority = rule.priority;
@@ -52,7 +51,7 @@ pub(super) fn to_proto(arns: &Arns, arn: String, rule: &Rule) -> lb::Rule {
     built
 }
 
-/// Builds the rule that takes every request.
+/// Builds a rule that matches every request.
 pub(super) fn default_to_proto(arns: &Arns, arn: String, action: &Action) -> lb::Rule {
     let mut built = lb::Rule {
         rule_arn: arn,

@@ -1,4 +1,4 @@
-//! Adds to a routing table what a node needs to select one of the listeners on a port.
+//! Adds the routing data that a node needs to choose between listeners on a shared port.
 
 use std::collections::BTreeMap;
 
@@ -30,7 +30,7 @@ pub(super) fn add(table: &mut lb::Table, state: &ClusterState) {
             continue;
         }
         let mut claims = state.claims(balancer);
-        // A DNS record says where a name really points, whatever the rules of another load balancer say.
+        // A DNS record takes precedence over another load balancer's rules for the same name.
         for (alias, target) in &aliases {
             if *target == balancer.name {
                 claims.hosts.insert(alias.clone());

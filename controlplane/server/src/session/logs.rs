@@ -1,4 +1,4 @@
-//! Brings a container's log from the agent that has it to the caller who asked for it.
+//! Relays container logs from agents to clients.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -18,15 +18,15 @@ use tonic::{Status, Streaming};
 use crate::id;
 use crate::leader::Reign;
 
-/// Lines on their way to one caller.
+/// Capacity of each client's line queue.
 const QUEUE: usize = 256;
-/// The agent has to begin to answer within this.
+/// The timeout for the agent's first response.
 const DEADLINE: Duration = Duration::from_secs(10);
 
 type Lines = mpsc::Sender<Result<LogChunk, Status>>;
 
-/// A caller who waits for a log, and the way to the agent that has it. That ends with the agent's session, which must not
-/// last for as long as somebody reads.
+/// A client waiting for a log. The sender to the agent is weak, so that a reader does not keep the agent's session
+/// open.
 #[derive(Debug)]
 struct Waiting {
     lines: Lines,
@@ -91,7 +91,7 @@ impl LogRelay {
         })
     }
 
-    /// Tells the caller when the agent does not answer at all.
+    /// Sends the client an error if the agent does not respond in time.
     fn give_up_later(&self, request_id: String) {
         let relay = self.clone();
         roadstead_client::spawn(async move {
@@ -100,14 +100,14 @@ impl LogRelay {
             if let Some(Waiting { lines, .. }) = unanswered {
                 let late =
                     Status::deadline_exceeded("the agent did not answer the request for the log");
-                // A caller that has hung up needs no answer.
+                // The client may have disconnected.
                 drop(lines.try_send(Err(late)));
             }
         });
     }
 
-    /// An agent answers: passes the lines on until either side hangs up, or the server stops. A log that
-    /// breaks off ends with an error, so that nobody takes it for whole.
+    /// Forwards an agent's log lines until either side disconnects or the server stops. An interrupted log ends with an
+    /// error, so that the client does not mistake it for complete.
     pub(crate) async fn pushed(
         &self,
         mut chunks: Streaming<LogPush>,
@@ -139,7 +139,7 @@ impl LogRelay {
                     bytes: std::mem::take(&mut taken),
                 };
                 let instruction = Some(Instruction::TakeLogs(more));
-                // With its session the agent ends its logs too.
+                // If the session has ended, the agent closes its log streams itself.
                 if let Some(agent) = agent.upgrade() {
                     let told = agent.send(AgentInstruction { instruction });
                     drop(tokio::time::timeout(DEADLINE, told).await);
@@ -156,7 +156,7 @@ impl LogRelay {
                     Err(_) => Status::unavailable("the agent has broken off"),
                 },
             };
-            // A caller that has hung up, or reads nothing, needs no answer.
+            // The client may have disconnected or stopped reading.
             drop(lines.try_send(Err(broke_off.clone())));
             return Err(broke_off);
         }
@@ -164,7 +164,8 @@ impl LogRelay {
     }
 }
 
-/// Reads a line; `None` for the chunk that only names the request, so that an empty log answers too.
+/// Converts a chunk to a log line. Returns `None` for the chunk that only identifies the request, which is sent even
+/// for an empty log.
 #[expect(
     clippy::cast_precision_loss,
     reason = "milliseconds since the epoch fit a double exactly"

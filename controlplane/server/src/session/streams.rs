@@ -1,7 +1,7 @@
-//! Joins a client with the agent of a container's host.
+//! Relays a bidirectional stream between a client and the agent on a container's host.
 //!
-//! Each side is given what the other one sends, as it is: nothing is kept here, and who reads slowly is felt by the other
-//! side alone. When one side goes, its half ends, and with it the other half.
+//! Messages are forwarded unchanged and unbuffered, so a slow reader only applies backpressure to its peer. When either
+//! side disconnects, both directions close.
 
 use std::collections::BTreeMap;
 use std::pin::Pin;
@@ -22,12 +22,12 @@ use tonic::{Status, Streaming};
 use crate::id;
 use crate::leader::Reign;
 
-/// Streams that are open at once. Each may have a MiB on its way.
+/// Maximum number of open streams. Each can have 1 MiB in flight.
 const MOST: usize = 256;
-/// The agent has to come within this.
+/// The timeout for the agent to join a stream.
 const DEADLINE: Duration = Duration::from_secs(10);
 
-/// What one side of a stream is given of the other.
+/// One direction of a relayed stream.
 pub(crate) type Half<T> = Pin<Box<dyn Stream<Item = Result<T, Status>> + Send>>;
 
 /// A client that waits for an agent.
@@ -60,7 +60,7 @@ impl Default for StreamRelay {
 }
 
 impl StreamRelay {
-    /// Asks the agent of `instance` to come, and returns what it sends.
+    /// Asks the agent of `instance` to join, and returns the stream of its messages.
     pub(crate) async fn open(
         &self,
         reign: &Reign,
@@ -89,7 +89,7 @@ impl StreamRelay {
             permit: Arc::clone(&permit),
         };
         self.waiting.lock().insert(stream_id.clone(), waiting);
-        // Also when the client hangs up meanwhile.
+        // The guard also cleans up if the client disconnects while waiting.
         let _forget = Forget(self, &stream_id);
         let open = OpenStream {
             stream_id: stream_id.clone(),
@@ -112,7 +112,7 @@ impl StreamRelay {
         Ok(half(agent?, permit, stop))
     }
 
-    /// An agent has come: returns what the client sends.
+    /// Connects an agent to a waiting client, and returns the stream of the client's messages.
     pub(crate) async fn join(
         &self,
         mut agent: Streaming<ToClient>,
@@ -136,7 +136,7 @@ impl StreamRelay {
     }
 }
 
-/// Takes a client off the list that is not waiting any more.
+/// Removes a waiting client's entry on drop.
 struct Forget<'a>(&'a StreamRelay, &'a str);
 
 impl Drop for Forget<'_> {
@@ -145,7 +145,7 @@ impl Drop for Forget<'_> {
     }
 }
 
-/// Returns what one side sends, until this server stops; it counts as open for as long.
+/// Wraps one direction of a stream so that it holds the permit and ends when the server stops.
 fn half<T: Send + 'static>(
     from: impl Stream<Item = Result<T, Status>> + Send + 'static,
     permit: Arc<OwnedSemaphorePermit>,

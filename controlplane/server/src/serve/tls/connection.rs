@@ -1,4 +1,4 @@
-//! A connection that ends when its holder is revoked, with every call and stream on it.
+//! A connection that closes, ending all its calls and streams, when the client's certificate is revoked.
 
 use std::io;
 use std::pin::Pin;
@@ -18,7 +18,7 @@ use crate::pki::Holder;
 
 pub(super) struct Connection {
     stream: TlsStream<TcpStream>,
-    /// `None` once it has happened.
+    /// `None` after revocation.
     revoked: Option<BoxFuture<'static, ()>>,
 }
 
@@ -29,7 +29,7 @@ impl Connection {
     ) -> Self {
         let certificates = stream.get_ref().1.peer_certificates();
         let holder = certificates.and_then(|chain| Holder::of(chain.first()?));
-        // Who is revoked already may stay, to be told so by each call.
+        // An already revoked client stays connected, so that each call can return an explanatory error.
         let holder = holder.filter(|holder| !holder.is_revoked(&trust.borrow()));
         let revoked = async move {
             if let Some(holder) = holder

@@ -1,4 +1,4 @@
-//! A session with an agent that has registered: sends what has changed, and takes in what the agent says.
+//! An established agent session: sends changes and handles the agent's messages.
 
 use std::sync::Arc;
 
@@ -45,7 +45,7 @@ impl<L: Log> Session<L> {
         S: Stream<Item = Result<AgentMessage, Status>> + Unpin,
     {
         let mut servers = self.log.servers();
-        // All agents come to a new leader at once, each with a report of all its tasks.
+        // Wait for a turn, because all agents connect to a new leader at once, each with a full task report.
         self.reign.presence.ask_turn(&self.id);
         let waiting = self.reign.presence.keep_waiting(&self.id);
         self.changed.notified().await;
@@ -55,7 +55,7 @@ impl<L: Log> Session<L> {
             self.send_view_if_changed().await?;
             is_told = is_told || self.send_if_changed(&mut servers).await?;
             tokio::select! {
-                // An agent that speaks without a pause still hears what changed.
+                // Check for changes first, so that a constant stream of messages cannot starve updates.
                 biased;
                 () = self.changed.notified() => is_told = false,
                 changed = servers.changed() => {
@@ -71,7 +71,7 @@ impl<L: Log> Session<L> {
         }
     }
 
-    /// Returns whether the agent has all that there is to tell.
+    /// Returns whether the agent is fully up to date.
     async fn send_if_changed(
         &mut self,
         servers: &mut watch::Receiver<Endpoints>,
@@ -95,7 +95,8 @@ impl<L: Log> Session<L> {
             Some(sources) => agent_secrets::add(&mut desired, &state, sources).await,
             None => true,
         };
-        // Without a secret that there is, the next turn tries again; the agent's heartbeat brings it soon.
+        // If a secret was temporarily unavailable, retry on the next iteration, which the agent's heartbeat soon
+        // triggers.
         self.sent = current.filter(|_| complete);
         self.send(Instruction::Desired(desired)).await?;
         Ok(complete)
@@ -121,7 +122,7 @@ impl<L: Log> Session<L> {
         let instruction = AgentInstruction {
             instruction: Some(instruction),
         };
-        // Bounded: an agent that does not read holds up only its own session.
+        // The channel is bounded, and an agent that stops reading only blocks its own session.
         let sent = self.instructions.send(instruction).await;
         sent.map_err(|_| Status::cancelled("the agent has hung up"))
     }
@@ -179,11 +180,11 @@ impl<L: Log> Session<L> {
         }
     }
 
-    /// Drains the instance, whose host has announced its end.
+    /// Drains the instance after a termination notice from its host.
     async fn drain(&self, notice: String) -> Result<(), Status> {
         let state = self.log.newest();
         let instance = state.container_instances.get(&self.id);
-        // A drain by a failed daemon would end by itself.
+        // Also override a drain caused by a failed daemon, which would otherwise end automatically.
         if instance.is_none_or(|instance| !instance.is_in_service()) {
             return Ok(());
         }
@@ -252,7 +253,7 @@ impl<L: Log> Session<L> {
         for change in &mut changes {
             state.explain_forgotten_stop(change);
         }
-        // It would keep what has been replaced since, for as long as the write waits.
+        // Do not keep an outdated snapshot in memory while the write waits.
         drop(state);
         if changes.is_empty() {
             return Ok(());
