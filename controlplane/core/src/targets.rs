@@ -1,7 +1,7 @@
-//! Where the load balancers send requests: derived from listeners, services and their tasks.
+//! Load balancer targets, derived from listeners, services and tasks.
 //!
-//! A task is a target from RUNNING until it is asked to stop; then it drains. Nothing of this is
-//! stored, so a target can never be left over.
+//! A task is a target from RUNNING until it is asked to stop, and then it drains. Targets are not stored, so they
+//! cannot be left behind.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -22,24 +22,24 @@ pub struct Target {
     pub port: u16,
     /// Set in a UDP or TCP_UDP group. A dynamic host port differs between the two protocols.
     pub udp_port: Option<u16>,
-    /// Set when it takes no new request; requests under way may end until then.
+    /// The deadline for in-flight requests. While it is set, the target receives no new requests.
     pub draining_until: Option<Timestamp>,
-    /// The agent of its host is silent: the host may be gone, or only the agent.
+    /// The host's agent is unresponsive. Either the host or just the agent may be down.
     pub suspect: bool,
     /// The availability zone of its host; empty when that is not known.
     pub zone: String,
-    /// The deployment that started its task: its answers and their times are counted for that one.
+    /// The deployment that started the task. Responses and latencies are attributed to it.
     pub deployment: Option<DeploymentId>,
 }
 
-/// A target group with all that is behind it now.
+/// A target group and its current targets.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct GroupTargets {
     pub group: Arc<TargetGroup>,
     /// The deployment that requests are counted for: the primary one of the group's service.
     pub deployment: Option<DeploymentId>,
     pub targets: Vec<Target>,
-    /// Its requests wait until then, whatever targets there are.
+    /// Requests are held until this time, even if targets are available.
     pub paused_until: Option<Timestamp>,
     /// Its service scales to zero, so requests must wait for a task to start.
     pub wakes_service: bool,
@@ -136,8 +136,7 @@ impl ClusterState {
         service.flat_map(move |service| service.spec.target_groups_of(task))
     }
 
-    /// Returns until when a task that is stopped now may finish its requests; `None` when no load
-    /// balancer can have sent it one.
+    /// Returns the drain deadline for a task stopped now, or `None` if no load balancer can have sent it a request.
     pub(crate) fn drain_deadline(&self, id: &TaskId, at: Timestamp) -> Option<Timestamp> {
         let task = self
             .tasks

@@ -1,9 +1,11 @@
-//! What the reports of all load balancers mean together: is a target healthy, has it drained.
+//! Combines load balancer reports to decide whether a target is healthy or has drained.
 //!
-//! A target becomes healthy when every load balancer has seen it healthy, and unhealthy when every
-//! one that knows it says so; in between the verdict stays. One that has fallen silent is not asked: it may be
-//! lost with the host whose targets are in question. It has drained when every registered load balancer has let
-//! go of it, also a silent one, or knows that it drains, is not still saving that, and the deregistration delay is over.
+//! A target becomes healthy when every load balancer reports it healthy, and unhealthy when every load balancer that
+//! knows it reports it unhealthy. Otherwise the verdict is unchanged. Unresponsive load balancers are ignored, because
+//! they may have failed along with the target's host.
+//!
+//! A target has drained when every registered load balancer, even an unresponsive one, reports it drained. After the
+//! deregistration delay, it is enough for a load balancer to have persisted that the target is draining.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -14,31 +16,32 @@ use crate::network::names;
 use crate::state::task::{DesiredStatus, LastStatus, TargetHealth, Task};
 use crate::{ClusterState, Command, Timestamp, targets};
 
-/// Load balancers that know the deadline cut what is left then; they get so long to say that they have. One that does not
-/// know it yet, after an election that took longer than the deregistration delay, has cut nothing.
+/// Time for load balancers to report that they cut the remaining requests at the drain deadline. A load balancer that
+/// has not yet learned the deadline, after an election longer than the deregistration delay, has not cut any.
 const TIME_TO_REPORT: Duration = Duration::from_secs(2);
 
 /// One target as one load balancer sees it.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum TargetView {
     Serving(TargetHealth),
-    /// It drains, by a table that is on its way to disk. A load balancer that dies now comes back sending requests there.
+    /// Draining, but the routing table is not yet on disk. A load balancer that crashes now would resume sending
+    /// requests to the target.
     Saving,
     Draining,
-    /// Nothing that this load balancer sent there is under way, and nothing will be sent.
+    /// This load balancer has no requests in flight to the target and will send no more.
     Drained,
 }
 
 /// Everything that one load balancer reported last.
 pub type NodeView = BTreeMap<(TargetGroupName, TaskId), TargetView>;
 
-/// What the load balancers said last.
+/// The latest load balancer reports.
 #[derive(Debug, Default)]
 pub struct Reports {
     pub views: BTreeMap<NodeId, Arc<NodeView>>,
-    /// Those that have not said anything for a while.
+    /// Nodes that have not reported recently.
     pub silent: BTreeSet<NodeId>,
-    /// Every answer of a resolver that a client may still have is of this time or newer.
+    /// No DNS answer that a client may still have cached is older than this.
     pub names_in_force: Timestamp,
 }
 
@@ -56,7 +59,7 @@ pub fn judge(state: &ClusterState, reports: &Reports, now: Timestamp) -> Vec<Com
             if let Some(until) = task.draining_until {
                 let began = task.stopping_at.unwrap_or(until);
                 let overdue = now.distance(began) > until.since(began) + TIME_TO_REPORT;
-                // What no table names, nobody can report on.
+                // Load balancers cannot report on a target that is in no routing table.
                 let named = |group: &TargetGroupName| {
                     let mut targets = targets::targets_of(state, service, group);
                     state.target_groups.contains_key(group)
@@ -95,7 +98,8 @@ fn drained(
     nodes.all(|node| let_go(view(node), overdue))
 }
 
-/// One that stays silent is struck off after a while, and no longer waited for.
+/// Returns whether a load balancer has released the target. A node that never reports is eventually deregistered, which
+/// ends the wait.
 fn let_go(view: Option<&TargetView>, overdue: bool) -> bool {
     match view {
         Some(TargetView::Drained) => true,
@@ -140,7 +144,7 @@ fn verdict(seen: &[Option<&TargetHealth>], known: Option<&TargetHealth>) -> Opti
     if told.clone().count() > 0 && told.clone().all(|health| unhealthy(&health)) {
         return told.next().map(|health| (*health).clone());
     }
-    // A load balancer that has just started knows nothing yet: what was known stays.
+    // A newly started load balancer has no results yet, so keep the previous verdict.
     match known {
         Some(TargetHealth::Healthy | TargetHealth::Unhealthy { .. }) => None,
         Some(TargetHealth::Initial { .. }) | None => told

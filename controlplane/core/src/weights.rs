@@ -14,7 +14,7 @@ use crate::state::service::{
 };
 use crate::state::task::{DesiredStatus, LastStatus, Task};
 
-/// How many of a thousand requests go to the target groups of the primary deployment.
+/// The share of traffic, in permille, sent to the primary deployment's target groups.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct Shares {
     pub production: u32,
@@ -94,7 +94,7 @@ impl<'a> Weights<'a> {
         Self(pairs)
     }
 
-    /// Returns a listener as load balancers get it.
+    /// Returns a listener with the effective weights sent to load balancers.
     #[must_use]
     pub fn in_force(&self, listener: &Listener) -> Listener {
         self.weighted(listener, |_, weighted| Some(weighted))
@@ -133,7 +133,7 @@ impl<'a> Weights<'a> {
         changed
     }
 
-    /// Splits what a rule gives to a service between the service's groups. Other groups keep their part.
+    /// Splits a service's weight in a rule between its two target groups. Other groups keep their share.
     fn split(&self, listener: &ListenerRef, rule: &RuleId, written: &[Forward]) -> Vec<Forward> {
         let mut weights: BTreeMap<&TargetGroupName, u32> = BTreeMap::new();
         for Forward {

@@ -1,12 +1,12 @@
-//! Patterns as AWS has them in policies and filters.
+//! Wildcard patterns, as used in AWS policies and filters.
 
-/// Returns whether a text fits a pattern, in which `*` stands for any number of characters and `?` for one.
+/// Returns whether `text` matches `pattern`, where `*` matches any number of characters and `?` matches one.
 #[must_use]
 pub fn matches(pattern: &str, text: &str) -> bool {
     let (pattern, text): (Vec<char>, Vec<char>) =
         (pattern.chars().collect(), text.chars().collect());
     let (mut at, mut read) = (0, 0);
-    // Where the last star stands, and how much of the text it has taken. Only the last one ever needs to take more.
+    // The last `*` and the end of the text it has consumed. Only the last `*` ever needs backtracking.
     let mut star: Option<(usize, usize)> = None;
     while read < text.len() {
         match pattern.get(at) {

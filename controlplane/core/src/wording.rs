@@ -12,7 +12,7 @@ pub(crate) const PORT_WARNING: &str = "PortWarning: ";
 pub(crate) const SCALING_ACTIVITY: &str = "Scaling activity initiated by (deployment ";
 /// Marks a service event that warns about the service's settings.
 pub(crate) const WARNING: &str = "warning: ";
-/// What ECS calls error "AGENT".
+/// Replaces ECS's "AGENT" error.
 pub(crate) const NO_AGENT: &str = "has no connected agent";
 const UNABLE_TO_START: &str = "is unable to consistently start tasks successfully.";
 const SEE_PLACEMENT: &str = " See docs/guides/troubleshooting.md#a-task-cannot-be-placed.";

@@ -1,4 +1,4 @@
-//! The token of HTTP, which names of headers and cookies are.
+//! HTTP tokens, the syntax of header and cookie names.
 
 /// Returns whether a text is a token (RFC 9110 5.6.2).
 pub(super) fn is_token(text: &str) -> bool {

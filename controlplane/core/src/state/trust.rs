@@ -1,4 +1,4 @@
-//! Whose certificates count: the authority that signs now, the one before it, and the holders that were revoked.
+//! Certificate trust: the current CA, its predecessor and revocations.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -13,19 +13,19 @@ use crate::{Event, Exception, Rejection, Timestamp};
 /// A revocation is kept for good, because an expired certificate can be readmitted.
 const MOST_REVOCATIONS: usize = 100_000;
 
-/// What has changed since the control plane was made with its first authority.
+/// Changes to trust since the control plane was created with its initial CA.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Trust {
     /// The newest rotation.
     pub rotation: Option<Rotation>,
-    /// By the name in the certificate: `ID.ROLE.roadstead`.
+    /// Keyed by certificate name, `ID.ROLE.roadstead`.
     pub revocations: OrdMap<String, Revocation>,
     /// Until then, expired certificates are renewed too.
     pub readmits_until: Option<Timestamp>,
 }
 
-/// One authority has taken the place of another.
+/// A CA rotation.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Rotation {
     pub authority: Authority,
@@ -36,32 +36,32 @@ pub struct Rotation {
     pub predecessor: Option<Predecessor>,
 }
 
-/// An authority that is still trusted, and signs for no host any more.
+/// A CA that is still trusted but no longer issues host certificates.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Predecessor {
     pub authority: Authority,
-    /// PEM: the successor's key, signed by this authority. Who knows only this one trusts new certificates by it.
+    /// The successor's key, cross-signed by this CA (PEM). Lets peers that know only this CA verify new certificates.
     pub cross_certificate: String,
 }
 
 /// A holder whose certificates were revoked.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Revocation {
-    /// How often. A certificate says this number as it was when its holder joined, so no clock decides whether it counts.
+    /// The number of revocations. A certificate records this number as of when its holder joined, so revocation checks
+    /// do not depend on clocks.
     pub generation: u32,
     pub at: Timestamp,
 }
 
-/// One write.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum TrustChange {
-    /// The authority before the current one is retired by it.
+    /// Also retires the current CA's predecessor.
     Rotate {
         authority: Authority,
         number: u32,
         cross_certificate: String,
     },
-    /// Ends the trust in the predecessor of the authority with this number.
+    /// Stops trusting the predecessor of the CA with this number.
     Retire {
         number: u32,
     },
@@ -74,27 +74,27 @@ pub enum TrustChange {
 }
 
 impl Trust {
-    /// Returns the generation that a holder gets who joins now.
+    /// Returns the certificate generation for a holder that joins now.
     #[must_use]
     pub fn generation(&self, holder: &str) -> u32 {
         self.revocations.get(holder).map_or(0, |one| one.generation)
     }
 
-    /// Returns the number of the authority that signs.
+    /// Returns the number of the current CA.
     #[must_use]
     pub fn number(&self) -> u32 {
         self.rotation.as_ref().map_or(1, |one| one.number)
     }
 
-    /// Returns the authority that is still trusted beside the one that signs.
+    /// Returns the previous CA, if it is still trusted.
     #[must_use]
     pub fn predecessor(&self) -> Option<&Predecessor> {
         self.rotation.as_ref()?.predecessor.as_ref()
     }
 }
 
-/// Returns whether a certificate that ends then is replaced now: when a third of `lifetime` has passed, or when it would outlast a new one
-/// by far, because the lifetime was shortened.
+/// Returns whether a certificate that expires at `ends` is due for renewal. It is due once a third of `lifetime` has
+/// passed, or if more than twice `lifetime` remains because the lifetime was shortened.
 #[must_use]
 pub fn is_due(ends: Timestamp, lifetime: Duration, now: Timestamp) -> bool {
     let left = ends.since(now);
@@ -102,14 +102,14 @@ pub fn is_due(ends: Timestamp, lifetime: Duration, now: Timestamp) -> bool {
 }
 
 impl ClusterState {
-    /// Returns the authority that signs.
+    /// Returns the current CA.
     #[must_use]
     pub fn authority(&self) -> Option<&Authority> {
         let rotated = self.trust.rotation.as_ref().map(|one| &one.authority);
         rotated.or(self.identity.authority.as_ref())
     }
 
-    /// Returns the certificates of all authorities that are trusted, as PEM; the one that signs is the first.
+    /// Returns the PEM certificates of all trusted CAs, the current one first.
     #[must_use]
     pub fn trusted_authorities(&self) -> Option<String> {
         let before = self.trust.predecessor();

@@ -1,5 +1,5 @@
-//! Volumes that outlive their tasks. Each is on one host: a task that has it goes there, so that a database never
-//! begins empty somewhere else.
+//! Persistent volumes. Each lives on one host, and tasks that use it are placed there, so a database never starts with
+//! an empty volume elsewhere.
 
 mod change;
 mod dispute;
@@ -33,14 +33,14 @@ pub use trash::DeletedVolume;
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Volume {
     pub container_instance: ContainerInstanceId,
-    /// Tells it from an earlier one of the same name.
+    /// Distinguishes it from earlier volumes with the same name.
     pub generation: u64,
     pub created_at: Timestamp,
     #[serde(default, skip_serializing_if = "Protection::is_default")]
     pub protection: Arc<Protection>,
 }
 
-/// Files on a host that are a volume, were one or are to become one.
+/// Identifies a current, former or pending copy of a volume on a host.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct VolumeFiles {
     pub container_instance: ContainerInstanceId,
@@ -165,7 +165,7 @@ impl ClusterState {
         volumes.iter().find(elsewhere)
     }
 
-    /// Returns the tasks that have a volume and have not stopped.
+    /// Returns the live tasks that use a volume.
     pub fn tasks_with_volume(&self, id: &VolumeId) -> impl Iterator<Item = &TaskId> {
         let volume = self.volumes.get(id);
         let tasks = volume.map(|volume| self.live_tasks_on(&volume.container_instance));
@@ -213,10 +213,10 @@ impl ClusterState {
         }
     }
 
-    /// Fails while a task has the volume.
+    /// Checks that no task is using the volume.
     ///
     /// # Errors
-    /// Names the task.
+    /// Names the task that is using it.
     pub fn unused(&self, id: &VolumeId) -> Result<(), Rejection> {
         let Some(task) = self.tasks_with_volume(id).next() else {
             return Ok(());
@@ -229,7 +229,7 @@ impl ClusterState {
         )))
     }
 
-    /// Says how a task that is in the way ends.
+    /// Explains how to stop the task that is using the volume.
     fn advice(&self, task: &Task) -> String {
         let instance = self.container_instances.get(&task.container_instance);
         if !instance.is_some_and(|instance| instance.agent_connected) {
@@ -250,17 +250,17 @@ impl ClusterState {
         }
     }
 
-    /// Returns a volume that is there.
+    /// Returns a volume.
     ///
     /// # Errors
-    /// Fails when there is none of the name.
+    /// Fails if the volume does not exist.
     pub fn volume(&self, id: &VolumeId) -> Result<&Volume, Rejection> {
         self.volumes.get(id).ok_or_else(|| unknown(id))
     }
 }
 
 impl VolumeId {
-    /// Returns what a `ctl` command needs to reach the volume's cluster.
+    /// Returns the `ctl` flag that selects the volume's cluster, if one is needed.
     pub(crate) fn cluster_flag(&self) -> String {
         match self.cluster.as_str() {
             "default" => String::new(),
@@ -268,10 +268,10 @@ impl VolumeId {
         }
     }
 
-    /// Checks a name that no task definition has brought.
+    /// Validates a volume name that did not come from a task definition.
     ///
     /// # Errors
-    /// Says what a name is made of.
+    /// Describes the allowed format.
     pub fn check(&self) -> Result<(), Rejection> {
         if is_name(&self.name) {
             return Ok(());

@@ -34,7 +34,7 @@ pub fn interval(state: &ClusterState, id: &VolumeId) -> Option<Duration> {
     })
 }
 
-/// What the leader knows besides the state.
+/// Leader-local inputs that are not in the replicated state.
 pub struct Conditions<'a> {
     pub now: Timestamp,
     /// Returns how long a host has been disconnected, by a monotonic clock. A step of `now` must not start a failover before the lease ends.

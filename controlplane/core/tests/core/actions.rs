@@ -1,4 +1,4 @@
-//! What the action log tells of a history.
+//! Tests for the action log.
 
 use roadstead_core::ClusterState;
 use roadstead_core::action::why::{Name, Subject};
@@ -7,7 +7,7 @@ use roadstead_core::id::ServiceName;
 
 use crate::world::{Step, World, cluster};
 
-/// A host falls silent, and its task is replaced.
+/// A host disconnects, and its task is replaced.
 fn history() -> (ClusterState, Vec<Action>) {
     let mut world = World::new(50, 200);
     world.settle();

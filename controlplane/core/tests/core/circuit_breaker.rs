@@ -1,4 +1,4 @@
-//! What becomes of a rollout that fails.
+//! Tests for the deployment circuit breaker.
 
 use roadstead_core::state::service::{CircuitBreaker, RolloutState, Service};
 

@@ -1,4 +1,4 @@
-//! What people delete goes when nothing uses it any more, and what they give to hosts stays theirs.
+//! Tests that deleted resources are removed once unused, and that user settings on hosts are preserved.
 
 use roadstead_core::id::TaskDefinitionId;
 use roadstead_core::state::container_instance::{ContainerInstance, InstanceRegistration};

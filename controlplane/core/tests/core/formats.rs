@@ -1,8 +1,8 @@
-//! What older versions have written must still load: it is on users' disks.
+//! Data written by older versions is on users' disks, so it must still load.
 //!
-//! `snapshots/N.state` is an encoded state, `snapshots/N.log` the commands that led to it. A change of
-//! format adds a pair (`UPDATE=1` writes the newest anew while it is unreleased) and keeps the others. The numbers count
-//! the pairs: 13 is stored format 12, and 14 is format 13.
+//! `snapshots/N.state` is an encoded state, and `snapshots/N.log` holds the commands that produced it. A format change
+//! adds a pair and keeps the others. `UPDATE=1` regenerates the newest pair while it is unreleased. N numbers the
+//! pairs, not the formats: 13 is stored format 12, and 14 is format 13.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -23,7 +23,7 @@ fn path(version: u32, kind: &str) -> PathBuf {
         .join(format!("{version}.{kind}"))
 }
 
-/// A state in which something of everything has happened.
+/// Builds a state that exercises every feature.
 fn eventful() -> World {
     let mut world = World::deploying_by(by(DeploymentStrategy::Canary));
     world.take(&Step::Update(0));
@@ -103,7 +103,7 @@ fn every_stored_state_and_log_still_loads() {
         assert!(listeners.any(|one| !one.default.forwards().is_empty()));
         let mut replica = ClusterState::default();
         for command in log {
-            // A rejection is part of the history.
+            // The log also contains rejected commands.
             drop(replica.apply(command));
         }
         for state in [&state, &replica] {

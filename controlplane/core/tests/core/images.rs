@@ -9,7 +9,7 @@ use roadstead_core::{ClusterState, Command};
 
 use crate::world::{Step, World};
 
-/// The agent of a task reports which image its tag led to.
+/// Reports the digest that a task's image tag resolved to.
 fn found(state: &mut ClusterState, task: &Task, digest: &str) {
     let container = Container {
         name: "app".into(),
@@ -56,7 +56,7 @@ fn tasks_get_the_image_that_the_first_one_of_their_deployment_has_found() {
     let (web, api) = (of(&state, "web"), of(&state, "api"));
     assert_eq!(image(&state, &web[1]), "app");
     found(&mut state, &web[0], "sha256:before");
-    // A push between two pulls changes nothing for those that follow.
+    // A push between two pulls does not affect later tasks.
     found(&mut state, &web[1], "sha256:after");
     assert_eq!(image(&state, &web[2]), "app@sha256:before");
     assert_eq!(image(&state, &api[0]), "app");

@@ -1,4 +1,4 @@
-//! What must be true of every state, and of every step from one to the next.
+//! Invariants of every state and state transition.
 
 use std::collections::BTreeSet;
 
@@ -9,7 +9,7 @@ use roadstead_core::state::service::ServiceStatus;
 use roadstead_core::state::task::{DesiredStatus, StopCode};
 use roadstead_core::{ClusterState, Command, Timestamp};
 
-/// No instance has given away more than it has, and what it says is reserved is the sum.
+/// No instance is overcommitted, and its reserved resources equal the sum over its tasks.
 pub(crate) fn no_overcommit(state: &ClusterState) {
     for instance in state.container_instances.values() {
         let mut sum = Resources::default();
@@ -95,7 +95,8 @@ pub(crate) fn daemons_keep_to_their_instances(state: &ClusterState) {
     }
 }
 
-/// A start keeps the ceiling, and a stop by the scheduler keeps the floor: of its side, where a service has two.
+/// Starts respect the maximum task count, and scheduler stops respect the minimum. Side-by-side deployments are counted
+/// per side.
 pub(crate) fn floor_and_ceiling_kept(
     before: &ClusterState,
     command: &Command,
@@ -158,7 +159,7 @@ fn healthy(state: &ClusterState, id: &roadstead_core::id::ServiceId, now: Timest
         .count()
 }
 
-/// Statuses only grow.
+/// Statuses only advance.
 pub(crate) fn nothing_moves_backwards(before: &ClusterState, after: &ClusterState) {
     for (id, task) in &before.tasks {
         if let Some(later) = after.tasks.get(id) {

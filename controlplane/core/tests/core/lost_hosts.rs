@@ -1,4 +1,4 @@
-//! What becomes of tasks whose host has fallen silent, and that no load balancer sees.
+//! Tests for tasks without a load balancer whose host disconnects.
 
 use crate::world::{Step, World};
 

@@ -1,4 +1,4 @@
-//! The core as a whole, in a small world of its own.
+//! Integration tests that run the core in a simulated cluster.
 
 mod actions;
 mod circuit_breaker;

@@ -1,4 +1,4 @@
-//! How a service's requests are held.
+//! Tests for pausing a service's requests.
 
 use std::time::Duration;
 

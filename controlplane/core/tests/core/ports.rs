@@ -1,4 +1,4 @@
-//! A load balancer and the tasks on its host have one set of ports.
+//! A load balancer shares its host's ports with the tasks on that host.
 
 use roadstead_core::id::{ListenerId, ListenerRef, LoadBalancerName, NodeId, TaskId};
 use roadstead_core::state::container_instance::InstanceRegistration;

@@ -1,8 +1,8 @@
-//! What always holds, whatever happens in whatever order.
+//! Property tests for invariants that must hold in any order of events.
 //!
-//! A world of a few instances and services lives through random steps: passes of the loops, tasks
-//! that start, fail, answer or fall ill, users who update, scale, drain and stop. After each command
-//! the invariants are checked; at the end the trouble stops and everything must settle.
+//! A small simulated cluster runs random steps: control loop passes, task starts, failures and health changes, and user
+//! updates, scaling, drains and stops. Invariants are checked after each command. Finally the faults stop, and the
+//! cluster must converge.
 
 use crate::strategies::by;
 use crate::world::{Step, World};
@@ -44,7 +44,7 @@ fn step_with_scaling_and_a_daemon() -> impl Strategy<Value = Step> {
     ]
 }
 
-/// So many cases, or as many as PROPTEST_CASES says.
+/// Runs `cases` cases unless `PROPTEST_CASES` is set.
 fn config(cases: u32) -> ProptestConfig {
     let asked = ProptestConfig::default();
     ProptestConfig {
@@ -68,7 +68,6 @@ proptest! {
         steps in prop::collection::vec(step(), 1..160),
     ) {
         let mut world = World::new(minimum, maximum);
-        // `api` gives rollouts up.
         world.set_circuit_breaker(1, CircuitBreaker { enable: true, rollback, ..CircuitBreaker::default() });
         for step in &steps {
             world.take(step);
@@ -80,7 +79,7 @@ proptest! {
 }
 
 proptest! {
-    // Each lives on for long.
+    // Fewer cases, because each one is long.
     #![proptest_config(config(128))]
 
     #[test]
@@ -97,7 +96,7 @@ proptest! {
             for step in steps {
                 world.take(step);
             }
-            // It is refused when the deployment is over; the world checks that nothing changes then.
+            // Rejected if the deployment has ended. `World` checks that a rejection changes nothing.
             drop(stop.map(|rolls_back| world.stop_deployment(rolls_back)));
         }
         world.settle();

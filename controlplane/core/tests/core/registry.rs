@@ -1,4 +1,4 @@
-//! The registry keeps what is in use whole, and lets go of all else.
+//! Tests that the registry keeps in-use images intact and collects everything else.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -32,7 +32,7 @@ fn newest(count: u32) -> Value {
     json!({"tagStatus": "any", "countType": "imageCountMoreThan", "countNumber": count})
 }
 
-/// Decides two hours later, with a policy that keeps one image.
+/// Plans garbage collection two hours later, with a policy that keeps one image.
 fn garbage(world: &mut World) -> Vec<RegistryChange> {
     world.now = world.now.after(Duration::from_hours(2));
     garbage::collect(
@@ -113,7 +113,7 @@ fn live_through(steps: Vec<(i32, u8, u8, &str)>) {
     for (step, tens, ones, tag) in steps {
         let number = tens * 10 + ones;
         let mut changes = Vec::new();
-        // A rejection is part of the history.
+        // Rejections are expected.
         match step {
             0..4 => drop(world.push(number, (step > 0).then_some(tag))),
             4 => drop(world.scan(number)),

@@ -1,4 +1,4 @@
-//! How a service tries again to start what does not start.
+//! Tests for backoff after failed task starts.
 
 use std::time::Duration;
 

@@ -111,7 +111,7 @@ impl Story {
         self.world.service(0).spec.desired_count
     }
 
-    /// The same for several, between which tasks start and stop.
+    /// Returns the desired count after each of several passes, with tasks starting and stopping in between.
     fn live<const PASSES: usize>(&mut self, value: f64) -> [u32; PASSES] {
         std::array::from_fn(|_| {
             let count = self.pass(value);

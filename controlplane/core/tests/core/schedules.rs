@@ -1,4 +1,4 @@
-//! Each time of a schedule starts its tasks once.
+//! Each occurrence of a schedule starts its tasks once.
 
 use roadstead_core::id::TaskId;
 use roadstead_core::state::schedule::{Schedule, ScheduleId};
@@ -36,7 +36,7 @@ fn every_hundred_minutes(skip_if_running: bool) -> ClusterState {
     state
 }
 
-/// Returns what a leader proposes in that minute.
+/// Returns the command that a leader proposes at minute `now`.
 fn decide(state: &ClusterState, now: i64, has_room: bool) -> Option<Command> {
     let task = NewTask {
         id: TaskId::new(now.to_string()),

@@ -1,4 +1,4 @@
-//! What services and tasks say that decides little, and what comes of it all the same.
+//! Tests for the effects of minor service and task settings.
 
 use roadstead_core::id::{DeploymentId, TaskId};
 use roadstead_core::state::service::{PropagateTags, ServiceSettings, ServiceUpdate};

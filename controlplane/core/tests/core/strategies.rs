@@ -1,4 +1,4 @@
-//! Deployments in steps: weights, hooks, pauses, and the way back.
+//! Tests for staged deployments: weights, hooks, pauses and rollbacks.
 
 use roadstead_core::deployment::analysis::Verdict;
 use roadstead_core::state::service::{
@@ -59,7 +59,7 @@ fn hooked(strategy: DeploymentStrategy, stage: Stage, continues_at_timeout: bool
     world
 }
 
-/// Returns each pair of weights that the next half hour brings.
+/// Returns the sequence of weight pairs over the next half hour.
 fn shifts(world: &mut World) -> Vec<Vec<u32>> {
     let mut seen = vec![world.weights()];
     for _ in 0..40 {

@@ -1,4 +1,4 @@
-//! What becomes of the tasks of an old revision while the new one does not start.
+//! Tests for an old revision's tasks while the new revision fails to start.
 
 use std::collections::BTreeMap;
 
@@ -91,7 +91,7 @@ fn a_start_for_an_older_deployment_is_refused_where_the_log_does_not_say_that_it
                 refused += 1;
             }
         }
-        // A rejection is part of the history.
+        // The log also contains rejected commands.
         drop(state.apply(command));
     }
     assert!(refused > 0, "old tasks were replaced");
@@ -107,7 +107,7 @@ fn old_tasks_that_all_fail_their_checks_are_not_stopped_all_at_once() {
         world.take(&Step::Pass);
     }
     assert_eq!(world.running(0, 1), before, "they may be all that answers");
-    // What takes their place is healthy.
+    // Their replacements are healthy.
     world.live_on();
     world.check_floors();
 }

@@ -1,4 +1,4 @@
-//! How a service's requests come to it.
+//! Tests for routing requests to a service.
 
 use roadstead_core::{Command, Exception};
 

@@ -1,4 +1,4 @@
-//! Volumes that outlive their tasks, and what is restored in their place.
+//! Tests for persistent volumes and volume restores.
 
 use roadstead_core::id::{ContainerInstanceId, TaskId, VolumeId};
 use roadstead_core::state::limits::MAX_VOLUMES;
@@ -7,7 +7,7 @@ use roadstead_core::{ClusterState, Command, Rejection, Timestamp};
 
 use crate::world::{World, cluster};
 
-/// A number that the log does not give.
+/// A generation that the log never assigns.
 const RESTORED: u64 = 1 << 63;
 
 fn restore(state: &mut ClusterState, on: &ContainerInstanceId) -> Result<(), Rejection> {

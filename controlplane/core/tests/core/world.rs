@@ -1,4 +1,4 @@
-//! A small world around the core: its commands, agents and load balancers, all in one thread.
+//! A single-threaded simulation of the commands, agents and load balancers around the core.
 
 mod agents;
 mod aws;
@@ -34,16 +34,16 @@ pub(crate) use steps::Step;
 
 pub(crate) struct World {
     pub(crate) state: ClusterState,
-    /// A state of some steps ago.
+    /// A stale snapshot from an earlier step.
     old: ClusterState,
     log: Vec<Command>,
     pub(crate) now: Timestamp,
     next_id: u64,
     resting: Resting,
     instances: Vec<ContainerInstanceId>,
-    /// Tasks of these revisions end when they are started.
+    /// Tasks of these revisions exit on startup.
     broken: &'static [u32],
-    /// Which image tags lead to now.
+    /// The image that tags currently resolve to.
     pushed: u32,
 }
 
@@ -115,7 +115,7 @@ impl World {
         result.map(|_| ())
     }
 
-    /// Applies what may have come too late.
+    /// Applies a command that may be rejected as stale.
     fn attempt(&mut self, command: &Command) {
         if let Err(rejection) = self.apply(command) {
             assert_eq!(
@@ -133,7 +133,7 @@ impl World {
         for service in snapshot.services.values() {
             let mut ids = Ids(&mut self.next_id);
             let step = deployment::advance(snapshot, &mut scratch, service, self.now, &mut ids);
-            // Who rests misses nothing.
+            // A service that would be skipped as idle must have no pending work.
             if self.resting.contains(&service.id) {
                 assert!(step.commands.is_empty(), "{:?}", step.commands);
             }
@@ -167,7 +167,7 @@ impl World {
     pub(crate) fn replay_equals(&self) -> bool {
         let mut replica = ClusterState::default();
         for command in &self.log {
-            // A rejection is part of the history.
+            // The log also contains rejected commands.
             drop(replica.apply(command.clone()));
         }
         replica == self.state

@@ -1,4 +1,4 @@
-//! Where the output of a container goes.
+//! Container log drivers and their options.
 
 use std::collections::BTreeMap;
 
@@ -15,7 +15,7 @@ pub enum LogDriver {
 }
 
 impl LogDriver {
-    /// Returns its name, as Docker and ECS have it.
+    /// Returns the name that Docker and ECS use.
     #[must_use]
     pub fn name(self) -> &'static str {
         match self {
@@ -25,7 +25,7 @@ impl LogDriver {
         }
     }
 
-    /// Returns the attribute of an instance whose agent has it.
+    /// Returns the instance attribute that advertises support for this driver.
     #[must_use]
     pub fn capability(self) -> &'static str {
         match self {
@@ -35,7 +35,7 @@ impl LogDriver {
         }
     }
 
-    /// The options that it has; another one is a slip of the pen.
+    /// The driver's supported options. Any other option is assumed to be a typo.
     fn options(self) -> &'static [&'static str] {
         match self {
             Self::Firelens => &[],

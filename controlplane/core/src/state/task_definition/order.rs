@@ -1,4 +1,4 @@
-//! The order in which the containers of a task start: who waits for whom.
+//! Validates the startup dependencies between a task's containers.
 
 use std::collections::BTreeSet;
 
@@ -11,7 +11,7 @@ impl NewTaskDefinition {
         for container in &self.containers {
             self.check_dependencies(container)?;
         }
-        // Each round takes those that wait for nobody who is left.
+        // Detect cycles: each round removes the containers that have no remaining dependencies.
         let mut left: Vec<&ContainerDefinition> = self.containers.iter().collect();
         while !left.is_empty() {
             let names: BTreeSet<&str> = left.iter().map(|one| one.name.as_str()).collect();
@@ -66,7 +66,7 @@ impl NewTaskDefinition {
 }
 
 impl ContainerDefinition {
-    /// Returns the containers that must be there before this one.
+    /// Returns the containers that this one depends on.
     fn waits_for(&self) -> impl Iterator<Item = &str> {
         let advanced = &self.advanced;
         let depends_on = advanced.depends_on.iter().map(|one| one.container.as_str());

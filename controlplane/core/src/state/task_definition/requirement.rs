@@ -1,7 +1,7 @@
-//! What an instance must be able to do, or be, for a task of a definition.
+//! The instance attributes that a task definition requires.
 //!
-//! An agent registers what it can do as attributes, in ECS's words. One that does not know a part of a definition
-//! would drop it silently, so it is not given the task.
+//! Agents register their capabilities as ECS-style attributes. An agent would silently ignore a feature that it does
+//! not support, so it is not given tasks that use the feature.
 
 use std::fmt;
 
@@ -11,10 +11,10 @@ use crate::state::container_instance::ContainerInstance;
 /// The agent gives a task a network namespace with an address of its own.
 const TASK_ADDRESS: &str = "ecs.capability.task-eni";
 
-/// The agent knows `readonlyRootFilesystem` and `workingDirectory`.
+/// The agent supports `readonlyRootFilesystem` and `workingDirectory`.
 const ROOT_FILESYSTEM: &str = "roadstead.capability.root-filesystem";
 
-/// The agent knows the parameters of containers that came with volumes.
+/// The agent supports the advanced container parameters, which were introduced together with volumes.
 const ADVANCED_PARAMETERS: &str = "roadstead.capability.advanced-parameters";
 
 /// The agent enforces `ephemeralStorage`.
@@ -22,7 +22,7 @@ const EPHEMERAL_STORAGE: &str = "roadstead.capability.ephemeral-storage";
 const EXTENSIONS: &str = "roadstead.capability.extensions";
 const EFS: &str = "ecs.capability.efs";
 
-/// An attribute that an instance must have: with this value, or with any.
+/// A required instance attribute. If `value` is `None`, any value matches.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Requirement {
     pub attribute: &'static str,
@@ -61,7 +61,6 @@ impl Requirement {
         self.attribute == TASK_ADDRESS
     }
 
-    /// Returns whether `instance` has it.
     #[must_use]
     pub fn met_by(&self, instance: &ContainerInstance) -> bool {
         instance
@@ -71,7 +70,7 @@ impl Requirement {
 }
 
 impl TaskDefinition {
-    /// Returns what its tasks ask of an instance beside resources.
+    /// Returns the instance attributes that its tasks require.
     #[must_use]
     pub fn requirements(&self) -> Vec<Requirement> {
         let content = &self.content;

@@ -1,4 +1,4 @@
-//! On which kind of host the containers of a definition run.
+//! The CPU architecture and operating system that a task definition requires.
 
 use serde::{Deserialize, Serialize};
 
@@ -31,7 +31,7 @@ pub enum OperatingSystemFamily {
     Linux,
 }
 
-/// What is absent leaves the choice to the scheduler.
+/// Platform requirements. Unset fields do not constrain the scheduler.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub struct RuntimePlatform {
     pub cpu_architecture: Option<CpuArchitecture>,

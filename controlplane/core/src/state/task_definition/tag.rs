@@ -1,4 +1,4 @@
-//! What ECS allows as tags.
+//! Tag validation, following ECS's rules.
 
 use std::collections::BTreeSet;
 

@@ -361,7 +361,7 @@ fn mount(volume: &str, path: &str) -> MountPoint {
     }
 }
 
-/// Two containers in a bridge network; `change` makes something wrong.
+/// Applies `change` to a valid two-container bridge definition, and returns the validation error.
 fn refused(change: impl Fn(&mut NewTaskDefinition)) -> String {
     let mut definition = shop();
     definition.network_mode = NetworkMode::Bridge;

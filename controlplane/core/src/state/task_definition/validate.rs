@@ -1,4 +1,4 @@
-//! What makes a task definition acceptable: "Task definition parameters" in the ECS guide.
+//! Task definition validation, following "Task definition parameters" in the ECS guide.
 
 use std::collections::BTreeSet;
 
@@ -12,7 +12,7 @@ const LONGEST_NAME: usize = 255;
 /// The smallest hard limit, in MiB, that a container runtime accepts.
 const LEAST_MEMORY_MIB: u32 = 4;
 const MOST_CPU_UNITS: u32 = 262_144;
-/// On Fargate; a host of one's own waits as long as it is told.
+/// Applies only to Fargate definitions.
 const LONGEST_STOP_TIMEOUT: u32 = 120;
 
 impl NewTaskDefinition {
@@ -257,7 +257,7 @@ fn check_health_check(
         Some("CMD") => has_words,
         Some("CMD-SHELL") => check.command.len() == 2,
         Some("HTTP" | "TCP" | "GRPC") => asks_port(&check.command[1..]),
-        // ECS takes a command without `CMD` too; what begins like it is a slip of the pen.
+        // ECS also accepts a command without `CMD`. Any other word that starts with `CMD` is a typo.
         Some(word) => !word.is_empty() && !word.to_ascii_uppercase().starts_with("CMD"),
         None => false,
     };

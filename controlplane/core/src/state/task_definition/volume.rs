@@ -12,7 +12,7 @@ use crate::state::volume::policy::{self, PER_REPLICA};
 
 const MOST_VOLUMES: usize = 100;
 
-/// Where a container has a volume.
+/// A volume mount in a container.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct MountPoint {
     pub source_volume: String,
@@ -20,7 +20,7 @@ pub struct MountPoint {
     pub read_only: Option<bool>,
 }
 
-/// All volumes of another container, where that one has them.
+/// Mounts all of another container's volumes at the same paths.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct VolumeFrom {
     pub source_container: String,
@@ -33,14 +33,14 @@ pub struct Volume {
     pub source: VolumeSource,
 }
 
-/// What a volume is, and how long it lasts.
+/// A volume's backing storage, which determines its lifetime.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum VolumeSource {
-    /// A directory that goes with its task.
+    /// A directory that is deleted with its task.
     Task,
     /// A path of whichever host the task runs on.
     HostPath(String),
-    /// What ECS hands to Docker.
+    /// ECS's `dockerVolumeConfiguration`.
     Docker(DockerVolume),
     Efs(EfsVolume),
 }
@@ -72,8 +72,8 @@ pub fn may_hold_data(host_path: &str) -> bool {
 }
 
 impl NewTaskDefinition {
-    /// Returns the names of the volumes that outlive their tasks. Each has one host, but for those that are mounted from
-    /// elsewhere, such as NFS.
+    /// Returns the names of the volumes that outlive their tasks and live on one host. Excludes remote mounts such as
+    /// NFS.
     pub fn shared_volumes(&self) -> impl Iterator<Item = &str> {
         let local = self.efs_volumes().filter(|(_, efs)| efs.is_local);
         let file_systems = BTreeSet::from_iter(local.map(|(_, efs)| efs.file_system_id.as_str()));
@@ -135,7 +135,7 @@ impl NewTaskDefinition {
             })
     }
 
-    /// Tells whether a task may write to a volume that another task of the definition has too.
+    /// Returns whether a task may write to a volume shared with another task of the definition.
     #[must_use]
     pub fn writes_to_shared_volume(&self) -> bool {
         if self.has_replica_volumes() {
@@ -290,7 +290,7 @@ impl DockerVolume {
         .check()
     }
 
-    /// Tells whether every host can mount it.
+    /// Returns whether this is a remote volume that every host can mount.
     fn is_elsewhere(&self) -> bool {
         let options = self.driver_opts.get("o").map_or("", String::as_str);
         let mut options = options.split(',');

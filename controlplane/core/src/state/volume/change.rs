@@ -49,7 +49,7 @@ pub enum VolumeChange {
     Delete(VolumeId),
     /// Destroys the data of a deleted volume.
     Purge(VolumeId, VolumeFiles),
-    /// Ends the report of what automatic failovers have lost.
+    /// Clears the report of data lost in automatic failovers.
     AcknowledgeLosses(VolumeId),
     /// After a restore of the control plane, a host reports the copies that contradict the state.
     CheckCopies(ContainerInstanceId, Vec<HostCopy>),

@@ -224,7 +224,7 @@ impl ClusterState {
         })
     }
 
-    /// Explains why a volume waits for an operator, and what to do.
+    /// Explains why a volume needs operator action, and how to resolve it.
     #[must_use]
     pub fn dispute(&self, id: &VolumeId) -> Option<String> {
         let current = self.files_of(id);

@@ -51,12 +51,12 @@ pub struct Protection {
     pub former_hosts: BTreeSet<ContainerInstanceId>,
     /// The files that a restore or a failover replaced. They are deleted with the volume.
     pub kept_copies: BTreeSet<VolumeFiles>,
-    /// What automatic failovers have lost, until someone acknowledges it. Oldest first.
+    /// Unacknowledged data loss from automatic failovers, oldest first.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub losses: Vec<Loss>,
 }
 
-/// The interval whose writes an automatic failover did not have.
+/// An interval whose writes were lost in an automatic failover.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Loss {
     pub from: Timestamp,
