@@ -1,4 +1,5 @@
-//! The process of an agent: one task works on what is desired, the other keeps a session, as in the real one.
+//! A simulated agent process. As in the real agent, one task reconciles the desired state and another maintains the
+//! session.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -25,7 +26,7 @@ use crate::world::{SERVERS, World};
 const HEARTBEAT: Duration = Duration::from_millis(500);
 const LONGEST_PAUSE: Duration = Duration::from_secs(5);
 
-/// Starts the agent of a host, unless it runs.
+/// Starts a host's agent unless it is already running.
 pub(crate) fn start(world: &Arc<World>, number: usize) {
     let host = &world.hosts[number];
     if host.has_agent() {
@@ -52,7 +53,7 @@ async fn work(world: &Arc<World>, number: usize) {
             let mut machine = host.machine();
             (machine.step(world), machine.report())
         };
-        // What only time changes in a report is a health check that passes.
+        // A passing health check is the only report change caused by time alone.
         let unsettled = report
             .tasks
             .iter()
@@ -92,7 +93,7 @@ async fn converse(world: &Arc<World>, number: usize) {
     }
 }
 
-/// Runs one session; returns why it ended, and whether anything was heard in it.
+/// Runs one session. Returns why it ended and whether any message was received.
 async fn session(world: &Arc<World>, number: usize, server: usize) -> (Status, bool) {
     let host = &world.hosts[number];
     let (send, messages) = mpsc::channel(8);

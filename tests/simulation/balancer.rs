@@ -1,4 +1,5 @@
-//! A load balancer: follows tables, probes, drains, reports as `lb.proto` says, and has clients of its own.
+//! A simulated load balancer with its own clients. It applies tables, probes and drains targets, and reports as
+//! `lb.proto` specifies.
 
 mod health;
 mod process;
@@ -24,13 +25,13 @@ use process::Process;
 
 const LONGEST_PAUSE: Duration = Duration::from_secs(2);
 
-/// A request that is with a target, or on its way there.
+/// An in-flight request.
 #[derive(Debug)]
 struct Flight {
     node: String,
     task: String,
     arrived: bool,
-    /// The container has ended before it answered.
+    /// The container exited before responding.
     broken: bool,
 }
 
@@ -41,7 +42,7 @@ struct Traffic {
     served: u64,
 }
 
-/// What a load balancer has on disk, and its process.
+/// A load balancer's on-disk state and its process.
 #[derive(Debug, Default)]
 struct Slot {
     saved: Option<Table>,
@@ -49,27 +50,27 @@ struct Slot {
     process: Option<AbortOnDropHandle<()>>,
 }
 
-/// All load balancers, and every request.
+/// All load balancers and their in-flight requests.
 #[derive(Debug, Default)]
 pub(crate) struct Balancers {
     traffic: Mutex<Traffic>,
     slots: [Mutex<Slot>; BALANCERS],
 }
 
-/// Returns the id that a load balancer keeps for ever.
+/// Returns a load balancer's ID, which is stable across restarts.
 fn node_id(number: usize) -> String {
     format!("balancer-{number}")
 }
 
 impl Balancers {
-    /// Returns the load balancers that have a request at a task.
+    /// Returns the load balancers with a request in flight to `task`.
     pub(crate) fn with_requests_at(&self, task: &str) -> BTreeSet<String> {
         let traffic = lock(&self.traffic);
         let there = traffic.flights.values().filter(|one| one.task == task);
         there.map(|one| one.node.clone()).collect()
     }
 
-    /// A task's container has ended, with whatever it was answering.
+    /// Aborts the requests that a task's container was serving when it exited.
     pub(crate) fn break_off(&self, task: &str) {
         let mut traffic = lock(&self.traffic);
         let there = traffic
@@ -116,7 +117,7 @@ impl Balancers {
         answered
     }
 
-    /// Kills a load balancer; its clients' requests end with it.
+    /// Kills a load balancer and drops its in-flight requests.
     pub(crate) fn kill(&self, world: &World, number: usize) {
         world.note(format_args!("load balancer {number} is killed"));
         drop(lock(&self.slots[number]).process.take());
@@ -126,7 +127,7 @@ impl Balancers {
             .retain(|_, one| one.node != node);
     }
 
-    /// Puts a table on disk, unless a newer one is there.
+    /// Persists a table if it is newer than the saved one.
     fn save(&self, number: usize, table: Table) {
         let mut slot = lock(&self.slots[number]);
         let known = slot.saved.as_ref().map_or(0, |saved| saved.revision);
@@ -136,7 +137,7 @@ impl Balancers {
     }
 }
 
-/// Starts a load balancer, unless it runs.
+/// Starts a load balancer unless it is already running.
 pub(crate) fn start(world: &Arc<World>, number: usize) {
     let mut slot = lock(&world.balancers.slots[number]);
     if slot.process.is_some() {

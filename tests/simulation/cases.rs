@@ -9,17 +9,17 @@ use crate::plan::{FIRST_SCENARIO_SEED, FIRST_VOLUME_SEED, Plan};
 use crate::run::{Outcome, run};
 use crate::world::Violation;
 
-/// As much of a trace as a person reads.
+/// How many trailing lines of a trace to print.
 const LAST_LINES: usize = 60;
 
-/// Runs seeds, unless the environment names others; all of them, also when one fails.
+/// Runs all these seeds, continuing after failures. Does nothing if `ROADSTEAD_SEED` is set.
 fn runs(seeds: RangeInclusive<u64>) {
     if named().is_none() {
         judge(seeds, false, Plan::of);
     }
 }
 
-/// Returns the seeds that the environment names: `17`, or `201-1000`.
+/// Parses `ROADSTEAD_SEED`, such as `17` or `201-1000`.
 fn named() -> Option<RangeInclusive<u64>> {
     let text = std::env::var("ROADSTEAD_SEED").ok()?;
     let (first, last) = text.split_once('-').unwrap_or((&text, &text));
@@ -156,7 +156,7 @@ fn seeds_that_the_environment_names() {
     }
 }
 
-/// `ROADSTEAD_HOURS=278` makes it a million seconds, which `make simulate` does.
+/// `make simulate` sets `ROADSTEAD_HOURS=278`, which is a million simulated seconds.
 #[test]
 #[ignore = "takes minutes: `make test-long`"]
 fn hours_of_faults_break_no_invariant() {

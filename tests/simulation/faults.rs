@@ -1,4 +1,4 @@
-//! What goes wrong, when the seed wants it, and how it is mended.
+//! Seeded fault injection and repair.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -13,7 +13,7 @@ use crate::random::Random;
 use crate::world::{BALANCERS, HOSTS, SERVERS, World};
 use crate::{agent, balancer};
 
-/// One fault after the other, some of them at the same time, until it is aborted.
+/// Injects faults, which may overlap, until aborted.
 pub(crate) async fn run(world: Arc<World>) {
     let mut random = Random::new(world.seed, "faults");
     sleep(random.milliseconds(1_000, 5_000)).await;
@@ -80,7 +80,7 @@ pub(crate) async fn partition_volume_host(world: Arc<World>) {
     }
 }
 
-/// Mends everything that is not mended by itself.
+/// Repairs all faults that do not clear on their own.
 pub(crate) fn heal(world: &Arc<World>) {
     world.network.mend_all();
     for server in 0..SERVERS {
@@ -136,7 +136,7 @@ fn interrupt_a_snapshot(world: &Arc<World>, random: &mut Random) {
     });
 }
 
-/// Cuts a server off from the other servers, from everybody, or in one direction.
+/// Partitions a server from the other servers or from all peers, possibly in one direction only.
 fn isolate(world: &Arc<World>, random: &mut Random) {
     let server = match world.log.leader() {
         Some(leader) if random.chance(60) => leader,
@@ -193,7 +193,7 @@ fn cut_off_a_balancer(world: &Arc<World>, random: &mut Random) {
     if world.plan.trouble == Trouble::Everything && random.chance(30) {
         others = vec![Peer::Host(random.index(HOSTS))];
     }
-    // Sometimes for so long that it is struck off.
+    // Sometimes long enough for the control plane to deregister the load balancer.
     let most = if random.chance(15) { 40_000 } else { 8_000 };
     let lasts = random.milliseconds(300, most);
     cut(world, random, own, &others, lasts);
@@ -218,7 +218,7 @@ fn cut_off_a_host(world: &Arc<World>, random: &mut Random) {
     cut(world, random, own, &others, lasts);
 }
 
-/// For long enough that the host's tasks count as lost, while its containers keep running.
+/// Partitions a host for long enough that its tasks count as lost, while its containers keep running.
 fn stall_a_host(world: &Arc<World>, random: &mut Random) {
     let servers: Vec<Peer> = (0..SERVERS).map(Peer::Server).collect();
     let (host, lasts) = (random.index(HOSTS), random.milliseconds(6_000, 9_000));

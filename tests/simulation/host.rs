@@ -1,4 +1,4 @@
-//! A host: what its agent remembers, and the containers that really run on it.
+//! A simulated host: its agent's state and the containers that actually run on it.
 
 mod machine;
 pub(crate) mod volumes;
@@ -16,15 +16,14 @@ use crate::random::Random;
 use crate::world::{World, lock};
 pub(crate) use machine::{Image, Machine};
 
-/// One host.
 pub(crate) struct Host {
     number: usize,
     machine: Mutex<Machine>,
-    /// Containers have begun or are about to end.
+    /// Notified when a container starts or is scheduled to exit.
     pub(crate) stirred: Notify,
-    /// Something that the agent has to look at.
+    /// Wakes the agent's reconciliation loop.
     pub(crate) told: Notify,
-    /// The agent has something to report.
+    /// Notified when the agent has something to report.
     pub(crate) news: Notify,
     agent: Mutex<Option<AbortOnDropHandle<()>>>,
 }
@@ -59,7 +58,7 @@ impl Host {
         self.machine().containers.contains_key(task)
     }
 
-    /// Keeps the agent's process; the one before it ends.
+    /// Stores the agent's process handle, aborting the previous one.
     pub(crate) fn keep_agent(&self, agent: AbortOnDropHandle<()>) {
         drop(lock(&self.agent).replace(agent));
     }
@@ -68,12 +67,12 @@ impl Host {
         lock(&self.agent).is_some()
     }
 
-    /// Kills the agent; containers run on.
+    /// Kills the agent. Containers keep running.
     pub(crate) fn kill_agent(&self) {
         drop(lock(&self.agent).take());
     }
 
-    /// Takes the power away: agent and containers are gone, and nobody is told.
+    /// Simulates a power loss. The agent and containers stop, and peers are not notified.
     pub(crate) fn power_off(&self, world: &World) {
         world.note(format_args!("host {} loses power", self.number));
         world.network.darken(Peer::Host(self.number));
@@ -84,7 +83,7 @@ impl Host {
         }
     }
 
-    /// Ends a container that nobody has asked to stop.
+    /// Makes a random container exit unexpectedly.
     pub(crate) fn let_one_die(&self, world: &World, random: &mut Random) {
         let mut machine = self.machine();
         let running: Vec<String> = machine.containers.keys().cloned().collect();
@@ -100,7 +99,7 @@ impl Host {
         self.stirred.notify_one();
     }
 
-    /// Returns what is here and should not be, or the other way round.
+    /// Returns the discrepancies between this host and the cluster state.
     pub(crate) fn leftovers(&self, state: &ClusterState) -> Vec<String> {
         let machine = self.machine();
         let mut wrong = Vec::new();
@@ -131,7 +130,7 @@ impl Host {
     }
 }
 
-/// Ends containers when their time has come, whether there is an agent or not.
+/// Makes containers exit at their scheduled time, whether or not the agent is running.
 pub(crate) async fn physics(world: Arc<World>, number: usize) {
     let host = &world.hosts[number];
     loop {
@@ -151,7 +150,7 @@ pub(crate) async fn physics(world: Arc<World>, number: usize) {
     }
 }
 
-/// Sleeps until then, or for ever.
+/// Sleeps until `then`, or forever if it is `None`.
 pub(crate) async fn sleep_until_some(then: Option<Instant>) {
     match then {
         Some(then) => sleep_until(then).await,

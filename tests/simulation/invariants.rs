@@ -1,5 +1,5 @@
-//! What must hold, one file each. `committed` is called after every command that the log has taken; the other hooks where
-//! something really happens, on a host or at a load balancer.
+//! The simulation's invariants, one per file. `committed` runs after every committed command. The other hooks run on
+//! events at hosts and load balancers.
 
 pub(crate) mod daemons_keep_their_hosts;
 pub(crate) mod data_stays_on_its_host;
@@ -33,7 +33,7 @@ pub(crate) enum Name {
     EverythingConverges,
 }
 
-/// What the invariants remember.
+/// State that the invariants keep between checks.
 #[derive(Debug, Default)]
 pub(crate) struct Ledger {
     pub(crate) started: nothing_lost::Started,
@@ -42,7 +42,7 @@ pub(crate) struct Ledger {
     pub(crate) volume: single_writer::History,
 }
 
-/// The log has taken a command. The log is locked meanwhile.
+/// Runs the checks for a committed command. Called with the log locked.
 pub(crate) fn committed(
     world: &World,
     before: &ClusterState,

@@ -1,8 +1,9 @@
-//! The replicated log: what raft promises, and everything that it does not.
+//! A simulated replicated log that provides raft's guarantees and no more.
 //!
-//! Three servers, terms, one leader whom a majority follows. A proposal is committed while its leader has a majority; when
-//! the leader falls first, it is lost or taken over by the next one, and whoever proposed it does not learn which. Followers
-//! apply later. A leader that was deposed goes on believing for a while, and for as long as nobody can tell it.
+//! Three servers elect one leader per term by majority. A proposal commits while its leader has a majority. If the
+//! leader fails first, the proposal is either lost or committed by the next leader, and the proposer does not learn
+//! which. Followers apply entries with a delay. A deposed leader keeps believing that it leads for a while, and for as
+//! long as it is unreachable.
 
 mod election;
 mod replica;
@@ -24,7 +25,7 @@ use crate::world::{SERVERS, World};
 pub(crate) use election::server_at;
 pub(crate) use replica::Replica;
 
-/// What became of each command of an entry.
+/// The result of each command in an entry.
 pub(crate) type Results = Vec<Result<(), Rejection>>;
 
 struct Entry {
@@ -32,7 +33,7 @@ struct Entry {
     results: Results,
 }
 
-/// A proposal in its leader's log that no majority has yet.
+/// A proposal in the leader's log that has not reached a majority yet.
 struct Pending {
     server: usize,
     term: u64,
@@ -41,20 +42,20 @@ struct Pending {
     answer: oneshot::Sender<(usize, Results)>,
 }
 
-/// What one server has of the log.
+/// One server's view of the log.
 struct Member {
     up: bool,
-    /// Grows with each start: what an earlier process proposed or waits for is not this one's.
+    /// Incremented on each start, to distinguish this process's proposals and waits from an earlier one's.
     life: u64,
     applied: usize,
     /// The entries up to this one are no longer in its log on disk.
     purged: usize,
     is_receiving_snapshot: bool,
     state: Arc<ClusterState>,
-    /// One channel for each that watches: receivers of a shared one are woken in random order.
+    /// One channel per watcher, because receivers of a shared channel wake in nondeterministic order.
     watchers: Vec<watch::Sender<Arc<ClusterState>>>,
     belief: Leadership,
-    /// Until then it does not learn that another leads.
+    /// The server does not learn of a new leader before this time.
     deaf_until: Instant,
 }
 
@@ -70,13 +71,13 @@ impl Member {
 struct Inner {
     random: Random,
     entries: Vec<Entry>,
-    /// Every committed entry applied.
+    /// The state with every committed entry applied.
     canonical: Arc<ClusterState>,
     /// A follower that lacks one of the entries up to this one receives a snapshot.
     compacted: usize,
     term: u64,
     leader: Option<usize>,
-    /// The leader's process has ended: it leads no more, though nobody else does yet.
+    /// The leader's process has exited and no successor has been elected yet.
     fallen: bool,
     pending: Vec<Pending>,
     members: Vec<Member>,
@@ -88,11 +89,11 @@ impl Inner {
     }
 }
 
-/// The servers' logs, seen from above.
+/// A global view of all servers' logs.
 pub(crate) struct Ensemble {
     inner: Mutex<Inner>,
     changed: Notify,
-    /// Never changes: who is where is not simulated.
+    /// Constant, because membership and address changes are not simulated.
     servers: watch::Sender<Endpoints>,
 }
 
@@ -151,12 +152,12 @@ impl Ensemble {
         self.inner().entries.len()
     }
 
-    /// Returns who leads, by the log.
+    /// Returns the actual leader, regardless of each server's belief.
     pub(crate) fn leader(&self) -> Option<usize> {
         self.inner().leading()
     }
 
-    /// Returns each server's state with the number of entries in it.
+    /// Returns each server's applied entry count and state.
     pub(crate) fn states(&self) -> Vec<(usize, Arc<ClusterState>)> {
         let inner = self.inner();
         let members = inner.members.iter();
@@ -165,7 +166,7 @@ impl Ensemble {
             .collect()
     }
 
-    /// A server starts; returns the number of its life.
+    /// Starts a server and returns its incarnation number.
     pub(crate) fn start(&self, server: usize) -> u64 {
         let mut inner = self.inner();
         let member = &mut inner.members[server];
@@ -178,7 +179,7 @@ impl Ensemble {
         member.life
     }
 
-    /// A server's process ends. Its log stays, and what it was told lately is forgotten.
+    /// Stops a server. It keeps its log and loses its volatile state.
     pub(crate) fn stop(&self, server: usize) {
         let mut inner = self.inner();
         let member = &mut inner.members[server];
@@ -200,7 +201,7 @@ impl Ensemble {
         inner.members[server].up && reached.count() > SERVERS / 2
     }
 
-    /// Commits what is ready, for as long as the world goes on.
+    /// Commits proposals as they become ready, until the simulation ends.
     pub(crate) async fn run(&self, world: &Arc<World>) {
         loop {
             let changed = self.changed.notified();
@@ -228,7 +229,7 @@ impl Ensemble {
         for pending in inner.pending.extract_if(.., due).collect::<Vec<_>>() {
             let results = commit(world, &mut inner, leader, pending.commands);
             let index = inner.entries.len();
-            // Whoever proposed it may have given up.
+            // The proposer may have given up.
             drop(pending.answer.send((index, results)));
         }
         let mine = inner
@@ -240,7 +241,7 @@ impl Ensemble {
             .unwrap_or(now + Duration::from_secs(3600))
     }
 
-    /// Applies, on one server, what is committed; for as long as the world goes on.
+    /// Applies committed entries on one server until the simulation ends.
     pub(crate) async fn follow(&self, world: &Arc<World>, server: usize) {
         let mut random = Random::new(world.seed, &format!("follower {server}"));
         loop {
@@ -270,7 +271,7 @@ impl Ensemble {
                     catch_up(world, &mut inner, server, length);
                 }
             } else {
-                // The network does not wake this: it is looked at often enough.
+                // Network changes do not wake this task, so poll.
                 let again = sleep_until(Instant::now() + Duration::from_millis(50));
                 tokio::select! {
                     biased;
@@ -282,7 +283,7 @@ impl Ensemble {
     }
 }
 
-/// Appends an entry and applies it where it was proposed.
+/// Appends an entry and applies it on `server`.
 fn commit(world: &Arc<World>, inner: &mut Inner, server: usize, commands: Vec<Command>) -> Results {
     let index = inner.entries.len() + 1;
     let mut results = Results::new();

@@ -1,8 +1,9 @@
-//! The whole cluster in one thread: real core, loops and sessions; simulated agents, load balancers, network, clock and log.
+//! A deterministic, single-threaded simulation of a whole cluster. The core, control loops and sessions are real.
+//! Agents, load balancers, the network, the clock and the log are simulated.
 //!
-//! A seed decides everything, so it repeats a run. `ROADSTEAD_SEED=17` runs that seed alone and prints its whole trace,
-//! `ROADSTEAD_SEED=201-1000` runs others than CI does.
-//! How it works and what it has found: docs/design/0009-a-simulation-below-the-loops.md.
+//! The seed determines the entire run. `ROADSTEAD_SEED=17` runs one seed and prints its full trace.
+//! `ROADSTEAD_SEED=201-1000` runs a range that CI does not cover. See docs/design/0009-a-simulation-below-the-loops.md
+//! for the design and the bugs found.
 
 mod agent;
 mod balancer;

@@ -1,7 +1,7 @@
-//! The network: every message takes its time, links are cut one way or both, and a cut is noticed after five seconds.
+//! The simulated network. Messages have latency, and links can be cut in one or both directions.
 //!
-//! A connection is ordered as TCP is. What is said over a cut link waits; when the link has been cut for as long as keepalive
-//! takes, both ends see their connection broken.
+//! Connections are ordered like TCP. Messages sent over a cut link are held. Once the link has been cut for the
+//! keepalive timeout (five seconds), both ends see the connection break.
 
 use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -17,10 +17,10 @@ use tonic::Status;
 use crate::random::Random;
 use crate::world::World;
 
-/// As the servers' HTTP/2 keepalive.
+/// Matches the servers' HTTP/2 keepalive.
 pub(crate) const KEEPALIVE: Duration = Duration::from_secs(5);
 
-/// A machine, as the network knows it.
+/// A machine on the network.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Peer {
     Server(usize),
@@ -30,9 +30,9 @@ pub(crate) enum Peer {
 
 #[derive(Debug, Default)]
 struct Links {
-    /// From the first to the second nothing arrives.
+    /// Blocked `(from, to)` pairs.
     cut: BTreeSet<(Peer, Peer)>,
-    /// Without power: nothing arrives, and nothing leaves.
+    /// Powered-off peers, which neither send nor receive.
     dark: BTreeSet<Peer>,
     connections: Vec<Arc<Connection>>,
     opened: u64,
@@ -44,14 +44,13 @@ impl Links {
     }
 }
 
-/// All links.
 #[derive(Debug, Default)]
 pub(crate) struct Network {
     links: Mutex<Links>,
     changed: Notify,
 }
 
-/// Two ends that believe to be connected, until `broken`.
+/// A connection that both ends consider open until `broken` is cancelled.
 #[derive(Debug)]
 pub(crate) struct Connection {
     client: Peer,
@@ -65,7 +64,7 @@ impl Network {
         self.links.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Returns whether the two can speak with each other.
+    /// Returns whether the two peers can reach each other in both directions.
     pub(crate) fn connects(&self, one: Peer, other: Peer) -> bool {
         let links = self.links();
         one == other || !links.blocked(one, other) && !links.blocked(other, one)
@@ -100,12 +99,12 @@ impl Network {
         });
     }
 
-    /// Mends every cut. Power is another matter.
+    /// Restores every cut link. Does not restore power.
     pub(crate) fn mend_all(&self) {
         self.change(|links| links.cut.clear());
     }
 
-    /// A process has died on a machine that goes on: its peers hear of it at once.
+    /// Resets a peer's connections immediately, as when a process dies on a running machine.
     pub(crate) fn reset(&self, peer: Peer) {
         let links = self.links();
         let of = |one: &&Arc<Connection>| one.client == peer || one.server == peer;
@@ -116,7 +115,7 @@ impl Network {
         }
     }
 
-    /// Waits until what leaves `from` arrives at `to`.
+    /// Waits until the link from `from` to `to` is up.
     pub(crate) async fn passable(&self, from: Peer, to: Peer) {
         self.until(|links| !links.blocked(from, to)).await;
     }
@@ -131,10 +130,10 @@ impl Network {
         }
     }
 
-    /// Connects two places.
+    /// Opens a connection.
     ///
     /// # Errors
-    /// Fails when the other side cannot be reached within the time that keepalive takes.
+    /// Fails if the server is not reachable within `KEEPALIVE`.
     pub(crate) async fn connect(
         world: &Arc<World>,
         client: Peer,
@@ -171,7 +170,7 @@ impl Connection {
         self.broken.cancelled().await;
     }
 
-    /// Waits until the client has hung up and the server can know it.
+    /// Waits until the client has disconnected and the server can observe it.
     pub(crate) async fn hung_up<T>(&self, network: &Network, inbox: &mpsc::Sender<T>) {
         inbox.closed().await;
         network.passable(self.client, self.server).await;
@@ -202,7 +201,7 @@ impl Connection {
         }
     }
 
-    /// Carries what the client says to the server.
+    /// Forwards messages from the client to the server.
     pub(crate) fn up<T: Send + 'static>(
         self: &Arc<Self>,
         world: &Arc<World>,
@@ -220,7 +219,7 @@ impl Connection {
         ReceiverStream::new(received)
     }
 
-    /// Carries what the server says to the client.
+    /// Forwards messages from the server to the client.
     pub(crate) async fn down<T: Send + 'static>(
         self: &Arc<Self>,
         world: &Arc<World>,
@@ -232,7 +231,7 @@ impl Connection {
     }
 }
 
-/// Carries one direction until its source ends, its reader is gone, or the connection breaks.
+/// Forwards one direction until the source ends, the reader is dropped, or the connection breaks.
 async fn carry<T>(
     world: Arc<World>,
     connection: Arc<Connection>,
@@ -249,7 +248,7 @@ async fn carry<T>(
             let message = tokio::select! {
                 biased;
                 () = inbox.closed() => {
-                    // The sender learns that nobody reads any more, if it can be told.
+                    // The sender learns that the reader is gone only once the reverse link is up.
                     world.network.passable(to, from).await;
                     return true;
                 }
@@ -274,7 +273,7 @@ async fn carry<T>(
         ended = arrived => ended,
     };
     if !ended {
-        // Whoever reads learns it now; one that does not read has other worries.
+        // Best effort: the error is dropped if the reader's queue is full or closed.
         drop(inbox.try_send(Err(Status::unavailable("the connection broke"))));
     }
 }

@@ -1,4 +1,4 @@
-//! What a run is made of: which faults it has, and which bug is planted in it.
+//! The configuration of a run: its faults and its planted bug.
 
 use std::time::Duration;
 
@@ -27,11 +27,11 @@ pub(crate) enum Scenario {
     Rename,
 }
 
-/// How much goes wrong.
+/// Which components have faults injected.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Trouble {
-    /// Only the control plane: servers, their links and their leadership. Every container does what it shall, so no request
-    /// may be lost at all.
+    /// Only the control plane: servers, their links and leadership. Containers behave correctly, so no request may be
+    /// lost.
     Servers,
     /// Load balancers and their links too.
     Balancers,
@@ -39,7 +39,7 @@ pub(crate) enum Trouble {
     Everything,
 }
 
-/// One run.
+/// The configuration of one run.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Plan {
     pub(crate) trouble: Trouble,
@@ -50,17 +50,17 @@ pub(crate) struct Plan {
     /// How the database's volume fails over, if the run has one.
     pub(crate) volume: Option<Failover>,
     pub(crate) scenario: Option<Scenario>,
-    /// For so long there are faults.
+    /// How long faults are injected.
     pub(crate) faults: Duration,
-    /// Afterwards everything has to be at rest within this.
+    /// How long the cluster may take to converge afterwards.
     pub(crate) rest: Duration,
     pub(crate) plant: Plant,
-    /// Only this invariant ends the run.
+    /// If set, only a violation of this invariant ends the run.
     pub(crate) only: Option<Name>,
 }
 
 impl Plan {
-    /// Returns what a seed stands for.
+    /// Derives a plan from a seed.
     pub(crate) fn of(seed: u64) -> Self {
         let has_volume = seed >= FIRST_VOLUME_SEED;
         let scenario = (seed >= FIRST_SCENARIO_SEED).then_some(match seed % 3 {
@@ -92,7 +92,7 @@ impl Plan {
         }
     }
 
-    /// Returns the same run with a bug in it, which this invariant shall find.
+    /// Returns the same plan with a planted bug that `finder` must detect.
     pub(crate) fn with(self, plant: Plant, finder: Name) -> Self {
         Self {
             plant,

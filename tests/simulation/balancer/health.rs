@@ -1,11 +1,11 @@
-//! How a target fares, by the load balancer's own rules (`lb/src/health.rs`), which are private there.
+//! Target health tracking. Mirrors the private rules in `lb/src/health.rs`.
 
 use std::time::Duration;
 
 use roadstead_proto::lb::HealthCheck;
 use tokio::time::Instant;
 
-/// What a probe came to.
+/// The result of a probe.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Answer {
     Good,
@@ -20,7 +20,6 @@ pub(super) enum State {
     Unhealthy,
 }
 
-/// A target's standing.
 #[derive(Debug, Clone)]
 pub(super) struct Health {
     pub(super) state: State,
@@ -41,7 +40,7 @@ impl Health {
         }
     }
 
-    /// Takes in a probe; returns whether the state has turned.
+    /// Records a probe result and returns whether the state changed.
     pub(super) fn observe(&mut self, answer: Answer, check: &HealthCheck, suspect: bool) -> bool {
         let now = Instant::now();
         let good = answer == Answer::Good;

@@ -1,4 +1,4 @@
-//! The control loop of a load balancer with its workers, as one list of things that are due.
+//! A load balancer's control loop and workers, modeled as one queue of scheduled events.
 
 mod requests;
 
@@ -22,21 +22,21 @@ use crate::world::World;
 use requests::Request;
 
 const REPORT_INTERVAL: Duration = Duration::from_secs(1);
-/// As long as requests that were cut have to notice.
+/// The time that aborted requests get to notice the abort.
 const CUT_GRACE: Duration = Duration::from_millis(500);
 
-/// A target's group and its id there.
+/// A target group and the target's ID within it.
 type Key = (String, String);
 
 #[derive(Debug)]
 enum Due {
     /// A client sends a request to a group.
     Ask(String),
-    /// A request is at its target, or knows that it cannot get there.
+    /// A request reaches its target, or fails to connect.
     Arrive(u64),
     /// A request is answered.
     Answer(u64),
-    /// A target is probed, unless its prober began again meanwhile.
+    /// A target is probed, unless its prober has been restarted since.
     Probe(Key, u64),
     /// A probe is answered.
     Probed(Key, u64, Answer),
@@ -55,13 +55,13 @@ struct Target {
     draining: bool,
     cut: bool,
     deadline: Option<Instant>,
-    /// The revision that first said that it drains.
+    /// The first table revision that marked the target as draining.
     draining_since: u64,
-    /// Which prober is the one.
+    /// The generation of the current prober.
     prober: u64,
 }
 
-/// One process, from its start to its end.
+/// One incarnation of a load balancer.
 pub(super) struct Process {
     world: Arc<World>,
     number: usize,
@@ -185,8 +185,8 @@ impl Process {
                 self.targets.insert(key, taken);
             }
         }
-        // Requests at a target that no table names any more may end.
-        // A busy disk takes its time, and no report waits for it.
+        // Requests to a target that has left the table are allowed to finish.
+        // Saving is sometimes slow, as on a busy disk, and reports do not wait for it.
         let slow = if self.random.chance(10) { 2_000 } else { 100 };
         let later = self.random.milliseconds(1, slow);
         self.plan(later, Due::Save(Box::new(table.clone())));
@@ -215,7 +215,7 @@ impl Process {
             draining_since: 0,
             prober: 0,
         });
-        // Another check begins at once.
+        // Restart probing immediately.
         if begins || target.suspect != wanted.suspect || target.check != check {
             target.prober += 1;
             self.plan(Duration::ZERO, Due::Probe(key.clone(), target.prober));
@@ -268,7 +268,7 @@ impl Process {
         self.plan(pause, Due::Probe(key, prober));
     }
 
-    /// Returns what is found at an address now.
+    /// Returns the result of connecting to an address now.
     fn look(&self, address: &str, port: u32, task: &str) -> Look {
         let Some(host) = self
             .world
@@ -321,7 +321,7 @@ impl Process {
                 description: String::new(),
                 drained: target.draining
                     && (early || (kept && (given_up || self.requests_at(key) == 0))),
-                // No disk here is slower than a load balancer waits for it.
+                // Simulated saves always finish before the load balancer would stop waiting for them.
                 saving: target.draining && !kept,
                 ..TargetReport::default()
             }
@@ -337,11 +337,11 @@ impl Process {
     }
 }
 
-/// What is behind an address.
+/// The result of connecting to an address.
 enum Look {
     Container(Image),
-    /// The host refuses.
+    /// The connection is refused.
     Nobody,
-    /// Nothing comes back.
+    /// The connection times out.
     Silence,
 }

@@ -1,4 +1,4 @@
-//! Invariants that cannot fail prove nothing: each finds the bug that is planted for it, within a few seeds.
+//! Checks that each invariant can fail: it must detect its planted bug within a few seeds.
 
 use crate::invariants::Name;
 use crate::plan::{FIRST_SCENARIO_SEED, FIRST_VOLUME_SEED, Plan, Scenario};

@@ -1,4 +1,4 @@
-//! What an agent does with its tasks, by the contract in `agent.proto`, one step at a time.
+//! The simulated agent's task state machine, following the contract in `agent.proto`.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -16,10 +16,10 @@ use crate::world::World;
 
 const CPU_UNITS: u32 = 1024;
 const MEMORY_MIB: u32 = 1000;
-/// A port that is about to be given back is asked for again so soon.
+/// The retry interval while waiting for a port to be released.
 const AGAIN: Duration = Duration::from_millis(100);
 
-/// How an image behaves, by its name.
+/// An image's behavior, which its name determines.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Image {
     Good,
@@ -27,12 +27,11 @@ pub(crate) enum Image {
     Missing,
     /// Runs and never answers.
     Sick,
-    /// Ends soon after its start.
+    /// Exits shortly after starting.
     Crashes,
 }
 
 impl Image {
-    /// Returns how the image of that name behaves.
     pub(crate) fn named(name: &str) -> Self {
         match name.split(':').next() {
             Some("missing") => Self::Missing,
@@ -43,7 +42,7 @@ impl Image {
     }
 }
 
-/// A container that really runs.
+/// A running container.
 #[derive(Debug)]
 pub(crate) struct Container {
     pub(crate) cpu_units: u32,
@@ -69,7 +68,7 @@ enum Phase {
     Stopped,
 }
 
-/// What the agent has on disk of a task.
+/// The agent's on-disk record of a task.
 #[derive(Debug)]
 struct Record {
     definition: DesiredTask,
@@ -85,7 +84,7 @@ struct Record {
 /// A machine and its disk.
 #[derive(Debug)]
 pub(crate) struct Machine {
-    /// 32 hex digits, kept for ever.
+    /// 32 hex digits. Never changes.
     pub(crate) id: String,
     pub(crate) address: String,
     pub(crate) cpu_units: u32,
@@ -93,7 +92,7 @@ pub(crate) struct Machine {
     pub(crate) containers: BTreeMap<String, Container>,
     pub(crate) volumes: Volumes,
     records: BTreeMap<String, Record>,
-    /// The newest desired set that this agent process has taken in.
+    /// The revision of the newest desired set that this agent process has accepted.
     revision: u64,
     next_port: u16,
     random: Random,
@@ -115,12 +114,12 @@ impl Machine {
         }
     }
 
-    /// Returns of how many tasks there is a record.
+    /// Returns the number of task records.
     pub(crate) fn records(&self) -> usize {
         self.records.len()
     }
 
-    /// An agent's process begins with what is on disk.
+    /// Resets in-memory state for a new agent process, keeping the on-disk state.
     pub(crate) fn agent_begins(&mut self, world: &World) {
         self.revision = 0;
         self.volumes.forget_jobs();
@@ -136,7 +135,7 @@ impl Machine {
         }
     }
 
-    /// Takes in a desired set unless it is older than the last one.
+    /// Accepts a desired set unless it is older than the previous one.
     pub(crate) fn accept(&mut self, world: &World, set: DesiredTasks) {
         if set.revision < self.revision {
             world.note(format_args!(
@@ -212,7 +211,7 @@ impl Machine {
             .insert(record.definition.task_id.clone(), record);
     }
 
-    /// Takes every task as far as it goes now; returns when to look again.
+    /// Advances every task as far as possible, and returns when the next step is due.
     pub(crate) fn step(&mut self, world: &World) -> Option<Instant> {
         let now = Instant::now();
         let tasks: Vec<String> = self.records.keys().cloned().collect();
@@ -331,7 +330,7 @@ impl Machine {
         no_overcommit::really(world, &state, self);
     }
 
-    /// Ends the containers whose time has come; returns their tasks, and when the next one's has.
+    /// Removes the containers that are due to exit. Returns their tasks and the time of the next exit.
     pub(crate) fn end_containers(&mut self, now: Instant) -> (Vec<String>, Option<Instant>) {
         let due = |_: &String, one: &mut Container| one.exit_at.is_some_and(|at| at <= now);
         let ended = self

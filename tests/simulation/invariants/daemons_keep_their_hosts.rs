@@ -1,5 +1,5 @@
-//! A daemon never has two tasks on a host, and the host of a critical one that fails is not left active. At rest, every host is
-//! active and has its task.
+//! A daemon never has two tasks on one host, and a host does not stay active when its critical daemon fails. After
+//! convergence, every host is active and runs the daemon.
 
 use std::collections::BTreeSet;
 
@@ -48,7 +48,7 @@ pub(crate) fn check(world: &World, before: &ClusterState, after: &ClusterState) 
     }
 }
 
-/// Returns a host that is not as it shall be for a daemon at rest.
+/// Describes a host on which the daemon has not converged, if any.
 pub(crate) fn unrest(state: &ClusterState, service: &Service) -> Option<String> {
     if !service.spec.settings.is_daemon() {
         return None;

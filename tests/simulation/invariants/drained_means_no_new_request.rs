@@ -1,8 +1,8 @@
-//! Drained means that no request is there and none will come.
+//! A drained task has no in-flight requests and receives no new ones.
 //!
-//! When the control plane lets a task be told to stop because every load balancer has let go of it, none of these load
-//! balancers sends a request there any more, or still waits for one. A load balancer that was struck off was not waited for.
-//! And while only servers fail, no request fails.
+//! Once the control plane allows a task to stop because every load balancer has drained it, none of them sends it a
+//! request or waits for a response from it. Deregistered load balancers are exempt. In runs where only servers fail, no
+//! request may fail.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -13,7 +13,7 @@ use super::Name::DrainedMeansNoNewRequest;
 use crate::plan::Trouble;
 use crate::world::{World, lock};
 
-/// The load balancers that have let go of a task.
+/// The load balancers that have drained each task.
 pub(crate) type LetGo = BTreeMap<String, BTreeSet<String>>;
 
 pub(crate) fn check(world: &World, before: &ClusterState, command: &Command, after: &ClusterState) {
@@ -57,7 +57,7 @@ pub(crate) fn check(world: &World, before: &ClusterState, command: &Command, aft
     }
 }
 
-/// A load balancer sends a request to a task.
+/// Called when a load balancer sends a request to a task.
 pub(crate) fn sends(world: &World, node: &str, task: &str) {
     let ledger = lock(&world.ledger);
     if ledger
@@ -70,7 +70,7 @@ pub(crate) fn sends(world: &World, node: &str, task: &str) {
     }
 }
 
-/// A load balancer has no answer for its client.
+/// Called when a load balancer fails a client's request.
 pub(crate) fn fails(world: &World, node: &str, group: &str, why: &str) {
     world.note(format_args!("{node} fails a request to {group}: {why}"));
     if world.plan.trouble == Trouble::Servers {

@@ -1,5 +1,5 @@
-//! When the trouble is over, everything comes to rest: every service at its count, on the revision that it shall run, with
-//! every target healthy; and no host has anything that it should not have.
+//! After the faults stop, the cluster converges. Every service runs its desired count and revision, every target is
+//! healthy, and no host has leftovers.
 
 use roadstead_core::ClusterState;
 use roadstead_core::state::service::{RolloutState, Service, ServiceStatus};
@@ -7,7 +7,7 @@ use roadstead_core::state::task::{DesiredStatus, LastStatus, TargetHealth};
 
 use crate::world::World;
 
-/// Returns what is not at rest yet.
+/// Describes everything that has not converged yet.
 pub(crate) fn unrest(world: &World) -> Vec<String> {
     let state = world.state();
     let mut unrest = Vec::new();

@@ -1,8 +1,8 @@
-//! A rolling deployment keeps its floor and its ceiling.
+//! A rolling deployment stays between its floor (minimum healthy percent) and its ceiling (maximum percent).
 //!
-//! Promised is what the control plane does by itself: it never stops a task so that fewer than the floor are healthy, by what
-//! it knows then, and never starts one so that more than the ceiling are wanted. What a host takes with it when it dies, or a
-//! user stops, is below the floor without anybody's fault.
+//! This covers only the control plane's own actions. It never stops a task if that leaves fewer healthy tasks than the
+//! floor, as far as it knows at the time. It never starts a task if that leaves more desired tasks than the ceiling.
+//! Host failures and user-initiated stops may take a service below the floor.
 
 use std::collections::BTreeSet;
 
@@ -21,7 +21,7 @@ pub(crate) fn check(world: &World, before: &ClusterState, command: &Command, aft
             let started = tasks
                 .iter()
                 .filter_map(|one| after.tasks.get(&one.id)?.service_id());
-            // A daemon counts by hosts, and has an invariant of its own.
+            // Daemons are counted per host and have their own invariant.
             let started = started.filter(|id| !after.services[id].spec.settings.is_daemon());
             for id in started.collect::<BTreeSet<_>>() {
                 ceiling(world, before, &id, after);
@@ -78,7 +78,7 @@ fn floor(
     }
 }
 
-/// The floor is rounded up and the ceiling down; reckoned here without the help of what is tested.
+/// Computes the floor (rounded up) and the ceiling (rounded down) independently of the code under test.
 fn bounds(state: &ClusterState, id: &ServiceId) -> (usize, usize) {
     let spec = &state.services[id].spec;
     let desired = spec.desired_count as usize;
@@ -93,7 +93,7 @@ fn healthy(state: &ClusterState, id: &ServiceId, now: Timestamp) -> usize {
         if service.spec.load_balancers.is_empty() {
             return fitness(state, service, task, now) == Fitness::Healthy;
         }
-        // Counted here without the help of what is tested.
+        // Counted independently of the code under test.
         task.desired_status == DesiredStatus::Running
             && task.last_status == LastStatus::Running
             && task.is_alternate() == service.serves_from_alternate()

@@ -1,4 +1,4 @@
-//! No host is given more than it has: not by the state's books, and not by what really runs there.
+//! No host is overcommitted, either by its recorded reservations or by the containers that actually run on it.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -10,7 +10,7 @@ use super::Name::NoOvercommit;
 use crate::host::Machine;
 use crate::world::World;
 
-/// What each instance has reserved is the sum of its tasks, and within what it has.
+/// Checks that each instance's reservations equal the sum of its tasks and fit its capacity.
 pub(crate) fn books(world: &World, state: &ClusterState) {
     let mut sums: BTreeMap<&ContainerInstanceId, (u32, u32, usize, BTreeSet<_>)> = BTreeMap::new();
     for task in state.tasks.values().filter(|task| !task.stopped()) {
@@ -45,7 +45,7 @@ pub(crate) fn books(world: &World, state: &ClusterState) {
     }
 }
 
-/// What runs on a host fits there, together with what the state has reserved for others.
+/// Checks that a host can fit its running containers plus the reservations for its other tasks.
 pub(crate) fn really(world: &World, state: &ClusterState, machine: &Machine) {
     let id = ContainerInstanceId::new(&machine.id);
     let (mut cpu, mut memory) = (0, 0);

@@ -1,7 +1,7 @@
-//! Nothing is lost and nothing is doubled.
+//! Nothing is lost or duplicated.
 //!
-//! What a user was told to be written is there. A container that runs belongs to a task that the control plane knows, on that
-//! host; and no task is ever started twice.
+//! Acknowledged writes persist. Every running container belongs to a task that the control plane placed on that host,
+//! and no task is started twice.
 
 use std::collections::BTreeMap;
 
@@ -15,19 +15,19 @@ use crate::world::{World, lock};
 
 /// Where each task was started.
 pub(crate) type Started = BTreeMap<String, String>;
-/// What the user was told of each service, last.
+/// The last acknowledged state of each service.
 pub(crate) type Wishes = BTreeMap<ServiceId, Wish>;
 
-/// What must be true of a service.
+/// The expected state of a service.
 #[derive(Debug, Clone)]
 pub(crate) enum Wish {
     Is(Box<ServiceSpec>),
     Deleted,
-    /// The last write may have taken place or not.
+    /// The last write may or may not have been applied.
     Unknown,
 }
 
-/// A host starts a container.
+/// Called when a host starts a container.
 pub(crate) fn starts(world: &World, state: &ClusterState, machine: &Machine, task: &str) {
     let before = lock(&world.ledger)
         .started
@@ -49,7 +49,7 @@ pub(crate) fn starts(world: &World, state: &ClusterState, machine: &Machine, tas
     }
 }
 
-/// A task that the state holds for stopped does not run any more, unless it is fenced.
+/// Checks that a task recorded as stopped is no longer running, unless it is fenced.
 pub(crate) fn tasks_stop_where_they_run(
     world: &World,
     before: &ClusterState,
@@ -71,7 +71,7 @@ pub(crate) fn tasks_stop_where_they_run(
     }
 }
 
-/// What was acknowledged is in the state.
+/// Checks that the state reflects every acknowledged write.
 pub(crate) fn wishes_are_kept(world: &World) {
     let state = world.state();
     for (id, wish) in &lock(&world.ledger).wishes {

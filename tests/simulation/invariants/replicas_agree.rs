@@ -1,4 +1,4 @@
-//! The same log gives the same state on every server, and a command that is refused changes nothing.
+//! The same log produces the same state on every server, and a rejected command changes nothing.
 
 use roadstead_core::{ClusterState, Command, Rejection};
 
@@ -20,7 +20,7 @@ pub(crate) fn a_rejection_changes_nothing(
     }
 }
 
-/// A server that applies an entry comes to the same result as the first one.
+/// Checks that a server gets the same result for an entry as the server that first applied it.
 pub(crate) fn same_result(
     world: &World,
     server: usize,

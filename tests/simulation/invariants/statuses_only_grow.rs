@@ -1,4 +1,4 @@
-//! A task never moves backwards, whoever reports what and when.
+//! A task's status never moves backwards, regardless of the source or order of reports.
 
 use std::sync::Arc;
 

@@ -1,4 +1,5 @@
-//! A canary gets more requests only while all of its tasks are healthy, and never all requests before it has had its share.
+//! A canary's weight increases only while all its tasks are healthy, and it never gets all traffic before its canary
+//! share.
 
 use roadstead_core::ClusterState;
 use roadstead_core::id::TargetGroupName;

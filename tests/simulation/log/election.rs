@@ -1,4 +1,4 @@
-//! Who leads, and who believes what of that.
+//! Leader election, and each server's belief about the leader.
 
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -12,18 +12,17 @@ use super::{Ensemble, Inner, commit};
 use crate::network::Peer;
 use crate::world::{SERVERS, World};
 
-/// Returns where a server is reached.
 pub(crate) fn endpoint(server: usize) -> Endpoint {
     Endpoint::Unix(PathBuf::from(format!("/simulated/{server}")))
 }
 
-/// Returns the server that is reached there.
+/// Returns the index of the server at this endpoint.
 pub(crate) fn server_at(wanted: &Endpoint) -> Option<usize> {
     (0..SERVERS).find(|server| endpoint(*server) == *wanted)
 }
 
 impl Ensemble {
-    /// Holds elections when they are due, for as long as the world goes on.
+    /// Holds elections when they are due, until the simulation ends.
     pub(crate) async fn elect(&self, world: &Arc<World>) {
         let mut without = Instant::now();
         loop {
@@ -44,7 +43,7 @@ impl Ensemble {
         }
     }
 
-    /// The leader falls though nothing has happened to it, as after a long pause; it learns of that when it can.
+    /// Deposes a healthy leader, as a long pause would. The leader finds out after a delay.
     pub(crate) fn depose(&self, world: &Arc<World>) {
         let mut inner = self.inner();
         let leader = inner.leading();
@@ -74,8 +73,8 @@ impl Ensemble {
             "server {leader} is elected in term {}",
             inner.term
         ));
-        // What the last leader had begun is in the new one's log, or it is not. What was proposed to one that was no
-        // leader any more is lost in any case.
+        // The previous leader's pending proposals may or may not be in the new leader's log. Proposals made to an
+        // already deposed leader are always lost.
         for pending in std::mem::take(&mut inner.pending) {
             let begun = Some(pending.server) == before && pending.term == term;
             let taken = begun && inner.random.chance(50);
@@ -91,7 +90,7 @@ impl Ensemble {
     }
 }
 
-/// Tells those who lead no more, and those who follow, who leads.
+/// Informs followers and deposed leaders of the current leader.
 fn spread(world: &World, inner: &mut Inner, now: Instant) {
     let Some(leader) = inner.leader else { return };
     let (term, alive) = (inner.term, !inner.fallen);
@@ -108,14 +107,14 @@ fn spread(world: &World, inner: &mut Inner, now: Instant) {
         } else if reached && alive {
             Leadership::Elsewhere(Some(endpoint(leader)))
         } else if matches!(member.belief, Leadership::Here { .. }) {
-            // Nobody can tell it.
+            // The deposed leader cannot hear from a new one.
             continue;
         } else {
             Leadership::Elsewhere(None)
         };
         if member.belief != belief {
             world.note(format_args!("server {server} believes {belief:?}"));
-            // What it proposed since it was deposed is lost, and now it knows.
+            // Fail the proposals that the server accepted after it was deposed.
             if let Leadership::Here { term } = member.belief {
                 inner
                     .pending

@@ -1,4 +1,4 @@
-//! One server's part in the log, as the loops and sessions of that server see it.
+//! One server's handle to the log, used by its control loops and sessions.
 
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
@@ -15,11 +15,11 @@ use crate::network::Peer;
 use crate::random::Random;
 use crate::world::{World, lock};
 
-/// As the real log's.
+/// Matches the real log's timeout.
 const DEADLINE: Duration = Duration::from_secs(5);
 const PAUSE: Duration = Duration::from_millis(50);
 
-/// One life of one server.
+/// One incarnation of a server.
 pub(crate) struct Replica {
     world: Arc<World>,
     server: usize,
@@ -53,13 +53,13 @@ impl Replica {
         self.world.log.changed.notified().await;
     }
 
-    /// Puts a proposal into the log of `leader`, which believes to lead.
+    /// Appends a proposal to the log of `leader`, if that server believes it is the leader.
     fn append(
         &self,
         leader: usize,
         commands: Vec<Command>,
     ) -> Option<oneshot::Receiver<(usize, Results)>> {
-        // A disk is slow at times, and everything behind it waits: what was decided meanwhile is stale when it lands.
+        // An occasional slow disk write delays all later entries, so decisions can be stale by the time they commit.
         let slow = lock(&self.random).chance(8);
         let delay = if slow {
             self.delay(50, 900)
@@ -75,7 +75,7 @@ impl Replica {
             return None;
         }
         let (answer, answered) = oneshot::channel();
-        // An entry is on its quorum no earlier than the one before it.
+        // Entries reach their quorum in order.
         let before = inner
             .pending
             .iter()
@@ -167,7 +167,7 @@ impl Log for Replica {
         };
         let (index, results) = match timeout_at(deadline, answered).await {
             Ok(Ok(committed)) => committed,
-            // The leader has fallen; what became of the proposal nobody can say.
+            // The leader has failed, so the proposal's outcome is unknown.
             Ok(Err(_)) => return Err(RaftError::Leader("the leader has fallen".into())),
             Err(_) => return Err(RaftError::Undecided(DEADLINE)),
         };

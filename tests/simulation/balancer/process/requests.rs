@@ -1,4 +1,4 @@
-//! The requests of a load balancer's clients: picked, sent, answered, cut.
+//! The lifecycle of client requests: target selection, sending, response and abort.
 
 use std::time::Duration;
 
@@ -9,11 +9,11 @@ use super::{Due, Key, Look, Process, State};
 use crate::balancer::node_id;
 use crate::invariants::drained_means_no_new_request::fails;
 
-/// As the real one: what cannot have been acted on is sent to another target.
+/// As in the real load balancer, a request that cannot have been processed is retried on another target.
 const MOST_ATTEMPTS: usize = 3;
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// A request with a target.
+/// A request that has been assigned to a target.
 #[derive(Debug)]
 pub(super) struct Request {
     pub(super) target: Key,
@@ -23,7 +23,7 @@ pub(super) struct Request {
 }
 
 impl Process {
-    /// A client asks, and the next one will soon.
+    /// Sends a client request and schedules the next one.
     pub(super) fn ask(&mut self, group: String) {
         let pause = self.random.milliseconds(40, 160);
         let mut table = self.table.iter().flat_map(|table| &table.target_groups);
@@ -62,11 +62,11 @@ impl Process {
         };
         let mut fit = able(Some(State::Healthy));
         if fit.is_empty() {
-            // Better a doubtful one than none.
+            // Fail open when no target is healthy.
             fit = able(None);
         }
         if fit.is_empty() || tried.len() >= MOST_ATTEMPTS {
-            // A group that nobody has ever served is nobody's failure.
+            // It is not a failure if the group has never served a request.
             if !tried.is_empty() || self.counts.contains_key(&deployment) {
                 self.count(&deployment).failed += 1;
                 fails(&self.world, &node_id(self.number), group, "no target");
@@ -112,7 +112,7 @@ impl Process {
             Some(Look::Nobody) | None => self.pass_on(number),
             Some(Look::Silence) if request.tried.contains(&request.target) => self.pass_on(number),
             Some(Look::Silence) => {
-                // It waits for a connection, and then knows.
+                // Retry elsewhere after the connect timeout.
                 let target = request.target.clone();
                 if let Some(request) = self.requests.get_mut(&number) {
                     request.tried.push(target);
@@ -149,7 +149,7 @@ impl Process {
         self.let_go(&request.target);
     }
 
-    /// The last request at a draining target is worth a report.
+    /// Triggers a report when a request to a draining target ends, since it may have been the last.
     fn let_go(&mut self, key: &Key) {
         self.changed |= self.targets.get(key).is_some_and(|one| one.draining);
     }
