@@ -1,4 +1,4 @@
-//! A revision that cannot run: its tasks say why in ECS's words, and the old revision serves on.
+//! When a revision cannot run, its tasks report ECS's stop reasons and the old revision keeps serving.
 
 use std::time::Duration;
 
@@ -12,7 +12,7 @@ const DEADLINE: Duration = Duration::from_secs(60);
 
 #[tokio::test]
 async fn an_image_that_cannot_be_pulled() -> anyhow::Result<()> {
-    // Nobody listens on port 1 of this machine.
+    // Nothing listens on port 1 of this machine.
     let task = stopped_in_rollout_to(web::container("127.0.0.1:1/missing:v1", &[])).await?;
     assert_eq!(task.stop_code.as_deref(), Some("TaskFailedToStart"));
     let reason = task.stopped_reason.unwrap_or_default();
@@ -79,7 +79,7 @@ async fn a_rollout_that_cannot_succeed_ends_and_the_old_revision_serves_on() -> 
 
     let old = running(client, &web.revision).await?;
     assert_eq!(old.len(), 2);
-    // Straight to the task: a load balancer might ask a second one too.
+    // Bypass the load balancer, which might retry the request on a second task.
     let port = old[0].containers[0].network_bindings[0].host_port;
     let exit = Url::local(u16::try_from(port.unwrap_or(0))?, "/exit?code=1");
     drop(http::get(&exit, DEADLINE).await);
@@ -104,7 +104,7 @@ async fn a_rollout_that_cannot_succeed_ends_and_the_old_revision_serves_on() -> 
     cluster.finish().await
 }
 
-/// Returns the tasks of a revision that run and shall.
+/// Returns the revision's tasks whose desired and last status are both RUNNING.
 async fn running(client: &Client, revision: &str) -> anyhow::Result<Vec<Task>> {
     let mut tasks = client.tasks(WEB, "RUNNING").await?;
     tasks.retain(|task| {

@@ -1,4 +1,4 @@
-//! A host has a firewall of its own, which others load anew and fill: tasks on it are reached all the same.
+//! Tasks stay reachable when other software reloads the host's firewall or adds rules to it.
 
 use std::time::Duration;
 
@@ -22,7 +22,7 @@ async fn tasks_are_reached_whatever_others_do_to_the_firewall() -> anyhow::Resul
     // Only the cluster's hosts may connect to the port. Bypass the load balancer, whose connections may predate the firewall.
     let (address, port) = (hosts.host(AGENT).address(), port.unwrap_or_default());
     let request = format!("curl -sf --noproxy '*' --max-time 1 http://{address}:{port}/");
-    // As Docker and ufw leave it, and as `systemctl reload nftables` begins.
+    // Docker and ufw leave a drop policy on FORWARD, and `systemctl reload nftables` starts with a flush.
     let forbids =
         "table ip filter { chain FORWARD { type filter hook forward priority 0; policy drop; }; }";
     for (what, rules) in [("closed", forbids), ("flushed", "flush ruleset")] {

@@ -1,5 +1,5 @@
-//! On two hosts, by `ctl` alone: daemons follow the hosts, tasks move to one that joins, constraints bind, a plan comes true, and a
-//! critical daemon takes its host with it.
+//! Placement on two hosts, driven by `ctl`. Daemons run on every host, tasks move to a new host, constraints are
+//! enforced, a plan matches the outcome, and a failing critical daemon drains its host.
 
 use std::time::Duration;
 
@@ -37,7 +37,7 @@ async fn tasks_go_where_they_belong() -> anyhow::Result<()> {
         ids: Vec::new(),
     };
     let first = story.join().await?;
-    // A daemon would start there before the host has the image, so it joins now and is held back.
+    // Join the second host now and drain it. If it joined later, a daemon would start before the host had the image.
     let second = story.join().await?;
     story.ctl(&format!("instance drain {second}"), "DRAINING")?;
     story.ctl("apply -f -", "disks")?;
@@ -163,7 +163,7 @@ impl Story {
         Ok(())
     }
 
-    /// Waits until a service has so many tasks on each host, all healthy.
+    /// Waits until a service has the expected number of tasks on each host, all healthy.
     async fn runs(&self, service: &str, expected: [usize; 2]) -> anyhow::Result<()> {
         eventually(
             DEADLINE,

@@ -1,4 +1,4 @@
-//! Containers live on when the agent or containerd is killed, are adopted, and serve all the while.
+//! Containers keep serving when the agent or containerd is killed, and are adopted after the restart.
 
 use std::time::Duration;
 
@@ -13,7 +13,7 @@ use roadstead_tests::{Client, Cluster, eventually};
 const TASKS: i32 = 4;
 const DEADLINE: Duration = Duration::from_secs(30);
 
-/// What tells one container from another that took its place.
+/// Distinguishes a container from its replacement.
 #[derive(Debug, PartialEq)]
 struct Running {
     task_arn: Option<String>,
@@ -64,7 +64,7 @@ async fn containers_live_on_without_containerd_and_the_agent_finds_them_again() 
     cluster.finish().await
 }
 
-/// Waits until exactly so many tasks run, and returns their containers in the order of the tasks' ARNs.
+/// Waits until exactly `count` tasks are running, and returns their containers sorted by task ARN.
 async fn running(client: &Client, count: usize) -> anyhow::Result<Vec<Running>> {
     let mut tasks = eventually(DEADLINE, "the tasks to run", async || {
         let tasks = client.tasks(WEB, "RUNNING").await?;
@@ -88,7 +88,7 @@ async fn running(client: &Client, count: usize) -> anyhow::Result<Vec<Running>> 
         .collect())
 }
 
-/// Shows that somebody is in charge: starts one more, still has the same containers, and can replace them.
+/// Checks that the agent is in control: it starts another task, keeps the existing containers, and can replace them.
 async fn still_in_hand(client: &Client, before: &[Running]) -> anyhow::Result<()> {
     assert!(
         before

@@ -1,4 +1,4 @@
-//! Three servers as three processes: any one of them may be killed, and what was acknowledged stays.
+//! With three server processes, acknowledged writes survive when any one is killed.
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
@@ -65,7 +65,7 @@ impl Servers {
         .await
     }
 
-    /// Returns the index of the server that leads, as the one at `of` sees it.
+    /// Returns the leader's index according to server `of`.
     async fn leader(&self, of: usize) -> anyhow::Result<usize> {
         let client = Client::new(&self.sockets[of])?;
         eventually(DEADLINE, "a leader", async || {
@@ -89,7 +89,7 @@ async fn any_of_three_servers_may_be_killed() -> anyhow::Result<()> {
             acknowledged.insert(name);
         }
         let leader = servers.leader(round % 3).await?;
-        // The leader, and a follower every other time.
+        // Alternate between killing the leader and a follower.
         let victim = (leader + round % 2) % 3;
         servers.processes[victim].kill()?;
         let name = format!("without-{victim}-in-{round}");

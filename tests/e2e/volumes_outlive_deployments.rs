@@ -1,5 +1,4 @@
-//! What a service writes into a shared volume is there after every deployment, and goes when a person says so. A backup of it
-//! comes back.
+//! A shared volume's data survives every deployment, is deleted only on request, and can be restored from a backup.
 
 use std::fs::Permissions;
 use std::io::Read as _;
@@ -27,7 +26,7 @@ fn definition() -> RegisterTaskDefinitionRequest {
         container_path: Some("/data".to_owned()),
         read_only: None,
     }];
-    // Without a sign of health a rollout waits for a while.
+    // Without a health check, each rollout would wait for a while.
     container.health_check = Some(HealthCheck {
         command: ["HTTP", ":8080/health"].map(str::to_owned).to_vec(),
         ..HealthCheck::default()
@@ -104,7 +103,7 @@ async fn until_somebody_removes_them() -> anyhow::Result<()> {
     cluster.finish().await
 }
 
-/// Returns what is in the only directory of a volume.
+/// Returns the directory of the volume's only generation.
 fn files(cluster: &Cluster) -> anyhow::Result<PathBuf> {
     let volume = cluster.directory().join("agent/volumes/shared/data");
     let mut generations = std::fs::read_dir(volume)?;
@@ -149,7 +148,7 @@ async fn what_a_backup_has_comes_back_whole_or_not_at_all() -> anyhow::Result<()
     std::fs::write(old.join("starts"), "changed")?;
     let mut archive = Vec::new();
     MultiGzDecoder::new(std::fs::File::open(&whole)?).read_to_end(&mut archive)?;
-    // The first entry is whole, and nothing says that it was the last.
+    // Truncate after the first entry, so that the end-of-archive marker is missing.
     std::fs::write(&cut, &archive[..512])?;
     eventually(DEADLINE, "the end of the task", async || {
         let refused = cluster.ctl(&["volume", "restore", "data", path(&cut)?])?;
@@ -170,7 +169,7 @@ async fn what_a_backup_has_comes_back_whole_or_not_at_all() -> anyhow::Result<()
     cluster.finish().await
 }
 
-/// Checks that no task began before the one before it had ended: two would have written to one directory.
+/// Checks that tasks never overlapped, which would have let two of them write to the same directory.
 async fn one_after_the_other(cluster: &Cluster) -> anyhow::Result<()> {
     let mut ecs = cluster.client.ecs().await?;
     let mut arns = Vec::new();

@@ -13,7 +13,7 @@ use tokio::time::timeout;
 
 const DEADLINE: Duration = Duration::from_secs(30);
 
-/// A program, and what it runs.
+/// An interpreter and its script.
 type Peer = (&'static str, &'static str);
 
 const PYTHON: &str = "/usr/bin/python3";
@@ -29,7 +29,8 @@ fn script(folder: &Path, name: &str, (_, text): Peer) -> anyhow::Result<std::pat
     Ok(file)
 }
 
-/// The client sends texts and bytes of many lengths, pings, and closes with a code of its own; the server sends each back.
+/// The client sends text and binary messages of many sizes, pings, and closes with a custom code. The server echoes
+/// each.
 async fn talk(server: Peer, client: Peer) -> anyhow::Result<()> {
     let folder = tempfile::tempdir()?;
     let folder = folder.path();

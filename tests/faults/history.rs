@@ -106,7 +106,7 @@ pub(crate) struct Notification {
     pub next_step: String,
 }
 
-/// What the API showed of one agent host.
+/// An agent host's state as reported by the API.
 #[derive(Debug, Clone)]
 pub(crate) struct HostView {
     pub at: Time,

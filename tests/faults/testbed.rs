@@ -1,4 +1,4 @@
-//! The cluster under test, and what all threads of a run share.
+//! The cluster under test, and the state shared by all threads of a run.
 
 use std::collections::BTreeSet;
 use std::fs;

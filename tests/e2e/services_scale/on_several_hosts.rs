@@ -15,14 +15,14 @@ use tokio::time::interval;
 
 use super::{called, soon, words};
 
-/// Hosts, and the one on which the operator types.
+/// The hosts, and the index of the one on which `ctl` runs.
 struct Story {
     hosts: Hosts,
     desk: usize,
 }
 
 impl Story {
-    /// Starts so many agents, and a server beside the first.
+    /// Starts `count` agents, and a server on the first host.
     async fn with_agents(count: u8) -> anyhow::Result<Self> {
         let mut hosts = Hosts::new(count)?;
         hosts.start_control_plane(&[0]).await?;
@@ -36,7 +36,7 @@ impl Story {
         self.hosts.host(self.desk).ctl(&words(line), "")
     }
 
-    /// Waits until a command prints a text. It looks seldom, because other tests run meanwhile.
+    /// Waits until a command prints `text`. Polls infrequently because other tests run concurrently.
     async fn says(&mut self, minutes: u64, line: &str, text: &str) -> anyhow::Result<String> {
         let (began, mut looks) = (Instant::now(), interval(Duration::from_secs(2)));
         loop {
@@ -151,7 +151,7 @@ async fn an_alarm_rolls_a_managed_daemon_back_before_it_reaches_the_second_host(
     assert!(matches!(hosts[..], [old, new] if old == new), "{hosts:?}");
     assert!(!story.ctl("service events guard")?.contains("is draining"));
 
-    // With the alarm it would be watched for five minutes, which is longer than a command may take here.
+    // With the alarm, the deployment would be monitored for five minutes, which exceeds the command timeout.
     story.ctl("daemon update guard --task-definition web:2 --bake-minutes 0 --alarm none")?;
     story.hosts.finish().await
 }

@@ -1,4 +1,4 @@
-//! A service follows a real load in real time, by policies that AWS's own tools have made.
+//! A service scales with real load in real time, using policies created by AWS's own tools.
 
 use std::collections::BTreeMap;
 use std::num::NonZeroU32;
@@ -37,7 +37,7 @@ async fn start(cluster: &Cluster) -> anyhow::Result<Web> {
     Web::start_with(&cluster.client, 2, web::definition(&[container])).await
 }
 
-/// Each request is 2 ms of work: a hundred a second are more than three tasks do at 70 %.
+/// Each request takes 2 ms of CPU, so 100 per second is more than three tasks can serve at 70% utilization.
 fn load(web: &Web, rate: u32) -> anyhow::Result<Load> {
     let rate = NonZeroU32::try_from(rate)?;
     Ok(Load::start(Options {

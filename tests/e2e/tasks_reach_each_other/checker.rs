@@ -1,4 +1,4 @@
-//! Compares the routes, neighbours, forwarding entries, guarded addresses and names of every host with what raft has.
+//! Compares each host's routes, neighbours, forwarding entries, guarded addresses and DNS names with the raft state.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -11,11 +11,11 @@ use tokio::time::Instant;
 
 use super::shop::{DEADLINE, Shop, address, nth};
 
-/// Nothing may be stale for longer.
+/// The maximum time that a host's state may be stale.
 pub(crate) const STALE: Duration = Duration::from_secs(3);
 
 impl Shop {
-    /// Checks a cluster at rest that has these services in network mode `awsvpc`.
+    /// Checks a steady-state cluster that runs these services in `awsvpc` mode.
     pub(crate) async fn check(&self, services: &[&str]) -> anyhow::Result<()> {
         let began = Instant::now();
         eventually(DEADLINE, "a verdict on the hosts", async || {

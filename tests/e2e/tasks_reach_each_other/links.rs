@@ -1,4 +1,4 @@
-//! Networks between hosts as they are found: each is handled or named.
+//! Real-world networks between hosts. Each one either works or is diagnosed.
 
 use std::process::Command;
 use std::time::{Duration, Instant};
@@ -20,12 +20,12 @@ async fn two_services() -> anyhow::Result<(Shop, String)> {
     Ok((shop, through_web))
 }
 
-/// Has the network drop something before the database's host.
+/// Drops packets that match `what` as they arrive at the database's host.
 fn drop_before_db(shop: &Shop, what: &str) -> anyhow::Result<()> {
     shop.hosts[DB].change_firewall(&format!("table ip cloud {{ chain cloud {{ type filter hook prerouting priority -500; iifname eth0 {what} drop; }}; }}"))
 }
 
-/// Sends the database more than fits a packet, and gets it back.
+/// Sends the database a payload larger than one packet, and checks that it is echoed.
 async fn carries_full_packets(shop: &Shop) -> anyhow::Result<()> {
     let (db, text) = (shop.address("db").await?, "x".repeat(20_000));
     let answer = shop.hosts[WEB].shell(&format!(
@@ -40,14 +40,14 @@ async fn hosts_find_a_way_or_say_why_there_is_none() -> anyhow::Result<()> {
     let (shop, through_web) = two_services().await?;
     let web = shop.address("web").await?;
     for host in [WEB, DB] {
-        // A reload that ends as Docker leaves a host.
+        // Reload the firewall, leaving Docker's drop policy on FORWARD.
         shop.hosts[host].change_firewall("flush ruleset; table ip filter { chain FORWARD { type filter hook forward priority 0; policy drop; }; }")?;
     }
     shop.links_become("routes", 1500).await?;
     shop.expect(WEB, &through_web, web).await?;
     shop.check(&["web", "db"]).await?;
 
-    // As in a cloud, which takes no foreign addresses.
+    // Simulate a cloud network that drops packets for unknown addresses.
     drop_before_db(&shop, &format!("ip daddr {}", shop.member(DB)?.subnet()))?;
     drop_before_db(&shop, "udp dport 8472")?;
     shop.links_become("down", 0).await?;
@@ -93,7 +93,7 @@ async fn links_follow_a_smaller_mtu_and_pass_nat_and_outlive_the_agent() -> anyh
     shop.links_become("routes", 1400).await?;
     carries_full_packets(&shop).await?;
 
-    // Others see another port, and cannot begin.
+    // Simulate NAT: peers see a different port and cannot initiate a connection.
     shop.hosts[DB].change_firewall(
         "table ip router { chain out { type nat hook postrouting priority 100; udp sport 51820 masquerade to :40000-40100; };
         chain in { type filter hook input priority 0; udp dport 51820 ct state new drop; }; }",
@@ -107,7 +107,7 @@ async fn links_follow_a_smaller_mtu_and_pass_nat_and_outlive_the_agent() -> anyh
             .contains(":40")
     );
 
-    // Without a control plane nothing is replaced meanwhile.
+    // Stop the control plane too, so that no task is replaced in the meantime.
     for (host, role) in [(FRONT, Role::Server), (WEB, Role::Agent), (DB, Role::Agent)] {
         shop.hosts.host(host).role(role)?.kill()?;
     }

@@ -1,4 +1,4 @@
-//! Hosts and tasks come and go, and nothing of them stays on any host.
+//! Removed hosts and tasks leave no network state on any host.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -22,7 +22,7 @@ async fn five_agents(tasks: u32) -> anyhow::Result<Shop> {
     Ok(shop)
 }
 
-/// Cuts a host off, sees its task leave the names in time, and returns when it was cut.
+/// Partitions a host and checks that its task disappears from DNS in time. Returns when the partition began.
 async fn cut_off(shop: &Shop, host: usize) -> anyhow::Result<Instant> {
     let id = shop.hosts[host].container_instance_id()?;
     let tasks = shop.client.tasks("db", "RUNNING").await?;
@@ -59,7 +59,7 @@ async fn the_leader_s_host_leaves_the_names_as_fast_as_any_other() -> anyhow::Re
     shop.hosts.finish().await
 }
 
-/// `AWAY_SECONDS` keeps the host away for longer.
+/// Set `AWAY_SECONDS` to lengthen the partition.
 #[tokio::test]
 #[ignore = "takes a minute: `make test-long`"]
 async fn a_host_that_is_cut_off_leaves_the_names_and_catches_up_when_it_is_back()

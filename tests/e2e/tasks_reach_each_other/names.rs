@@ -1,4 +1,4 @@
-//! Who finds whom by which name, and who may talk to whom.
+//! Service discovery and access control between tasks.
 
 use std::io::{ErrorKind, Read as _, Write as _};
 use std::num::NonZeroU32;
@@ -108,7 +108,7 @@ async fn every_name_leads_there(shop: &Shop, made: &Value) -> anyhow::Result<()>
         shop.expect(FRONT, &format!("127.0.0.1/via/{name}/peer"), web)
             .await?;
     }
-    // One load balancer comes by a host port, and the one beside an agent through the task network.
+    // One load balancer connects through a host port. The one on an agent's host uses the task network.
     shop.expect(FRONT, "127.0.0.1/peer", shop.hosts[FRONT].address())
         .await?;
     shop.expect(DB, "127.0.0.1/peer", shop.nth(DB, 1)?).await?;
@@ -145,7 +145,7 @@ async fn every_name_leads_there(shop: &Shop, made: &Value) -> anyhow::Result<()>
         shop.nth(WEB, 2)?,
     )
     .await?;
-    // --publish-address has the ports of one host on its address alone.
+    // --publish-address makes a host publish ports only on that address.
     let on_loopback = |published: &str| {
         published
             .split_once(':')
@@ -160,7 +160,7 @@ async fn every_name_leads_there(shop: &Shop, made: &Value) -> anyhow::Result<()>
     Ok(())
 }
 
-/// The host takes the address of its own name server, and answers one question there.
+/// Assigns the upstream name server's address to the host, and answers one query there.
 fn other_names_are_passed_on(shop: &Shop) -> anyhow::Result<()> {
     let resolver = shop.member(DB)?.resolver.unwrap_or_default();
     let answer = shop.hosts[DB].shell(&format!(
@@ -191,12 +191,12 @@ async fn strangers_stay_out(shop: &Shop) -> anyhow::Result<()> {
             format!("{}/via/db:8080/", shop.published("legacy", WEB).await?),
         ),
         (FRONT, shop.published("db", DB).await?),
-        // Its host has a load balancer, which may do this.
+        // The task must be blocked although the load balancer on its host is allowed.
         (
             DB,
             format!("{other}:8080/via/{}/", shop.published("web", WEB).await?),
         ),
-        // A host that is no part of the cluster's network.
+        // A host outside the cluster's network.
         (1, shop.published("other", DB).await?),
     ];
     std::thread::scope(|scope| {

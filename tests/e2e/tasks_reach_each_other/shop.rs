@@ -10,7 +10,7 @@ use roadstead_tests::{Client, Hosts, binaries, eventually};
 use serde_json::{Value, json};
 
 pub(crate) const DEADLINE: Duration = Duration::from_secs(40);
-/// It has a server and a load balancer, and no agent.
+/// The host with a server and a load balancer, but no agent.
 pub(crate) const FRONT: usize = 0;
 /// The hosts of the two services.
 pub(crate) const WEB: usize = 3;
@@ -23,7 +23,7 @@ pub(crate) struct Shop {
 }
 
 impl Shop {
-    /// Makes five hosts. Each agent is in a zone that is called by its host's number.
+    /// Creates five hosts. Each agent's availability zone is named after its host's index.
     pub(crate) async fn new(servers: &[usize], agents: &[usize]) -> anyhow::Result<Self> {
         let mut hosts = Hosts::new(5)?;
         hosts.start_control_plane(servers).await?;
@@ -107,14 +107,14 @@ impl Shop {
         Ok(format!("{}:{port}", self.hosts[host].address()))
     }
 
-    /// Asks `HOST:PORT/PATH` from a host.
+    /// Requests `HOST:PORT/PATH` from host `from`.
     pub(crate) fn get(&self, from: usize, target: &str) -> anyhow::Result<String> {
         self.hosts[from].shell(&format!(
             "curl -sS --noproxy '*' --fail-with-body --connect-timeout 1 -m 5 '{target}'"
         ))
     }
 
-    /// Waits until that gives this answer.
+    /// Waits until `get` returns `expected`.
     pub(crate) async fn expect(
         &self,
         from: usize,
@@ -144,17 +144,17 @@ impl Shop {
             .context("the host has no subnet")
     }
 
-    /// Returns an address in a host's subnet by its number.
+    /// Returns the nth address in a host's subnet.
     pub(crate) fn nth(&self, host: usize, number: u32) -> anyhow::Result<Ipv4Addr> {
         nth(&self.member(host)?, number)
     }
 
-    /// Asks a host's resolver, as in `dig NAME TYPE`.
+    /// Queries a host's resolver, as in `dig NAME TYPE`.
     pub(crate) fn dig(&self, host: usize, question: &str) -> anyhow::Result<String> {
         self.dig_at(host, self.member(host)?.resolver(), question)
     }
 
-    /// Does the same without the control plane, which tells where the resolver is.
+    /// Like `dig`, but takes the resolver's address instead of asking the control plane for it.
     pub(crate) fn dig_at(
         &self,
         host: usize,
@@ -164,7 +164,7 @@ impl Shop {
         self.hosts[host].shell(&format!("dig +short +tries=1 @{resolver} {question}"))
     }
 
-    /// Waits until every link is so.
+    /// Waits until every link has this state and MTU.
     pub(crate) async fn links_become(&self, state: &str, mtu: u32) -> anyhow::Result<()> {
         eventually(
             DEADLINE,

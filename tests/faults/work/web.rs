@@ -96,7 +96,7 @@ pub(crate) fn change(testbed: &Testbed) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Undoes what a failed operation or a restored backup may have left.
+/// Resets any state left by a failed operation or a restored backup.
 pub(crate) fn repair(testbed: &Testbed) -> Attempt<()> {
     activate_all(testbed)?;
     testbed
