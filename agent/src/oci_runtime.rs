@@ -1,7 +1,8 @@
-//! Stands in for the OCI runtime of containers with secrets: adds what containerd must not know, and becomes the real one.
+//! An OCI runtime wrapper for containers with secrets. Injects the secrets, which containerd must not see, then execs
+//! the real runtime.
 //!
-//! `create` reads the container's specification from its bundle, and `exec` that of a process from a file. Both get the
-//! variables; the result is only in memory.
+//! `create` reads the container spec from the bundle, and `exec` reads a process spec from a file. The wrapper adds the
+//! secret variables to both, and stores the result only in memory.
 
 use std::convert::Infallible;
 use std::ffi::{CString, OsStr, OsString};
@@ -19,7 +20,7 @@ use crate::secrets::{self, RUNTIME, STAND_IN};
 
 const SPECIFICATION: &str = "config.json";
 
-/// Why there is no OCI runtime.
+/// An error in the OCI runtime wrapper.
 #[derive(Debug, thiserror::Error)]
 pub enum OciRuntimeError {
     #[error("cannot give container {container} its secrets")]
@@ -36,17 +37,18 @@ pub enum OciRuntimeError {
     },
 }
 
-/// Tells whether a process was started to stand in for the OCI runtime, by its command line.
+/// Returns whether the command line invokes this binary as the OCI runtime wrapper.
 #[must_use]
 pub fn is_oci_runtime(line: &[OsString]) -> bool {
     let program = line.first().map(Path::new);
     program.and_then(Path::file_name) == Some(OsStr::new(STAND_IN))
 }
 
-/// Runs the OCI runtime in the place of this process. To be called first thing, and only if [`is_oci_runtime`].
+/// Replaces this process with the OCI runtime. Call this at startup, and only if [`is_oci_runtime`] returns true.
 ///
 /// # Errors
-/// Fails when it cannot be run, or the secrets cannot be added; the log that containerd reads says so too.
+/// Fails if the runtime cannot be executed or the secrets cannot be added. The latter error is also written to the log
+/// that containerd reads.
 pub fn oci_runtime(line: &[OsString]) -> Result<Infallible, OciRuntimeError> {
     let run_dir = line.first().and_then(|program| Path::new(program).parent());
     let run_dir = run_dir.unwrap_or(Path::new("/"));
@@ -96,7 +98,7 @@ fn add_secrets(run_dir: &Path, arguments: &mut [OsString]) -> io::Result<()> {
     }
 }
 
-/// Returns where the value of a flag is.
+/// Returns the index of a flag's value.
 fn value_of(arguments: &[OsString], flag: &str) -> Option<usize> {
     let at = arguments.iter().position(|argument| argument == flag)?;
     (at + 1 < arguments.len()).then_some(at + 1)
@@ -108,7 +110,7 @@ fn read(path: &Path) -> io::Result<Value> {
     )?))?)
 }
 
-/// Adds variables to a process, each in the place of one with its name.
+/// Adds environment variables to a process spec, replacing any with the same name.
 fn add(process: &mut Value, variables: &[String]) {
     let name = |variable: &str| variable.split('=').next().unwrap_or_default().to_owned();
     let Some(process) = process.as_object_mut() else {
@@ -125,7 +127,7 @@ fn add(process: &mut Value, variables: &[String]) {
     }
 }
 
-/// Adds files to a container, behind all that is mounted there.
+/// Bind-mounts files into a container, after all existing mounts.
 fn mount(specification: &mut Value, files: &[(PathBuf, String)]) {
     let Some(specification) = specification.as_object_mut() else {
         return;
@@ -144,7 +146,7 @@ fn mount(specification: &mut Value, files: &[(PathBuf, String)]) {
     }
 }
 
-/// Returns the path of a file that only this process has, also when it has become another program.
+/// Writes `text` to a memfd that survives `exec`, and returns its path.
 fn in_memory(text: &str) -> io::Result<OsString> {
     let name = CString::new("process")?;
     let mut file = File::from(memfd_create(name.as_c_str(), MFdFlags::empty())?);
@@ -155,7 +157,7 @@ fn in_memory(text: &str) -> io::Result<OsString> {
     Ok(path.into())
 }
 
-/// Says what is wrong where containerd looks for the words of an OCI runtime.
+/// Writes an error to the OCI runtime's log file, which containerd reads.
 fn tell(arguments: &[OsString], error: &OciRuntimeError) {
     let Some(log) = value_of(arguments, "--log") else {
         return;
@@ -167,7 +169,7 @@ fn tell(arguments: &[OsString], error: &OciRuntimeError) {
         .append(true)
         .open(&arguments[log]);
     if let Ok(mut log) = log {
-        // What cannot be written is still the exit code.
+        // If this fails, the exit code still reports the failure.
         let _ = writeln!(log, "{line}");
     }
 }

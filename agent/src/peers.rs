@@ -17,7 +17,7 @@ use tracing::warn;
 
 pub(crate) use tls::connect;
 
-/// No task gets it as a host port, because it is that of Amazon ECS's agent.
+/// The Amazon ECS agent's port, which is never assigned to tasks.
 pub(crate) const PORT: u16 = 51678;
 const KEEPALIVE: Duration = Duration::from_secs(30);
 

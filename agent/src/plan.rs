@@ -1,7 +1,7 @@
-//! Decides what to do next for every task.
+//! Plans the next actions for every task.
 //!
-//! A pure function of the tasks (what is desired and what was observed) and the clock. It names
-//! everything that is worth doing now, also what is being done already; the engine leaves that out.
+//! A pure function of the tasks' desired and observed state and the clock. It returns all actions that are due, and the
+//! engine skips those already in progress.
 
 mod retention;
 mod strays;
@@ -13,42 +13,41 @@ use crate::task::{Container, Now, Phase, Stop, Task, TaskId, Wanted};
 
 pub(crate) use strays::strays;
 
-/// SIGTERM, for containers whose image was not known in time.
+/// SIGTERM, used if the container's image has not been resolved.
 const DEFAULT_STOP_SIGNAL: i32 = 15;
 
-/// Something to do. Its order is that of urgency.
+/// An action on a task. Variants are ordered by priority.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Action {
-    /// Wait for the end of a container's process.
+    /// Wait for a container to exit.
     Watch { task: TaskId, container: usize },
-    /// Ask a container to stop.
+    /// Send a container its stop signal.
     Signal {
         task: TaskId,
         container: usize,
         signal: i32,
     },
-    /// Stop a container that did not listen.
+    /// Kill a container that ignored its stop signal.
     Kill { task: TaskId, container: usize },
     /// Fetch the images of a task.
     Pull { task: TaskId },
     /// Create and start a container.
     Launch { task: TaskId, container: usize },
-    /// Fail those that have waited too long for a container.
+    /// Fail the containers that timed out waiting for this dependency.
     GiveUp { task: TaskId, container: usize },
     /// Run a health check.
     Probe { task: TaskId, container: usize },
-    /// Look at the ports on which a container listens.
+    /// Check which ports a container listens on.
     CheckPorts { task: TaskId, container: usize },
-    /// Give back what a stopped container had, but its log.
+    /// Release a stopped container's resources, except its log.
     Release { task: TaskId, container: usize },
-    /// Remove what the runtime has of a task; its record and log stay.
+    /// Remove a task from the runtime, but retain its record and logs.
     Remove { task: TaskId },
-    /// Forget a task, with its record and log.
+    /// Delete a task's record and logs.
     Forget { task: TaskId },
 }
 
 impl Action {
-    /// Returns the task that the action is for.
     #[must_use]
     pub(crate) fn task(&self) -> &TaskId {
         match self {
@@ -67,7 +66,7 @@ impl Action {
     }
 }
 
-/// What to do now, and when to look again if nothing happens before.
+/// The actions that are due now, and the time at which the next one becomes due.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub(crate) struct Plan {
     pub actions: Vec<Action>,
@@ -75,7 +74,7 @@ pub(crate) struct Plan {
 }
 
 impl Plan {
-    /// Adds an action that is due at a time.
+    /// Adds the action if it is due, or schedules a wake-up for it.
     fn at(&mut self, due: Instant, now: Instant, action: Action) {
         if due <= now {
             self.actions.push(action);
@@ -85,18 +84,18 @@ impl Plan {
     }
 }
 
-/// The times that the configuration sets.
+/// The configured timeouts and retention limits.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Settings {
-    /// Between the stop signal and SIGKILL, for containers that do not say.
+    /// The default time between the stop signal and SIGKILL.
     pub stop_timeout: Duration,
-    /// How long record and log of a stopped task are kept.
+    /// How long a stopped task's record and logs are retained.
     pub stopped_task_retention: Duration,
-    /// What the logs of those may take together.
+    /// The maximum total size of stopped tasks' logs.
     pub stopped_task_bytes: u64,
 }
 
-/// Returns what to do for all tasks.
+/// Plans the actions for all tasks.
 #[must_use]
 pub(crate) fn plan(tasks: &BTreeMap<TaskId, Task>, settings: Settings, now: Now) -> Plan {
     let mut plan = Plan::default();
@@ -157,7 +156,8 @@ fn watch_and_release(task: &Task, plan: &mut Plan) {
 
 fn remove(task: &Task, plan: &mut Plan) {
     let released = |container: &Container| container.phase == Phase::Released;
-    // An evicted task's files go at once: a server on this disk may need the space before it can confirm the stop.
+    // Delete an evicted task's files immediately: a server on this disk may need the space before it can confirm the
+    // stop.
     let is_over = task.wanted == Wanted::Gone || task.is_evicted();
     if is_over && !task.removed && task.containers.iter().all(released) {
         let task = task.definition.id.clone();
@@ -195,7 +195,7 @@ fn stop(task: &Task, stop_timeout: Duration, now: Instant, plan: &mut Plan) {
         match state.stop {
             Stop::NotBegun => plan.actions.push(signal),
             Stop::Refused(at) => {
-                // A signal that is refused for good must not keep the container alive.
+                // Kill the container after the timeout even if sending the signal keeps failing.
                 if now < at + patience {
                     plan.actions.push(signal);
                 }
@@ -237,7 +237,7 @@ fn probe(task: &Task, now: Instant, plan: &mut Plan) {
             };
             plan.at(due, now, probe);
         }
-        // In the host's network, the sockets are not the container's alone.
+        // In host network mode, the socket list includes other processes' sockets.
         if let Some(due) = state
             .ports
             .due

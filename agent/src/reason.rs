@@ -1,4 +1,4 @@
-//! Says why a container did not start, in the words of ECS (ecs-agent's error names).
+//! Formats the reason that a container failed to start, using ecs-agent's error names.
 
 use std::time::Duration;
 
@@ -6,7 +6,7 @@ use roadstead_client::with_causes;
 
 use crate::runtime::RuntimeError;
 
-/// The longest reason that is reported; what a runtime says can be pages long.
+/// The maximum length of a reported reason. Runtime errors can be very long.
 const LONGEST: usize = 1024;
 
 /// Returns the reason for a failure to pull, create or start.
@@ -39,7 +39,7 @@ pub(crate) fn of(error: &RuntimeError) -> String {
     reason
 }
 
-/// Returns a time to the second, as ecs-agent writes it (Go's `Duration.String`): `45s`, `4m0s`.
+/// Formats a duration in whole seconds, like ecs-agent (Go's `Duration.String`): `45s`, `4m0s`.
 fn in_minutes(time: Duration) -> String {
     let seconds = (time + Duration::from_millis(500)).as_secs();
     match (seconds / 60, seconds % 60) {

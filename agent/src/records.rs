@@ -1,11 +1,10 @@
-//! Keeps each task in a small file, so that the next agent goes on where this one stopped.
+//! Persists each task in a small file, so that a restarted agent can resume it.
 //!
-//! A record is written before a container is created, and it is on the disk then: it must survive a killed
-//! agent, and a power cut must not leave half of one. It outlives its task with the log, for who asks why
-//! a task failed.
+//! A record is written durably and atomically before a container is created, so it survives an agent crash or a power
+//! failure. The record and logs outlive the task, so that users can investigate failures.
 //!
-//! Beside it is the same in the shape that agents had before records had a version, so that one of them, put
-//! back, finds its containers. If such an agent has written since, what it wrote counts.
+//! Each record is also written in the legacy unversioned format, so that an older agent finds its containers after a
+//! rollback. If an older agent has since updated that copy, it takes precedence.
 
 mod advanced;
 mod definition;
@@ -32,7 +31,7 @@ pub(crate) struct Records {
     directory: PathBuf,
 }
 
-/// Why a record was not kept or forgotten.
+/// An error reading, writing or deleting a record.
 #[derive(Debug, thiserror::Error)]
 #[error("cannot {operation} {path}")]
 pub struct RecordError {
@@ -42,11 +41,11 @@ pub struct RecordError {
     cause: io::Error,
 }
 
-/// What was kept of all tasks.
+/// All task records loaded from disk.
 #[derive(Debug, Default)]
 pub(crate) struct Kept {
     pub tasks: BTreeMap<TaskId, Task>,
-    /// Tasks with a record that makes no sense here.
+    /// Tasks whose records this agent cannot read.
     pub unreadable: BTreeMap<TaskId, Unreadable>,
 }
 
@@ -55,15 +54,15 @@ pub(crate) struct Kept {
 pub(crate) struct Unreadable {
     pub path: PathBuf,
     pub error: RecordError,
-    /// Where the task's containers are in the network, by their index, as far as that much can be read.
+    /// The network attachments that could be recovered, by container index.
     pub places: BTreeMap<usize, Attachment>,
 }
 
 impl Records {
-    /// Opens the records below a directory, which is made if need be.
+    /// Opens the records directory, creating it if necessary.
     ///
     /// # Errors
-    /// Fails when the directory cannot be made.
+    /// Fails if the directory cannot be created.
     pub(crate) fn open(directory: PathBuf) -> Result<Self, RecordError> {
         fs::create_dir_all(&directory).map_err(|cause| RecordError {
             operation: "create",
@@ -73,10 +72,10 @@ impl Records {
         Ok(Self { directory })
     }
 
-    /// Returns every task that was kept, and which records cannot be read.
+    /// Loads all tasks, and lists the unreadable records.
     ///
     /// # Errors
-    /// Fails when the directory cannot be read.
+    /// Fails if the directory cannot be read.
     pub(crate) fn load(&self) -> Result<Kept, RecordError> {
         let error = |cause| RecordError {
             operation: "read",
@@ -88,14 +87,14 @@ impl Records {
             let entry = entry.map_err(error)?;
             let directory = entry.path();
             let Some(id) = entry.file_name().to_str().and_then(TaskId::parse) else {
-                // Not ours by its name.
+                // Not a task directory.
                 continue;
             };
             match read(&directory) {
                 Ok(Some(task)) => {
                     kept.tasks.insert(id, task);
                 }
-                // The records go first when a task is forgotten: this is the rest.
+                // Records are deleted first, so this directory is left over from an interrupted deletion.
                 Ok(None) => fs::remove_dir_all(&directory).map_err(error)?,
                 Err(error) => {
                     let unreadable = Unreadable {
@@ -110,7 +109,7 @@ impl Records {
         Ok(kept)
     }
 
-    /// Returns the tasks whose records can be read now, and changes nothing: for who looks while an agent runs.
+    /// Returns the tasks with readable records. Read-only, so it is safe while an agent is running.
     pub(crate) fn peek(&self) -> io::Result<Vec<Task>> {
         let directories = fs::read_dir(&self.directory)?.flatten();
         Ok(directories
@@ -118,10 +117,10 @@ impl Records {
             .collect())
     }
 
-    /// Keeps a task as it is now.
+    /// Persists a task's current state.
     ///
     /// # Errors
-    /// Fails when a file cannot be written.
+    /// Fails if a file cannot be written.
     pub(crate) fn keep(&self, task: &Task) -> Result<(), RecordError> {
         let directory = self.task(&task.definition.id);
         let (path, old_path) = (directory.join(RECORD), directory.join(OLD_SHAPE));
@@ -138,8 +137,9 @@ impl Records {
         };
         let old_shape = record.clone().in_old_shape(RECORD);
         if matches!(parse(&old_path), Ok(Some(last)) if !last.has_newer()) {
-            // An older agent's, which must not come back after a power cut: it would count. What is beside it
-            // is older still, and must not seem to belong to what replaces it.
+            // An older agent wrote the legacy record. Replace it durably, because it would take precedence if it
+            // reappeared after a power failure. The versioned record is even older, so delete it first or it could be
+            // mistaken for the new legacy record's counterpart.
             remove(&path)?;
             write(&old_path, &old_shape, durable::replace)?;
             return write(&path, &record, durable::replace);
@@ -148,18 +148,18 @@ impl Records {
         write(&old_path, &old_shape, replace_soon)
     }
 
-    /// Returns a task as it was kept last; `None` when there is no such task.
+    /// Reads a task's record, or returns `None` if there is none.
     ///
     /// # Errors
-    /// Fails when the record cannot be read.
+    /// Fails if the record cannot be read.
     pub(crate) fn find(&self, task: &TaskId) -> Result<Option<Task>, RecordError> {
         read(&self.task(task))
     }
 
-    /// Forgets a task, with its logs and small files.
+    /// Deletes a task's record, logs and other files.
     ///
     /// # Errors
-    /// Fails when a file cannot be removed.
+    /// Fails if a file cannot be removed.
     pub(crate) fn forget(&self, task: &TaskId) -> Result<(), RecordError> {
         let path = self.task(task);
         remove(&path.join(RECORD))?;
@@ -191,7 +191,7 @@ impl Records {
             let Some(id) = task.file_name().to_str().and_then(TaskId::parse) else {
                 continue;
             };
-            // It may have been forgotten meanwhile.
+            // The task may have been deleted concurrently.
             for entry in fs::read_dir(task.path()).into_iter().flatten().flatten() {
                 let index = entry
                     .file_name()
@@ -208,7 +208,7 @@ impl Records {
     }
 }
 
-/// Reads the record of a task in whichever of its shapes was written last.
+/// Reads a task's record in whichever format was written last.
 fn read(directory: &Path) -> Result<Option<Task>, RecordError> {
     let record = parse(&directory.join(RECORD));
     let old_shape = parse(&directory.join(OLD_SHAPE));
@@ -238,8 +238,8 @@ fn parse(path: &Path) -> Result<Option<Record>, RecordError> {
     }
 }
 
-/// Reads nothing but the places in the network, of a record that otherwise makes no sense: with them the
-/// containers can be left alone, ports and all.
+/// Recovers the network attachments from an otherwise unreadable record, so that its containers keep their addresses
+/// and ports.
 fn places(directory: &Path) -> BTreeMap<usize, Attachment> {
     #[derive(Deserialize)]
     struct Record {
@@ -261,7 +261,7 @@ fn places(directory: &Path) -> BTreeMap<usize, Attachment> {
         .collect()
 }
 
-/// Removes a file; one that is not there is a success.
+/// Removes a file if it exists.
 fn remove(path: &Path) -> Result<(), RecordError> {
     match fs::remove_file(path) {
         Err(cause) if cause.kind() != io::ErrorKind::NotFound => Err(RecordError {
@@ -273,7 +273,7 @@ fn remove(path: &Path) -> Result<(), RecordError> {
     }
 }
 
-/// Replaces a file without waiting for the disk: it is only read where its durable neighbour cannot be.
+/// Replaces a file without fsync. The file is only a fallback for the durable record next to it.
 fn replace_soon(path: &Path, contents: &[u8]) -> io::Result<()> {
     let draft = path.with_extension("new");
     let mut options = OpenOptions::new();

@@ -1,4 +1,4 @@
-//! Tells the control plane about tasks, in its own words.
+//! Builds task reports for the control plane.
 
 use std::collections::BTreeMap;
 
@@ -7,8 +7,7 @@ use roadstead_client::proto::agent::{ObservedContainer, ObservedTask, PortBindin
 use crate::health;
 use crate::task::{Container, Phase, StopCode, Task, TaskId};
 
-/// Returns the complete report: every task, stopped ones too, but for those that only their log is
-/// kept of.
+/// Returns a report of all tasks, including stopped ones, except those retained only for their logs.
 #[must_use]
 pub(crate) fn of(tasks: &BTreeMap<TaskId, Task>) -> TaskReport {
     let reported = tasks.values().filter(|task| !task.is_only_kept());
@@ -17,7 +16,7 @@ pub(crate) fn of(tasks: &BTreeMap<TaskId, Task>) -> TaskReport {
     }
 }
 
-/// Returns ECS's word for how far a task has come.
+/// Returns the task's ECS `lastStatus`.
 #[must_use]
 pub(crate) fn last_status(task: &Task) -> &'static str {
     if task.has_stopped() {
@@ -38,7 +37,7 @@ fn observed_task(task: &Task) -> ObservedTask {
         let health = container.health.as_ref()?;
         Some((container.essential(), health.status))
     });
-    // As a port binding: only once traffic can use it.
+    // Like port bindings, the address is only reported once it can receive traffic.
     let started = task.containers.iter().any(|c| c.started_at != 0);
     let address = task.address().filter(|_| started);
     ObservedTask {
@@ -112,7 +111,7 @@ fn observed_container(task: &Task, index: usize) -> ObservedContainer {
     }
 }
 
-/// A binding is told only once traffic can use it.
+/// Bindings are only reported once they can receive traffic.
 fn bindings(container: &Container) -> Vec<PortBinding> {
     let network = container.network.as_ref();
     let bindings = network.map_or(&[][..], |network| network.bindings.as_slice());

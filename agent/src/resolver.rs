@@ -1,7 +1,8 @@
-//! The resolver of this host's containers: answers for the names of tasks, and passes all others on to the host's name servers.
+//! The DNS resolver for this host's containers. Answers queries for task names and forwards all others to the host's
+//! DNS servers.
 //!
-//! It is a process of its own, so that names hold while the agent restarts. It listens in the agent's namespace, asks from the
-//! host's, and reads the names from a file. It knows no control plane.
+//! It runs as a separate process, so DNS keeps working while the agent restarts. It listens in the agent's network
+//! namespace, sends upstream queries from the host's, and reads names from a file. It never contacts the control plane.
 
 mod answer;
 mod private_zone;
@@ -29,17 +30,18 @@ use answer::Answer;
 pub(crate) use process::{Files, Process, stop};
 use upstream::Protocol;
 
-/// Questions that wait for the host's name servers; further ones fail at once. The names of tasks never wait.
+/// The maximum number of concurrent upstream queries. Further ones fail immediately. Queries for task names are not
+/// limited.
 const MOST_PASSED_ON: usize = 512;
 const MOST_CONNECTIONS: usize = 256;
 const LARGEST_QUESTION: usize = 4096;
 const IDLE: Duration = Duration::from_secs(10);
 const SHORT_NAME_TIMEOUT: Duration = Duration::from_millis(250);
 
-/// Runs the resolver on the files in `directory`, until another one takes its place or the agent is removed.
+/// Runs the resolver on the files in `directory` until it is replaced or the agent is removed.
 ///
 /// # Errors
-/// Fails when it cannot read its files or use its sockets; the agent then starts another.
+/// Fails if it cannot read its files or use its sockets. The agent then restarts it.
 pub async fn resolver(directory: &Path) -> io::Result<()> {
     let files = Files(directory.to_owned());
     let address = SocketAddrV4::new(
@@ -61,7 +63,7 @@ pub async fn resolver(directory: &Path) -> io::Result<()> {
     }
 }
 
-/// Binds beside the resolver before this one. Of two sockets of UDP, the newer one gets every question.
+/// Binds while the previous resolver is still listening. The newer UDP socket receives all queries.
 fn bind(address: SocketAddrV4, kind: Type) -> io::Result<Socket> {
     let socket = Socket::new(Domain::IPV4, kind.nonblocking(), None)?;
     socket.set_reuse_address(true)?;
@@ -81,7 +83,7 @@ struct Resolver {
 
 #[derive(Default)]
 struct Read {
-    /// The inode and the time of the file that they are from.
+    /// The inode and modification time of the file that `names` was loaded from.
     version: Option<(u64, SystemTime)>,
     names: Arc<Names>,
 }
@@ -167,7 +169,7 @@ impl Resolver {
         upstream::ask(&name_servers::of_host(), question, protocol).await
     }
 
-    /// Looks at the file for each question, so that a view is in force as soon as it is written.
+    /// Checks the file on every query, so that a new view takes effect immediately.
     fn names(&self) -> io::Result<Arc<Names>> {
         let file = std::fs::metadata(self.files.view())?;
         let version = Some((file.ino(), file.modified()?));

@@ -1,7 +1,7 @@
-//! What the agent needs of a container runtime: containerd, or a fake that behaves like it.
+//! The container runtime interface, implemented by containerd and by a fake for tests.
 //!
-//! A runtime carries out; it decides nothing about tasks. Every operation may be repeated after a
-//! failure, because an agent that was killed in the middle of one does exactly that.
+//! A runtime executes operations and makes no decisions about tasks. Every operation must be safe to retry, because an
+//! agent that is killed mid-operation repeats it.
 
 pub mod containerd;
 pub mod fake;
@@ -23,7 +23,7 @@ use crate::task::{Attachment, Container, Definition, Image, NetworkMode, TaskId}
 use crate::usage::Usage;
 use crate::volumes::VolumeMount;
 
-/// A container's identity in the runtime: the task's id and the container's place in it.
+/// Identifies a container by its task ID and its index in the task definition.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct ContainerId {
     task: TaskId,
@@ -31,14 +31,13 @@ pub struct ContainerId {
 }
 
 impl ContainerId {
-    /// Returns the identity of the container with this index in the task's definition.
     #[must_use]
     pub fn new(task: &TaskId, index: usize) -> Self {
         let task = task.clone();
         Self { task, index }
     }
 
-    /// Reads an identity as it is written; `None` for anything else.
+    /// Parses the `Display` form, `TASK-INDEX`.
     #[must_use]
     pub fn parse(text: &str) -> Option<Self> {
         let (task, index) = text.split_once('-')?;
@@ -47,7 +46,6 @@ impl ContainerId {
         Some(Self { task, index })
     }
 
-    /// Returns the task that the container belongs to.
     #[must_use]
     pub fn task(&self) -> &TaskId {
         &self.task
@@ -71,35 +69,35 @@ impl fmt::Display for ContainerId {
 pub struct Launch {
     pub id: ContainerId,
     pub task: Definition,
-    /// With its image and its place in the network.
+    /// Includes the resolved image and network attachment.
     pub container: Container,
     pub image: Image,
     pub network: Attachment,
-    /// The container whose network namespace it lives in: itself, or the first of a task that has one for all.
+    /// The owner of the network namespace: this container, or the task's first container if the namespace is shared.
     pub namespace: ContainerId,
-    /// Another container has begun in that namespace, so it must stay as it is.
+    /// Whether another container has started in that namespace, in which case it must not be recreated.
     pub joins: bool,
-    /// Where its logs and small files go.
+    /// The directory for the container's logs and generated files.
     pub directory: PathBuf,
-    /// How it reaches the network, which may be less than its task does.
+    /// The container's network mode, which may be more restrictive than its task's.
     pub network_mode: NetworkMode,
-    /// Other names that it knows.
+    /// Extra `/etc/hosts` entries.
     pub hosts: Vec<HostEntry>,
-    /// Lines with the names of services, which change later.
+    /// The initial `/etc/hosts` lines for service names. They are updated later.
     pub services: String,
     pub volumes: Vec<VolumeMount>,
-    /// The task's weight against others when the CPU is short.
+    /// The task's relative weight under CPU contention.
     pub cpu_shares: u64,
-    /// Whose processes or memory it shares where its task says so; none while it is the first.
+    /// The container whose PID or IPC namespace to join, if the task shares them. `None` for the first container.
     pub shares_with: Option<ContainerId>,
 }
 
-/// What a runtime has of a container after a restart of the agent.
+/// A container's runtime state after an agent restart.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Found {
-    /// It exists, but its process never ran.
+    /// Created, but never started.
     Prepared,
-    /// Its process runs, or ran and waits to be asked how it ended.
+    /// Running, or exited with a status that has not been collected.
     Begun,
 }
 
@@ -110,17 +108,17 @@ pub enum Exit {
         code: i32,
         out_of_memory: bool,
     },
-    /// Nobody can tell any more.
+    /// The exit status is no longer available.
     Vanished,
 }
 
-/// What a runtime says went wrong, with its own causes.
+/// An underlying runtime error.
 pub type Cause = Box<dyn Error + Send + Sync>;
 
-/// Why a runtime did not do what it was asked.
+/// An error from a runtime operation.
 #[derive(Debug, thiserror::Error)]
 pub enum RuntimeError {
-    /// The only error that is worth another attempt.
+    /// The only retryable error.
     #[error("the container runtime cannot be reached")]
     Unavailable(#[source] Cause),
     #[error("cannot pull image {image}")]
@@ -153,7 +151,7 @@ pub enum RuntimeError {
         #[source]
         cause: Cause,
     },
-    /// Container `container` was not `transition` (created, started) in the time that it may take.
+    /// The container timed out before reaching the `transition` state (created or started).
     #[error("container {container} was not {transition} in {waited:?}")]
     Timeout {
         container: ContainerId,
@@ -175,15 +173,15 @@ pub enum RuntimeError {
 
 /// A container runtime.
 pub trait Runtime: Send + Sync + 'static {
-    /// Prepares for the tasks that exist already, with their places in the network, and returns what there is of
-    /// each container, also of those that nobody expects.
+    /// Restores the network attachments of existing containers. Returns the state of every container, including
+    /// unexpected ones.
     fn restore(
         &self,
         kept: &BTreeMap<ContainerId, Attachment>,
     ) -> impl Future<Output = Result<BTreeMap<ContainerId, Found>, RuntimeError>> + Send;
 
-    /// Makes the image of a container ready to be launched, from its registry or from here. What a registry said before
-    /// `asked` is out of date.
+    /// Prepares a container's image, from its registry or the local store. Registry responses from before `asked` are
+    /// considered stale.
     fn pull(
         &self,
         id: &ContainerId,
@@ -195,21 +193,22 @@ pub trait Runtime: Send + Sync + 'static {
     fn image_volumes(&self, image: &str)
     -> impl Future<Output = Result<Vec<String>, Cause>> + Send;
 
-    /// Creates and starts a container. One that runs already is left alone.
+    /// Creates and starts a container. Does nothing if it is already running.
     fn launch(&self, launch: &Launch) -> impl Future<Output = Result<(), RuntimeError>> + Send;
 
-    /// Waits until the process of a container that was launched has ended.
+    /// Waits for a launched container to exit.
     fn wait(&self, id: &ContainerId) -> impl Future<Output = Exit> + Send;
 
-    /// Sends a signal to the first process of a container. One that is gone is a success.
+    /// Sends a signal to a container's main process. Succeeds if the process has already exited.
     fn signal(
         &self,
         id: &ContainerId,
         signal: i32,
     ) -> impl Future<Output = Result<(), RuntimeError>> + Send;
 
-    /// Tries whether a container works; a command passes when it ends with 0 within the time. Whatever it began
-    /// and left behind ends with the time. `namespace` is whose network the container is in, unless in the machine's.
+    /// Runs a health check probe. A command passes if it exits with code 0 within `timeout`, and any processes that it
+    /// leaves behind are killed at the timeout. `namespace` is the owner of the container's network namespace, or
+    /// `None` for the host's.
     fn probe(
         &self,
         id: &ContainerId,
@@ -218,8 +217,8 @@ pub trait Runtime: Send + Sync + 'static {
         timeout: Duration,
     ) -> impl Future<Output = Result<ProbeResult, RuntimeError>> + Send;
 
-    /// Runs a command in a container for a client, to its end or until the client has gone or `stop` is cancelled. Whatever
-    /// it began then ends too.
+    /// Runs a client's command in a container until it exits, the client disconnects or `stop` is cancelled. Its child
+    /// processes are then killed too.
     fn exec(
         &self,
         id: &ContainerId,
@@ -229,13 +228,13 @@ pub trait Runtime: Send + Sync + 'static {
         stop: &CancellationToken,
     ) -> impl Future<Output = Result<End, RuntimeError>> + Send;
 
-    /// Returns the first process of a container, or `None` when it does not run.
+    /// Returns the PID of a container's main process, or `None` if it is not running.
     fn process_id(
         &self,
         id: &ContainerId,
     ) -> impl Future<Output = Result<Option<u32>, RuntimeError>> + Send;
 
-    /// Reads what a container uses, or `None` when it does not run. It may wait for a file.
+    /// Reads a container's resource usage, or `None` if it is not running. May block on file I/O.
     fn usage(&self, id: &ContainerId) -> Option<Usage>;
 
     /// Measures a container's writable layer in bytes, or returns `None` if it has none or the runtime does not answer.
@@ -244,14 +243,14 @@ pub trait Runtime: Send + Sync + 'static {
     /// Returns the directory that holds the writable layers, if the runtime reports it.
     fn layer_directory(&self) -> impl Future<Output = Option<PathBuf>> + Send;
 
-    /// Gives back the process, network and ports of a stopped container; its files stay.
+    /// Releases a stopped container's process, network and ports. Its files are retained.
     fn release(
         &self,
         id: &ContainerId,
         network: &Attachment,
     ) -> impl Future<Output = Result<(), RuntimeError>> + Send;
 
-    /// Removes all that is left of a task's containers but the agent's own files.
+    /// Removes the remaining resources of a task's containers, except the agent's own files.
     fn remove(
         &self,
         task: &TaskId,

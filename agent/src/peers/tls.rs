@@ -1,4 +1,4 @@
-//! TLS between two agents. Their certificates are made for clients, so each side checks the other as it would a client.
+//! TLS between two agents. Agents only have client certificates, so each side verifies the other as a client.
 
 use std::error::Error;
 use std::sync::Arc;
@@ -15,7 +15,7 @@ use tonic::transport::{Channel, ClientTlsConfig, Endpoint};
 
 /// The name in every agent's certificate.
 const AGENT_NAME: &str = "agent.roadstead";
-/// A firewall may drop what goes to a neighbour.
+/// Short, because a firewall may drop traffic between agents.
 const CONNECT_DEADLINE: Duration = Duration::from_secs(2);
 const KEEPALIVE: Duration = Duration::from_secs(10);
 

@@ -1,7 +1,7 @@
-//! How long what is left of a stopped task, its record and its log, is kept.
+//! Retention of stopped tasks' records and logs.
 //!
-//! The control plane describes a stopped task for a while, so its log must be there to be read for as
-//! long. The number is bounded too: a task that fails and is replaced all day must not fill the disk.
+//! Logs must stay readable for as long as the control plane describes the stopped task. The number of tasks is also
+//! limited, so that a crash loop cannot fill the disk.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -10,11 +10,11 @@ use super::{Action, Plan};
 use crate::logger::LARGEST_LOG;
 use crate::task::{Now, Task, TaskId};
 
-/// The most stopped tasks that are kept, the newest.
+/// The maximum number of stopped tasks to retain. The oldest are deleted first.
 const MOST: usize = 200;
 
-/// Plans to forget the tasks that have been stopped for longer than `retention`, or are too many. Each log counts against `bytes` as
-/// if it were full, so that nothing has to be measured.
+/// Plans the deletion of stopped tasks that are older than `retention` or exceed the limits. Each log counts against
+/// `bytes` at its maximum size, which avoids measuring it.
 pub(super) fn forget(
     tasks: &BTreeMap<TaskId, Task>,
     retention: Duration,
@@ -37,8 +37,8 @@ pub(super) fn forget(
     }
 }
 
-/// By the wall clock, because a task may have stopped long before this agent began. One that was set
-/// back makes a task look younger; it is forgotten later then.
+/// Uses the wall clock, because the task may have stopped before this agent started. Setting the clock back delays
+/// deletion.
 fn age(task: &Task, now: Now) -> Duration {
     let milliseconds = now.wall.saturating_sub(task.times.stopped_at);
     Duration::from_millis(u64::try_from(milliseconds).unwrap_or(0))
@@ -52,7 +52,7 @@ mod tests {
 
     const HOUR: Duration = Duration::from_secs(3600);
 
-    /// A task of which nothing but record and log is left since a time, in milliseconds.
+    /// Returns a task that has been removed from the runtime. `stopped_at` is in milliseconds.
     fn removed(number: usize, stopped_at: i64) -> (TaskId, Task) {
         let mut task = task(&format!("a{number}"), &["web"]);
         task.want(Wanted::Gone, now());

@@ -1,15 +1,15 @@
-//! What becomes of containers that no task accounts for.
+//! Finds orphaned containers.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::runtime::ContainerId;
 use crate::task::TaskId;
 
-/// Returns the tasks whose containers shall be ended, each with the number of its containers.
+/// Returns the tasks whose containers should be removed, each with its container count.
 ///
-/// A record is written before the first container exists and goes after the last one, so containers without
-/// any are what a removal that was cut short has left. One that has a record is somebody's service, whether
-/// this agent can read the record or not: `recorded` has both.
+/// A record is written before a task's first container is created and deleted after the last is removed. Containers
+/// without a record are therefore left over from an interrupted removal. `recorded` includes unreadable records,
+/// because their containers still belong to a real task.
 #[must_use]
 pub(crate) fn strays<'a>(
     found: impl Iterator<Item = &'a ContainerId>,

@@ -1,11 +1,11 @@
-//! Volumes and the advanced parameters of containers as they are written down.
+//! The on-disk format of volumes and advanced container parameters.
 
 use std::collections::BTreeMap;
 
 use roadstead_client::proto::ecs;
 use serde::{Deserialize, Serialize};
 
-/// Between what the wire has and what is written.
+/// Converts between wire types and on-disk types.
 pub(super) trait Written<To> {
     fn written(self) -> To;
 }
@@ -22,7 +22,7 @@ impl<From: Written<To>, To> Written<Option<To>> for Option<From> {
     }
 }
 
-/// What is the same in both.
+/// Implements the identity conversion for types that both formats share.
 macro_rules! same {
     ($($type:ty),*) => {$(
         impl Written<$type> for $type {
@@ -34,8 +34,8 @@ macro_rules! same {
 }
 same!(bool, i32, u32, String, BTreeMap<String, String>);
 
-/// Declares how a message of the wire is written down. Each conversion names every field, so that one which comes to
-/// the wire does not compile until it stands here too.
+/// Declares the on-disk type for a wire message. Each conversion names every field, so a new wire field does not
+/// compile until it is added here.
 macro_rules! messages {
     ($($name:ident { $($field:ident: $type:ty,)* })*) => {$(
         #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
@@ -223,7 +223,7 @@ messages! {
     }
 }
 
-/// The members of a container that agents before them did not know.
+/// Container fields that older agents do not support.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub(super) struct AdvancedParameters {

@@ -1,4 +1,4 @@
-//! A container's definition as it is written down.
+//! The on-disk format of a container definition.
 
 use std::collections::BTreeMap;
 
@@ -27,7 +27,7 @@ pub(super) struct ContainerDefinition {
     user: Option<String>,
     health_check: Option<HealthCheck>,
     stop_timeout: Option<i32>,
-    // What follows is not in the old shape: its readers refuse a member that they do not know.
+    // The legacy format omits the following fields, because its readers reject unknown fields.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     log_configuration: Option<LogConfiguration>,
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
@@ -75,7 +75,7 @@ struct LogConfiguration {
 }
 
 impl ContainerDefinition {
-    /// Leaves out what the old shape does not have.
+    /// Clears the fields that the legacy format lacks.
     pub(super) fn forget_news(&mut self) {
         self.log_configuration = None;
         self.docker_labels.clear();
@@ -283,7 +283,7 @@ impl From<ecs::PortMapping> for PortMapping {
             host_port,
             protocol,
             name,
-            // Says something to load balancers, nothing to the agent.
+            // Only load balancers use this.
             app_protocol: _,
         } = mapping;
         Self {

@@ -1,8 +1,8 @@
-//! A task as it is written down. These types are the disk format, and nothing else is made of them.
+//! The on-disk format of a task. These types are used for nothing else.
 //!
-//! Each is converted by naming every field of both sides, so that a field that comes to a task, or to the
-//! wire, does not compile until somebody has thought of its record. To add one, give it a serde default: the
-//! records of running containers lack it. `VERSION` grows when an older agent would misunderstand the rest.
+//! Conversions name every field on both sides, so a new task or wire field does not compile until it is handled here.
+//! Give a new field a serde default, because the records of running containers lack it. Increment `VERSION` if an older
+//! agent would misinterpret the record.
 
 use std::collections::BTreeMap;
 use std::net::Ipv4Addr;
@@ -17,10 +17,10 @@ use crate::task::{
     Wanted,
 };
 
-/// What this agent writes; records without a version are from before there was one.
+/// The format version that this agent writes. Legacy records have no version.
 const VERSION: u32 = 2;
 
-/// A record cannot be understood.
+/// An error parsing a record.
 #[derive(Debug, thiserror::Error)]
 pub(super) enum FormatError {
     #[error("it is of version {0}, and this agent knows {VERSION} at most")]
@@ -29,7 +29,6 @@ pub(super) enum FormatError {
     Json(#[from] serde_json::Error),
 }
 
-/// A task.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub(super) struct Record {
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -41,13 +40,13 @@ pub(super) struct Record {
     times: Times,
     #[serde(default)]
     removed: bool,
-    /// In the old shape alone: the name of the newer record beside it. An agent that knows no other shape
-    /// drops this when it writes, so a record without it is newer than its neighbour.
+    /// Legacy format only: the file name of the versioned record. Older agents drop this field when they write, so a
+    /// legacy record without it is newer than the versioned one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     beside: Option<String>,
 }
 
-/// What never changes about a task.
+/// A task's immutable fields.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 struct Definition {
     id: TaskId,
@@ -59,7 +58,7 @@ struct Definition {
     network_mode: NetworkMode,
     cpu_units: u32,
     memory_mib: u32,
-    // What follows is not in the old shape.
+    // The legacy format omits the following fields.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     volumes: Vec<Volume>,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
@@ -91,7 +90,7 @@ struct Container {
     reason: String,
     started_at: i64,
     health: Option<Health>,
-    /// Not in the old shape.
+    /// Omitted from the legacy format.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     restarts: bool,
 }
@@ -103,7 +102,7 @@ impl Record {
         struct Versioned {
             version: Option<u32>,
         }
-        // First alone: the rest of a newer one may make no sense at all.
+        // Parse the version first, because the rest of a newer record may be unparseable.
         let versioned: Versioned = serde_json::from_slice(bytes)?;
         match versioned.version {
             Some(version) if version > VERSION => Err(FormatError::Newer(version)),
@@ -111,11 +110,12 @@ impl Record {
         }
     }
 
-    /// Returns the record as an agent without versions reads it: with nothing in it that such an agent does
-    /// not know. It finds its containers by that, and looks after them as well as it can.
+    /// Converts to the legacy format by dropping everything that unversioned agents do not support. Such an agent can
+    /// then find its containers and manage them on a best-effort basis.
     pub(super) fn in_old_shape(mut self, beside: &str) -> Self {
         self.version = None;
-        // As if each container had a network of its own: the first one's is that of all, and goes with it.
+        // An older agent assumes one namespace per container. The first container's is the shared one, and is removed
+        // with that container.
         match self.definition.network_mode {
             NetworkMode::Awsvpc => self.definition.network_mode = NetworkMode::Bridge,
             NetworkMode::None => self.definition.network_mode = NetworkMode::Host,
@@ -136,13 +136,13 @@ impl Record {
         self
     }
 
-    /// Tells whether the newer record beside this one was written with it.
+    /// Returns whether this legacy record was written together with the versioned record.
     pub(super) fn has_newer(&self) -> bool {
         self.beside.is_some()
     }
 
-    /// Goes on from a record that an older agent wrote after this one. What never changes about a task is
-    /// taken from here: the older agent may not have known all of it.
+    /// Merges in a record that an older agent wrote later. Immutable fields come from `self`, because the older agent
+    /// may have dropped some.
     pub(super) fn overtaken_by(self, newer: Self) -> Self {
         let containers = self.containers.into_iter().zip(newer.containers);
         let containers = containers.map(|(known, newer)| Container {
@@ -297,7 +297,7 @@ impl From<task::Container> for Container {
             started_at,
             health,
             restarts,
-            // The next agent begins anew with it.
+            // Not persisted: these are reset when the agent restarts.
             stop: _,
             ports: _,
         } = container;

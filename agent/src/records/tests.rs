@@ -2,7 +2,7 @@ use super::*;
 use crate::task::{Phase, Wanted, fixture};
 use serde_json::{Value, json};
 
-/// Records of an agent without versions: one of a task that runs, one of a task that is over.
+/// Legacy records of a running task and a stopped task.
 const RUNNING: &str = include_str!("fixtures/running.json");
 const STOPPED: &str = include_str!("fixtures/stopped.json");
 
@@ -42,7 +42,7 @@ impl Bench {
     }
 }
 
-/// Leaves out what is null or an empty list: both shapes read it as if it were not there.
+/// Strips nulls and empty lists, which both formats treat as absent.
 fn meaning(value: Value) -> Value {
     let says = |value: &Value| !value.is_null() && *value != json!([]);
     match value {
@@ -120,7 +120,7 @@ fn what_an_older_agent_wrote_last_counts_but_not_about_what_never_changes() {
     task.wanted = Wanted::Stopped;
     task.containers[0].phase = Phase::Stopped;
     assert_eq!(bench.only_task(), task);
-    // Once written again, the new record is the newest.
+    // After another write, the versioned record takes precedence again.
     task.containers[0].phase = Phase::Released;
     bench.records.keep(&task).unwrap();
     assert_eq!(bench.only_task(), task);

@@ -1,4 +1,4 @@
-//! From a question and the names of a view to the answer.
+//! Answers a DNS query from the names in a view.
 
 use std::io;
 use std::net::{IpAddr, Ipv4Addr};
@@ -14,14 +14,14 @@ use roadstead_client::proto::agent::{Names, Records};
 use super::private_zone;
 use super::upstream::Protocol;
 
-/// Fits any network without fragments.
+/// Small enough to avoid fragmentation.
 const LARGEST_DATAGRAM: u16 = 1232;
 const MAX_CNAMES: usize = 8;
 
 #[derive(Debug)]
 pub(super) enum Answer {
     Own(Vec<u8>),
-    /// The name is not ours. `failure` is the answer when no name server has one.
+    /// Forward the query upstream. `failure` is the response to send if no server answers.
     PassOn {
         failure: Vec<u8>,
     },
@@ -65,7 +65,7 @@ impl Draft {
             if bytes.len() <= max_bytes || message.answers.is_empty() {
                 return Ok(bytes);
             }
-            // A client that cannot ask again by TCP still gets some.
+            // Include as many records as fit, for clients that cannot retry over TCP.
             message
                 .answers
                 .truncate(message.answers.len() * max_bytes / bytes.len());
@@ -74,7 +74,7 @@ impl Draft {
     }
 }
 
-/// Answers a question; `lot` decides the order of the records. Fails for what is no question.
+/// Answers a query. `lot` seeds the shuffling of records. Fails if the message is not a valid query.
 pub(super) fn to(
     question: &[u8],
     names: &Names,
@@ -151,7 +151,7 @@ fn resolve(
         } else {
             return None;
         };
-        // Without a record of authority nobody keeps this answer.
+        // Without an SOA record, clients do not cache this negative answer.
         let Some(mut found) = found else {
             return Some(ResponseCode::NXDomain);
         };
@@ -186,7 +186,7 @@ fn empty_answer(question: &Message) -> Message {
     answer
 }
 
-/// A client's aliases come first. It asks for a short one with its search domain behind it.
+/// The client's aliases take precedence. Queries for a short alias arrive with the client's search domain appended.
 fn find<'a>(names: &'a Names, name: &str, client: IpAddr) -> Option<&'a Records> {
     let is_client = |address: &u32| client == Ipv4Addr::from_bits(*address);
     let mut scopes = names
@@ -206,7 +206,7 @@ fn find<'a>(names: &'a Names, name: &str, client: IpAddr) -> Option<&'a Records>
     alias.or_else(|| names.records.get(name))
 }
 
-/// Returns what a name has before a zone.
+/// Strips the zone suffix from a name.
 pub(super) fn within<'a>(name: &'a str, zone: &str) -> Option<&'a str> {
     name.strip_suffix(zone)?.strip_suffix('.')
 }

@@ -1,7 +1,7 @@
-//! The life of the resolver's process, and the files that it shares with the agent.
+//! Manages the resolver process and the files that it shares with the agent.
 //!
-//! Each agent starts a resolver of its own version. That writes its process id when it listens, and the one before it sees that and
-//! ends. Nobody is sent a signal, so no stranger with an old id gets one.
+//! Each agent starts a resolver of its own version. The new resolver writes its PID once it is listening, and the
+//! previous one notices and exits. No signals are sent, so PID reuse is harmless.
 
 use std::fs::{self, File, TryLockError};
 use std::io;
@@ -17,17 +17,17 @@ use tokio::time::{Instant, sleep, timeout};
 
 const DEADLINE: Duration = Duration::from_secs(20);
 const POLL: Duration = Duration::from_millis(10);
-/// How often a resolver looks whether it is still wanted.
+/// How often a resolver checks whether it should exit.
 const LOOK: Duration = Duration::from_millis(250);
-/// One that is replaced waits so long for what it has passed on.
+/// How long a replaced resolver waits for its upstream queries to finish.
 const LINGER: Duration = Duration::from_secs(5);
 
-/// A directory below `/run`: a host that boots knows no old name.
+/// A directory under `/run`, so that stale names do not survive a reboot.
 #[derive(Debug, Clone)]
 pub(crate) struct Files(pub(crate) PathBuf);
 
 impl Files {
-    /// Returns where the agent's network namespace is held.
+    /// Returns the mount point of the agent's network namespace.
     pub(crate) fn namespace(&self) -> PathBuf {
         self.0.join("namespace")
     }
@@ -37,7 +37,7 @@ impl Files {
     }
 
     pub(crate) fn write_view(&self, view: &NetworkView) -> io::Result<()> {
-        // Nothing of it has to outlive a power cut, so it does not wait for a disk.
+        // No fsync: the file need not survive a power failure.
         let draft = self.view().with_extension("new");
         fs::create_dir_all(&self.0)?;
         fs::write(&draft, view.encode_to_vec())?;
@@ -76,12 +76,12 @@ impl Process {
         }
     }
 
-    /// Has the next `ensure` start another one.
+    /// Makes the next `ensure` start a new resolver.
     pub(crate) fn replace(&mut self) {
         self.child = None;
     }
 
-    /// Starts one unless it runs, and waits until it listens.
+    /// Starts the resolver if it is not running, and waits until it listens.
     pub(crate) async fn ensure(&mut self) -> io::Result<()> {
         if let Some(child) = &mut self.child
             && child.try_wait()?.is_none()
@@ -89,7 +89,7 @@ impl Process {
             return Ok(());
         }
         let log = self.files.0.join("resolver.log");
-        // As its standard input, the lock is held for exactly as long as the process lives.
+        // Passing the lock as stdin holds it for exactly the lifetime of the process.
         let lock = File::create(self.files.0.join("lock"))?;
         lock.lock_shared()?;
         let mut command = Command::new(&self.binary);
@@ -117,7 +117,7 @@ impl Process {
     }
 }
 
-/// Says that this process is the resolver now, and returns when it shall end.
+/// Registers this process as the current resolver, and returns when it should exit.
 pub(super) async fn hold_place(files: &Files) -> io::Result<()> {
     let own = std::process::id();
     durable::replace(&files.pid_file(), own.to_string().as_bytes())?;
@@ -128,13 +128,13 @@ pub(super) async fn hold_place(files: &Files) -> io::Result<()> {
             Ok(newest) if newest != own && was_newest.elapsed() > LINGER => return Ok(()),
             Ok(newest) if newest == own => was_newest = Instant::now(),
             Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(()),
-            // Without a free file descriptor, say, it looks again.
+            // Retry after other errors, such as running out of file descriptors.
             Ok(_) | Err(_) => {}
         }
     }
 }
 
-/// Ends every resolver of these files; none is a success.
+/// Stops all resolvers that use these files, if any.
 pub(crate) async fn stop(files: &Files) -> io::Result<()> {
     let lock = match File::open(files.0.join("lock")) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(()),
@@ -142,7 +142,7 @@ pub(crate) async fn stop(files: &Files) -> io::Result<()> {
     };
     let ended = async {
         loop {
-            // Again and again: one that is just starting writes it anew.
+            // Remove the PID file repeatedly, because a starting resolver recreates it.
             if fs::exists(files.pid_file())? {
                 fs::remove_file(files.pid_file())?;
             }

@@ -1,4 +1,4 @@
-//! Passes a question on to name servers, byte for byte and by the protocol that it came by.
+//! Forwards a DNS query upstream, unmodified and over the protocol on which it arrived.
 
 use std::io;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
@@ -13,7 +13,7 @@ use tokio::net::{TcpStream, UdpSocket};
 use tokio::time::{sleep, timeout};
 use tracing::debug;
 
-/// The next server is asked too when one has been silent for so long.
+/// How long to wait for a server before also querying the next.
 const PATIENCE: Duration = Duration::from_millis(500);
 /// The C library gives up after 5 s.
 const DEADLINE: Duration = Duration::from_millis(4500);
@@ -24,7 +24,7 @@ pub(super) enum Protocol {
     Tcp,
 }
 
-/// Returns the first answer that is no failure or refusal.
+/// Returns the first response that is not a server failure or refusal.
 pub(super) async fn ask(
     servers: &[SocketAddr],
     question: &[u8],

@@ -1,8 +1,8 @@
-//! Containers by containerd, over gRPC.
+//! The containerd runtime, accessed over gRPC.
 //!
-//! `client` is the connection; `content`, `snapshot` and `lease` are what images are stored in; `image`
-//! brings them in; `spec` says what runc shall do, and `launch`, `process` and `sweep` have it done.
-//! `probe` runs health checks, and `exec` the commands of clients. `own` starts a containerd where there is none.
+//! `client` is the connection. `image` pulls images and stores them through `content`, `snapshot` and `lease`. `spec`
+//! builds the OCI spec, and `launch`, `process` and `sweep` manage the container lifecycle. `probe` runs health checks,
+//! and `exec` runs clients' commands. `own` manages the agent's own containerd daemon.
 
 mod capability;
 mod cgroup;
@@ -59,10 +59,10 @@ pub(crate) use image::{complete_name, is_registry};
 pub use own::{Own, OwnError};
 use shims::Shims;
 
-/// Secrets come with the next desired tasks, such as after a reboot.
+/// Happens after a reboot, for example. The secrets arrive with the next desired task set.
 const NOT_SENT: &str = "the control plane has not sent the secrets of this container yet";
 
-/// Containers by containerd.
+/// A [`Runtime`] backed by containerd.
 #[derive(Debug)]
 pub struct Containerd {
     client: Client,
@@ -76,9 +76,9 @@ pub struct Containerd {
     /// Absent if the kernel cannot enforce one.
     process_limit: Option<u32>,
     shims: Shims,
-    /// Where the output of health checks comes in.
+    /// The directory for health check output.
     probes: PathBuf,
-    /// Where the input and output of clients' commands pass.
+    /// The directory for the input and output of exec commands.
     commands: PathBuf,
     oci_runtime: Option<PathBuf>,
     secrets: Secrets,
@@ -88,10 +88,10 @@ pub struct Containerd {
 }
 
 impl Containerd {
-    /// Connects to the containerd of a configuration; one of the agent's own must run.
+    /// Connects to the configured containerd. A managed containerd must already be running.
     ///
     /// # Errors
-    /// Fails when containerd does not answer.
+    /// Fails if containerd is unreachable.
     pub(crate) async fn connect(
         config: &Config,
         network: Arc<Network>,
@@ -128,7 +128,7 @@ impl Containerd {
         Arc::clone(&self.images)
     }
 
-    /// Removes the agent's control group, when all tasks are gone.
+    /// Removes the agent's cgroup. Call this after all tasks have been removed.
     pub(crate) fn remove_cgroups(&self) {
         self.cgroups.remove_all();
     }
@@ -179,7 +179,7 @@ impl Containerd {
     }
 }
 
-/// Connects to the images alone.
+/// Connects to containerd for image operations only.
 pub(crate) async fn images(config: &Config) -> Result<Images, ContainerdError> {
     let client = connect(config).await?;
     Ok(Images::new(client, registries(config), None))
@@ -225,7 +225,7 @@ impl Runtime for Containerd {
         let mut found = BTreeMap::new();
         let mut places = kept.clone();
         for id in ids {
-            // The namespace of one that nobody expects is not taken from under it.
+            // Preserve the namespaces of unexpected containers too.
             places.entry(id.clone()).or_default();
             let state = match states.get(&id) {
                 Some(Status::Created | Status::Unknown) | None => Found::Prepared,
@@ -292,7 +292,7 @@ impl Runtime for Containerd {
     async fn launch(&self, launch: &Launch) -> Result<(), RuntimeError> {
         self.check_daemon().await?;
         self.check_capabilities(launch).await?;
-        // Boxed: it is large, and many of them wait at the same time.
+        // Boxed, because the future is large and many launches wait concurrently.
         let launched = Box::pin(self.launch_container(launch)).await;
         if launched.is_err() {
             // The shim may have been upgraded during the launch.
@@ -316,7 +316,7 @@ impl Runtime for Containerd {
         probe: &Probe,
         timeout: Duration,
     ) -> Result<ProbeResult, RuntimeError> {
-        // A health check that overlaps a pause says nothing about the container.
+        // Ignore health checks that overlap a pause.
         let (started, paused) = (Instant::now(), || {
             RuntimeError::Unavailable("the task is paused".into())
         });
@@ -381,7 +381,7 @@ impl Runtime for Containerd {
             }
             Ok(())
         };
-        // Both are tried, whatever becomes of the other.
+        // Attempt both, even if one fails.
         let (ended, detached) = tokio::join!(self.end_task(id), detach);
         efs::unmount_all(id).await;
         self.secrets.forget(id);
@@ -393,7 +393,7 @@ impl Runtime for Containerd {
             let id = ContainerId::new(task, index);
             self.clear(&id).await?;
             self.secrets.forget(&id);
-            // Released already, unless nobody knew of it.
+            // Already detached, unless the container had no record.
             let detached = self.network.detach(&id, &Attachment::default()).await;
             detached.map_err(|error| RuntimeError::Network {
                 container: id,

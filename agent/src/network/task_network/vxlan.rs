@@ -1,4 +1,5 @@
-//! The VXLAN interface. It learns nothing: each peer has one neighbour entry and one forwarding entry, both from the view.
+//! The VXLAN interface. MAC learning is disabled: each peer gets one neighbour entry and one forwarding entry from the
+//! view.
 
 use std::collections::BTreeSet;
 use std::future::ready;
@@ -20,10 +21,11 @@ use super::topology::Topology;
 use crate::network::NetworkError;
 use crate::network::link::{Links, failed, hardware_address, has_errno};
 
-/// Not flannel's 1, and not one of Docker's from 4096 on.
+/// Avoids flannel's VNI (1) and Docker's (4096 and above).
 pub(super) const NETWORK_IDENTIFIER: u32 = 82;
 
-/// Makes the interface be there; returns its index. Its port and its source cannot be changed, so it is made anew for those.
+/// Ensures that the interface exists and returns its index. Recreates it if the port or source address changed, because
+/// those are immutable.
 pub(super) async fn keep(
     links: &Links,
     name: &str,
@@ -48,7 +50,7 @@ pub(super) async fn keep(
     links.existing(name).await
 }
 
-/// Makes the interface have the entries of these peers, and no others.
+/// Syncs the interface's neighbour and forwarding entries with the peers.
 pub(super) async fn keep_peers(
     links: &Links,
     index: u32,
@@ -56,7 +58,8 @@ pub(super) async fn keep_peers(
 ) -> Result<(), NetworkError> {
     let neighbours = links.handle.neighbours();
     for family in [AddressFamily::Bridge, AddressFamily::Inet] {
-        // A neighbour entry leads from the peer's gateway to its hardware address, and a forwarding entry from that to the host.
+        // A neighbour entry maps the peer's gateway to a MAC address, and a forwarding entry maps that to the peer's
+        // host.
         let forwards = family == AddressFamily::Bridge;
         let entries = topology.peers.iter().map(|peer| {
             let address = if forwards {
@@ -134,7 +137,7 @@ fn endpoint(link: &LinkMessage) -> (Option<Ipv4Addr>, u16) {
     })
 }
 
-/// Does what `ethtool --offload NAME tx on|off` does.
+/// Equivalent to `ethtool --offload NAME tx on|off`.
 fn set_checksum_offload(name: &str, on: bool) -> io::Result<()> {
     const ETHTOOL_STXCSUM: u32 = 0x17;
     let socket = UdpSocket::bind((Ipv4Addr::UNSPECIFIED, 0))?;
@@ -152,7 +155,7 @@ fn set_checksum_offload(name: &str, on: bool) -> io::Result<()> {
         *place = libc::c_char::from_ne_bytes([byte]);
     }
     #[expect(unsafe_code, reason = "neither nix nor rustix has this request")]
-    // SAFETY: the name ends in a zero, and `value` has the layout of `struct ethtool_value` and outlives the call.
+    // SAFETY: the name is NUL-terminated, and `value` has the layout of `struct ethtool_value` and outlives the call.
     let result = unsafe { libc::ioctl(socket.as_raw_fd(), libc::SIOCETHTOOL, &raw mut request) };
     Ok(Errno::result(result).map(drop)?)
 }

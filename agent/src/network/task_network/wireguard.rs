@@ -1,5 +1,5 @@
-//! The WireGuard interface: the kernel's, or else one of `wireguard-go`, which outlives the agent as the kernel's does. `wg` sets up
-//! both. The private key is made on this host and stays in the agent's data directory.
+//! The WireGuard interface. Uses the kernel implementation and falls back to `wireguard-go`. Both outlive the agent and
+//! are configured with `wg`. The private key is generated on this host and never leaves the agent's data directory.
 
 use std::path::{Path, PathBuf};
 use std::process::Stdio;
@@ -22,7 +22,8 @@ pub(super) struct WireGuard {
     private_key_file: PathBuf,
     public_key_file: PathBuf,
     public_key: String,
-    /// The interface that was set up last, and its settings. To set them again would forget where peers behind NAT are.
+    /// The last configured interface and its settings. Reapplying them would reset the learned endpoints of peers
+    /// behind NAT.
     configured: Option<(u32, String)>,
 }
 
@@ -30,7 +31,8 @@ impl WireGuard {
     pub(super) fn new(data_dir: &Path) -> Self {
         let public_key_file = data_dir.join("wireguard.pub");
         Self {
-            // The first report has it already, or peers would drop this host at each restart. `keep` derives it again.
+            // The first report must include the key, or peers would drop this host on every restart. `keep` derives it
+            // again.
             public_key: fs::read_to_string(&public_key_file).unwrap_or_default(),
             private_key_file: data_dir.join("wireguard.key"),
             public_key_file,
@@ -38,12 +40,12 @@ impl WireGuard {
         }
     }
 
-    /// Empty until WireGuard is asked for.
+    /// Empty until WireGuard is first used.
     pub(super) fn public_key(&self) -> &str {
         self.public_key.trim()
     }
 
-    /// Makes the interface be there, with exactly these peers; returns its index.
+    /// Ensures that the interface exists with exactly these peers, and returns its index.
     pub(super) async fn keep(
         &mut self,
         links: &Links,
@@ -98,7 +100,8 @@ impl WireGuard {
     }
 }
 
-/// Returns what follows the private key in the file of `wg`. The keepalive holds a NAT open while the agent sends no probes.
+/// Returns the `wg` configuration that follows the private key. The keepalive maintains NAT mappings while the agent
+/// sends no probes.
 fn settings(topology: &Topology) -> String {
     let port = topology.tunnel_port;
     let peers = topology
@@ -118,7 +121,7 @@ async fn wg(arguments: &[&str], input: &str) -> Result<String, NetworkError> {
     Ok(String::from_utf8_lossy(&program::run("wg", arguments, input).await?).into_owned())
 }
 
-/// It goes to the background when its interface is there, and ends when that is deleted.
+/// Starts `wireguard-go`, which daemonizes once its interface exists and exits when the interface is deleted.
 async fn start_in_user_space(name: &str) -> Result<(), NetworkError> {
     let mut command = Command::new(IN_USER_SPACE);
     command.arg(name).process_group(0).stdin(Stdio::null());

@@ -9,7 +9,7 @@ use roadstead_client::proto::ecs::ContainerDefinition;
 
 use super::spec::capability;
 
-/// By the kernel's numbers (capabilities(7)).
+/// Indexed by the kernel's capability number (capabilities(7)).
 const NAMES: [&str; 41] = [
     "CHOWN",
     "DAC_OVERRIDE",
