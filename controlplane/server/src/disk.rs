@@ -1,4 +1,4 @@
-//! The space that a server needs on its disk: without it the log cannot grow.
+//! Free disk space thresholds. The raft log must always have room to grow.
 
 use std::path::Path;
 use std::time::Duration;
@@ -7,32 +7,32 @@ use nix::sys::statvfs::statvfs;
 use tokio::time::sleep;
 use tracing::warn;
 
-/// With less than this left, a server takes no part any longer: better in order than in the middle of a write.
+/// Below this much free space, a server stops participating cleanly instead of failing in the middle of a write.
 const LEAST: u64 = 16 << 20;
-/// With so much it comes back. More, so that it does not come and go.
+/// Free space at which the server resumes. It is above the stop threshold to prevent flapping.
 const ENOUGH: u64 = 32 << 20;
-/// What containers write must not fill the disk of a server.
+/// Free space that container logs must leave.
 const ENOUGH_FOR_LOGS: u64 = 256 << 20;
-/// Nor must images, and they leave room for logs.
+/// Free space that images must leave, which includes room for logs.
 pub(crate) const ENOUGH_FOR_IMAGES: u64 = 512 << 20;
-/// Nor must a backup, but it gets room that logs do not.
+/// Free space that backups must leave. They can use space that logs cannot.
 const ENOUGH_FOR_BACKUPS: u64 = 64 << 20;
 const BETWEEN_LOOKS: Duration = Duration::from_secs(1);
 
-/// A disk that is full.
+/// The disk has too little free space.
 #[derive(Debug, Clone, Copy, thiserror::Error)]
 #[error("the disk is full: {} MiB are left of the {} MiB that a server needs", .free >> 20, ENOUGH >> 20)]
 pub struct DiskFull {
-    /// Bytes that are left.
+    /// Free bytes.
     pub free: u64,
 }
 
-/// Says whether the disk is full for a server that runs.
+/// Fails if the disk is too full for the server to keep running.
 pub(crate) fn check(directory: &Path) -> Result<(), DiskFull> {
     check_for(directory, LEAST)
 }
 
-/// Says whether there is room for more than the server itself needs, or would be with so many bytes more.
+/// Returns whether there would be room for logs if `more` additional bytes were free.
 pub(crate) fn has_room_for_logs(directory: &Path, more: u64) -> bool {
     check_for(directory, ENOUGH_FOR_LOGS.saturating_sub(more)).is_ok()
 }
@@ -42,17 +42,17 @@ pub(crate) fn is_under_pressure(directory: &Path) -> bool {
     check_for(directory, share(directory, 15).min(1536 << 20)).is_err()
 }
 
-/// Says whether so many bytes of images fit.
+/// Returns whether there is room for `bytes` of image data.
 pub(crate) fn has_room_for_images(directory: &Path, bytes: u64) -> bool {
     check_for(directory, ENOUGH_FOR_IMAGES.saturating_add(bytes)).is_ok()
 }
 
-/// Says whether a backup may grow.
+/// Returns whether a backup has room to grow.
 pub(crate) fn has_room_for_backups(directory: &Path) -> bool {
     check_for(directory, ENOUGH_FOR_BACKUPS).is_ok()
 }
 
-/// Returns so many percent of the disk in bytes; of one that cannot be seen, no limit.
+/// Returns `percent` of the disk size in bytes, or `u64::MAX` if the size cannot be read.
 pub(crate) fn share(directory: &Path, percent: u8) -> u64 {
     statvfs(directory).map_or(u64::MAX, |disk| {
         disk.blocks() * disk.fragment_size() / 100 * u64::from(percent)
@@ -69,7 +69,7 @@ pub(crate) async fn until_full(directory: &Path) -> DiskFull {
     }
 }
 
-/// Waits until a server can come back.
+/// Waits until there is enough space for the server to resume.
 pub(crate) async fn until_enough(directory: &Path) {
     while check_for(directory, ENOUGH).is_err() {
         sleep(BETWEEN_LOOKS).await;
@@ -80,7 +80,7 @@ fn check_for(directory: &Path, needed: u64) -> Result<(), DiskFull> {
     let free = match statvfs(directory) {
         Ok(found) => found.blocks_available() * found.fragment_size(),
         Err(error) => {
-            // What cannot be seen is not taken for full: the log itself will say what is wrong.
+            // Assume there is space. A write to the raft log will report any real problem.
             warn!(directory = %directory.display(), error = &error as &dyn std::error::Error, "cannot see how full the disk is");
             return Ok(());
         }

@@ -1,4 +1,4 @@
-//! The only place where a refusal becomes a gRPC status, or a fault in AWS's words.
+//! The only place where a `Refusal` is converted to a gRPC status or an AWS fault.
 
 use http::StatusCode;
 use roadstead_core::{Exception, Rejection};
@@ -10,26 +10,26 @@ use crate::pki::PkiError;
 use crate::raft::RaftError;
 use crate::sealing::SealingError;
 
-/// Metadata of a refusal: the name of the exception in AWS's words.
+/// The gRPC metadata key that carries the AWS exception name.
 pub(crate) const EXCEPTION_METADATA: &str = "roadstead-error";
 
 /// The code of a call that lacks a permission.
 pub(crate) const DENIED: &str = "AccessDeniedException";
 
-/// Why an operation was not carried out; each wire tells it in its own way.
+/// The error of an operation. Each protocol encodes it differently.
 #[derive(Debug)]
 pub(crate) enum Refusal {
-    /// By a rule: to ask again changes nothing.
+    /// The request breaks a rule, so retrying does not help.
     Rejected(Rejection),
     Raft(RaftError),
     Sealing(SealingError),
     Pki(PkiError),
-    /// In the words of a service that only AWS's protocols reach.
+    /// An error of a service that is available only over AWS protocols.
     Fault(Box<Fault>),
 }
 
 impl Refusal {
-    /// Returns what it tells people.
+    /// Returns the user-facing message.
     pub(crate) fn into_message(self) -> String {
         Fault::from(self).message
     }
@@ -46,7 +46,7 @@ impl From<Fault> for Refusal {
     }
 }
 
-/// What another server or an agent has refused.
+/// Converts an error from another server or an agent.
 impl From<Status> for Refusal {
     fn from(status: Status) -> Self {
         let exception = status.metadata().get(EXCEPTION_METADATA);
@@ -122,7 +122,7 @@ impl From<Refusal> for Fault {
             }
             Refusal::Pki(error) => Self::new("InvalidStateException", error.to_string()),
             Refusal::Fault(fault) => *fault,
-            // Only what may be otherwise in a moment is the server's fault: clients repeat that for minutes.
+            // Only transient failures are server errors, because clients retry those for minutes.
             other => {
                 let status = Status::from(other);
                 Self::new("ServiceUnavailable", status.message())
@@ -132,7 +132,7 @@ impl From<Refusal> for Fault {
     }
 }
 
-/// Builds the status that tells of a refusal by a rule.
+/// Converts a rejection to a gRPC status.
 pub(crate) fn rejected(rejection: &Rejection) -> Status {
     let mut status = Status::new(code(rejection.exception), rejection.message.clone());
     let name = MetadataValue::from_static(rejection.exception.name());

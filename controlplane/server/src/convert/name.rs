@@ -10,7 +10,7 @@ use roadstead_core::id::{
 use roadstead_core::state::service::ServiceStatus;
 use roadstead_core::{Exception, Rejection, arn};
 
-/// Reads a cluster; ECS takes a missing one as `default`.
+/// Parses a cluster reference. A missing one means `default`, as in ECS.
 pub(crate) fn cluster(reference: Option<&str>) -> ClusterName {
     ClusterName::new(
         reference
@@ -48,7 +48,7 @@ pub(crate) fn task_definition(
     Ok((Family::new(family), Some(number)))
 }
 
-/// Reads a reference to a task definition like [`task_definition`]. A service's ARN stands for the revision that it runs now.
+/// Like [`task_definition`], but also resolves a service ARN to the revision that the service is running.
 pub(crate) fn revision(
     state: &ClusterState,
     reference: Option<&str>,

@@ -1,4 +1,4 @@
-//! Numbers in requests: the wire is signed, the core is not.
+//! Converts signed wire integers to the core's unsigned types.
 
 use roadstead_core::Rejection;
 
@@ -12,7 +12,7 @@ pub(crate) fn unsigned(value: Option<i32>, field: &str) -> Result<Option<u32>, R
         .transpose()
 }
 
-/// Reads a port; 0 is taken only where `zero` says that it means something.
+/// Parses a port. 0 is accepted only if `zero` is set.
 pub(crate) fn port(value: Option<i32>, field: &str, zero: bool) -> Result<u16, Rejection> {
     let number = value.unwrap_or(0);
     match u16::try_from(number) {

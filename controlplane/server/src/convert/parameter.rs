@@ -1,4 +1,4 @@
-//! Parameters between the wire and core.
+//! Converts SSM parameters between wire and core types.
 
 use roadstead_core::id::ParameterName;
 use roadstead_core::state::parameter::{Parameter, ParameterKind};
@@ -7,11 +7,11 @@ use roadstead_proto::ssm;
 
 use super::seconds;
 
-/// Whatever was said when it was put: it has no meaning here.
+/// Tiers have no effect in Roadstead.
 const TIER: &str = "Standard";
 const DATA_TYPE: &str = "text";
 
-/// Takes the number of a version off a name or an ARN: `/app/host:2`.
+/// Splits the version from a name or ARN, as in `/app/host:2`.
 pub(crate) fn versioned(reference: &str) -> (&str, Option<&str>) {
     match reference.rsplit_once(':') {
         Some((name, version)) if !name.starts_with("arn:") || name.contains(":parameter/") => {
@@ -21,13 +21,13 @@ pub(crate) fn versioned(reference: &str) -> (&str, Option<&str>) {
     }
 }
 
-/// Reads a name or an ARN: what identifies the parameter, and the name as it was written.
+/// Parses a name or ARN into the canonical name and the name as written.
 pub(crate) fn name(reference: Option<&str>) -> Result<(ParameterName, String), Rejection> {
     let text = reference.unwrap_or_default();
     let written = match arn::resource(text) {
         Some(parts) if parts.first() == Some(&"parameter") => {
             let name = parts[1..].join("/");
-            // In an ARN a name has one slash in front, whether it begins with one or not.
+            // An ARN has exactly one slash before the name, whether or not the name starts with one.
             if name.contains('/') {
                 format!("/{name}")
             } else {
@@ -69,7 +69,7 @@ pub(crate) fn tier(parameter: &Parameter) -> String {
     declared.unwrap_or_else(|| TIER.to_owned())
 }
 
-/// Tells whether its value is only shown to who asks for it decrypted.
+/// Returns whether the value is shown only when decryption is requested.
 pub(crate) fn is_secure(parameter: &Parameter) -> bool {
     parameter.kind == ParameterKind::SecureString
 }

@@ -1,4 +1,4 @@
-//! Where tasks go: constraints, placement strategies and scheduling strategies.
+//! Placement constraints, placement strategies and scheduling strategies.
 
 use roadstead_core::id::ServiceId;
 use roadstead_core::scheduler::{
@@ -17,7 +17,7 @@ use crate::convert::within;
 const MOST_CONSTRAINTS: usize = 10;
 const MOST_STRATEGIES: usize = 5;
 
-/// Reads the query in the member `field`.
+/// Parses a query expression. `field` is used in the error message.
 pub(crate) fn query(text: &str, field: &str) -> Result<Query, Rejection> {
     Query::try_from(text.to_owned())
         .map_err(|error| Rejection::invalid(format!("{field} is not a valid expression: {error}.")))
@@ -115,7 +115,7 @@ pub(crate) fn scheduling(given: Option<&str>) -> Result<Option<Scheduling>, Reje
     }
 }
 
-/// Returns the desired count of a new service, and how it is deployed unless the request says otherwise.
+/// Returns a new service's desired count and default deployment configuration.
 pub(crate) fn count_and_defaults(
     request: &ecs::CreateServiceRequest,
     definition: &TaskDefinition,
@@ -138,8 +138,8 @@ pub(crate) fn count_and_defaults(
     ))
 }
 
-/// Turns rebalancing on for a new service of replicas that says nothing of it, as ECS does. A repeated request means the service
-/// as it is: those of older versions have none.
+/// Enables rebalancing by default for a new replica service, as ECS does. A repeated request defaults to the existing
+/// service's value, which is unset for services created by older versions.
 pub(crate) fn with_default_rebalancing(
     state: &ClusterState,
     id: &ServiceId,

@@ -1,4 +1,4 @@
-//! What listeners speak, and the certificates with which they do.
+//! Listener protocols and certificates.
 
 use std::sync::Arc;
 
@@ -12,7 +12,7 @@ use rustls::crypto::ring::default_provider;
 use super::name;
 use crate::certificate;
 
-/// What a request says of a listener's protocol.
+/// The protocol settings in a listener request.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Wanted<'a> {
     pub(crate) protocol: Option<&'a str>,
@@ -20,7 +20,7 @@ pub(crate) struct Wanted<'a> {
     pub(crate) mutual_authentication: Option<&'a elb::MutualAuthenticationAttributes>,
 }
 
-/// Describes certificates; the first of all is the default one.
+/// Converts certificates. The first is the default.
 pub(crate) fn certificates_to_proto(
     arns: &Arns,
     certificates: &[CertificateId],
@@ -33,7 +33,7 @@ pub(crate) fn certificates_to_proto(
     .collect()
 }
 
-/// Describes how clients prove who they are; nothing for a listener without TLS.
+/// Describes an HTTPS listener's mutual TLS settings. Returns `None` for other protocols.
 pub(super) fn mutual_authentication(
     protocol: &ListenerProtocol,
 ) -> Option<elb::MutualAuthenticationAttributes> {
@@ -51,7 +51,6 @@ pub(super) fn mutual_authentication(
     })
 }
 
-/// Reads certificates.
 pub(crate) fn certificates(given: &[elb::Certificate]) -> Result<Vec<CertificateId>, Rejection> {
     let ids = given.iter().map(|one| {
         if one.is_default.is_some() {
@@ -83,7 +82,7 @@ impl Wanted<'_> {
         }
     }
 
-    /// Returns what a listener speaks after a change; `None` when nothing changes.
+    /// Returns the listener's updated protocol, or `None` if it is unchanged.
     pub(crate) fn modify(
         self,
         known: &ListenerProtocol,
@@ -125,7 +124,7 @@ impl Wanted<'_> {
         Ok(protocol)
     }
 
-    /// ELB: a listener's own settings name one; others are added by AddListenerCertificates.
+    /// As in ELB, a listener request has only the default certificate. `AddListenerCertificates` adds others.
     fn default_certificate(self) -> Result<Vec<CertificateId>, Rejection> {
         if self.certificates.len() > 1 {
             return Err(Rejection::validation(
@@ -135,7 +134,7 @@ impl Wanted<'_> {
         certificates(self.certificates)
     }
 
-    /// Returns the authority of clients; the outer `None` says nothing of it.
+    /// Returns the client CA: `None` if unspecified, or `Some(None)` if mutual TLS is turned off.
     fn client_authority(self) -> Result<Option<Option<String>>, Rejection> {
         let Some(attributes) = self.mutual_authentication else {
             return Ok(None);

@@ -25,7 +25,6 @@ pub(crate) use request::{spec_from_request, update_from_request};
 pub(crate) use url::urls;
 pub(crate) use view::view;
 
-/// Describes a service.
 pub(crate) fn to_proto(state: &ClusterState, service: &Service) -> ecs::Service {
     let arns = state.arns();
     let spec = &service.spec;
@@ -68,7 +67,7 @@ pub(crate) fn to_proto(state: &ClusterState, service: &Service) -> ecs::Service 
     settings::describe(&spec.settings, described)
 }
 
-/// Returns the placement strategy that the user has given: Terraform takes a default in its place for a change.
+/// Returns the placement strategy only if the user set one. Terraform would treat a reported default as drift.
 fn own_strategy(spec: &ServiceSpec) -> &[Strategy] {
     let own =
         spec.settings.names_placement_strategy || spec.placement_strategy != default_strategy();
@@ -134,7 +133,7 @@ fn deployment(
         launch_type: settings::launch_type_to_proto(&service.spec.settings),
         rollout_state: Some(rollout.to_owned()),
         rollout_state_reason: Some(rollout_state_reason(deployment)),
-        // Older deployments had the one of their time, which is not kept.
+        // The network configuration of older deployments is not stored.
         network_configuration: primary
             .then(|| settings::network_to_proto(&service.spec.settings))
             .flatten(),
@@ -143,7 +142,7 @@ fn deployment(
     }
 }
 
-/// Says in ECS's words how a deployment stands, and then why the newest task failed, if one did.
+/// Returns ECS's `rolloutStateReason`, followed by the latest task failure, if any.
 pub(crate) fn rollout_state_reason(deployment: &Deployment) -> String {
     let id = deployment.id;
     let state = match deployment.rollout_state {
@@ -157,7 +156,7 @@ pub(crate) fn rollout_state_reason(deployment: &Deployment) -> String {
         },
     };
     match &deployment.newest_failure {
-        // `ctl` finds the failure by these words.
+        // `ctl` parses this text to find the failure.
         Some(failure) => format!("{state} Newest failure: {failure}"),
         None => state,
     }

@@ -1,15 +1,15 @@
-//! Messages in which one field says what kind of thing is meant, and each other one is a setting of one kind.
+//! Validates union-like messages, in which one field selects a kind and each other field configures one kind.
 
 use roadstead_core::Rejection;
 
-/// A setting of a message.
+/// A field that applies to only one kind.
 pub(super) struct Setting {
     kind: &'static str,
     name: &'static str,
     is_given: bool,
 }
 
-/// Returns the setting of a kind.
+/// Declares that the field `name` belongs to `kind`.
 pub(super) fn of<T>(kind: &'static str, name: &'static str, value: &Option<T>) -> Setting {
     Setting {
         kind,
@@ -18,8 +18,8 @@ pub(super) fn of<T>(kind: &'static str, name: &'static str, value: &Option<T>) -
     }
 }
 
-/// Refuses a setting of another kind than the one that is meant: it would be forgotten without a word. `field` says, in the
-/// refusal, which field tells the kind.
+/// Rejects a setting of any kind other than `kind`, which would otherwise be silently ignored. `field` names the
+/// selecting field in the error.
 pub(super) fn check_alone(field: &str, kind: &str, settings: &[Setting]) -> Result<(), Rejection> {
     let mut given = settings.iter().filter(|setting| setting.is_given);
     match given.find(|setting| setting.kind != kind) {

@@ -1,13 +1,13 @@
-//! Tags as all of AWS's services but Amazon ECS write them.
+//! The tag format of AWS services other than Amazon ECS.
 
 pub(crate) use roadstead_core::document::Tag;
 
-/// Returns keys and values.
+/// Converts wire tags to key-value pairs.
 pub(crate) fn pairs(tags: Vec<Tag>) -> Vec<(String, String)> {
     tags.into_iter().map(|tag| (tag.key, tag.value)).collect()
 }
 
-/// Writes keys and values.
+/// Converts key-value pairs to wire tags.
 pub(crate) fn told(pairs: &[(String, String)]) -> Vec<Tag> {
     let tag = |(key, value): &(String, String)| Tag {
         key: key.clone(),
@@ -16,7 +16,7 @@ pub(crate) fn told(pairs: &[(String, String)]) -> Vec<Tag> {
     pairs.iter().map(tag).collect()
 }
 
-/// Adds tags, in the place of those with the same keys, and takes others away.
+/// Adds or overwrites the tags in `added`, and deletes the keys in `removed`.
 pub(crate) fn change(
     tags: &mut Vec<(String, String)>,
     added: Vec<(String, String)>,

@@ -11,10 +11,10 @@ use roadstead_proto::elb;
 
 use super::{attribute, count, named};
 
-/// Targets are asked on the port on which they serve.
+/// Health checks use the port on which the target serves traffic.
 const TRAFFIC_PORT: &str = "traffic-port";
 
-/// Returns ELB's defaults for a new target group of that protocol, whose targets speak that version of HTTP.
+/// Returns ELB's defaults for a new target group with this protocol and HTTP version.
 pub(crate) fn spec_for(
     protocol: Option<&str>,
     version: Option<&str>,
@@ -44,7 +44,7 @@ fn network_spec(protocol: TargetProtocol) -> TargetGroupSpec {
     spec
 }
 
-/// Targets are asked over TLS too, where ALB would ask without: they mostly have nothing else on their port.
+/// Unlike in ALB, health checks also default to TLS, because most targets serve only TLS on their port.
 fn https_spec(protocol_version: ProtocolVersion) -> TargetGroupSpec {
     let mut spec = default_spec(protocol_version);
     spec.protocol = TargetProtocol::Https;
@@ -52,7 +52,7 @@ fn https_spec(protocol_version: ProtocolVersion) -> TargetGroupSpec {
     spec
 }
 
-/// ELB's defaults for an HTTP target group whose targets speak that version.
+/// ELB's defaults for an HTTP target group with this protocol version.
 pub(crate) fn default_spec(protocol_version: ProtocolVersion) -> TargetGroupSpec {
     let in_grpc = protocol_version == ProtocolVersion::Grpc;
     let path = if in_grpc { "/AWS.ALB/healthcheck" } else { "/" };
@@ -80,13 +80,14 @@ pub(crate) fn default_spec(protocol_version: ProtocolVersion) -> TargetGroupSpec
     }
 }
 
-/// UNIMPLEMENTED of gRPC, for the service of `default_spec`'s path is one that nobody has; 200 of HTTP.
+/// 200 for HTTP. `UNIMPLEMENTED` for gRPC, because the default health check path names a service that no target
+/// implements.
 fn default_codes(in_grpc: bool) -> Vec<(u16, u16)> {
     let code = if in_grpc { 12 } else { 200 };
     vec![(code, code)]
 }
 
-/// Returns `spec` with what `changes` says changed.
+/// Returns `spec` with `changes` applied.
 pub(crate) fn changed(
     mut spec: TargetGroupSpec,
     changes: &elb::ModifyTargetGroupRequest,
@@ -144,7 +145,7 @@ pub(crate) fn changed(
     let matcher = changes.matcher.clone().unwrap_or_default();
     let codes = match (is_asked_in_grpc, matcher.http_code, matcher.grpc_code) {
         (_, None, None) if was_asked_in_grpc == is_asked_in_grpc => None,
-        // The codes that it had are of another kind.
+        // The check switched between HTTP and gRPC, so the old codes no longer apply.
         (_, None, None) => Some(default_codes(is_asked_in_grpc)),
         (true, None, Some(codes)) => Some(success_codes("grpcCode", "0,12 or 0-99", &codes)?),
         (false, Some(codes), None) => {
@@ -165,12 +166,11 @@ pub(crate) fn changed(
         spec.health_check.success_codes = codes;
     }
     attribute::change(&mut spec, &changes.attributes)?;
-    // Before the log: what is refused there has filled it.
+    // Validate before proposing: a rejected command would still take up space in the raft log.
     spec.check()?;
     Ok(spec)
 }
 
-/// Reads what targets speak.
 fn protocol_version(name: Option<&str>) -> Result<ProtocolVersion, Rejection> {
     let Some(name) = name else {
         return Ok(ProtocolVersion::default());
@@ -200,7 +200,6 @@ fn success_codes(matcher: &str, example: &str, text: &str) -> Result<Vec<(u16, u
         .collect()
 }
 
-/// Describes a target group.
 pub(crate) fn to_proto(state: &ClusterState, group: &TargetGroup) -> elb::TargetGroup {
     let arns = state.arns();
     let check = &group.spec.health_check;
@@ -268,7 +267,7 @@ pub(crate) fn to_proto(state: &ClusterState, group: &TargetGroup) -> elb::Target
     }
 }
 
-/// Returns how a target stands, in ELB's words: by the `verdict` of the load balancers, if any of them asks it.
+/// Returns a target's ELB health state, using the load balancers' `verdict` if any of them checks it.
 pub(crate) fn health(
     target: &Target,
     verdict: Option<&TargetHealth>,
@@ -360,7 +359,7 @@ mod tests {
             changed(spec, &change).unwrap().health_check.success_codes
         };
         let of = |protocol| spec_for(Some(protocol), Some("GRPC")).unwrap();
-        // Targets that get their calls without TLS have something else there.
+        // If a target serves gRPC in plaintext, its HTTPS endpoint is not gRPC.
         assert_eq!(asked_by(of("HTTP"), "HTTPS"), [(200, 200)]);
         assert_eq!(asked_by(of("HTTPS"), "HTTPS"), [(12, 12)]);
         assert_eq!(asked_by(of("HTTPS"), "HTTP"), [(12, 12)]);

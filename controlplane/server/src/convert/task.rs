@@ -32,7 +32,7 @@ pub(crate) fn desired_status(status: DesiredStatus) -> &'static str {
     }
 }
 
-/// Only the agent runs health checks, so the last result says nothing once it is disconnected.
+/// Only the agent runs health checks, so the last result is stale once it disconnects.
 fn current_health(state: &ClusterState, task: &Task, last: HealthStatus) -> &'static str {
     let is_known = task.stopped() || state.is_connected(&task.container_instance);
     health_status(if is_known {
@@ -59,7 +59,6 @@ fn stop_code(code: StopCode) -> &'static str {
     }
 }
 
-/// Describes a task.
 pub(crate) fn to_proto(state: &ClusterState, task: &Task) -> ecs::Task {
     let arns = state.arns();
     let definition = state.task_definitions.get(&task.task_definition);
@@ -112,7 +111,7 @@ pub(crate) fn to_proto(state: &ClusterState, task: &Task) -> ecs::Task {
         pull_stopped_at: task.times.pull_stopped.map(seconds),
         started_at: task.times.started.map(seconds),
         started_by: task.started_by.clone(),
-        // ECS tells the code only of a task that has stopped.
+        // ECS reports the stop code only after the task has stopped.
         stop_code: task
             .stop_code
             .filter(|_| task.stopped())
@@ -134,7 +133,7 @@ fn replica_attribute(task: &Task) -> Option<ecs::Attribute> {
     })
 }
 
-/// The address of a task in network mode `awsvpc`, where tools of ECS look for it.
+/// Reports an `awsvpc` task's address as an attachment, where ECS tools expect it.
 fn attachment(task: &Task) -> Option<ecs::Attachment> {
     let address = task.address?;
     let status = if task.stopped() {
@@ -188,7 +187,7 @@ fn container(
         host_port: Some(i32::from(one.host_port)),
         protocol: Some(one.protocol.name().to_owned()),
     };
-    // A task has one address at most, and the attachment with it has the task's id.
+    // A task has at most one address, so its attachment reuses the task ID.
     let interface = |address: Ipv4Addr| ecs::NetworkInterface {
         attachment_id: Some(task.id.to_string()),
         private_ipv4_address: Some(address.to_string()),
@@ -254,7 +253,7 @@ fn signed(number: Option<u32>) -> Option<i32> {
     number.and_then(|number| i32::try_from(number).ok())
 }
 
-/// Reads what a request changes in one container.
+/// Parses one container's overrides.
 pub(crate) fn override_from_proto(
     given: ecs::ContainerOverride,
 ) -> Result<ContainerOverride, Rejection> {
@@ -281,7 +280,7 @@ pub(crate) fn override_from_proto(
     })
 }
 
-/// Reads the size of the whole task.
+/// Parses the task-level CPU and memory overrides.
 pub(crate) fn size_from_proto(given: &ecs::TaskOverride) -> Result<Size, Rejection> {
     Ok(Size {
         cpu_units: amount(given.cpu.as_deref(), "cpu", CPU)?,

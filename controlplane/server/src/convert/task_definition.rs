@@ -22,7 +22,7 @@ use amount::{CPU, MEMORY, amount};
 pub(crate) use container::to_proto as container_to_proto;
 pub(crate) use volume::to_proto as volume_to_proto;
 
-/// Reads a request to register; what Roadstead does not support is refused by name.
+/// Parses a `RegisterTaskDefinition` request. Unsupported settings are rejected by name.
 pub(crate) fn from_request(
     request: ecs::RegisterTaskDefinitionRequest,
 ) -> Result<NewTaskDefinition, Rejection> {
@@ -91,7 +91,7 @@ pub(crate) fn from_request(
         placement_constraints: placement::constraints(&placement_constraints)?,
         for_daemons: false,
         extensions: super::mirror::to_stored(&roadstead, "roadstead")?,
-        // A missing or negative size becomes 0, which validation rejects.
+        // A missing or negative ephemeral storage size becomes 0, which validation rejects.
         empty_fields: None,
         ephemeral_storage_gib: ephemeral_storage
             .map(|one| u32::try_from(one.size_in_gi_b()).unwrap_or(0)),
@@ -151,12 +151,12 @@ fn platform_from_proto(platform: ecs::RuntimePlatform) -> Result<RuntimePlatform
     })
 }
 
-/// Clients written in Go send an empty text for an absent one.
+/// Go clients send an empty string for an absent value.
 fn given(text: Option<String>) -> Option<String> {
     text.filter(|text| !text.is_empty())
 }
 
-/// Returns ECS's word for how a revision stands.
+/// Returns a revision's ECS status.
 pub(crate) fn status(definition: &TaskDefinition) -> &'static str {
     match (definition.active(), definition.deleted_at) {
         (true, _) => "ACTIVE",
@@ -165,8 +165,8 @@ pub(crate) fn status(definition: &TaskDefinition) -> &'static str {
     }
 }
 
-/// Describes a definition so that it can be registered again, and is what was sent: a member that clients do not expect
-/// would make Terraform replace it.
+/// Describes a definition as it was sent, so that it can be registered again. An unexpected field would make Terraform
+/// replace it.
 pub(crate) fn to_proto(arns: &Arns, definition: &TaskDefinition) -> ecs::TaskDefinition {
     let content = &definition.content;
     let attribute = |name| ecs::Attribute {
@@ -225,7 +225,7 @@ fn platform_to_proto(platform: RuntimePlatform) -> ecs::RuntimePlatform {
     }
 }
 
-/// Describes the tags, which stand beside a definition and not in it.
+/// Converts the tags, which responses carry outside the definition.
 pub(crate) fn tags(definition: &TaskDefinition) -> Vec<ecs::Tag> {
     let tag = |(key, value): &(String, String)| ecs::Tag {
         key: Some(key.clone()),

@@ -19,10 +19,10 @@ use crate::access::permission::Origin;
 use crate::api::{Api, Dialect, RequestContext, table};
 use crate::id;
 
-/// How much of an access key a log repeats: AWS's have 20 characters.
+/// Maximum logged length of an access key ID. AWS's have 20 characters.
 const LONGEST_KEY: usize = 32;
 
-/// Answers a request, whatever becomes of it.
+/// Handles a request. Errors are returned as responses.
 pub(crate) async fn respond(
     api: &Api,
     from: Origin,
@@ -32,7 +32,7 @@ pub(crate) async fn respond(
     respond_to(api, from, &head, Ok(body)).await
 }
 
-/// The same for a request whose body may not have come.
+/// Like `respond`, but reading the body may have failed.
 pub(super) async fn respond_to(
     api: &Api,
     from: Origin,
@@ -47,7 +47,7 @@ pub(super) async fn respond_to(
     let (mut call, mut is_logged) = (None, false);
     let outcome = async {
         let body = body?;
-        // Nothing is read of a request before it is known who has signed it.
+        // Authenticate the request before parsing it.
         let caller = credentials::identify(api, protocol, head, &body).await?;
         let api = &api.in_region(caller.region());
         let body = compression::unpacked(head, &caller, body)?;
@@ -77,7 +77,7 @@ pub(super) async fn respond_to(
             context,
             origin: from,
             via: Via::Aws(protocol),
-            // A permission that was removed a moment ago is gone on every server.
+            // Use up-to-date state, so that a revoked permission takes effect on every server immediately.
             seen: Some(match seen {
                 Some(seen) => seen,
                 None => api.read().await?,
@@ -102,7 +102,7 @@ pub(super) async fn respond_to(
     answer.write()
 }
 
-/// Returns where the client finds this server again, for a WebSocket.
+/// Returns the WebSocket URL at which the client can reach this server.
 pub(super) fn address(headers: &HeaderMap, from: Origin) -> String {
     let host = headers.get(http::header::HOST);
     let host = host.and_then(|host| host.to_str().ok());
@@ -110,7 +110,7 @@ pub(super) fn address(headers: &HeaderMap, from: Origin) -> String {
     format!("{scheme}://{}", host.unwrap_or_default())
 }
 
-/// Says that somebody was refused before it was known who it is: for a wrong signature, say, or one that is too old.
+/// Logs a request rejected before its caller was identified, for example for an invalid or expired signature.
 fn log_stranger(head: &Parts, from: SocketAddr, fault: &Fault) {
     let header = head.headers.get(http::header::AUTHORIZATION);
     let header = header.and_then(|header| header.to_str().ok());

@@ -1,7 +1,8 @@
-//! The console, for browsers: its files, and one WebSocket for each tab that carries all else.
+//! The web console: static files, and one WebSocket per tab for everything else.
 //!
-//! `connection` logs a tab in and numbers its requests → `operations` has the table of them → `asked` checks rights and sends answers.
-//! The live ones are `overview`, `views`, `logs` and `shell`. `monitor` judges the cluster once for all tabs.
+//! `connection` authenticates a tab and tracks its calls, `operations` dispatches them, and `asked` checks permissions
+//! and sends responses. `overview`, `views`, `logs` and `shell` serve the streaming calls. `monitor` evaluates cluster
+//! health once for all tabs.
 
 mod asked;
 mod connection;
@@ -30,16 +31,15 @@ use monitor::Monitor;
 
 const PREFIX: &str = "/console/";
 const MOST_TABS: usize = 256;
-/// Several times a task definition.
+/// Several times the size of a task definition.
 const LARGEST_MESSAGE: usize = 512 << 10;
 
-/// The console of this server.
 pub(super) struct Console {
     monitor: Arc<Monitor>,
     tabs: WebSockets,
 }
 
-/// Returns whether a request is for the console. A browser that asks for the bare address means it too.
+/// Returns whether a request is for the console, which includes a browser's request for `/`.
 pub(super) fn is_wanted<T>(request: &Request<T>) -> bool {
     let (uri, accept) = (request.uri(), request.headers().get(ACCEPT));
     let is_browser = uri.query().is_none()

@@ -1,4 +1,4 @@
-//! The load balancers of a service, both ways.
+//! Converts a service's load balancers between wire and core types.
 
 use roadstead_core::Rejection;
 use roadstead_core::arn::Arns;

@@ -1,4 +1,4 @@
-//! How a service is deployed: `deploymentConfiguration`, both ways. What the user has not said is not described.
+//! Converts `deploymentConfiguration` between wire and core types. Responses omit settings that the user did not set.
 
 use roadstead_core::Rejection;
 use roadstead_core::state::service::{
@@ -23,11 +23,11 @@ const THRESHOLDS: [(&str, ThresholdType); 3] = [
     ("BOUNDED_PERCENT", ThresholdType::BoundedPercent),
     ("UNBOUNDED_PERCENT", ThresholdType::UnboundedPercent),
 ];
-/// Whether each defers the cleanup.
+/// The flag is whether cleanup is deferred.
 const CLEANUPS: [(&str, bool); 2] = [("BLOCKING", false), ("DEFERRED", true)];
-/// Whether each lets the deployment go on.
+/// The flag is whether the deployment continues.
 pub(crate) const ACTIONS: [(&str, bool); 2] = [("CONTINUE", true), ("ROLLBACK", false)];
-/// Whether each calls a URL.
+/// The flag is whether the hook calls a URL.
 pub(super) const TARGET_TYPES: [(&str, bool); 2] = [("AWS_LAMBDA", true), ("PAUSE", false)];
 const DEFAULT_HOOK_MINUTES: u32 = 1440;
 

@@ -1,4 +1,5 @@
-//! `serviceRegistries` and `serviceConnectConfiguration`. Both name something in Cloud Map, so they are read with the state.
+//! `serviceRegistries` and `serviceConnectConfiguration`. Both refer to Cloud Map resources, so parsing them needs the
+//! state.
 
 use roadstead_core::document::cloud_map;
 use roadstead_core::id::ClusterName;
@@ -13,7 +14,7 @@ use crate::convert::{given, within};
 
 const LARGEST_CONFIGURATION: usize = 16 << 10;
 
-/// `None` when a request says nothing of them.
+/// Returns `None` if the request omits `serviceRegistries`.
 pub(crate) fn registries(
     state: &ClusterState,
     listed: &[ecs::ServiceRegistry],
@@ -135,7 +136,7 @@ pub(super) fn registries_to_proto(settings: &ServiceSettings) -> Vec<ecs::Servic
     settings.registries.iter().map(registry).collect()
 }
 
-/// Terraform takes one that is switched off for a change.
+/// Omits a disabled configuration, which Terraform would treat as drift.
 pub(super) fn service_connect_to_proto(
     settings: &ServiceSettings,
 ) -> Option<ecs::ServiceConnectConfiguration> {

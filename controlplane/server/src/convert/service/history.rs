@@ -1,6 +1,6 @@
-//! The deployments of a service, past and present, as ECS's service deployments and service revisions.
+//! A service's current and past deployments, as ECS service deployments and service revisions.
 //!
-//! A deployment and the revision that it brings have one number, by which clients tell which revision belongs to a deployment.
+//! A deployment and its target revision share a number, which clients use to match them.
 
 use roadstead_core::deployment::analysis::{Comparison, Summary, Verdict};
 use roadstead_core::deployment::circuit_breaker;
@@ -17,7 +17,7 @@ use super::{balancer, counts, rollout_state_reason, settings};
 use crate::convert::{count, seconds};
 use crate::sealed_url;
 
-/// The `hookId` of a pause that a user has asked for: AWS's tools end it as they end a hook.
+/// The `hookId` of a manual pause, so that AWS tools can resume it like a hook.
 pub(crate) const PAUSE: &str = "pause";
 
 /// Returns the `hookId` of a step.
@@ -25,7 +25,7 @@ pub(crate) fn hook_id(step: usize) -> String {
     format!("step-{}", step + 1)
 }
 
-/// One deployment, with all that its description needs.
+/// A deployment with the context needed to describe it.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Entry<'a> {
     state: &'a ClusterState,
@@ -61,7 +61,7 @@ impl Entry<'_> {
         Some(self.state.arns().service_revision(&self.service.id, id))
     }
 
-    /// Returns ECS's word for how it stands. One that a newer one has replaced was stopped.
+    /// Returns the ECS deployment status. A superseded deployment is `STOPPED`.
     pub(crate) fn status(self) -> &'static str {
         if let Some(rollback) = self.deployment.rolled_back_by {
             let mut all = entries(self.state, self.service, self.deployment.updated_at);
@@ -104,11 +104,11 @@ impl Entry<'_> {
         }
     }
 
-    /// Describes it as ECS does, without a report.
+    /// Returns the ECS description, without Roadstead's report.
     pub(crate) fn described(self) -> ecs::ServiceDeployment {
         let (brief, deployment) = (self.brief(), self.deployment);
         let stage = match deployment.progress.stage() {
-            // Only hooks have this one.
+            // This stage exists only for hooks.
             Stage::PreProductionTrafficShift => Stage::ProductionTrafficShift,
             stage => stage,
         };
@@ -251,7 +251,7 @@ impl Entry<'_> {
         }
     }
 
-    /// Describes it with its steps and its receipt. What is stored goes before what is counted now.
+    /// Returns the description with steps and receipt. Stored counts take precedence over live counts.
     pub(crate) fn reported(
         self,
         counted: Option<Counts>,
@@ -260,7 +260,8 @@ impl Entry<'_> {
         let (deployment, progress) = (self.deployment, &self.deployment.progress);
         let activity = progress.activity().filter(|_| self.is_under_way());
         let counts = deployment.receipt.or(counted);
-        // The stored comparison has the counts of the first bad verdict, and a deployment that only reports it goes on.
+        // The stored comparison has the counts from the first bad verdict, but a report-only deployment continues past
+        // it.
         let still_worse = compared.filter(|now| self.is_under_way() && now.verdict.is_worse());
         let report = ecs::DeploymentReport {
             deployment: Some(deployment.id.to_string()),

@@ -1,4 +1,4 @@
-//! What requests say of a service.
+//! Parses `CreateService` and `UpdateService` requests.
 
 use roadstead_core::Rejection;
 use roadstead_core::id::TaskDefinitionId;
@@ -12,7 +12,7 @@ use crate::convert::name;
 use crate::convert::number::unsigned;
 use crate::convert::placement::{self, strategies};
 
-/// Reads a request to create; the task definition has been resolved.
+/// Parses a `CreateService` request whose task definition is already resolved.
 pub(crate) fn spec_from_request(
     request: &ecs::CreateServiceRequest,
     definition: &TaskDefinition,
@@ -46,7 +46,7 @@ pub(crate) fn spec_from_request(
     })
 }
 
-/// Reads a request to update; the task definition, if one is named, has been resolved.
+/// Parses an `UpdateService` request whose task definition, if any, is already resolved.
 pub(crate) fn update_from_request(
     request: &ecs::UpdateServiceRequest,
     task_definition: Option<TaskDefinitionId>,
@@ -97,7 +97,7 @@ pub(crate) fn update_from_request(
     })
 }
 
-/// Returns what an update lists: nothing, if it is one message without members.
+/// Returns the items of a list in an update. A single empty message means an empty list.
 pub(super) fn all<T: Default + PartialEq>(given: &[T]) -> &[T] {
     match given {
         [only] if *only == T::default() => &[],

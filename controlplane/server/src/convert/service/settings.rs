@@ -1,4 +1,4 @@
-//! What services and tasks say beside their revision: constraints, networks, capacity, tags.
+//! Service and task settings outside the task definition: constraints, networks, capacity and tags.
 
 use roadstead_core::Rejection;
 use roadstead_core::state::service::{
@@ -11,9 +11,9 @@ use super::request::all;
 use crate::convert::number::unsigned;
 use crate::convert::{count, placement};
 
-/// ECS takes tokens of services up to this length.
+/// ECS's length limit for a service's `clientToken`.
 const LONGEST_TOKEN: usize = 36;
-/// The most that AWS grants a network interface.
+/// AWS's limit per network interface.
 const MOST_SECURITY_GROUPS: usize = 16;
 const LONGEST_ID: usize = 255;
 const MAX_SUBNETS: usize = 256;
@@ -21,7 +21,7 @@ const MAX_SUBNETS: usize = 256;
 pub(super) fn from_request(
     request: &ecs::CreateServiceRequest,
 ) -> Result<ServiceSettings, Rejection> {
-    // A repeated request finds the service by its name; the token adds nothing to that.
+    // The token is only validated: the service name already identifies a repeated request.
     let token = request.client_token.as_ref();
     if token.is_some_and(|token| token.len() > LONGEST_TOKEN) {
         return Err(Rejection::invalid(
@@ -84,7 +84,7 @@ pub(super) fn update_from_request(
     })
 }
 
-/// Adds what a service has said to its description, and nothing that it has not.
+/// Adds a service's settings to its description.
 pub(super) fn describe(settings: &ServiceSettings, service: ecs::Service) -> ecs::Service {
     let rebalancing = settings.availability_zone_rebalancing.unwrap_or(false);
     let scheduling = if settings.is_daemon() {
@@ -116,7 +116,7 @@ pub(super) fn describe(settings: &ServiceSettings, service: ecs::Service) -> ecs
         enable_ecs_managed_tags: Some(settings.managed_tags.unwrap_or(false)),
         propagate_tags: Some(propagate_tags.to_owned()),
         enable_execute_command: Some(settings.execute_command.unwrap_or(false)),
-        // Terraform takes a service without this for one that has changed.
+        // Terraform reports drift if this is missing.
         availability_zone_rebalancing: Some(switch_to_proto(rebalancing).to_owned()),
         tags: tags_to_proto(&settings.tags),
         placement_constraints: placement::constraints_to_proto(&settings.placement_constraints),
@@ -187,7 +187,8 @@ pub(crate) fn propagate_tags(given: Option<&str>) -> Result<Option<PropagateTags
     }
 }
 
-/// Reads a network configuration. One that says nothing counts as none: an empty one in a description ends Terraform.
+/// Parses a network configuration. An empty one counts as absent, because Terraform aborts on an empty one in a
+/// response.
 pub(crate) fn network(
     given: Option<&ecs::NetworkConfiguration>,
 ) -> Result<Option<NetworkConfiguration>, Rejection> {
@@ -225,7 +226,7 @@ pub(super) fn network_to_proto(settings: &ServiceSettings) -> Option<ecs::Networ
     })
 }
 
-/// Reads tags; one that stands there twice with the same value says nothing new.
+/// Converts tags, dropping exact duplicates.
 pub(crate) fn tags(given: &[ecs::Tag]) -> Vec<(String, String)> {
     let mut tags = Vec::with_capacity(given.len());
     for tag in given.iter().cloned() {

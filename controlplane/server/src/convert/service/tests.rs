@@ -4,7 +4,7 @@ use roadstead_core::{Command, Timestamp};
 use super::*;
 use crate::convert::task_definition;
 
-/// Returns the service that comes of a request, or why it is refused.
+/// Creates a service from a request, or returns the error.
 fn created(request: &ecs::CreateServiceRequest) -> Result<(ClusterState, ServiceId), String> {
     let mut state = ClusterState::default();
     let (at, cluster) = (Timestamp(1_000), ClusterName::new("default"));

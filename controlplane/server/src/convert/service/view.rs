@@ -1,4 +1,4 @@
-//! A service as a live view shows it.
+//! The live view of a service.
 
 use roadstead_core::deployment::{Fitness, fitness};
 use roadstead_core::id::ServiceId;
@@ -13,10 +13,10 @@ use super::to_proto;
 use crate::convert::task::{desired_status, last_status};
 use crate::presence::Presence;
 
-/// Who follows a deployment still finds it behind its rollback and one more update.
+/// Enough for a client to still find the deployment it follows after a rollback and one more update.
 const NEWEST_DEPLOYMENTS: usize = 3;
 
-/// Describes a service as a live view shows it, with what the load balancers have counted until now.
+/// Builds a service's live view, with the load balancers' current request counts.
 pub(crate) fn view(
     state: &ClusterState,
     id: &ServiceId,

@@ -11,7 +11,7 @@ use super::{given, gpu};
 use crate::convert::count;
 use crate::convert::number::unsigned;
 
-/// Those members of a container that are advanced parameters.
+/// The container definition fields that make up the advanced parameters.
 #[derive(Debug, Default)]
 pub(super) struct Members {
     pub(super) mount_points: Vec<ecs::MountPoint>,
@@ -195,7 +195,7 @@ fn linux_parameters(linux: ecs::LinuxParameters) -> Result<LinuxParameters, Reje
     })
 }
 
-/// Describes them as they were registered.
+/// Describes the parameters as they were registered.
 pub(super) fn to_proto(advanced: &AdvancedParameters) -> Members {
     let advanced = advanced.clone();
     let credentials = advanced.repository_credentials;

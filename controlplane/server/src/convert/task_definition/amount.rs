@@ -1,8 +1,8 @@
-//! The CPU and memory of a whole task, which requests have as text.
+//! Parses task-level CPU and memory, which requests give as strings.
 
 use roadstead_core::Rejection;
 
-/// What a text may end with, in small letters, and how many units that is.
+/// Lowercase unit suffixes and their multipliers.
 pub(in crate::convert) type Units = &'static [(&'static str, u64)];
 
 /// 1024 units are one vCPU.
@@ -25,7 +25,7 @@ pub(in crate::convert) fn amount(
     let (number, size) = with_unit.unwrap_or((&lower, 1));
     let amount = thousandths(number)
         .and_then(|thousandths| thousandths.checked_mul(size))
-        // A whole number without a unit, or whole units of what a unit means.
+        // The result must be a whole number of CPU units or MiB.
         .filter(|amount| amount.is_multiple_of(1000))
         .and_then(|amount| u32::try_from(amount / 1000).ok());
     let refuse = || {
@@ -40,7 +40,7 @@ pub(in crate::convert) fn amount(
     amount.map(Some).ok_or_else(refuse)
 }
 
-/// Reads a decimal number with at most three digits behind the point, times a thousand.
+/// Parses a number with up to three decimal places into thousandths.
 fn thousandths(text: &str) -> Option<u64> {
     let (whole, fraction) = text.split_once('.').unwrap_or((text, ""));
     let digits = |text: &str| text.bytes().all(|one| one.is_ascii_digit());

@@ -1,6 +1,6 @@
-//! What ECS derives from a definition: the attributes that it asks of an instance, and where it could run.
+//! Fields that ECS derives from a definition: required instance attributes and compatible launch types.
 //!
-//! These are ECS's own lists, learned from its answers; core's `requirements` says what placement looks at here.
+//! The lists reproduce observed ECS responses. Roadstead's placement uses the core's `requirements` instead.
 
 use std::collections::BTreeSet;
 
@@ -65,7 +65,7 @@ fn docker_api(minor: u8) -> String {
     format!("com.amazonaws.ecs.capability.docker-remote-api.1.{minor}")
 }
 
-/// The versions of Docker's API that brought the driver and these options of it.
+/// Returns the Docker API minor versions that introduced the log driver and its options.
 fn log_apis(log: &LogConfiguration) -> Vec<u8> {
     let with = |option, minor| log.options.contains_key(option).then_some(minor);
     match log.driver {

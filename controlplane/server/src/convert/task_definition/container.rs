@@ -1,5 +1,4 @@
-//! One container of a definition. Requests are taken apart member by member, so that one which is not read does not
-//! compile.
+//! Container definitions. Requests are destructured exhaustively, so an unhandled field is a compile error.
 
 use roadstead_core::Rejection;
 use roadstead_core::resources::Protocol;
@@ -173,7 +172,7 @@ fn port_mapping_from_proto(
     })
 }
 
-/// ECS's defaults: every 30 s, 5 s to answer, 3 failures in a row.
+/// Applies ECS's defaults: a 30 s interval, a 5 s timeout and 3 retries.
 fn health_check_from_proto(check: ecs::HealthCheck) -> Result<ContainerHealthCheck, Rejection> {
     let ecs::HealthCheck {
         command,
@@ -232,7 +231,7 @@ fn log_from_proto(log: ecs::LogConfiguration) -> Result<LogConfiguration, Reject
     })
 }
 
-/// Describes one container as it was registered, with those defaults alone that clients expect to be added.
+/// Describes a container as it was registered, adding only the defaults that clients expect.
 pub(crate) fn to_proto(container: &ContainerDefinition) -> ecs::ContainerDefinition {
     let mapping = |mapping: &PortMapping| ecs::PortMapping {
         container_port: Some(i32::from(mapping.container_port)),

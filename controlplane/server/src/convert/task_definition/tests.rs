@@ -13,7 +13,7 @@ fn text(text: &str) -> Option<String> {
     Some(text.to_owned())
 }
 
-/// What `register` and then `describe` make of a request.
+/// Round-trips a request through `register` and `describe`.
 fn described(request: RegisterTaskDefinitionRequest) -> ecs::TaskDefinition {
     let content = from_request(request).unwrap();
     content.check().unwrap();
@@ -48,7 +48,7 @@ fn shop() -> RegisterTaskDefinitionRequest {
         cpu: text(".25 vCPU"),
         memory: text("0.5 GB"),
         task_role_arn: text("arn:aws:iam::123456789012:role/shop"),
-        // As a client in Go sends what is absent.
+        // Go clients send an empty string for an absent value.
         execution_role_arn: text(""),
         runtime_platform: Some(ecs::RuntimePlatform {
             cpu_architecture: text("ARM64"),

@@ -1,5 +1,6 @@
-//! Makes docs/reference/aws-compatibility.md: what of AWS's API works here, what is refused and what has no effect, and why. It compares the types of
-//! requests with what botocore knows (`model.json`, by tests/aws-model.py), and the test fails when the page is out of date.
+//! Generates docs/reference/aws-compatibility.md, which lists the AWS operations and fields that are supported,
+//! rejected or ignored, with reasons. It compares our request types with botocore's model (`model.json`, from
+//! tests/aws-model.py). The test fails if the page is out of date.
 
 mod reasons;
 
@@ -23,7 +24,7 @@ struct Model {
     services: BTreeMap<String, BTreeMap<String, Vec<String>>>,
 }
 
-/// The members of a request as AWS has them.
+/// A request's fields in AWS's model.
 #[derive(Debug, Default)]
 struct Members(BTreeMap<String, Members>);
 
@@ -40,10 +41,10 @@ impl Members {
     }
 }
 
-/// A member and what is said of it.
+/// Field paths, each with a note.
 type Notes = Vec<(String, &'static str)>;
 
-/// Looks for members that are refused.
+/// Collects the fields that are rejected.
 fn refused(wanted: &Members, shape: &Shape, path: &str, notes: &mut Notes) {
     let (message, known) = match shape {
         Shape::List(element) => return refused(wanted, element, path, notes),

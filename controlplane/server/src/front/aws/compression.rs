@@ -1,4 +1,4 @@
-//! Bodies in gzip: AWS's SDKs compress a `PutMetricData` of more than 10 KiB by themselves.
+//! Gzip request bodies. AWS SDKs automatically compress `PutMetricData` requests above 10 KiB.
 
 use std::io::Read as _;
 
@@ -10,7 +10,7 @@ use roadstead_wire::Fault;
 use crate::front::credentials::Caller;
 use crate::front::http::LARGEST_BODY;
 
-/// Returns a body as it was before its compression. Nothing is unpacked for a caller who has not signed.
+/// Decompresses a body. Unsigned requests are never decompressed.
 pub(super) fn unpacked(head: &Parts, caller: &Caller, body: Vec<u8>) -> Result<Vec<u8>, Fault> {
     let is_packed = head
         .headers

@@ -1,4 +1,4 @@
-//! One call of a tab: its input, the rights of who asks, and the way back.
+//! A call from a console tab: its input, permission checks and responses.
 
 use std::sync::Arc;
 
@@ -44,22 +44,22 @@ const SECRET_ACTIONS: [&str; 7] = [
     "ssm:DeleteParameter",
 ];
 
-/// How a call ends.
+/// The result of a call.
 pub(super) type Outcome = Result<(), Refusal>;
 
-/// A tab of a browser that has logged in.
+/// An authenticated browser tab.
 pub(super) struct Tab {
     pub(super) monitor: Arc<Monitor>,
     pub(super) token: String,
     pub(super) session: ConsoleSession,
     pub(super) from: Origin,
-    /// Where it has found this server.
+    /// The address at which the tab reached this server.
     pub(super) address: String,
     pub(super) answers: mpsc::Sender<String>,
 }
 
 impl Tab {
-    /// Names who gives its commands.
+    /// Returns the author to record for the tab's commands.
     pub(super) fn author(&self) -> String {
         format!("{} in the console", self.session.name)
     }
@@ -72,7 +72,7 @@ impl Tab {
         Ok(allowed.map_err(|denial| denial.into_fault(Protocol::Json))?)
     }
 
-    /// Does the same for an action such as `ecs:DescribeServices`.
+    /// Like `check`, for an action name such as `ecs:DescribeServices`.
     pub(super) fn require(&self, action: &str, input: &Value) -> Outcome {
         self.check(find(action)?, parse(&input.to_string())?)
     }
@@ -115,12 +115,12 @@ impl Tab {
     }
 
     pub(super) async fn say(&self, message: String) {
-        // The calls of a tab that has gone are cancelled.
+        // If the tab has closed, its calls are cancelled anyway.
         drop(self.answers.send(message).await);
     }
 }
 
-/// A call that is being answered.
+/// A call in progress.
 pub(super) struct Asked {
     pub(super) tab: Arc<Tab>,
     pub(super) id: u64,
@@ -132,13 +132,13 @@ impl Asked {
         &self.tab.monitor.api
     }
 
-    /// Reads the input as `ctl` reads a file, and names each mistake on a line of its own.
+    /// Parses the input as `ctl` parses a file, reporting one error per line.
     pub(super) fn read<T: DeserializeOwned>(&self) -> Result<T, Rejection> {
         let read = request::read(&parse(&self.input)?);
         read.map_err(|problems| Rejection::invalid(console_problems(&problems)))
     }
 
-    /// Sends one answer; a live call has many.
+    /// Sends one response. A streaming call sends many.
     pub(super) async fn answer(&self, data: impl Serialize) -> Outcome {
         self.answer_json(&to_json(&data)).await;
         Ok(())

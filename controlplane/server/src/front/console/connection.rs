@@ -1,9 +1,11 @@
-//! The WebSocket of one tab. `web/connection.js` in `controlplane/console` is its other end.
+//! The WebSocket connection of one tab. The client is `web/connection.js` in `controlplane/console`.
 //!
-//!     tab                                      server
-//!     {token} | {code} | {accessKey}      ──►  {token, name, now} | {error}
-//!     {call: {id, operation, input}}      ──►  {id, data}…  then {id} | {id, error}
-//!     {send: {id, input}} | {cancel: id}       {now}, every second
+//! ```text
+//! tab                                      server
+//! {token} | {code} | {accessKey}      ──►  {token, name, now} | {error}
+//! {call: {id, operation, input}}      ──►  {id, data}…  then {id} | {id, error}
+//! {send: {id, input}} | {cancel: id}       {now}, every second
+//! ```
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -36,13 +38,13 @@ use crate::{actions, clock};
 
 const HEARTBEAT: Duration = Duration::from_secs(1);
 const TIME_TO_LOG_IN: Duration = Duration::from_secs(5);
-/// A browser that neither reads nor answers pings for so long is gone.
+/// A browser that stops reading or answering pings is disconnected after this timeout.
 const SILENCE: Duration = Duration::from_secs(30);
-/// Of one tab, at once.
+/// Maximum concurrent calls per tab.
 const MOST_CALLS: usize = 64;
-/// Answers that wait for the browser.
+/// Number of responses buffered for the browser.
 const ANSWERS: usize = 8;
-/// Keys that wait for a shell.
+/// Number of input messages buffered for a shell.
 const INPUTS: usize = 256;
 const LARGEST_INPUT: usize = 8 << 10;
 
@@ -56,7 +58,7 @@ enum Login {
     AccessKey { id: String, secret: String },
 }
 
-/// An input is JSON in a text, so that the reader of AWS's requests gets it as it was typed.
+/// A message from a tab. `input` is JSON in a string, so that the AWS request parser receives it exactly as typed.
 #[derive(Deserialize)]
 #[serde(rename_all = "camelCase")]
 enum Said {
@@ -72,7 +74,7 @@ enum Said {
     Cancel(u64),
 }
 
-/// A call that has not ended.
+/// A call in progress.
 struct Running {
     inputs: mpsc::Sender<String>,
     wanted: Option<DropGuard>,
@@ -115,7 +117,7 @@ pub(super) async fn serve(
     }
 }
 
-/// A session that this server knows needs no majority: people look when things are broken.
+/// A session that this server already knows needs no quorum, because operators use the console during outages.
 async fn log_in(api: &Api, login: Login) -> Result<(String, ConsoleSession), Refusal> {
     let token = match login {
         Login::Token(token) => token,
@@ -161,7 +163,7 @@ async fn converse(
             }
             _ = heartbeat.tick() => {
                 let state = api.newest();
-                // The tab connects again at once, and so everything that it shows is checked anew.
+                // Close the socket on a change: the tab reconnects immediately, and all its views are authorized again.
                 let has_changed = console_session::of_token(&state, &tab.token).is_err() || policies::rights(&state, principal) != rights;
                 if has_changed || heard.elapsed() > SILENCE {
                     return send(socket, Message::Close(None)).await;
@@ -173,7 +175,7 @@ async fn converse(
     }
 }
 
-/// Does what a tab says, or returns the refusal.
+/// Handles a message from a tab. Returns the error response if it is rejected.
 fn take(tab: &Arc<Tab>, running: &mut BTreeMap<u64, Running>, said: Said) -> Option<String> {
     let refuse = |id, text: &str| {
         Some(ending(
@@ -239,7 +241,7 @@ fn ending(id: Option<u64>, fault: Option<Fault>) -> String {
 }
 
 fn read<T: DeserializeOwned>(message: &Message) -> Result<T, Broken> {
-    // Serde's own words may repeat a secret.
+    // Serde's error message could contain a secret.
     serde_json::from_str(message.to_text()?).map_err(|_| "a message cannot be read".into())
 }
 

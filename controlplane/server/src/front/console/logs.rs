@@ -20,16 +20,16 @@ use crate::api::roadstead::log_search;
 use crate::convert::name;
 use crate::error::Refusal;
 
-/// Of running tasks first, then the newest.
+/// Maximum number of followed logs. Running tasks have priority, then the newest.
 const MOST_FOLLOWED: usize = 50;
 const MAX_MATCHES: u32 = 200;
-/// A page shows no more of a line that it follows.
+/// Followed lines are truncated to this length.
 const MAX_LINE_BYTES: usize = 4096;
 const LONGEST_TAIL: i32 = 1000;
-/// A browser takes whatever it is sent, so a loud container has to wait here.
+/// Browsers apply no backpressure, so noisy containers are throttled here.
 const LINES_AT_ONCE: usize = 500;
 const BETWEEN_LINES: Duration = Duration::from_millis(100);
-/// Between looks for new tasks, and between tries to read a log.
+/// Interval between checks for new tasks, and between attempts to read a log.
 const PAUSE: Duration = Duration::from_secs(2);
 
 #[derive(Default, Deserialize)]
@@ -59,7 +59,7 @@ impl Line {
     }
 }
 
-/// A line of a log, or why none comes.
+/// A log line, or the reason the log cannot be read.
 #[derive(Serialize)]
 struct Entry {
     task: String,
@@ -69,7 +69,7 @@ struct Entry {
     trouble: Option<String>,
 }
 
-/// Sends the last lines of each log and then the new ones, also of tasks that start later. The page puts them in order.
+/// Sends the tail of each log and then follows it, including logs of tasks that start later. The page sorts the lines.
 pub(super) async fn follow(asked: &Asked) -> Outcome {
     let (sender, mut receiver) = mpsc::channel(LINES_AT_ONCE);
     let pass_on = async {
@@ -115,7 +115,7 @@ async fn open_as_they_come(asked: &Asked, entries: mpsc::Sender<Entry>) -> Outco
     }
 }
 
-/// Reads one log to its end, and goes on where it was when its host or the leader was away.
+/// Reads a log to its end, resuming at the same position after an outage of its host or the leader.
 async fn read_on(
     mut client: ConsoleClient,
     mut request: TaskLogsRequest,
@@ -129,7 +129,7 @@ async fn read_on(
             line,
             trouble,
         };
-        // Readers end with their call.
+        // Readers are cancelled when their call ends.
         drop(entries.send(entry).await);
     };
     loop {
@@ -177,7 +177,7 @@ pub(super) async fn search(asked: &Asked) -> Outcome {
     Ok(())
 }
 
-/// Returns the logs that the user may read, and how many there are in all. Who may read none of them is refused.
+/// Returns the logs that the user may read, and the total number of logs. Fails if access to all of them is denied.
 async fn readable(asked: &Asked, wanted: &Wanted) -> Result<(Vec<LogStream>, usize), Refusal> {
     let (state, cluster) = (
         asked.api().newest(),

@@ -1,6 +1,6 @@
-//! Keeps the overview up to date, once for all tabs and only while one looks.
+//! Maintains one overview for all tabs, while at least one is subscribed.
 //!
-//! Each change of the state is judged at once. What takes other servers or the metrics is observed every few seconds.
+//! Health is reevaluated on every state change. Data from other servers or from metrics is polled every few seconds.
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -23,7 +23,7 @@ const BETWEEN_OBSERVATIONS: Duration = Duration::from_secs(3);
 const TIME_TO_CONFIRM: Duration = Duration::from_secs(3);
 const SHORTEST_REST: Duration = Duration::from_millis(50);
 
-/// Whether a majority of the servers confirms what this one knows.
+/// Whether a quorum confirms this server's state.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub(super) enum Majority {
@@ -33,7 +33,7 @@ pub(super) enum Majority {
     Lost,
 }
 
-/// Everything with its health.
+/// All resources and their health.
 #[derive(Debug, Clone, Default)]
 pub(super) struct Overview {
     pub(super) rows: Arc<Rows>,
@@ -42,10 +42,10 @@ pub(super) struct Overview {
 
 type Observation = (Majority, Arc<Observed>);
 
-/// What all tabs of this server share.
+/// State shared by all tabs on this server.
 pub(super) struct Monitor {
     pub(super) api: Api,
-    /// This server's own. Calls on it find the leader.
+    /// This server's socket, which forwards calls to the leader.
     pub(super) socket: PathBuf,
     overviews: Mutex<watch::Sender<Option<Overview>>>,
 }
@@ -59,12 +59,12 @@ impl Monitor {
         }
     }
 
-    /// Connects to what `ctl` calls.
+    /// Connects to the gRPC API that `ctl` uses.
     pub(super) async fn client(&self) -> Result<ConsoleClient, Status> {
         crate::own_socket::console(&self.socket).await
     }
 
-    /// Returns the overview and its successors; it is `None` until the first is made.
+    /// Subscribes to the overview, which is `None` until it is first computed.
     pub(super) fn subscribe(self: &Arc<Self>) -> watch::Receiver<Option<Overview>> {
         let mut shared = self.overviews.lock();
         if !shared.is_closed() {
@@ -113,7 +113,7 @@ impl Monitor {
             let majority = match timeout(TIME_TO_CONFIRM, self.api.read()).await {
                 Ok(Ok(_)) => Majority::Present,
                 Ok(Err(_)) | Err(_) => {
-                    // The questions that follow may wait for servers that are gone.
+                    // Publish now, because the queries below may block on unreachable servers.
                     observations.send_modify(|(majority, _)| *majority = Majority::Lost);
                     Majority::Lost
                 }
@@ -134,7 +134,7 @@ pub(super) async fn elsewhere<T: Send + 'static>(work: impl FnOnce() -> T + Send
         .expect("a view does not panic")
 }
 
-/// Waits for as long as a pass has taken, so that a cluster that always changes costs half a core at most.
+/// Sleeps at least as long as the last pass took, which limits a constantly changing cluster to half a core.
 pub(super) async fn rest(began: Instant) {
     sleep(began.elapsed().max(SHORTEST_REST)).await;
 }

@@ -21,7 +21,7 @@ use crate::error::Refusal;
 /// The action log is written a moment after the state changes.
 const BETWEEN_ACTIONS: Duration = Duration::from_millis(400);
 
-/// Answers a call. Only live ones can be cancelled, so that no write stops halfway.
+/// Handles a call. Only streaming calls can be cancelled, so that no write stops halfway.
 pub(super) async fn carry_out(
     asked: &Asked,
     operation: &str,

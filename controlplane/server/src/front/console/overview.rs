@@ -1,4 +1,4 @@
-//! Sends a tab the rows that its user may see, and from then on those that change.
+//! Sends a tab the overview rows that its user may see, followed by incremental updates.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -14,12 +14,12 @@ use super::monitor::{Majority, Overview, elsewhere};
 
 #[derive(Serialize)]
 struct News<'a> {
-    /// `None` for a row that is gone.
+    /// `None` marks a removed row.
     rows: BTreeMap<&'a String, Option<&'a Row>>,
     #[serde(flatten)]
     clusters: &'a Clusters,
     majority: Majority,
-    /// How many rows the policies of the user leave out.
+    /// Number of rows hidden by the user's policies.
     hidden: usize,
 }
 
@@ -32,7 +32,7 @@ struct Clusters {
     borrows_hosts_from: BTreeMap<ClusterName, ClusterName>,
 }
 
-/// What a tab has been told.
+/// The state last sent to a tab.
 #[derive(Default)]
 struct Known {
     overview: Overview,
@@ -59,7 +59,7 @@ pub(super) async fn watch(asked: &Asked) -> Outcome {
 }
 
 impl Known {
-    /// Returns what the tab has to be told, if anything.
+    /// Returns the update to send to the tab, if any.
     fn advance(&mut self, tab: &Tab, new: Overview) -> Option<String> {
         let old = std::mem::replace(&mut self.overview, new);
         let (new, were_hidden) = (&self.overview, self.hidden.len());
@@ -110,7 +110,7 @@ fn clusters(tab: &Tab) -> Clusters {
     }
 }
 
-/// A row needs the right to describe its thing.
+/// Viewing a row requires permission to describe its resource.
 pub(super) fn may_see(tab: &Tab, row: &Row) -> bool {
     matches!(tab.session.principal, Principal::Operator(_))
         || require(tab, row.kind, row.cluster.as_ref(), &row.id).is_ok()

@@ -1,4 +1,4 @@
-//! A terminal in a container. The page brings the token of `ExecuteCommand`, as AWS's session plugin does.
+//! A terminal in a container. The page presents an `ExecuteCommand` token, as AWS's session plugin does.
 
 use std::time::Duration;
 
@@ -15,7 +15,7 @@ use super::asked::{Asked, Outcome};
 use crate::api::aws::ecs::execute_command::allowed;
 use crate::front::terminal;
 
-/// A browser takes whatever it is sent, faster than its terminal can draw it.
+/// Output rate limit. A browser accepts data faster than its terminal can render it.
 const BYTES_A_SECOND: f64 = 1e6;
 
 #[derive(Default, Deserialize)]
@@ -47,7 +47,7 @@ pub(super) async fn open(asked: &Asked, inputs: &mut mpsc::Receiver<String>) -> 
                     to_agent::Message::TerminalSize(TerminalSize { columns, rows })
                 }
             };
-            // A command that has ended says so itself.
+            // If the command has exited, the output stream reports it.
             drop(there.send(terminal::to_agent(message)).await);
         }
         Ok(())

@@ -1,6 +1,8 @@
-//! What the pages of a service, a task and a container instance show. Each is sent whole, at once and after every change.
+//! Data for the service, task and container instance pages. Each view is sent in full, initially and after every
+//! change.
 //!
-//! They come from this server's own state, and so also without a majority. Only the counts of a running deployment need the leader.
+//! Views use this server's local state, so they work without a quorum. Only the counts of a running deployment need the
+//! leader.
 
 use std::cmp::Reverse;
 use std::sync::Arc;
@@ -24,10 +26,10 @@ use crate::clock;
 use crate::convert::service::history::{Entry, entries};
 use crate::convert::{self, name, seconds};
 
-/// Those that run come first, and of them the broken ones.
+/// Maximum tasks per view. Running tasks come first, starting with the unhealthy ones.
 const MOST_TASKS: usize = 500;
 const MOST_DEPLOYMENTS: usize = 100;
-/// Some verdicts change with the time alone.
+/// Some health states change over time without a state change.
 const REFRESH: Duration = Duration::from_secs(5);
 
 #[derive(Default, Deserialize)]
@@ -35,7 +37,7 @@ const REFRESH: Duration = Duration::from_secs(5);
 struct Named {
     cluster: Option<String>,
     name: String,
-    /// The number of a deployment that is wanted, however old it is.
+    /// The number of a deployment to include regardless of its age.
     deployment: Option<String>,
 }
 
@@ -101,7 +103,7 @@ pub(super) async fn instance(asked: &Asked) -> Outcome {
     .await
 }
 
-/// Passes on the newest deployments of a service, with what the leader has counted until now.
+/// Streams a service's newest deployments, with the leader's current counts.
 pub(super) async fn deployments(asked: &Asked) -> Outcome {
     let named: Named = asked.read()?;
     require(
@@ -144,7 +146,7 @@ pub(super) fn deployments_in(state: &ClusterState, cluster: &ClusterName) -> Val
         .collect()
 }
 
-/// Sends a view whenever it differs from the last one. It is `null` while the state has no such thing.
+/// Sends a view whenever it changes. The view is `null` while the resource does not exist.
 async fn watch(
     asked: &Asked,
     kind: Kind,
@@ -201,7 +203,7 @@ fn deployment(entry: Entry<'_>) -> Value {
     described["steps"] = (0..progress.steps.len())
         .map(|step| progress.describe_step(step))
         .collect();
-    // It has the URLs and details of hooks, and no page shows it.
+    // The configuration contains hook URLs and details, and no page shows it.
     described["deploymentConfiguration"] = Value::Null;
     described["stepsDone"] = progress.step.into();
     described["stepEndsAt"] = progress.deadline().map(seconds).into();

@@ -1,9 +1,9 @@
-//! Why something of AWS's API is not here, or has no effect.
+//! Reasons why parts of the AWS API are unsupported or have no effect.
 
-/// Of operations for which no better reason is known.
+/// The fallback reason for an unsupported operation.
 pub(super) const ELSEWHERE: &str = " (not needed for Amazon ECS)";
 
-/// Operations that are not served, by service and pattern; the first that fits counts.
+/// Unsupported operations, by service and pattern. The first match wins.
 pub(super) const ABSENT: [(&str, &[&str], &str); 23] = [
     (
         "ecs",
@@ -78,7 +78,7 @@ pub(super) const ABSENT: [(&str, &[&str], &str); 23] = [
     ("servicediscovery", &["*"], " yet"),
 ];
 
-/// Members that no request takes, wherever they stand.
+/// Fields that no request accepts, at any nesting level.
 pub(super) const NO_MEMBER: [(&str, &str); 11] = [
     ("DryRun", "dry runs are not supported"),
     ("NextToken", "results are not paginated"),
@@ -99,7 +99,7 @@ pub(super) const NO_MEMBER: [(&str, &str); 11] = [
     ),
 ];
 
-/// What is taken and kept, and decides nothing: service, patterns of operations, members, and why.
+/// Fields that are accepted and stored but have no effect: service, operation patterns, fields and reason.
 pub(super) const INERT: [(&str, &[&str], &[&str], &str); 47] = [
     (
         "ecs",
