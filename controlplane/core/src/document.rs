@@ -59,18 +59,18 @@ pub trait Document: Serialize + DeserializeOwned {
     const KIND: DocumentKind;
 }
 
-/// Returns the document of this name.
+/// Looks up a document by name.
 pub fn find<T: Document>(state: &ClusterState, name: &str) -> Result<Option<T>, Rejection> {
     let text = state.documents.get(&id::<T>(name));
     text.map(|text| read(name, text)).transpose()
 }
 
-/// Returns whether there is a document of this name.
+/// Returns whether a document with this name exists.
 pub fn is_there<T: Document>(state: &ClusterState, name: &str) -> bool {
     state.documents.contains_key(&id::<T>(name))
 }
 
-/// Returns the command that puts a document in the place of the one that this state has.
+/// Returns a command that writes a document, provided it has not changed since `state`.
 pub fn replacement<T: Document>(
     state: &ClusterState,
     name: &str,
@@ -82,7 +82,7 @@ pub fn replacement<T: Document>(
     Ok(Command::ChangeDocument { id, before, after })
 }
 
-/// Returns the command that deletes the document that this state has.
+/// Returns a command that deletes a document, provided it has not changed since `state`.
 pub fn removal<T: Document>(state: &ClusterState, name: &str) -> Command {
     let id = id::<T>(name);
     let before = state.documents.get(&id).map(ToString::to_string);
@@ -110,7 +110,7 @@ fn read<T: Document>(name: &str, text: &str) -> Result<T, Rejection> {
     serde_json::from_str(text).map_err(|error| unfit(name, &error))
 }
 
-/// A newer version may have written what this one does not understand.
+/// Builds the error for an unreadable document, which a newer version may have written.
 fn unfit(name: &str, error: &serde_json::Error) -> Rejection {
     Rejection::client(format!(
         "{name} cannot be read: {error}. Run `ctl doctor` for the next step."

@@ -1,5 +1,5 @@
-//! What a write changed, in the past tense: for logs and tests. Loops are woken by the new
-//! snapshot, and look at all of it.
+//! Events that record a command's changes, for logs and tests. Control loops instead wake on each new snapshot and
+//! examine all of it.
 
 use crate::id::{
     AccessKeyId, ClusterName, ContainerInstanceId, DeploymentId, JoinTokenId, LoadBalancerName,
@@ -64,7 +64,7 @@ pub enum Event {
     VolumeRestored(VolumeId),
     VolumeFilesDiscarded(VolumeFiles),
     VolumeConfigured(VolumeId),
-    /// With the kind of job.
+    /// The string is the job kind.
     VolumeJobStarted(String, VolumeId),
     VolumeJobChanged(VolumeId),
     SnapshotDeleted(VolumeId, String),

@@ -1,4 +1,4 @@
-//! Whether a task of a service counts as healthy.
+//! Decides whether a service's task counts as healthy.
 
 use std::time::Duration;
 
@@ -7,35 +7,35 @@ use crate::state::ClusterState;
 use crate::state::service::{Service, ServiceLoadBalancer};
 use crate::state::task::{DesiredStatus, HealthStatus, LastStatus, TargetHealth, Task};
 
-/// Without a load balancer and without a health check, a task has to run so long before it counts
-/// towards the minimum healthy percent.
+/// How long a task with no load balancer or health check must run before it counts towards the minimum healthy percent.
 pub(crate) const PROBATION: Duration = Duration::from_secs(40);
 
-/// A task whose agent has been disconnected for so long is lost, as far as nothing else tells how it fares: docs/design/0008.
+/// How long an agent may be disconnected before its tasks count as lost, unless there is another health signal. See
+/// docs/design/0008.
 const GIVEN_UP_AFTER: Duration = Duration::from_secs(3);
 
-/// What a task is worth to its service.
+/// A task's health, as its service sees it.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Fitness {
     /// Not RUNNING yet, or not checked yet.
     Pending,
     Healthy,
-    /// Says which check failed, in ECS's words for the task's stopped reason.
+    /// Contains ECS's stopped reason for the failed check.
     Unhealthy(String),
-    /// Nobody knows how it fares: its host has fallen silent. It may run as well as ever.
+    /// The task's health is unknown because its agent is disconnected. It may still be running normally.
     Lost(String),
 }
 
-/// Judges a task of `service` that shall run.
+/// Evaluates a task of `service` whose desired status is RUNNING.
 ///
-/// With a load balancer the targets' health counts, with container checks theirs, with neither the
-/// time that the task has been RUNNING.
+/// Uses target health and container health checks where configured. With neither, uses the time that the task has been
+/// RUNNING.
 #[must_use]
 pub fn fitness(state: &ClusterState, service: &Service, task: &Task, now: Timestamp) -> Fitness {
     judge(state, service, task, now).0
 }
 
-/// Tells whether a task shall run, runs, and has passed its checks when they were last heard of.
+/// Returns whether a task is running, is meant to keep running, and passed its last reported checks.
 #[must_use]
 pub fn passes_checks(state: &ClusterState, service: &Service, task: &Task) -> bool {
     task.desired_status == DesiredStatus::Running
@@ -46,7 +46,7 @@ pub fn passes_checks(state: &ClusterState, service: &Service, task: &Task) -> bo
         )
 }
 
-/// Returns when a task became healthy that nothing checks: nobody tells.
+/// Returns when a task without health checks starts to count as healthy. No report marks that moment.
 pub(crate) fn healthy_by_time(
     state: &ClusterState,
     service: &Service,
@@ -57,7 +57,7 @@ pub(crate) fn healthy_by_time(
     since.map(|since| since.after(PROBATION))
 }
 
-/// Judges a task, and says until when the same state gives the same answer; `None` is for ever.
+/// Evaluates a task. Also returns when the result expires if the state does not change, or `None` if it never does.
 pub(super) fn judge(
     state: &ClusterState,
     service: &Service,
@@ -96,8 +96,8 @@ pub(super) fn judge(
     (fitness, until.into_iter().chain(given_up_at).min())
 }
 
-/// Returns when a task counts as lost with its host, which has fallen silent. Load balancers see for themselves whether
-/// their targets still answer, so their word counts more than an agent's silence.
+/// Returns when a task with a disconnected agent counts as lost. Running load balancer targets are exempt, because
+/// health checks show directly whether they still respond.
 fn given_up_at(state: &ClusterState, service: &Service, task: &Task) -> Option<Timestamp> {
     let instance = state.container_instances.get(&task.container_instance)?;
     let unseen = service.spec.load_balancers.is_empty() || task.last_status < LastStatus::Running;
@@ -105,7 +105,7 @@ fn given_up_at(state: &ClusterState, service: &Service, task: &Task) -> Option<T
         .then(|| instance.connection_changed_at.after(GIVEN_UP_AFTER))
 }
 
-/// What the checks say, whatever the time.
+/// The combined result of a task's health checks, independent of time.
 enum CheckResult {
     Unchecked,
     Pending,
@@ -117,7 +117,7 @@ fn check_result(state: &ClusterState, service: &Service, task: &Task) -> CheckRe
     let definition = state.task_definitions.get(&task.task_definition);
     let checked = definition.is_some_and(|definition| {
         let mut containers = definition.content.containers.iter();
-        // Agents judge a task by these alone, as ECS does.
+        // As in ECS, only essential containers determine a task's health.
         containers.any(|one| one.essential && one.reports_health())
     });
     if checked && task.health == HealthStatus::Unhealthy {

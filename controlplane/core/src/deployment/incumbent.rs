@@ -1,8 +1,9 @@
-//! Who keeps a service going until its newest deployment has taken over.
+//! Chooses the incumbent: the older deployment that keeps a service running until the newest one takes over.
 //!
-//! Tasks of older deployments that die during a rollout are replaced by tasks of their own revision, so that a new one
-//! that never starts does not cost the service its floor. Only what has proved itself is started again: the deployment that
-//! completed last, or else one whose revision once did, or that runs or ran when the rollout began. One that failed never is.
+//! Old tasks that die during a rollout are replaced from the old revision, so a new revision that never starts cannot
+//! take the service below its floor. Only a proven deployment qualifies. The last completed one is preferred, then one
+//! whose revision completed before, then one that is running or was running when the rollout began. A failed deployment
+//! never qualifies.
 
 use std::collections::BTreeSet;
 
@@ -15,14 +16,14 @@ use crate::state::service::{Deployment, RolloutState, Service, ServiceStatus};
 use crate::state::settings::SettingChange;
 use crate::state::task::{DesiredStatus, LastStatus};
 
-/// Tasks to start of one deployment.
+/// A number of tasks to start for one deployment.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Start<'a> {
     pub(super) deployment: &'a Deployment,
     pub(super) count: usize,
 }
 
-/// Returns the older deployment whose revision stands in for older tasks that have died.
+/// Returns the older deployment whose revision replaces old tasks that die.
 pub(crate) fn incumbent<'a>(state: &ClusterState, service: &'a Service) -> Option<&'a Deployment> {
     most_proved(state, service, service.deployments.iter().skip(1))
 }
@@ -45,7 +46,7 @@ fn most_proved<'a>(
     }
     let serving = older.filter(|one| one.alternate == service.serves_from_alternate());
     let mut older = serving.filter(|one| one.rollout_state != RolloutState::Failed);
-    // One that has taken all requests and baked has only to clean up.
+    // A deployment that has taken all traffic and finished baking counts as completed: only cleanup remains.
     let completed = |one: &&Deployment| {
         one.rollout_state == RolloutState::Completed
             || (one.progress.side_by_side && !one.progress.keeps_old_tasks())
@@ -87,7 +88,7 @@ pub fn source_activation(state: &ClusterState) -> Option<Command> {
 }
 
 impl<'a> Pass<'a> {
-    /// Returns what may be started now, in the order in which it gets the room that there is.
+    /// Returns the tasks that may start now, in priority order.
     pub(super) fn may_start(&self) -> Vec<Start<'a>> {
         let newest = self.service.primary();
         let room = self.room();
@@ -95,14 +96,15 @@ impl<'a> Pass<'a> {
         let Some((incumbent, replaced)) = self.may_replace() else {
             return started(&[(newest, missing)]);
         };
-        // Where there is little room, the newest revision gets one chance; then the floor goes before the rollout.
+        // If capacity is scarce, the newest revision gets one task. After that, the floor takes priority over the
+        // rollout.
         let chance = usize::from(self.staying() == 0).min(missing);
         let replaced = replaced.min(room - chance);
         let rest = missing.min(room - replaced) - chance;
         started(&[(newest, chance), (incumbent, replaced), (newest, rest)])
     }
 
-    /// Returns the deployment that replaces older tasks, and how many the service lacks.
+    /// Returns the incumbent and the number of replacement tasks it needs.
     fn may_replace(&self) -> Option<(&'a Deployment, usize)> {
         let incumbent = self.incumbent?;
         if self.service.older_starts.pause(self.now) {
@@ -113,32 +115,32 @@ impl<'a> Pass<'a> {
         (lacking > 0).then_some((incumbent, lacking))
     }
 
-    /// How many tasks of older deployments shall run: what healthy ones of the newest leave to the floor.
+    /// Returns how many older tasks must run to reach the floor, given the newest deployment's healthy tasks.
     fn needed_older(&self) -> usize {
         let primary = self.service.primary();
         let failed = primary.rollout_state == RolloutState::Failed;
-        // Those of a failed deployment that have to leave their instance are replaced here too.
+        // The incumbent also replaces a failed deployment's tasks that must leave their instance.
         let newest = self.members.iter().filter(|one| match failed {
             true => one.at_home,
             false => one.newest,
         });
         let healthy = newest.filter(|one| one.healthy()).count();
         let level = match primary.rollout_state {
-            // It has taken over, and what is left to do is its own.
+            // The primary has taken over, and starts any remaining tasks itself.
             RolloutState::InProgress
                 if healthy > 0 && self.members.iter().all(|one| one.newest) =>
             {
                 0
             }
-            // It may wait for long, and the service needs all of its tasks meanwhile.
+            // A hold can last a long time, and the service needs its full capacity meanwhile.
             RolloutState::InProgress if self.is_held() => self.desired,
-            // A service that grows with the rollout grows by tasks of the new revision.
+            // If the service scales up during the rollout, the extra tasks use the new revision.
             RolloutState::InProgress => match primary.replaces {
                 Some(before) => self.floor.min(before as usize),
                 None => self.floor,
             },
             RolloutState::Completed => 0,
-            // Nothing takes over: what has proved itself does all the work again.
+            // The rollout failed, so the incumbent restores the full desired count.
             RolloutState::Failed => self.desired,
         };
         level.saturating_sub(healthy)
@@ -149,7 +151,7 @@ impl<'a> Pass<'a> {
         older.filter(|one| one.healthy()).count()
     }
 
-    /// Returns the tasks that were started to replace older ones and are still awaited: what runs already goes first.
+    /// Returns the incumbent's pending replacement tasks that are still needed, preferring those already running.
     pub(super) fn awaited_older(&self) -> BTreeSet<&'a TaskId> {
         let Some(incumbent) = self.incumbent else {
             return BTreeSet::new();

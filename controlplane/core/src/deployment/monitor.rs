@@ -1,4 +1,5 @@
-//! What alarms and load balancers mean for a deployment: it fails, it is reported, its weights are in force, it gets its receipt.
+//! Monitors deployments using alarms and load balancer reports: fails them, reports regressions, confirms traffic
+//! weights and records receipts.
 
 use super::analysis::Comparison;
 use super::{Outside, steps};
@@ -8,15 +9,15 @@ use crate::state::service::{
 };
 use crate::{ClusterState, Command, Timestamp};
 
-/// What the load balancers have reported.
+/// Access to the load balancers' reports.
 pub trait Reported: Outside {
-    /// Compares the answers of a deployment with those of its source.
+    /// Compares a deployment's responses with those of its source deployment.
     fn compare(&self, deployment: &Deployment, analysis: TrafficAnalysis) -> Option<Comparison>;
-    /// Returns whether this routing table, or a newer one, is in force on every load balancer.
+    /// Returns whether every load balancer has applied this routing table version or a newer one.
     fn is_routed(&self, routing_version: u64) -> bool;
 }
 
-/// Returns what to do about the deployments of `service` now.
+/// Returns the commands that monitoring requires for the deployments of `service`.
 pub fn monitor(
     state: &ClusterState,
     service: &Service,
@@ -26,7 +27,7 @@ pub fn monitor(
     let receipts = service.awaiting_receipts(now).filter_map(|past| {
         let deployment = &past.deployment;
         let comparison = reported.compare(deployment, past.spec.rollout.analysis);
-        // One that has completed has its counts already.
+        // A completed deployment already has its counts.
         (comparison.is_some() || deployment.receipt.is_none()).then(|| Command::RecordReceipt {
             service: service.id.clone(),
             deployment: deployment.id,
@@ -52,7 +53,7 @@ fn change(
     now: Timestamp,
     reported: &mut impl Reported,
 ) -> Option<DeploymentChange> {
-    // What made a deployment fail may go on for a while, and says nothing of its rollback.
+    // Skip rollbacks: symptoms of the original failure may linger, and are not the rollback's fault.
     let deployment = service
         .deployment_under_way()
         .filter(|one| !one.rolls_back)?;
@@ -82,7 +83,7 @@ fn change(
     })
 }
 
-/// An alarm that was on before the deployment began does not count: the deployment may be the cure.
+/// Ignores alarms that were already firing when the deployment began, because the deployment may be the fix.
 fn alarm(
     state: &ClusterState,
     service: &Service,

@@ -1,4 +1,4 @@
-//! One look at a service: which tasks stay, which go, and how many of each may move now.
+//! One reconciliation pass over a service: which tasks to keep, and how many may start or stop now.
 
 mod stops;
 
@@ -18,17 +18,17 @@ use crate::state::service::{Deployment, RolloutState, Service, ServiceStatus, St
 use crate::state::task::{DesiredStatus, LastStatus, Task};
 use crate::wording::SCALING_ACTIVITY;
 
-/// A task that shall run, judged.
+/// A task whose desired status is RUNNING, with its evaluation.
 pub(super) struct Member<'a> {
     pub(super) task: &'a Arc<Task>,
     pub(super) fitness: Fitness,
-    /// Of the primary deployment.
+    /// Whether the task belongs to the primary deployment.
     pub(super) newest: bool,
-    /// On an instance that is draining or gone.
+    /// Whether the task's instance is draining or gone.
     pub(super) drains: bool,
-    /// Of the primary deployment, on an instance that is not draining.
+    /// Whether the task belongs to the primary deployment and its instance is not draining.
     pub(super) at_home: bool,
-    /// Its service must leave it alone. A host that is drained goes all the same, and so does a service that is deleted.
+    /// Whether task protection applies. Draining the host or deleting the service overrides it.
     pub(super) protected: bool,
 }
 
@@ -63,24 +63,23 @@ pub(super) struct Pass<'a> {
     pub(super) floor: usize,
     pub(super) ceiling: usize,
     pub(super) members: Vec<Member<'a>>,
-    /// Whose tasks replace older ones that have died.
+    /// The deployment that replaces older tasks that die.
     pub(super) incumbent: Option<&'a Deployment>,
-    /// Tasks that were asked to stop and have not yet; not those on a host that is out of reach, which
-    /// may never tell.
+    /// Number of tasks that are still stopping. Excludes those on unreachable hosts, which may never report back.
     pub(super) leaving: usize,
     /// Whether each replica has a number and its own volumes.
     pub(super) is_numbered: bool,
-    /// Tasks that shall run and are no members: those of the service's other side.
+    /// Number of non-member tasks that are meant to run, namely those on the service's other side.
     others: usize,
     /// Whether a new task waits until the old one is gone: both would write to one volume or host path.
     alone: bool,
     /// Whether the deployment in progress has healthy tasks, none of which has completed its minimum ready time.
     pub(super) on_trial: bool,
-    /// Whether hosts still fetch the images that are to replace its healthy tasks.
+    /// Whether hosts are still prefetching images for the replacement tasks.
     pub(super) awaits_images: bool,
-    /// Until when the same state looks the same; `None` is for ever.
+    /// When this evaluation expires if the state does not change, or `None` if it never does.
     pub(super) until: Option<Timestamp>,
-    /// Where a daemon belongs; its tasks elsewhere are no members.
+    /// The instances that a daemon should run on. Its tasks elsewhere are not members.
     pub(super) reach: Option<Reach<'a>>,
 }
 
@@ -174,7 +173,7 @@ impl<'a> Pass<'a> {
         }
     }
 
-    /// Returns how long a pass that had nothing to do may rest.
+    /// Returns how long the service can be skipped after a pass that had nothing to do.
     pub(super) fn rest(&self) -> Rest {
         let waits_for_room = if self.is_numbered {
             super::replicas::missing(self).next().is_some()
@@ -187,9 +186,11 @@ impl<'a> Pass<'a> {
         self.until.map_or(Rest::UntilChange, Rest::Until)
     }
 
-    /// Returns whether the service lacks healthy tasks, has some on a silent host, and cannot replace them anywhere else.
+    /// Returns whether the service lacks healthy tasks, has tasks on a disconnected host, and cannot replace them
+    /// elsewhere.
     ///
-    /// Those tasks may be running well. Stopping them would gain nothing, and would kill them when their agent returns.
+    /// Those tasks may be running normally. Stopping them would gain nothing, and would kill them when their agent
+    /// reconnects.
     pub(super) fn is_stranded(&self) -> bool {
         let (state, service) = (self.state, self.service);
         let is_silent = |one: &Member<'_>| !one.healthy() && self.is_on_silent_host(one);
@@ -209,7 +210,7 @@ impl<'a> Pass<'a> {
         instance.is_some_and(|instance| !instance.agent_connected)
     }
 
-    /// Returns how many tasks may be started before there are too many.
+    /// Returns how many tasks can start without exceeding the ceiling.
     pub(super) fn room(&self) -> usize {
         let leaving = if self.alone { self.leaving } else { 0 };
         self.ceiling.saturating_sub(self.members.len() + leaving)
@@ -226,7 +227,7 @@ impl<'a> Pass<'a> {
             .count()
     }
 
-    /// Returns whether the floor is kept when `leaving` are stopped: those that are healthy count.
+    /// Returns whether stopping `leaving` respects the floor. Only healthy tasks count.
     pub(super) fn floor_kept_without(&self, leaving: &BTreeSet<&TaskId>) -> bool {
         let lost = self
             .members
@@ -236,12 +237,12 @@ impl<'a> Pass<'a> {
         lost == 0 || self.healthy() - lost >= self.floor
     }
 
-    /// Returns whether `more` tasks may be wanted besides those that are.
+    /// Returns whether `more` additional tasks fit under the ceiling.
     pub(super) fn ceiling_kept_with(&self, more: usize) -> bool {
         self.members.len() + more <= self.ceiling
     }
 
-    /// Returns whether the newest deployment was given up: it starts nothing more.
+    /// Returns whether the primary deployment has failed, and so starts no more tasks.
     pub(super) fn failed(&self) -> bool {
         self.service.primary().rollout_state == RolloutState::Failed
     }
@@ -257,7 +258,7 @@ impl<'a> Pass<'a> {
             })
     }
 
-    /// Returns how many tasks the primary deployment lacks, unless it waits before it tries again.
+    /// Returns how many tasks the primary deployment lacks, or 0 if it has failed, is held or is backing off.
     pub(super) fn missing(&self) -> usize {
         if self.failed() || self.is_held() || self.service.attempts().pause(self.now) {
             return 0;
@@ -265,7 +266,7 @@ impl<'a> Pass<'a> {
         self.desired.saturating_sub(self.staying())
     }
 
-    /// Returns ECS's reason for the stop of a task that has done nothing wrong.
+    /// Returns ECS's stopped reason for a task that is stopped by scaling or a rollout.
     pub(super) fn scaling_reason(&self) -> String {
         let deployment = self.service.primary().id;
         format!("{SCALING_ACTIVITY}{deployment})")
@@ -276,7 +277,7 @@ impl<'a> Pass<'a> {
         at_home.filter(|one| one.healthy()).count()
     }
 
-    /// Returns whether the service is as it shall be, with nothing on its way.
+    /// Returns whether the service is in its desired state, with no tasks starting or stopping.
     pub(super) fn settled(&self) -> bool {
         let all_home = self
             .members
@@ -301,7 +302,7 @@ impl<'a> Pass<'a> {
             })
     }
 
-    /// Says so when the deployment's limits let it neither start nor stop anything.
+    /// Returns a problem message if the deployment's limits prevent both starting and stopping tasks.
     pub(super) fn stuck(&self) -> Option<String> {
         let wanted = self.desired > self.staying()
             && self.desired > 0

@@ -1,4 +1,4 @@
-//! Which hosts fetch which images ahead of a deployment.
+//! Selects the hosts and images to prefetch for a deployment.
 
 use std::collections::BTreeSet;
 
@@ -6,14 +6,14 @@ use crate::scheduler::{Demand, Scratch};
 use crate::state::service::{Deployment, DeploymentChange, PrefetchChange, Service};
 use crate::{ClusterState, Command, Timestamp};
 
-/// An agent with this attribute fetches ahead.
+/// Agents with this attribute support prefetching.
 const CAPABILITY: &str = "roadstead.capability.prefetch";
 
-/// Returns the command that begins the prefetch of a new deployment: on the hosts of the old tasks, and on those that the new ones
-/// would get now. It comes before the deployment's first pass.
+/// Returns the command that starts a new deployment's prefetch, on the old tasks' hosts and the hosts that the new
+/// tasks would get now. It precedes the deployment's first pass.
 #[must_use]
 pub fn begin(state: &ClusterState, service: &Service, now: Timestamp) -> Option<Command> {
-    // A rollback is urgent. Side by side, the old tasks stay until all new ones run anyway.
+    // Skip rollbacks, which are urgent, and side-by-side deployments, which keep the old tasks until all new ones run.
     let deployment = service
         .deployment_under_way()
         .filter(|one| one.prefetch.is_none() && !one.rolls_back && !one.progress.side_by_side)?;
@@ -60,7 +60,8 @@ pub fn begin(state: &ClusterState, service: &Service, now: Timestamp) -> Option<
     })
 }
 
-/// Returns the images that are fetched ahead. Credentials of a container go only to the host of its task, so its image is left out.
+/// Returns the images to prefetch. Excludes those with repository credentials, which are only sent to a task's own
+/// host.
 #[must_use]
 pub fn images(state: &ClusterState, deployment: &Deployment) -> BTreeSet<String> {
     let containers = state

@@ -1,7 +1,7 @@
-//! Moves the tasks of a steady service until they are spread as its strategies say, as after a host has joined.
+//! Rebalances a steady service's tasks to match its spread strategies, for example after a host joins.
 //!
-//! A move starts a task that names the one it replaces. The old one stops when the new one is healthy, and stays if the new
-//! one fails. So a move needs room under the ceiling, and never touches the floor.
+//! A move starts a new task that refers to the one it replaces. The old task stops once the new one is healthy, and
+//! keeps running if the new one fails. A move therefore needs room under the ceiling, and never affects the floor.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -15,18 +15,18 @@ use crate::scheduler::{Demand, Scratch, SpreadField, Strategy};
 use crate::state::service::RolloutState;
 use crate::state::task_definition::TaskDefinition;
 
-/// An instance gets moved tasks once its agent has been connected for so long: one that comes and goes gets none.
+/// How long an agent must be connected before tasks move to its instance. This excludes flapping instances.
 const SETTLING: Duration = Duration::from_secs(10);
-/// Nothing moves for so long after a task has failed: the instance that looks empty may be the one where tasks fail.
+/// How long rebalancing pauses after a task failure. An instance may be empty precisely because tasks fail there.
 const AFTER_FAILURE: Duration = Duration::from_secs(5 * 60);
 /// A quarter of a service's tasks moves at once, but no more than this.
 const MOST_AT_ONCE: usize = 20;
 
-/// Decides for each move that is under way which of its two tasks has to go.
+/// For each move in progress, decides which of its two tasks to stop.
 pub(super) fn mark_moves(members: &mut [Member<'_>]) {
     for new in 0..members.len() {
         let replaced = members[new].task.settings.replaces.as_ref();
-        // Members are in the order of their ids.
+        // Members are sorted by ID.
         let old = replaced.and_then(|id| members.binary_search_by(|one| one.task.id.cmp(id)).ok());
         let Some(old) = old.filter(|old| members[new].at_home && members[*old].at_home) else {
             continue;
@@ -39,7 +39,7 @@ pub(super) fn mark_moves(members: &mut [Member<'_>]) {
     }
 }
 
-/// Returns the moves to begin for a service that has nothing else to do, and would have this `rest` without them.
+/// Starts moves for a service that has no other work. `rest` applies if there are none.
 pub(super) fn advance(
     scratch: &mut Scratch<'_>,
     pass: &Pass<'_>,
@@ -89,7 +89,7 @@ pub(super) fn advance(
     let most = pass.room().min(pass.desired.div_ceil(4)).min(MOST_AT_ONCE);
     let tasks: Vec<_> = std::iter::from_fn(next).take(most).collect();
     if tasks.is_empty() {
-        // Each at its own moment, or all services would wake in the pass in which an instance has settled.
+        // Wake at the service's own sweep offset, so that services do not all wake at once when an instance settles.
         let first = settling.into_iter().min();
         return idle(first.map(|at| next_sweep(&service.id, at)));
     }
@@ -108,8 +108,8 @@ pub(super) fn advance(
     }
 }
 
-/// Returns the definition of a service whose tasks may move, if a move might help. This looks at its own tasks alone, so that
-/// most services never need a look at every instance.
+/// Returns the service's task definition if moving tasks is allowed and might help. Examines only the service's own
+/// tasks, so most services avoid a scan of all instances.
 fn uneven<'a>(scratch: &mut Scratch<'_>, pass: &Pass<'a>) -> Option<&'a TaskDefinition> {
     let (spec, primary) = (&pass.service.spec, pass.service.primary());
     let may_move = spec.settings.availability_zone_rebalancing == Some(true)

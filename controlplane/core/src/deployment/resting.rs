@@ -1,7 +1,7 @@
-//! Which services need no look: nothing has happened to them since the last one, and they wait for nothing.
+//! Tracks resting services, which passes can skip because they have not changed and are not waiting for anything.
 //!
-//! A sweep looks at each service every ten seconds all the same. It finds room that has appeared for rebalancing, and whatever a
-//! mistake here would overlook. Each service has its own moment in those seconds, so that no pass looks at all of them.
+//! A sweep still visits each service every ten seconds. It finds new capacity for rebalancing, and guards against
+//! missed wake-ups. Each service has its own offset in the sweep, so no single pass visits them all.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher};
@@ -17,7 +17,7 @@ use crate::{ClusterState, Timestamp};
 
 const SWEEP_MILLISECONDS: i64 = 10_000;
 
-/// The services that rest, from pass to pass.
+/// The set of resting services, kept between passes.
 #[derive(Debug, Default)]
 pub struct Resting {
     seen: ClusterState,
@@ -27,14 +27,14 @@ pub struct Resting {
 
 #[derive(Debug)]
 struct Sleeper {
-    /// `None` is until something happens.
+    /// When to wake the service. `None` waits for a change.
     until: Option<Timestamp>,
-    /// Its millisecond in each sweep.
+    /// The service's offset in each sweep, in milliseconds.
     moment: i64,
 }
 
 impl Rest {
-    /// Returns a rest that ends no later than this.
+    /// Caps the rest at `end`.
     #[must_use]
     pub(super) fn at_most_until(self, end: Option<Timestamp>) -> Self {
         match (self, end) {
@@ -46,7 +46,7 @@ impl Rest {
 }
 
 impl Resting {
-    /// Begins a pass: wakes those whose time has come, and those that something has happened to.
+    /// Starts a pass by waking services that have changed or reached their wake-up time.
     pub fn wake(&mut self, state: &ClusterState, now: Timestamp) {
         for service in &changed_services(&self.seen, state) {
             self.services.remove(service);
@@ -56,19 +56,18 @@ impl Resting {
         self.seen = state.clone();
     }
 
-    /// Wakes those whose moment in the sweep has come since the last call.
+    /// Wakes services whose sweep offset has passed since the last call.
     pub fn sweep(&mut self, now: Timestamp) {
         let since = std::mem::replace(&mut self.swept, now);
         let ahead = |one: &Sleeper| (one.moment - since.0).rem_euclid(SWEEP_MILLISECONDS);
         self.services.retain(|_, one| ahead(one) >= now.0 - since.0);
     }
 
-    /// Wakes all.
     pub fn wake_all(&mut self) {
         self.services.clear();
     }
 
-    /// Returns the services that need a look, daemons first: they get the room on an instance before others do.
+    /// Returns the services to reconcile. Daemons come first, so that they have first claim on capacity.
     #[must_use]
     pub fn awake<'a>(&self, state: &'a ClusterState) -> Vec<&'a Arc<Service>> {
         // Both maps have the same order.
@@ -82,18 +81,18 @@ impl Resting {
         awake
     }
 
-    /// Returns when the first rest ends by itself.
+    /// Returns the earliest wake-up time.
     pub(crate) fn next_end(&self) -> Option<Timestamp> {
         self.services.values().filter_map(|one| one.until).min()
     }
 
-    /// Says whether a service needs no look in this pass.
+    /// Returns whether this pass can skip the service.
     #[must_use]
     pub fn contains(&self, service: &ServiceId) -> bool {
         self.services.contains_key(service)
     }
 
-    /// Notes what a look at a service has found.
+    /// Records how long a reconciled service can be skipped.
     pub fn note(&mut self, service: &ServiceId, rest: Rest) {
         let until = match rest {
             Rest::No => return,
@@ -111,12 +110,12 @@ fn moment(service: &ServiceId) -> i64 {
     hash.cast_signed().rem_euclid(SWEEP_MILLISECONDS)
 }
 
-/// Returns the first time from `earliest` on at which the sweep comes to a service.
+/// Returns a service's first sweep time at or after `earliest`.
 pub(super) fn next_sweep(service: &ServiceId, earliest: Timestamp) -> Timestamp {
     Timestamp(earliest.0 + (moment(service) - earliest.0).rem_euclid(SWEEP_MILLISECONDS))
 }
 
-/// Returns the services that a pass may now decide differently for. What the two snapshots share is not looked at.
+/// Returns the services affected by the differences between two snapshots, skipping shared structure.
 fn changed_services(before: &ClusterState, after: &ClusterState) -> BTreeSet<ServiceId> {
     let mut services = BTreeSet::new();
     let mut clusters = BTreeSet::new();
@@ -159,7 +158,7 @@ fn changed_services(before: &ClusterState, after: &ClusterState) -> BTreeSet<Ser
     services
 }
 
-/// Returns whether an instance is the same to the services that wait for no room.
+/// Returns whether an instance is unchanged for services that are not waiting for capacity.
 fn is_same_host(old: &ContainerInstance, new: &ContainerInstance) -> bool {
     old.status == new.status
         && old.cluster == new.cluster

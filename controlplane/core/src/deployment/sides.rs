@@ -1,7 +1,7 @@
-//! The two sides of a service during a blue/green, canary or linear deployment: the new tasks, and the old ones.
+//! The two sides of a service during a blue/green, canary or linear deployment: the new tasks and the old tasks.
 //!
-//! Each side is kept at the desired count by a pass of its own, with its own floor and ceiling. So both are scaled, drained and
-//! healed as any service is. A task on neither side gets no requests, and is stopped.
+//! A separate pass keeps each side at the desired count, with its own floor and ceiling, so both are scaled, drained
+//! and healed like any service. A task on neither side gets no requests and is stopped.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -39,10 +39,10 @@ pub(super) fn is_member(service: &Service, task: &Task) -> bool {
     }
 }
 
-/// Returns the tasks on neither side: the old ones after the last step, and those of a deployment that was given up.
+/// Returns the tasks on neither side: old tasks after the last step, and tasks of an aborted deployment.
 pub(super) fn abandoned(state: &ClusterState, service: &Service, now: Timestamp) -> Vec<TaskId> {
     let is_needed = |task: &Task| {
-        // A protected one may stay, unless it would share a target group with the new tasks.
+        // A protected task may stay, unless it would share a target group with the new tasks.
         let is_protected =
             task.protection(now).is_some() && task.is_alternate() != service.primary().alternate;
         service.status == ServiceStatus::Active

@@ -1,11 +1,11 @@
-//! When a deployment takes its next step: when the current one is over, nobody has paused it, and its tasks are healthy.
+//! Advances a deployment to its next step once the current step is over, it is not paused, and its tasks are healthy.
 
 use super::pass::Pass;
 use super::{Outside, sides};
 use crate::state::service::{DeploymentChange, Failure, HookStatus, Progress, Service, Stage};
 use crate::{ClusterState, Command, Timestamp};
 
-/// Returns what the passing of time, or the end of a hook, means for the deployment that is under way.
+/// Returns the command, if any, that an expired deadline or finished hook triggers for the deployment in progress.
 pub(super) fn next(
     state: &ClusterState,
     service: &Service,
@@ -41,7 +41,7 @@ pub(super) fn next(
     })
 }
 
-/// Returns whether nothing but time keeps the primary deployment from its next step.
+/// Returns whether the primary deployment is ready for its next step, ignoring the current step's deadline.
 pub(crate) fn may_go_on(state: &ClusterState, service: &Service, now: Timestamp) -> bool {
     let progress = &service.primary().progress;
     if progress.activity().is_none()

@@ -1,7 +1,7 @@
-//! Shares the passes among the services that need a look, when these have too many tasks for one pass.
+//! Schedules services fairly across passes when they have too many tasks for a single pass.
 //!
-//! A look costs as much as its service has tasks. So a service waits for its next one in proportion to its size: a small service
-//! is not held up by large ones, and a large one has its turn all the same. Daemons never wait, because they get room first.
+//! Reconciling a service costs time proportional to its task count, so its wait is proportional too. Large services
+//! then neither delay small ones nor starve. Daemons never wait, because they have first claim on capacity.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -10,12 +10,12 @@ use crate::ClusterState;
 use crate::id::ServiceId;
 use crate::state::service::Service;
 
-/// A pass takes no further service when it has so many tasks. That bounds its time, and what it proposes.
+/// A pass accepts no more services once it has this many tasks. This bounds its duration and the commands it proposes.
 const TASKS_OF_A_PASS: u64 = 10_000;
-/// For each task of a service, so many others are looked at before it is due again.
+/// A service is due again after this many other tasks have been visited for each of its own.
 const OTHERS_PER_TASK: u64 = 200;
 
-/// Who has had a turn, from pass to pass. Its clock is the number of tasks that were looked at.
+/// Fair scheduling state, kept between passes. Its virtual clock is the number of tasks visited.
 #[derive(Debug, Default)]
 pub struct Turns {
     looked_at: u64,
@@ -23,7 +23,7 @@ pub struct Turns {
 }
 
 impl Turns {
-    /// Returns those of `awake` that this pass looks at. The others stay awake for the next one.
+    /// Selects the services in `awake` to reconcile in this pass. The rest stay awake for the next.
     pub fn choose<'a>(
         &mut self,
         state: &ClusterState,

@@ -1,4 +1,4 @@
-//! The ACME account and certificate orders: when a certificate is renewed, and which challenge proves its names.
+//! The ACME account and certificate orders: renewal times and challenge selection.
 
 use std::time::Duration;
 
@@ -10,13 +10,14 @@ use crate::state::sealed::Sealed;
 use crate::{ClusterState, Rejection, Timestamp};
 
 const MONTH: Duration = Duration::from_secs(30 * 24 * 3600);
-/// Seconds after failures in a row; the last one repeats. Let's Encrypt allows five failures of a name in an hour.
+/// Retry delays in seconds after consecutive failures. The last one repeats. Let's Encrypt allows five failures per
+/// name per hour.
 const PAUSES: [u64; 4] = [1, 60, 600, 3600];
 const LONGEST_FAILURE: usize = 500;
-/// ACM's name for the keys of all requested certificates.
+/// ACM's name for the key algorithm of all requested certificates.
 pub const KEY_ALGORITHM: &str = "EC_prime256v1";
 
-/// The one account with an authority.
+/// The control plane's single ACME account.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct Account {
     pub directory: String,
@@ -30,7 +31,7 @@ impl Document for Account {
 }
 
 impl Account {
-    /// Names the document, and the key when it is sealed.
+    /// The name of the document, also used when sealing the key.
     pub const NAME: &str = "acme-account";
 
     pub fn of(state: &ClusterState) -> Result<Self, Rejection> {
@@ -42,18 +43,18 @@ impl Account {
     }
 }
 
-/// The standing order of a requested certificate, under that certificate's id.
+/// The recurring order for a requested certificate, stored under the certificate's ID.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct Order {
     pub certificate: CertificateId,
     pub domains: Vec<String>,
-    /// Until then the certificate is a self-signed one.
+    /// Whether a certificate has been issued. A self-signed one is used until then.
     pub issued: bool,
     pub due: Timestamp,
-    /// In a row.
+    /// Number of consecutive failures.
     pub failures: u32,
     pub failure: Option<String>,
-    /// What load balancers answer while an attempt is under way.
+    /// The challenges that load balancers serve during an attempt.
     pub challenges: Vec<Challenge>,
     /// Present if the certificate was requested with DNS validation, or has a wildcard.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -99,7 +100,7 @@ pub struct Challenge {
     pub key_authorization: String,
 }
 
-/// How a name is proven.
+/// An ACME challenge type.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Method {
     Http,
@@ -164,8 +165,8 @@ impl Order {
         self.domains.iter().any(|domain| domain.starts_with("*."))
     }
 
-    /// Chooses among the methods that these listeners can answer, and another one after a failure. A listener on the port that
-    /// authorities ask comes first; a router may lead that port to any other.
+    /// Chooses a challenge type that these listeners can serve, rotating after each failure. Prefers listeners on the
+    /// standard ports, but allows others because a router may forward to them.
     pub fn method(&self, listeners: &[(&str, u16)]) -> Option<Method> {
         let mut methods = vec![
             (Method::Http, ("HTTP", 80)),
@@ -183,7 +184,8 @@ impl Order {
         Some(methods[turn].0)
     }
 
-    /// The next certificate is due a month early, or after two thirds of a life that is shorter than three months.
+    /// Records a success. Renewal is due a month before expiry, or after two thirds of a lifetime shorter than three
+    /// months.
     pub fn succeeded(self, not_after: Timestamp, now: Timestamp) -> Self {
         let life = not_after.since(now);
         let due = now.after(life - MONTH.min(life / 3));

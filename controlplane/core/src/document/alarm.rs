@@ -38,7 +38,7 @@ pub struct MetricStat {
     pub unit: Option<String>,
 }
 
-/// One of the metrics of which an alarm makes what it watches.
+/// A metric or expression in a metric math alarm.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 #[serde(rename_all = "PascalCase", default)]
 pub struct MetricDataQuery {
@@ -57,7 +57,7 @@ pub struct MetricDataQuery {
     pub account_id: Option<String>,
 }
 
-/// What an alarm watches and what it does. Members that are absent have no element in an answer.
+/// An alarm's condition and actions. Unset fields are omitted from responses.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 #[serde(rename_all = "PascalCase", default)]
 pub struct PutMetricAlarmRequest {
@@ -103,7 +103,7 @@ pub struct PutMetricAlarmRequest {
     pub tags: Vec<Tag>,
 }
 
-/// An alarm as it is kept.
+/// A stored alarm.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct Alarm {
     pub said: PutMetricAlarmRequest,
@@ -115,7 +115,7 @@ impl Document for Alarm {
     const KIND: DocumentKind = DocumentKind::MetricAlarm;
 }
 
-/// Returns the alarms of users, and those of target tracking policies.
+/// Returns user-defined alarms and those of target tracking policies.
 pub fn all(state: &ClusterState) -> Result<Vec<Alarm>, Rejection> {
     let mut alarms = super::readable::<Alarm>(state);
     alarms.extend(tracking_alarms(state)?.into_iter().map(Alarm::from));

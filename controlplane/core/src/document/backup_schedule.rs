@@ -21,9 +21,9 @@ pub struct Schedule {
     #[serde(default)]
     pub volumes: bool,
     pub key: ScheduleKey,
-    /// When the newest backup was begun, and where it is.
+    /// Start time and location of the latest backup.
     pub last: Option<(Timestamp, String)>,
-    /// When a try after it has failed, and why; or what it lacks.
+    /// Time and reason of a later failed attempt, or a description of the latest backup's missing parts.
     pub failure: Option<(Timestamp, String)>,
 }
 
@@ -49,7 +49,7 @@ impl Document for Schedule {
 
 impl Schedule {
     pub fn is_due(&self, now: Timestamp) -> bool {
-        // A time in the future is of a clock that was wrong, and must not hold backups up.
+        // A future timestamp comes from an incorrect clock, and must not delay backups.
         let is_over = |since: &Option<(Timestamp, String)>, pause: Duration| {
             since
                 .as_ref()

@@ -106,7 +106,7 @@ impl AutoScalingGroupProvider {
     }
 }
 
-/// A provider as it is kept.
+/// A stored capacity provider.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct CapacityProvider {
     pub name: String,

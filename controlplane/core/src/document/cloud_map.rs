@@ -11,7 +11,7 @@ pub struct Resource {
     pub id: String,
     pub name: String,
     pub description: Option<String>,
-    /// A request that is sent again finds by this what it has made.
+    /// Idempotency token that lets a retried request find the resource it created.
     pub creator_request_id: Option<String>,
     pub created_at: Timestamp,
     pub tags: Vec<(String, String)>,
@@ -75,7 +75,7 @@ pub struct HealthCheckCustomConfig {
     pub failure_threshold: Option<i32>,
 }
 
-/// How resolvers answer for a service.
+/// A service's DNS name and record types.
 #[derive(Debug)]
 pub struct DnsName {
     pub name: String,
@@ -91,7 +91,7 @@ pub fn find(state: &ClusterState, named: &str) -> Result<Option<Resource>, Rejec
     super::find(state, id_of(named))
 }
 
-/// Returns the name and the kinds of records of the service with this ARN; `None` when there is no such service.
+/// Returns the DNS name and record types of the service with this ARN, or `None` if it does not exist.
 pub fn dns_name(state: &ClusterState, arn: &str) -> Result<Option<DnsName>, Rejection> {
     let Some(Resource {
         name,
@@ -116,7 +116,7 @@ pub fn dns_name(state: &ClusterState, arn: &str) -> Result<Option<DnsName>, Reje
     }))
 }
 
-/// Returns the namespace that a request of ECS means by its name or its ARN.
+/// Looks up a namespace by the name or ARN in an ECS request.
 pub fn namespace_named(state: &ClusterState, text: &str) -> Result<Option<Resource>, Rejection> {
     let mut all = super::readable::<Resource>(state).into_iter();
     Ok(all.find(|one| {
@@ -124,7 +124,7 @@ pub fn namespace_named(state: &ClusterState, text: &str) -> Result<Option<Resour
     }))
 }
 
-/// Returns the names of the namespaces of DNS.
+/// Returns the names of all DNS namespaces.
 pub fn zones(state: &ClusterState) -> Result<Vec<String>, Rejection> {
     let all = super::readable::<Resource>(state).into_iter();
     Ok(all

@@ -7,7 +7,7 @@ use crate::Timestamp;
 use crate::id::AccessKeyId;
 use crate::principal::Principal;
 
-/// A session, or the link to one.
+/// A session, or a login link that starts one.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct ConsoleSession {
     pub id: String,
@@ -16,11 +16,11 @@ pub struct ConsoleSession {
     pub has_begun: bool,
     pub until: Timestamp,
     pub principal: Principal,
-    /// Who it is in logs.
+    /// The caller's name in logs.
     pub name: String,
-    /// Tells its user from a later one of the same name.
+    /// Distinguishes the user from a later user with the same name.
     pub user_id: Option<String>,
-    /// The session ends with the key that began it.
+    /// The access key that started the session. The session is valid only as long as the key is.
     pub access_key: Option<AccessKeyId>,
 }
 

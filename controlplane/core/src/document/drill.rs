@@ -12,7 +12,7 @@ pub struct Receipt {
     pub seconds: Option<f64>,
     pub requests: Option<u64>,
     pub failed_requests: Option<u64>,
-    /// Absent when it was survived.
+    /// `None` if the cluster survived the fault.
     pub trouble: Option<String>,
 }
 

@@ -1,4 +1,4 @@
-//! Records that an EC2 instance has joined with its identity document, so that nobody can use the document again.
+//! Records that an EC2 instance has joined with its identity document, to prevent replay.
 
 use std::time::Duration;
 

@@ -5,11 +5,11 @@ use serde::{Deserialize, Serialize};
 use super::{Document, DocumentKind};
 use crate::Timestamp;
 
-/// An issuer as it is kept, by its URL without `https://`.
+/// A stored issuer, keyed by its URL without `https://`.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct Provider {
     pub url: String,
-    /// For whom its tokens must be.
+    /// Accepted token audiences (client IDs).
     pub clients: Vec<String>,
     pub thumbprints: Vec<String>,
     pub created_at: Timestamp,

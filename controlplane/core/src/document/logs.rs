@@ -1,4 +1,4 @@
-//! What happens to logs besides being stored: metric filters, archiving and forwarding.
+//! Log processing settings: metric filters, archiving and forwarding.
 
 use std::collections::BTreeMap;
 use std::time::Duration;

@@ -5,7 +5,7 @@ use serde::{Deserialize, Serialize};
 use super::{Document, DocumentKind};
 use crate::{ClusterState, Timestamp};
 
-/// A policy as it is kept. Only its newest version is.
+/// A stored policy. Only the latest version is kept.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct ManagedPolicy {
     pub name: String,
@@ -23,7 +23,7 @@ impl Document for ManagedPolicy {
     const KIND: DocumentKind = DocumentKind::ManagedPolicy;
 }
 
-/// Names are unique whatever their path.
+/// Returns the policy name in an ARN. Names are unique across paths.
 pub fn short(arn: &str) -> &str {
     arn.rsplit('/').next().unwrap_or_default()
 }

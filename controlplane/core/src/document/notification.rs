@@ -111,7 +111,7 @@ pub struct Alert {
     pub host: Option<HostImpact>,
 }
 
-/// What a host's problem explains.
+/// The effects attributed to a host's problem.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct HostImpact {

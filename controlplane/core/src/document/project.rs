@@ -1,4 +1,4 @@
-//! The record of a project: what `ctl up` created, and what its next run must remember.
+//! A project's record: the resources that `ctl up` created, and state for its next run.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;

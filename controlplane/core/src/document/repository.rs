@@ -14,10 +14,10 @@ const MUTABILITIES: [&str; 4] = [
     "IMMUTABLE_WITH_EXCLUSION",
 ];
 
-/// ECR's.
+/// ECR's limit.
 const MOST_EXCLUSIONS: usize = 5;
 
-/// A repository as it is kept.
+/// A stored repository.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 pub struct Repository {
     pub name: String,
@@ -29,7 +29,7 @@ pub struct Repository {
     pub lifecycle_policy: Option<String>,
     pub policy: Option<String>,
     pub tags: Vec<(String, String)>,
-    /// Public keys in PEM. Only an image that one of them has signed starts.
+    /// PEM public keys. An image can only start if one of them has signed it.
     pub signing_keys: Option<String>,
 }
 
@@ -56,7 +56,7 @@ impl Default for Encryption {
     }
 }
 
-/// Tags for which the opposite of the repository's mutability holds.
+/// Matches tags that are exceptions to the repository's mutability setting.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub struct Exclusion {
@@ -110,7 +110,7 @@ impl Repository {
         Ok(())
     }
 
-    /// Returns whether a push may take a tag from another image.
+    /// Returns whether a push may overwrite this tag.
     pub fn may_move(&self, tag: &str) -> bool {
         let is_excluded = self.mutability.ends_with("_WITH_EXCLUSION")
             && self

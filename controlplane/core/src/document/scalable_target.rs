@@ -17,7 +17,7 @@ pub struct SuspendedState {
     pub scheduled_scaling_suspended: bool,
 }
 
-/// A service that may scale, as it is kept.
+/// A stored scalable target.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct ScalableTarget {
     /// `service/CLUSTER/SERVICE`
@@ -28,7 +28,7 @@ pub struct ScalableTarget {
     pub suspended: SuspendedState,
     pub created_at: Timestamp,
     pub tags: Vec<(String, String)>,
-    /// Its scheduled actions are done up to then.
+    /// Scheduled actions have been processed up to this time.
     #[serde(default)]
     pub scheduled_until: Timestamp,
 }

@@ -1,4 +1,4 @@
-//! Scaling policies, as clients write them. `rule` turns one into the rule that scales.
+//! Scaling policies, as clients write them. `rule` converts one into the form used for evaluation.
 
 mod rule;
 
@@ -68,7 +68,7 @@ members! {
     }
 }
 
-/// A policy as it is kept.
+/// A stored scaling policy.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct ScalingPolicy {
     pub name: String,
@@ -83,7 +83,7 @@ impl Document for ScalingPolicy {
     const KIND: DocumentKind = DocumentKind::ScalingPolicy;
 }
 
-/// A policy belongs to its target; no resource has a space.
+/// Returns a policy's storage key, scoped to its target. Resource IDs never contain spaces.
 pub fn key(resource: &str, name: &str) -> String {
     format!("{resource} {name}")
 }

@@ -18,7 +18,7 @@ pub struct ScalableTargetAction {
     pub max_capacity: Option<i32>,
 }
 
-/// An action as it is kept.
+/// A stored scheduled action.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct ScheduledAction {
     pub name: String,

@@ -64,7 +64,7 @@ pub fn find(state: &ClusterState, id: &str) -> Result<Option<SecurityGroup>, cra
 
 pub const ALL_PROTOCOLS: &str = "-1";
 
-/// Who is at the other end.
+/// A rule's source or destination.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Peer {
     Ipv4(String),
@@ -73,7 +73,7 @@ pub enum Peer {
     PrefixList(String),
 }
 
-/// Lets one peer use some ports.
+/// Allows traffic to or from one peer on a port range.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct Rule {
     pub id: String,
@@ -101,12 +101,12 @@ impl Rule {
         }
     }
 
-    /// Every new group has it.
+    /// Returns the allow-all egress rule that every new group has.
     pub fn everywhere(id: String) -> Self {
         Self::of_all_protocols(id, true, Peer::Ipv4("0.0.0.0/0".to_owned()))
     }
 
-    /// Those of the group that is there before anybody makes any. Nobody keeps them, so that their ids are made from its own.
+    /// Returns a default group's rules. They are not stored, so their IDs are derived from the group's.
     pub fn of_default_group(group: &str) -> Vec<Self> {
         let id = |direction| format!("sgr-0{}", name_id(&format!("{group} {direction}")));
         vec![
@@ -115,7 +115,7 @@ impl Rule {
         ]
     }
 
-    /// Takes over what another rule allows, and its description; the direction stays.
+    /// Copies another rule's permissions and description, keeping this rule's ID, tags and direction.
     pub fn become_like(&mut self, other: &Self) {
         *self = Self {
             id: self.id.clone(),

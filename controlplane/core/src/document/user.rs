@@ -9,7 +9,7 @@ use super::{Document, DocumentKind};
 use crate::id::ClusterName;
 use crate::{ClusterState, Timestamp};
 
-/// A user as it is kept.
+/// A stored user.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct User {
     pub name: String,
@@ -19,7 +19,7 @@ pub struct User {
     pub tags: Vec<(String, String)>,
     pub inline_policies: BTreeMap<String, String>,
     pub attached_policies: BTreeSet<String>,
-    /// The roles that `ctl operator` has given.
+    /// Roles granted with `ctl operator`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub grants: Vec<Grant>,
     /// The ARN of the managed policy that limits all its permissions.
@@ -34,24 +34,24 @@ impl Document for User {
     const KIND: DocumentKind = DocumentKind::User;
 }
 
-/// Returns whether somebody has created the user.
+/// Returns whether the user has been created.
 pub fn exists(state: &ClusterState, name: &str) -> bool {
     super::is_there::<User>(state, name)
 }
 
-/// Returns what tells a user from an earlier one of the same name.
+/// Returns the ID that distinguishes a user from an earlier one with the same name.
 pub fn unique_id(state: &ClusterState, name: &str) -> Option<String> {
     Some(super::find::<User>(state, name).ok()??.id)
 }
 
-/// Returns the ARN of a user, with its path if somebody has created it.
+/// Returns a user's ARN, including its path if the user exists.
 pub fn arn(state: &ClusterState, name: &str) -> String {
     let user = super::find::<User>(state, name).ok().flatten();
     let path = user.map_or_else(|| "/".to_owned(), |user| user.path);
     format!("arn:aws:iam::{}:user{path}{name}", state.identity.account)
 }
 
-/// Each may do all that the one before may.
+/// Each role includes the permissions of the previous one.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum OperatorRole {
     Viewer,

@@ -1,4 +1,5 @@
-//! What a target receives of an event: all of it, `Input`, `InputPath`, or the result of an `InputTransformer`.
+//! Builds a target's input from an event: the whole event, `Input`, `InputPath`, or the result of an
+//! `InputTransformer`.
 
 use serde_json::Value;
 

@@ -1,4 +1,4 @@
-//! Which tasks a pass stops: unhealthy and lost ones, those without a place in the newest deployment, and those too many.
+//! Selects the tasks that a pass stops: unhealthy, lost, outdated and surplus ones.
 
 use std::collections::BTreeMap;
 
@@ -9,24 +9,23 @@ use crate::scheduler::surplus;
 use crate::state::task::Task;
 
 impl<'a> Pass<'a> {
-    /// Returns the tasks to stop now, by the reason that they are given.
+    /// Returns the tasks to stop now, grouped by stop reason.
     pub(in crate::deployment) fn may_stop(&self, unplaced: usize) -> BTreeMap<String, Vec<TaskId>> {
         let mut stop: BTreeMap<String, Vec<TaskId>> = BTreeMap::new();
         let mut add =
             |reason: String, task: &Task| stop.entry(reason).or_default().push(task.id.clone());
         let scaling = self.scaling_reason();
 
-        // Where something is about to leave, there will be room.
+        // Tasks that are already stopping will free capacity.
         let unplaced = if self.leaving > 0 { 0 } else { unplaced };
-        // What is not healthy holds up no floor. Of the primary deployment's own, only as many go
-        // as are replaced already or can only be replaced in their own place: they may be all that
-        // still answers.
+        // Only healthy tasks count towards the floor. Even so, the primary deployment's unhealthy tasks may be the only
+        // ones still serving. Stop them only once they are replaced, or if the replacement needs their slot.
         let healthy = self.healthy();
         let mut replaced = self.replaced_unhealthy().max(unplaced);
         let mut given_up = self.may_give_up();
         let awaited = self.awaited_older();
         let mut unhealthy_older = match healthy {
-            // They may be all that still answers: only what stands in another's way goes, one after the other.
+            // They may be the only tasks still serving, so stop them one at a time, and only to make room.
             0 if self.floor > 0 => {
                 let full = self.members.len() >= self.ceiling;
                 let awaits = self.awaits_newest() || !awaited.is_empty();
@@ -34,7 +33,7 @@ impl<'a> Pass<'a> {
                 let has_to_leave = self.members.iter().any(|one| one.drains && unhealthy(one));
                 let makes_room = full && !awaits && (replaced == 0 || has_to_leave);
                 if makes_room {
-                    // It goes in the place of one that is at home.
+                    // This stop takes the place of one `at_home` task's stop.
                     replaced = replaced.saturating_sub(1);
                 }
                 unplaced.max(usize::from(makes_room))
@@ -47,7 +46,7 @@ impl<'a> Pass<'a> {
                 Fitness::Healthy => {}
                 _ if stranded && self.is_on_silent_host(member) => {}
                 Fitness::Pending if member.at_home || member.protected => {}
-                // It runs but is not checked yet: it may be what serves now.
+                // Running but not yet checked, so it may be serving traffic.
                 Fitness::Pending if member.runs() && healthy < self.floor => {}
                 Fitness::Pending if awaited.contains(&member.task.id) => {}
                 Fitness::Pending => add(scaling.clone(), member.task),
@@ -68,15 +67,16 @@ impl<'a> Pass<'a> {
                 Fitness::Lost(_) => {}
             }
         }
-        // The healthy ones that have no place here, down to the floor: first those that have to leave their instance,
-        // then the oldest.
+        // Stop healthy tasks that need replacing, down to the floor: those on draining instances first, then the
+        // oldest.
         let full = self.members.len() >= self.ceiling;
         let held = self.is_held();
         // A new task that has only just become healthy may still crash, so it replaces no old one yet.
         let unproven = |one: &&Member<'_>| self.on_trial && one.newest && one.healthy();
         let proven = healthy - self.members.iter().filter(unproven).count();
         let spare = |member: &Member<'_>| {
-            // Beside a deployment that failed or is held they are what serves, and one goes only to be replaced in its own place.
+            // While the deployment is failed or held, old tasks carry the traffic. Stop one early only to free the slot
+            // for its replacement.
             let goes_first = member.drains && (full || self.incumbent.is_none());
             let needed = if (self.failed() || held) && !goes_first {
                 self.desired
@@ -104,8 +104,10 @@ impl<'a> Pass<'a> {
         stop
     }
 
-    /// How many lost tasks may be told to stop. They may run on, and to stop them makes no room where it can be seen: so
-    /// only when as many as shall run are healthy without them, or when the ceiling lets no other be started first.
+    /// Returns how many lost tasks may be stopped.
+    ///
+    /// They may still be running, and stopping them frees no usable capacity. So they stop only once the desired count
+    /// is healthy without them, or if the ceiling blocks their replacements.
     fn may_give_up(&self) -> usize {
         let lost = self.members.iter().filter(|one| one.is_lost()).count();
         let healthy_home = self.healthy_home();
@@ -123,8 +125,8 @@ impl<'a> Pass<'a> {
         newest.any(|one| one.fitness == Fitness::Pending)
     }
 
-    /// How many unhealthy tasks of the primary deployment may go: those whose replacement is
-    /// healthy, and all when the ceiling leaves no room to start one first.
+    /// Returns how many of the primary deployment's unhealthy tasks may stop: those with a healthy replacement, or all
+    /// that need one if the ceiling prevents starting it first.
     fn replaced_unhealthy(&self) -> usize {
         let unhealthy = self
             .members
@@ -132,7 +134,7 @@ impl<'a> Pass<'a> {
             .filter(|one| one.at_home && !one.stays() && !one.is_lost())
             .count();
         if self.failed() {
-            // None of them will be replaced by its own kind; they may be all that still answers.
+            // A failed deployment starts no replacements, and these tasks may be the only ones still serving.
             return if self.healthy() >= self.floor && self.healthy() > 0 {
                 unhealthy
             } else {
@@ -147,7 +149,7 @@ impl<'a> Pass<'a> {
         unhealthy.min((healthy_home + unhealthy).saturating_sub(self.desired))
     }
 
-    /// The tasks that a lower desired count makes superfluous.
+    /// Returns the tasks in excess of the desired count.
     fn surplus(&self) -> Vec<&'a Task> {
         let staying: Vec<&Member<'a>> = self.members.iter().filter(|one| one.stays()).collect();
         let too_many = staying.len().saturating_sub(self.desired);

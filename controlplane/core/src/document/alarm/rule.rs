@@ -1,7 +1,7 @@
-//! Reads a stored alarm into the one that is evaluated.
+//! Converts a stored alarm into the form used for evaluation.
 //!
-//! What CloudWatch refuses is refused. What it takes and nothing here can evaluate is stored all the same, so that a
-//! Terraform project still applies; the alarm's reason then says what is missing.
+//! Input that CloudWatch rejects is rejected here too. Valid alarms that Roadstead cannot evaluate are still stored, so
+//! that Terraform projects apply. The alarm's state reason then names the missing feature.
 
 use std::collections::BTreeMap;
 
@@ -13,7 +13,7 @@ use crate::state::alarm::AlarmState;
 use crate::state::service::scaling::service_of;
 use crate::{ClusterState, Rejection};
 
-/// Our own actions have the form of ARNs, because Terraform takes nothing else.
+/// Prefix of Roadstead's own actions. They look like ARNs because Terraform accepts nothing else.
 pub const OWN: &str = "arn:aws:roadstead:::";
 const MOST_PERIODS: u32 = 1440;
 const LONGEST_WINDOW: u32 = 7 * 24 * 60 * 60;
@@ -186,7 +186,8 @@ fn metric(
     }
 }
 
-/// Any other ARN becomes a call. It fails unless it names an SNS topic, and the alarm's history shows that.
+/// Parses an alarm action. An unrecognized ARN becomes a call, which fails unless it names an SNS topic. The alarm's
+/// history shows the failure.
 pub fn action(text: &str) -> Action {
     let known = match text.strip_prefix(OWN).and_then(|own| own.split_once('/')) {
         Some(("rollback", resource)) => service_of(resource).map(Action::RollBack),

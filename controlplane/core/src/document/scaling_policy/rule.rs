@@ -1,4 +1,4 @@
-//! Reads a stored policy into the rule that scales, and gives target tracking its two alarms.
+//! Converts a stored policy into a scaling rule, and derives the two alarms of a target tracking policy.
 
 use std::time::Duration;
 
@@ -17,7 +17,7 @@ pub const TRACKING_PREFIX: &str = "TargetTracking-";
 const USUAL_COOLDOWN: i32 = 300;
 const MOST_STEPS: usize = 20;
 
-/// An alarm of a target tracking policy. It is stored nowhere, so it cannot differ from its policy.
+/// An alarm of a target tracking policy. It is derived on demand, so it cannot drift from the policy.
 #[derive(Debug)]
 pub struct TrackingAlarm {
     pub name: String,
@@ -61,7 +61,7 @@ pub fn tracking_alarms(state: &ClusterState) -> Result<Vec<TrackingAlarm>, Rejec
     Ok(alarms)
 }
 
-/// Returns the action that the ARN of a policy stands for.
+/// Parses a policy ARN into an alarm action.
 pub fn policy_of(arn: &str) -> Option<Action> {
     let (_, rest) = arn
         .strip_prefix("arn:aws:autoscaling:")?
