@@ -1,8 +1,8 @@
-//! A data directory belongs to one process at a time.
+//! Exclusive ownership of a data directory.
 //!
-//! The owner holds a lock on `ctl.pid` in it and has written its process id there. The lock goes
-//! with the process, however that ends, so a held lock proves that the id is the owner's. It belongs to the open file:
-//! a successor that inherits the descriptor has it too, and it goes with the last of them.
+//! The owner locks `ctl.pid` and writes its PID there. The lock is released however the process exits, so a held lock
+//! proves that the PID is current. The lock belongs to the open file description: a successor that inherits the
+//! descriptor shares it, and it is released when the last holder exits.
 
 use std::fs::{self, DirBuilder, File, OpenOptions, Permissions, TryLockError};
 use std::io::{self, Read as _, Seek as _, Write as _};
@@ -18,13 +18,13 @@ use nix::unistd::{Gid, Pid, Uid, setgid, setuid};
 
 const LOCK: &str = "ctl.pid";
 const OWNER_ONLY: u32 = 0o700;
-/// On a directory that everybody may write to, such as /tmp.
+/// The sticky bit, which marks shared directories such as /tmp.
 const STICKY: u32 = 0o1000;
 /// Longer than a load balancer takes to finish its requests.
 const AFTER_TERM: Duration = Duration::from_secs(45);
 const AFTER_KILL: Duration = Duration::from_secs(10);
 
-/// Why a data directory cannot be had.
+/// An error from claiming a data directory.
 #[derive(Debug, thiserror::Error)]
 pub(super) enum ClaimError {
     #[error("cannot create private data directory {}", .path.display())]
@@ -53,20 +53,20 @@ pub(super) enum ClaimError {
     },
 }
 
-/// The right to a data directory, for as long as it is kept.
+/// Exclusive ownership of a data directory, held until dropped.
 #[derive(Debug)]
 pub(super) struct Claim {
-    /// Not one that is unlocked when it is dropped: a successor may have it.
+    /// Never explicitly unlocked, because a successor may share the lock.
     lock: File,
 }
 
 impl Claim {
-    /// Returns what a successor inherits.
+    /// Returns the lock file for a successor to inherit.
     pub(super) fn lock(&self) -> &File {
         &self.lock
     }
 
-    /// Writes down whose the directory is.
+    /// Writes the owner's PID to the lock file.
     pub(super) fn name_owner(&self, pid: u32) -> io::Result<()> {
         let mut file = &self.lock;
         file.rewind()?;
@@ -75,10 +75,10 @@ impl Claim {
     }
 }
 
-/// Claims a data directory, which is made if it is missing; only its owner may look into it.
+/// Claims a data directory, creating it if needed and restricting it to its owner.
 ///
 /// # Errors
-/// Fails when another process has it, or it is shared by everybody.
+/// Fails if another process holds it, or it is a shared directory such as /tmp.
 pub(super) fn claim(directory: &Path) -> Result<Claim, ClaimError> {
     make_private(directory)?;
     let path = directory.join(LOCK);
@@ -96,10 +96,10 @@ pub(super) fn claim(directory: &Path) -> Result<Claim, ClaimError> {
     }
 }
 
-/// Claims the data directory of a predecessor, by the lock that was inherited from it.
+/// Claims a predecessor's data directory using the inherited lock.
 ///
 /// # Errors
-/// Fails when that lock is another directory's.
+/// Fails if the lock belongs to a different directory.
 pub(super) fn inherit(directory: &Path, lock: File) -> Result<Claim, ClaimError> {
     let path = directory.join(LOCK);
     let same_file = || {
@@ -115,10 +115,10 @@ pub(super) fn inherit(directory: &Path, lock: File) -> Result<Claim, ClaimError>
     }
 }
 
-/// Claims a data directory, and stops the process that has it: SIGTERM first, SIGKILL later.
+/// Claims a data directory, stopping its current owner with SIGTERM and then SIGKILL.
 ///
 /// # Errors
-/// Fails when that process does not go.
+/// Fails if that process does not exit.
 pub(super) fn take_over(directory: &Path) -> Result<Claim, ClaimError> {
     let pid = match claim(directory) {
         Err(ClaimError::InUse { pid, .. }) => pid,
@@ -126,7 +126,7 @@ pub(super) fn take_over(directory: &Path) -> Result<Claim, ClaimError> {
     };
     let path = directory.join(LOCK);
     let file = open(&path)?;
-    // The lock is the condition that is waited for: it is free when the process is gone.
+    // Wait on the lock, which is released when the process exits.
     let (sender, freed) = sync_channel(1);
     thread::spawn(move || sender.send(file.lock().map(|()| file)));
     for (signal, patience) in [(Signal::SIGTERM, AFTER_TERM), (Signal::SIGKILL, AFTER_KILL)] {
@@ -151,10 +151,10 @@ pub(super) fn take_over(directory: &Path) -> Result<Claim, ClaimError> {
     })
 }
 
-/// Makes root the user whose directory it is, so that the role can read what this process writes there.
+/// If running as root, switches to the directory's owner, so that the role can read the files that this process writes.
 ///
 /// # Errors
-/// Fails when the system refuses.
+/// Fails if `setgid` or `setuid` fails.
 pub(super) fn become_owner(directory: &Path) -> anyhow::Result<()> {
     if let Ok(found) = fs::metadata(directory)
         && Uid::effective().is_root()
@@ -166,7 +166,7 @@ pub(super) fn become_owner(directory: &Path) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Makes a directory, or closes to others the one that is there.
+/// Creates a directory with mode 0700, or restricts an existing one to that mode.
 fn make_private(directory: &Path) -> Result<(), ClaimError> {
     let error = |cause| ClaimError::Create {
         path: directory.to_owned(),

@@ -1,7 +1,7 @@
-//! `ctl dev`: a whole Roadstead on this host, in one process.
+//! `ctl dev`: runs all of Roadstead in one process.
 //!
-//! One server, one agent and one load balancer, each on a thread and in a folder of its own below
-//! the data directory. Stopping it leaves the containers running; `ctl dev down` removes everything.
+//! A server, an agent and a load balancer each get their own thread and data subdirectory. Stopping the process leaves
+//! containers running. `ctl dev down` removes everything.
 
 mod down;
 mod ready;
@@ -30,7 +30,7 @@ use crate::{logging, runtime};
 pub(crate) const DEFAULT_DATA_DIR: &str = "/var/lib/roadstead-dev";
 const CLUSTER: &str = "default";
 const AWS_PORT: u16 = 7480;
-/// How long a part may take until it is up. A virtual machine is slow.
+/// The startup timeout for each role, long enough for slow virtual machines.
 const PATIENCE: Duration = Duration::from_secs(60);
 
 #[derive(Debug, clap::Args)]
@@ -88,7 +88,7 @@ struct Settings {
     insecure_registries: Vec<String>,
 }
 
-/// What is going to run, resolved.
+/// The resolved configuration of all roles.
 struct Plan {
     data_dir: PathBuf,
     endpoint: Endpoint,
@@ -98,10 +98,10 @@ struct Plan {
     lb: roadstead_lb::Config,
 }
 
-/// Runs everything until it is told to stop, or removes it.
+/// Runs `ctl dev` until it is told to stop, or runs `ctl dev down`.
 ///
 /// # Errors
-/// Fails when a setting is wrong, the data directory is in use, or one of the roles does.
+/// Fails if a setting is invalid, the data directory is in use, or a role fails.
 pub(crate) fn run(args: Args) -> Result<(), Error> {
     if let Some(Command::Down { data_dir }) = args.command {
         return down::run(&absolute("data_dir", &data_dir)?);
@@ -120,7 +120,7 @@ pub(crate) fn run(args: Args) -> Result<(), Error> {
         .map(|directory| data_dir::claim(directory))
         .collect::<Result<Vec<_>, _>>()
         .map_err(anyhow::Error::from)?;
-    // The records stand before anything is started, so that `down` can undo a start that failed.
+    // Save the settings first, so that `down` can clean up after a failed start.
     agent::record(&plan.agent.data_dir, &plan.agent_settings)?;
     config::write_file(&context_path(&plan.data_dir), &context_file(&plan.endpoint))?;
     runtime::block_on(supervise(plan))
@@ -149,7 +149,7 @@ fn context_file(endpoint: &Endpoint) -> ContextFile {
 
 fn resolve(settings: Settings) -> Result<Plan, ConfigError> {
     let data_dir = absolute("data_dir", &settings.data_dir)?;
-    // Through its text: a path that is too long for a socket is refused here.
+    // Round-trip through the parser, which rejects socket paths that are too long.
     let endpoint: Endpoint =
         config::parse("data_dir", &Endpoint::Unix(socket(&data_dir)).to_string())?;
     let agent_settings = agent::Settings {
@@ -165,7 +165,7 @@ fn resolve(settings: Settings) -> Result<Plan, ConfigError> {
     };
     let mut server = roadstead_server::Config::new(1, data_dir.join("server"), socket(&data_dir));
     server.aws = Some(aws_address());
-    // curl and browsers resolve every name below it to this machine.
+    // curl and browsers resolve `*.localhost` to this machine.
     server.load_balancer_domain = Some("localhost".to_owned());
     Ok(Plan {
         server,
@@ -180,7 +180,7 @@ fn resolve(settings: Settings) -> Result<Plan, ConfigError> {
     })
 }
 
-/// Returns where AWS's tools reach the server: at the same port each time, unless another one has it.
+/// Returns the AWS API address: the default port if it is free, otherwise an ephemeral port.
 fn aws_address() -> SocketAddr {
     let usual = SocketAddr::from((Ipv4Addr::LOCALHOST, AWS_PORT));
     match TcpListener::bind(usual) {
@@ -272,7 +272,7 @@ async fn live(roles: Roles, plan: Plan, stop: CancellationToken) -> Result<(), E
     Ok(())
 }
 
-/// What is up, and what to try next.
+/// Returns the startup banner, with suggested next commands.
 fn welcome(
     data_dir: &Path,
     endpoint: &Endpoint,

@@ -1,18 +1,21 @@
-//! How a load balancer is replaced by its successor, without a moment at which nobody serves.
+//! Zero-downtime handover from a load balancer process to its successor.
 //!
-//!     predecessor                              successor
-//!     SIGUSR2: no other table from now on
-//!     starts it, with sockets and lock  ────►  opens what its table says, probes
-//!                                       ◄────  READY
-//!     GO                                ────►  accepts, and opens its session
-//!     names it to systemd, and says so         lets no drain end yet
-//!     accepts no more, ends its requests
-//!     says where it still has some      ────►  lets drains of all other targets end
-//!     ends: the link closes             ────►  is alone
+//! ```text
+//! predecessor                              successor
+//! SIGUSR2: freezes the routing table
+//! spawns it with sockets and lock   ────►  opens the table's listeners, probes targets
+//!                                   ◄────  READY
+//! GO                                ────►  accepts connections, opens its session
+//! tells systemd, then the successor        holds all drains open
+//! stops accepting, finishes requests
+//! reports its busy targets          ────►  lets drains of all other targets finish
+//! exits: the link closes            ────►  serves alone
+//! ```
 //!
-//! Without this, an upgrade refuses connections while no process runs, and ends WebSockets and long answers.
+//! Without a handover, an upgrade would refuse connections during the restart, and cut off WebSockets and long
+//! responses.
 //!
-//! Until GO nothing has changed: when anything goes wrong before it, the predecessor serves on as it did.
+//! GO is the commit point. If anything fails before it, the predecessor keeps serving.
 
 mod busy;
 mod departure;
@@ -41,15 +44,15 @@ pub(super) use departure::Limits;
 pub(super) use inheritance::{Inheritance, Predecessor, inherited};
 use successor::Successor;
 
-/// The bytes that are said over the link.
+/// The handshake bytes sent over the link.
 const READY: u8 = b'R';
 const GO: u8 = b'G';
-/// Behind READY: it hears where the predecessor still has requests. Who is older does not say it, or passes it over.
+/// Sent after READY by a successor that accepts busy-target reports. Older versions omit or ignore it.
 const HEARS: u8 = b'H';
 /// How long a successor may take to be ready.
 const PATIENCE: Duration = Duration::from_secs(30);
 
-/// Why this process serves on, though it was told to hand over.
+/// The reason that a handover failed. This process keeps serving.
 #[derive(Debug, thiserror::Error)]
 pub(super) enum HandoverError {
     #[error("the newest routing table is not on the disk within {} s, where a successor would read it", PATIENCE.as_secs())]
@@ -72,7 +75,7 @@ pub(super) enum HandoverError {
     Stopping,
 }
 
-/// Why a successor does not serve.
+/// The reason that a successor could not take over.
 #[derive(Debug, thiserror::Error)]
 pub(super) enum TakeoverError {
     #[error("cannot wait for SIGUSR2, SIGUSR1 and SIGHUP")]
@@ -83,7 +86,7 @@ pub(super) enum TakeoverError {
     Refused(#[source] io::Error),
 }
 
-/// A process of a load balancer between the one before it and the one after it.
+/// Manages this process's takeover from its predecessor and its handover to a successor.
 #[derive(Debug)]
 pub(super) struct Handover {
     handle: Supervisor,
@@ -96,11 +99,11 @@ pub(super) struct Handover {
 }
 
 impl Handover {
-    /// Returns the handover, and the load balancer's supervised in it; `kept` is what systemd has kept of processes that have ended.
-    /// From now on neither SIGUSR2, SIGUSR1 nor SIGHUP ends the process.
+    /// Returns the handover and the load balancer's `Supervised` handle. `kept` holds the sockets that systemd stored
+    /// for earlier processes. After this call, SIGUSR2, SIGUSR1 and SIGHUP no longer terminate the process.
     ///
     /// # Errors
-    /// Fails when the system refuses the handler, or the link.
+    /// Fails if a signal handler or the link cannot be registered.
     pub(super) fn new(
         claim: Option<Claim>,
         predecessor: Option<Predecessor>,
@@ -110,7 +113,7 @@ impl Handover {
     ) -> Result<(Self, Supervised), TakeoverError> {
         let listen = |kind| signal(kind).map_err(TakeoverError::Signal);
         let asked = listen(SignalKind::user_defined2())?;
-        // As nginx does, and logrotate asks for.
+        // Reopen the log on these signals, as nginx does and logrotate expects.
         let mut log_moved = [
             listen(SignalKind::hangup())?,
             listen(SignalKind::user_defined1())?,
@@ -124,7 +127,7 @@ impl Handover {
             }
         };
         let open_log = handle.log_opener();
-        // To the end of the process, whatever it is in its row.
+        // Runs until the process exits, in every handover phase.
         roadstead_client::spawn(async move {
             loop {
                 either(&mut log_moved).await;
@@ -143,11 +146,13 @@ impl Handover {
         Ok((handover, supervised))
     }
 
-    /// Takes over from the predecessor, if there is one, and hands over when told to, until this load balancer stops. To be
-    /// kept until that has ended, with the data directory. The successor takes the end of this process for the end of its requests.
+    /// Takes over from any predecessor, then handles handover requests until this load balancer stops.
+    ///
+    /// Hold the returned data directory claim until the load balancer has finished. The successor treats this process's
+    /// exit as the end of its requests.
     ///
     /// # Errors
-    /// Fails when the predecessor serves on; then this load balancer is stopped.
+    /// Fails, and stops this load balancer, if the predecessor keeps serving.
     pub(super) async fn keep(mut self) -> Result<Option<Claim>, TakeoverError> {
         match self.predecessor.take() {
             None => {
@@ -199,7 +204,7 @@ impl Handover {
                         "not handed over; serving on"
                     );
                     self.handle.enter(Phase::Alone);
-                    // Or the next handover could take the state of this one for its own.
+                    // Wait, or the next handover could mistake this one's state for its own.
                     let alone = |progress: &Readiness| progress.phase == Phase::Alone;
                     self.handle.until(alone).await;
                 }
@@ -209,7 +214,7 @@ impl Handover {
 
     async fn take_over(&mut self, mut link: UnixStream) -> Result<(), TakeoverError> {
         if self.handle.until(|progress| progress.ready).await.is_none() {
-            // It has said why.
+            // The load balancer has already reported the error.
             return Ok(());
         }
         let told = async {
@@ -217,7 +222,7 @@ impl Handover {
             link.read_u8().await
         };
         let told = tokio::select! {
-            // The link closes with this process, which tells the predecessor not to give way.
+            // Exiting closes the link, which tells the predecessor to keep serving.
             () = self.stop.cancelled() => return Ok(()),
             told = told => told,
         };
@@ -233,7 +238,7 @@ impl Handover {
         info!("taken over; the predecessor ends its requests");
         let (sender, mut words) = mpsc::channel(1);
         roadstead_client::spawn(hear(link, sender));
-        // From its first word on systemd listens to this process.
+        // The predecessor's first message means that systemd now treats this as the main process.
         let mut is_main = false;
         loop {
             tokio::select! {
@@ -254,14 +259,14 @@ impl Handover {
         Ok(())
     }
 
-    /// Lets systemd keep the listening sockets, as far as this process has them: not any more when it stops.
+    /// Stores the listening sockets with systemd, but only while this process is serving.
     fn keep_sockets(&mut self, progress: &Readiness) {
         if progress.phase.serves() && progress.ready {
             self.store.keep(&progress.sockets);
         }
     }
 
-    /// Starts a successor and lets it serve. After an error there is none.
+    /// Starts a successor and tells it to serve. On error, no successor is left running.
     async fn hand_over(&mut self) -> Result<Successor, HandoverError> {
         info!("handing over to a successor");
         let deadline = Instant::now() + PATIENCE;
@@ -276,7 +281,7 @@ impl Handover {
         let progress = progress.ok_or(HandoverError::Stopping)?;
         let lock = self.claim.as_ref().map(Claim::lock);
         let mut successor = Successor::start(lock, &progress.sockets)?;
-        // A socket that is kept would outlive the listener.
+        // Release the socket references, or the sockets would outlive their listeners.
         drop(progress);
         let ready = tokio::select! {
             () = self.stop.cancelled() => Err(HandoverError::Stopping),
@@ -294,7 +299,7 @@ impl Handover {
         }
     }
 
-    /// Says who the load balancer is from now on. systemd must know it when this process, its main one until then, ends.
+    /// Records `pid` as the main process and data directory owner. systemd must be told before this process exits.
     fn name(&self, pid: u32) {
         systemd::main_process(pid);
         if let Some(claim) = &self.claim

@@ -1,4 +1,4 @@
-//! `ctl image`: the images of this host's agent, which needs no registry for those that are imported.
+//! `ctl image`: manages the images of this host's agent. Imported images need no registry.
 
 use std::fs::File;
 use std::path::{Path, PathBuf};
@@ -51,7 +51,7 @@ Examples:
     },
 }
 
-/// Which agent of this host is meant.
+/// Flags that select an agent on this host.
 #[derive(Debug, clap::Args)]
 pub(crate) struct Host {
     /// Data directory of the agent or of `ctl dev`.
@@ -129,7 +129,7 @@ pub(crate) fn run(command: Command, format: Format) -> Result<(), Error> {
                 Some("-") => PathBuf::from("/dev/stdin"),
                 _ => file,
             };
-            // Before containerd is asked for anything: a wrong path is the likeliest mistake.
+            // Check the path before contacting containerd, because a wrong path is the likeliest mistake.
             File::open(&file).map_err(|cause| InputError::Read {
                 file: file.display().to_string(),
                 cause,
@@ -191,10 +191,10 @@ fn table(images: &[Row]) -> String {
     grid(["IMAGE", "DIGEST", "SIZE", "USED", "IMPORTED"], rows)
 }
 
-/// Returns the settings of the agent that is meant: as it was started, or as the flags say.
+/// Returns the selected agent's settings, from its saved record or the flags.
 ///
 /// # Errors
-/// Fails when neither tells: the import would start a containerd that no agent uses.
+/// Fails if neither identifies an agent, because an import would then start a containerd that no agent uses.
 fn meant(
     places: &[PathBuf],
     name: Option<String>,
@@ -223,7 +223,7 @@ fn meant(
     })
 }
 
-/// Finds the settings of the first agent whose data directory is one of these, or the dev one's there, and that directory.
+/// Returns the directory and saved settings of the first agent found in `places`, including `ctl dev` subdirectories.
 fn recorded(places: &[PathBuf]) -> Result<Option<(PathBuf, agent::Settings)>, Error> {
     let candidates = places
         .iter()

@@ -117,7 +117,7 @@ fn run_node(args: Args, globals: &Globals, environment: &Environment) -> Result<
         Some(inheritance) => (Some(inheritance.predecessor), inheritance.lock),
         None => (None, None),
     };
-    // A table file needs no supervised on the disk, and any number of load balancers may serve from one.
+    // Serving from a table file needs no state on disk, so any number of load balancers can share one.
     let claim = match (&source, lock) {
         (Source::File(_), _) => Ok(None),
         (Source::ControlPlane(_), None) => data_dir::claim(&config.data_dir).map(Some),
@@ -176,7 +176,7 @@ async fn serve(
     ))
     .await
     .map_err(anyhow::Error::from)?;
-    // Only now its end, and that of the process: a successor that finds its link closed knows that no request is left here.
+    // Finish the handover only now, because a closed link tells the successor that no requests remain here.
     let outcome = handover.await.map_err(anyhow::Error::from)?;
     outcome
         .map(drop)

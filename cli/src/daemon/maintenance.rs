@@ -1,4 +1,5 @@
-//! What every role does beside its work: it renews its certificate, takes the leader's orders, and finds a restored control plane.
+//! Background work common to all roles: certificate renewal, commands from the leader, and discovery of a restored
+//! control plane.
 
 mod address;
 mod facts;
@@ -31,10 +32,10 @@ use crate::error::Error;
 const FIRST_PAUSE: Duration = Duration::from_millis(100);
 const LONGEST_PAUSE: Duration = Duration::from_secs(3);
 const DEADLINE: Duration = Duration::from_secs(5);
-/// Answers on their way to the leader.
+/// The capacity of the queue of responses to the leader.
 const QUEUE: usize = 4;
 
-/// A role, with what orders need of it.
+/// A role, with the configuration needed to execute commands.
 #[derive(Debug)]
 pub(super) enum Role {
     Server,
@@ -52,7 +53,7 @@ impl Role {
     }
 }
 
-/// One role's part in maintenance.
+/// The maintenance state of one role.
 #[derive(Debug)]
 pub(super) struct Maintenance {
     role: Role,
@@ -93,7 +94,7 @@ impl Maintenance {
         })
     }
 
-    /// Begins on a task of its own, which ends with `stop`, and cancels that when the role is to restart.
+    /// Spawns the maintenance task. It runs until `stop` is cancelled, and cancels `stop` itself to restart the role.
     pub(super) fn begin(self: &Arc<Self>, stop: &CancellationToken) {
         let (this, stop) = (Arc::clone(self), stop.clone());
         roadstead_client::spawn(async move {
@@ -108,10 +109,10 @@ impl Maintenance {
         });
     }
 
-    /// Starts the role again if it has ended for that. To be called when it holds nothing any more.
+    /// Restarts the role if it stopped for a restart. Call this after the role has released its resources.
     ///
     /// # Errors
-    /// Fails when its program cannot be run.
+    /// Fails if the binary cannot be executed.
     pub(super) fn end(&self) -> Result<(), Error> {
         match &self.programs {
             Some(programs) if self.is_restarting.load(Ordering::Relaxed) => programs.restart(),
@@ -119,7 +120,7 @@ impl Maintenance {
         }
     }
 
-    /// Has the role start again, with the program that is chosen then. A load balancer hands over.
+    /// Requests a restart with the binary selected for the next start. A load balancer hands over instead.
     fn restart(&self) {
         match self.role {
             Role::Server | Role::Agent(_) => self.restart.cancel(),
@@ -132,7 +133,7 @@ impl Maintenance {
     }
 
     async fn renew(&self) {
-        // A server signs for itself.
+        // A server signs its own certificate.
         if !matches!(self.role, Role::Server) {
             renewal::keep(
                 &self.control_plane,
@@ -154,7 +155,7 @@ impl Maintenance {
         }
     }
 
-    /// Takes orders for as long as it is polled.
+    /// Receives and executes commands from the leader until dropped.
     async fn attend(self: &Arc<Self>) {
         let mut pauses = Backoff::new(FIRST_PAUSE, LONGEST_PAUSE);
         loop {
@@ -165,7 +166,7 @@ impl Maintenance {
                 self.control_plane.identify(newest);
             }
             let Ok(channel) = Box::pin(self.control_plane.connect()).await else {
-                // Longer than a restored server takes between two announcements.
+                // Longer than a restored server's announcement interval.
                 timeout(
                     pauses.pause() + Duration::from_secs(1),
                     Box::pin(self.find_server()),
@@ -208,7 +209,7 @@ impl Maintenance {
         Ok(())
     }
 
-    /// Ends when a restored server has announced itself.
+    /// Waits for a restored server to announce itself.
     async fn find_server(&self) {
         let port = match self.role {
             Role::Agent(_) => announcement::AGENT_PORT,

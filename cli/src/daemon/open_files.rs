@@ -1,7 +1,7 @@
-//! How many files this process may have open: each connection is one.
+//! Raises the open file limit, because each connection uses a descriptor.
 //!
-//! A login shell's and systemd's soft limit is 1024, so that programs which use select(2) go on working. A
-//! daemon takes what the hard limit allows, and says so when that is too little.
+//! Login shells and systemd set a soft limit of 1024 for compatibility with select(2). A daemon raises it to the hard
+//! limit, and warns if that is still too low.
 
 use nix::sys::resource::{Resource, getrlimit, setrlimit};
 use tracing::warn;
@@ -11,7 +11,7 @@ const FILES_PER_CONNECTION: u64 = 2;
 /// Listeners, logs, connections to the control plane.
 const OTHER_FILES: u64 = 256;
 
-/// Raises the soft limit to the hard one. Where that fails the old limit holds, which is said in the log.
+/// Raises the soft limit to the hard limit. Logs a warning on failure.
 pub(super) fn raise() {
     let raised = getrlimit(Resource::RLIMIT_NOFILE).and_then(|(soft, hard)| {
         if soft < hard {
@@ -24,12 +24,11 @@ pub(super) fn raise() {
     }
 }
 
-/// Raises the limit as [`raise`] does, and warns when it is too low for a load balancer with so many
-/// client connections.
+/// Like [`raise`], but also warns if the limit is too low for `max_connections` client connections.
 pub(super) fn raise_for(max_connections: usize) {
     raise();
     let Ok((limit, _)) = getrlimit(Resource::RLIMIT_NOFILE) else {
-        // `raise` has just said so.
+        // `raise` has already logged the error.
         return;
     };
     if let Some(needed) = short_of(limit, max_connections) {
@@ -43,7 +42,7 @@ pub(super) fn raise_for(max_connections: usize) {
     }
 }
 
-/// Returns how many files are needed, where the limit is below that.
+/// Returns the number of descriptors needed, if it exceeds `limit`.
 fn short_of(limit: u64, max_connections: usize) -> Option<u64> {
     let connections = u64::try_from(max_connections).unwrap_or(u64::MAX);
     let needed = connections

@@ -1,12 +1,15 @@
-//! Which program a role runs: the one that is installed, or one that `ctl upgrade` has put into its data directory.
+//! Selects the binary that a role runs: the installed one, or one that `ctl upgrade` stored in its data directory.
 //!
-//! A server or a load balancer may not write the installed file, so every start goes through it, and it hands on to the chosen one:
+//! Servers and load balancers cannot overwrite the installed binary, so it always starts first and then execs the
+//! selected one.
 //!
-//!     program/DIGEST/ctl     a program that was sent
-//!     program/choice.toml    which one is kept, which one was before it, and which one is on trial
-//!     program/installed      size and time of the installed file; when they change, that file takes over again
+//! ```text
+//! program/DIGEST/ctl     an uploaded binary
+//! program/choice.toml    the kept, previous and trial binaries
+//! program/installed      size and mtime of the installed binary, which takes over again if they change
+//! ```
 //!
-//! A trial is started once. Whatever ends it, a crash too, the next start runs the program that is kept.
+//! A trial binary is started only once. After it exits or crashes, the next start runs the kept binary.
 
 mod draft;
 
@@ -36,14 +39,16 @@ use crate::{config, runtime};
 use draft::Draft;
 pub(crate) use draft::digest_of;
 
-/// Seconds that the next start waits, after the crash of a drill.
+/// The environment variable that delays startup, in seconds, after a drill's simulated crash.
 const PAUSE: &str = "ROADSTEAD_PAUSE_AT_START";
-/// The id of the process that watches a trial.
+/// The environment variable that holds the PID of the process supervising a trial.
 const WATCHER: &str = "ROADSTEAD_TRIAL_WATCHER";
-/// A program on trial ends by itself when its time is over; one that is stuck is killed so much later.
+/// A trial binary exits when its trial expires. If it hangs, it is killed after this grace period.
 const LAST_WORDS: Duration = Duration::from_secs(10);
 
-/// Read by older and newer versions: fields are added with a default, and unknown ones left alone. No digest is the installed program.
+/// The selected binaries, by digest. No digest means the installed binary.
+///
+/// Older and newer versions read this file, so new fields need a default and unknown fields are ignored.
 #[derive(Debug, Default, Clone, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
 struct Choice {
@@ -60,7 +65,7 @@ struct Trial {
 }
 
 impl Choice {
-    /// Returns the program for this start, and uses a trial up.
+    /// Returns the digest of the binary to start, consuming any pending trial.
     fn start(&mut self) -> Option<String> {
         self.trial = self
             .trial
@@ -77,21 +82,22 @@ impl Choice {
     }
 }
 
-/// The programs of one role.
+/// The binaries of one role.
 #[derive(Debug, Clone)]
 pub(super) struct Programs {
     directory: PathBuf,
-    /// The digest of the one that runs, if it was sent.
+    /// The digest of the running binary, or `None` for the installed one.
     running: Option<String>,
     installed_digest: Arc<Mutex<Option<String>>>,
     draft: Arc<Draft>,
 }
 
 impl Programs {
-    /// Becomes the program that is chosen for a data directory, and returns when this is the one. To be called before anything is opened.
+    /// Execs the binary selected for a data directory, or returns if that is this one. Call this before opening any
+    /// resources.
     ///
     /// # Errors
-    /// Fails when the choice cannot be read, or the chosen program cannot be run.
+    /// Fails if the selection cannot be read or the binary cannot be executed.
     pub(super) fn launch(data_dir: &Path) -> Result<Self, Error> {
         if let Some(seconds) = std::env::var(PAUSE).ok().and_then(|text| text.parse().ok()) {
             std::thread::sleep(Duration::from_secs(seconds));
@@ -144,13 +150,13 @@ impl Programs {
         })
     }
 
-    /// Returns how long the trial of this program may last, if it is on trial.
+    /// Returns the trial's duration if the running binary is on trial.
     pub(super) fn trial(&self) -> Option<Duration> {
         let trial = self.choice().ok()?.trial?;
         (Some(&trial.digest) == self.running.as_ref()).then(|| Duration::from_secs(trial.seconds))
     }
 
-    /// Returns the digest of the program that runs. That of the installed one takes a while, once.
+    /// Returns the running binary's digest. Hashing the installed binary is slow, so the result is cached.
     pub(super) fn digest(&self) -> io::Result<String> {
         if let Some(digest) = &self.running {
             return Ok(digest.clone());
@@ -163,13 +169,13 @@ impl Programs {
         Ok(known.insert(digest).clone())
     }
 
-    /// Takes a part of a program. One that has come already is a success, because an order may be repeated.
+    /// Stores a chunk of an uploaded binary. Duplicate chunks succeed, because commands may be retried.
     pub(super) fn receive(&self, offset: u64, data: &[u8]) -> anyhow::Result<()> {
         fs::create_dir_all(&self.directory)?;
         self.draft.receive(offset, data)
     }
 
-    /// Makes what was received the program of the next start, for so long.
+    /// Selects the uploaded binary for the next start, for a trial of `seconds`.
     pub(super) fn begin_trial(&self, digest: &str, seconds: u64) -> anyhow::Result<()> {
         let draft = self.draft.path();
         ensure!(
@@ -194,7 +200,7 @@ impl Programs {
         })
     }
 
-    /// Keeps the program that runs, and removes all but the one before it. Returns whether that has ended a trial.
+    /// Keeps the running binary and deletes all others except the previous one. Returns whether this ended a trial.
     pub(super) fn keep(&self, digest: &str) -> anyhow::Result<bool> {
         ensure!(
             self.running.as_deref() == Some(digest),
@@ -217,7 +223,7 @@ impl Programs {
         Ok(was_on_trial)
     }
 
-    /// Makes the program before this one that of the next start. Returns whether this one runs.
+    /// Selects the binary that preceded `digest` for the next start. Returns whether `digest` is running.
     pub(super) fn undo(&self, digest: &str) -> anyhow::Result<bool> {
         self.change(|choice| {
             choice.trial = None;
@@ -228,10 +234,11 @@ impl Programs {
         })
     }
 
-    /// Starts a server or an agent again that has stopped for it. A trial runs as a child first, so that somebody is left to go back.
+    /// Restarts a server or agent that stopped for a restart. A trial runs as a child process, so that this process can
+    /// roll back.
     ///
     /// # Errors
-    /// Fails when the program cannot be run.
+    /// Fails if the binary cannot be executed.
     pub(super) fn restart(&self) -> Result<(), Error> {
         if std::env::var(WATCHER).is_ok_and(|watcher| watcher == parent_id().to_string()) {
             return Ok(());
@@ -271,10 +278,10 @@ impl Programs {
     }
 }
 
-/// Becomes the program that is kept in a data directory if that writes a newer format, which this one would damage.
+/// Execs a data directory's kept binary if it writes a newer data format, which this binary would corrupt.
 ///
 /// # Errors
-/// Fails when the choice cannot be read, or that program cannot be run.
+/// Fails if the selection cannot be read or that binary cannot be executed.
 pub(super) fn become_newest(data_dir: &Path) -> anyhow::Result<()> {
     let directory = data_dir.join("program");
     let choice: Choice = config::read_file_if_any(&directory.join("choice.toml"))?;
@@ -350,10 +357,10 @@ async fn watch(longest: Duration) -> Result<Watched, Error> {
     Ok(watched)
 }
 
-/// Ends this program where it is, with every file and connection, and starts the role again after a pause.
+/// Execs the installed binary, abruptly closing all files and connections. The role starts again after `pause`.
 ///
 /// # Errors
-/// Fails when the installed program cannot be run.
+/// Fails if the installed binary cannot be executed.
 pub(super) fn start_anew(pause: Duration) -> Result<Infallible, Error> {
     let error = as_started(&installed())
         .env(PAUSE, pause.as_secs().to_string())
@@ -363,7 +370,7 @@ pub(super) fn start_anew(pause: Duration) -> Result<Infallible, Error> {
         .into())
 }
 
-/// Returns what this process was started as, whichever program it has become.
+/// Returns the installed binary's path from `argv[0]`, which is preserved across execs.
 fn installed() -> PathBuf {
     std::env::args_os().next().unwrap_or_default().into()
 }

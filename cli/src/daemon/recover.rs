@@ -1,4 +1,4 @@
-//! `ctl server recover`: a server whose majority is gone for good goes on alone.
+//! `ctl server recover`: makes a server the only member after a permanent loss of quorum.
 
 use std::path::PathBuf;
 
@@ -40,10 +40,10 @@ pub(crate) struct Args {
     yes: bool,
 }
 
-/// Says what may be lost, and then makes the server the only member.
+/// Warns about possible data loss, then makes the server the only member.
 ///
 /// # Errors
-/// Fails when the server runs, a majority answers, or the operator does not agree.
+/// Fails if the server is running, a quorum is reachable, or the operator does not confirm.
 pub(crate) fn run(args: &Args) -> Result<(), Error> {
     let (directory, grace) = (
         absolute("data_dir", &args.data_dir)?,

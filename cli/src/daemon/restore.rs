@@ -1,4 +1,4 @@
-//! Fills the data directory of a server, or that of `ctl dev`, from a backup.
+//! Restores the data directory of a server or of `ctl dev` from a backup.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -15,7 +15,7 @@ use crate::error::Error;
 use crate::join::{Member, Record};
 use crate::{config, output};
 
-/// These say nothing of a control plane, and stay where they are.
+/// Directory entries that are not control plane state, and are left in place.
 const KEPT: [&str; 3] = ["ctl.pid", "lost+found", "before-restore-"];
 
 /// Where a backup is restored to.
@@ -43,10 +43,10 @@ pub(crate) struct Target {
     replace: bool,
 }
 
-/// Restores, and says what to do next.
+/// Restores a backup and prints the next steps.
 ///
 /// # Errors
-/// Fails when the backup does not open, or the directory is in use or not empty; nothing has changed then.
+/// Fails without making changes if the backup cannot be opened, or the directory is in use or not empty.
 pub(crate) fn run(backup: &Opened, target: &Target) -> Result<(), Error> {
     let next = match (&target.address, &target.data_dir) {
         (Some(address), directory) => {
@@ -114,7 +114,7 @@ fn for_dev(backup: &Opened, target: &Target, directory: &Path) -> Result<String,
         data_dir::claim(directory).context("stop `ctl dev` first")?,
         data_dir::claim(&server).map_err(anyhow::Error::from)?,
     );
-    // The tasks of its one agent are listed here, so the server need not wait for anybody.
+    // No grace period is needed, because this command lists the only agent's unknown tasks itself.
     let restored = fill(backup, target, &server, &endpoint, Duration::ZERO)?;
     let unknown = unknown_tasks(directory, &restored.contents)?;
     let summary = output::backup::contents(&restored.contents);
@@ -163,7 +163,7 @@ fn fill(
         )));
     }
     if !before.is_empty() {
-        // Before anything is moved.
+        // Verify the backup before moving anything.
         backup.read(backup::verify)?;
         let aside = directory.join(format!(
             "before-restore-{}",

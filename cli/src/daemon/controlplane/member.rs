@@ -1,4 +1,4 @@
-//! How a server becomes a member: `init`, `join`, and what they have left.
+//! Server membership: `init`, `join`, and the record that they save.
 
 use std::collections::BTreeMap;
 use std::net::{Ipv4Addr, SocketAddr};
@@ -15,10 +15,10 @@ use crate::error::Error;
 use crate::join::{self, Member, Record};
 use crate::{context, output};
 
-/// What a server has voted, and all that it has agreed to.
+/// The file that holds the server's Raft votes and log.
 const LOG: &str = "log.redb";
 
-/// What a host says of the server that it becomes.
+/// Flags that describe a new server.
 #[derive(Debug, clap::Args)]
 pub(crate) struct NewServer {
     /// Address at which other hosts reach this server [default port: 7443].
@@ -29,10 +29,11 @@ pub(crate) struct NewServer {
     data_dir: PathBuf,
 }
 
-/// Makes the server the member that it became by `init` or `join`; `given` says that flags say otherwise.
+/// Applies the membership saved by `init` or `join`. `given` is true if conflicting `--id` or `--member` flags were
+/// passed.
 ///
 /// # Errors
-/// Fails with the key of the value that is wrong.
+/// Returns an error that names the invalid key.
 pub(super) fn apply(
     config: &mut Config,
     member: &Member,
@@ -96,10 +97,10 @@ pub(super) fn init(server: &NewServer) -> Result<(), Error> {
     ))
 }
 
-/// Makes this host one more server.
+/// Joins this host as an additional server.
 ///
 /// # Errors
-/// Fails when the data directory is another server's, or the token is refused.
+/// Fails if the data directory belongs to another server, or the token is rejected.
 pub(super) fn join(invitation: &join::Invitation, server: &NewServer) -> Result<(), Error> {
     let (data_dir, endpoint) = server.resolve()?;
     let _claim = data_dir::claim(&data_dir).map_err(anyhow::Error::from)?;
@@ -118,7 +119,7 @@ pub(super) fn join(invitation: &join::Invitation, server: &NewServer) -> Result<
     ))
 }
 
-/// A data directory belongs to one server for ever: with another's log it would vote twice.
+/// Rejects a data directory that a server has already used. Reusing another server's log could cause a double vote.
 fn refuse_second(data_dir: &Path) -> Result<(), Error> {
     let used = [LOG, "tls"].map(|name| data_dir.join(name)).into_iter();
     if Record::load(data_dir)?.member.is_some() || used.clone().any(|path| path.exists()) {
@@ -146,10 +147,10 @@ impl NewServer {
     }
 }
 
-/// Notes whether the server has a log, before it runs and after it: one that had a log must not run without.
+/// Records that the Raft log exists, or checks that it still does. Called before and after the server runs.
 ///
 /// # Errors
-/// Fails when the log is gone: with an empty one the server could vote twice, or begin the control plane anew.
+/// Fails if the log has disappeared. With an empty log, the server could vote twice or bootstrap a new control plane.
 pub(super) fn check_log(data_dir: &Path) -> Result<(), Error> {
     let mut record = Record::load(data_dir)?;
     let Some(member) = &mut record.member else {

@@ -1,4 +1,4 @@
-//! `ctl dev down`: leaves nothing behind.
+//! `ctl dev down`: removes everything that `ctl dev` created.
 
 use std::path::Path;
 
@@ -7,11 +7,11 @@ use crate::daemon::{agent, data_dir};
 use crate::error::Error;
 use crate::{config, logging, output};
 
-/// Stops the process that has the data directory, then removes containers, networks, a containerd
-/// that was started for it, and the directory itself.
+/// Stops the process that owns the data directory, then removes containers, networks, any managed containerd and the
+/// directory itself.
 ///
 /// # Errors
-/// Fails when the directory is not one of `ctl dev`, the process does not go, or a removal fails.
+/// Fails if the directory does not belong to `ctl dev`, the process does not exit, or a removal fails.
 pub(super) fn run(data_dir: &Path) -> Result<(), Error> {
     logging::start(logging::Level::WARN)?;
     if !data_dir.exists() {

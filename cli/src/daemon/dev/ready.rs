@@ -1,4 +1,4 @@
-//! What `ctl dev` waits for before it says that it is up: conditions, each with a deadline.
+//! The readiness checks that `ctl dev` runs at startup, each with a timeout.
 
 use std::time::Duration;
 
@@ -14,7 +14,7 @@ use super::PATIENCE;
 use crate::connection::Connection;
 use crate::error::Error;
 
-/// The container instance that this host has become.
+/// This host's container instance.
 pub(super) struct Instance {
     /// 32 hex digits.
     pub(super) id: String,
@@ -36,10 +36,10 @@ pub(super) async fn leader(connection: &Connection) -> Result<(), Error> {
     .await
 }
 
-/// Creates a cluster; one that is there already stays as it is (ECS: idempotent by name).
+/// Creates a cluster unless it already exists (as in ECS, creation is idempotent by name).
 ///
 /// # Errors
-/// Fails when the control plane refuses or does not answer.
+/// Fails if the control plane rejects the request or does not respond.
 pub(super) async fn cluster(connection: &Connection, name: &str) -> Result<(), Error> {
     let request = CreateClusterRequest {
         cluster_name: Some(name.to_owned()),
@@ -100,7 +100,7 @@ async fn connected_instance(connection: &Connection, id: &str) -> Result<Option<
     }))
 }
 
-/// Asks until there is an answer. That the server cannot be reached yet is no failure here.
+/// Polls `ask` until it returns a value, retrying while the server is unreachable.
 async fn until<T>(what: &str, ask: impl AsyncFn() -> Result<Option<T>, Error>) -> Result<T, Error> {
     let mut backoff = Backoff::new(Duration::from_millis(20), Duration::from_millis(250));
     let asking = async {

@@ -1,4 +1,4 @@
-//! Each role on a thread and a runtime of its own, so that a slow step of one holds up no other.
+//! Runs each role on its own thread and runtime, so that one cannot block another.
 
 use std::thread;
 use std::time::Duration;
@@ -15,7 +15,7 @@ const ROLES: usize = 3;
 /// Longer than a load balancer takes to finish its requests.
 const ENDING: Duration = Duration::from_secs(40);
 
-/// A role that has ended, and how.
+/// A role's exit result.
 struct End {
     role: &'static str,
     outcome: Result<(), Error>,
@@ -27,11 +27,11 @@ pub(super) struct Roles {
     report: mpsc::Sender<End>,
 }
 
-/// Hears of the ends of roles.
+/// Receives the roles' exit results.
 pub(super) struct Ends(mpsc::Receiver<End>);
 
 impl Roles {
-    /// Returns a starter of roles that all end with `stop`, and the news of their ends.
+    /// Returns a launcher for roles that run until `stop` is cancelled, and a receiver for their exit results.
     pub(super) fn new(stop: CancellationToken) -> (Self, Ends) {
         let (report, ends) = mpsc::channel(ROLES);
         (Self { stop, report }, Ends(ends))
@@ -40,7 +40,7 @@ impl Roles {
     /// Starts a role.
     ///
     /// # Errors
-    /// Fails when the system refuses the thread.
+    /// Fails if the thread cannot be spawned.
     pub(super) fn start<R>(&self, role: &'static str, run: R) -> Result<(), Error>
     where
         R: AsyncFnOnce(CancellationToken) -> anyhow::Result<()> + Send + 'static,
@@ -62,7 +62,7 @@ impl Roles {
 }
 
 impl Ends {
-    /// Waits for a role that ends before it was told to, and returns why.
+    /// Waits for a role to exit unexpectedly, and returns the cause.
     pub(super) async fn next(&mut self) -> Error {
         match self.0.recv().await {
             Some(End {
@@ -77,10 +77,10 @@ impl Ends {
         }
     }
 
-    /// Waits until every role has ended, and returns the first error.
+    /// Waits for all roles to exit.
     ///
     /// # Errors
-    /// Fails with the first role that failed, or when one does not end.
+    /// Returns the first role's error, or fails if a role does not exit in time.
     pub(super) async fn all(mut self) -> Result<(), Error> {
         let mut first = Ok(());
         let every = async {

@@ -1,5 +1,7 @@
-//! What a predecessor tells its successor while it ends its requests: first that systemd listens to the successor now, and then where it still
-//! has some. So drains of all other targets end without waiting for it.
+//! Messages from a draining predecessor to its successor.
+//!
+//! The first confirms that the successor is now systemd's main process. Later ones list the targets that still have
+//! requests in flight, so that drains of other targets can finish.
 
 use std::collections::BTreeSet;
 
@@ -9,19 +11,20 @@ use tokio::io::{AsyncBufReadExt as _, AsyncRead, AsyncReadExt as _, BufReader};
 use tokio::net::UnixStream;
 use tokio::sync::mpsc;
 
-/// Longer than the names of all targets of a host.
+/// The maximum line length, enough for the names of all of a host's targets.
 const MOST_BYTES: u64 = 16 * 1024 * 1024;
 
-/// One line of the link. Read by the version before, and the one after: fields are added with a default, and unknown ones left alone.
+/// One JSON line on the link. Older and newer versions read it, so new fields need a default and unknown fields are
+/// ignored.
 #[derive(Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Word {
-    /// `None` as long as requests may still begin anywhere.
+    /// Targets with requests in flight. `None` while new requests may still go to any target.
     #[serde(default)]
     pub(super) busy: Option<BTreeSet<TargetName>>,
 }
 
 impl Word {
-    /// Returns it as it is said.
+    /// Encodes the message as a JSON line.
     pub(super) fn line(&self) -> serde_json::Result<Vec<u8>> {
         let mut line = serde_json::to_vec(self)?;
         line.push(b'\n');
@@ -29,7 +32,7 @@ impl Word {
     }
 }
 
-/// Hears what is said, and passes it on, until the link closes. Of what is not understood nothing is known.
+/// Reads and forwards messages until the link closes. An unparsable line means that any target may be busy.
 pub(super) async fn hear(link: impl AsyncRead + Unpin, heard: mpsc::Sender<Word>) {
     let mut link = BufReader::new(link);
     let mut line = Vec::new();
@@ -49,7 +52,7 @@ pub(super) async fn hear(link: impl AsyncRead + Unpin, heard: mpsc::Sender<Word>
     }
 }
 
-/// Says it; returns whether there was somebody who may hear it.
+/// Writes a line and returns whether the write succeeded.
 pub(super) async fn say(link: &UnixStream, line: &[u8]) -> bool {
     let mut left = line;
     while !left.is_empty() {

@@ -1,5 +1,5 @@
-//! The last of a predecessor: while its requests end it minds the successor, which has taken its place but not its children's, and tells it
-//! where it still has requests.
+//! The final phase of a predecessor. While its requests finish, it monitors the successor, which is still its child
+//! process, and reports its busy targets.
 
 use std::collections::BTreeSet;
 use std::io;
@@ -16,31 +16,31 @@ use super::busy::{Word, say};
 use super::either;
 use super::successor::Successor;
 
-/// What a process may take beyond its limit: its workers end, and the access log is written.
+/// Extra time after the limit for workers to exit and the access log to be flushed.
 const GRACE: Duration = Duration::from_secs(10);
 
-/// How long the successor may take to hear a word.
+/// The timeout for writing a message to the successor.
 const PATIENCE: Duration = Duration::from_secs(1);
 
-/// Why a predecessor ends at once, with the requests that it has.
+/// The reason that a predecessor exits immediately, dropping its in-flight requests.
 #[derive(Debug, thiserror::Error)]
 enum DepartureError {
-    /// Nobody accepts connections, and whoever starts this load balancer does not know before this process has ended.
+    /// No process is accepting connections, and the service manager will not notice until this one exits.
     #[error("the successor has ended with {0}")]
     Alone(ExitStatus),
     #[error("cannot wait for the successor's end")]
     Wait(#[source] io::Error),
-    /// Until it ends, no drain of its targets does.
+    /// Drains of this process's targets cannot finish until it exits.
     #[error("this process has not ended within {} s", .0.as_secs())]
     Overdue(Duration),
 }
 
-/// How long a process may still have requests.
+/// Timeouts for in-flight requests to finish.
 #[derive(Debug, Clone, Copy)]
 pub(in crate::daemon) struct Limits {
-    /// Beside its successor.
+    /// After a handover.
     pub(in crate::daemon) handover: Duration,
-    /// After the order to stop.
+    /// After a stop signal.
     pub(in crate::daemon) stop: Duration,
 }
 
@@ -48,15 +48,15 @@ pub(in crate::daemon) struct Limits {
 pub(super) struct Departure {
     pub(super) successor: Successor,
     pub(super) handle: Supervisor,
-    /// Told to hand over once more.
+    /// The signal that requests another handover.
     pub(super) asked: Signal,
-    /// Told to stop.
+    /// The stop signals.
     pub(super) ended: [Signal; 2],
     pub(super) limits: Limits,
 }
 
 impl Departure {
-    /// Goes on until the process ends, which its limit and a little more after this it does in any case.
+    /// Runs until the process exits, and forces an exit after the limit plus `GRACE`.
     pub(super) async fn take(mut self) {
         if let Err(reason) = self.mind().await {
             error!(
@@ -71,7 +71,8 @@ impl Departure {
         let mut limit = self.limits.handover + GRACE;
         let mut overdue = pin!(sleep(limit));
         let (mut runs, mut stops, mut told) = (true, false, None);
-        // systemd listens to the successor from now on. One that does not hear where requests are left holds every drain meanwhile.
+        // Tell the successor that it is now systemd's main process. A successor that does not accept busy-target
+        // reports holds all drains open until this process exits.
         self.tell(None, &mut told).await;
         let mut must_hurry = !self.successor.hears();
         loop {
@@ -96,7 +97,7 @@ impl Departure {
                     if !status.success() {
                         return Err(DepartureError::Alone(status));
                     }
-                    // It was told to stop, and so is this process.
+                    // The successor was told to stop, so stop this process too.
                     runs = false;
                     must_hurry = true;
                 }
@@ -104,7 +105,7 @@ impl Departure {
         }
     }
 
-    /// Tells the successor where there are requests, if that is news; it is not waited for long.
+    /// Sends the busy targets to the successor if they have changed, with a short timeout.
     async fn tell(&mut self, busy: Option<BTreeSet<TargetName>>, told: &mut Option<Word>) {
         let word = Word { busy };
         if !self.successor.hears() || told.as_ref() == Some(&word) {
@@ -119,7 +120,7 @@ impl Departure {
             }
         };
         if !said {
-            // It waits for the end of this process then, which it hears too.
+            // The successor falls back to waiting for this process to exit.
             warn!("the successor does not hear where there are requests");
             self.successor.is_deaf();
         }

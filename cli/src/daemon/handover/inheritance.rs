@@ -1,4 +1,4 @@
-//! What a process leaves to its successor: open descriptors, and one environment variable that says which they are.
+//! Passes open file descriptors to a successor, with an environment variable that identifies them.
 
 use std::env;
 use std::fs::File;
@@ -13,10 +13,10 @@ use nix::fcntl::{FcntlArg, FdFlag, fcntl};
 use nix::unistd::dup;
 use serde::{Deserialize, Serialize};
 
-/// Read by the next version, and the one after it: fields are added with a default, and unknown ones left alone.
+/// Later versions read this variable, so new fields need a default and unknown fields are ignored.
 pub(super) const VARIABLE: &str = "ROADSTEAD_SUCCESSION";
 
-/// What a process has inherited.
+/// The resources inherited from a predecessor.
 #[derive(Debug)]
 pub(crate) struct Inheritance {
     pub(crate) predecessor: Predecessor,
@@ -43,7 +43,7 @@ pub(crate) enum InheritanceError {
 /// The variable's value.
 #[derive(Debug, Serialize, Deserialize)]
 struct Will {
-    /// Whose it is: one that has come down to some other process says nothing.
+    /// The predecessor's PID. The variable is ignored unless this is the parent process.
     predecessor: u32,
     link: RawFd,
     #[serde(default)]
@@ -53,10 +53,10 @@ struct Will {
 }
 
 impl Inheritance {
-    /// Returns what this process has inherited; `None` if nothing. To be called once, at the start.
+    /// Takes ownership of the inherited resources, if any. Call this once, at startup.
     ///
     /// # Errors
-    /// Fails when the variable does not say what a predecessor says.
+    /// Fails if the variable is malformed or names a closed descriptor.
     pub(crate) fn take() -> Result<Option<Self>, InheritanceError> {
         let Some(text) = env::var_os(VARIABLE) else {
             return Ok(None);
@@ -80,16 +80,16 @@ impl Inheritance {
     }
 }
 
-/// Takes a descriptor that was open when this process began; what it starts gets it only if it is meant to.
+/// Takes ownership of an inherited descriptor and marks it close-on-exec.
 ///
 /// # Errors
-/// Fails when it is not open.
+/// Fails if the descriptor is not open.
 pub(crate) fn inherited(number: RawFd) -> Result<OwnedFd, InheritanceError> {
     #[expect(
         unsafe_code,
         reason = "a descriptor that was inherited has no owner yet"
     )]
-    // SAFETY: it was opened for this process by whoever started it, and is taken once, right at the start.
+    // SAFETY: the parent opened the descriptor for this process, and it is taken only once, at startup.
     let descriptor = unsafe { OwnedFd::from_raw_fd(number) };
     match fcntl(&descriptor, FcntlArg::F_SETFD(FdFlag::FD_CLOEXEC)) {
         Ok(_) => Ok(descriptor),
@@ -101,7 +101,7 @@ pub(crate) fn inherited(number: RawFd) -> Result<OwnedFd, InheritanceError> {
     }
 }
 
-/// Descriptors that are open in the next process that is started, and what it is told about them.
+/// The descriptors that the next spawned process inherits, and the variable that describes them.
 #[derive(Debug)]
 pub(super) struct Legacy {
     pub(super) variable: String,

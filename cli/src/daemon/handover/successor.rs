@@ -20,21 +20,21 @@ use tokio::time::timeout;
 use super::inheritance::{Legacy, VARIABLE};
 use super::{GO, HEARS, HandoverError, READY};
 
-/// How long a process may take to end once it has closed its link.
+/// How long to wait for a successor to exit after it closes its link.
 const LAST_WORDS: Duration = Duration::from_secs(2);
 
-/// A successor that was started. Its link tells it, by its end, that this process has no request any more.
+/// A running successor. Closing the link tells it that this process has no more requests.
 #[derive(Debug)]
 pub(crate) struct Successor {
     child: Child,
     link: UnixStream,
     pid: u32,
-    /// It is of a version that hears more than the end.
+    /// Whether its version accepts busy-target reports.
     hears: bool,
 }
 
 impl Successor {
-    /// Starts what this process was started as: the same line, and whatever file is under that name now.
+    /// Spawns this process's own command line, using the binary that is now at that path.
     pub(super) fn start(
         lock: Option<&File>,
         sockets: &[Arc<TcpListener>],
@@ -51,11 +51,11 @@ impl Successor {
         self.pid
     }
 
-    /// Waits until it could serve.
+    /// Waits until the successor is ready to serve.
     pub(super) async fn ready(&mut self) -> Result<(), HandoverError> {
         match self.link.read_u8().await {
             Ok(READY) => {
-                // Said together with the first byte, or not at all.
+                // HEARS is sent in the same write as READY, or not at all.
                 let mut next = [0];
                 self.hears = matches!(self.link.try_read(&mut next), Ok(1)) && next == [HEARS];
                 Ok(())
@@ -70,12 +70,12 @@ impl Successor {
         }
     }
 
-    /// Returns whether it hears where this process still has requests.
+    /// Returns whether the successor accepts busy-target reports.
     pub(super) fn hears(&self) -> bool {
         self.hears
     }
 
-    /// Nothing is said to it any more.
+    /// Stops sending reports to the successor.
     pub(super) fn is_deaf(&mut self) {
         self.hears = false;
     }
@@ -84,7 +84,7 @@ impl Successor {
         &self.link
     }
 
-    /// Tells it to serve.
+    /// Tells the successor to start serving.
     pub(super) fn go(&self) -> io::Result<()> {
         match self.link.try_write(&[GO])? {
             0 => Err(io::ErrorKind::WriteZero.into()),
@@ -92,18 +92,18 @@ impl Successor {
         }
     }
 
-    /// Tells it to hand over, once it is alone.
+    /// Asks the successor to hand over in turn, once this process has exited.
     pub(super) fn ask(&self) -> io::Result<()> {
         let pid = i32::try_from(self.pid).map_err(io::Error::other)?;
         Ok(kill(Pid::from_raw(pid), Signal::SIGUSR2)?)
     }
 
-    /// Waits until it has ended.
+    /// Waits for the successor to exit.
     pub(super) async fn ended(&mut self) -> io::Result<ExitStatus> {
         self.child.wait().await
     }
 
-    /// Ends it; when this returns it serves nothing.
+    /// Kills the successor and waits for it to exit.
     pub(super) async fn end(mut self) -> io::Result<ExitStatus> {
         self.child.start_kill().ok(); // fails only for one that has ended
         self.child.wait().await

@@ -1,4 +1,4 @@
-//! The load balancer's settings: as written, and resolved to its configuration.
+//! The load balancer's raw settings, and their conversion to its configuration.
 
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
@@ -127,19 +127,19 @@ pub(crate) struct Settings {
     pub(super) handover_timeout: Option<String>,
 }
 
-/// Returns where the load balancer keeps what is its own.
+/// Returns the load balancer's data directory.
 ///
 /// # Errors
-/// Fails when the path cannot be made absolute.
+/// Fails if the path cannot be made absolute.
 pub(super) fn data_dir(settings: &Settings) -> Result<PathBuf, ConfigError> {
     let default = Path::new(DEFAULT_DATA_DIR);
     absolute("data_dir", settings.data_dir.as_deref().unwrap_or(default))
 }
 
-/// Returns the configuration that the settings mean.
+/// Validates the settings and builds the configuration.
 ///
 /// # Errors
-/// Fails when one of them is wrong, and names it.
+/// Returns an error that names the invalid setting.
 pub(super) fn resolve(settings: Settings) -> Result<Config, ConfigError> {
     let mut config = Config {
         data_dir: data_dir(&settings)?,

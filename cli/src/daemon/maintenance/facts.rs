@@ -1,4 +1,4 @@
-//! What a role says of itself and of its host. `ctl doctor` judges it.
+//! Collects facts about a role and its host for `ctl doctor` to evaluate.
 
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
@@ -72,7 +72,7 @@ impl Maintenance {
                 .map(|(server, _)| server)
                 .collect(),
             started_at: seconds(self.started_at),
-            // Last, so that it is compared with the leader's clock a moment later.
+            // Read the clock last, to minimize the delay before it is compared with the leader's.
             now: seconds(SystemTime::now()),
         })
     }
@@ -95,7 +95,8 @@ impl Maintenance {
     }
 }
 
-/// Returns `None` for a server whose port does not answer, and else the MTU of the way there, unless it is on this host.
+/// Probes a server. Returns `None` if it is unreachable, `Some(None)` if it is on this host, and otherwise the path
+/// MTU.
 async fn reach(server: &str) -> Option<Option<u32>> {
     let endpoint: Endpoint = server.parse().ok()?;
     let (Endpoint::Tls { port, .. }, Some(host)) = (&endpoint, endpoint.host()) else {

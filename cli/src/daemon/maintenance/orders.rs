@@ -1,4 +1,4 @@
-//! Carries out one order of the leader.
+//! Executes a command from the leader.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -14,16 +14,16 @@ use tracing::{error, info, warn};
 use super::{Maintenance, Role};
 use crate::daemon::program::{self, Programs};
 
-/// The answer is on its way before what ends the connection.
+/// Time for the response to be sent before an action that breaks the connection.
 const HEAD_START: Duration = Duration::from_millis(200);
 const LONGEST_FAULT: Duration = Duration::from_mins(2);
 const LONGEST_TRIAL: Duration = Duration::from_hours(1);
 
-/// What comes of an order that is carried out.
+/// The outcome of a successful command.
 enum Done {
     Nothing,
     Facts(Box<RoleFacts>),
-    /// These happen after the answer.
+    /// This action and the following ones run after the response is sent.
     Restart,
     Crash(Duration),
     CutNetwork(Duration),
@@ -44,7 +44,7 @@ impl Maintenance {
         if let Done::Facts(facts) = &mut done {
             answer.facts = Some(std::mem::take(facts));
         }
-        // A leader that has gone needs no answer.
+        // Ignore the error if the leader has disconnected.
         drop(answers.send(answer).await);
         drop(answers);
         sleep(HEAD_START).await;
@@ -104,7 +104,7 @@ impl Maintenance {
                     let was_on_trial = self
                         .with_programs(move |programs| programs.keep(&keep.digest))
                         .await?;
-                    // It takes the place of the process that has watched it. A load balancer has none.
+                    // Restart to replace the process that supervised the trial. A load balancer has no such process.
                     restart_if(was_on_trial && !matches!(self.role, Role::LoadBalancer))
                 }
                 Kind::UndoProgram(undo) => restart_if(

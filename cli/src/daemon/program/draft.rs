@@ -1,4 +1,5 @@
-//! A program that comes in parts. Each part is hashed and synced as it comes, so that on a slow host no order takes long.
+//! A binary that is uploaded in chunks. Each chunk is hashed and synced on arrival, so that no single command takes
+//! long on a slow host.
 
 use std::fmt;
 use std::fs::{File, OpenOptions};
@@ -14,7 +15,7 @@ const LARGEST: u64 = 1 << 30;
 
 pub(super) struct Draft {
     path: PathBuf,
-    /// The length of the file and its hash, while the parts have come in order.
+    /// The file's length and running hash, as long as chunks have arrived in order.
     hashed: Mutex<Option<(u64, Context)>>,
 }
 
@@ -34,7 +35,7 @@ impl Draft {
         &self.path
     }
 
-    /// Writes a part in the place of all that is at `offset` and behind it.
+    /// Truncates the file to `offset` and appends a chunk.
     pub(super) fn receive(&self, offset: u64, data: &[u8]) -> anyhow::Result<()> {
         let end = offset.saturating_add(data.len() as u64);
         ensure!(
@@ -59,7 +60,7 @@ impl Draft {
         );
         file.set_len(offset)?;
         let written = file.write_all(data).and_then(|()| file.sync_data());
-        // A disk that it has filled is free again.
+        // Truncate on failure, in case the upload filled the disk.
         written
             .or_else(|error| file.set_len(0).and(Err(error)))
             .context("cannot write the binary")?;
@@ -70,7 +71,7 @@ impl Draft {
         Ok(())
     }
 
-    /// Returns the digest of what has come.
+    /// Returns the digest of the received data.
     pub(super) fn digest(&self) -> io::Result<String> {
         match self.hashed.lock().take() {
             Some((_, hash)) => Ok(hex(hash)),
