@@ -1,4 +1,4 @@
-//! Tests that deleted resources are removed once unused, and that user settings on hosts are preserved.
+//! Tests that deleted revisions are removed once unused, and that user-set host attributes override the agent's.
 
 use roadstead_core::id::TaskDefinitionId;
 use roadstead_core::state::container_instance::{ContainerInstance, InstanceRegistration};

@@ -1,4 +1,4 @@
-//! Constraints bind, and strategies and capacity providers put in order what is left.
+//! Constraints filter instances. Strategies and capacity providers rank the rest.
 
 use std::collections::BTreeSet;
 

@@ -1,4 +1,4 @@
-//! One task on each host: first to start, last to stop, and a critical one takes its host with it.
+//! Daemons run one task per host, start first and stop last. A failed critical daemon drains its host.
 
 use roadstead_core::Command;
 use roadstead_core::deployment::Outside as _;
@@ -196,7 +196,7 @@ fn a_bad_revision_costs_one_host_and_is_rolled_back() {
         deployment,
         at: fleet.now,
     });
-    // The old task as it is told, then three new ones.
+    // The old task stops as instructed, then three new ones fail.
     for _ in 0..4 {
         fleet.pass_after(30);
         fleet.guard_ends_on("a1");

@@ -1,4 +1,4 @@
-//! Hosts and services, with a leader whose passes the caller makes. `benches/passes.rs` uses it too.
+//! A simulated fleet whose scheduler passes are driven by the caller. Also used by `benches/passes.rs`.
 
 use std::collections::BTreeMap;
 
@@ -18,7 +18,7 @@ use roadstead_core::state::task::{HealthStatus, LastStatus, TaskStateChange, Tas
 use roadstead_core::state::task_definition::NewTaskDefinition;
 use roadstead_core::{ClusterState, Command, Timestamp};
 
-/// Of each host; a task takes 10 MiB unless its definition is changed.
+/// Memory per host. A task uses 10 MiB by default.
 pub(crate) const MEMORY_MIB: u32 = 1000;
 
 pub(crate) struct Fleet {
@@ -108,7 +108,7 @@ impl Fleet {
         family: &str,
         change: impl FnOnce(&mut NewTaskDefinition),
     ) -> TaskDefinitionId {
-        // Read as it is stored, so that all that has a default is left out.
+        // Deserialize the stored form, so fields with defaults can be omitted.
         let stored = serde_json::json!({
             "family": family, "network_mode": "Bridge", "memory_mib": 10, "requires_compatibilities": [],
             "containers": [{
@@ -174,7 +174,7 @@ impl Fleet {
         commands
     }
 
-    /// Speaks for the agent of a task.
+    /// Reports a task's status on behalf of its agent.
     pub(crate) fn report(&mut self, task: &TaskId, last_status: LastStatus, health: HealthStatus) {
         let mut change = TaskStateChange {
             task: task.clone(),
@@ -194,7 +194,7 @@ impl Fleet {
         });
     }
 
-    /// Makes a change, and lets all that follows go well.
+    /// Applies a change and simulates it to completion without failures.
     pub(crate) fn play(&mut self, change: Change) -> Plan {
         let mut rounds = 0..1000;
         let plan = plan::foresee(&self.state, &cluster(), change, self.now, || {
@@ -214,7 +214,7 @@ impl Fleet {
 pub(crate) struct Ids(u64);
 
 impl Outside for Ids {
-    /// Real ids have nothing in common; those of a counter would be neighbours in every map.
+    /// Scatters IDs like real ones. Sequential IDs would be adjacent in every map.
     fn task_id(&mut self) -> TaskId {
         self.0 += 1;
         TaskId::new(format!(

@@ -1,4 +1,4 @@
-//! Where tasks go, in stories of a few hosts.
+//! Task placement scenarios on small fleets.
 
 mod architectures;
 mod clock_corrections;

@@ -59,7 +59,7 @@ impl Fleet {
         problems::of_hosts(&self.state, |_| true).join("\n")
     }
 
-    /// Lets so many seconds pass in which a and b receive these probes from each other.
+    /// Simulates `seconds` seconds in which hosts a and b receive these probes from each other.
     fn probe(
         &mut self,
         seconds: u32,
@@ -220,7 +220,7 @@ fn no_task_gets_an_address_within_two_minutes_of_its_last_use() {
             tasks,
             at: fleet.now,
         })?;
-        // The first one goes on running.
+        // The first task keeps running.
         if number > 0 {
             fleet.report(&task, LastStatus::Stopped, HealthStatus::Unknown);
         }
@@ -325,7 +325,7 @@ fn containers_use_a_load_balancer_of_their_zone_unless_it_is_silent() {
         [address(9), address(9)]
     );
 
-    // One that is only cut off from the control plane must still reach its targets.
+    // A node that is only cut off from the control plane must still reach its targets.
     fleet.apply(Command::ForgetLoadBalancerNode {
         node: NodeId::new("a"),
     });

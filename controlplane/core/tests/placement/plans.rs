@@ -1,4 +1,4 @@
-//! A plan ends, and says where.
+//! Tests that a plan terminates and reports its final state.
 
 use roadstead_core::plan::{Change, foresee};
 use roadstead_core::scheduler::Constraint;

@@ -1,4 +1,4 @@
-//! Hosts fetch the new images before the first old task goes.
+//! Hosts pull the new images before the first old task stops.
 
 use std::sync::Arc;
 use std::time::Duration;

@@ -55,7 +55,7 @@ fn crash_loop(fleet: &mut Fleet, revision: u32, rounds: u32) {
     }
 }
 
-/// Does what `ctl service rollback` does, and returns the revision that it chose.
+/// Emulates `ctl service rollback` and returns the chosen revision.
 fn roll_back(fleet: &mut Fleet) -> Option<u32> {
     let target = web(fleet).rollback_target()?.clone();
     let update = ServiceUpdate {

@@ -1,4 +1,4 @@
-//! What the stories do to a fleet, and ask of it.
+//! Actions and queries shared by the placement scenarios.
 
 use std::time::Duration;
 
@@ -29,7 +29,7 @@ impl Fleet {
         self.play(Change::default())
     }
 
-    /// Lets time go by and makes one pass, which no agent answers.
+    /// Advances the clock and runs one pass, without any agent reports.
     pub(crate) fn pass_after(&mut self, seconds: u64) {
         self.now = self.now.after(Duration::from_secs(seconds));
         for command in self.decide() {
@@ -60,7 +60,7 @@ impl Fleet {
         })
     }
 
-    /// Returns the host of each task of a service that shall run.
+    /// Returns the hosts of a service's tasks whose desired status is RUNNING.
     pub(crate) fn hosts(&self, name: &str) -> String {
         let id = service(name);
         let wanted = self

@@ -1,4 +1,4 @@
-//! Services that need a look, and have too many tasks for one pass.
+//! Tests for fair scheduling when the services to reconcile have too many tasks for one pass.
 
 use std::collections::BTreeMap;
 
@@ -7,7 +7,7 @@ use roadstead_core::state::service::Scheduling;
 
 use crate::fleet::Fleet;
 
-/// Counts the looks at each service in so many passes, while none of them rests.
+/// Counts how often each service is reconciled in `passes` passes, with none of them idle.
 fn looks(fleet: &Fleet, passes: usize) -> BTreeMap<String, usize> {
     let (mut turns, mut looks) = (Turns::default(), BTreeMap::new());
     for _ in 0..passes {
@@ -35,7 +35,7 @@ fn large_services_take_turns_and_hold_up_neither_a_small_one_nor_a_daemon() {
     });
     let mut looks = looks(&fleet, 100);
     assert_eq!(looks.remove("daemon"), Some(100));
-    // It waits once, until each of the others has had its first look.
+    // It waits only once, until every other service has had its first turn.
     assert!(looks.remove("small") >= Some(90));
     assert_eq!(Vec::from_iter(looks.into_values()), [10; 20]);
 }

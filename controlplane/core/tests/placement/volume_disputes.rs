@@ -11,7 +11,7 @@ use roadstead_core::{ClusterState, Command};
 use crate::fleet::{Fleet, service};
 use crate::volume_fleet::{assert_rejected, data};
 
-/// What the hosts have recorded, by host.
+/// The volume copies that each host has recorded.
 struct Records(Vec<(ContainerInstanceId, Vec<HostCopy>)>);
 
 impl Fleet {

@@ -1,4 +1,4 @@
-//! When volumes are snapshotted, which snapshots are kept, and what the operator is told.
+//! Tests for volume snapshot scheduling, retention and health reporting.
 
 use std::time::Duration;
 

@@ -1,5 +1,5 @@
-//! Validation for definitions that require FARGATE compatibility. They must not refer to a host, and their CPU and
-//! memory limits must be a combination that ECS supports.
+//! Validation for definitions that require FARGATE compatibility. They must use `awsvpc`, request no GPUs, and set task
+//! CPU and memory limits in a combination that ECS supports.
 
 use std::fmt;
 

@@ -1,4 +1,4 @@
-//! What agents and load balancers report.
+//! Simulated agent and load balancer reports.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -15,7 +15,7 @@ use roadstead_core::{Command, Rejection, Timestamp, targets};
 use super::{SERVICES, Step, World, group, revision, service_id};
 
 impl World {
-    /// The agent takes a task one step further: to RUNNING, or to its end when told so.
+    /// Advances a task to RUNNING, or to STOPPED if it was told to stop or its revision is broken.
     pub(super) fn progress(&mut self, index: usize) {
         let waits = |task: &Task| {
             task.last_status == LastStatus::Pending || task.instruction() == DesiredStatus::Stopped
@@ -45,7 +45,6 @@ impl World {
         self.report(task, LastStatus::Stopped);
     }
 
-    /// The containers of a task end.
     pub(crate) fn end_task(&mut self, task: &TaskId) {
         let task = self.state.tasks[task].clone();
         self.report(&task, LastStatus::Stopped);
@@ -58,7 +57,7 @@ impl World {
         self.report(&task, LastStatus::Stopped);
     }
 
-    /// A task of the second revision of a service ends by itself, one that is not RUNNING if there is any.
+    /// Fails a task of a service's second revision, preferring one that is still PENDING.
     pub(crate) fn fail_a_new_task_of(&mut self, service: usize) {
         let new = |task: &Task| task.task_definition == revision(SERVICES[service], 2);
         let waits = |task: &Task| new(task) && task.last_status == LastStatus::Pending;
@@ -67,7 +66,7 @@ impl World {
         self.report(&task, LastStatus::Stopped);
     }
 
-    /// One container of such a task of `web` ends, and the other one later.
+    /// Stops a second-revision task of `web` in two reports, as if its containers exited at different times.
     pub(crate) fn end_a_new_task_of_web_slowly(&mut self) {
         let new = |task: &Task| task.task_definition == revision("web", 2);
         for status in [LastStatus::Stopping, LastStatus::Stopped] {
@@ -76,19 +75,19 @@ impl World {
         }
     }
 
-    /// Somebody pushes another image under the tag that all definitions name.
+    /// Pushes a new image under the tag that all definitions use.
     pub(crate) fn push_an_image(&mut self) {
         self.pushed += 1;
     }
 
-    /// Every agent does what it is told.
+    /// Moves tasks to their desired status.
     pub(crate) fn start_tasks(&mut self) {
         for index in 0..24 {
             self.progress(index);
         }
     }
 
-    /// The load balancers have no request left at tasks that shall go.
+    /// Finishes draining the tasks that are stopping.
     pub(crate) fn end_drains(&mut self) {
         for index in 0..24 {
             self.take(&Step::DrainEnds(index));
@@ -101,7 +100,7 @@ impl World {
         }
     }
 
-    /// No running task of this revision of `web` answers its load balancer.
+    /// Fails the load balancer health check of every running task of this revision of `web`.
     pub(crate) fn fail_targets_of(&mut self, number: u32) {
         let web = service_id(0);
         let tasks = self.state.live_tasks_of(&web);
@@ -120,14 +119,14 @@ impl World {
         }
     }
 
-    /// Returns the tasks that shall run.
+    /// Returns the tasks whose desired status is RUNNING.
     pub(crate) fn wanted(&self) -> BTreeSet<TaskId> {
         let tasks = self.state.tasks.values();
         let wanted = tasks.filter(|task| task.desired_status == DesiredStatus::Running);
         wanted.map(|task| task.id.clone()).collect()
     }
 
-    /// Returns the number of an instance that has a task of `api`.
+    /// Returns the index of an instance that runs a task of `api`.
     pub(crate) fn instance_of_a_task_of_api(&self) -> usize {
         let of_api = |task: &Task| task.service_id() == Some(service_id(1));
         let task = self.pick(0, of_api).expect("api has a task");
@@ -137,7 +136,7 @@ impl World {
             .expect("the instance is there")
     }
 
-    /// Pauses a service for so long, or lets it go on; returns until when it is paused.
+    /// Pauses a service, or resumes it if `pause` is `None`. Returns when the pause ends.
     pub(crate) fn pause(
         &mut self,
         service: usize,
@@ -155,7 +154,7 @@ impl World {
         groups.filter_map(|group| group.paused_until).max()
     }
 
-    /// Returns how long `web` starts no task.
+    /// Returns the remaining start backoff of `web`.
     pub(crate) fn pause_of_web(&self) -> Duration {
         let retry_at = self.state.services[&service_id(0)].retry_at;
         retry_at.map_or(Duration::ZERO, |retry_at| retry_at.since(self.now))
@@ -221,7 +220,7 @@ impl World {
     }
 }
 
-/// Returns the digest of the image that has been pushed after so many others.
+/// Returns the image digest after `pushed` pushes.
 pub(crate) fn digest(pushed: u32) -> String {
     format!("sha256:{pushed:064x}")
 }

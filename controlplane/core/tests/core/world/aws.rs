@@ -1,4 +1,4 @@
-//! What AWS's clients leave in a state.
+//! Fixtures for state created by AWS clients.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -13,7 +13,7 @@ use roadstead_core::state::tagged::Tagged;
 use super::{World, cluster};
 
 impl World {
-    /// What Terraform makes beside services.
+    /// Adds the resources that Terraform creates besides services.
     pub(crate) fn keep_what_terraform_makes(&mut self) {
         let (at, tags) = (self.now, vec![("team".to_owned(), "a".to_owned())]);
         self.must(&Command::UpdateCluster {

@@ -1,4 +1,4 @@
-//! What the task network leaves in a state.
+//! Fixtures for task network state.
 
 use std::net::Ipv4Addr;
 

@@ -58,7 +58,8 @@ impl World {
         })
     }
 
-    /// An image below 10 has two of four layers. From 10 on it is an index of the image 10 below, and from 20 on a referrer of that.
+    /// Pushes image `number`. Images below 10 use two of four layers. Images 10 to 19 are indexes of `number - 10`, and
+    /// higher ones are referrers of `number - 10`.
     pub(crate) fn push(&mut self, number: u8, tag: Option<&str>) -> Result<(), Rejection> {
         let mut image = Image::default();
         match number {

@@ -1,4 +1,4 @@
-//! What starts tasks without a user: scaling by a metric that the test sets, a schedule, a daemon.
+//! Fixtures that start tasks automatically: metric-based scaling, a schedule and a daemon.
 
 use roadstead_core::id::{ServiceId, ServiceName};
 use roadstead_core::scaling::Autoscaler;
@@ -68,7 +68,7 @@ impl World {
         self.attempt(&Command::ScaleService { service, change });
     }
 
-    /// Ten seconds pass, and the leader finds that every metric has had this value all along.
+    /// Advances ten seconds and runs the autoscaler with every metric data point set to `value`.
     pub(crate) fn autoscale(
         &mut self,
         autoscaler: &mut Autoscaler,

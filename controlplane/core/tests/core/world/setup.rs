@@ -1,4 +1,4 @@
-//! How the world begins.
+//! Initial state of the simulated cluster.
 
 use std::collections::BTreeMap;
 use std::num::NonZeroU32;
@@ -167,7 +167,7 @@ impl World {
         });
     }
 
-    /// Creates a service that says this, and returns the tags of its task.
+    /// Creates a service with these settings and returns its task's tags.
     pub(crate) fn tags_of_a_new_service(
         &mut self,
         settings: ServiceSettings,
@@ -320,7 +320,7 @@ impl World {
         });
     }
 
-    /// A volume that outlives a task of twice the usual size, on an instance of its own choice.
+    /// Adds a persistent volume, used by a task of twice the usual size on the first instance.
     pub(crate) fn keep_a_volume(&mut self) {
         let at = self.now;
         let mut definition = definition("db", 0);

@@ -1,4 +1,4 @@
-//! What can happen, and how it all comes to rest.
+//! Simulation steps and convergence.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -12,14 +12,14 @@ use roadstead_core::{Command, deployment};
 use super::agents::unhealthy;
 use super::{SERVICES, World, revision, service_id};
 
-/// Something that happens.
+/// A simulated event.
 #[derive(Debug, Clone)]
 pub(crate) enum Step {
-    /// The leader's loop looks at the newest state.
+    /// The leader runs a pass on the latest state.
     Pass,
-    /// An old leader looks at the state, and is slow.
+    /// A slow former leader takes a snapshot of the state.
     Remember,
-    /// What it decided arrives.
+    /// The former leader's decisions arrive, based on that snapshot.
     StalePass,
     TaskProgresses(usize),
     TargetAnswers(usize),
@@ -29,7 +29,7 @@ pub(crate) enum Step {
     UserStopsTask(usize),
     Update(usize),
     Scale(usize, u32),
-    /// A policy wants this count for `web`, by the state that an old leader remembers.
+    /// A policy scales `web` to this count, based on the former leader's snapshot.
     PolicyScales(u32),
     ScalingEnds,
     /// A critical daemon is created, or rolled to its other revision.
@@ -37,14 +37,14 @@ pub(crate) enum Step {
     DeleteDaemon,
     Drain(usize, bool),
     Connect(usize, bool),
-    /// A host is given up, and a new one takes its place.
+    /// A host is deregistered and replaced by a new one.
     Replace(usize),
     Delete(usize),
     /// A deleted service is created again, if it is gone.
     Create(usize),
-    /// All that has ended is forgotten.
+    /// Stopped and deleted resources are purged.
     Forget,
-    /// The load balancer is struck off, or is back.
+    /// The load balancer node is deregistered (`false`) or returns (`true`).
     LoadBalancer(bool),
     Wait(u32),
 }
@@ -174,7 +174,7 @@ impl World {
         service.map(|service| service.status)
     }
 
-    /// Asks for everything to be forgotten, also what has not ended.
+    /// Asks to purge everything, and checks that live resources survive.
     fn forget(&mut self) {
         let lives = |task: &&Arc<Task>| !task.stopped();
         let live: Vec<_> = self.state.tasks.values().filter(lives).cloned().collect();
@@ -196,7 +196,7 @@ impl World {
         }
     }
 
-    /// Every host and load balancer is there, and takes tasks.
+    /// Restores the load balancer, and reconnects and undrains every host.
     pub(crate) fn end_the_trouble(&mut self) {
         self.take(&Step::LoadBalancer(true));
         for index in 0..3 {
@@ -205,7 +205,7 @@ impl World {
         }
     }
 
-    /// The trouble ends; everything has to come to rest within a bounded number of rounds.
+    /// Clears all faults. The cluster must then converge within a bounded number of rounds.
     pub(crate) fn settle(&mut self) {
         self.end_the_trouble();
         // The static port of `api` allows one task on each of the three instances; and limits that
@@ -238,7 +238,7 @@ impl World {
         panic!("the world did not settle: {}", self.summary());
     }
 
-    /// Everybody does what there is to do, and some time passes.
+    /// Lets every component do its pending work, then advances the clock.
     pub(crate) fn round(&mut self) {
         self.take(&Step::Pass);
         for index in 0..24 {
@@ -252,7 +252,7 @@ impl World {
         self.take(&Step::Wait(45));
     }
 
-    /// Lives on for as long as a service may need that never comes to rest.
+    /// Runs a fixed number of rounds, for services that may never converge.
     pub(crate) fn live_on(&mut self) {
         for _ in 0..40 {
             self.round();

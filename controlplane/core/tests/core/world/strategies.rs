@@ -1,4 +1,4 @@
-//! `web` with two target groups, and what its user and its load balancers say of a deployment.
+//! Gives `web` two target groups, and simulates user actions and load balancer reports during its deployments.
 
 use roadstead_core::deployment::analysis::{Comparison, Summary, Verdict};
 use roadstead_core::deployment::{Outside, Reported, monitor};
@@ -48,7 +48,7 @@ impl Reported for Seen<'_> {
 }
 
 impl World {
-    /// Two tasks of `web` serve, and its next deployments go like this.
+    /// Returns a world in which `web` has two serving tasks and uses `rollout` for later deployments.
     pub(crate) fn deploying_by(rollout: RolloutConfiguration) -> Self {
         let mut world = Self::new(100, 200);
         let name = TargetGroupName::new("web-green");
@@ -118,7 +118,7 @@ impl World {
         })
     }
 
-    /// The leader looks at `web`, of which the load balancers say this.
+    /// Runs the deployment monitor for `web` with this load balancer verdict.
     pub(crate) fn monitor(&mut self, verdict: Verdict) {
         let mut seen = Seen(Ids(&mut self.next_id), verdict);
         for command in monitor(

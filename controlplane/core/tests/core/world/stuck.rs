@@ -68,7 +68,7 @@ impl World {
         }
     }
 
-    /// Counts the tasks of a service that shall run, by the revision of their task definition.
+    /// Counts a service's tasks with desired status RUNNING, by revision.
     pub(crate) fn revisions(&self, service: usize) -> BTreeMap<u32, usize> {
         let mut counts = BTreeMap::new();
         for task in self.state.live_tasks_of(&service_id(service)) {
@@ -90,7 +90,7 @@ impl World {
             .collect()
     }
 
-    /// Returns the tasks of a revision that run and shall.
+    /// Returns a revision's tasks whose last and desired statuses are both RUNNING.
     pub(crate) fn running(&self, service: usize, revision: u32) -> BTreeSet<TaskId> {
         let id = service_id(service);
         let tasks = self.state.live_tasks_of(&id);
@@ -102,7 +102,7 @@ impl World {
         running.map(|task| task.id.clone()).collect()
     }
 
-    /// All running tasks of a service die at once, as when their hosts are started anew.
+    /// Kills all running tasks of a service at once, as if their hosts rebooted.
     pub(crate) fn lose_tasks(&mut self, service: usize) {
         let id = service_id(service);
         let runs = |task: &Task| {
@@ -121,7 +121,7 @@ impl World {
         self.update(service, update);
     }
 
-    /// One update brings the second revision and another desired count.
+    /// Changes to the second revision and a new desired count in one update.
     pub(crate) fn roll_and_scale(&mut self, service: usize, desired_count: u32) {
         let update = ServiceUpdate {
             task_definition: Some(revision(SERVICES[service], 2)),
@@ -139,7 +139,7 @@ impl World {
         self.update(service, update);
     }
 
-    /// The user sees that rollouts have failed, and begins them anew.
+    /// Retries failed rollouts by forcing new deployments.
     pub(crate) fn begin_failed_rollouts_anew(&mut self) {
         for index in 0..SERVICES.len() {
             let service = self.state.services.get(&service_id(index));
