@@ -34,9 +34,9 @@ pub enum Action {
     ModifyListener(Box<ModifyListenerRequest>),
     CreateRule(Box<CreateRuleRequest>),
     ModifyRule(Box<ModifyRuleRequest>),
-    /// With its ARN.
+    /// Holds the listener's ARN.
     DeleteListener(String),
-    /// With its ARN.
+    /// Holds the rule's ARN.
     DeleteRule(String),
     CreateService(Box<CreateServiceRequest>),
     UpdateService(Box<UpdateServiceRequest>),

@@ -25,7 +25,7 @@ impl Revision {
     }
 }
 
-/// The keys are names.
+/// The current state of a project's resources. Maps are keyed by name.
 #[derive(Debug, Default)]
 pub struct Current {
     pub has_cluster: bool,

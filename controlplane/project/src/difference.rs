@@ -1,26 +1,26 @@
-//! How what is wanted differs from what is there, field by field.
+//! Field-by-field diff between the current and desired state.
 
 use std::collections::BTreeSet;
 
 use roadstead_core::state::release::Difference;
 use serde_json::{Map, Value as Json};
 
-/// How much of a value is shown.
+/// Maximum displayed length of a value.
 const LONGEST: usize = 60;
 
 /// In place of a value that may be a secret.
 pub(crate) const HIDDEN: &str = "***";
 
-/// Whether what only is there counts too.
+/// How to treat fields that appear only in the current state.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Scope {
-    /// What is wanted is everything: the rest is to go.
+    /// The desired state is complete, so other fields count as removed.
     Everything,
-    /// What is not said stays as it is.
+    /// Unspecified fields are left unchanged.
     Said,
 }
 
-/// Compares two descriptions of one resource. Elements with names or keys are the same ones in any order.
+/// Compares two descriptions of a resource. List elements with names or keys are matched regardless of order.
 pub(super) fn between(found: &Json, wanted: &Json, scope: Scope) -> Vec<Difference> {
     let mut comparison = Comparison {
         scope,
@@ -52,7 +52,7 @@ impl Comparison {
             }
             return;
         }
-        // Variables often are passwords, and what is shown ends in the logs of pipelines.
+        // Environment variables often hold passwords, and this output ends up in CI logs.
         let hidden = |value: &Json| (!is_empty(value)).then(|| HIDDEN.to_owned());
         let show = if path.contains("environment.") || path.contains("secretTemplates") {
             hidden
@@ -76,8 +76,8 @@ fn is_empty(value: &Json) -> bool {
     }
 }
 
-/// Returns the members of an object, or the elements of a list by their names or places. A list of texts is one value,
-/// as a command is.
+/// Returns an object's fields, or a list's elements keyed by name or index. A list of strings, such as a command,
+/// counts as a single value.
 fn members(value: &Json) -> Option<Map<String, Json>> {
     match value {
         Json::Object(members) => Some(members.clone()),
@@ -113,7 +113,8 @@ fn named(values: &[Json]) -> Option<Map<String, Json>> {
     Some(elements)
 }
 
-/// ELB's members begin with a capital in JSON, and with a small letter in project files. Names that people give stay as they are.
+/// Appends `name` to `path`. ELB fields are capitalized in JSON but not in project files, so the first letter is
+/// lowercased, except in user-defined names.
 fn joined(path: &str, name: &str) -> String {
     let given = ["environment", "secrets", "dockerLabels"];
     let given = given.iter().any(|list| path.ends_with(list));

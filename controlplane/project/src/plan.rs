@@ -133,7 +133,7 @@ impl Change {
         }
     }
 
-    /// Changes a resource if anything of it differs.
+    /// Returns a change with `action` if there are differences, and a no-op otherwise.
     pub(crate) fn unless_equal(
         kind: Kind,
         name: &str,

@@ -42,7 +42,7 @@ pub struct Spec {
     pub services: Vec<CreateServiceRequest>,
     pub jobs: Vec<Job>,
     pub schedules: Vec<PutScheduleRequest>,
-    /// By service or job: those that are deployed before it.
+    /// For each service or job, the ones that are deployed before it.
     pub depends_on: BTreeMap<String, BTreeSet<String>>,
     /// By service or job: the services whose deployments must complete before it.
     pub waits_for: BTreeMap<String, BTreeSet<String>>,

@@ -15,7 +15,7 @@ use crate::spec::Spec;
 pub(super) fn plan(project: &Spec, current: &Current) -> Vec<Change> {
     let prunes = project.prunes;
     let mut changes = Vec::new();
-    // What was a service before would otherwise keep running beside its job.
+    // A service that has become a job would otherwise keep running alongside it.
     let names = project
         .jobs
         .iter()

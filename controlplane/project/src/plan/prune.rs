@@ -1,4 +1,4 @@
-//! What a file no longer has: services of the project, and the listeners and rules that led to them.
+//! Prunes services that were removed from the project file, and the listeners and rules that routed to them.
 
 use std::collections::BTreeSet;
 
@@ -85,8 +85,8 @@ pub(super) fn protect_kept_services(project: &Spec, current: &Current, changes: 
     }
 }
 
-/// Returns listeners that the project had and its file has not: they lead to its own services alone, and stand at its load
-/// balancers. One with a certificate was made by hand and stays as long as it leads somewhere.
+/// Returns the project's listeners that are no longer in its file: those on its load balancers that route only to its
+/// services. A listener with a certificate was created manually, and is kept while it still routes somewhere.
 pub(super) fn listeners<'a>(
     project: &'a Spec,
     current: &'a Current,
@@ -114,7 +114,7 @@ pub(super) fn listeners<'a>(
     })
 }
 
-/// Returns the services that get requests of a listener, unless there are none or it also leads to other targets.
+/// Returns the services behind a listener, or `None` if there are none or it also routes to other targets.
 fn services_behind<'a>(
     current: &'a Current,
     listener: &Listener,
@@ -133,7 +133,7 @@ fn services_behind<'a>(
     (!all.is_empty()).then_some(all)
 }
 
-/// Returns the rules of the file's listeners that it does not have.
+/// Returns deletions for rules that exist on the file's listeners but are not in the file.
 fn rules(project: &Spec, current: &Current) -> Vec<Change> {
     let mut deleted = Vec::new();
     for balancer in &project.load_balancers {
@@ -191,7 +191,7 @@ pub(super) fn abandoned_groups(current: &Current, change: &Change) -> BTreeSet<S
     }
 }
 
-/// Returns services that bear the project's mark and are not in its file.
+/// Returns services that have the project's tag but are not in its file.
 pub(super) fn unnamed_services<'a>(
     project: &'a Spec,
     current: &'a Current,

@@ -1,4 +1,4 @@
-//! Reports what a plan leaves alone, and its effects that the list of changes does not show.
+//! Reports the resources that a plan leaves unchanged, and side effects that its list of changes does not show.
 
 use std::collections::BTreeSet;
 use std::path::Path;

@@ -242,7 +242,7 @@ pub(crate) fn plain_condition(condition: &RuleCondition) -> RuleCondition {
     condition
 }
 
-/// Returns actions with all that the control plane adds to them, and target groups by their names.
+/// Normalizes actions for comparison by filling in server defaults and replacing target group ARNs with names.
 fn actions(given: &[Target]) -> Json {
     let one = |action: &Target| {
         let mut action = action.clone();

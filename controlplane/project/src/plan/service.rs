@@ -1,4 +1,4 @@
-//! Services: created, and updated in what can be updated.
+//! Plans service creation and updates.
 
 use roadstead_core::state::release::{Difference, Kind};
 use roadstead_proto::ecs::{
@@ -159,7 +159,7 @@ pub(super) fn plan(project: &Spec, wanted: &CreateServiceRequest, current: &Curr
     Change::unless_equal(Kind::Service, name, differences, update)
 }
 
-/// Adds the target groups that `ctl service expose` has given the service, and the file does not know of.
+/// Adds target groups that `ctl service expose` attached to the service and that are not in the file.
 fn with_exposed(wanted: &CreateServiceRequest, service: &Service) -> CreateServiceRequest {
     let mut wanted = wanted.clone();
     for had in &service.load_balancers {
@@ -172,7 +172,7 @@ fn with_exposed(wanted: &CreateServiceRequest, service: &Service) -> CreateServi
     wanted
 }
 
-/// Adds what the file says of Cloud Map and Service Connect to an update, and returns how that differs.
+/// Adds the file's Cloud Map and Service Connect settings to an update, and returns the differences.
 fn names(
     service: &Service,
     wanted: &CreateServiceRequest,
@@ -211,7 +211,8 @@ fn names(
     differences
 }
 
-/// Adds the lists that say where tasks go to an update, and returns how they differ. A list in the file replaces the service's whole.
+/// Adds the placement lists to an update, and returns the differences. A list in the file replaces the service's entire
+/// list.
 fn placement(
     service: &Service,
     wanted: &CreateServiceRequest,
@@ -279,7 +280,7 @@ fn restore_placement(
     )
 }
 
-/// Spells a strategy as descriptions do, so that a second run finds no difference.
+/// Normalizes a strategy to the form that describe calls return, so a second run finds no difference.
 fn as_described(strategy: &PlacementStrategy) -> PlacementStrategy {
     let field = strategy
         .field
@@ -295,8 +296,8 @@ fn as_described(strategy: &PlacementStrategy) -> PlacementStrategy {
     }
 }
 
-/// Returns `family:revision` of what a service names: a family alone stands for its newest revision, which may be one
-/// that is only to be registered.
+/// Resolves a task definition reference to `family:revision`. A bare family means its newest revision, which may not be
+/// registered yet.
 pub(super) fn revision(reference: Option<&str>, current: &Current) -> String {
     let reference = last_part(reference.unwrap_or_default());
     if reference.contains(':') {
@@ -311,7 +312,7 @@ pub(super) fn revision(reference: Option<&str>, current: &Current) -> String {
     revision.map_or_else(|| reference.to_owned(), Revision::name)
 }
 
-/// Returns what can change of a service's load balancers.
+/// Returns the updatable settings of a service's load balancers.
 fn alternates(balancers: &[LoadBalancer]) -> Json {
     let each = balancers.iter().map(|balancer| {
         let mut advanced = balancer.advanced_configuration.clone().unwrap_or_default();
