@@ -2,7 +2,7 @@
 
 const MAX_DEPTH: usize = 20;
 
-/// Says what is wrong with a pattern or a query, without a full stop.
+/// A syntax error in a pattern or query. The message has no trailing full stop.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("{0}")]
 pub struct SyntaxError(pub(crate) String);

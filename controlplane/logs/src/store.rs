@@ -56,7 +56,7 @@ pub struct LogStream {
 }
 
 impl LogStream {
-    /// Returns whether a name is that of its service, group, family or task.
+    /// Returns whether `name` matches the stream's service, group, family or task.
     #[must_use]
     pub fn has_name(&self, name: &str) -> bool {
         [EVERY_NAME, &self.group, &self.family, &self.task].contains(&name)

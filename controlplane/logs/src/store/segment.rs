@@ -234,7 +234,7 @@ impl Segment {
     }
 }
 
-/// Overwrites whatever a failed write has left at the end of a file.
+/// Writes at `offset`, discarding any trailing bytes left by a failed write.
 pub(super) fn write_at(path: &Path, offset: u64, bytes: &[u8]) -> io::Result<File> {
     let file = File::options()
         .create(true)

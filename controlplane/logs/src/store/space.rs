@@ -107,7 +107,7 @@ impl LogStore {
             (Limit::Bytes, self.size(), self.capacity.min(max_bytes)),
             (Limit::Streams, streams, MAX_STREAMS),
         ] {
-            // A store that is turned off keeps what it has.
+            // A disabled store keeps its existing logs.
             if used > max && self.capacity > 0 {
                 self.evict(limit, max - max / HEADROOM, |group, file| {
                     let losses = losses.entry(group.to_owned()).or_default();
@@ -121,7 +121,7 @@ impl LogStore {
         }
     }
 
-    /// Deletes the oldest file of the largest group, again and again.
+    /// Repeatedly deletes the oldest file of the largest group.
     fn evict(&self, limit: Limit, target: u64, mut evicted: impl FnMut(&str, Span)) {
         let entries = self.select(|_| true);
         let mut groups = BTreeMap::<&str, (u64, BinaryHeap<_>)>::new();
