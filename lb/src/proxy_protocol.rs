@@ -1,7 +1,7 @@
-//! The header of the PROXY protocol (versions 1 and 2): a proxy before us tells whose connection it passes on, and we tell
-//! targets.
+//! PROXY protocol headers (versions 1 and 2), which carry the client address from a front proxy to the load balancer,
+//! and from the load balancer to targets.
 //!
-//! Nothing beyond the header is read, so that what follows is still in the kernel for TLS or HTTP.
+//! Parsing never reads past the header, so subsequent bytes stay in the kernel for TLS or HTTP.
 
 use std::io;
 use std::net::SocketAddr;
@@ -16,7 +16,7 @@ const MOST_TEXT: usize = 107;
 /// Room for the addresses, and for a few kilobytes of additional fields.
 const MOST_PAYLOAD: usize = 4096;
 
-/// How targets are told whose connection they get.
+/// The PROXY protocol version sent to targets.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum ProxyProtocol {
     V1,
@@ -83,7 +83,7 @@ fn malformed() -> io::Error {
     io::Error::new(io::ErrorKind::InvalidData, why)
 }
 
-/// Returns the client's address from a complete header; the outer `None` means that it is no header.
+/// Parses the client address from a complete header. The outer `None` means that the header is invalid.
 fn source(header: &[u8]) -> Option<Option<SocketAddr>> {
     Some(match HeaderResult::parse(header) {
         HeaderResult::V1(Ok(header)) => match header.addresses {
@@ -111,7 +111,7 @@ mod fuzz;
 mod tests {
     use super::*;
 
-    /// Reads a header, and returns what follows it too.
+    /// Reads a header and also returns the remaining bytes.
     async fn read_all(mut bytes: &[u8]) -> (io::Result<Option<SocketAddr>>, Vec<u8>) {
         let read = read(&mut bytes).await;
         (read, bytes.to_vec())

@@ -1,4 +1,4 @@
-//! Why a request got no complete answer from a target, for the access log and the metrics.
+//! Reasons why a request got no complete response from a target, for the access log and metrics.
 
 use http::StatusCode;
 
@@ -29,7 +29,7 @@ pub(crate) enum Reason {
 }
 
 impl Reason {
-    /// All of them, in the order of their numbers.
+    /// All variants, in discriminant order.
     pub(crate) const ALL: [Self; 22] = [
         Self::BadRequest,
         Self::TooManyHeaders,
@@ -55,7 +55,7 @@ impl Reason {
         Self::IdentityProvider,
     ];
 
-    /// Returns the reason for refusing a head that cannot be read.
+    /// Returns the reason for a request head rejected with `status`.
     pub(crate) fn of_head(status: StatusCode) -> Self {
         match status {
             StatusCode::REQUEST_TIMEOUT => Self::ClientTimeout,

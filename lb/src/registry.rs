@@ -1,8 +1,7 @@
-//! Keeps what outlives a routing table: targets, their probers and deadlines, turns and counts.
+//! State that outlives a routing table: targets, probers, drain deadlines, round-robin positions and counters.
 //!
-//! A table is replaced whole, but a target that is in the old and in the new one is the same target:
-//! its requests, its health and its connections go on. Only the control loop uses this; the cores see the
-//! `RoutingTable` that `update` returns.
+//! Tables are replaced as a whole, but a target present in both keeps its requests, health and connections. Only the
+//! control loop uses the registry. Workers see the `RoutingTable` that `update` returns.
 
 mod deployments;
 mod entry;
@@ -36,7 +35,7 @@ use entry::{CUT_GRACE, Entry, is_spoken_to_as};
 /// All targets of the newest table.
 #[derive(Debug)]
 pub(crate) struct Registry {
-    /// That of the load balancer; empty if it is not known.
+    /// The load balancer's zone, or empty if unknown.
     zone: String,
     workers: usize,
     pool_size: usize,
@@ -94,7 +93,8 @@ impl Registry {
         }
     }
 
-    /// Takes over the new table with this number. Must be called within a runtime, because it starts the probers.
+    /// Builds the routing table for `draft`, with sequence number `number`. Must be called within a runtime, because it
+    /// spawns the probers.
     pub(crate) fn update(&mut self, draft: Draft, number: u64) -> Update {
         let mut before = std::mem::take(&mut self.targets);
         let mut leaving = Vec::new();
@@ -106,7 +106,7 @@ impl Registry {
                 self.take_group(group, number, &mut before, &mut leaving),
             );
         }
-        // A target that no table names any more gets no new request; what it has may end.
+        // Targets removed from the table get no new requests, but may finish their current ones.
         leaving.extend(before.into_values().map(|entry| entry.target));
         self.groups.retain(|arn, _| groups.contains_key(arn));
         self.deployments.retire(number);
@@ -164,7 +164,7 @@ impl Registry {
             traffic: Arc::clone(&traffic),
             pool_size: self.pool_size,
         };
-        // A new target starts slowly if another one of its group already has its full share.
+        // A new target uses slow start only if another in its group is already at full weight.
         let start = if is_at_work(before, &group) {
             Start::Slow
         } else {
@@ -268,7 +268,7 @@ impl Registry {
             Some(_) => Health::new(),
             None => Health::unchecked(),
         };
-        // A task that is only reached in another way is as healthy as it was.
+        // A task whose address changed keeps its health state.
         let moved = before.as_ref().filter(|entry| {
             entry.target.address() != draft.address && entry.check.is_some() == check.is_some()
         });
@@ -311,7 +311,7 @@ impl Registry {
             port: draft.health_check_port,
             ..check.clone()
         });
-        // A changed health check begins at once.
+        // Restart the prober, so that a changed health check takes effect immediately.
         if draining || entry.check != check {
             entry.prober = None;
         }
@@ -331,7 +331,7 @@ impl Registry {
             .retire_all_but(|deployment| deployments.contains(deployment));
     }
 
-    /// Cuts the requests of every target whose deadline has passed; returns whether there were any.
+    /// Aborts the requests of every target past its drain deadline. Returns whether there were any.
     pub(crate) fn cut_overdue(&self, now: Instant) -> bool {
         let mut any = false;
         for entry in self.targets.values() {
@@ -363,7 +363,8 @@ impl Registry {
         deadlines.filter(|moment| *moment > now).min()
     }
 
-    /// Lets no more requests begin, and returns where there still are some; `None` as long as requests wait for a target.
+    /// Stops new requests from starting and returns the targets that are still busy. Returns `None` while requests are
+    /// queued.
     pub(crate) fn close(&self) -> Option<BTreeSet<TargetName>> {
         if self.groups.values().any(|group| !group.room.is_empty()) {
             return None;
@@ -378,8 +379,8 @@ impl Registry {
         Some(busy.map(|(name, _)| name.clone()).collect())
     }
 
-    /// Returns the state of every target. `saved` is the number of the table on disk; `drains` says whether no other process
-    /// may have requests at a target.
+    /// Reports the state of every target. `saved` is the number of the table on disk. `drains` returns true if no other
+    /// process can have requests in flight to a target.
     pub(crate) fn report(
         &self,
         now: Instant,
@@ -397,7 +398,7 @@ impl Registry {
         self.ledger.report()
     }
 
-    /// Returns what the targets of each deployment have answered.
+    /// Returns the response statistics of each deployment's targets.
     pub(crate) fn deployments(&self) -> Vec<lb::Traffic> {
         self.deployments.report()
     }

@@ -15,7 +15,7 @@ pub(crate) enum RequestBody {
     Http2(Http2Upload),
 }
 
-/// The body of a client's request did not come to its end.
+/// A request body could not be read completely.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum ReceiveError {
     #[error(transparent)]

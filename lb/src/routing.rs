@@ -1,7 +1,7 @@
-//! Finds the rule for a request, and what the rule does with it.
+//! Matches requests against listener rules. Performs no I/O.
 //!
-//! Pure. The rules are ALB's: tried in order, the last one matches everything; all conditions of a rule must hold, and
-//! one value of each is enough.
+//! As in ALB, rules are tried in order and the last one matches everything. A rule matches if all its conditions do,
+//! and a condition matches if any of its values does.
 
 mod condition;
 mod filters;
@@ -27,7 +27,7 @@ pub(crate) use path::{PathPattern, Readings, percent_decoded, without_dots};
 pub(crate) use pattern::Pattern;
 pub(crate) use redirect::Redirect;
 
-/// What rules can ask of a request.
+/// The request attributes that rules match on.
 #[derive(Debug, Clone)]
 pub(crate) struct Asked<'a> {
     pub(crate) method: &'a str,
@@ -35,7 +35,7 @@ pub(crate) struct Asked<'a> {
     pub(crate) host: &'a str,
     /// As it was sent, without the query.
     pub(crate) path: &'a str,
-    /// How servers may read the path, if they may read it differently.
+    /// The path's interpretations, if servers may disagree on it.
     pub(crate) readings: Option<Box<Readings>>,
     pub(crate) query: Option<&'a str>,
     pub(crate) headers: &'a HeaderMap,
@@ -43,17 +43,17 @@ pub(crate) struct Asked<'a> {
     pub(crate) source: IpAddr,
 }
 
-/// One rule of a listener; `G` is what stands for a target group.
+/// A listener rule. `G` identifies a target group.
 #[derive(Debug, Clone)]
 pub(crate) struct Rule<G> {
-    /// As the access log has it; 0 is the default rule.
+    /// The priority shown in the access log, or 0 for the default rule.
     pub(crate) priority: u32,
     pub(crate) conditions: Vec<Condition>,
     pub(crate) filters: Option<Arc<Filters>>,
     pub(crate) action: Action<G>,
 }
 
-/// What happens to a request.
+/// A rule's action.
 #[derive(Debug, Clone)]
 pub(crate) enum Action<G> {
     Forward(Forward<G>),
@@ -65,7 +65,7 @@ pub(crate) enum Action<G> {
 #[derive(Debug, Clone)]
 pub(crate) struct Forward<G> {
     pub(crate) groups: Vec<Weighted<G>>,
-    /// How long a client stays with the group that it got first.
+    /// How long a client stays pinned to its first group.
     pub(crate) stickiness: Option<Duration>,
 }
 
@@ -76,7 +76,7 @@ pub(crate) struct Weighted<G> {
     pub(crate) group: G,
 }
 
-/// An answer that needs no target.
+/// A static response configured in a rule.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct FixedResponse {
     pub(crate) status: StatusCode,
@@ -102,7 +102,7 @@ pub(crate) fn route<'a, G>(
     }
 }
 
-/// Returns the rule that both readings lead to.
+/// Returns the rule that both path interpretations select.
 #[cold]
 fn of_both<'a, G>(
     rules: &'a [Rule<G>],
@@ -123,7 +123,7 @@ fn of_both<'a, G>(
 
 #[inline]
 fn first<'a, G>(rules: &'a [Rule<G>], asked: &Asked<'_>, path: Reading<'_>) -> Option<&'a Rule<G>> {
-    // The last header that was not found: rules that ask for the same header mostly stand together, and most requests lack it.
+    // Cache the last missing header. Rules for the same header are usually adjacent, and most requests lack it.
     let mut absent = None;
     rules.iter().find(|rule| {
         let mut conditions = rule.conditions.iter();
@@ -132,7 +132,7 @@ fn first<'a, G>(rules: &'a [Rule<G>], asked: &Asked<'_>, path: Reading<'_>) -> O
 }
 
 impl<G> Forward<G> {
-    /// Returns the group on which the random number `draw` falls; `None` when all weights are 0.
+    /// Chooses a group by weight with the random number `draw`. Returns `None` if all weights are 0.
     pub(crate) fn choose(&self, draw: u32) -> Option<&G> {
         let groups = self.groups.iter();
         drawn(draw, groups.map(|choice| (&choice.group, choice.weight)))

@@ -31,13 +31,13 @@ const FILE: &str = "file";
 /// Where routing tables come from.
 #[derive(Debug, Clone)]
 pub enum Source {
-    /// The control plane; the last table is kept on disk and served until it is back.
+    /// The control plane. The last table is saved to disk and served while the control plane is unreachable.
     ControlPlane(ControlPlane),
-    /// A table file, read again on SIGHUP. A bad one is refused, and the table before it stays.
+    /// A table file, reloaded on SIGHUP. If the new file is invalid, the previous table stays active.
     File(PathBuf),
 }
 
-/// Why a load balancer ended before it was told to.
+/// A fatal load balancer error.
 #[derive(Debug, thiserror::Error)]
 pub enum LbError {
     #[error("cannot open access log {}", .path.display())]
@@ -68,21 +68,21 @@ pub enum LbError {
     NothingToServe,
 }
 
-/// Serves until `stop`, and then until the requests under way have ended.
+/// Serves until `stop`, then waits for in-flight requests to finish.
 ///
 /// # Errors
-/// Fails when it cannot start: a bad table file, a listener of that file that cannot be opened, an
-/// unusable data directory or access log. Once it serves it does not fail.
+/// Fails only at startup: if the table file is invalid, one of its listeners cannot be opened, or the data directory or
+/// access log is unusable.
 pub async fn run(config: Config, source: Source, stop: CancellationToken) -> Result<(), LbError> {
     run_observed(config, source, watch::Sender::default(), stop).await
 }
 
-/// Does what `run` does, and shows each report that the control plane gets, or would get.
+/// Like `run`, but also publishes every status report to `reports`, even without a control plane.
 ///
-/// A report with a `table_revision` other than 0 says that every listener of that table is bound.
+/// A nonzero `table_revision` in a report means that every listener of that table is bound.
 ///
 /// # Errors
-/// As `run`.
+/// See `run`.
 pub async fn run_observed(
     config: Config,
     source: Source,
@@ -93,11 +93,10 @@ pub async fn run_observed(
     run_supervised(config, source, reports, supervised, stop).await
 }
 
-/// Does what `run_observed` does, for one of several processes that are one node, one after the other. `supervised`
-/// says what this process may do.
+/// Like `run_observed`, for a process that takes part in handovers. `supervised` supplies its current phase.
 ///
 /// # Errors
-/// As `run`. A successor also fails when it cannot serve what its predecessor serves.
+/// See `run`. A successor also fails if it cannot serve everything that its predecessor does.
 pub async fn run_supervised(
     config: Config,
     source: Source,
@@ -107,7 +106,7 @@ pub async fn run_supervised(
 ) -> Result<(), LbError> {
     let phase = supervised.phase.clone();
     let is_successor = *phase.borrow() == Phase::Waiting;
-    // A successor fails instead, because its predecessor can go on serving with a log.
+    // A successor fails if it cannot open the log, because its predecessor can keep serving with one.
     let open = if is_successor {
         Open::Now
     } else {
@@ -153,7 +152,7 @@ pub async fn run_supervised(
     let (sender, tables) = mpsc::channel(1);
     let session_reports = reports.subscribe();
     let to_save = newest.subscribe();
-    // A table file is there at the next start, whatever was saved.
+    // A table file is already persistent, so every table counts as saved.
     let (saver, saved) = match source {
         Source::ControlPlane(_) => watch::channel(0),
         Source::File(_) => watch::channel(u64::MAX),
@@ -176,7 +175,7 @@ pub async fn run_supervised(
             let stop = stop.clone();
             tokio::spawn(async move {
                 if in_turn(phase, &stop).await {
-                    // Not before, because the predecessor still writes to the disk.
+                    // Start saving only now, because the predecessor was still writing to the disk.
                     tokio::spawn(disk::keep_saved(data_dir, to_save, saver));
                     session::keep(control_plane, session_reports, sender, stop).await;
                 }
@@ -233,7 +232,7 @@ fn open_log(
     })
 }
 
-/// Opens the access log anew whenever that is asked for.
+/// Reopens the access log on each notification.
 async fn keep_reopening(log: Option<AccessLog>, asked: Arc<Notify>) {
     loop {
         asked.notified().await;
@@ -244,7 +243,7 @@ async fn keep_reopening(log: Option<AccessLog>, asked: Arc<Notify>) {
     }
 }
 
-/// Waits until this load balancer serves; returns false if it must stop before.
+/// Waits until this process may serve. Returns false if it is stopped first.
 async fn in_turn(mut phase: watch::Receiver<Phase>, stop: &CancellationToken) -> bool {
     tokio::select! {
         () = stop.cancelled() => false,
@@ -252,7 +251,8 @@ async fn in_turn(mut phase: watch::Receiver<Phase>, stop: &CancellationToken) ->
     }
 }
 
-/// Serves the last known good table, if there is one, until the control plane sends its own; returns whether there is.
+/// Applies the last known good table, to serve until the control plane sends one. Returns whether there was a usable
+/// table.
 async fn start_from_disk(control: &mut Control, data_dir: &Path) -> bool {
     let table = match disk::load(data_dir) {
         Ok(Some(table)) => table,
@@ -274,7 +274,7 @@ async fn start_from_disk(control: &mut Control, data_dir: &Path) -> bool {
                 error = &error as &dyn std::error::Error,
                 "the last known good table is not in force"
             );
-            // A port that is taken is opened when it is free; the rest is in force.
+            // A port that is in use is retried later, and the rest of the table is applied.
             return matches!(error, ApplyError::Worker(WorkerError::Bind(_)));
         }
     }

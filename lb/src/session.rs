@@ -1,7 +1,7 @@
-//! The session with the control plane: tables come, reports go.
+//! The control plane session, which receives routing tables and sends reports.
 //!
-//! Each message is complete, so that nothing depends on what a lost connection carried. Reports pass through a watch channel: if several
-//! wait to be sent, only the newest is.
+//! Every message is self-contained, so messages lost with a connection do not matter. Reports pass through a watch
+//! channel, so only the newest pending one is sent.
 
 mod identity;
 
@@ -24,7 +24,7 @@ const OPEN_DEADLINE: Duration = Duration::from_secs(10);
 const FIRST_PAUSE: Duration = Duration::from_millis(50);
 const MOST_PAUSE: Duration = Duration::from_secs(2);
 
-/// A table of a million targets is half of this.
+/// The message size limit, twice the size of a table with a million targets.
 const MOST_BYTES: usize = 256 * 1024 * 1024;
 
 /// Why a session is over.
@@ -88,7 +88,7 @@ async fn converse(
         while let Some(mut table) = stream.message().await? {
             backoff.reset();
             info!(revision = table.revision, "routing table received");
-            // Taken out, because the servers of the control plane do not affect routing: tables are equal without them.
+            // Remove the server list, which does not affect routing and must not affect table equality.
             control_plane.learn_servers(&std::mem::take(&mut table.servers));
             if tables.send(table).await.is_err() {
                 break; // The control loop has ended, and we are about to be stopped.

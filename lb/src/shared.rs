@@ -1,4 +1,4 @@
-//! What the control loop and all workers have in common.
+//! State shared by the control loop and all workers.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering::{AcqRel, Acquire, Relaxed};
@@ -23,32 +23,32 @@ use crate::zones::Zones;
 #[derive(Debug)]
 pub(crate) struct Shared {
     pub(crate) config: Config,
-    /// The limits of client connections and the times they may take, from `config`.
+    /// Client connection limits and timeouts, derived from `config`.
     pub(crate) settings: Settings,
     pub(crate) limits: Limits,
     pub(crate) table: ArcSwap<RoutingTable>,
     pub(crate) zones: ArcSwap<Zones>,
     pub(crate) alarm: Alarm,
-    /// What this load balancer may do while there are two.
+    /// This process's handover phase.
     pub(crate) phase: watch::Receiver<Phase>,
     pub(crate) access_log: Option<AccessLog>,
     pub(crate) tracer: Option<Tracer>,
     /// One permit for each client connection that may still be accepted.
     pub(crate) connections: Arc<Semaphore>,
     pub(crate) by_address: Arc<Connections>,
-    /// How many requests each worker has under way.
+    /// The number of in-flight requests per worker.
     pub(crate) under_way: Box<[UnderWay]>,
-    /// What keeps the newest table from being in force.
+    /// Problems that prevent the newest table from being fully applied.
     pub(crate) trouble: Mutex<Trouble>,
 }
 
-/// How many requests a worker has under way, on a cache line of its own.
+/// A worker's in-flight request count, on its own cache line.
 #[derive(Debug, Default)]
 #[repr(align(64))]
 pub(crate) struct UnderWay(AtomicUsize);
 
 impl UnderWay {
-    /// Counts one more; returns how many there are now.
+    /// Increments the count and returns the new value.
     pub(crate) fn begin(&self) -> usize {
         self.0.fetch_add(1, Relaxed) + 1
     }
@@ -63,7 +63,7 @@ impl UnderWay {
 }
 
 impl Shared {
-    /// Returns how many requests one worker may have under way.
+    /// Returns the per-worker limit on in-flight requests.
     pub(crate) fn most_under_way(&self) -> usize {
         self.config.max_requests.div_ceil(self.under_way.len())
     }
@@ -140,8 +140,10 @@ impl OpenListener {
         self.listening() == Listening::Closed
     }
 
-    /// Takes no more connections, and ends each open one with its next answer. Unused ones stay open, because a request may be on its way
-    /// that no other process can answer. The caller must ring the alarm.
+    /// Stops accepting, and closes each connection after its next response.
+    ///
+    /// Idle connections stay open, because a request that no other process could answer may be in transit. The caller
+    /// must ring the alarm.
     pub(crate) fn close_soon(&self) {
         self.listening.fetch_max(Listening::Closing as u8, AcqRel);
     }

@@ -1,7 +1,7 @@
-//! A connection, to a client or to a target.
+//! TCP sockets for client and target connections.
 //!
-//! Most of what a request costs is four system calls. The C library makes each a cancellation point, which takes two locked instructions in
-//! a program with several threads. rustix calls the kernel directly.
+//! Four system calls account for most of a request's cost. libc makes each a cancellation point, which takes two locked
+//! instructions in a multithreaded program, so this module calls the kernel directly through rustix.
 
 use std::io;
 use std::net::SocketAddr;
@@ -14,7 +14,7 @@ use socket2::SockRef;
 use tokio::io::{AsyncRead, AsyncWrite, Interest, ReadBuf};
 use tokio::net::TcpStream;
 
-/// A TCP connection that the runtime watches.
+/// A TCP connection registered with the runtime.
 #[derive(Debug)]
 pub(crate) struct Socket(TcpStream);
 
@@ -25,7 +25,7 @@ impl AsRef<TcpStream> for Socket {
 }
 
 impl Socket {
-    /// Returns a connection that was accepted.
+    /// Wraps an accepted connection.
     pub(crate) fn accepted(stream: TcpStream) -> Self {
         // Fails only on a connection that is gone already; serving it will show that.
         drop(stream.set_nodelay(true));
@@ -45,7 +45,7 @@ impl Socket {
         drop(SockRef::from(&self.0).set_linger(Some(Duration::ZERO)));
     }
 
-    /// Calls `act`, which reads or writes, if the socket is ready for it; `wanted` is how many bytes it could move.
+    /// Runs the read or write `act` if the socket is ready. `wanted` is the buffer length.
     fn act(
         &self,
         interest: Interest,
@@ -56,8 +56,8 @@ impl Socket {
         let acted = self.0.try_io(interest, || {
             let count = act()?;
             moved = Some(count);
-            // If fewer bytes than wanted were moved, no more can be now. The runtime then takes the socket for not ready, without another
-            // try (epoll(7), on edge-triggered mode).
+            // After a short read or write, the next call would block. Clear the runtime's readiness without making that
+            // call (see edge-triggered mode in epoll(7)).
             if 0 < count && count < wanted {
                 return Err(io::ErrorKind::WouldBlock.into());
             }
@@ -88,7 +88,7 @@ impl AsyncRead for Socket {
             let read = self.act(Interest::READABLE, wanted, || {
                 recv(&self.0, unfilled, RecvFlags::empty()).map(|(_, count)| count)
             });
-            // If the socket is not ready after all, the runtime is asked again.
+            // After spurious readiness, poll the runtime again.
             if let Poll::Ready(read) = read {
                 buffer.advance(read?);
                 return Poll::Ready(Ok(()));

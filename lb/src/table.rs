@@ -1,7 +1,7 @@
-//! The routing table that the cores read, and how it is made from the control plane's message.
+//! The routing table that workers read, and its construction from the control plane's message.
 //!
-//! `Draft` is the message, checked and typed. `registry` turns it into the `RoutingTable`, in which known targets keep their
-//! health, requests and connections.
+//! `Draft` is the validated, typed message. `registry` turns it into a `RoutingTable`, in which existing targets keep
+//! their health, requests and connections.
 
 pub(crate) mod disk;
 mod error;
@@ -66,7 +66,7 @@ pub(crate) struct Listener {
     pub(crate) shared_port: Option<Arc<SharedPort>>,
 }
 
-/// The same value in every table that has the listener.
+/// Identifies a listener. Every table that contains the listener shares one instance.
 #[derive(Debug)]
 pub(crate) struct ListenerIdentity {
     pub(crate) arn: String,
@@ -76,7 +76,7 @@ pub(crate) struct ListenerIdentity {
 #[derive(Debug)]
 pub(crate) struct TargetGroup {
     pub(crate) arn: String,
-    /// Stands for it in cookies: the same on every load balancer, and meaningless to clients.
+    /// The group's opaque ID in cookies, identical on every load balancer.
     pub(crate) mark: String,
     pub(crate) protocol_version: ProtocolVersion,
     pub(crate) targets: Vec<Arc<Target>>,
@@ -85,7 +85,7 @@ pub(crate) struct TargetGroup {
     pub(crate) counts: Option<Arc<Counts>>,
     pub(crate) rounds: Arc<Rounds>,
     pub(crate) algorithm: Algorithm,
-    /// How long a target's share grows after it became healthy.
+    /// How long a newly healthy target takes to reach full weight.
     pub(crate) slow_start: Option<Duration>,
     pub(crate) stickiness: Option<Stickiness>,
     /// Targets in the load balancer's own zone come first.
@@ -102,22 +102,22 @@ pub(crate) struct TargetGroup {
     pub(crate) deployment_traffic: Option<Arc<Traffic>>,
 }
 
-/// Which requests wait for a target, and for how long.
+/// A target group's queueing policy.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Waiting {
-    /// The most requests that wait at once.
+    /// The maximum queue length.
     pub(crate) most: usize,
-    /// How long each waits; `None` if a request without a target is refused at once.
+    /// The queue timeout. If `None`, a request without a target is rejected immediately.
     pub(crate) patience: Option<Duration>,
     /// Until then every request waits, even if there are targets.
     pub(crate) paused_until: Option<Instant>,
 }
 
-/// The cookie by which a client stays with a target, and for how long.
+/// The kind and lifetime of the cookie that pins a client to a target.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum Stickiness {
     LoadBalancer(Duration),
-    /// As long as the application's own cookie of this name is there.
+    /// Applies only while the client sends the application cookie `name`.
     Application {
         name: String,
         duration: Duration,
@@ -165,7 +165,7 @@ impl Listener {
     }
 }
 
-/// Returns what stands for `name` in cookies.
+/// Returns the opaque cookie value for `name`.
 pub(crate) fn mark(name: &str) -> String {
     let digest = Sha256::digest(name.as_bytes());
     let first = digest.first_chunk().expect("a digest has 32 bytes");
@@ -189,19 +189,19 @@ impl TargetGroup {
         }
     }
 
-    /// Returns the name in its ARN, or the whole text if it is no ARN.
+    /// Returns the name in the group's ARN, or the whole string if it is not an ARN.
     pub(crate) fn name(&self) -> &str {
         let mut parts = self.arn.split('/');
         parts.nth(1).unwrap_or(&self.arn)
     }
 
-    /// Returns how many requests of `worker` have asked this group before.
+    /// Returns and advances the round-robin counter of `worker`.
     pub(crate) fn round(&self, worker: usize) -> usize {
         self.rounds.0[worker].0.fetch_add(1, Relaxed)
     }
 }
 
-/// Whose turn it is in a group, for each worker on a cache line of its own.
+/// A group's round-robin counters, one per worker, each on its own cache line.
 #[derive(Debug)]
 pub(crate) struct Rounds(Box<[Round]>);
 
@@ -220,7 +220,7 @@ impl Rounds {
     }
 }
 
-/// A table as received, checked.
+/// A validated table that has not been applied yet.
 #[derive(Debug)]
 pub(crate) struct Draft {
     pub(crate) revision: u64,
@@ -231,7 +231,7 @@ pub(crate) struct Draft {
 }
 
 impl Draft {
-    /// Checks a table; its certificates go to the keyring.
+    /// Validates a table and loads its certificates into the keyring.
     pub(crate) fn read(table: &lb::Table, keyring: &mut Keyring) -> Result<Self, TableError> {
         let groups: Vec<GroupDraft> = table
             .target_groups
@@ -271,7 +271,7 @@ impl Draft {
     }
 }
 
-/// Returns the moment for a time in milliseconds since the epoch; now, if that has passed.
+/// Converts milliseconds since the epoch to an `Instant`, clamping past times to now.
 pub(crate) fn instant_of(epoch_milliseconds: i64) -> Instant {
     let milliseconds = u64::try_from(epoch_milliseconds).unwrap_or(0);
     let moment = UNIX_EPOCH + Duration::from_millis(milliseconds);

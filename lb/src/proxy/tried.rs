@@ -1,4 +1,4 @@
-//! What was tried for one request.
+//! Retry state for one request.
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -7,36 +7,36 @@ use super::TargetAnswer;
 use super::refusal::{Failure, Refusal};
 use crate::target::{Target, Ticket};
 
-/// The most attempts in a row. A target that could not be reached is left out of the next ones.
+/// The maximum number of consecutive attempts. Unreachable targets are excluded from later attempts.
 const MOST_ATTEMPTS: usize = 8;
 
-/// How long a request that waits leaves a target alone that it could not reach.
+/// How long a queued request waits before retrying an unreachable target.
 const PAUSE: Duration = Duration::from_millis(250);
 
-/// A request that was with a target for longer may have crashed it. If the target has merely closed an unused
-/// connection, that shows sooner.
+/// A request that fails after this long at a target may have crashed it. A target that merely closed an idle connection
+/// fails sooner.
 const LONG: Duration = Duration::from_millis(100);
 
-/// What was tried for one request without success.
+/// The failed attempts of one request.
 #[derive(Debug, Default)]
 pub(super) struct Tried {
-    /// The priority of the rule that it follows, if that sends it to targets.
+    /// The priority of the matched rule, if it is a forward rule.
     pub(super) rule: Option<u32>,
     pub(super) attempts: usize,
     /// This attempt or a later one may go to another region. The head is written once for all of them.
     pub(super) may_leave: bool,
-    /// Targets that cannot be reached, and since when that is known of the last.
+    /// The unreachable targets, and when the latest one failed.
     unreachable: Vec<Arc<Target>>,
     unreachable_since: Option<Instant>,
-    /// Attempts since it last waited for a target that cannot be reached.
+    /// Attempts since the request last waited to retry unreachable targets.
     in_a_row: usize,
     /// The ticket of the last attempt, held until it is known whether there is another one.
     pub(super) last: Option<Ticket>,
-    /// The last target has refused the request, because it is ending, or its connection is.
+    /// The last target declined the request, because the target or its connection is shutting down.
     pub(super) declined: bool,
-    /// The target that may have acted on it already, and gave no answer.
+    /// The target that may have processed the request without responding.
     sent_to: Option<Arc<Target>>,
-    /// It was there for longer than `LONG`.
+    /// The request spent at least `LONG` at that target.
     may_be_deadly: bool,
     failure: Option<Failure>,
 }
@@ -48,14 +48,14 @@ impl Tried {
             .any(|tried| Arc::ptr_eq(tried, target))
     }
 
-    /// Returns whether that target may have acted on it already.
+    /// Returns whether `target` may already have processed the request.
     pub(super) fn was_sent_to(&self, target: &Arc<Target>) -> bool {
         let mut sent_to = self.sent_to.iter();
         sent_to.any(|tried| Arc::ptr_eq(tried, target))
     }
 
-    /// A target that may have acted on the request gave no answer; returns whether another target may get it. That is allowed once: a
-    /// request that crashes its targets must not reach all of them.
+    /// Records that `target` may have processed the request without responding, and returns whether a retry is allowed.
+    /// Only one is, so that a request that crashes targets cannot reach them all.
     pub(super) fn may_repeat(&mut self, target: &Arc<Target>, sent: Instant) -> bool {
         let is_first = self.sent_to.is_none();
         self.may_be_deadly = sent.elapsed() >= LONG;
@@ -76,7 +76,7 @@ impl Tried {
         self.in_a_row += 1;
     }
 
-    /// The target of this ticket cannot be reached; returns that there is no answer.
+    /// Marks the ticket's target as unreachable. Always returns `None`.
     pub(super) fn unreachable(&mut self, ticket: Ticket, why: Failure) -> Option<TargetAnswer> {
         self.unreachable.push(Arc::clone(ticket.target()));
         self.unreachable_since = Some(Instant::now());
@@ -99,8 +99,8 @@ impl Tried {
         self.unreachable_since.map(|since| since + PAUSE)
     }
 
-    /// Lets targets that could not be reached be tried again, but only after `PAUSE`: otherwise a request that waits for its turn
-    /// would use up all attempts at once.
+    /// Makes unreachable targets eligible again after `PAUSE`. Without the delay, a queued request would exhaust its
+    /// attempts immediately.
     pub(super) fn forget_unreachable(&mut self, now: Instant) {
         if self.again_at().is_some_and(|again| again <= now) {
             self.unreachable.clear();
@@ -114,13 +114,14 @@ impl Tried {
         self.in_a_row >= MOST_ATTEMPTS
     }
 
-    /// Returns whether the request's own last ticket may be what fills a target that could take it.
+    /// Returns whether the request's own previous ticket may be holding an eligible target at its limit.
     pub(super) fn may_fill_a_target(&self) -> bool {
         let mut last = self.last.iter();
         !self.is_enough() && last.any(|ticket| !self.excludes(ticket.target()))
     }
 
-    /// There is no further target. The failure of the last one, if there was one, decides the answer.
+    /// Returns the error to send when no target is left: the last target's failure if there was one, otherwise
+    /// `refusal`.
     pub(super) fn in_vain(&mut self, refusal: Refusal) -> Refusal {
         if let Some(ticket) = &mut self.last {
             ticket.failed();

@@ -1,7 +1,7 @@
-//! A connection that has switched to another protocol: bytes, in both directions.
+//! Relays bytes in both directions on an upgraded connection.
 //!
-//! The ticket is held until the end, so that a draining target waits for its tunnels as it does for its requests, and cuts them at the
-//! deadline. A tunnel that nobody uses ends after the target timeout.
+//! A tunnel holds its ticket until it closes, so draining waits for tunnels as it does for requests, and aborts them at
+//! the deadline. An idle tunnel closes after the target timeout.
 
 mod pump;
 
@@ -21,7 +21,7 @@ use crate::target::Ticket;
 use crate::upstream::{Http1Connection, Stream};
 use pump::Pump;
 
-/// A tunnel, with what it takes over from its request.
+/// A tunnel and the resources inherited from its request.
 #[derive(Debug)]
 pub(crate) struct Tunnel {
     pub(super) connection: Box<Http1Connection>,
@@ -29,8 +29,10 @@ pub(crate) struct Tunnel {
     pub(super) entry: Option<Box<Entry>>,
 }
 
-/// One side of a connection that is passed on. If it is dropped before both sides have ended, for example because the process ends, it is
-/// broken off: after an orderly close, the data would look complete.
+/// One side of a relayed connection.
+///
+/// If dropped before both directions finish, for example at process exit, the connection is aborted. An orderly close
+/// would make truncated data look complete.
 pub(super) struct Side<S> {
     pub(super) stream: S,
     break_off: fn(&S),
@@ -56,8 +58,8 @@ impl<S> Drop for Side<S> {
 }
 
 impl Tunnel {
-    /// Moves bytes until both sides have ended, one breaks off, or the time is over; returns whether both have ended. `read` came from
-    /// the client before.
+    /// Relays until both directions reach EOF, one fails, or the tunnel times out. Returns whether both reached EOF.
+    /// `read` holds bytes already read from the client.
     pub(super) async fn run<S>(self, responder: &Responder, near: &mut S, read: BytesMut) -> bool
     where
         S: AsyncRead + AsyncWrite + Unpin,
@@ -97,7 +99,7 @@ impl Tunnel {
                     (Poll::Ready(Ok(())), Poll::Ready(Ok(()))) => return Poll::Ready(true),
                     (Poll::Pending, _) | (_, Poll::Pending) => {}
                 }
-                // A cut ends a tunnel. A listener that closes waits for it.
+                // The drain deadline aborts a tunnel. Closing the listener does not.
                 if ticket.target().is_cut() {
                     return Poll::Ready(false);
                 }

@@ -1,4 +1,4 @@
-//! A request's turn: when it came, and how it waits for a target.
+//! Queues a request while it waits for a target.
 
 use std::sync::Arc;
 use std::time::Instant;
@@ -10,17 +10,17 @@ use super::refusal::Refusal;
 use crate::table::TargetGroup;
 use crate::waiting::Waiter;
 
-/// How far a request's turn has come.
+/// A request's queueing state.
 #[derive(Debug)]
 pub(super) struct Turn {
     now: Instant,
     waiter: Option<Waiter>,
-    /// Until when it waits for a target; a pause of its group does not count.
+    /// The deadline for finding a target. Time during which the group is paused does not count.
     deadline: Option<Instant>,
 }
 
 impl Turn {
-    /// Returns the turn of a request that came at that moment.
+    /// Creates the state for a request that arrived at `now`.
     pub(super) fn at(now: Instant) -> Self {
         Self {
             now,
@@ -29,7 +29,7 @@ impl Turn {
         }
     }
 
-    /// Returns when the last look for a target began.
+    /// Returns when the latest target lookup started.
     pub(super) fn now(&self) -> Instant {
         self.now
     }
@@ -38,7 +38,7 @@ impl Turn {
         self.waiter.is_some()
     }
 
-    /// Returns whether the request waits, if there is no target for it.
+    /// Returns whether the request may queue if no target is available.
     pub(super) fn may_wait(&self, group: &TargetGroup) -> bool {
         self.is_paused(group)
             || match self.deadline {
@@ -47,7 +47,8 @@ impl Turn {
             }
     }
 
-    /// Returns whether it waits even if there is a target, because its group is paused or others came before.
+    /// Returns whether the request must queue even if a target is available, because the group is paused or other
+    /// requests are ahead of it.
     pub(super) fn is_behind(&self, group: &TargetGroup) -> bool {
         self.is_paused(group) || (self.waiter.is_none() && !group.room.is_empty())
     }
@@ -57,10 +58,10 @@ impl Turn {
         until.is_some_and(|until| self.now < until)
     }
 
-    /// Waits until another look is worthwhile, but not beyond `at_most`.
+    /// Waits until another lookup is worthwhile, but no later than `at_most`.
     ///
     /// # Errors
-    /// Fails when as many requests wait as are allowed to.
+    /// Fails if the queue is full.
     pub(super) async fn wait(
         &mut self,
         clock: &Clock,
@@ -78,7 +79,7 @@ impl Turn {
                 };
                 let until = at_most.map_or(until, |at_most| until.min(at_most));
                 clock.stop();
-                // It does not matter whether it was called: the next look shows what has changed.
+                // A notification and a timeout both lead to another lookup.
                 let _called = timeout_at(until.into(), waiter.called(calls)).await;
                 clock.begin();
             }
@@ -90,18 +91,18 @@ impl Turn {
                     group.room.report_now();
                 }
                 if before > 0 && !self.is_paused(group) {
-                    // Others came before. Each of them calls the next when it leaves.
+                    // Other requests are ahead. Each notifies the next when it leaves the queue.
                     let calls = group.room.calls();
                     return Box::pin(self.wait(clock, group, calls, at_most)).await;
                 }
-                // From now on the request can be called, so it looks once more before it waits.
+                // Now that the request can be notified, check for a target once more before waiting.
             }
         }
         self.now = Instant::now();
         Ok(())
     }
 
-    /// It has a target.
+    /// Leaves the queue once the request has a target.
     pub(super) fn end(&mut self) {
         self.waiter = None;
     }

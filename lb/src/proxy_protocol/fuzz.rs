@@ -1,4 +1,4 @@
-//! Random headers are read to their end and no further, wherever they are cut.
+//! Property tests: parsing consumes exactly the header, wherever the input is split.
 
 use std::net::IpAddr;
 
@@ -42,7 +42,7 @@ fn headers() -> Vec<Vec<u8>> {
     headers
 }
 
-/// Returns whose connection it is, and how much was read.
+/// Returns the client address and the number of bytes consumed.
 fn read_all(first: &[u8], second: &[u8]) -> (Result<Option<SocketAddr>, io::ErrorKind>, usize) {
     let mut stream = first.chain(second);
     // A slice never keeps a reader waiting, so this is ready at once.

@@ -1,6 +1,7 @@
-//! Keeps the answers and times of each deployment's own targets, by which a rollout is judged.
+//! Response counts and latencies of each deployment's own targets, used to evaluate a rollout.
 //!
-//! `counts` differs: it counts every request of a target group for the primary deployment, which is what a rollout has cost.
+//! In contrast, `counts` attributes all of a target group's requests to the primary deployment, to measure the
+//! rollout's impact.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -22,7 +23,7 @@ struct Kept {
 }
 
 impl Deployments {
-    /// Returns the counters of a deployment that the table with this number names.
+    /// Returns a deployment's counters and records the number of the table that uses them.
     pub(super) fn of(
         &mut self,
         group: &str,

@@ -1,4 +1,4 @@
-//! What the registry knows about one target, besides what the target itself knows.
+//! The registry's bookkeeping for one target.
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -12,26 +12,26 @@ use crate::health::{HealthCheck, State};
 use crate::table::TargetDraft;
 use crate::target::Target;
 
-/// How long cut requests have to end, before the target counts as drained anyway.
+/// How long aborted requests have to finish before the target counts as drained anyway.
 pub(super) const CUT_GRACE: Duration = Duration::from_millis(500);
-/// How long a drain past its deadline waits for the disk. One that is full or stuck must not stop every rollout.
+/// How long an overdue drain waits for the table to be saved. A full or stuck disk must not block every rollout.
 pub(super) const TIME_TO_SAVE: Duration = Duration::from_secs(10);
 
 /// A target of the newest table, with its probes and its drain.
 #[derive(Debug)]
 pub(super) struct Entry {
     pub(super) target: Arc<Target>,
-    /// The same target before its address or protocol changed, with the requests that are still there.
+    /// Earlier versions of the target, from before an address or protocol change, kept for their in-flight requests.
     pub(super) former: Vec<Arc<Target>>,
     pub(super) check: Option<HealthCheck>,
-    /// The number of the table that first said that it drains, and when that came.
+    /// The number and arrival time of the first table that marked the target as draining.
     pub(super) draining_since: Option<(u64, Instant)>,
-    /// When the requests of a draining target are cut.
+    /// When a draining target's requests are aborted.
     pub(super) deadline: Option<Instant>,
     pub(super) prober: Option<AbortOnDropHandle<()>>,
 }
 
-/// Returns whether a target still has the address and the protocols that the table says.
+/// Returns whether a target's address and protocols still match the table.
 pub(super) fn is_spoken_to_as(
     target: &Target,
     draft: &TargetDraft,
@@ -44,13 +44,14 @@ pub(super) fn is_spoken_to_as(
 }
 
 impl Entry {
-    /// Returns the target and its former versions, as far as they have requests.
+    /// Returns the current and former versions of the target that have requests in flight.
     pub(super) fn busy(&self) -> impl Iterator<Item = &Arc<Target>> {
         let all = self.former.iter().chain([&self.target]);
         all.filter(|target| target.requests() > 0)
     }
 
-    /// Returns its state. `saved` is the number of the table on disk; `is_alone` says that no other process has requests at it.
+    /// Reports the target's state. `saved` is the number of the table on disk. `is_alone` means that no other process
+    /// has requests in flight to the target.
     pub(super) fn report(
         &self,
         (group, id): &TargetName,

@@ -1,4 +1,4 @@
-//! What a rule asks of a request.
+//! Rule conditions.
 
 use http::HeaderName;
 use ipnet::IpNet;
@@ -8,7 +8,7 @@ use super::Asked;
 use super::path::{PathPattern, Reading};
 use super::pattern::Pattern;
 
-/// Holds when one of its values does.
+/// A condition, which matches if any of its values does.
 #[derive(Debug, Clone)]
 pub(crate) enum Condition {
     Host(Vec<Pattern>),
@@ -30,7 +30,7 @@ pub(crate) struct QueryParameter {
 }
 
 impl Condition {
-    /// Returns whether it holds for this reading of the path; `absent` is the last header that was not found.
+    /// Returns whether the condition matches under this path interpretation. `absent` caches the last missing header.
     pub(super) fn holds<'a>(
         &'a self,
         asked: &Asked<'_>,

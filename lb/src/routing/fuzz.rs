@@ -1,4 +1,4 @@
-//! Compares random patterns and rules with a plain implementation of what they mean.
+//! Property tests that compare patterns and rules with a naive reference implementation.
 
 use std::net::IpAddr;
 
@@ -14,7 +14,7 @@ use super::{
     Redirect, Rule, Weighted, route,
 };
 
-/// What a pattern means, without any shortcut.
+/// The reference implementation of pattern matching.
 fn means(pattern: &[u8], text: &[u8]) -> bool {
     match (pattern, text) {
         ([], text) => text.is_empty(),
@@ -42,7 +42,7 @@ struct Request {
     method: &'static str,
     host: String,
     path: String,
-    /// The same, as a client may write it.
+    /// `path`, in an alternative encoding that a client might send.
     spelled_path: String,
     query: Option<String>,
     headers: Vec<(&'static str, String)>,
@@ -78,7 +78,7 @@ impl Wanted {
         }
     }
 
-    /// Returns what it means, without any shortcut.
+    /// The reference implementation of condition matching.
     fn holds(&self, request: &Request) -> bool {
         let folded = |pattern: &str, text: &str| {
             let (pattern, text) = (pattern.to_lowercase(), text.to_lowercase());
@@ -167,7 +167,7 @@ fn rule(wanted: &[Wanted], group: usize) -> Rule<usize> {
 const NAMES: [&str; 3] = ["x-a", "x-b", "cookie"];
 const METHODS: [&str; 4] = ["GET", "get", "PUT", "PURGE"];
 
-/// Addresses that have much in common.
+/// Generates addresses that often share a prefix.
 fn address() -> impl Strategy<Value = IpAddr> {
     let few = || select(vec![0_u8, 1, 3, 128, 255]);
     prop_oneof![
@@ -232,7 +232,7 @@ fn request() -> impl Strategy<Value = Request> {
         )
 }
 
-/// A part of a redirect.
+/// Generates a template for one component of a redirect.
 fn template() -> impl Strategy<Value = Vec<&'static str>> {
     let pieces = [
         "#{protocol}",
@@ -261,7 +261,7 @@ fn template() -> impl Strategy<Value = Vec<&'static str>> {
     })
 }
 
-/// What comes with a request; none of it can have a `#`.
+/// Generates request components, which never contain `#`.
 fn text() -> impl Strategy<Value = String> {
     prop_oneof!["[^#]{0,8}", "/{0,2}[a-z/%.{}\r\n\u{80}]{0,5}"]
 }

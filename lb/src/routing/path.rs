@@ -1,23 +1,23 @@
-//! The path of a request as servers may read it.
+//! Computes the ways in which servers may interpret a request path.
 //!
-//! All servers resolve escapes (RFC 3986 2.1). Beyond that they differ: for some `//admin`, `/x/../admin` and `/x%2F..%2Fadmin` are
-//! `/admin`, for others they are not. A rule that keeps clients from `/admin`, or leads there, must not depend on it.
+//! All servers decode percent escapes (RFC 3986 2.1), but only some treat `//admin`, `/x/../admin` and
+//! `/x%2F..%2Fadmin` as `/admin`. A rule that blocks or routes `/admin` must not depend on that difference.
 
 use super::pattern::Pattern;
 
-/// How servers may read a path, if they may read it differently.
+/// The interpretations of a path on which servers may disagree.
 #[derive(Debug, Clone)]
 pub(crate) struct Readings {
-    /// With its escapes resolved, except those of separators.
+    /// Percent-decoded, except for separators.
     pub(super) strict: Vec<u8>,
-    /// With those resolved too, and without parameters, empty segments and dot segments; `None` if that is the same path.
+    /// Fully decoded, without parameters, empty segments or dot segments. `None` if equal to `strict`.
     pub(super) lenient: Option<Vec<u8>>,
-    /// There are more readings than these two: `..` removes something that only some servers take for a segment.
+    /// Further interpretations exist, because `..` removes text that only some servers treat as a segment.
     pub(super) are_more: bool,
 }
 
 impl Readings {
-    /// Returns the readings of a path; `None` if all servers read it as it is written.
+    /// Returns a path's interpretations, or `None` if all servers take it literally.
     pub(crate) fn of(path: &str) -> Option<Box<Self>> {
         if is_plain(path.as_bytes()) {
             return None;
@@ -39,11 +39,11 @@ impl Readings {
     }
 }
 
-/// A pattern of paths, for each way to read them.
+/// A path pattern, compiled for each interpretation.
 #[derive(Debug, Clone)]
 pub(crate) struct PathPattern {
     strict: Pattern,
-    /// `None` if it is the same.
+    /// `None` if equal to `strict`.
     lenient: Option<Pattern>,
 }
 
@@ -67,7 +67,7 @@ impl PathPattern {
     }
 }
 
-/// A path in one of the ways to read it.
+/// One interpretation of a path.
 #[derive(Debug, Clone, Copy)]
 pub(super) enum Reading<'a> {
     Strict(&'a [u8]),
@@ -88,13 +88,12 @@ fn is_plain(path: &[u8]) -> bool {
     })
 }
 
-/// Resolves every escape.
+/// Decodes all percent escapes.
 pub(crate) fn percent_decoded(text: &[u8]) -> Vec<u8> {
     decoded(text, |_| true)
 }
 
-/// Resolves the escapes of bytes for which `wanted` returns true. Other escapes get capital letters (RFC 3986 6.2.2.1).
-/// Everything else stays as it is.
+/// Decodes the escapes of bytes for which `wanted` returns true, and uppercases the other escapes (RFC 3986 6.2.2.1).
 fn decoded(text: impl AsRef<[u8]>, wanted: impl Fn(u8) -> bool) -> Vec<u8> {
     let mut rest = text.as_ref();
     let mut bytes = Vec::with_capacity(rest.len());
@@ -113,7 +112,7 @@ fn decoded(text: impl AsRef<[u8]>, wanted: impl Fn(u8) -> bool) -> Vec<u8> {
     bytes
 }
 
-/// Returns the byte of the escape with which a text begins (RFC 3986 2.1).
+/// Decodes the percent escape at the start of `text`, if any (RFC 3986 2.1).
 fn escaped(text: &[u8]) -> Option<u8> {
     let [b'%', high, low, ..] = text else {
         return None;
@@ -122,7 +121,7 @@ fn escaped(text: &[u8]) -> Option<u8> {
     u8::try_from(digit(*high)? * 16 + digit(*low)?).ok()
 }
 
-/// Some servers take what is behind a semicolon for parameters of a segment (RFC 3986 3.3).
+/// Strips text after a semicolon, which some servers treat as segment parameters (RFC 3986 3.3).
 fn without_parameters(segment: &[u8]) -> &[u8] {
     let name = segment.split(|byte| *byte == b';').next();
     name.unwrap_or_default()

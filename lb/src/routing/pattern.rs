@@ -1,6 +1,6 @@
-//! Texts with wildcards: `*` stands for any number of characters, `?` for exactly one.
+//! Wildcard patterns: `*` matches any number of characters, and `?` exactly one.
 
-/// Matches a text. Most patterns have no wildcard or one at an end, and cost one comparison.
+/// A compiled pattern. Most have no wildcard, or one at either end, and cost a single comparison.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Pattern {
     form: Form,

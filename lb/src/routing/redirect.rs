@@ -1,11 +1,11 @@
-//! Where a rule redirects a client.
+//! Builds the `Location` of a redirect rule.
 
 use http::{HeaderValue, StatusCode};
 
 use super::Asked;
 
-/// The parts of the new address. The protocol is `None` if it stays that of the request. The others may use `#{protocol}`, `#{host}`,
-/// `#{port}`, `#{path}` and `#{query}` for the parts of the request.
+/// The components of the redirect URL. A protocol of `None` keeps the request's. The others may refer to the request
+/// with `#{protocol}`, `#{host}`, `#{port}`, `#{path}` and `#{query}`.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Redirect {
     pub(crate) status: StatusCode,
@@ -17,7 +17,8 @@ pub(crate) struct Redirect {
 }
 
 impl Redirect {
-    /// Returns the address for a request that came by `protocol` to `port`; `None` when parts of the request cannot be put into a header.
+    /// Returns the redirect URL for a request received over `protocol` on `port`, or `None` if it is not a valid header
+    /// value.
     pub(crate) fn location(
         &self,
         asked: &Asked<'_>,

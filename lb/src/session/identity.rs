@@ -1,4 +1,4 @@
-//! Who this load balancer is to the control plane.
+//! The identity that this load balancer presents to the control plane.
 
 use std::fs;
 use std::io;
@@ -8,7 +8,7 @@ use roadstead_client::durable;
 
 const NAME: &str = "node-id";
 
-/// Why a load balancer does not know who it is.
+/// Why the node ID could not be loaded or created.
 #[derive(Debug, thiserror::Error)]
 pub enum IdentityError {
     #[error("cannot use data directory {}", .path.display())]
@@ -21,7 +21,7 @@ pub enum IdentityError {
     Malformed { path: PathBuf },
 }
 
-/// The node's id never changes. A new incarnation tells the control plane that counts began anew.
+/// The node ID never changes. A new incarnation tells the control plane that the counters were reset.
 #[derive(Debug)]
 pub(crate) struct Identity {
     pub(crate) node_id: String,
@@ -29,7 +29,7 @@ pub(crate) struct Identity {
 }
 
 impl Identity {
-    /// Returns an identity for this start alone.
+    /// Returns an ephemeral identity that is not saved.
     pub(crate) fn passing() -> Self {
         Self {
             node_id: random_hex(),
@@ -37,7 +37,7 @@ impl Identity {
         }
     }
 
-    /// Returns the identity for the node's id in `data_dir`. The first start creates both.
+    /// Loads the node ID from `data_dir`, creating the directory and the ID on first start.
     pub(crate) fn load(data_dir: &Path) -> Result<Self, IdentityError> {
         let failed = |cause| IdentityError::DataDir {
             path: data_dir.to_owned(),
@@ -63,10 +63,10 @@ impl Identity {
     }
 }
 
-/// Returns the id of the load balancer that works in this directory; made at the first call.
+/// Returns the node ID stored in `data_dir`, creating it on first use.
 ///
 /// # Errors
-/// Fails when the directory cannot be used.
+/// Fails if the directory is unusable.
 pub fn node_id(data_dir: &Path) -> Result<String, IdentityError> {
     Ok(Identity::load(data_dir)?.node_id)
 }

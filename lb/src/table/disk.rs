@@ -1,5 +1,6 @@
-//! The last known good table on disk: what a load balancer serves when it starts without the
-//! control plane. It holds private keys of certificates, so `durable` lets only the owner read it.
+//! Persists the last known good table, which is served when starting without the control plane.
+//!
+//! The table contains private keys, so `durable` makes it readable only by its owner.
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -16,7 +17,7 @@ const NAME: &str = "table.pb";
 /// The time between two attempts to save the table.
 const RETRY: Duration = Duration::from_secs(1);
 
-/// Why the table on disk is of no use.
+/// Why the saved table could not be loaded.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum DiskError {
     #[error("cannot read {}", .path.display())]
@@ -47,25 +48,26 @@ pub(crate) fn load(data_dir: &Path) -> Result<Option<Table>, DiskError> {
     }
 }
 
-/// A table in force. Tables are numbered by this process, because another control plane could begin with lower revisions.
+/// An applied table. This process assigns its own numbers, because a different control plane could start at lower
+/// revisions.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct InForce {
     pub(crate) number: u64,
     pub(crate) table: Arc<Table>,
 }
 
-/// What the control loop knows of the disk.
+/// The control loop's channels to the task that saves tables.
 #[derive(Debug)]
 pub(crate) struct Disk {
-    /// Each table to keep.
+    /// The table to save.
     pub(crate) newest: watch::Sender<InForce>,
     /// The number of the table that is saved.
     pub(crate) saved: watch::Receiver<u64>,
 }
 
-/// Saves the newest table whenever there is one, and tells `saved` its number; ends when nobody can send another.
+/// Saves each new table and publishes its number to `saved`. Returns when the sender is dropped.
 ///
-/// It runs beside the control loop, because no report must wait for a disk.
+/// Runs separately from the control loop, so that reports never wait for the disk.
 pub(crate) async fn keep_saved(
     data_dir: PathBuf,
     mut newest: watch::Receiver<InForce>,
@@ -88,7 +90,7 @@ pub(crate) async fn keep_saved(
                 tokio::time::sleep(RETRY).await;
                 newest.mark_changed();
             }
-            // The process ends.
+            // The process is shutting down.
             Err(_) => return,
         }
     }

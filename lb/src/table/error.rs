@@ -1,8 +1,8 @@
-//! Why a table is refused.
+//! Routing table validation errors.
 
 use crate::tls::{CertificateError, KeyringError, TlsError};
 
-/// Why a table is refused as a whole. What is in force stays in force.
+/// Why a table was rejected as a whole. The current table stays active.
 #[derive(Debug, thiserror::Error, PartialEq, Eq)]
 pub enum TableError {
     #[error("listener {listener} has port {port}; a port is 1 to 65535")]

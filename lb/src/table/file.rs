@@ -1,4 +1,4 @@
-//! A routing table as a person writes it, in TOML, for a load balancer without a control plane.
+//! The TOML routing table format, for running a load balancer without a control plane.
 //!
 //! ```toml
 //! [[listener]]
@@ -19,43 +19,43 @@
 //! name = "web"
 //! targets = ["10.0.0.1:8080", "10.0.0.2:8080"]
 //! health_check = { path = "/health", interval = "5s", matcher = "200-299" }   # or false
-//!                                                         # protocol = "TCP", "HTTP" or "HTTPS"; as for requests without it
-//! algorithm = "least_outstanding_requests"                # or weighted_random; round_robin without it
+//!                                                         # protocol = "TCP", "HTTP" or "HTTPS"; default: the group's
+//! algorithm = "least_outstanding_requests"                # or weighted_random; default: round_robin
 //! slow_start = "30s"
-//! stickiness = { duration = "1h" }                        # application_cookie = "SESSION" goes with that one
+//! stickiness = { duration = "1h" }                        # add application_cookie = "SESSION" to follow that cookie
 //! protocol = "HTTPS"                                      # over TLS, with any certificate; or TCP
-//! protocol_version = "HTTP2"                              # or GRPC; HTTP1 without it
-//! proxy_protocol_version = 2                              # the PROXY protocol header that targets of a TCP listener get
-//! requests_per_target = 100                               # at once; any number without it
-//! waiting = { requests = 500, duration = "10s" }          # requests wait if there is no target; none waits without it
+//! protocol_version = "HTTP2"                              # or GRPC; default: HTTP1
+//! proxy_protocol_version = 2                              # PROXY protocol header sent to targets of a TCP listener
+//! requests_per_target = 100                               # concurrent requests; default: unlimited
+//! waiting = { requests = 500, duration = "10s" }          # queue requests if there is no target; default: off
 //! ```
 //!
-//! A listener may limit its clients, each by its address:
+//! A listener can restrict clients by address:
 //!
 //! ```toml
 //! [[listener]]
 //! port = 80
-//! rate_limit = { requests_per_second = 50, burst = 100 }  # burst: as many as in a second without it
-//! allow = ["192.0.2.0/24"]                                # who may connect; everybody without it
-//! deny = ["192.0.2.66/32"]                                # who may not, even if allowed
-//! proxy_protocol = true                                   # each connection begins with a header of the PROXY protocol
-//! protocol = "TCP"                                        # connections are passed on as they are; rules may ask only
-//!                                                         # for source_ip and, with TLS, for host
+//! rate_limit = { requests_per_second = 50, burst = 100 }  # burst defaults to requests_per_second
+//! allow = ["192.0.2.0/24"]                                # allowed sources; default: all
+//! deny = ["192.0.2.66/32"]                                # denied sources; overrides allow
+//! proxy_protocol = true                                   # connections start with a PROXY protocol header
+//! protocol = "TCP"                                        # relay raw connections; rules can match only
+//!                                                         # source_ip and, with TLS, host
 //! # ...and its rules
 //! ```
 //!
-//! A listener with certificates speaks HTTPS. Names of files are relative to the table file:
+//! A listener with certificates serves HTTPS. Paths are relative to the table file:
 //!
 //! ```toml
 //! [[listener]]
 //! port = 443
-//! certificates = ["shop"]                 # the first is for clients that ask for no name, or an unknown one
-//! client_authority = "clients.pem"        # clients need a certificate of this authority
+//! certificates = ["shop"]                 # the first is the default for a missing or unknown server name
+//! client_authority = "clients.pem"        # require client certificates issued by this CA
 //! # ...and its rules
 //!
 //! [[certificate]]
 //! name = "shop"
-//! chain = "shop.pem"                      # its own certificate first
+//! chain = "shop.pem"                      # leaf certificate first
 //! key = "shop.key"
 //! ```
 
@@ -78,7 +78,7 @@ use certificate::Certificate;
 use health_check::HealthCheck;
 use rule::Rule;
 
-/// Why a table file is refused.
+/// Why a table file was rejected.
 #[derive(Debug, thiserror::Error)]
 pub enum TableFileError {
     #[error("cannot read table file {}", .path.display())]
@@ -124,10 +124,10 @@ pub enum TableFileError {
     },
 }
 
-/// Reads a table file and returns whether a load balancer could serve from it.
+/// Validates a table file.
 ///
 /// # Errors
-/// Fails when the file cannot be read, is not of the form above, or contradicts itself.
+/// Fails if the file is unreadable, malformed or inconsistent.
 pub fn check_table_file(path: &Path) -> Result<(), TableFileError> {
     load(path).map(|_table| ())
 }
@@ -171,7 +171,7 @@ struct Listener {
     certificates: Vec<String>,
     client_authority: Option<PathBuf>,
     rate_limit: Option<RateLimit>,
-    /// Only `TCP`; otherwise its certificates say what it speaks.
+    /// Set this for `TCP`. The default is HTTPS with certificates, and HTTP without.
     protocol: Option<String>,
     #[serde(default)]
     proxy_protocol: bool,
@@ -255,7 +255,7 @@ impl File {
 
 impl Listener {
     fn into_proto(self, path: &Path) -> Result<lb::Listener, TableFileError> {
-        // A rule after one that takes everything would never be reached.
+        // A rule after a catch-all would be unreachable.
         let default = self.rule.iter().position(Rule::is_default);
         if default.is_none() || default != self.rule.len().checked_sub(1) {
             return Err(TableFileError::DefaultRule {
@@ -277,7 +277,7 @@ impl Listener {
         let authority = self.client_authority.as_deref();
         let authority = authority.map(|named| certificate::read(path, named));
         let limit = self.rate_limit.as_ref();
-        // As the access log counts them: the default one is 0.
+        // Number the rules as the access log does, with 0 for the default rule.
         let last = self.rule.len() - 1;
         let priorities = (1..).take(last).chain([0]);
         let rules = self.rule.into_iter().zip(priorities);
@@ -357,7 +357,7 @@ impl TargetGroup {
     }
 }
 
-/// Returns whole seconds; `None` for what is not of whole seconds.
+/// Converts to seconds, or returns `None` if the duration is fractional or too large.
 fn whole_seconds(duration: Duration) -> Option<u32> {
     let seconds = u32::try_from(duration.as_secs()).ok();
     seconds.filter(|_| duration.subsec_nanos() == 0)

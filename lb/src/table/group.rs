@@ -34,7 +34,7 @@ pub(crate) struct GroupDraft {
     pub(crate) proxy_protocol: Option<ProxyProtocol>,
 }
 
-/// What the targets of a group speak.
+/// The application protocol of a group's targets.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum ProtocolVersion {
     Http1,
@@ -59,7 +59,7 @@ pub(crate) struct TargetDraft {
     pub(crate) health_check_port: Option<u16>,
     /// Milliseconds since the epoch by which a draining target's requests must have ended.
     pub(crate) draining_until: Option<i64>,
-    /// The agent on its host is silent.
+    /// The agent on the target's host is unresponsive.
     pub(crate) suspect: bool,
     pub(crate) udp_port: Option<u16>,
     /// Empty when it is not known.
@@ -181,7 +181,7 @@ fn seconds(seconds: u32) -> Option<Duration> {
     (seconds > 0).then(|| Duration::from_secs(seconds.into()))
 }
 
-/// Returns what a probe asks, and whether over TLS. By default, it is sent in the same way as requests.
+/// Returns the probe kind and transport, which default to those used for requests.
 fn read_question(
     group: &lb::TargetGroup,
     check: &lb::HealthCheck,
@@ -199,7 +199,7 @@ fn read_question(
             });
         }
     };
-    // If targets get their requests without TLS, something else answers over TLS.
+    // If requests use plaintext, the TLS endpoint is a different server, so assume HTTP/1.1.
     if transport == Transport::Tls && transport != of_group {
         return Ok((Question::Http1, transport));
     }

@@ -1,4 +1,4 @@
-//! Reads a listener: how it speaks, whom it lets in, and what its rules are.
+//! Parses a listener's protocol, access control and rules.
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;
@@ -15,7 +15,7 @@ use crate::routing::{Action, Condition, Rule};
 use crate::tls::{Keyring, Tls, TlsPolicy};
 use crate::web_acl::{IpSets, WebAcl};
 
-/// A listener as received, checked; its rules name their groups.
+/// A validated listener whose rules refer to target groups by ARN.
 #[derive(Debug)]
 pub(crate) struct ListenerDraft {
     pub(crate) arn: String,
@@ -63,29 +63,29 @@ impl ListenerDraft {
     }
 }
 
-/// What a listener speaks with its clients.
+/// A listener's client-facing protocol.
 #[derive(Debug, Clone)]
 pub(crate) enum Speaks {
     Http,
     Https(Tls),
-    /// It passes connections on as they are.
+    /// Relays raw connections.
     Tcp(Told),
-    /// It decrypts connections, and passes their bytes on.
+    /// Terminates TLS and relays the plaintext.
     Tls(Tls),
 }
 
-/// What the rules of a TCP listener ask about a connection.
+/// The connection attributes that a TCP listener's rules match on.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Told {
     Source,
-    /// Also the server name that a TLS client asks for.
+    /// The source address and the TLS server name (SNI).
     Name,
 }
 
-/// Who may connect.
+/// Source address allow and deny lists.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(crate) struct Access {
-    /// Empty: everybody.
+    /// Empty allows all addresses.
     allowed: Vec<IpNet>,
     denied: Vec<IpNet>,
 }
@@ -98,7 +98,7 @@ impl Access {
         })
     }
 
-    /// Returns whether a client of that address may connect; a denied address may not, even if it is allowed as well.
+    /// Returns whether `address` may connect. The deny list takes precedence.
     pub(crate) fn admits(&self, address: IpAddr) -> bool {
         let address = address.to_canonical();
         let among = |ranges: &[IpNet]| ranges.iter().any(|range| range.contains(&address));
@@ -160,7 +160,7 @@ pub(super) fn read_port(listener: &lb::Listener) -> Result<u16, TableError> {
     })
 }
 
-/// Checks the rules of a TCP listener; returns what it speaks.
+/// Validates a TCP listener's rules and returns its protocol.
 fn tcp(
     listener: &str,
     rules: &[Rule<String>],
@@ -175,7 +175,7 @@ fn tcp(
         Action::Forward(forward) => Some(&forward.groups),
         Action::Redirect(_) | Action::Fixed(_) => None,
     });
-    // A connection that is passed on as it is cannot get TLS on the way to the target.
+    // A raw relayed connection cannot be wrapped in TLS toward the target.
     let mut names = forwards.flatten().map(|one| one.group.as_str());
     let tls = names.find(|name| groups.get(name) == Some(&Transport::Tls));
     if let Some(group) = tls {
@@ -204,7 +204,7 @@ fn ranges(listener: &str, texts: &[String]) -> Result<Vec<IpNet>, TableError> {
     each.collect()
 }
 
-/// Without a burst, as many requests may come at once as in one second.
+/// The burst defaults to one second's worth of requests.
 fn rate_limit(listener: &lb::Listener) -> Option<RateLimit> {
     let requests_per_second = NonZeroU32::new(listener.requests_per_second)?;
     Some(RateLimit {

@@ -110,7 +110,7 @@ pub(super) fn unfit(
 fn read_conditions(listener: &str, rule: &lb::Rule) -> Result<Vec<Condition>, TableError> {
     let folding = |texts: &[String]| texts.iter().map(|text| Pattern::folding(text)).collect();
     let mut conditions = Vec::new();
-    // The cheapest first: all must hold.
+    // All conditions must match, so put the cheapest first.
     if !rule.http_request_methods.is_empty() {
         conditions.push(Condition::Method(rule.http_request_methods.clone()));
     }
@@ -175,7 +175,7 @@ fn read_action(
     }))
 }
 
-/// The control plane has checked more. This refuses only what would send clients to a wrong address.
+/// Rejects only values that would send clients to a wrong URL. The control plane validates the rest.
 fn read_redirect(listener: &str, redirect: &lb::Redirect) -> Result<Redirect, TableError> {
     let protocol = match redirect.protocol.as_str() {
         "#{protocol}" => None,

@@ -22,13 +22,13 @@ pub(super) struct Pump {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum State {
     Open,
-    /// The source has ended; the sink must be told.
+    /// The source reached EOF, and the sink must be shut down.
     Ended,
     Closed,
 }
 
 impl Pump {
-    /// Returns a pump that has taken these bytes from its source already.
+    /// Creates a pump. `taken` holds bytes already read from the source.
     pub(super) fn new(taken: BytesMut) -> Self {
         Self {
             waiting: taken,
@@ -38,17 +38,17 @@ impl Pump {
         }
     }
 
-    /// Returns how many bytes the sink has got.
+    /// Returns the number of bytes written to the sink.
     pub(super) fn moved(&self) -> usize {
         self.moved
     }
 
-    /// Returns whether bytes wait that the sink does not take.
+    /// Returns whether buffered bytes are waiting for the sink.
     pub(super) fn is_blocked(&self) -> bool {
         !self.waiting.is_empty()
     }
 
-    /// Moves what can be moved now; ready when the source has ended and the sink knows it.
+    /// Copies available data. Ready once the source has reached EOF and the sink is shut down.
     pub(super) fn poll<R, W>(
         &mut self,
         source: &mut R,
@@ -107,7 +107,7 @@ mod tests {
     #[tokio::test]
     async fn what_was_taken_before_goes_first_and_the_end_is_passed_on() {
         let (mut client, mut source) = duplex(16);
-        // Smaller than what is moved, so that the pump has to wait for its reader.
+        // Smaller than the payload, to create backpressure.
         let (mut sink, mut target) = duplex(16);
         let mut pump = Pump::new(BytesMut::from(&b"taken, "[..]));
         let write = async {

@@ -1,4 +1,4 @@
-//! Files that a table file names: certificates and their keys.
+//! Loads the certificates and keys that a table file refers to.
 
 use std::io;
 use std::path::{Path, PathBuf};
@@ -26,11 +26,11 @@ impl Certificate {
     }
 }
 
-/// Reads a file that the table file at `path` names. A relative name begins at the table file's folder.
+/// Reads the file `named`, relative to the directory of the table file at `path`.
 pub(super) fn read(path: &Path, named: &Path) -> Result<String, TableFileError> {
     let beside = path.parent().unwrap_or(Path::new("")).join(named);
     let text = std::fs::read_to_string(&beside).and_then(|text| {
-        // In a table, an empty text means no client authority, and no client would be checked.
+        // In a table, an empty client authority disables client verification.
         let empty = || io::Error::new(io::ErrorKind::InvalidData, "it is empty");
         (!text.is_empty()).then_some(text).ok_or_else(empty)
     });

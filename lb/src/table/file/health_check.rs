@@ -11,7 +11,7 @@ use serde::{Deserialize, Deserializer};
 
 use super::{TableFileError, whole_seconds};
 
-/// `false`, or what differs from ELB's defaults.
+/// `false`, or overrides of ELB's defaults.
 #[derive(Debug)]
 pub(super) enum HealthCheck {
     Off,
@@ -23,11 +23,11 @@ pub(super) enum HealthCheck {
 pub(super) struct Keys {
     /// Empty: the same as for requests.
     protocol: String,
-    /// Empty is the default of its protocol.
+    /// Empty selects the protocol's default.
     path: String,
     #[serde(with = "humantime_serde")]
     interval: Duration,
-    /// The default is that of its protocol.
+    /// The default depends on the protocol.
     #[serde(with = "humantime_serde")]
     timeout: Option<Duration>,
     healthy_threshold: u32,
@@ -55,7 +55,7 @@ impl Default for HealthCheck {
     }
 }
 
-/// By hand, because an untagged enum would not say which key is wrong.
+/// Implemented manually, because an untagged enum would not report which key is invalid.
 impl<'de> Deserialize<'de> for HealthCheck {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         struct Either;

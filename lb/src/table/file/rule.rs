@@ -1,4 +1,4 @@
-//! A rule as a person writes it: conditions, and one of `forward`, `redirect` and `fixed_response`.
+//! A rule in a table file: conditions, and one of `forward`, `redirect` and `fixed_response`.
 
 use std::collections::BTreeMap;
 
@@ -36,7 +36,7 @@ enum Forward {
     Weighted(BTreeMap<String, u32>),
 }
 
-/// What is left out stays as it is in the request.
+/// Omitted components are copied from the request.
 #[derive(Debug, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 struct Redirect {
@@ -72,7 +72,7 @@ struct FixedResponse {
 }
 
 impl Rule {
-    /// Returns whether it has no condition, and takes every request.
+    /// Returns whether the rule has no conditions and so matches every request.
     pub(super) fn is_default(&self) -> bool {
         self.host.is_empty()
             && self.path.is_empty()

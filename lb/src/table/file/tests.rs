@@ -29,7 +29,7 @@ fn read(text: &str) -> Result<lb::Table, TableFileError> {
     load(&path)
 }
 
-/// Returns the whole chain of errors, as the edge prints it.
+/// Returns the full error chain, as printed for the user.
 fn refused(text: &str) -> String {
     let error = read(text).unwrap_err();
     let mut chain = error.to_string();
