@@ -15,7 +15,8 @@ use crate::error::Refusal;
 use crate::raft::Node;
 use scratch::Scratch;
 
-/// How often a change is decided when others are faster: as many as change one thing at once, each of whom wins once.
+/// Maximum attempts for an optimistic update. One writer wins each round, so this many can update a resource
+/// concurrently.
 pub(crate) const MOST_DECISIONS: usize = 100;
 
 /// Long enough to mark a lost host as disconnected, and shorter than the timeout of `ctl` for these requests.
@@ -116,7 +117,7 @@ impl Store {
         }
     }
 
-    /// Returns the newest state that this server has; it may be behind.
+    /// Returns this server's latest state, which may be stale.
     pub(crate) fn newest(&self) -> Arc<ClusterState> {
         self.view(
             self.scratch
@@ -159,7 +160,7 @@ impl Store {
         seen.take()
     }
 
-    /// Writes a command, if no rule refuses it.
+    /// Writes a command, and fails if it is rejected.
     pub(crate) async fn command(&self, command: Command) -> Result<(), Refusal> {
         self.write(command).await.map(drop)
     }
@@ -181,7 +182,7 @@ impl Store {
         Ok(self.newest())
     }
 
-    /// Writes several commands at once, each of which may be refused, and returns a state that holds the others.
+    /// Writes several commands that are accepted or rejected independently. Returns their results and the new state.
     pub(crate) async fn write_each(
         &self,
         commands: Vec<Command>,
@@ -191,7 +192,7 @@ impl Store {
         Ok((outcomes, self.newest()))
     }
 
-    /// Writes what is decided on the newest state, and decides again when somebody else was faster.
+    /// Computes a command from the latest state and writes it, retrying after a concurrent change.
     pub(crate) async fn change(
         &self,
         decide: impl Fn(&ClusterState) -> Result<Command, Rejection> + Sync,

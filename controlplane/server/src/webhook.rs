@@ -1,7 +1,7 @@
-//! Calls a URL that a user has named, for an alarm or for a hook of a deployment.
+//! Calls user-provided URLs for alarms and deployment hooks.
 //!
-//! The call comes from a server, so it must not reach the metadata service of that server's cloud. Addresses are checked
-//! after the name is resolved, the connection goes to exactly those, and neither redirects nor proxies are followed.
+//! Requests originate on a server, so they must not reach its cloud's metadata service. Addresses are checked after DNS
+//! resolution, connections are pinned to those addresses, and redirects and proxies are disabled.
 
 use std::net::{IpAddr, Ipv6Addr, SocketAddr};
 use std::sync::LazyLock;
@@ -22,7 +22,7 @@ const EC2_METADATA: Ipv6Addr = Ipv6Addr::new(0xfd00, 0xec2, 0, 0, 0, 0, 0, 0x254
 /// For hooks, alarm URLs, capacity providers and the audit log.
 static SENDER: LazyLock<Sender> = LazyLock::new(Sender::without_error_text);
 
-/// Reads a URL, and refuses what can be refused without resolving its name.
+/// Parses a URL and runs the checks that need no DNS lookup.
 pub(crate) fn check(url: &str) -> Result<Url, String> {
     if url.len() > LONGEST_URL {
         return Err(format!("a URL may have at most {LONGEST_URL} characters"));
@@ -69,7 +69,7 @@ pub(crate) async fn post(url: &str, body: &serde_json::Value) -> Result<Vec<u8>,
     in_time(exchange(check(url)?, body)).await
 }
 
-/// Posts a body with these headers, or makes a GET request without a body. Any 2xx status is a success, whatever follows it.
+/// Sends a POST, or a GET if there is no body. Any 2xx status is a success, and the response body is ignored.
 pub(crate) async fn send(
     sender: &Sender,
     url: &str,
@@ -92,7 +92,7 @@ async fn in_time<T>(request: impl Future<Output = Result<T, String>>) -> Result<
     response.map_err(|_| format!("no answer within {} s", DEADLINE.as_secs()))?
 }
 
-/// Begins a client that reaches the host of this URL at its checked addresses.
+/// Returns a client builder that pins the URL's host to its checked addresses.
 pub(crate) async fn client(url: &Url, trust: Trust) -> Result<reqwest::ClientBuilder, String> {
     let addresses = resolve(url).await?;
     Ok(roadstead_client::http::builder(trust)
@@ -130,7 +130,7 @@ async fn request(
     }))
 }
 
-/// Reads an answer, unless it is too large.
+/// Reads a response body, enforcing the size limit.
 pub(crate) async fn body_of(mut response: reqwest::Response) -> Result<Vec<u8>, String> {
     let mut answer = Vec::new();
     while let Some(chunk) = response.chunk().await.map_err(failed)? {

@@ -1,4 +1,4 @@
-//! Who gets a certificate, and what each one opens: on a real TLS listener, with certificates as they are handed out.
+//! Tests certificate issuance and each role's access, with a real TLS listener and real certificates.
 
 #![allow(clippy::unwrap_used, reason = "helpers of tests may panic as tests do")]
 
@@ -96,7 +96,7 @@ impl Server {
         made.unwrap().into_inner().token.unwrap().parse().unwrap()
     }
 
-    /// Joins; what the server itself refuses is a test's own business.
+    /// Joins, returning any error for the test to check.
     async fn join(&self, token: &Token, applicant: Applicant) -> Result<Joined, String> {
         let joined = Box::pin(join(&self.endpoint, token, applicant)).await;
         joined.map_err(|error| error.to_string())
@@ -114,7 +114,7 @@ impl Server {
         self.endpoint.connect(Some(credentials)).await.unwrap()
     }
 
-    /// Connects as somebody who trusts the server, and shows no certificate.
+    /// Connects as a client that trusts the server but presents no certificate.
     async fn nobody(&self, authority: &str) -> Channel {
         let tls = ClientTlsConfig::new()
             .domain_name(SERVER_NAME)
@@ -138,7 +138,7 @@ async fn eventually<T>(mut look: impl AsyncFnMut() -> Option<T>) -> T {
     }
 }
 
-/// Returns the services that let a caller in, whatever they answer.
+/// Returns the services that authorize the caller, even if the call then fails.
 async fn open_to(channel: &Channel) -> BTreeSet<&'static str> {
     let register = Register {
         cluster: "default".to_owned(),

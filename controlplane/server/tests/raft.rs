@@ -1,4 +1,4 @@
-//! Real raft on real disks and real sockets: what was acknowledged is there, whoever is gone.
+//! Tests that acknowledged writes survive server failures, with real disks and sockets.
 
 #[path = "raft/harness.rs"]
 mod harness;
@@ -80,7 +80,7 @@ async fn a_leader_that_is_back_before_an_election_reads_all_that_it_acknowledged
     }
     servers[leader].stop().await;
     servers[other].stop().await;
-    // Nobody else can be elected: the other one's log is too short. The leader learns again what is committed, bit by bit.
+    // The other server's log is too short for it to be elected. The leader gradually relearns the commit index.
     servers[leader].start();
     servers[behind].start();
     assert!(servers[leader].has_cluster("c699").await);
@@ -106,7 +106,7 @@ async fn a_server_without_a_quorum_refuses_instead_of_guessing() {
         ..Default::default()
     };
     let refused = client.create_cluster(request).await.unwrap_err();
-    // Not "perhaps": a leader that nobody answers proposes nothing.
+    // The failure must be definite: a leader without a quorum proposes nothing.
     assert_eq!(refused.code(), tonic::Code::Unavailable, "{refused:?}");
     assert!(refused.message().contains("quorum"), "{refused:?}");
 }

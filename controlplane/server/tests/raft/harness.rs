@@ -93,7 +93,7 @@ impl Server {
         }
     }
 
-    /// Creates a cluster; an election in between is waited for.
+    /// Creates a cluster, retrying during elections.
     pub(crate) async fn create_cluster(&self, name: &str) {
         let mut client = self.client().await;
         let until = Instant::now() + DEADLINE;
