@@ -1,6 +1,6 @@
-//! Part of `make bench`: what the store alone takes for 1,000 busy tasks, with the hours passing as fast as they can.
+//! Part of `make bench`: measures the store's resource usage for 1,000 busy tasks, in simulated time.
 //!
-//!     day_of_metrics [HOURS]
+//! Usage: `day_of_metrics [HOURS]`
 
 use std::error::Error;
 use std::fs;

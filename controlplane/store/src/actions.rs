@@ -1,7 +1,7 @@
-//! The files of the action log: numbered lines, in segments that are named by their first number.
+//! Action log storage: numbered lines in segment files, each named after its first line number.
 //!
-//! One writer appends, and readers need no lock. After a restart or a failed write the writer begins a new segment, so a torn line is
-//! always the last of its file, and readers leave it out.
+//! One writer appends, and readers need no lock. The writer starts a new segment after a restart or a failed write, so
+//! a torn line is always the last in its file, and readers skip it.
 
 use std::fmt::Display;
 use std::fs::{self, File};
@@ -10,10 +10,10 @@ use std::ops::ControlFlow;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-/// Room is made in this many steps.
+/// The size limit is divided into this many segments.
 const SEGMENTS: u64 = 64;
 
-/// Appends lines, and removes the segments that are too old or too many.
+/// Appends lines, and removes segments that exceed the age or size limit.
 #[derive(Debug)]
 pub struct Writer {
     directory: PathBuf,
@@ -34,18 +34,18 @@ impl Writer {
         }
     }
 
-    /// Appends a text without line breaks. Its position must be above all earlier ones.
+    /// Appends a line. `text` must not contain line breaks, and `position` must exceed all earlier positions.
     ///
     /// # Errors
-    /// Fails as the disk does; the next call tries again.
+    /// Fails on an I/O error. The writer remains usable.
     pub fn append(&mut self, position: u64, text: &str) -> io::Result<()> {
         self.append_all([(position, text)])
     }
 
-    /// Appends several texts, with fewer writes than one by one.
+    /// Appends several lines with buffered writes.
     ///
     /// # Errors
-    /// Fails as the disk does; the next call tries again.
+    /// Fails on an I/O error. The writer remains usable.
     pub fn append_all(
         &mut self,
         texts: impl IntoIterator<Item = (u64, impl Display)>,
@@ -92,17 +92,17 @@ impl Writer {
     }
 }
 
-/// Shows `visit` each line with its position, newest first, until it breaks.
+/// Calls `visit` with each line and its position, newest first, until it breaks.
 ///
 /// # Errors
-/// Fails when a segment cannot be read.
+/// Fails if a segment cannot be read.
 pub fn read(
     directory: &Path,
     mut visit: impl FnMut(u64, &str) -> ControlFlow<()>,
 ) -> io::Result<()> {
     for path in segments(directory)? {
         let bytes = match fs::read(path) {
-            // The writer has just made room.
+            // The writer has just removed this segment.
             Err(error) if error.kind() == io::ErrorKind::NotFound => continue,
             read => read?,
         };

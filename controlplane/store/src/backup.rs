@@ -1,7 +1,7 @@
-//! The file of a backup: a tar archive, encrypted in the format of age, so that `age --decrypt FILE | tar -x` opens it too.
+//! The backup file format: an age-encrypted tar archive, which `age --decrypt FILE | tar -x` can also extract.
 //!
-//! An entry of tar needs its size first, and most content comes as a stream. So everything is written in parts, `NAME.000000` and on.
-//! Who reads gets names and bytes, and no name ever becomes a path here.
+//! A tar entry needs its size up front, but most content is streamed, so everything is written in numbered parts
+//! starting at `NAME.000000`. The reader returns names and bytes, and never uses a name as a path.
 
 #![expect(
     deprecated,
@@ -14,13 +14,13 @@ use age::secrecy::{ExposeSecret as _, SecretString};
 use age::stream::StreamWriter;
 use age::{DecryptError, Decryptor, Encryptor, scrypt, x25519};
 
-/// The most bytes of one part.
+/// Maximum size of one part, in bytes.
 const PART: usize = 4 << 20;
-/// scrypt's log N, as age has it: 256 MiB for a second. Files of others may ask for four times as much.
+/// scrypt's log N, as in age: 256 MiB and about a second. Files written by other tools may use up to four times that.
 const WORK: u8 = 18;
 const MOST_WORK: u8 = 20;
 
-/// What a backup is encrypted with, or opened with.
+/// A key for encrypting or decrypting a backup.
 #[derive(Clone)]
 pub enum Key {
     Passphrase(SecretString),
@@ -36,7 +36,7 @@ impl std::fmt::Debug for Key {
 }
 
 impl Key {
-    /// Returns the key that a passphrase is.
+    /// Creates a key from a passphrase.
     #[must_use]
     pub fn passphrase(text: &str) -> Self {
         Self::Passphrase(text.into())
@@ -48,14 +48,14 @@ impl Key {
         text.trim().parse().ok().map(Self::Recipient)
     }
 
-    /// Reads a file as `age-keygen` writes it.
+    /// Parses an `age-keygen` identity file.
     #[must_use]
     pub fn identity(file: &str) -> Option<Self> {
         let mut keys = file.lines().filter_map(|line| line.trim().parse().ok());
         keys.next().map(Self::Identity)
     }
 
-    /// Makes a key, and returns its file and its public part.
+    /// Generates a key. Returns the identity file's contents and the public key.
     #[must_use]
     pub fn generate() -> (String, String) {
         let identity = x25519::Identity::generate();
@@ -64,7 +64,7 @@ impl Key {
         (file, public)
     }
 
-    /// Returns the public part, unless it is a passphrase.
+    /// Returns the public key, or `None` for a passphrase.
     #[must_use]
     pub fn public(&self) -> Option<String> {
         match self {
@@ -84,7 +84,7 @@ impl Key {
     }
 }
 
-/// Writes a backup. Without [`Writer::finish`] the file does not open.
+/// Writes a backup. The file is invalid until [`Writer::finish`] is called.
 pub struct Writer<W: Write> {
     archive: tar::Builder<StreamWriter<W>>,
     name: String,
@@ -98,10 +98,10 @@ impl<W: Write> std::fmt::Debug for Writer<W> {
 }
 
 impl<W: Write> Writer<W> {
-    /// Begins a backup; a passphrase takes a second.
+    /// Starts a backup. Deriving a key from a passphrase takes about a second.
     ///
     /// # Errors
-    /// Fails as `to` does.
+    /// Fails if writing to `to` fails.
     pub fn new(to: W, key: &Key) -> io::Result<Self> {
         let recipient: Box<dyn age::Recipient> = match key {
             Key::Passphrase(text) => {
@@ -120,10 +120,10 @@ impl<W: Write> Writer<W> {
         })
     }
 
-    /// Adds bytes to what has this name. The parts of one name must follow each other.
+    /// Appends data to the item `name`. All calls for one name must be consecutive.
     ///
     /// # Errors
-    /// Fails as the file does.
+    /// Fails on an I/O error.
     pub fn add(&mut self, name: &str, data: &[u8]) -> io::Result<()> {
         if self.name != name {
             (self.name, self.number) = (name.to_owned(), 0);
@@ -139,19 +139,19 @@ impl<W: Write> Writer<W> {
         Ok(())
     }
 
-    /// Ends the backup.
+    /// Completes the backup.
     ///
     /// # Errors
-    /// Fails as the file does.
+    /// Fails on an I/O error.
     pub fn finish(self) -> io::Result<W> {
         self.archive.into_inner()?.finish()
     }
 }
 
-/// Shows `visit` every part with its name, in order. Only a success says that the file was whole.
+/// Calls `visit` with each part and its name, in order. The file is only known to be complete once this returns `Ok`.
 ///
 /// # Errors
-/// Fails when it is no backup, the key is another one, the file is damaged or cut short, or `visit` fails.
+/// Fails if the file is not a backup, is corrupt or truncated, the key is wrong, or `visit` fails.
 pub fn read(
     from: impl Read,
     key: &Key,

@@ -1,9 +1,11 @@
-//! The blobs of the registry, as files on one server's disk.
+//! Stores registry blobs as files on one server's disk.
 //!
-//!     uploads/ ──► drafts/ ──► blobs/
+//! ```text
+//! uploads/ ──► drafts/ ──► blobs/
+//! ```
 //!
-//! An upload grows by a client's chunks and outlives the process. A draft belongs to one request. A blob is whole and on the disk,
-//! and its name is the hex digits of its SHA-256 or SHA-512, a dot, and anything. `bucket` has blobs in S3.
+//! An upload accumulates a client's chunks and survives restarts. A draft belongs to one request. A blob is complete
+//! and durable. Its file name is its hex SHA-256 or SHA-512, a dot, and any suffix. `bucket` stores blobs in S3.
 
 mod bucket;
 mod draft;
@@ -27,7 +29,7 @@ pub const CHUNK: usize = 256 << 10;
 /// The bytes of a blob.
 pub type Chunks = BoxStream<'static, io::Result<Bytes>>;
 
-/// The directory with one server's blobs. It is made with the first of them.
+/// One server's blob directory, created on first use.
 #[derive(Debug, Clone)]
 pub struct Disk {
     blobs: PathBuf,
@@ -36,7 +38,7 @@ pub struct Disk {
 }
 
 impl Disk {
-    /// Returns the blobs below a directory.
+    /// Returns a store rooted at `directory`.
     #[must_use]
     pub fn new(directory: &Path) -> Self {
         let [blobs, drafts, uploads] =
@@ -48,10 +50,11 @@ impl Disk {
         }
     }
 
-    /// Reads a blob from an offset on. A read of the whole checks its digest: a damaged file is removed, and its end is an error.
+    /// Reads a blob from `offset`. A full read verifies the digest. On a mismatch, the file is removed and the stream
+    /// ends with an error.
     ///
     /// # Errors
-    /// Fails when there is no such blob.
+    /// Fails if the blob does not exist.
     pub async fn read(&self, name: &str, offset: u64) -> io::Result<Chunks> {
         let expected = name
             .split('.')
@@ -61,7 +64,7 @@ impl Disk {
         read(self.blobs.join(name), offset, expected).await
     }
 
-    /// Returns the file of a blob, for who fills this directory while no server runs.
+    /// Returns a blob's path, for populating the directory while the server is stopped.
     #[must_use]
     pub fn path(&self, name: &str) -> PathBuf {
         self.blobs.join(name)
@@ -82,10 +85,10 @@ impl Disk {
         .await
     }
 
-    /// Removes a blob; that it is gone already is a success.
+    /// Removes a blob. Succeeds if it does not exist.
     ///
     /// # Errors
-    /// Fails when the disk refuses.
+    /// Fails on an I/O error.
     pub async fn remove(&self, name: &str) -> io::Result<()> {
         if_there(tokio::fs::remove_file(self.blobs.join(name)).await).map(drop)
     }
@@ -115,7 +118,7 @@ struct Reader {
     path: PathBuf,
     file: File,
     left: u64,
-    /// The digest so far, and what it must come to.
+    /// The running digest and its expected value.
     check: Option<(Context, String)>,
 }
 

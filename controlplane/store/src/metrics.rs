@@ -1,8 +1,8 @@
-//! Series of numbers over time, in three tiers: 10 seconds for a day, a minute for two weeks, an hour for a year.
+//! A time series store with three tiers: 10-second resolution for a day, 1 minute for two weeks, and 1 hour for a year.
 //!
-//! A batch goes to memory and to a journal. `settle` moves what is in memory into the chunks of all tiers. Copies merge in any order
-//! (`point`), so a server repairs its store by importing the windows whose digests differ from another server's.
-//! The store reads no clock, and every call may wait for the disk.
+//! Batches are written to memory and a journal. `settle` flushes memory into the chunks of all tiers. Replicas merge in
+//! any order (see `point`), so a server repairs its store by importing the windows whose digests differ from another
+//! server's. The store never reads the clock, and any call may block on disk I/O.
 
 mod batch;
 mod chunk;
@@ -30,13 +30,14 @@ pub use series::Series;
 
 const FILE: &str = "metrics.redb";
 const DAMAGED_FILE: &str = "metrics.damaged";
-/// While the file takes nothing, memory keeps the points of so many seconds.
+/// How many seconds of points stay in memory while the file is unwritable.
 const KEPT_IN_MEMORY: u64 = 1800;
 const PAGE_BYTES: usize = 1 << 20;
-/// So many series of one name are added to between two settlings, which bounds the memory that clients can take.
+/// Maximum number of series per name that `add` accepts between calls to `settle`. Bounds the memory that clients can
+/// consume.
 const MOST_ADDED: usize = 10_000;
 
-/// Why metrics cannot be kept or read.
+/// An error storing or reading metrics.
 #[derive(Debug, thiserror::Error)]
 pub enum MetricsError {
     #[error("cannot use {FILE}")]
@@ -71,12 +72,13 @@ pub struct MetricStore {
     file: Mutex<Option<Arc<File>>>,
     /// The points since the last `settle`.
     recent: RwLock<BTreeMap<Series, Chunk>>,
-    /// Writers take turns; readers do not wait for it.
+    /// Serializes writers. Readers do not take this lock.
     turn: Mutex<()>,
 }
 
 impl MetricStore {
-    /// Returns the store in a directory. It keeps at most so many bytes of points, and adds to its file only while the disk `has_room`.
+    /// Returns the store in `directory`, with a size limit for points. The file only grows while `has_room` returns
+    /// true.
     #[must_use]
     pub fn new(directory: PathBuf, most_bytes: u64, has_room: fn(&Path) -> bool) -> Self {
         Self {
@@ -89,21 +91,21 @@ impl MetricStore {
         }
     }
 
-    /// Keeps points of the finest tier.
+    /// Records points in the finest tier.
     ///
     /// # Errors
-    /// Fails when the disk does not take them; they are in memory all the same.
+    /// Fails if the points cannot be written to disk. They are still kept in memory.
     pub fn record(&self, batch: &Batch) -> Result<(), MetricsError> {
         let _turn = self.turn.lock();
         self.remember(batch)?;
         self.grow(|change| change.append_to_journal(batch))
     }
 
-    /// Adds samples to those that their steps have, and returns the resulting points for other stores to `record`. Only one store may
-    /// add to a series.
+    /// Accumulates samples into their steps' existing points, and returns the results for other stores to `record`.
+    /// Only one store may add to a series.
     ///
     /// # Errors
-    /// Fails when the disk does not take them, or they begin too many series; nothing is added then.
+    /// Fails without adding anything if the disk write fails or the samples create too many series.
     pub fn add(&self, samples: Vec<(Series, Point)>) -> Result<Batch, MetricsError> {
         let _turn = self.turn.lock();
         self.admit(&samples)?;
@@ -128,10 +130,10 @@ impl MetricStore {
         Ok(batch)
     }
 
-    /// Moves the points in memory into the tiers, and removes what is too old or too much.
+    /// Flushes in-memory points into the tiers, and enforces the retention and size limits.
     ///
     /// # Errors
-    /// Fails when the disk does not take them.
+    /// Fails if the points cannot be written to disk.
     pub fn settle(&self, now: u64) -> Result<(), MetricsError> {
         let _turn = self.turn.lock();
         let filed = self.grow(|change| {
@@ -161,10 +163,10 @@ impl MetricStore {
         self.with_file(File::windows)
     }
 
-    /// Returns a page of a window, and where the next one begins. The first begins at the empty text.
+    /// Returns a page of a window and the cursor for the next page. Pass an empty string for the first page.
     ///
     /// # Errors
-    /// Fails when the file cannot be read.
+    /// Fails if the file cannot be read.
     pub fn export(
         &self,
         window: Window,
@@ -184,10 +186,10 @@ impl MetricStore {
         Ok((Batch::pack(&plain), next))
     }
 
-    /// Merges a page that another store has exported.
+    /// Merges a page exported by another store.
     ///
     /// # Errors
-    /// Fails when the page is damaged, or the disk does not take it.
+    /// Fails if the page is corrupt or cannot be written to disk.
     pub fn import(&self, tier: Tier, page: &Batch) -> Result<(), MetricsError> {
         let chunks = page.unpack()?;
         let _turn = self.turn.lock();
@@ -261,7 +263,7 @@ impl MetricStore {
             closed => Arc::clone(closed.insert(Arc::new(self.open()?))),
         };
         let done = work(&file);
-        // After an error of the disk, redb refuses everything until it is opened again.
+        // After an I/O error, redb fails every operation until it is reopened.
         if matches!(done, Err(MetricsError::File(_))) {
             *self.file.lock() = None;
         }
@@ -303,7 +305,7 @@ fn is_damage(error: &MetricsError) -> bool {
     }
 }
 
-/// Returns the windows whose time is over, and then the oldest ones of the largest tier until the rest fits.
+/// Returns the windows to remove: those past retention, then the oldest of the largest tier until the rest fit.
 fn expired(mut windows: BTreeMap<Window, Content>, now: u64, most_bytes: u64) -> Vec<Window> {
     let over = windows.extract_if(.., |window, _| window.is_over(now));
     let mut expired: Vec<Window> = over.map(|(window, _)| window).collect();

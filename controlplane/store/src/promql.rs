@@ -1,7 +1,7 @@
-//! The part of Prometheus' query language that dashboards mostly use, with the results of Prometheus 2.
+//! The subset of PromQL that most dashboards use, with Prometheus 2 semantics.
 //!
-//! `parse` makes an expression of a text, `evaluate` computes it for all steps at once, and `function` has the arithmetic.
-//! `tests/prometheus.rs` compares the answers with Prometheus' own.
+//! `parse` builds an expression, `evaluate` computes it for all steps at once, and `function` implements the
+//! arithmetic. `tests/prometheus.rs` compares results against Prometheus.
 
 mod evaluate;
 mod function;
@@ -25,7 +25,7 @@ pub type Labels = BTreeMap<String, String>;
 /// Milliseconds since the epoch, and a value.
 pub type Sample = (u64, f64);
 
-/// Why a query has no answer.
+/// An error parsing or evaluating a query.
 #[derive(Debug, thiserror::Error)]
 pub enum QueryError {
     #[error("{0}")]
@@ -51,7 +51,7 @@ pub enum Kind {
     Scalar,
     /// Series with a sample at some of the steps.
     Vector,
-    /// Series with their samples as they were taken.
+    /// Series with their raw samples.
     Matrix,
 }
 
@@ -59,7 +59,7 @@ pub enum Kind {
 #[derive(Debug, PartialEq)]
 pub struct Answer {
     pub kind: Kind,
-    /// In the order of their labels; each has a sample.
+    /// Sorted by labels. Each series has at least one sample.
     pub series: Vec<(Labels, Vec<Sample>)>,
 }
 

@@ -48,7 +48,7 @@ memory > 20
 memory < irate(hits_total[1m]) * 10
 1 + 1"#;
 
-/// Four tasks: a steady one that falls idle, one whose counters begin again, one that lives shortly, and one with gaps.
+/// Four tasks: one that becomes idle, one with counter resets, one short-lived, and one with gaps.
 fn samples() -> Vec<(Series, Point)> {
     let (mut points, mut seed) = (Vec::new(), 16_u64);
     let mut random = || {

@@ -23,11 +23,11 @@ const MIN_PART_BYTES: usize = 8 << 20;
 /// S3's limit.
 const MAX_PARTS: u64 = 10_000;
 const PARTS_AT_ONCE: usize = 2;
-/// A download that takes longer goes on with a new request.
+/// A download that takes longer resumes with a new request.
 const REQUEST_DEADLINE: Duration = Duration::from_mins(5);
 const RETRIES: usize = 3;
 
-/// What opens a bucket.
+/// Credentials for a bucket.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct AccessKey {
@@ -74,10 +74,11 @@ pub struct Bucket {
 }
 
 impl Bucket {
-    /// Returns the bucket at `https://HOST/BUCKET`, without connecting. Without a key, it uses the credentials of `aws`.
+    /// Returns the bucket at `https://HOST/BUCKET`, without connecting. Without a key, it uses the credentials of
+    /// `aws`.
     ///
     /// # Errors
-    /// Fails when the URL, the region or the key cannot be one.
+    /// Fails if the URL, region or key is malformed.
     pub fn new(
         url: &str,
         region: &str,
@@ -93,7 +94,7 @@ impl Bucket {
         let name = Some(parsed.path().trim_matches('/'))
             .filter(|name| !name.is_empty() && !name.contains('/'))
             .ok_or_else(unfit)?;
-        // These go into every request, and the library panics at what does not fit there.
+        // These values go into every request, and `object_store` panics if they are invalid there.
         let is_plain = |text: &str| {
             text.len() <= 256
                 && text
@@ -146,7 +147,7 @@ impl Bucket {
         })
     }
 
-    /// Returns the objects below a longer prefix.
+    /// Returns a handle scoped to a subdirectory.
     #[must_use]
     pub fn below(&self, directory: &str) -> Self {
         Self {
@@ -167,7 +168,7 @@ impl Bucket {
     /// Writes a blob.
     ///
     /// # Errors
-    /// Fails when the chunks or the storage do.
+    /// Fails if the input stream or a storage request fails.
     pub async fn write(&self, name: &str, chunks: Chunks) -> io::Result<()> {
         self.upload(Arc::clone(&self.store), name, chunks, MIN_PART_BYTES)
             .await
@@ -230,10 +231,10 @@ impl Bucket {
         }
     }
 
-    /// Reads a blob from an offset on.
+    /// Reads a blob from `offset`.
     ///
     /// # Errors
-    /// Fails when there is no such blob.
+    /// Fails if the blob does not exist.
     pub async fn read(&self, name: &str, offset: u64) -> io::Result<Chunks> {
         let options = GetOptions {
             range: (offset > 0).then_some(GetRange::Offset(offset)),
@@ -259,7 +260,7 @@ impl Bucket {
     /// Returns the names and sizes of all blobs.
     ///
     /// # Errors
-    /// Fails when the storage does.
+    /// Fails if a storage request fails.
     pub async fn list(&self) -> io::Result<Vec<(String, u64)>> {
         let objects = self.store.list(Some(&self.prefix.as_str().into()));
         Ok(objects
@@ -276,7 +277,7 @@ impl Bucket {
     /// Removes a blob.
     ///
     /// # Errors
-    /// Fails when the storage does.
+    /// Fails if the storage request fails.
     pub async fn remove(&self, name: &str) -> io::Result<()> {
         Ok(self.store.delete(&self.path(name)).await?)
     }

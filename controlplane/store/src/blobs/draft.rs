@@ -10,10 +10,10 @@ use tempfile::{NamedTempFile, TempPath};
 
 use super::{CHUNK, Chunks, Disk, blocking, hex};
 
-/// A file is flushed after so many bytes. One flush of a whole layer would hold up raft's log on the same disk.
+/// Sync after this many bytes. Syncing a whole layer at once would stall raft's log on the same disk.
 const BETWEEN_FLUSHES: u64 = 8 << 20;
 
-/// All bytes of a blob, under no name yet.
+/// A complete blob in a temporary file.
 #[derive(Debug)]
 pub struct Draft {
     path: TempPath,
@@ -26,7 +26,7 @@ impl Disk {
     /// Writes chunks into a draft.
     ///
     /// # Errors
-    /// Fails when the chunks or the disk do.
+    /// Fails on an input stream or disk error.
     pub async fn receive(&self, mut chunks: Chunks) -> io::Result<Draft> {
         let disk = self.clone();
         let mut file = blocking(move || disk.new_draft()).await?;
@@ -36,10 +36,10 @@ impl Disk {
         blocking(move || Draft::of(file.into_temp_path())).await
     }
 
-    /// Makes a draft a blob, which is on the disk when this returns.
+    /// Durably stores a draft as the blob `name`.
     ///
     /// # Errors
-    /// Fails when the disk does.
+    /// Fails on an I/O error.
     pub async fn commit(&self, draft: Draft, name: &str) -> io::Result<()> {
         let (directory, path) = (self.blobs.clone(), self.blobs.join(name));
         let flush = |path: &Path| File::open(path)?.sync_all();
@@ -89,10 +89,10 @@ impl Draft {
         })
     }
 
-    /// Reads it.
+    /// Streams the draft's contents.
     ///
     /// # Errors
-    /// Fails when the disk does.
+    /// Fails on an I/O error.
     pub async fn read(&self) -> io::Result<Chunks> {
         super::read(self.path.to_path_buf(), 0, None).await
     }

@@ -1,4 +1,4 @@
-//! Uploads: files that grow chunk by chunk. The file is all that is known of one, so it goes on after a restart.
+//! Chunked uploads. An upload's file is its only state, so it can resume after a restart.
 
 use std::fs::{self, File};
 use std::io::{self, ErrorKind};
@@ -7,23 +7,23 @@ use std::time::Duration;
 
 use super::{Disk, Draft, blocking, draft, files, if_there};
 
-/// On one server at a time.
+/// Maximum number of open uploads per server.
 const MOST: usize = 2_000;
 
-/// What became of a chunk.
+/// The result of appending a chunk.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Appended {
-    /// The upload has so many bytes now.
+    /// The upload's new size in bytes.
     Size(u64),
-    /// The chunk does not begin at this offset, where the upload ends.
+    /// The chunk does not start at the end of the upload. Holds the expected offset.
     OutOfOrder(u64),
 }
 
 impl Disk {
-    /// Begins an upload.
+    /// Starts an upload.
     ///
     /// # Errors
-    /// Fails when too many are open, or the disk does.
+    /// Fails if too many uploads are open, or on an I/O error.
     pub async fn begin_upload(&self, name: &str) -> io::Result<()> {
         let (directory, path) = (self.uploads.clone(), self.uploads.join(name));
         blocking(move || {
@@ -39,10 +39,10 @@ impl Disk {
         .await
     }
 
-    /// Adds bytes to an upload, if it ends at `offset` or none is given.
+    /// Appends bytes to an upload. If given, `offset` must equal the current size.
     ///
     /// # Errors
-    /// Fails with `NotFound` when there is no such upload.
+    /// Fails with `NotFound` if the upload does not exist.
     pub async fn append(
         &self,
         name: &str,
@@ -85,10 +85,10 @@ impl Disk {
         tokio::fs::remove_file(self.uploads.join(name)).await
     }
 
-    /// Removes the uploads and drafts that nobody has written to for so long.
+    /// Removes uploads and drafts that have been unmodified for longer than `idle`.
     ///
     /// # Errors
-    /// Fails when the disk does.
+    /// Fails on an I/O error.
     pub async fn remove_abandoned(&self, idle: Duration) -> io::Result<()> {
         let directories = [self.uploads.clone(), self.drafts.clone()];
         blocking(move || {
@@ -108,7 +108,7 @@ impl Disk {
 fn locked(path: &Path) -> io::Result<File> {
     let file = File::options().append(true).open(path)?;
     file.lock()?;
-    // Whoever had the lock may have made it a draft, which must not change any more.
+    // The previous lock holder may have turned the file into a draft, which must not be modified.
     fs::metadata(path)?;
     Ok(file)
 }

@@ -1,4 +1,4 @@
-//! Points of many series as one compressed value: an entry of the journal, and what servers send each other.
+//! Compressed points of many series, used for journal entries and replication between servers.
 
 use std::io::{Read as _, Write as _};
 
@@ -9,10 +9,10 @@ use flate2::write::ZlibEncoder;
 use super::chunk::{self, Chunk};
 use super::{MetricsError, Point, Series};
 
-/// Unpacked: a million series.
+/// Maximum decompressed size, enough for a million series.
 const MOST_BYTES: u64 = 256 << 20;
 
-/// Series and their chunks in turn, each behind its length, in zlib's format.
+/// Alternating series and chunks, each length-prefixed, compressed with zlib.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Batch(pub Vec<u8>);
 

@@ -1,19 +1,20 @@
-//! Points as bytes, without loss. This is the format on disk and between servers.
+//! Lossless encoding of points, used on disk and between servers.
 //!
-//! A point is one byte of flags, followed by the members that the point before it does not predict. An idle series takes one
-//! byte for each point.
+//! A point is a flags byte followed by the fields that cannot be predicted from the previous point. An idle series
+//! takes one byte per point.
 
 use super::{MetricsError, Point, Tier};
 
-/// Flags: the member follows.
+/// Each flag marks a field as present.
 const GAP: u8 = 1;
 const COUNT: u8 = 2;
 const SUM: u8 = 4;
 const EXTREMES: u8 = 8;
-/// The bits from here on say which of `likely_values` is the value; `OTHER_VALUE` says that it follows.
+/// The bits from this position index `likely_values`. `OTHER_VALUE` means that an explicit value follows.
 const VALUE_SHIFT: u8 = 4;
 const OTHER_VALUE: u8 = 3;
-/// A number is a whole count of one of these fractions, which its two lowest bits name, or else `RAW` and eight bytes.
+/// A number is encoded as an integer whose two lowest bits select one of these divisors, or as `RAW` followed by eight
+/// bytes.
 const FRACTIONS: [f64; 3] = [1.0, 1e3, 1e6];
 const RAW: u8 = 3;
 
@@ -34,7 +35,7 @@ impl Chunk {
         chunk
     }
 
-    /// Takes a point of the finest tier, of any time.
+    /// Inserts a point of the finest tier, which may be out of order.
     pub(super) fn insert(&mut self, point: &Point) -> Result<(), MetricsError> {
         let tier = Tier::SECONDS;
         if point.at / tier.step > self.last.at / tier.step {
@@ -78,7 +79,7 @@ impl Chunk {
     }
 }
 
-/// A gauge, the total of several gauges, a counter.
+/// Predicts the value for a gauge, a sum of gauges and a counter.
 fn likely_values(before: &Point, point: &Point) -> [f64; 3] {
     [point.mean(), point.sum, before.value + point.sum]
 }

@@ -13,13 +13,13 @@ use super::chunk::{self, Chunk};
 use super::{Batch, MetricsError, Point, Series, Tier};
 
 const JOURNAL: TableDefinition<'_, u64, &[u8]> = TableDefinition::new("journal");
-/// From the step and the start of a window to its bytes and its digest.
+/// Maps a window's (step, start) to its (size, digest).
 const WINDOWS: TableDefinition<'_, (u64, u64), (u64, u64)> = TableDefinition::new("windows");
 type Chunks<'a> = TableDefinition<'a, &'static str, &'static [u8]>;
-/// The kernel has a cache too, and gives it back when memory is short.
+/// Small, because the kernel's page cache also holds the file and is reclaimable.
 const CACHE_BYTES: usize = 4 << 20;
 
-/// A span of time in a tier: what is compared between servers, and what expires as a whole.
+/// A time span within a tier: the unit of expiry and of comparison between servers.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Window {
     pub tier: Tier,
@@ -47,7 +47,7 @@ impl Window {
     }
 }
 
-/// What a window holds.
+/// The size and digest of a window.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct Content {
     pub bytes: u64,
@@ -85,7 +85,7 @@ impl File {
         Ok(file)
     }
 
-    /// Makes all of a change durable, or nothing of it.
+    /// Commits a change atomically and durably.
     pub(super) fn change(
         &self,
         make: impl FnOnce(&Change) -> Result<(), MetricsError>,
@@ -180,7 +180,7 @@ impl Change {
         Ok(())
     }
 
-    /// Merges points into a tier, and what they add up to into the coarser tiers.
+    /// Merges points into a tier and rolls them up into the coarser tiers.
     pub(super) fn merge(
         &self,
         tier: Tier,

@@ -13,7 +13,7 @@ pub struct Point {
     pub sum: f64,
     pub minimum: f64,
     pub maximum: f64,
-    /// What Prometheus reads: the last value of a gauge, the running total of a counter.
+    /// The value for Prometheus queries: a gauge's last value or a counter's running total.
     pub value: f64,
 }
 
@@ -31,7 +31,7 @@ impl Point {
         }
     }
 
-    /// Takes in the samples of a later point.
+    /// Accumulates the samples of a later point.
     pub fn add(&mut self, later: &Self) {
         if self.count == 0.0 {
             (self.minimum, self.maximum) = (later.minimum, later.maximum);
@@ -111,7 +111,7 @@ impl Tier {
             .max(coarsest.unwrap_or(Self::SECONDS))
     }
 
-    /// An hour more than is promised: a query for "the last day" reaches a little further back.
+    /// Returns the retention plus an hour, because a query for "the last day" reaches slightly further back.
     pub(super) fn kept(self) -> u64 {
         self.retention + HOUR
     }
@@ -124,7 +124,7 @@ impl Tier {
         Self::ALL.into_iter().rfind(|tier| *tier < self)
     }
 
-    /// Adds points of a finer tier up to those of this one.
+    /// Aggregates points of a finer tier to this tier's step.
     pub(super) fn roll_up(self, finer: &[Point]) -> Vec<Point> {
         let mut points = finer.to_vec();
         points.dedup_by(|later, point| {
@@ -137,8 +137,8 @@ impl Tier {
         points
     }
 
-    /// Unites two copies of a series. Of two points of one step, the one with more samples stays. So copies may arrive in any
-    /// order and more than once.
+    /// Merges two replicas of a series. Within a step, the point with more samples wins, so merging is commutative and
+    /// idempotent.
     pub(super) fn merge(self, points: &mut Vec<Point>, more: &[Point]) {
         points.extend(more);
         points.sort_by_key(|point| point.at);

@@ -13,12 +13,12 @@ const MOST_SERIES: usize = 250_000;
 /// Series with their points, oldest first. Each has at least one.
 pub type Found = BTreeMap<Series, Vec<Point>>;
 
-/// Which points are read.
+/// Selects the points to read.
 #[derive(Clone)]
 pub struct Selection<'a> {
-    /// The name and the first labels of the series; no others are looked at.
+    /// The metric name and leading labels. Only series with this prefix are scanned.
     pub prefix: &'a Series,
-    /// Chooses among those.
+    /// Further filters the scanned series.
     pub filter: &'a dyn Fn(&Series) -> bool,
     pub tier: Tier,
     /// Seconds since the epoch.

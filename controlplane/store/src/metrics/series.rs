@@ -2,8 +2,8 @@
 
 const END: char = '\0';
 
-/// A name and labels, in one text. Labels keep the order in which they were added, so series that share their first labels
-/// lie side by side, and a series with fewer labels selects them all. The default selects every series.
+/// A metric name and labels, encoded in one string. Labels keep their insertion order, so series with the same leading
+/// labels sort together and can be selected by prefix. The default value selects every series.
 #[derive(Debug, Clone, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Series(pub(super) String);
 

@@ -7,13 +7,13 @@ use super::parse::{Expression, Grouping, Source};
 use super::{Answer, Kind, Labels, NAME, QueryError, Steps, invalid, labels};
 use crate::metrics::{Found, MetricStore, MetricsError, Point, Selection, Tier};
 
-/// A series has ended when it has no point for so many steps of its tier. Prometheus writes a marker for that.
+/// A series is stale after this many tier steps without a point. Prometheus uses staleness markers instead.
 const STEPS_UNTIL_STALE: u64 = 2;
 /// Queries over more milliseconds than this read a coarser tier, where their step and range allow it.
 const LONG: u64 = 2 * 3_600_000;
-/// Series times steps, of all selectors of a query.
+/// Limit on series × steps, summed over a query's selectors.
 const MOST_VALUES: usize = 1_000_000;
-/// How many points functions may look at: ranges overlap when they are longer than the step.
+/// Limit on the points that functions visit. Ranges longer than the step overlap, so points can be visited repeatedly.
 const MOST_VISITS: usize = 200_000_000;
 
 /// One value or none for each step.
@@ -170,7 +170,7 @@ impl Evaluation<'_> {
         Ok(vector)
     }
 
-    /// Makes one series of each group, step by step out of the members that have a value.
+    /// Aggregates each group into one series, using the series that have a value at each step.
     fn grouped(
         &mut self,
         inner: &Expression,
@@ -249,7 +249,7 @@ fn binary(left: Operand, operator: Operator, right: Operand) -> Result<Operand, 
     }
 }
 
-/// A computed value is no longer the metric that it came from.
+/// Drops the metric name, which no longer describes a computed value.
 fn unnamed(vector: Vector) -> Result<Vector, QueryError> {
     let count = vector.len();
     let vector: Vector = vector

@@ -4,7 +4,7 @@ use std::ops::RangeInclusive;
 
 use crate::metrics::Point;
 
-/// Makes one value of several; there is at least one.
+/// Reduces a non-empty slice to one value.
 pub(super) type Aggregation = fn(&[f64]) -> f64;
 
 pub(super) const AGGREGATIONS: [(&str, Aggregation); 5] = [
@@ -15,7 +15,7 @@ pub(super) const AGGREGATIONS: [(&str, Aggregation); 5] = [
     ("count", count),
 ];
 
-/// Makes one value of the points in a range of milliseconds; there is at least one.
+/// Reduces the points in a range of milliseconds to one value. The slice is never empty.
 pub(super) type OverTime = fn(&[Point], &RangeInclusive<u64>) -> Option<f64>;
 
 pub(super) const OVER_TIME: [(&str, OverTime); 8] = [
@@ -41,7 +41,7 @@ pub(super) enum Operator {
     Comparison(fn(&f64, &f64) -> bool),
 }
 
-/// The operators, from those that bind least.
+/// Operators by precedence, lowest first.
 pub(super) const LEVELS: [&[(&str, Operator)]; 3] = [
     &[
         ("==", Operator::Comparison(f64::eq)),
@@ -90,7 +90,7 @@ fn seconds(milliseconds: u64) -> f64 {
     milliseconds as f64 / 1e3
 }
 
-/// A counter that falls has begun again at zero.
+/// A decrease means that the counter was reset to zero.
 fn growth(before: &Point, after: &Point) -> f64 {
     if after.value < before.value {
         after.value
@@ -99,8 +99,8 @@ fn growth(before: &Point, after: &Point) -> f64 {
     }
 }
 
-/// Extends the growth between the first and the last point to the ends of the range. Where the series begins or ends inside the
-/// range, it is extended by half a step, and never to below zero.
+/// Extrapolates the increase between the first and last points to the ends of the range. If the series starts or ends
+/// inside the range, it extrapolates by half a step, and never below zero.
 fn increase(points: &[Point], range: &RangeInclusive<u64>) -> Option<f64> {
     let [first, .., last] = points else {
         return None;
@@ -117,8 +117,8 @@ fn increase(points: &[Point], range: &RangeInclusive<u64>) -> Option<f64> {
     Some(grown * (sampled + extension(before) + extension(after)) / sampled)
 }
 
-/// Returns the value below which a share of a histogram's observations lie, taking them as evenly spread in each bucket. A bucket
-/// is an upper bound with the count of all observations up to it. The result is NaN without observations or an infinite bound.
+/// Returns a histogram quantile, interpolating linearly within buckets. Each bucket is an upper bound and a cumulative
+/// count. Returns NaN if there are no observations or no `+Inf` bucket.
 #[must_use]
 pub fn quantile(share: f64, mut buckets: Vec<(f64, f64)>) -> f64 {
     if !(0.0..=1.0).contains(&share) {

@@ -1,10 +1,10 @@
-//! Reads a query by recursive descent. What the language has beyond this is refused with its position.
+//! A recursive descent parser for queries. Unsupported syntax is rejected with its position.
 
 use super::function::{AGGREGATIONS, Aggregation, LEVELS, OVER_TIME, Operator, OverTime};
 use super::{NAME, QueryError, Selector, invalid};
 
 const LONGEST_QUERY: usize = 8192;
-/// Operands and conditions on labels. This also bounds how deep an expression is.
+/// Maximum number of operands and label matchers. This also bounds an expression's depth.
 const MOST_PARTS: usize = 100;
 const DAY: u64 = 86_400_000;
 const UNITS: [(&str, u64); 7] = [

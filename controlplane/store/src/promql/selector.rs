@@ -1,4 +1,4 @@
-//! Which series an expression reads: `name{label="value", other=~"pattern"}`.
+//! Series selectors: `name{label="value", other=~"pattern"}`.
 
 use std::str::FromStr;
 
@@ -11,7 +11,7 @@ use crate::metrics::Series;
 /// Bytes of a compiled pattern.
 const LARGEST_PATTERN: usize = 256 << 10;
 
-/// Conditions on labels, which all must hold.
+/// Label matchers, all of which must match.
 #[derive(Debug, Default)]
 pub struct Selector(Vec<Matcher>);
 
@@ -49,7 +49,7 @@ impl Selector {
         Ok(())
     }
 
-    /// Returns what all selected series begin with.
+    /// Returns the prefix shared by all matching series.
     #[must_use]
     pub fn prefix(&self) -> Series {
         let name = self
@@ -91,7 +91,7 @@ impl FromStr for Selector {
     }
 }
 
-/// Returns the labels of a series as Prometheus has them.
+/// Returns a series' labels, including `__name__`.
 #[must_use]
 pub fn labels(series: &Series) -> Labels {
     let all = series.labels().chain([(NAME, series.name())]);
