@@ -1,5 +1,5 @@
-//! Control groups: one for each task with the task's hard limits, and below it one for each container,
-//! which the OCI runtime makes. Works on version 1 and version 2.
+//! Manages one cgroup per task, which holds the task's hard limits. The OCI runtime creates a child cgroup per
+//! container. Supports cgroup v1 and v2.
 
 mod usage;
 
@@ -13,10 +13,10 @@ use crate::task::{Definition, TaskId};
 const ROOT: &str = "/sys/fs/cgroup";
 /// The period of the CPU quota in microseconds (ecs-agent: 100 ms).
 const PERIOD: u64 = 100_000;
-/// The kernel takes no smaller quota.
+/// The minimum quota that the kernel accepts.
 const SMALLEST_QUOTA: u64 = 1_000;
 
-/// A limit cannot be set.
+/// An error setting a cgroup limit.
 #[derive(Debug, thiserror::Error)]
 #[error("cannot write {path}")]
 pub(super) struct CgroupError {
@@ -34,7 +34,7 @@ pub(super) struct Cgroups {
 }
 
 impl Cgroups {
-    /// Returns the control groups below `/PARENT`, on the version that this machine has.
+    /// Returns a handle to the cgroups under `/PARENT`, detecting the host's cgroup version.
     #[must_use]
     pub(super) fn new(parent: &str) -> Self {
         Self::below(Path::new(ROOT), parent)
@@ -52,22 +52,22 @@ impl Cgroups {
         super::Freezer::new(&self.root, &self.parent, self.unified)
     }
 
-    /// Tells whether this machine has version 2.
+    /// Returns whether the host uses cgroup v2.
     #[must_use]
     pub(super) fn is_unified(&self) -> bool {
         self.unified
     }
 
-    /// Returns a container's control group, as the OCI runtime wants it.
+    /// Returns a container's cgroup path for the OCI spec.
     #[must_use]
     pub(super) fn path(&self, id: &ContainerId) -> String {
         format!("/{}/{}/{id}", self.parent, id.task())
     }
 
-    /// Sets a task's hard limits, and its share of the CPU among all tasks when there is not enough for them.
+    /// Sets a task's hard limits and its relative CPU weight.
     ///
     /// # Errors
-    /// Fails when the kernel refuses a limit.
+    /// Fails if the kernel rejects a limit.
     pub(super) fn limit(&self, task: &Definition, cpu_shares: u64) -> Result<(), CgroupError> {
         let group = format!("{}/{}", self.parent, task.id);
         if self.unified {
@@ -77,7 +77,7 @@ impl Cgroups {
         }
     }
 
-    /// Tells whether the kernel counts what a task swaps; where it does not, no limit can be set.
+    /// Returns whether the kernel supports swap accounting, which a swap limit requires.
     #[must_use]
     pub(super) fn counts_swap(&self, task: &TaskId) -> bool {
         let file = if self.unified {
@@ -89,7 +89,7 @@ impl Cgroups {
         file.exists()
     }
 
-    /// Tells whether the kernel can limit the number of processes. The OCI runtime enables the controller for each group.
+    /// Returns whether the pids controller is available. The OCI runtime enables it for each cgroup.
     #[must_use]
     pub(super) fn limits_processes(&self) -> bool {
         if !self.unified {
@@ -99,7 +99,7 @@ impl Cgroups {
         controllers.is_ok_and(|names| names.split_whitespace().any(|name| name == "pids"))
     }
 
-    /// Tells whether the kernel has killed a process of a container for memory.
+    /// Returns whether any of a container's processes was OOM-killed.
     #[must_use]
     pub(super) fn was_out_of_memory(&self, id: &ContainerId) -> bool {
         let group = self.path(id);
@@ -110,7 +110,7 @@ impl Cgroups {
             let memory = self.root.join("memory").join(group);
             memory.join("memory.oom_control")
         };
-        // No file: no memory controller, so no limit that could have been met.
+        // A missing file means that there is no memory controller, and so no limit to exceed.
         fs::read_to_string(file).is_ok_and(|text| oom_kills(&text) > 0)
     }
 
@@ -119,7 +119,7 @@ impl Cgroups {
     pub(super) fn processes(&self, id: &ContainerId) -> Vec<i32> {
         let group = self.path(id);
         let group = group.trim_start_matches('/');
-        // Which controllers version 1 has differs from kernel to kernel; the container is in all of them.
+        // The available v1 controllers vary by kernel. Any will do, because the container is in all of them.
         let hierarchies = fs::read_dir(&self.root).into_iter().flatten().flatten();
         let hierarchies = hierarchies.map(|entry| entry.path());
         let mut files = std::iter::once(self.root.clone())
@@ -133,22 +133,22 @@ impl Cgroups {
             .collect()
     }
 
-    /// Removes a task's group. What is in use stays.
+    /// Removes a task's cgroup, unless it is in use.
     pub(super) fn remove(&self, task: &TaskId) {
         for parent in self.parents() {
-            // Most hierarchies have none; an empty group that stays costs nothing and goes with its parent.
+            // Most hierarchies lack this cgroup. A leftover empty one is harmless and is removed with its parent.
             remove_tree(&parent.join(task.as_str()));
         }
     }
 
-    /// Removes the agent's group, with those of all tasks. What is in use stays.
+    /// Removes the agent's cgroup and all task cgroups, except those in use.
     pub(super) fn remove_all(&self) {
         for parent in self.parents() {
             remove_tree(&parent);
         }
     }
 
-    /// Returns where the agent's group may be: in every hierarchy of version 1, and in that of version 2.
+    /// Returns the possible paths of the agent's cgroup, in every v1 hierarchy and in the v2 hierarchy.
     fn parents(&self) -> impl Iterator<Item = PathBuf> {
         let hierarchies = fs::read_dir(&self.root).into_iter().flatten().flatten();
         let hierarchies = hierarchies.map(|entry| entry.path());
@@ -174,7 +174,7 @@ impl Cgroups {
         }
         if task.memory_mib > 0 {
             write(&group.join("memory.max"), &bytes(task.memory_mib))?;
-            // As much again, as Docker has it; absent where the kernel does not count it.
+            // Allow as much swap as memory, like Docker. The file is absent without swap accounting.
             let swap = group.join("memory.swap.max");
             if swap.exists() {
                 write(&swap, &bytes(task.memory_mib))?;
@@ -227,7 +227,7 @@ fn remove_tree(group: &Path) {
     let _ = fs::remove_dir(group);
 }
 
-/// Version 2 has weights of 1 to 10000 for shares of 2 to 262144; the OCI runtime converts those of containers alike.
+/// Converts v1 shares (2 to 262144) to a v2 weight (1 to 10000), as the OCI runtime does for containers.
 fn weight(shares: u64) -> u64 {
     1 + (shares.clamp(2, 262_144) - 2) * 9999 / 262_142
 }

@@ -17,11 +17,11 @@ use super::client::{Client, ContainerdError, Lease, answer};
 use super::image::{ImageError, size};
 use crate::cluster_registry::Chunks;
 
-/// A pull may take so long in all (ecs-agent: image pull timeout).
+/// The overall timeout of a pull (ecs-agent: image pull timeout).
 const WRITE_DEADLINE: Duration = Duration::from_secs(2 * 3600);
-/// Chunks on their way to containerd: bounds the memory that a pull takes.
+/// The number of chunks queued for containerd. Bounds a pull's memory use.
 const QUEUE: usize = 4;
-/// Manifests and configurations are small; more than this is not one (4 MiB, as registries limit them).
+/// The maximum size of a manifest or configuration. Matches the 4 MiB limit of registries.
 pub(super) const LARGEST_DOCUMENT: usize = 4 << 20;
 
 impl Client {
@@ -85,8 +85,8 @@ impl Client {
         labels: HashMap<String, String>,
         chunks: impl Stream<Item = Result<Vec<u8>, ImageError>>,
     ) -> Result<(), ImageError> {
-        // No two writes share a reference: images have layers in common, and whoever is first wins
-        // at the end. What an interrupted write leaves goes with its lease.
+        // Use a unique reference, because concurrent pulls may write the same layer. The first commit wins. Data from
+        // an interrupted write is collected when its lease ends.
         let reference = format!("roadstead-{:016x}-{}", rand::random::<u64>(), blob.digest());
         let mut content = ContentClient::new(self.channel());
         let (send, receive) = mpsc::channel(QUEUE);
@@ -98,13 +98,13 @@ impl Client {
         match committed {
             Ok(()) => fed,
             Err(error) if error.is(Code::AlreadyExists) => Ok(()),
-            // What went wrong with the source says more than that the stream ended early.
+            // Prefer the source's error, which is more useful than a truncated stream.
             Err(error) => fed.and(Err(error.into())),
         }
     }
 }
 
-/// Sends the requests of one write. A receiver that is gone ends it: the answer says why.
+/// Sends the requests of one write. Stops if the receiver is dropped, in which case the response carries the error.
 async fn feed(
     send: mpsc::Sender<WriteContentRequest>,
     reference: &str,
@@ -137,7 +137,7 @@ async fn feed(
     }
     let mut commit = message(WriteAction::Commit, offset, Vec::new());
     commit.labels = labels;
-    // As above: if nobody listens, the answer says why.
+    // If the receiver was dropped, the response carries the error.
     let _ = send.send(commit).await;
     Ok(())
 }

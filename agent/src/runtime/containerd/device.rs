@@ -1,4 +1,4 @@
-//! Devices of the host that a container gets.
+//! Exposes host devices to containers.
 
 use std::fs;
 use std::io;
@@ -10,7 +10,7 @@ use oci_spec::OciSpecError;
 use oci_spec::runtime::{LinuxDevice, LinuxDeviceBuilder, LinuxDeviceType};
 use roadstead_client::proto::ecs::{ContainerDefinition, Device};
 
-/// What has a meaning only where it was made.
+/// Paths under `/dev` that are specific to the host and are never passed to containers.
 const NOT_DEVICES: [&str; 7] = [
     "/dev/pts",
     "/dev/shm",
@@ -21,7 +21,7 @@ const NOT_DEVICES: [&str; 7] = [
     "/dev/console",
 ];
 
-/// A device cannot be given to a container.
+/// An error exposing a device to a container.
 #[derive(Debug, thiserror::Error)]
 pub(super) enum DeviceError {
     #[error("cannot read the device {path}")]
@@ -36,14 +36,14 @@ pub(super) enum DeviceError {
     Build(#[from] OciSpecError),
 }
 
-/// A device with what may be done with it: `r`, `w`, `m`.
+/// A device and its cgroup permissions: `r`, `w`, `m`.
 #[derive(Debug, Clone)]
 pub(super) struct Granted {
     pub(super) device: LinuxDevice,
     pub(super) access: String,
 }
 
-/// Returns the devices that a definition asks for; all of them for one that is privileged.
+/// Returns the devices that a container requests, or all devices if it is privileged.
 pub(super) fn granted(definition: &ContainerDefinition) -> Result<Vec<Granted>, DeviceError> {
     let mut granted = Vec::new();
     let privileged = definition.privileged == Some(true);
@@ -98,7 +98,7 @@ fn find(
     if kind.is_dir() {
         for entry in fs::read_dir(host).map_err(error)? {
             let entry = entry.map_err(error)?;
-            // Links lead to devices that are found by themselves, or out of here.
+            // Skip symlinks: they point to devices that are found anyway, or outside this directory.
             if !entry.file_type().map_err(error)?.is_symlink() {
                 find(
                     &entry.path(),

@@ -1,7 +1,7 @@
-//! Commands of clients: a process beside the container's own, with its user, environment and limits.
+//! Runs a client's command in a container, with the container's user, environment and limits.
 //!
-//! Its input and output pass through named pipes between the container's shim and this agent. When the client goes, or
-//! the agent stops, everything that the command has begun is killed.
+//! Input and output pass through named pipes between the container's shim and the agent. The command and its child
+//! processes are killed when the client disconnects or the agent stops.
 
 mod pipes;
 mod process;
@@ -32,13 +32,13 @@ use crate::runtime::{ContainerId, RuntimeError};
 use crate::streams::{Incoming, Outgoing, failed};
 use pipes::{Pipes, copy};
 
-/// The shim starts a process within so long.
+/// The timeout for the shim to start a process.
 const START: Duration = Duration::from_secs(30);
-/// As shells have it: the program is there and cannot be run, or is not there.
+/// The shell's exit codes for "not executable" and "not found".
 const CANNOT_RUN: i32 = 126;
 const NOT_FOUND: i32 = 127;
 
-/// What a command does next.
+/// The event that ends an exec session.
 enum Next {
     Exited(Result<u32, ContainerdError>),
     Gone,
@@ -99,7 +99,7 @@ impl Containerd {
         end
     }
 
-    /// Looks a user up in the container's own files; `None` for that of the container.
+    /// Looks up a user in the container's file system. `None` means the container's default user.
     async fn user(
         &self,
         id: &ContainerId,
@@ -119,7 +119,7 @@ impl Containerd {
         })
     }
 
-    /// Brings the command what the client sends, and the client what the command writes, until one of them ends.
+    /// Relays input and output until the command exits or the client disconnects.
     async fn attend(
         &self,
         (id, exec_id): (&ContainerId, &str),
@@ -128,7 +128,7 @@ impl Containerd {
         client: Outgoing,
         stop: &CancellationToken,
     ) -> Result<End, ContainerdError> {
-        // One that has gone is noticed below.
+        // A disconnected client is detected below.
         let _ = client.opened(false).await;
         let Pipes {
             files: _files,
@@ -176,7 +176,7 @@ impl Containerd {
         })
     }
 
-    /// Gives a command its input and the size of its terminal; returns when the client has gone.
+    /// Forwards input and terminal resizes to a command until the client disconnects.
     async fn feed(
         &self,
         id: &ContainerId,
@@ -209,7 +209,7 @@ impl Containerd {
         }
     }
 
-    /// Lets a command see the end of its input. The shim holds the pipe open too, until it is told.
+    /// Sends EOF to a command. The shim also holds the pipe open and must be told to close it.
     async fn close_input(&self, id: &ContainerId, exec_id: &str, pipe: pipe::Sender) {
         drop(pipe);
         let close = CloseIoRequest {
@@ -236,10 +236,10 @@ impl Containerd {
         }
     }
 
-    /// Ends what an agent that was killed has left running for its clients.
+    /// Kills the exec commands left running by a killed agent.
     pub(super) async fn end_commands_of_before(&self) {
         let left = pipes::left(&self.commands);
-        // First, for a shim may wait for somebody at its pipe.
+        // Do this first, because a shim may be blocked opening its pipe.
         probe::forget(&self.commands);
         join_all(left.into_iter().map(|(id, exec_id)| async move {
             self.end_session(&id, &exec_id).await;
@@ -249,7 +249,7 @@ impl Containerd {
     }
 }
 
-/// Says why a command cannot be run, without the layers that only say that they failed too.
+/// Explains why a command failed to start, without the runtime's nested error prefixes.
 fn refused(execute: &Execute, message: &str) -> End {
     let program = execute.command.first().map_or("", String::as_str);
     let message = message.strip_suffix(": unknown").unwrap_or(message);

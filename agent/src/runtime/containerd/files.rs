@@ -1,4 +1,4 @@
-//! The small files of a container: its name, the names it knows, and the name servers it asks.
+//! Generates a container's `hostname`, `hosts` and `resolv.conf` files.
 
 use std::fs;
 use std::io;
@@ -12,7 +12,7 @@ use roadstead_client::proto::ecs::HostEntry;
 
 use crate::name_servers::{self, Resolver};
 
-/// A small file cannot be written.
+/// An error writing a generated file.
 #[derive(Debug, thiserror::Error)]
 #[error("cannot write {path}")]
 pub(super) struct FileError {
@@ -21,19 +21,19 @@ pub(super) struct FileError {
     cause: io::Error,
 }
 
-/// What the files of a container are made of.
+/// The inputs for a container's generated files.
 #[derive(Debug)]
 pub(super) struct Names<'a> {
     pub(super) hostname: &'a str,
-    /// Without an address of its own, a container sees what the machine sees.
+    /// If `None`, the container uses the host's `hosts` and `resolv.conf`.
     pub(super) address: Option<Ipv4Addr>,
-    /// Where a container with one reaches the machine.
+    /// The host's address, as seen by a container with its own address.
     pub(super) gateway: Ipv4Addr,
     pub(super) resolver: Option<&'a Resolver>,
-    /// The task's cluster, whose services it finds by their short names.
+    /// The task's cluster, whose services resolve by short name.
     pub(super) cluster: &'a str,
     pub(super) hosts: &'a [HostEntry],
-    /// Lines with the names of services.
+    /// The `hosts` lines for service names.
     pub(super) services: &'a str,
     pub(super) dns_servers: &'a [String],
     pub(super) dns_search_domains: &'a [String],
@@ -64,7 +64,7 @@ pub(super) fn write(directory: &Path, names: &Names) -> Result<(), FileError> {
             let mut domains: Vec<_> = name_servers::search_domains(&resolv_conf)
                 .map(str::to_owned)
                 .collect();
-            // Behind those of the definition, and before those of the host.
+            // After the container definition's search domains, and before the host's.
             domains.insert(
                 names.dns_search_domains.len().min(domains.len()),
                 format!("{}.internal", names.cluster.to_ascii_lowercase()),
@@ -90,7 +90,7 @@ pub(super) fn write(directory: &Path, names: &Names) -> Result<(), FileError> {
     Ok(())
 }
 
-/// Returns a pipe that nobody writes to or closes: a process that reads from it waits.
+/// Creates a pipe that is never written or closed, so that reads from stdin block.
 pub(super) fn standard_input(directory: &Path) -> Result<String, FileError> {
     let path = directory.join("stdin");
     match mkfifo(&path, Mode::S_IRUSR | Mode::S_IWUSR) {
@@ -102,7 +102,7 @@ pub(super) fn standard_input(directory: &Path) -> Result<String, FileError> {
     }
 }
 
-/// Puts a definition's servers and domains in the place of the machine's.
+/// Overrides the host's DNS servers and search domains with those given, if any.
 fn own_resolv_conf(machine: &str, servers: &[String], domains: &[String]) -> String {
     let replaced = |line: &&str| {
         let word = line.split_whitespace().next().unwrap_or_default();

@@ -1,8 +1,8 @@
-//! Images: from a registry, from an archive, or already here.
+//! Obtains images from a registry, an archive or the local store.
 //!
-//! A pull resolves the tag, fetches what is missing and unpacks it, and is tried again when the registry has
-//! a weak moment. Many tasks that start together ask for the same image: one of them pulls, and its answer
-//! serves those that asked before it began. Nobody is told what the registry said before they asked.
+//! A pull resolves the tag, then fetches and unpacks missing layers. Transient registry errors are retried. Concurrent
+//! requests for the same image share one pull. A result is only shared with tasks that requested the image before the
+//! pull began, so no task gets a stale tag.
 
 mod archive;
 mod attempts;
@@ -42,12 +42,12 @@ pub(super) use registry::Registries;
 pub(super) use signal::stop_signal;
 pub use stock::StoredImage;
 
-/// How long an answer is remembered, for tasks that asked before it and are slower to come here.
+/// How long a pull's result is cached for tasks that requested the image before the pull but get here late.
 const REMEMBERED: Duration = Duration::from_secs(10);
-/// Configurations kept in memory.
+/// The maximum number of image configurations cached in memory.
 const KEPT: usize = 64;
 
-/// Why an image cannot be had.
+/// An error obtaining or managing an image.
 #[derive(Debug, thiserror::Error)]
 pub enum ImageError {
     #[error(transparent)]
@@ -117,7 +117,7 @@ pub enum ImageError {
         #[source]
         cause: Box<ImageError>,
     },
-    /// What another task was told too.
+    /// The error of a pull shared by several tasks.
     #[error("{}", with_causes(&**.0))]
     Shared(Arc<ImageError>),
 }
@@ -129,13 +129,13 @@ impl From<Status> for ImageError {
 }
 
 impl ImageError {
-    /// Tells whether containerd is not there, which says nothing about the image.
+    /// Returns whether containerd was unreachable, in which case the image is not at fault.
     pub(super) fn is_absence(&self) -> bool {
         self.of_containerd()
             .is_some_and(ContainerdError::is_absence)
     }
 
-    /// Returns what containerd said, when the failure is its.
+    /// Returns the underlying containerd error, if any.
     pub(super) fn of_containerd(&self) -> Option<&ContainerdError> {
         match self {
             Self::Containerd(error) => Some(error),
@@ -149,7 +149,7 @@ impl ImageError {
 /// An image that is unpacked and ready to be launched.
 #[derive(Debug, Clone)]
 pub(super) struct Ready {
-    /// Of the manifest for this platform.
+    /// The digest of the manifest for this platform.
     pub(super) digest: String,
     /// The snapshot that containers are based on; empty for an image without layers.
     pub(super) chain_id: String,
@@ -159,7 +159,7 @@ pub(super) struct Ready {
     pub(super) pull_error: Option<String>,
 }
 
-/// What came of the last pull of a name.
+/// The result of the last pull of an image name.
 #[derive(Debug)]
 struct Answer {
     began: Instant,
@@ -168,7 +168,7 @@ struct Answer {
 }
 
 type Flight = tokio::sync::Mutex<Option<Answer>>;
-/// By name and by what opens the registry: who has no right to an image does not learn that another one has.
+/// Keyed by image name and login, so that a task cannot reuse a pull made with another task's credentials.
 type Flights = BTreeMap<(String, Option<Login>), Arc<Flight>>;
 
 /// The images of one agent.
@@ -176,16 +176,15 @@ type Flights = BTreeMap<(String, Option<Login>), Arc<Flight>>;
 pub struct Images {
     pub(super) client: Client,
     registries: Registries,
-    /// Absent where no agent runs.
+    /// `None` when used outside a running agent.
     cluster: Option<Arc<ClusterRegistry>>,
     flights: Mutex<Flights>,
     ready: Mutex<BTreeMap<String, Arc<Ready>>>,
-    /// When a task has last asked for an image, by its complete name.
+    /// When a task last requested each image, by fully qualified name.
     pulled: Mutex<BTreeMap<String, Instant>>,
 }
 
 impl Images {
-    /// Returns the images in containerd.
     #[must_use]
     pub(super) fn new(
         client: Client,
@@ -202,7 +201,8 @@ impl Images {
         }
     }
 
-    /// Makes an image ready, by its name as a task definition has it, for a task that asked at a time.
+    /// Pulls and unpacks an image. `name` is as written in the task definition, and `asked` is when the task requested
+    /// it.
     pub(super) async fn pull(
         &self,
         name: &str,
@@ -216,7 +216,7 @@ impl Images {
         pulled
     }
 
-    /// Makes an image ready that tasks will ask for.
+    /// Pulls an image ahead of the tasks that will need it.
     pub(crate) async fn prefetch(&self, name: &str) -> Result<(), ImageError> {
         self.pull(name, None, Instant::now()).await.map(drop)
     }
@@ -229,13 +229,13 @@ impl Images {
     ) -> Result<Arc<Ready>, ImageError> {
         let flight = {
             let mut flights = self.flights.lock();
-            // Only flights under way are shared by others; the rest may go when they grow stale.
+            // Evict stale entries, unless another task still holds them.
             flights.retain(|_, flight| Arc::strong_count(flight) > 1 || is_fresh(flight));
             let key = (name.to_string(), login.cloned());
             Arc::clone(flights.entry(key).or_default())
         };
         let mut answer = flight.lock().await;
-        // What was pushed before the task began must run, so an older answer does not do.
+        // A task must see any push made before it was created, so an older result cannot be reused.
         if let Some(last) = &*answer
             && last.began >= asked
         {
@@ -254,7 +254,7 @@ impl Images {
         result.map_err(ImageError::Shared)
     }
 
-    /// Returns an image that was made ready before, by its manifest's digest.
+    /// Returns a previously pulled image by its manifest digest.
     pub(super) async fn ready(&self, digest: &str) -> Result<Arc<Ready>, ImageError> {
         if let Some(ready) = self.remembered(digest) {
             return Ok(ready);
@@ -264,14 +264,14 @@ impl Images {
         Ok(ready)
     }
 
-    /// Pull behaviour `default` of ECS: the registry first, and what is here if that fails. An image
-    /// that was imported has no registry to ask.
+    /// Implements ECS's `default` pull behaviour: try the registry, then fall back to the cached image. Imported images
+    /// are not looked up in a registry.
     async fn pull_or_fall_back(
         &self,
         name: &ImageName,
         login: Option<&Login>,
     ) -> Result<Arc<Ready>, ImageError> {
-        // What is here is no way around the cluster's registry, which says whether an image may start.
+        // The cache must not bypass the cluster's registry, which decides whether an image may run.
         if let Some(cluster) = &self.cluster
             && name.has_registry()
             && cluster.has_address(name.registry()).await
@@ -286,7 +286,8 @@ impl Images {
             return Ok(ready);
         }
         let local = self.local(name).await?;
-        // An archive that was made for each host has other digests, and no registry to ask for this one.
+        // Archives built separately on each host have different digests, and no registry has this one. Fall back to the
+        // tag.
         let local = match local {
             None if !name.has_registry() && name.digest().is_some() => {
                 let tagged = self.local(&name.clone().by_tag()).await?;
@@ -355,7 +356,7 @@ impl Images {
     }
 }
 
-/// Returns the name that an image has in containerd, by its name as a task definition has it.
+/// Converts an image name from a task definition to the fully qualified name used in containerd.
 pub(crate) fn complete_name(name: &str) -> Option<String> {
     let name: ImageName = name.parse().ok()?;
     Some(name.to_string())

@@ -1,4 +1,4 @@
-//! What a container uses, by the counters of its control group in version 1 and version 2.
+//! Reads a container's resource usage from cgroup v1 or v2 counters.
 
 use std::fs;
 use std::path::Path;
@@ -7,11 +7,11 @@ use super::Cgroups;
 use crate::runtime::ContainerId;
 use crate::usage::Usage;
 
-/// Version 1 writes a number that no machine has where there is none.
+/// cgroup v1 represents "no limit" as a huge number.
 const NO_LIMIT: u64 = 1 << 60;
 
 impl Cgroups {
-    /// Reads what a container uses; `None` without a group or its counters.
+    /// Reads a container's resource usage. Returns `None` if its cgroup or counters are missing.
     #[must_use]
     pub(in crate::runtime::containerd) fn usage(&self, id: &ContainerId) -> Option<Usage> {
         let group = self.path(id);
@@ -42,7 +42,7 @@ impl Cgroups {
                 "total_inactive_file",
             )
         };
-        // The kernel gives back what it keeps of files that nobody has used lately.
+        // Exclude the inactive page cache, which the kernel can reclaim.
         let files = read("memory", "memory.stat").and_then(|text| counter(&text, files));
         let disks = if self.unified {
             "io.stat"
@@ -63,7 +63,7 @@ impl Cgroups {
 fn disk_bytes(text: &str) -> (u64, u64) {
     let (mut read, mut written) = (0, 0);
     for (device, counters) in text.lines().filter_map(|line| line.split_once(' ')) {
-        // What goes through LVM or RAID is counted again on the disks below.
+        // Skip LVM and RAID devices, whose I/O is also counted on the underlying disks.
         let below = fs::read_dir(Path::new("/sys/dev/block").join(device).join("slaves"));
         if below.is_ok_and(|mut disks| disks.next().is_some()) {
             continue;

@@ -1,4 +1,5 @@
-//! The named pipes of one command. Their names say whose they are, so that the next agent can end what this one leaves.
+//! The named pipes of one exec command. Their names identify the container and command, so that a restarted agent can
+//! kill leftover commands.
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -18,14 +19,13 @@ use tokio_util::sync::CancellationToken;
 use crate::runtime::ContainerId;
 use crate::streams::{CHUNK, Outgoing};
 
-/// What a command has written arrives within so long after its end. What it left running in the background may hold its
-/// output open for ever.
+/// How long to keep reading output after a command exits. Its background processes may hold the pipe open indefinitely.
 const REST: Duration = Duration::from_millis(500);
-/// The shim opens its end soon after the start.
+/// The retry interval while waiting for the shim to open its end, which it does soon after the start.
 const LOOK: Duration = Duration::from_millis(2);
 const LOOKS: usize = 2500;
 
-/// The pipes of one command, removed with this.
+/// The pipes of one command. Deleted on drop.
 #[derive(Debug)]
 pub(super) struct Pipes {
     pub(super) files: Files,
@@ -40,7 +40,7 @@ pub(super) struct Files(Vec<PathBuf>);
 impl Drop for Files {
     fn drop(&mut self) {
         for path in &self.0 {
-            // One that stays goes when the next agent begins.
+            // Leftover pipes are deleted at the next agent start.
             let _ = fs::remove_file(path);
         }
     }
@@ -72,7 +72,7 @@ impl Pipes {
         let mut files = Files::default();
         let output = files.make_receiver(path("out"))?;
         let errors = match execute.terminal {
-            // Output and errors come as one.
+            // A terminal merges stdout and stderr.
             Some(_) => None,
             None => Some(files.make_receiver(path("err"))?),
         };
@@ -103,11 +103,11 @@ impl Pipes {
     }
 }
 
-/// Opens the pipe of a command's input; `None` when its shim does not.
+/// Opens a command's stdin pipe. Returns `None` if the shim does not open the other end.
 pub(super) async fn writer(path: &Path) -> Option<pipe::Sender> {
     for _ in 0..LOOKS {
         match pipe::OpenOptions::new().open_sender(path) {
-            // Nobody reads yet.
+            // The pipe has no reader yet.
             Err(error) if error.raw_os_error() == Some(Errno::ENXIO as i32) => sleep(LOOK).await,
             opened => return opened.ok(),
         }
@@ -115,7 +115,7 @@ pub(super) async fn writer(path: &Path) -> Option<pipe::Sender> {
     None
 }
 
-/// Brings a client what comes out of a pipe, until nobody writes any more or the command has ended and all is read.
+/// Copies a pipe to the client until EOF, or until the command has exited and its output is drained.
 pub(super) async fn copy(
     mut pipe: pipe::Receiver,
     client: &Outgoing,
@@ -123,7 +123,7 @@ pub(super) async fn copy(
     exited: &CancellationToken,
 ) {
     let mut chunk = vec![0; CHUNK];
-    // Once: what the command left running may go on writing.
+    // Start the timer only once, because background processes may keep writing.
     let mut silent = std::pin::pin!(async {
         exited.cancelled().await;
         sleep(REST).await;
@@ -134,7 +134,7 @@ pub(super) async fn copy(
             read = pipe.read(&mut chunk) => read,
             () = &mut silent => return,
         };
-        // A pipe that cannot be read has no more to say.
+        // Treat a read error as EOF.
         let Ok(read @ 1..) = read else { return };
         if client.send(message(chunk[..read].to_vec())).await.is_err() {
             return;

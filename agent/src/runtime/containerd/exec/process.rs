@@ -1,11 +1,11 @@
-//! The process of a command, for the OCI runtime: the container's own with a few changes.
+//! Builds the OCI process spec for an exec command.
 
 use roadstead_client::proto::stream::Execute;
 use serde_json::{Value, json};
 
 use super::super::user::User;
 
-/// Returns the process of a command beside the one of a container's specification.
+/// Derives a command's process spec from the container's spec.
 pub(super) fn beside(
     spec: &[u8],
     execute: &Execute,
@@ -19,7 +19,7 @@ pub(super) fn beside(
         process["cwd"] = json!(execute.working_directory);
     }
     if let Some(user) = user {
-        // As execve(2) has it: root holds all that the container may, and nobody else holds anything.
+        // As with execve(2), root gets the container's bounding set and other users get no capabilities.
         let held = match user.uid {
             0 => process["capabilities"]["bounding"].clone(),
             _ => json!([]),
@@ -33,7 +33,7 @@ pub(super) fn beside(
     let mut environment: Vec<String> = serde_json::from_value(process["env"].take())?;
     if let Some(size) = &execute.terminal {
         process["consoleSize"] = json!({"width": size.columns, "height": size.rows});
-        // As Docker does it; what the container itself says counts.
+        // Set a default `TERM` like Docker, unless the container defines one.
         if !environment.iter().any(|one| one.starts_with("TERM=")) {
             environment.push("TERM=xterm".to_owned());
         }

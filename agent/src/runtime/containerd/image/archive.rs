@@ -1,7 +1,7 @@
-//! Imports images from an archive: a tar file with an OCI image layout in it, or what `docker save` writes.
+//! Imports images from a tar archive in OCI image layout or `docker save` format.
 //!
-//! The archive is read twice: first for where each file lies, then blob by blob. So its files may come
-//! in any order, and none of them has to fit into memory.
+//! The first pass indexes file offsets, and the second streams each blob. Files can therefore be in any order and need
+//! not fit in memory.
 
 mod docker;
 mod spool;
@@ -23,21 +23,21 @@ use super::{ImageError, ImageName, Images};
 
 const CHUNK: usize = 256 << 10;
 const LARGEST_DOCUMENT: u64 = 4 << 20;
-/// Where builders write an image's name, the fuller one first.
+/// The annotations that hold an image's name, most complete first.
 const NAMES: [&str; 2] = [
     "io.containerd.image.name",
     "org.opencontainers.image.ref.name",
 ];
 const OCI_INDEX: &str = "index.json";
 
-/// Where a file lies in the archive.
+/// A file's location in the archive.
 #[derive(Debug, Clone, Copy)]
 struct Extent {
     offset: u64,
     size: u64,
 }
 
-/// A file of the archive, read from its start to its end.
+/// A sequential reader for one file in the archive.
 #[derive(Debug)]
 struct Part {
     archive: Arc<File>,
@@ -60,7 +60,7 @@ impl Read for Part {
     }
 }
 
-/// An image of the archive, with the names of the files that are its layers.
+/// An image in the archive, with the file names of its layers.
 #[derive(Debug, Clone)]
 struct Packed {
     name: ImageName,
@@ -78,11 +78,11 @@ struct Archive {
 }
 
 impl Images {
-    /// Imports every image that the archive names, and returns their complete names. `room` is a directory on whose disk
-    /// an archive is unpacked that is compressed or comes through a pipe.
+    /// Imports every named image in the archive and returns their fully qualified names. A compressed or piped archive
+    /// is first copied to a temporary file in `room`.
     ///
     /// # Errors
-    /// Fails when the archive is of neither kind, lacks a blob, or containerd refuses one.
+    /// Fails if the format is unsupported, a blob is missing, or containerd rejects a blob.
     pub async fn import(&self, path: &Path, room: &Path) -> Result<Vec<String>, ImageError> {
         let archive = Archive::open(path, room)?;
         let mut images = archive.by_oci()?;
@@ -153,7 +153,7 @@ impl Archive {
         })
     }
 
-    /// Returns the images that an OCI layout names; none when the archive has no such layout.
+    /// Returns the named images of an OCI layout. Empty if the archive has another format.
     fn by_oci(&self) -> Result<Vec<Packed>, ImageError> {
         let mut images = Vec::new();
         if !self.files.contains_key(OCI_INDEX) {
@@ -218,7 +218,7 @@ impl Archive {
         Ok(document)
     }
 
-    /// Reads a file piece by piece. The reads block, and briefly: the archive is a local one.
+    /// Streams a file in chunks. Reads block, but only briefly, because the archive is local.
     fn chunks(
         &self,
         name: &str,
@@ -268,7 +268,7 @@ fn index(file: &File) -> io::Result<BTreeMap<String, Extent>> {
         let entry = entry?;
         let name = plain(&entry.path()?);
         if let Some(target) = entry.link_name()? {
-            // From the link's own folder, unless it is a hard link.
+            // Symlinks are relative to their directory, and hard links to the archive root.
             let from = match entry.header().entry_type() {
                 tar::EntryType::Link => Path::new(""),
                 _ => Path::new(&name).parent().unwrap_or(Path::new("")),

@@ -1,5 +1,4 @@
-//! Whether a pull that failed is tried again: an outage may pass by itself, an answer about the image or
-//! its credentials is final.
+//! The retry policy for pulls. Outages are retried, but errors about the image or its credentials are permanent.
 
 use std::time::Duration;
 
@@ -11,17 +10,17 @@ use tracing::warn;
 use super::{ImageError, ImageName};
 use crate::cluster_registry;
 
-/// ecs-agent: `maximumPullRetries`, and the pauses between.
+/// The attempt limit (ecs-agent: `maximumPullRetries`) and the backoff between attempts.
 const MOST: u32 = 5;
 const FIRST_PAUSE: Duration = Duration::from_millis(1500);
 const LONGEST_PAUSE: Duration = Duration::from_secs(5);
 
-/// No attempt begins later than this after the first one.
+/// No retry starts once this long has passed since the first attempt.
 const PATIENCE: Duration = Duration::from_secs(10 * 60);
-/// With an older copy of the image here, a registry that is away must not keep a task from starting.
+/// Shorter if the image is cached, so that a registry outage does not block the task's start.
 const PATIENCE_WITH_COPY: Duration = Duration::from_secs(10);
 
-/// Fetches an image, again and again while there is hope; `copy` says that an older one is here.
+/// Fetches an image, retrying transient errors. `copy` is whether a cached copy exists.
 pub(super) async fn patiently<T, Fetch: Future<Output = Result<T, ImageError>>>(
     name: &ImageName,
     copy: bool,
@@ -50,7 +49,7 @@ pub(super) async fn patiently<T, Fetch: Future<Output = Result<T, ImageError>>>(
     }
 }
 
-/// Tells whether to try again after so many attempts, which took so long in all.
+/// Returns whether to retry, given the number of attempts and the total elapsed time.
 fn another(error: &ImageError, attempts: u32, elapsed: Duration, copy: bool) -> bool {
     let patience = if copy { PATIENCE_WITH_COPY } else { PATIENCE };
     attempts < MOST && elapsed < patience && may_pass(error)
@@ -60,10 +59,10 @@ fn may_pass(error: &ImageError) -> bool {
     match error {
         ImageError::Registry { cause, .. } => match cause.downcast_ref::<PullError>() {
             Some(error) => !error.is_rejection() && error.handshake_error().is_none(),
-            // It took too long, or broke off in the middle.
+            // A timeout or an interrupted transfer.
             None => true,
         },
-        // One that is away is waited for elsewhere. What it refuses may be a blob that arrived damaged.
+        // An unreachable containerd is retried elsewhere. A rejection may be due to a blob corrupted in transit.
         ImageError::Containerd(error) => !error.is_absence(),
         ImageError::Cluster(status) => !cluster_registry::is_final(status),
         ImageError::EcrLogin(error) => error.is_transient(),

@@ -17,7 +17,7 @@ use super::{ImageError, ImageName, Images, Ready};
 use crate::cluster_registry::ClusterRegistry;
 
 impl Images {
-    /// Fetches an image, unless the cluster leaves it to the registry that its name says.
+    /// Fetches an image from the cluster. Returns `None` if it must be pulled from its origin registry.
     pub(super) async fn fetch_in_cluster(
         &self,
         cluster: &ClusterRegistry,
@@ -69,11 +69,11 @@ impl Images {
         if self.client.has_blob(digest).await? {
             return Ok(());
         }
-        // After a few neighbours that have failed, the servers name themselves.
+        // After a few peers have failed, the servers offer themselves as the source.
         loop {
             let turn = cluster.locate(digest, layer.size(), &failed).await?;
             let written = async {
-                // Another image may have brought it during the wait.
+                // Another pull may have fetched this layer during the wait.
                 if self.client.has_blob(digest).await? {
                     return Ok(());
                 }

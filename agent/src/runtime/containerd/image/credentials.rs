@@ -1,7 +1,7 @@
-//! What opens a registry, by a `config.json` as `docker login` writes it.
+//! Reads registry credentials from a `config.json` written by `docker login`.
 //!
-//! It has credentials in itself, or names a program that knows them: one for a registry (`credHelpers`), or one for all
-//! (`credsStore`).
+//! The file contains credentials inline or names a credential helper, either per registry (`credHelpers`) or for all
+//! registries (`credsStore`).
 
 mod helper;
 
@@ -21,7 +21,7 @@ use tracing::warn;
 use helper::HelperError;
 
 const DOCKER_HUB: &str = "docker.io";
-/// What Docker Hub is called among credentials.
+/// Docker Hub's key in credential stores.
 const DOCKER_HUB_SERVER: &str = "https://index.docker.io/v1/";
 
 type AnyError = Box<dyn Error + Send + Sync>;
@@ -47,7 +47,7 @@ struct Auth {
     registrytoken: Option<String>,
 }
 
-/// Returns the credentials for a registry that a file has or leads to.
+/// Returns a registry's credentials, from the file or from a helper that it names.
 pub(super) async fn find(path: &Path, registry: &str) -> Result<RegistryAuth, AnyError> {
     let config: DockerConfig = serde_json::from_slice(&std::fs::read(path)?)?;
     let written = config.written(registry)?;
@@ -74,7 +74,8 @@ pub(super) async fn or_ecr(
     )
 }
 
-/// Asks a helper. One that is not installed knows nothing: files come from other machines, and many images are public.
+/// Queries a credential helper. A missing helper is not an error, because the file is often copied from another machine
+/// and many images are public.
 async fn ask(name: &str, registry: &str) -> Result<Option<RegistryAuth>, HelperError> {
     let program = format!("docker-credential-{name}");
     let server = match registry {
@@ -90,7 +91,7 @@ async fn ask(name: &str, registry: &str) -> Result<Option<RegistryAuth>, HelperE
     }
 }
 
-/// Returns the names that a registry may have in the file.
+/// Returns the keys under which the file may list a registry.
 fn names(registry: &str) -> impl Iterator<Item = String> {
     let hub = (registry == DOCKER_HUB).then(|| DOCKER_HUB_SERVER.to_owned());
     let schemes = ["", "https://", "http://"].map(|scheme| format!("{scheme}{registry}"));
@@ -98,7 +99,7 @@ fn names(registry: &str) -> impl Iterator<Item = String> {
 }
 
 impl DockerConfig {
-    /// Returns the name of the helper to ask: Docker too asks the one for a registry whatever else is written.
+    /// Returns the helper to query. As in Docker, a per-registry helper overrides inline credentials.
     fn helper(&self, registry: &str, is_written: bool) -> Option<&str> {
         let own = names(registry).find_map(|name| self.cred_helpers.get(&name));
         let all = Some(&self.creds_store).filter(|_| !is_written);
@@ -106,7 +107,7 @@ impl DockerConfig {
         helper.filter(|name| !name.is_empty())
     }
 
-    /// Returns the credentials that the file itself has.
+    /// Returns the file's inline credentials for a registry.
     fn written(&self, registry: &str) -> Result<Option<RegistryAuth>, AnyError> {
         let Some(auth) = names(registry).find_map(|name| self.auths.get(&name)) else {
             return Ok(None);

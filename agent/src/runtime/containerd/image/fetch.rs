@@ -1,4 +1,4 @@
-//! Fetches an image from its registry into containerd, and finds what is there already.
+//! Fetches images from their registries into containerd, and looks up stored images.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -23,23 +23,23 @@ use super::registry::{Registry, failure};
 use super::{ImageError, ImageName, Images, Ready};
 use crate::secrets::Login;
 
-/// Marks images that came from an archive: no registry is asked for them.
+/// Labels images imported from an archive, which are never pulled.
 pub(super) const IMPORTED: &str = "roadstead/imported";
-/// Layers that are fetched at once, as Docker does it.
+/// The number of layers fetched concurrently. Matches Docker.
 pub(super) const CONCURRENT_LAYERS: usize = 3;
 
 /// An image in containerd's store.
 pub(super) struct Local {
-    /// Of the manifest for this platform.
+    /// The digest of the manifest for this platform.
     pub(super) digest: String,
     pub(super) imported: bool,
 }
 
-/// What says of which layers an image is, and how it runs.
+/// An image's manifest and configuration.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Documents<'a> {
     pub(super) manifest: &'a ImageManifest,
-    /// The manifest as it came, for its digest.
+    /// The raw manifest, from which its digest is computed.
     pub(super) bytes: &'a [u8],
     pub(super) config: &'a [u8],
 }
@@ -52,7 +52,7 @@ pub(super) struct ResolvedManifest {
 }
 
 impl Images {
-    /// Finds an image by its complete name.
+    /// Looks up a stored image by its fully qualified name.
     pub(super) async fn local(&self, name: &ImageName) -> Result<Option<Local>, ImageError> {
         let request = GetImageRequest {
             name: name.to_string(),
@@ -76,8 +76,7 @@ impl Images {
         Ok(answer(images.list(self.client.request(list)).await)?.images)
     }
 
-    /// Returns an image that is named by its digest and is here, under whatever name: no registry could say
-    /// anything else about it.
+    /// Returns the stored image with this digest, under any name. A digest is immutable, so no registry is contacted.
     pub(super) async fn pinned(
         &self,
         name: &ImageName,
@@ -88,19 +87,19 @@ impl Images {
         }
         let bytes = self.client.read_document(digest).await?;
         let Document::Manifest(manifest) = Document::parse(digest, &bytes)? else {
-            // An index does not tell which of its images are here.
+            // An index does not show which of its images are stored locally.
             return Ok(None);
         };
         match self.unpacked(digest).await {
             Ok(ready) => {
-                // Under this name too, or it goes when its tag moves on.
+                // Add this name too, or the image would be garbage-collected when its tag moves.
                 let target = pointer(&manifest, &bytes);
                 let imported = is_imported(&self.stored().await?, digest);
                 self.name(name, &target, imported).await?;
                 Ok(Some(ready))
             }
             Err(error) if error.is_absence() => Err(error),
-            // Not all of it is here.
+            // The local copy is incomplete.
             Err(_) => Ok(None),
         }
     }
@@ -138,7 +137,7 @@ impl Images {
         })
     }
 
-    /// Asks the registry, and fetches what is missing.
+    /// Resolves an image in its registry and fetches the missing blobs.
     pub(super) async fn fetch(
         &self,
         name: &ImageName,
@@ -233,7 +232,7 @@ impl Images {
         Ok(Arc::new(ready))
     }
 
-    /// Returns an image that is here by its manifest's digest, unpacked if it is not yet.
+    /// Returns a stored image by its manifest digest, unpacking it if necessary.
     pub(super) async fn unpacked(&self, digest: &str) -> Result<Arc<Ready>, ImageError> {
         let ready = self.ready(digest).await?;
         if !ready.chain_id.is_empty() && !self.client.has_snapshot(&ready.chain_id).await? {
@@ -315,8 +314,8 @@ impl Images {
     }
 }
 
-/// Tells whether a manifest came from an archive, under whatever name: then another name for it means the same image,
-/// and no registry could bring that back either.
+/// Returns whether a manifest was imported under any name. A new name for it must be labelled as imported too, because
+/// it cannot be pulled either.
 fn is_imported(images: &[Image], digest: &str) -> bool {
     images.iter().any(|image| {
         let target = image.target.as_ref();
@@ -324,7 +323,7 @@ fn is_imported(images: &[Image], digest: &str) -> bool {
     })
 }
 
-/// Reads a document that a registry sends, which may say anything about its size.
+/// Reads a document with a size limit, because the size declared by the registry is untrusted.
 async fn document(
     digest: &str,
     chunks: impl Stream<Item = Result<Vec<u8>, ImageError>>,

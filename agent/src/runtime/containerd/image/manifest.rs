@@ -1,4 +1,4 @@
-//! Manifests and indexes of images, and the arithmetic of layers.
+//! Image manifests, indexes, digests and layer chain IDs.
 
 use std::collections::HashMap;
 
@@ -9,7 +9,7 @@ use sha2::{Digest, Sha256};
 use super::super::snapshot::SNAPSHOTTER;
 use super::ImageError;
 
-/// What a name may lead to.
+/// The document that an image reference resolves to.
 #[derive(Debug)]
 pub(super) enum Document {
     Manifest(Box<ImageManifest>),
@@ -29,7 +29,7 @@ impl Document {
     }
 }
 
-/// Returns what points at a manifest with these bytes.
+/// Returns the descriptor of a manifest with these bytes.
 pub(super) fn pointer(manifest: &ImageManifest, bytes: &[u8]) -> Descriptor {
     let media_type = manifest.media_type().clone();
     let digest = digest(bytes).parse::<oci_spec::image::Digest>();
@@ -40,7 +40,7 @@ pub(super) fn pointer(manifest: &ImageManifest, bytes: &[u8]) -> Descriptor {
     )
 }
 
-/// Returns a pointer in the words of containerd.
+/// Converts a descriptor to containerd's type.
 pub(crate) fn to_containerd(descriptor: &Descriptor) -> types::Descriptor {
     types::Descriptor {
         media_type: descriptor.media_type().to_string(),
@@ -50,7 +50,7 @@ pub(crate) fn to_containerd(descriptor: &Descriptor) -> types::Descriptor {
     }
 }
 
-/// Returns the size of what a descriptor points at, as containerd counts.
+/// Returns a descriptor's size as containerd's `i64`.
 pub(crate) fn size(descriptor: &Descriptor) -> i64 {
     i64::try_from(descriptor.size()).unwrap_or(i64::MAX)
 }
@@ -91,7 +91,7 @@ pub(crate) fn wrong_platform<'a>(
     ))
 }
 
-/// Returns the labels that keep configuration and layers while the manifest is there.
+/// Returns the garbage collection labels by which a manifest retains its configuration and layers.
 pub(super) fn manifest_labels(manifest: &ImageManifest) -> HashMap<String, String> {
     let config = (
         "containerd.io/gc.ref.content.config".to_owned(),
@@ -104,7 +104,7 @@ pub(super) fn manifest_labels(manifest: &ImageManifest) -> HashMap<String, Strin
     std::iter::once(config).chain(layers).collect()
 }
 
-/// Returns the labels that keep the unpacked layers while the configuration is there.
+/// Returns the garbage collection labels by which a configuration retains its unpacked layers.
 pub(super) fn config_labels(chain_id: &str) -> HashMap<String, String> {
     if chain_id.is_empty() {
         return HashMap::new();
@@ -130,7 +130,7 @@ pub(super) fn digest(bytes: &[u8]) -> String {
     digest_of(Sha256::new_with_prefix(bytes))
 }
 
-/// Returns the digest of what a hash was given.
+/// Formats a hash as a `sha256:` digest.
 pub(super) fn digest_of(hash: Sha256) -> String {
     use std::fmt::Write as _;
     let mut text = "sha256:".to_owned();

@@ -1,4 +1,4 @@
-//! Names of images, completed as Docker does it: `nginx` is `docker.io/library/nginx:latest`.
+//! Image names, normalised as in Docker: `nginx` becomes `docker.io/library/nginx:latest`.
 
 use std::fmt;
 use std::str::FromStr;
@@ -10,8 +10,8 @@ use regex_lite::Regex;
 const DOCKER_HUB: &str = "docker.io";
 const LONGEST_REPOSITORY: usize = 255;
 
-/// Registry, repository, tag and digest. The parser of `Reference` has a pattern for all of Unicode, which takes tens of megabytes and
-/// stops the agent while it is compiled.
+/// Captures the registry, repository, tag and digest. `Reference`'s own parser uses a Unicode regex, which takes tens
+/// of megabytes and stalls the agent while it compiles.
 static NAME: LazyLock<Regex> = LazyLock::new(|| {
     let label = "[a-zA-Z0-9]+(?:[-_]+[a-zA-Z0-9]+)*";
     let registry = format!(r"localhost|{label}(?:\.{label})*(?:\.{label}|:\d+)");
@@ -23,7 +23,7 @@ static NAME: LazyLock<Regex> = LazyLock::new(|| {
     .expect("it is a pattern")
 });
 
-/// A complete name of an image.
+/// A fully qualified image name.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct ImageName {
     /// Has a tag, a digest or both.
@@ -31,13 +31,13 @@ pub(crate) struct ImageName {
     has_registry: bool,
 }
 
-/// Why a text does not name an image.
+/// An invalid image name.
 #[derive(Debug, thiserror::Error, PartialEq, Eq)]
 #[error("`{0}` is not the name of an image")]
 pub struct NameError(String);
 
 impl ImageName {
-    /// Tells whether the name was written with a registry's host.
+    /// Returns whether the name included an explicit registry host.
     #[must_use]
     pub(crate) fn has_registry(&self) -> bool {
         self.has_registry
@@ -49,13 +49,12 @@ impl ImageName {
         self.written.registry()
     }
 
-    /// Returns the digest that the name ends with, if it does.
     #[must_use]
     pub(super) fn digest(&self) -> Option<&str> {
         self.written.digest()
     }
 
-    /// Returns the name with its tag alone.
+    /// Returns the name without its digest.
     pub(super) fn by_tag(self) -> Self {
         let (registry, repository) = (self.written.registry(), self.written.repository());
         let tag = self.written.tag().unwrap_or("latest");
@@ -65,7 +64,7 @@ impl ImageName {
         }
     }
 
-    /// Returns how to ask the registry for it: by digest, else by tag.
+    /// Returns the reference to pull: by digest if there is one, otherwise by tag.
     pub(super) fn reference(&self) -> Reference {
         match self.digest() {
             Some(digest) => self.written.clone_with_digest(digest.to_owned()),
@@ -118,7 +117,7 @@ impl fmt::Display for ImageName {
     }
 }
 
-/// Tells whether a name of an image may begin with this.
+/// Returns whether `text` is valid as the registry part of an image name.
 pub(crate) fn is_registry(text: &str) -> bool {
     !text.contains('/') && format!("{text}/image").parse::<ImageName>().is_ok()
 }
@@ -127,7 +126,7 @@ pub(crate) fn is_registry(text: &str) -> bool {
 mod tests {
     use super::*;
 
-    /// As a task definition has it, as containerd has it, and whether it says a registry.
+    /// Each case is (input, normalised name, has an explicit registry).
     #[test]
     fn names_are_completed_as_docker_does_it() {
         let digest = format!("sha256:{}", "a".repeat(64));

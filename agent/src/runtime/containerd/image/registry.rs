@@ -1,8 +1,8 @@
-//! Asks registries by HTTPS. Those on this machine's loopback, and those that the configuration calls insecure, may have
-//! any certificate or speak plain HTTP, as Docker has it.
+//! The HTTPS registry client. As in Docker, registries on loopback or configured as insecure may use an unverified
+//! certificate or plain HTTP.
 //!
-//! A client lives for one pull. Pulls are rare, a TLS configuration is large, and credentials that
-//! were renewed in the file must be seen.
+//! Each pull creates a new client: pulls are rare, a TLS configuration is large, and updated credentials must be picked
+//! up.
 
 use std::error::Error;
 use std::net::Ipv4Addr;
@@ -22,12 +22,12 @@ use crate::secrets::Login;
 /// Manifests and tokens are small (ecs-agent: manifest pull timeout).
 const MANIFEST_DEADLINE: Duration = Duration::from_secs(60);
 
-/// What the agent is told about registries.
+/// The agent's registry settings.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Registries {
-    /// A `config.json` of Docker.
+    /// The path of a Docker `config.json`.
     pub(crate) credentials: Option<PathBuf>,
-    /// Those that may have any certificate or none, as `HOST` or `HOST:PORT`.
+    /// Registries (`HOST` or `HOST:PORT`) that may use an unverified certificate or plain HTTP.
     pub(crate) insecure: Vec<String>,
     pub(crate) ecr: roadstead_aws::ecr::Logins,
 }
@@ -44,7 +44,7 @@ pub(super) struct Registry {
 }
 
 impl Registry {
-    /// Connects to the registry of an image, with the task's own login, or else the credentials for it if the file has any.
+    /// Connects to an image's registry, using the task's login or else the configured credentials.
     pub(super) async fn of(
         name: &ImageName,
         login: Option<&Login>,
@@ -75,7 +75,7 @@ impl Registry {
         })
     }
 
-    /// Returns the digest of a tag, if the registry tells it without a download.
+    /// Returns a tag's digest, if the registry provides it without a manifest download.
     pub(super) async fn digest(&self, tag: &str) -> Result<Option<String>, ImageError> {
         request(&self.name, self.repository.digest(tag)).await
     }

@@ -1,9 +1,9 @@
-//! The signal that asks a container to stop, as images write it.
+//! Parses an image's stop signal.
 
 use nix::sys::signal::Signal;
 use tracing::warn;
 
-/// The real-time signals as Docker numbers them, whatever this binary's C library reserves.
+/// Docker's numbers for the real-time signals, independent of this binary's libc.
 const RTMIN: i32 = 34;
 const RTMAX: i32 = 64;
 

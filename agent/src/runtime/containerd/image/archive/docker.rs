@@ -1,6 +1,6 @@
-//! What `docker save` writes: `manifest.json`, configurations, and each layer as a tar.
+//! Reads the `docker save` format: `manifest.json`, image configurations and one tar file per layer.
 //!
-//! It has no manifest that a registry would know, so one is made.
+//! The format has no registry manifest, so one is generated.
 
 use std::io::{self, Read};
 
@@ -25,7 +25,7 @@ struct Saved {
 }
 
 impl Archive {
-    /// Returns the images that Docker has saved by a name; none when the archive is not Docker's.
+    /// Returns the tagged images of a `docker save` archive. Empty if the archive has another format.
     pub(super) fn by_docker(&self) -> Result<Vec<Packed>, ImageError> {
         let mut images = Vec::new();
         if !self.files.contains_key(MANIFEST) {

@@ -1,4 +1,4 @@
-//! An archive that is compressed or comes through a pipe cannot be read at any place: a copy of it can.
+//! Copies a compressed or piped archive to a seekable temporary file.
 
 use std::fs::{self, File, OpenOptions};
 use std::io::{self, BufReader, Read, Seek};
@@ -12,14 +12,14 @@ const MAGIC: usize = 6;
 /// The free space is checked before each part of this size.
 const PART_BYTES: u64 = 8 << 20;
 const GZIP: &[u8] = &[0x1f, 0x8b];
-/// What Docker loads too, and this does not.
+/// Compression formats that Docker supports but the agent does not.
 const OTHERS: [(&[u8], &str); 3] = [
     (b"\xfd7zXZ\0", "xz"),
     (b"BZh", "bzip2"),
     (b"\x28\xb5\x2f\xfd", "zstd"),
 ];
 
-/// Opens an archive, or a copy of it as a tar on the disk of `room`, which nobody else sees and which ends with its use.
+/// Opens an archive as a seekable tar file. If necessary, copies it to an unlinked temporary file in `room`.
 pub(super) fn readable_anywhere(path: &Path, room: &Path) -> io::Result<File> {
     let mut file = File::open(path)?;
     let mut magic = Vec::new();
@@ -55,7 +55,7 @@ pub(super) fn readable_anywhere(path: &Path, room: &Path) -> io::Result<File> {
     Ok(copy)
 }
 
-/// Makes a file without a name.
+/// Creates an unlinked temporary file.
 fn unseen(directory: &Path) -> io::Result<File> {
     let path = directory.join(format!("import-{}", std::process::id()));
     let file = OpenOptions::new()

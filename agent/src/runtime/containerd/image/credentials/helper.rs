@@ -1,4 +1,4 @@
-//! Asks a credential helper, by Docker's protocol: `docker-credential-NAME get` reads a server's name, and prints JSON.
+//! Docker's credential helper protocol: `docker-credential-NAME get` reads a server name and prints JSON.
 
 use std::ffi::OsStr;
 use std::io;
@@ -11,12 +11,12 @@ use tokio::io::AsyncWriteExt;
 use tokio::process::Command;
 use tokio::time::timeout;
 
-/// Helpers ask services of clouds, or wait for a keychain that nobody unlocks.
+/// Helpers may call cloud services or hang on a locked keychain.
 const DEADLINE: Duration = Duration::from_secs(30);
-/// What every helper prints when it has nothing for a server.
+/// The standard helper output when it has no credentials for a server.
 const UNKNOWN: &str = "credentials not found in native keychain";
 
-/// Why a helper gives no credentials.
+/// An error from a credential helper.
 #[derive(Debug, thiserror::Error)]
 pub(super) enum HelperError {
     #[error("cannot run {helper}")]
@@ -32,7 +32,7 @@ pub(super) enum HelperError {
     Silent { helper: String },
     #[error("{helper} refused: {said}")]
     Refused { helper: String, said: String },
-    /// Without the cause, which may quote a password.
+    /// Omits the parse error, which could contain a password.
     #[error("{helper} did not answer with credentials in JSON")]
     Unreadable { helper: String },
 }
@@ -44,7 +44,7 @@ struct Answer {
     secret: String,
 }
 
-/// Returns what a helper knows for a server, if it does.
+/// Returns a helper's credentials for a server, if it has any.
 pub(super) async fn ask(
     program: &OsStr,
     server: &str,
@@ -83,7 +83,7 @@ async fn run(program: &OsStr, server: &str) -> io::Result<Output> {
         .kill_on_drop(true)
         .spawn()?;
     if let Some(mut stdin) = helper.stdin.take() {
-        // A helper for one server need not read its name.
+        // A single-server helper may not read its stdin.
         stdin.write_all(server.as_bytes()).await.ok();
     }
     helper.wait_with_output().await
@@ -96,7 +96,7 @@ mod tests {
 
     use super::*;
 
-    /// Asks a helper that does what a script says.
+    /// Queries a helper implemented by a shell script.
     async fn asked(script: &str) -> Result<Option<RegistryAuth>, String> {
         let folder = tempfile::tempdir().unwrap();
         let program = folder.path().join("docker-credential-test");
