@@ -7,21 +7,21 @@ use roadstead_core::{ClusterState, Command};
 
 use crate::user::STOPPED_BY_USER;
 
-/// What is wrong.
+/// The bug to plant.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Plant {
     Nothing,
-    /// Load balancers report a target as drained as soon as it drains.
+    /// Load balancers report a target as drained as soon as it starts draining.
     DrainedTooEarly,
     /// An agent says that a task has stopped as soon as it is asked to stop it.
     StoppedTooEarly,
     /// An agent that is restarted has forgotten which tasks it has started.
     AgentForgets,
-    /// An agent does not hear that a task shall stop.
+    /// An agent ignores requests to stop a task.
     AgentNeverStops,
-    /// Tasks of a daemon that start together all go to one host, past the check.
+    /// Daemon tasks that start together are all placed on one host, bypassing validation.
     DaemonsShareAHost,
-    /// The service's loop stops one more task than the floor allows, past the check.
+    /// The service loop stops one more task than the floor allows, bypassing validation.
     StopsTooMany,
     /// A canary takes its steps without waiting for its tasks.
     ShiftsTooEarly,
@@ -31,7 +31,7 @@ pub(crate) enum Plant {
     FollowerSkipsEntry,
     /// A follower purges its log before the snapshot that replaces it is on disk.
     PurgesBeforeSnapshotIsStored,
-    /// A task that has stopped runs again, in the state.
+    /// A stopped task returns to RUNNING in the cluster state.
     StatusMovesBackwards,
     /// An agent does not pause a task whose lease has expired.
     IgnoresLease,
@@ -48,7 +48,7 @@ pub(crate) enum Plant {
 }
 
 impl Plant {
-    /// Returns what the log takes instead of a command.
+    /// Returns the command to commit in place of `command`.
     pub(crate) fn command(self, state: &ClusterState, command: Command) -> Command {
         match (self, command) {
             (Self::DaemonsShareAHost, Command::StartTasks { mut tasks, at }) => {
@@ -97,7 +97,7 @@ impl Plant {
     }
 }
 
-/// Lets every canary take its next step.
+/// Forces every canary to its next step.
 pub(crate) fn hurry(state: &mut ClusterState) {
     for (id, mut service) in state.services.clone() {
         if service.primary().progress.keeps_old_tasks() {
@@ -107,7 +107,7 @@ pub(crate) fn hurry(state: &mut ClusterState) {
     }
 }
 
-/// Moves a task that has stopped back to where it was.
+/// Sets one stopped task back to RUNNING.
 pub(crate) fn move_back(state: &mut ClusterState) {
     let mut stopped = state.tasks.values().filter(|task| task.stopped());
     if let Some(task) = stopped.next().cloned() {

@@ -1,4 +1,4 @@
-//! Randomness that a seed repeats. Everybody draws from a stream of their own, so that one more draw here moves nothing there.
+//! Seeded randomness. Each component has its own stream, so an extra draw in one does not affect the others.
 
 use std::time::Duration;
 
@@ -27,12 +27,12 @@ impl Random {
         from + self.next() % (to - from + 1)
     }
 
-    /// Returns an index of a list that is not empty.
+    /// Returns an index below `length`, which must not be zero.
     pub(crate) fn index(&mut self, length: usize) -> usize {
         usize::try_from(self.next() % length as u64).expect("below a length")
     }
 
-    /// Returns whether something happens that happens so many times in a hundred.
+    /// Returns true with a probability of `percent`%.
     pub(crate) fn chance(&mut self, percent: u64) -> bool {
         self.next() % 100 < percent
     }
@@ -42,13 +42,13 @@ impl Random {
         Duration::from_millis(self.between(from, to))
     }
 
-    /// Returns one of a list that is not empty.
+    /// Picks an element of a non-empty slice.
     pub(crate) fn pick<'a, T>(&mut self, of: &'a [T]) -> &'a T {
         &of[self.index(of.len())]
     }
 }
 
-/// FNV-1a: short, and the same everywhere.
+/// FNV-1a, which is simple and gives the same result on every platform.
 pub(crate) fn hash(bytes: &[u8]) -> u64 {
     bytes.iter().fold(0xCBF2_9CE4_8422_2325, |hash, byte| {
         (hash ^ u64::from(*byte)).wrapping_mul(0x0100_0000_01B3)

@@ -13,13 +13,13 @@ use crate::trace::digest;
 use crate::world::{BALANCERS, HOSTS, SERVERS, Violation, World};
 use crate::{agent, balancer, faults, host, scenarios, user};
 
-/// What a run came to.
+/// The result of a run.
 pub(crate) struct Outcome {
     pub(crate) seed: u64,
     pub(crate) violation: Option<Violation>,
     pub(crate) trace: Vec<String>,
     pub(crate) digest: u64,
-    /// How long it took until everything was at rest, after the last fault.
+    /// The time from the last fault to convergence.
     pub(crate) rested_after: Option<Duration>,
     pub(crate) requests: u64,
 }
@@ -105,7 +105,7 @@ fn begin(world: &Arc<World>) {
     }
 }
 
-/// Waits until everything is at rest, and stays so.
+/// Waits until the cluster converges and stays converged.
 async fn rest(world: &Arc<World>) -> Option<Duration> {
     let begin = world.elapsed();
     let mut at_rest = 0;

@@ -1,7 +1,7 @@
-//! Under a steady load a service finds its size and keeps it, while leaders are killed.
+//! Under steady load, a service converges to a stable size even while leaders are killed.
 //!
-//! The seed chooses the load, the policies and the cooldown. Each server that takes itself for the leader runs core's
-//! `Autoscaler` on its own replica. The metric is simulated: the load, shared among the tasks that run.
+//! The seed chooses the load, the policies and the cooldown. Each server that believes it is the leader runs core's
+//! `Autoscaler` on its own replica. The metric is simulated as the load divided among the running tasks.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
@@ -27,7 +27,7 @@ use crate::{agent, host, user};
 
 const SEEDS: std::ops::RangeInclusive<u64> = 1..=16;
 const SECOND: Duration = Duration::from_secs(1);
-/// The CPU above which every seed's service grows.
+/// The CPU utilization above which the service scales out, for every seed.
 const HIGH: f64 = 70.0;
 
 #[derive(Clone, Copy, PartialEq)]
@@ -37,7 +37,7 @@ enum Plant {
     MetricsLag,
 }
 
-/// The CPU of a task, second by second.
+/// Per-task CPU utilization, sampled every second.
 type Samples = Arc<Mutex<BTreeMap<Timestamp, f64>>>;
 
 fn service(name: &str) -> ServiceId {
@@ -78,7 +78,7 @@ fn alarm(policy: &str, comparison: Comparison, threshold: f64) -> (String, Alarm
     )
 }
 
-/// Returns target tracking, or steps whose thresholds may be too close for their size.
+/// Returns either target tracking or step policies. The thresholds may be too close together for the step size.
 fn rules(random: &mut Random) -> Rules {
     let cooldown = SECOND * *random.pick(&[0, 0, 20]);
     let steps = |amount| {
@@ -208,7 +208,7 @@ async fn begin(world: &Arc<World>) {
     }
 }
 
-/// Returns the load, and the desired counts in their order.
+/// Returns the load and the sequence of desired counts.
 async fn story(world: &Arc<World>, plant: Plant) -> (f64, Vec<u32>) {
     begin(world).await;
     let mut random = Random::new(world.seed, "scaling");
@@ -268,7 +268,7 @@ fn run(seed: u64, plant: Plant) -> (f64, Vec<u32>) {
         })
 }
 
-/// The invariant: the count never turns round.
+/// Returns whether the count ever changes direction, which violates the invariant.
 fn oscillates(counts: &[u32]) -> bool {
     !counts.is_sorted() && !counts.iter().rev().is_sorted()
 }

@@ -16,10 +16,10 @@ use crate::log::Replica;
 use crate::network::{Connection, Network, Peer};
 use crate::world::{SERVERS, World, lock};
 
-/// So soon is forgotten what has ended: a run does not last an hour.
+/// How long stopped resources are retained. Shortened because a typical run lasts less than an hour.
 const RETENTION: Duration = Duration::from_secs(15);
 
-/// One life of a server.
+/// One incarnation of a server.
 #[derive(Clone)]
 pub(crate) struct Life {
     server: Arc<Server<Replica>>,
@@ -27,7 +27,7 @@ pub(crate) struct Life {
     ended: CancellationToken,
 }
 
-/// Those that are up.
+/// The running servers.
 #[derive(Default)]
 pub(crate) struct Servers([Mutex<Option<Life>>; SERVERS]);
 
@@ -53,7 +53,7 @@ impl Servers {
         });
     }
 
-    /// Ends a server's process; without power its peers hear nothing of it.
+    /// Kills a server. If `power` is false, the machine loses power and peers get no connection reset.
     pub(crate) fn crash(&self, world: &Arc<World>, server: usize, power: bool) {
         let Some(life) = lock(&self.0[server]).take() else {
             return;
@@ -72,7 +72,7 @@ impl Servers {
         life.ended.cancel();
     }
 
-    /// Forgets all of them, so that nothing keeps the world alive.
+    /// Drops all servers to release their references to the `World`.
     pub(crate) fn clear(&self) {
         for slot in &self.0 {
             drop(lock(slot).take());
@@ -142,7 +142,7 @@ async fn answer<T: Send + 'static>(
     let opened = tokio::select! {
         biased;
         () = connection.broken() => return,
-        // Its peer hears of that from the network, or by keepalive.
+        // The peer finds out through a connection reset or a keepalive timeout.
         () = life.ended.cancelled() => return connection.broken().await,
         () = connection.hung_up(&world.network, &inbox) => return connection.close(),
         opened = open => opened,

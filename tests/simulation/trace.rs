@@ -1,4 +1,4 @@
-//! What happened, line by line: equal for equal seeds.
+//! A run's event trace. The same seed always produces the same trace.
 
 use std::fmt;
 use std::time::Duration;
@@ -21,7 +21,7 @@ impl Trace {
     }
 }
 
-/// Returns one number for a whole trace.
+/// Hashes a trace.
 pub(crate) fn digest(lines: &[String]) -> u64 {
     lines.iter().fold(0, |digest: u64, line| {
         digest.rotate_left(5) ^ hash(line.as_bytes())

@@ -1,7 +1,7 @@
-//! A user: makes services behind load balancers, rolls them, scales them, drains instances, and stops what is in the way.
+//! A simulated user that creates load-balanced services, deploys and scales them, drains instances and stops tasks.
 //!
-//! Writes go through a random server, as the API's handlers write: one command, ids and time made there. What was acknowledged
-//! is remembered, and must be kept.
+//! Writes go through a random server. As in the API handlers, each is one command whose IDs and timestamp are generated
+//! beforehand. Acknowledged writes are recorded and must persist.
 
 mod daemon;
 mod database;
@@ -26,7 +26,7 @@ use crate::world::{SERVERS, World, lock};
 
 pub(crate) const CLUSTER: &str = "default";
 pub(crate) const STOPPED_BY_USER: &str = "enough";
-/// After so long nothing is left of a write that nobody has confirmed.
+/// After this long, an unacknowledged write can no longer take effect.
 const UNDECIDED: Duration = Duration::from_secs(8);
 
 /// The services, each a family of task definitions.
@@ -34,7 +34,6 @@ const SERVICES: [&str; 3] = ["web", "shop", "worker"];
 const GOOD: [&str; 2] = ["good:1", "good:2"];
 const BAD: [&str; 3] = ["missing:1", "sick:1", "crashes:1"];
 
-/// The user.
 #[derive(Debug)]
 pub(crate) struct User {
     random: Random,
@@ -51,7 +50,7 @@ fn service_id(name: &str) -> ServiceId {
     }
 }
 
-/// Makes everything that the user begins with.
+/// Creates the user's initial resources.
 pub(crate) async fn begin(world: &Arc<World>) -> User {
     let mut user = User {
         random: Random::new(world.seed, "user"),
@@ -70,7 +69,7 @@ pub(crate) async fn begin(world: &Arc<World>) -> User {
     user
 }
 
-/// Does this and that until the faults are over.
+/// Performs random operations until the faults end.
 pub(crate) async fn run(world: Arc<World>, mut user: User) -> User {
     while !world.is_healed() {
         sleep(user.random.milliseconds(300, 2_500)).await;
@@ -93,7 +92,7 @@ pub(crate) async fn run(world: Arc<World>, mut user: User) -> User {
     user
 }
 
-/// Asks for what can be: everything has to come to rest with that.
+/// Sets an achievable desired state, to which the cluster must then converge.
 pub(crate) async fn settle(world: &Arc<World>, mut user: User) {
     sleep(UNDECIDED).await;
     let state = world.state();
@@ -140,7 +139,7 @@ fn definition(state: &ClusterState, family: &str, image: &str) -> Option<TaskDef
 }
 
 impl User {
-    /// Writes through some server; `None` when nobody knows what became of it.
+    /// Writes through a random server. Returns `None` if the outcome is unknown.
     async fn write(
         &mut self,
         world: &Arc<World>,
@@ -158,14 +157,14 @@ impl User {
         written.ok()
     }
 
-    /// Writes until it is acknowledged.
+    /// Retries a write until it is acknowledged.
     pub(crate) async fn insist(&mut self, world: &Arc<World>, command: &Command) {
         while self.write(world, command).await.is_none() {
             sleep(Duration::from_millis(100)).await;
         }
     }
 
-    /// Writes a change of a service and remembers what was acknowledged; returns whether it was.
+    /// Writes a service change and records it if it is acknowledged. Returns whether it was.
     async fn change(
         &mut self,
         world: &Arc<World>,
@@ -178,7 +177,7 @@ impl User {
         match written {
             Some(Ok(())) => drop(lock(&world.ledger).wishes.insert(id.clone(), wish)),
             Some(Err(_)) => {}
-            // It may come yet, and everything that is based on it is a guess.
+            // The write may still commit, so wait before acting on the state.
             None if !world.is_healed() => sleep(UNDECIDED).await,
             None => {}
         }
@@ -288,7 +287,7 @@ impl User {
     async fn stop_a_task(&mut self, world: &Arc<World>) {
         let state = world.state();
         let tasks: Vec<_> = state.tasks.keys().cloned().collect();
-        // The last task of a service would take requests with it, and rightly so.
+        // Stopping a service's last task would legitimately fail requests.
         let spared = world.plan.trouble == Trouble::Servers;
         if !tasks.is_empty() && !spared {
             let task = self.random.pick(&tasks).clone();
@@ -296,7 +295,7 @@ impl User {
         }
     }
 
-    /// Places a task as the API does: on the newest state of some server, which may be an old one.
+    /// Places a task as the API does, using one server's latest state, which may be stale.
     async fn run_a_task(&mut self, world: &Arc<World>) {
         let server = self.random.index(SERVERS);
         let Some(life) = world.servers.life(server) else {

@@ -1,4 +1,4 @@
-//! Everything that a run has, in one place; each part locks only itself.
+//! The shared state of a run. Each component has its own lock.
 
 use std::fmt;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -87,7 +87,7 @@ impl World {
         self.edge.step_clock(step);
     }
 
-    /// Returns for how long the run has gone on.
+    /// Returns the simulated time since the run started.
     pub(crate) fn elapsed(&self) -> Duration {
         self.begin.elapsed()
     }
@@ -103,7 +103,7 @@ impl World {
         &self.hosts[number]
     }
 
-    /// Returns whether containers fail to start for no reason.
+    /// Returns whether container starts fail at random.
     pub(crate) fn fails_at_random(&self) -> bool {
         self.plan.trouble == Trouble::Everything && !self.is_healed()
     }
@@ -117,7 +117,7 @@ impl World {
         lock(&self.trace).add(self.elapsed(), line);
     }
 
-    /// An invariant did not hold: the run ends here. The first one counts.
+    /// Records an invariant violation and ends the run. Only the first violation is kept.
     pub(crate) fn violated(&self, invariant: Name, text: String) {
         if self.plan.only.is_some_and(|only| only != invariant) {
             return;
@@ -136,7 +136,7 @@ impl World {
     }
 }
 
-/// Locks what nobody panics with, or what a panic has ended anyway.
+/// Locks a mutex and ignores poisoning, since a panic fails the run anyway.
 pub(crate) fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }

@@ -14,7 +14,7 @@ const NAME: &str = "guard";
 
 impl User {
     pub(super) async fn create_daemon(&mut self, world: &Arc<World>) {
-        // Checked as a worker is, and small enough to fit beside four other tasks.
+        // Uses the worker's health check, and is small enough to fit beside four other tasks.
         let mut small = setup::definition("worker", GOOD[0]);
         small.family = Family::new(NAME);
         small.containers[0].cpu_units = 10;

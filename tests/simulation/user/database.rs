@@ -81,7 +81,7 @@ impl User {
         self.insist(world, &command).await;
     }
 
-    /// Does what `ctl up --prune` does after the service was renamed in its file, twice.
+    /// Simulates two rounds of renaming the service in its file and running `ctl up --prune`.
     pub(crate) async fn rename_database(&mut self, world: &Arc<World>) {
         for (old, new) in [(NAME, "postgres"), ("postgres", "primary")] {
             world.note(format_args!("the user renames {old} to {new}"));

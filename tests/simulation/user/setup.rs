@@ -1,4 +1,4 @@
-//! What the user begins with.
+//! The user's initial resources.
 
 use std::collections::BTreeMap;
 
@@ -27,7 +27,7 @@ use crate::plan::{CANARY_PERCENT, Plan};
 
 const ALTERNATE: &str = "web-green";
 
-/// Returns the cluster, the task definitions and the load balancer, in the order of their making.
+/// Returns the commands that create the cluster, the task definitions and the load balancer, in order.
 pub(super) fn commands(at: Timestamp) -> Vec<Command> {
     let mut commands = vec![Command::CreateCluster { cluster: cluster() }];
     for family in SERVICES.into_iter().chain(["once"]) {
@@ -91,7 +91,7 @@ fn target_group() -> TargetGroupSpec {
     }
 }
 
-/// A worker is checked in its container, the others by the load balancers.
+/// `worker` has a container health check. The other services are checked by the load balancers.
 pub(super) fn definition(family: &str, image: &str) -> NewTaskDefinition {
     let health_check = (family == "worker").then(|| ContainerHealthCheck {
         command: vec!["CMD".to_owned(), "true".to_owned()],
@@ -149,7 +149,7 @@ pub(super) fn definition(family: &str, image: &str) -> NewTaskDefinition {
     }
 }
 
-/// Returns the service of that name as the user first wants it.
+/// Returns the initial spec of the named service.
 pub(super) fn spec(name: &str, task_definition: TaskDefinitionId, plan: Plan) -> ServiceSpec {
     let is_canary = plan.canary && name == "web";
     let is_stateful = plan.stateful && name == "worker";
@@ -181,7 +181,7 @@ pub(super) fn spec(name: &str, task_definition: TaskDefinitionId, plan: Plan) ->
         deployment_configuration: DeploymentConfiguration {
             minimum_healthy_percent,
             maximum_percent,
-            // `shop` gives rollouts up that fail.
+            // `shop` abandons failing rollouts.
             circuit_breaker: (name == "shop").then_some(CircuitBreaker {
                 enable: true,
                 rollback: false,
