@@ -1,14 +1,14 @@
-//! Finds the binaries under test, built statically as those that users get.
+//! Locates the binaries under test, which are statically linked like the released ones.
 
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use anyhow::Context as _;
 
-/// Returns the `ctl` to test: `$ROADSTEAD_CTL`, or else what `make test` has built in the workspace.
+/// Returns the `ctl` to test: `$ROADSTEAD_CTL` if set, otherwise the binary built by `make test`.
 ///
 /// # Panics
-/// Panics when there is none, and says how to get one: nothing can be tested without it.
+/// Panics with build instructions if the binary is missing.
 #[must_use]
 pub fn ctl() -> PathBuf {
     if let Some(path) = std::env::var_os("ROADSTEAD_CTL") {
@@ -23,10 +23,10 @@ pub fn ctl() -> PathBuf {
     built("ctl")
 }
 
-/// Returns the sample service, beside `ctl`.
+/// Returns the sample service binary, preferring the one next to `ctl`.
 ///
 /// # Panics
-/// Panics when there is none, as `ctl` does.
+/// Panics if the binary is missing.
 #[must_use]
 pub fn sample_service() -> PathBuf {
     let beside = ctl().with_file_name("sample-service");
@@ -49,10 +49,10 @@ fn built(name: &str) -> PathBuf {
         })
 }
 
-/// Returns a Python that has AWS's SDK. The one that is first on the path may have no packages.
+/// Returns a Python interpreter that has boto3. The first one on `PATH` may have no packages.
 ///
 /// # Errors
-/// Fails when there is none.
+/// Fails if no interpreter has boto3.
 pub fn python_with_boto3() -> anyhow::Result<&'static str> {
     let mut pythons = ["python3", "/usr/bin/python3"].into_iter();
     let has_it = |python: &&str| {

@@ -7,10 +7,10 @@ use tokio::process::Command;
 
 use crate::binaries;
 
-/// Runs a script against the server with this socket. The script's home is beside the socket.
+/// Runs a script against the server at `socket`. The script's home directory is created next to the socket.
 ///
 /// # Errors
-/// Fails as the script does.
+/// Fails if the script fails.
 pub async fn run(script: &str, socket: &Path, arguments: &[&str]) -> anyhow::Result<()> {
     let home = socket.with_file_name("browser");
     std::fs::create_dir_all(&home)?;

@@ -1,18 +1,18 @@
-//! Certificates that users bring, made here with an authority of their own.
+//! Generates certificates from a test CA, to stand in for user-supplied ones.
 
 use std::fs;
 use std::path::{Path, PathBuf};
 
 use rcgen::{BasicConstraints, CertificateParams, DnType, IsCa, Issuer, KeyPair};
 
-/// An authority that nobody knows but who is told.
+/// A self-signed CA that clients must trust explicitly.
 #[derive(Debug)]
 pub struct Authority {
     issuer: Issuer<'static, KeyPair>,
     certificate: String,
 }
 
-/// A certificate with its private key; PEM.
+/// A PEM-encoded certificate and private key.
 #[derive(Debug, Clone, Default)]
 pub struct Certificate {
     pub certificate: String,
@@ -20,10 +20,10 @@ pub struct Certificate {
 }
 
 impl Authority {
-    /// Makes an authority of this name.
+    /// Creates a CA with this common name.
     ///
     /// # Errors
-    /// Fails when the system gives no random numbers.
+    /// Fails if the system's random number generator fails.
     pub fn new(name: &str) -> anyhow::Result<Self> {
         let key = KeyPair::generate()?;
         let mut params = CertificateParams::default();
@@ -36,18 +36,18 @@ impl Authority {
         })
     }
 
-    /// Writes its certificate, for who shall trust it.
+    /// Writes the CA certificate to a file for clients to trust.
     ///
     /// # Errors
-    /// Fails when the file cannot be written.
+    /// Fails if the file cannot be written.
     pub fn write(&self, path: &Path) -> anyhow::Result<()> {
         Ok(fs::write(path, &self.certificate)?)
     }
 
-    /// Makes a certificate for these names.
+    /// Issues a certificate for these names.
     ///
     /// # Errors
-    /// Fails when a name is none.
+    /// Fails if a name is invalid.
     pub fn issue(&self, names: &[&str]) -> anyhow::Result<Certificate> {
         let names: Vec<String> = names.iter().map(|name| (*name).to_owned()).collect();
         let key = KeyPair::generate()?;
@@ -60,10 +60,10 @@ impl Authority {
 }
 
 impl Certificate {
-    /// Writes both into a folder; returns their paths.
+    /// Writes the certificate and key into `folder`, and returns their paths.
     ///
     /// # Errors
-    /// Fails when a file cannot be written.
+    /// Fails if a file cannot be written.
     pub fn write(&self, folder: &Path, name: &str) -> anyhow::Result<(PathBuf, PathBuf)> {
         let certificate = folder.join(format!("{name}.pem"));
         let key = folder.join(format!("{name}.key"));

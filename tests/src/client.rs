@@ -1,5 +1,4 @@
-//! What stories say to the control plane, one verb each. Every call has a deadline; none is tried twice here:
-//! whoever waits for something looks again through `eventually`.
+//! A control plane client for tests. Every call has a timeout and is not retried. Use `eventually` to poll.
 
 use std::collections::BTreeSet;
 use std::path::Path;
@@ -28,10 +27,10 @@ use crate::eventually;
 
 const CALL_DEADLINE: Duration = Duration::from_secs(10);
 const ROLLOUT_DEADLINE: Duration = Duration::from_secs(90);
-/// DescribeTasks takes at most so many.
+/// The maximum number of tasks per DescribeTasks call.
 const TASKS_AT_ONCE: usize = 100;
 
-/// The control plane, as a user of it.
+/// A client of the control plane's API.
 #[derive(Debug, Clone)]
 pub struct Client {
     control_plane: ControlPlane,
@@ -138,7 +137,7 @@ impl Client {
         }
     }
 
-    /// Returns the operations of ECS, for what has no verb below.
+    /// Returns an ECS client, for operations that have no helper here.
     ///
     /// # Errors
     /// Fails when the server cannot be reached.
@@ -146,7 +145,7 @@ impl Client {
         Ok(EcsClient::new(self.control_plane.connect().await?).timeout(CALL_DEADLINE))
     }
 
-    /// Returns the operations of Certificate Manager.
+    /// Returns a Certificate Manager client.
     ///
     /// # Errors
     /// Fails when the server cannot be reached.
@@ -154,7 +153,7 @@ impl Client {
         Ok(AcmClient::new(self.control_plane.connect().await?).timeout(CALL_DEADLINE))
     }
 
-    /// Returns the operations of Secrets Manager.
+    /// Returns a Secrets Manager client.
     ///
     /// # Errors
     /// Fails when the server cannot be reached.
@@ -162,7 +161,7 @@ impl Client {
         Ok(SecretsManagerClient::new(self.control_plane.connect().await?).timeout(CALL_DEADLINE))
     }
 
-    /// Returns the operations of Systems Manager on parameters.
+    /// Returns a Systems Manager Parameter Store client.
     ///
     /// # Errors
     /// Fails when the server cannot be reached.
@@ -170,7 +169,7 @@ impl Client {
         Ok(SsmClient::new(self.control_plane.connect().await?).timeout(CALL_DEADLINE))
     }
 
-    /// Returns the operations of Elastic Load Balancing.
+    /// Returns an Elastic Load Balancing client.
     ///
     /// # Errors
     /// Fails when the server cannot be reached.
@@ -178,7 +177,7 @@ impl Client {
         Ok(ElbClient::new(self.control_plane.connect().await?).timeout(CALL_DEADLINE))
     }
 
-    /// Returns the operations of the console.
+    /// Returns a console API client.
     ///
     /// # Errors
     /// Fails when the server cannot be reached.
@@ -186,10 +185,10 @@ impl Client {
         Ok(ConsoleClient::new(self.control_plane.connect().await?).timeout(CALL_DEADLINE))
     }
 
-    /// Registers a revision and returns its ARN.
+    /// Registers a task definition revision and returns its ARN.
     ///
     /// # Errors
-    /// Fails when it is refused.
+    /// Fails if the request is rejected.
     pub async fn register(
         &self,
         definition: RegisterTaskDefinitionRequest,
@@ -206,10 +205,10 @@ impl Client {
             .context("the registered task definition has no ARN")
     }
 
-    /// Moves a service to a revision.
+    /// Updates a service to a revision.
     ///
     /// # Errors
-    /// Fails when it is refused.
+    /// Fails if the request is rejected.
     pub async fn update_to(&self, service: &str, revision: &str) -> anyhow::Result<()> {
         self.update(UpdateServiceRequest {
             service: Some(service.to_owned()),
@@ -219,10 +218,10 @@ impl Client {
         .await
     }
 
-    /// Sets how many tasks a service has.
+    /// Sets a service's desired count.
     ///
     /// # Errors
-    /// Fails when it is refused.
+    /// Fails if the request is rejected.
     pub async fn scale(&self, service: &str, desired_count: i32) -> anyhow::Result<()> {
         self.update(UpdateServiceRequest {
             service: Some(service.to_owned()),
@@ -237,10 +236,10 @@ impl Client {
         Ok(())
     }
 
-    /// Waits until `revision` is the service's only deployment and completed; returns what it cost.
+    /// Waits until `revision` is the service's only deployment and has completed, and returns its receipt.
     ///
     /// # Errors
-    /// Fails after 90 s, and says how far it had come.
+    /// Times out after 90 s. The error shows the rollout's progress.
     pub async fn wait_for_rollout(&self, service: &str, revision: &str) -> anyhow::Result<Receipt> {
         let what = format!("rollout of {service} to {revision}");
         eventually(ROLLOUT_DEADLINE, &what, async || {
@@ -266,7 +265,7 @@ impl Client {
             ..WatchServiceRequest::default()
         };
         let views = self.console().await?.watch_service(request).await;
-        // Only the leader has the counts; whoever else was asked names it.
+        // Only the leader has the counts. Other servers redirect to it.
         let mut views = self.learned(views)?.into_inner();
         tokio::time::timeout(CALL_DEADLINE, views.message())
             .await
@@ -305,10 +304,10 @@ impl Client {
         Ok(tasks)
     }
 
-    /// Passes on an answer; a refusal by one server leads to another with the next call.
+    /// Returns `answer` unchanged. If this server could not handle the call, the next call goes to another one.
     ///
     /// # Errors
-    /// Fails when the call has failed.
+    /// Returns the call's error.
     pub fn learned<T>(&self, answer: Result<T, Status>) -> Result<T, Status> {
         answer.inspect_err(|status| {
             self.control_plane.learn(status);

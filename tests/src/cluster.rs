@@ -1,8 +1,7 @@
-//! One host with the whole of Roadstead on it: a server, an agent with its own containerd, a load balancer.
+//! A single-host cluster: a server, an agent with its own containerd, and a load balancer.
 //!
-//! Each role is a process of the real `ctl`, so that a test can kill it. A test ends with `finish`, which also checks
-//! that nothing is left on the machine; a cluster that is dropped without it belongs to a failed test, and shows its
-//! logs.
+//! Each role is a real `ctl` process, so a test can kill it. End each test with `finish`, which also checks that
+//! nothing is left on the machine. Dropping a cluster without it is treated as a test failure and prints the logs.
 
 mod installation;
 pub(crate) mod power;
@@ -22,10 +21,10 @@ use crate::leftovers::{leftovers, processes};
 use crate::{Client, Process, eventually, sample};
 
 const START_DEADLINE: Duration = Duration::from_secs(30);
-/// Not the default, so that a `ctl dev` on the same machine is left alone.
+/// Differs from the default to avoid conflicts with a `ctl dev` on the same machine.
 const SUBNET: &str = "172.29.0.0/16";
 
-/// What can be killed and started again; in the order in which an operator stops them.
+/// A process that a test can kill and restart. The variants are in shutdown order.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Role {
     LoadBalancer,
@@ -43,7 +42,7 @@ pub struct Cluster {
 }
 
 impl Cluster {
-    /// Starts every role, and returns when they have found each other and the sample images v1 and v2 are there.
+    /// Starts every role, waits until they are connected, and imports the sample images v1 and v2.
     ///
     /// # Errors
     /// Fails when a role does not come up.
@@ -51,7 +50,7 @@ impl Cluster {
         Self::start_with(&[]).await
     }
 
-    /// Does the same, with more flags for the load balancer.
+    /// Like `start`, with extra flags for the load balancer.
     ///
     /// # Errors
     /// Fails when a role does not come up.
@@ -133,20 +132,20 @@ impl Cluster {
         .await
     }
 
-    /// Puts an image into the agent's containerd.
+    /// Imports an image into the agent's containerd.
     ///
     /// # Errors
-    /// Fails as `ctl image import` does.
+    /// Fails if `ctl image import` fails.
     pub fn import(&self, image: &Image) -> anyhow::Result<()> {
         let archive = self.installation.directory.join("image.tar");
         fs::write(&archive, image.archive()?)?;
         self.import_archive(&archive)
     }
 
-    /// Puts the images of an archive into the agent's containerd.
+    /// Imports an image archive into the agent's containerd.
     ///
     /// # Errors
-    /// Fails as `ctl image import` does.
+    /// Fails if `ctl image import` fails.
     pub fn import_archive(&self, archive: &Path) -> anyhow::Result<()> {
         let archive = archive.display().to_string();
         self.installation.on_agent(&["image", "import", &archive])
@@ -161,10 +160,10 @@ impl Cluster {
         process.with_context(|| format!("this cluster has no {role:?}"))
     }
 
-    /// Lets the host lose its power, and starts every role again as an operator's units do.
+    /// Simulates a power loss, and then restarts every role as systemd would.
     ///
     /// # Errors
-    /// Fails when something outlives that, or a role does not start.
+    /// Fails if a process survives or a role does not start.
     pub async fn lose_power(&mut self) -> anyhow::Result<()> {
         for process in self.roles.values_mut() {
             process.kill()?;
@@ -202,7 +201,7 @@ impl Cluster {
         ))
     }
 
-    /// Returns a directory for a test's own files; it goes with the cluster.
+    /// Returns a directory for the test's own files. It is deleted with the cluster.
     #[must_use]
     pub fn directory(&self) -> &Path {
         &self.installation.directory
@@ -211,15 +210,15 @@ impl Cluster {
     /// Runs `ctl` against this cluster's control plane.
     ///
     /// # Errors
-    /// Fails when `ctl` cannot be run; a refusal is not an error here.
+    /// Fails if `ctl` cannot be run. A non-zero exit code is not an error.
     pub fn ctl(&self, arguments: &[&str]) -> anyhow::Result<Output> {
         self.installation.ctl(arguments)
     }
 
-    /// Ends the roles as an operator would, removes everything, and checks that nothing is left.
+    /// Stops the roles gracefully, removes everything, and checks that nothing is left.
     ///
     /// # Errors
-    /// Fails when a role does not end with success, or something is left on the machine.
+    /// Fails if a role exits unsuccessfully or something is left on the machine.
     pub async fn finish(mut self) -> anyhow::Result<()> {
         for (role, process) in &mut self.roles {
             let status = process.terminate().await?;

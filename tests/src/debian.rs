@@ -1,5 +1,5 @@
-//! Images of real programs, made from Debian's packages by the scripts in `tests/images`. That takes a minute, so each is
-//! made once and kept in `target/images`.
+//! Images of real programs, built from Debian packages by the scripts in `tests/images`. A build takes a minute, so
+//! images are cached in `target/images`.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -8,14 +8,14 @@ use std::process::Command;
 use anyhow::{Context, ensure};
 use sha2::{Digest, Sha256};
 
-/// Returns an archive for `ctl image import`, which the script of this name makes.
+/// Returns the archive that the named script builds, for `ctl image import`.
 ///
 /// # Errors
-/// Fails when the script does.
+/// Fails if the script fails.
 pub fn archive(name: &str) -> anyhow::Result<PathBuf> {
     let tests = Path::new(env!("CARGO_MANIFEST_DIR"));
     let scripts = tests.join("images");
-    // Another state of the scripts gives another file.
+    // The cache key is a hash of the scripts.
     let mut sum = Sha256::new();
     for file in files(&scripts)? {
         sum.update(fs::read(&file)?);

@@ -1,4 +1,4 @@
-//! Waiting for a condition with a deadline: the only way in which a test waits.
+//! Polls a condition with a timeout. Tests use this instead of sleeping.
 
 use std::time::Duration;
 
@@ -8,13 +8,13 @@ use tokio::time::{Instant, sleep, timeout_at};
 const MIN_PAUSE: Duration = Duration::from_millis(20);
 const MAX_PAUSE: Duration = Duration::from_millis(250);
 
-/// Returns what `condition` yields, as soon as it yields something.
+/// Polls `condition` until it returns a value.
 ///
-/// `Ok(None)` and `Err` both mean "not yet"; the last error is kept for the report, because it usually is the
-/// reason.
+/// `Ok(None)` and `Err` both mean "not yet". The last error is reported on timeout because it usually explains the
+/// failure.
 ///
 /// # Errors
-/// Fails when `deadline` has passed, and says what was waited for.
+/// Fails after `deadline`, with `what` in the message.
 pub async fn eventually<T>(
     deadline: Duration,
     what: &str,

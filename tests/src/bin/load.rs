@@ -1,4 +1,5 @@
-//! The load client on the command line: asks at a constant rate, then reports. Exits with 1 if any request failed.
+//! A command-line load generator. Sends requests at a constant rate and prints a report. Exits with code 1 if any
+//! request failed.
 
 use std::io::{self, Write};
 use std::num::{NonZeroU32, NonZeroUsize};
@@ -13,29 +14,29 @@ use roadstead_tests::load::{Load, Options};
 struct Args {
     #[arg(long)]
     url: Url,
-    /// Requests a second.
+    /// Requests per second.
     #[arg(long, default_value = "300")]
     rate: NonZeroU32,
-    /// At most so many connections at once.
+    /// Maximum number of concurrent connections.
     #[arg(long, default_value = "32")]
     connections: NonZeroUsize,
     /// Open a connection for each request.
     #[arg(long)]
     no_keep_alive: bool,
-    /// Seconds until a request without its complete answer has failed.
+    /// Timeout for a complete response, in seconds.
     #[arg(long, default_value_t = 10)]
     timeout: u64,
-    /// What every answer must contain.
+    /// Text that every response must contain.
     #[arg(long)]
     expect: Option<String>,
-    /// Ask for so many seconds.
+    /// Run for this many seconds.
     #[arg(
         long,
         required_unless_present = "until_stdin_closes",
         conflicts_with = "until_stdin_closes"
     )]
     seconds: Option<u64>,
-    /// Ask until the standard input ends.
+    /// Run until standard input is closed.
     #[arg(long)]
     until_stdin_closes: bool,
     #[arg(short, long, value_enum, default_value_t = Format::Text)]

@@ -1,4 +1,4 @@
-//! Where a cluster lives on this machine: one short directory below /tmp, one name, and the end of both.
+//! Creates and removes a test cluster's installation: a unique name and a short directory under /tmp.
 
 use std::ffi::OsStr;
 use std::fs;
@@ -13,20 +13,20 @@ use nix::unistd::Pid;
 use crate::binaries;
 use crate::leftovers::{is_isolated, processes, runs};
 
-/// For commands that act on containerd; handed to timeout(1).
+/// The timeout(1) argument for `ctl` commands, long enough for those that use containerd.
 const COMMAND_SECONDS: &str = "60";
 
-/// A cluster's directory and the name of its agent, which is the directory's own.
+/// A cluster's directory and its agent's name, which is also the directory's name.
 #[derive(Debug)]
 pub(super) struct Installation {
     pub(super) ctl: PathBuf,
-    /// `rs`, the id of the test process, a letter: short enough to begin the name of a network link.
+    /// `rs`, the test's PID and a letter. Short enough to prefix a network interface name.
     pub(super) name: String,
     pub(super) directory: PathBuf,
 }
 
 impl Installation {
-    /// Makes a new one, after removing those of tests that were killed.
+    /// Creates an installation, after removing any left by killed tests.
     pub(super) fn new() -> anyhow::Result<Self> {
         static NEXT: AtomicU8 = AtomicU8::new(b'a');
         sweep()?;
@@ -62,8 +62,7 @@ impl Installation {
         self.directory.join(command).display().to_string()
     }
 
-    /// Runs a command of `ctl` in the directory, with a bound on its time and without the context file of who runs
-    /// the tests.
+    /// Runs `ctl` in the directory with a timeout, ignoring the developer's own context file.
     pub(super) fn ctl(&self, arguments: &[impl AsRef<OsStr>]) -> anyhow::Result<Output> {
         Command::new("timeout")
             .arg(COMMAND_SECONDS)
@@ -93,7 +92,7 @@ impl Installation {
         )
     }
 
-    /// Removes all that the agent made, and the directory.
+    /// Removes the agent's resources and the directory.
     pub(super) fn remove(&self) -> anyhow::Result<()> {
         if fs::exists(self.data("agent"))? {
             self.on_agent(&["agent", "remove", "--with-volumes"])?;
@@ -103,7 +102,7 @@ impl Installation {
     }
 }
 
-/// Removes those whose test process is gone: killed by hand, or by the runner after its timeout.
+/// Removes installations whose test process was killed, either manually or by the runner's timeout.
 fn sweep() -> anyhow::Result<()> {
     if is_isolated() {
         return Ok(());
@@ -119,10 +118,10 @@ fn sweep() -> anyhow::Result<()> {
             continue;
         }
         let installation = Installation::named(name);
-        // Only the roles have this flag: containerd, its shims and the loggers are for `agent remove`.
+        // Only the roles have this flag. `agent remove` stops containerd, its shims and the loggers.
         let roles = format!("--data-dir {}/", installation.directory.display());
         for process in processes(&roles)? {
-            // It fails only for a process that has just ended by itself.
+            // Fails only if the process has just exited.
             kill(Pid::from_raw(process.pid), Signal::SIGKILL).ok();
         }
         if let Err(error) = installation.remove() {

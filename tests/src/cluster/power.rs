@@ -1,5 +1,6 @@
-//! The end of a host without a word: every process dies at once, and what was mounted in memory is gone. What the kernel has not
-//! written to the disk yet stays, unlike at a real loss of power: virtual machines show that.
+//! Simulates a host power loss: all processes are killed and in-memory mounts are removed.
+//!
+//! Unlike in a real power loss, unflushed writes survive. Testing their loss requires a virtual machine.
 
 use std::fs;
 use std::path::Path;
@@ -15,13 +16,13 @@ use crate::leftovers::processes;
 
 const DEADLINE: Duration = Duration::from_secs(20);
 
-/// Kills all that runs for the agent of this name: containerd, shims, loggers, and the containers themselves.
+/// Kills all processes of the named agent: containerd, shims, loggers and containers.
 pub(crate) async fn kill_everything(name: &str) -> anyhow::Result<()> {
     eventually(DEADLINE, "the end of all processes", async || {
         let mut running: Vec<i32> = processes(name)?.iter().map(|one| one.pid).collect();
         running.extend(contained(name)?);
         for pid in &running {
-            // It fails only for one that has just ended.
+            // Fails only if the process has just exited.
             kill(Pid::from_raw(*pid), Signal::SIGKILL).ok();
         }
         // Under cgroup v1, a frozen process dies only when it is thawed.
@@ -34,11 +35,11 @@ pub(crate) async fn kill_everything(name: &str) -> anyhow::Result<()> {
     .await
 }
 
-/// Removes what the agent of this name has in `/run` and in the kernel's memory.
+/// Removes the named agent's mounts, `/run` directories and cgroups.
 pub(crate) fn forget_memory(name: &str) -> anyhow::Result<()> {
     let mounts = fs::read_to_string("/proc/self/mounts").context("cannot read the mounts")?;
     let points = mounts.lines().filter_map(|line| line.split(' ').nth(1));
-    // What was mounted last lies above the others.
+    // Unmount in reverse order, because later mounts sit on top of earlier ones.
     for point in points.filter(|point| point.contains(name)).rev() {
         let ended = Command::new("umount").args(["--lazy", point]).status()?;
         ensure!(ended.success(), "cannot unmount {point}");
@@ -53,7 +54,7 @@ pub(crate) fn forget_memory(name: &str) -> anyhow::Result<()> {
                 .with_context(|| format!("cannot remove {}", path.display()))?;
         }
     }
-    // A group goes once those below it are gone.
+    // A cgroup can be removed only after its children.
     let groups = format!("*/{name}*");
     let find = [
         "/sys/fs/cgroup",
@@ -90,7 +91,7 @@ fn contained(name: &str) -> anyhow::Result<Vec<i32>> {
         let groups = fs::read_to_string(entry.path().join("cgroup")).unwrap_or_default();
         if let Ok(pid) = entry.file_name().to_string_lossy().parse()
             && groups.contains(&group)
-            // One that waits for its parent is dead already.
+            // Skip zombie processes.
             && !is_dead(&entry.path())
         {
             found.push(pid);

@@ -1,5 +1,5 @@
-//! Simulated agents. Each has a session of its own, sends its heartbeats, says at once that what it is told to run is RUNNING,
-//! and looks for the leader when its session ends.
+//! Simulated agents. Each has its own session, sends heartbeats, immediately reports its assigned tasks as RUNNING, and
+//! looks for the leader when its session ends.
 
 use std::collections::{BTreeMap, HashSet};
 use std::path::PathBuf;
@@ -19,37 +19,37 @@ use tokio::time::{MissedTickBehavior, interval, sleep, timeout};
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::transport::Channel;
 
-/// What a server sees as one connection.
+/// The number of sessions that share one connection to a server.
 const SESSIONS_PER_CHANNEL: usize = 50;
 const HEARTBEAT: Duration = Duration::from_millis(500);
 const FIRST_PAUSE: Duration = Duration::from_millis(100);
 const LONGEST_PAUSE: Duration = Duration::from_secs(5);
 const DEADLINE: Duration = Duration::from_secs(600);
-/// Of the sample service.
+/// The sample service's memory reservation.
 const MEMORY_MIB: u32 = 32;
 /// With this attribute of real agents, the server signs an address for each container.
 const ANSWERS_CONTAINERS: &str = "roadstead.capability.task-endpoint";
 
-/// What all agents together have seen.
+/// Totals across all agents.
 #[derive(Debug, Clone, Copy, Default)]
 pub(crate) struct Counts {
-    /// Agents that were told their tasks in a session that still lasts.
+    /// Agents that have received their tasks in the current session.
     pub(crate) connected: usize,
-    /// Sessions that have ended after that.
+    /// Sessions that ended after they were connected.
     pub(crate) ended: usize,
     pub(crate) tasks: usize,
-    /// Tasks that an agent had, and was told to stop or no longer told of.
+    /// Tasks that were stopped or removed from an agent's desired set.
     pub(crate) gone: usize,
 }
 
-/// The agents live as long as this.
+/// Dropping this stops the agents.
 pub(crate) struct Agents {
     _sessions: JoinSet<()>,
     counts: watch::Receiver<Counts>,
 }
 
 impl Agents {
-    /// Connects so many agents, each with room for so many tasks, to the servers that have these sockets.
+    /// Connects `agents` agents, each with capacity for `room` tasks, to the servers at `sockets`.
     pub(crate) async fn connect(
         sockets: &[PathBuf],
         agents: usize,
@@ -107,7 +107,7 @@ impl Agent {
         let mut backoff = Backoff::new(FIRST_PAUSE, LONGEST_PAUSE);
         loop {
             for server in &servers {
-                // A server that does not lead refuses; the counts show a session that was lost.
+                // Followers reject the session, so ignore the error. Lost sessions appear in the counts.
                 drop(self.session(server.clone()).await);
                 if std::mem::take(&mut self.is_connected) {
                     backoff.reset();
@@ -161,7 +161,8 @@ impl Agent {
         }
     }
 
-    /// Returns a report of all tasks when a real agent sends one: as a session begins, and when a task has changed.
+    /// Returns a full task report whenever a real agent would send one: at the start of a session and after a task
+    /// changes.
     fn take(&mut self, desired: Vec<DesiredTask>) -> Option<TaskReport> {
         let is_first = !std::mem::replace(&mut self.is_connected, true);
         let staying = desired
@@ -182,7 +183,7 @@ impl Agent {
     }
 }
 
-/// Real ids have nothing in common; those of a counter would share their first digits.
+/// Returns a random-looking ID. Sequential IDs would share a prefix, unlike real ones.
 fn scattered_id(agent: usize) -> String {
     format!(
         "{:032x}",

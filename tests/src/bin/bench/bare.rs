@@ -1,4 +1,4 @@
-//! The bare tool to compare with: `ctr run -d` on the agent's own containerd, in another namespace.
+//! The baseline: `ctr run -d` on the agent's containerd, in a separate namespace.
 
 use std::path::PathBuf;
 use std::process::{Child, Command, Stdio};
@@ -17,7 +17,7 @@ pub(crate) struct Ctr {
 }
 
 impl Ctr {
-    /// Imports the sample image for it.
+    /// Imports the sample image into the benchmark's namespace.
     pub(crate) fn new(cluster: &Cluster) -> anyhow::Result<Self> {
         let ctr = Self {
             socket: cluster.containerd_socket(),
@@ -29,7 +29,7 @@ impl Ctr {
         Ok(ctr)
     }
 
-    /// Starts so many containers at once; returns how long it took until all of them ran, and removes them.
+    /// Starts `count` containers concurrently and then removes them. Returns the time until all were running.
     pub(crate) fn start(&self, count: usize) -> anyhow::Result<Duration> {
         let names: Vec<String> = (0..count).map(|number| format!("bare-{number}")).collect();
         let begun = Instant::now();
@@ -49,7 +49,7 @@ impl Ctr {
     }
 
     fn run(&self, arguments: &[&str]) -> anyhow::Result<()> {
-        // It warns of each container that was killed, which all of these are.
+        // Capture stderr, because `ctr` warns about every killed container.
         let output = self.command(arguments).output().context("cannot run ctr")?;
         let errors = String::from_utf8_lossy(&output.stderr);
         ensure!(

@@ -1,5 +1,5 @@
-//! Writes through raft to the disk: CreateCluster, answered when the log entry is on the disk and applied. The time
-//! includes gRPC over the Unix socket.
+//! Measures raft commits with CreateCluster, which returns once the log entry is on disk and applied. The time includes
+//! gRPC over the Unix socket.
 
 use std::time::{Duration, Instant};
 

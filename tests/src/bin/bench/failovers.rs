@@ -1,5 +1,5 @@
-//! The leader of three servers, each on a host of its own, is killed with -9 again and again: the time until a client that knows
-//! all three has its next write acknowledged.
+//! Measures leader failover with three servers on separate hosts: the time from `kill -9` of the leader until a client
+//! that knows all three gets its next write acknowledged.
 
 use std::time::{Duration, Instant};
 
@@ -54,7 +54,7 @@ pub(crate) async fn write(client: &Client, name: &str) -> anyhow::Result<()> {
     .await
 }
 
-/// Waits until one server by itself answers with what was written last.
+/// Waits until this server returns the latest write.
 pub(crate) async fn caught_up(server: &Client, name: &str) -> anyhow::Result<()> {
     eventually(DEADLINE, "the killed server", async || {
         Ok(server.clusters().await?.contains(name).then_some(()))

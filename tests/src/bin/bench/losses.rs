@@ -1,5 +1,5 @@
-//! A host with half of ten tasks is cut off, without a word: until no request goes there any more, and until as many tasks as
-//! shall run are RUNNING on the other host.
+//! Silently partitions a host that runs five of ten tasks. Measures the time until it gets no more requests, and the
+//! time until all ten tasks are RUNNING on the other host.
 
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant};
@@ -13,17 +13,17 @@ use tokio::time::sleep;
 
 use crate::samples::{Samples, heading};
 
-/// What Docker Swarm took on the first machine until the tasks ran elsewhere (docs/benchmarks.md).
+/// Docker Swarm's time to replace the tasks, on the first machine in docs/benchmarks.md.
 const SWARM: Duration = Duration::from_secs(42);
 const LOAD_BALANCER: usize = 0;
 const LOST: usize = 3;
 const TASKS: usize = 10;
 const DEADLINE: Duration = Duration::from_secs(60);
-/// A request that takes longer was at the host that is lost: the others take a few milliseconds.
+/// A slower request must have gone to the lost host. Other requests take a few milliseconds.
 const AT_ONCE: Duration = Duration::from_millis(500);
 const ASKING: usize = 16;
 const BETWEEN_REQUESTS: Duration = Duration::from_millis(20);
-/// Without one request that took long.
+/// Traffic has recovered after this long without a slow request.
 const QUIET: Duration = Duration::from_secs(3);
 
 pub(crate) async fn measure(rounds: usize) -> anyhow::Result<()> {
@@ -89,9 +89,9 @@ async fn running(client: &Client, instance: &str) -> anyhow::Result<(usize, usiz
     Ok((there.len(), elsewhere.len()))
 }
 
-/// Clients that ask all the time, each with a connection for each request.
+/// Clients that send requests continuously, with a new connection for each.
 struct Asking {
-    /// When the last request began that was not answered at once.
+    /// The start time of the most recent slow request.
     slow: Arc<Mutex<Option<Instant>>>,
     clients: JoinSet<()>,
 }
@@ -106,7 +106,7 @@ impl Asking {
         Self { slow, clients }
     }
 
-    /// Waits until all requests are answered at once, and returns when the last one began that was not.
+    /// Waits until requests are no longer slow, and returns the start time of the last slow one.
     async fn last_slow_one(mut self) -> anyhow::Result<Option<Instant>> {
         let last = || *self.slow.lock().unwrap_or_else(PoisonError::into_inner);
         let begun = Instant::now();

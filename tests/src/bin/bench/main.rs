@@ -1,7 +1,7 @@
-//! `make bench`: what Roadstead costs beside the bare tools, on this machine, as Markdown tables.
+//! `make bench`: measures Roadstead's overhead over the underlying tools on this machine, and prints Markdown tables.
 //!
-//! Each comparison is one interleaved run against the same containerd, so that whatever else the machine does falls
-//! on both sides. A figure is a median with the least and the most.
+//! Each comparison is one interleaved run against the same containerd, so background load affects both sides. Each
+//! figure is a median with its minimum and maximum.
 
 mod agents;
 mod bare;
@@ -26,11 +26,11 @@ use roadstead_tests::{Cluster, Hosts};
 
 use crate::bare::Ctr;
 
-/// As in `ctl`: the simulated agents share the cores with the server that is measured.
+/// Uses the same allocator as `ctl`, because the simulated agents compete for cores with the server under test.
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
-/// What can be measured by itself.
+/// The benchmarks that can be run individually.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
 enum Part {
     Starts,
@@ -46,7 +46,7 @@ enum Part {
     Rest,
     /// The samples of 1,000 tasks.
     Metrics,
-    /// gRPC beside the JSON of AWS's clients.
+    /// gRPC compared with AWS's JSON protocol.
     Wires,
     /// A browser with 2,000 services.
     Console,
@@ -56,7 +56,7 @@ enum Part {
 
 #[derive(Debug, Parser)]
 struct Args {
-    /// Measures only these; all without it.
+    /// Run only these benchmarks.
     #[arg(long, value_delimiter = ',')]
     only: Vec<Part>,
     /// Simulated agents.
@@ -65,13 +65,13 @@ struct Args {
     /// Tasks on all simulated agents.
     #[arg(long, default_value_t = 50_000)]
     tasks: usize,
-    /// Single tasks placed besides.
+    /// Additional tasks to place one at a time.
     #[arg(long, default_value_t = 500)]
     decisions: usize,
-    /// How often one container is started in each way.
+    /// How many times to start one container with each method.
     #[arg(long, default_value_t = 20)]
     starts: usize,
-    /// How often fifty are started in each way.
+    /// How many times to start fifty containers with each method.
     #[arg(long, default_value_t = 3)]
     fifties: usize,
     #[arg(long, default_value_t = 10)]
@@ -85,7 +85,7 @@ struct Args {
     /// Seconds of writing, with one writer and with 64.
     #[arg(long, default_value_t = 5)]
     commit_seconds: u64,
-    /// Seconds of sampling; the store files its samples every 600.
+    /// Seconds of sampling. The store writes its samples to a file every 600 seconds.
     #[arg(long, default_value_t = 600)]
     metric_seconds: u64,
     /// The total size of the logs.

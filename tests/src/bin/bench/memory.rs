@@ -1,7 +1,7 @@
-//! Memory at rest, without any task: of `ctl dev` and its containerd, and of each role on hosts of their own.
+//! Idle memory use with no tasks: for `ctl dev` and its containerd, and for each role on separate hosts.
 //!
-//! Where all is on one host, the proportional set size (PSS, proc(5)); a role that is alone on its host shares nothing, so of
-//! those the resident set size (RSS).
+//! The single-host case reports the proportional set size (PSS, proc(5)). A role that is alone on its host shares no
+//! pages, so the multi-host case reports the resident set size (RSS).
 
 use std::fs;
 use std::process::Command;
@@ -17,7 +17,7 @@ use crate::process::{anonymous, cpu, mebibytes, proportional, resident};
 
 const NAME: &str = "rsbench";
 const DEADLINE: Duration = Duration::from_secs(30);
-/// After the start, everything that was needed once may be given back.
+/// Time for memory used during startup to be released.
 const REST: Duration = Duration::from_secs(10);
 
 pub(crate) async fn together() -> anyhow::Result<()> {
@@ -69,7 +69,7 @@ pub(crate) async fn apart() -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Returns the KiB of `ctl dev` and of its containerd.
+/// Returns the PSS of `ctl dev` and of its containerd, in KiB.
 async fn at_rest(data: &str) -> anyhow::Result<(u64, u64)> {
     let client = Client::new(format!("{data}/server.sock").as_ref())?;
     let found = eventually(DEADLINE, "ctl dev and its containerd", async || {

@@ -1,4 +1,5 @@
-//! What a whole server takes while it samples 1,000 tasks. The agents are simulated, and every counter of theirs moves.
+//! Measures a server's resource use while it samples 1,000 tasks. The agents are simulated, and all their counters keep
+//! changing.
 
 use std::time::{Duration, SystemTime};
 
@@ -76,7 +77,7 @@ fn are_all_sampled(cluster: &Cluster) -> anyhow::Result<bool> {
     Ok(answer[0]["series"][0]["values"][0] == TASKS as f64)
 }
 
-/// Returns what a simulated host with these tasks reports.
+/// Returns the usage report of a simulated host with these tasks.
 pub(crate) fn usage(tasks: &[String]) -> anyhow::Result<InstanceUsage> {
     let now = i64::try_from(SystemTime::UNIX_EPOCH.elapsed()?.as_micros())?;
     let paces = tasks

@@ -1,4 +1,5 @@
-//! Placements on [simulated agents](crate::agents), through raft to the disk; then a backup of all that, and the loss of the leader.
+//! Measures task placement on [simulated agents](crate::agents), including raft commits to disk. Then measures a backup
+//! of the resulting state and a leader failover.
 
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
@@ -17,7 +18,7 @@ use crate::failovers;
 use crate::process::{cpu, mebibytes, resident};
 use crate::samples::{Samples, millis};
 
-/// What ECS lets a service have.
+/// ECS's limit on tasks per service.
 const LARGEST_SERVICE: usize = 5000;
 const FEWEST_SERVICES: usize = 10;
 const SERVERS: usize = 3;
@@ -83,7 +84,7 @@ async fn place(
             .map(|name| create(client, name, revision, each)),
     )
     .await?;
-    // To describe a service costs the server a look at each of its tasks, so the agents are asked first.
+    // Describing a service scans all its tasks on the server, so wait on the agents first.
     let all = each * services;
     agents.until("the tasks", |told| told.tasks >= all).await?;
     for name in &names {

@@ -1,4 +1,4 @@
-//! What a process has of the machine: proc(5).
+//! Reads a process's resource use from proc(5).
 
 use std::fs;
 use std::time::Duration;
@@ -6,26 +6,26 @@ use std::time::Duration;
 use anyhow::{Context, ensure};
 use nix::unistd::{SysconfVar, sysconf};
 
-/// Returns the KiB of a process of which it has its share only, where others have them too (PSS).
+/// Returns a process's proportional set size (PSS) in KiB.
 pub(crate) fn proportional(pid: i32) -> anyhow::Result<u64> {
     amount(pid, "Pss:")
 }
 
-/// Returns all KiB of a process that are in memory (RSS).
+/// Returns a process's resident set size (RSS) in KiB.
 pub(crate) fn resident(pid: i32) -> anyhow::Result<u64> {
     amount(pid, "Rss:")
 }
 
-/// Returns the KiB of a process that no file backs, so that the kernel cannot take them back.
+/// Returns a process's anonymous memory in KiB. Unlike file-backed pages, the kernel cannot drop it.
 pub(crate) fn anonymous(pid: i32) -> anyhow::Result<u64> {
     amount(pid, "Anonymous:")
 }
 
-/// Returns the CPU time of a process up to now, of user and system.
+/// Returns a process's total user and system CPU time.
 pub(crate) fn cpu(pid: i32) -> anyhow::Result<Duration> {
     let path = format!("/proc/{pid}/stat");
     let text = fs::read_to_string(&path).with_context(|| format!("cannot read {path}"))?;
-    // The name, in parentheses, may hold spaces; the times are the 12th and 13th field behind it.
+    // The parenthesized name may contain spaces. The times are the 12th and 13th fields after it.
     let behind = text.rsplit_once(')').map(|(_, behind)| behind);
     let fields = behind.unwrap_or_default().split_whitespace();
     let ticks: Vec<u64> = fields

@@ -12,10 +12,10 @@ use roadstead_tests::web::{self, WEB, Web};
 
 use crate::samples::{Samples, heading, millis};
 
-/// What Docker Swarm took on the first machine: start-first, two at a time (docs/benchmarks.md).
+/// Docker Swarm's rollout time (start-first, two at a time), on the first machine in docs/benchmarks.md.
 const SWARM: Duration = Duration::from_millis(4100);
 
-/// Measures on the tasks' host, or hosts; the load balancer is at `at`.
+/// Measures rollouts on one or several hosts. `at` is the load balancer's address.
 pub(crate) async fn measure(
     client: &Client,
     at: Ipv4Addr,
@@ -59,18 +59,18 @@ pub(crate) async fn measure(
     Ok(())
 }
 
-/// Where the time of the rollouts goes, by the times that the tasks carry.
+/// A breakdown of rollout time, based on task timestamps.
 #[derive(Debug, Default)]
 struct Steps {
     launch: Samples,
     health: Samples,
     drain: Samples,
-    /// What has stopped in earlier rollouts.
+    /// Tasks that were stopped by earlier rollouts.
     seen: BTreeSet<String>,
 }
 
 impl Steps {
-    /// Takes in one rollout: the tasks that it started and, of those that have stopped, the new ones.
+    /// Records the tasks that one rollout started and stopped.
     fn take_in(
         &mut self,
         started: &[Task],
@@ -101,7 +101,7 @@ impl Steps {
             let ended = task.execution_stopped_at.or(task.stopped_at);
             self.drain.push(between(task.stopping_at, ended)?);
         }
-        // One old task goes for each new one that is healthy, in order.
+        // Each new task that becomes healthy causes one old task to stop, in order.
         for (running, stopping) in running.into_iter().zip(stopping) {
             self.health.push(between(Some(running), Some(stopping))?);
         }
@@ -131,7 +131,7 @@ fn sorted(tasks: &[&Task], time: impl Fn(&Task) -> Option<f64>) -> anyhow::Resul
     Ok(times)
 }
 
-/// Returns the time between two of a task's times, which are in seconds.
+/// Returns the duration between two task timestamps, which are in seconds.
 fn between(from: Option<f64>, to: Option<f64>) -> anyhow::Result<Duration> {
     let (from, to) = from.zip(to).context("a task lacks a time")?;
     Ok(Duration::from_secs_f64((to - from).max(0.0)))

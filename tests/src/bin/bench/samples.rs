@@ -20,7 +20,7 @@ impl Samples {
         self.0.len()
     }
 
-    /// Returns what `part` of the samples do not exceed; zero when there are none.
+    /// Returns the quantile `part`, or zero if there are no samples.
     pub(crate) fn quantile(&self, part: f64) -> Duration {
         let last = self.0.len().saturating_sub(1);
         let rank = (0..=last).find(|rank| *rank as f64 >= last as f64 * part);

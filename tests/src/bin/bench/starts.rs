@@ -1,4 +1,5 @@
-//! From `run task` accepted, or from the update to fifty tasks accepted, until the control plane says RUNNING.
+//! Measures the time from an accepted `run task`, or an accepted update to fifty tasks, until the control plane reports
+//! RUNNING.
 
 use std::time::{Duration, Instant};
 
@@ -92,7 +93,7 @@ async fn run_one(client: &Client, revision: &str) -> anyhow::Result<Duration> {
     Ok(took)
 }
 
-/// Looks often, and on one connection: the looks are part of what is measured.
+/// Polls frequently on one connection, because polling latency is included in the measurement.
 async fn wait_for_status(
     client: &Client,
     task: &str,

@@ -1,4 +1,4 @@
-//! The same requests by gRPC and by the JSON of AWS's clients: what each costs the server, in one interleaved run.
+//! Compares the server's cost for the same requests over gRPC and AWS's JSON protocol, in one interleaved run.
 
 use std::time::{Duration, SystemTime};
 
@@ -21,14 +21,14 @@ use crate::agents::Agents;
 use crate::process::cpu;
 
 const SERVICES: usize = 1_000;
-/// As many as one request may name.
+/// The maximum number of services per request.
 const AT_ONCE: usize = 10;
 const AGENTS: usize = 10;
-/// A processor's time is counted in hundredths of a second, and what is too much in one turn is missing in another.
+/// CPU time has a resolution of 10 ms. Rounding errors cancel out over many turns.
 const TURNS: usize = 100;
 const RUNS: usize = 1_000;
 
-/// A connection of a client that signs what it asks.
+/// A client connection that signs its requests.
 struct Json {
     connection: SendRequest<Full<Bytes>>,
     host: String,

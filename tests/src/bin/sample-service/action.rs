@@ -1,4 +1,4 @@
-//! What a path asks the service to do.
+//! Maps request paths to actions.
 
 use std::fs::OpenOptions;
 use std::io::Write as _;
@@ -22,7 +22,7 @@ pub(crate) enum Action {
     Write {
         file: String,
     },
-    /// Write so much to `/filler`, at about 100 MiB a second.
+    /// Write `mib` MiB to `/filler`, at about 100 MiB per second.
     Fill {
         mib: u32,
     },
@@ -72,7 +72,7 @@ pub(crate) async fn carry_out(action: Action) {
                 std::hint::spin_loop();
             }
         }
-        // Written to, so that the pages are really there, and leaked, so that they stay.
+        // Write to the pages to make them resident, and leak them so that they stay allocated.
         Action::TakeMemory { mib } => {
             let _kept = vec![1_u8; mib << 20].leak();
         }

@@ -1,4 +1,4 @@
-//! What the service answers, in each of the protocols that it speaks.
+//! The service's responses for each supported protocol.
 
 use std::convert::Infallible;
 use std::fmt::Write as _;
@@ -25,8 +25,8 @@ use crate::action::{Action, action, carry_out};
 
 type Body = BoxBody<Bytes, Infallible>;
 
-/// A message of `grpc.health.v1.HealthCheckResponse` with the status SERVING, behind the five bytes that say that it is not compressed
-/// and two bytes long.
+/// A `grpc.health.v1.HealthCheckResponse` with status SERVING, after the five-byte gRPC prefix (uncompressed, length
+/// 2).
 const SERVING: &[u8] = &[0, 0, 0, 0, 2, 8, 1];
 
 const WEBSOCKET: HeaderValue = HeaderValue::from_static("websocket");
@@ -40,7 +40,7 @@ pub(crate) async fn answer(
     if request.method() == Method::POST {
         match uri.path() {
             "/grpc.health.v1.Health/Check" => return Ok(serving(request, stream::empty()).await),
-            // What it says does not change, and the call does not end.
+            // The status never changes, and the stream never ends.
             "/grpc.health.v1.Health/Watch" => return Ok(serving(request, stream::pending()).await),
             _ => {}
         }
@@ -74,7 +74,7 @@ pub(crate) async fn answer(
     Ok(response)
 }
 
-/// Asks another service, by a new lookup and a new connection.
+/// Requests another service, with a fresh DNS lookup and connection.
 async fn via(target: &str) -> anyhow::Result<Response<Body>> {
     let answer = http::get(&format!("http://{target}").parse()?, Duration::from_secs(2)).await?;
     Ok(text(answer.status, answer.text().into()))
@@ -96,7 +96,7 @@ fn shown(headers: &HeaderMap) -> String {
         })
 }
 
-/// Answers a call of gRPC, with more messages after the first; its status is in the trailers.
+/// Responds to a gRPC call with SERVING, then `more`, then the status trailers.
 async fn serving(
     request: Request<Incoming>,
     more: impl Stream<Item = Frame<Bytes>> + Send + Sync + 'static,
@@ -117,7 +117,7 @@ async fn serving(
     response
 }
 
-/// Becomes a WebSocket (RFC 6455 4.2.2) that sends back what it gets.
+/// Upgrades to a WebSocket (RFC 6455 4.2.2) that echoes messages.
 fn chat(mut request: Request<Incoming>) -> Response<Body> {
     let Some(key) = request.headers().get(SEC_WEBSOCKET_KEY) else {
         let mut response = text(StatusCode::UPGRADE_REQUIRED, "a WebSocket\n".into());

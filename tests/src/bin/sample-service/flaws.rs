@@ -1,4 +1,4 @@
-//! What makes a revision bad without failing its health check: `GET /` is slow, or fails now and then.
+//! Defects that a health check misses: `GET /` is slow or fails intermittently.
 
 use std::sync::OnceLock;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -11,7 +11,7 @@ static GREETED: AtomicU64 = AtomicU64::new(1);
 
 #[derive(Debug, Clone, Copy, Default, clap::Args)]
 pub(crate) struct Flaws {
-    /// One of so many requests is answered with 500.
+    /// Respond to every Nth request with 500.
     #[arg(long, env = "FAIL_EVERY")]
     fail_every: Option<u64>,
     /// How long each answer takes.
@@ -20,13 +20,13 @@ pub(crate) struct Flaws {
 }
 
 impl Flaws {
-    /// Makes them those of this process.
+    /// Applies these flaws to the whole process.
     pub(crate) fn install(self) {
         FLAWS.get_or_init(|| self);
     }
 }
 
-/// Returns the status of the next answer, when it is due.
+/// Waits for the configured delay, and returns the status of the next response.
 pub(crate) async fn status() -> StatusCode {
     let flaws = FLAWS.get().copied().unwrap_or_default();
     if let Some(delay) = flaws.delay_ms {

@@ -1,12 +1,22 @@
-//! The service that the demo and the tests roll out: a tiny server of HTTP that can also misbehave on request.
+//! A small HTTP server that the demo and the tests deploy. It can misbehave on request.
 //!
-//! `GET /` says who answers, `/health` is for probes, `/headers` shows the request's, `/peer` the client's address, `/via/HOST:PORT/PATH`
-//! asks another service, `/login` sets a cookie, `/slow?ms=N` takes its time,
-//! `/memory?mib=N` takes memory and keeps it, `/exit?code=N` ends the process, `/chat` is a WebSocket that says what it hears, and gRPC's
-//! health service says that it serves. All on one port, in HTTP/1.1 and HTTP/2, with and without TLS, by how a client begins; behind a
-//! header of the PROXY protocol, `/headers` has the address in that as `proxied-for`. On SIGTERM it accepts nothing more, finishes what it
-//! has but for WebSockets (unless it is hasty) and exits with 0. It is built statically, and `sample-service image` wraps the running binary
-//! itself into an image.
+//! - `GET /` identifies the instance.
+//! - `/health` is for health checks.
+//! - `/headers` shows the request headers. With a PROXY protocol header, it also shows that header's address as
+//!   `proxied-for`.
+//! - `/peer` shows the client's address.
+//! - `/via/HOST:PORT/PATH` requests another service.
+//! - `/login` sets a cookie.
+//! - `/slow?ms=N` delays the response.
+//! - `/memory?mib=N` allocates and leaks memory.
+//! - `/exit?code=N` exits the process.
+//! - `/chat` is a WebSocket echo server.
+//! - The gRPC health service reports SERVING.
+//!
+//! One port serves HTTP/1.1 and HTTP/2, with or without TLS, detected from the client's first bytes.
+//!
+//! On SIGTERM the server stops accepting connections, finishes in-flight requests other than WebSockets (unless
+//! `--hasty` is set), and exits with code 0. The binary is static, and `sample-service image` packages it as an image.
 
 mod action;
 mod answer;
@@ -40,17 +50,17 @@ use tls::{Begun, Tls};
 struct Args {
     #[command(subcommand)]
     command: Option<Command>,
-    /// What the service calls its version.
+    /// The version that the service reports.
     #[arg(long, env = "VERSION", default_value = "unversioned")]
     version: String,
     #[arg(long, env = "PORT", default_value_t = 8080)]
     port: u16,
-    /// Exits at SIGTERM whatever is under way, as many services do.
+    /// Exits on SIGTERM without finishing in-flight requests, as many services do.
     #[arg(long, env = "HASTY")]
     hasty: bool,
     #[command(flatten)]
     flaws: flaws::Flaws,
-    /// A path that is carried out once before anything is served, such as `/exit?code=3`.
+    /// A path whose action runs once at startup, such as `/exit?code=3`.
     #[arg(long, env = "AT_START")]
     at_start: Option<String>,
     /// Exits with code 3 after serving for this many seconds.

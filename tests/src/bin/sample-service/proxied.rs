@@ -1,4 +1,4 @@
-//! Whose a connection is that a proxy passes on, by version 2 of the PROXY protocol.
+//! Reads the client's address from a PROXY protocol v2 header.
 
 use std::io;
 use std::net::IpAddr;
@@ -6,7 +6,7 @@ use std::net::IpAddr;
 use tokio::io::AsyncReadExt as _;
 use tokio::net::TcpStream;
 
-/// The first byte of the header, which begins neither a request nor a handshake.
+/// The header's first byte. No HTTP request or TLS handshake starts with it.
 const FIRST: u8 = b'\r';
 
 /// Reads the header that a connection begins with, if it has one, and returns the address in it.
@@ -16,7 +16,7 @@ pub(crate) async fn read(stream: &mut TcpStream) -> io::Result<Option<IpAddr>> {
     if first != [FIRST] {
         return Ok(None);
     }
-    // Twelve bytes are always the same, and one has the version.
+    // Skip the 12-byte signature and the version byte.
     let mut head = [0; 16];
     stream.read_exact(&mut head).await?;
     let [.., family, high, low] = head;

@@ -1,4 +1,4 @@
-//! TLS for clients that begin with it, with a certificate that the service makes for itself at its start.
+//! Optional TLS, with a self-signed certificate generated at startup.
 
 use std::io;
 use std::sync::Arc;
@@ -10,13 +10,13 @@ use tokio::net::TcpStream;
 use tokio_rustls::TlsAcceptor;
 use tokio_rustls::server::TlsStream;
 
-/// The type of a record that begins a handshake (RFC 8446 5.1), which is no first byte of any request.
+/// The TLS handshake record type (RFC 8446 5.1). No HTTP request starts with this byte.
 const HANDSHAKE: u8 = 22;
 
 #[derive(Clone)]
 pub(crate) struct Tls(TlsAcceptor);
 
-/// A connection of which it is known what it speaks.
+/// A connection after TLS detection.
 pub(crate) enum Begun {
     Plain(TcpStream),
     Tls(Box<TlsStream<TcpStream>>),
@@ -36,7 +36,7 @@ impl Tls {
         Ok(Self(TlsAcceptor::from(Arc::new(config))))
     }
 
-    /// Waits for a client's first byte, and shakes hands if that begins TLS.
+    /// Peeks at the client's first byte, and performs a handshake if it indicates TLS.
     pub(crate) async fn begin(&self, stream: TcpStream) -> io::Result<Begun> {
         let mut first = [0];
         stream.peek(&mut first).await?;
