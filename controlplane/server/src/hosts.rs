@@ -1,6 +1,7 @@
-//! The leader's way to the process of every role, for orders: look at your host, run another program, take part in a drill.
+//! The leader's command channel to each role's process, used to inspect hosts, switch binaries and run drills.
 //!
-//! Each role keeps one call open, and the leader sends orders down it. `report` makes of their answers what `ctl doctor` reads.
+//! Each role keeps one stream open, on which the leader sends commands. `report` turns the responses into reports for
+//! `ctl doctor`.
 
 mod report;
 
@@ -25,13 +26,13 @@ use crate::raft::Node;
 use crate::raft::log::Leadership;
 use crate::{Config, id};
 
-/// Orders on their way to one role.
+/// Number of commands buffered per role.
 const QUEUE: usize = 4;
 
-/// A role by its name and its id.
+/// A role's name and ID.
 type Name = (String, String);
 
-/// The roles that listen for orders.
+/// The roles that are connected to receive commands.
 #[derive(Debug)]
 pub(crate) struct Hosts {
     node: Arc<Node>,
@@ -44,7 +45,7 @@ pub(crate) struct Hosts {
 #[derive(Debug)]
 struct Attending {
     orders: mpsc::Sender<Order>,
-    /// By the id of their order.
+    /// Callers waiting for a response, by request ID.
     waiting: Mutex<BTreeMap<String, oneshot::Sender<Answer>>>,
     ended: CancellationToken,
 }
@@ -76,7 +77,7 @@ impl Hosts {
         self.attending(role.name(), id).is_some()
     }
 
-    /// Gives a role an order, and waits so long for its answer.
+    /// Sends a command to a role, and waits up to `deadline` for the response.
     pub(crate) async fn ask(
         &self,
         role: &str,
@@ -102,7 +103,7 @@ impl Hosts {
             };
             attending.orders.send(order).await.ok()?;
             tokio::select! {
-                // A role that ends after its answer has answered.
+                // Prefer the response if the role disconnects right after sending it.
                 biased;
                 answer = answered => answer.ok(),
                 () = attending.ended.cancelled() => None,
@@ -121,7 +122,7 @@ impl Hosts {
         }
     }
 
-    /// Also while a restore holds the sessions back.
+    /// Fails unless this server is the leader. Succeeds even while a restore blocks sessions.
     pub(crate) fn leading(&self) -> Result<Leadership, Status> {
         match self.node.leadership() {
             leadership @ Leadership::Here { .. } => Ok(leadership),
@@ -182,17 +183,18 @@ impl maintenance_server::Maintenance for Hosts {
 }
 
 impl Attending {
-    /// Ends when the role hangs up.
+    /// Delivers responses until the role disconnects.
     async fn take(&self, mut answers: Streaming<Answer>) {
         while let Ok(Some(answer)) = answers.message().await {
             if let Some(waiting) = self.waiting.lock().remove(&answer.request_id) {
-                // Who has given up needs no answer.
+                // The caller may have timed out.
                 drop(waiting.send(answer));
             }
         }
     }
 
-    /// Has the role ask for its certificate whenever other authorities are trusted, and not only at its next turn.
+    /// Tells the role to renew its certificate as soon as the trusted authorities change, instead of at its next
+    /// scheduled renewal.
     async fn renew_with_the_authority(&self, node: &Node) {
         let mut trust = node.trust();
         loop {

@@ -1,4 +1,4 @@
-//! The only place where the control plane makes ids.
+//! The only place where the control plane generates IDs.
 
 use roadstead_core::id::{
     AccessKeyId, CertificateId, DeploymentId, JoinTokenId, ListenerId, RuleId, TaskId,
@@ -26,7 +26,7 @@ pub(crate) fn secret() -> String {
     hex32()
 }
 
-/// Returns what names one request of AWS's protocols.
+/// Returns an AWS request ID.
 pub(crate) fn request() -> String {
     let id = hex32();
     let (parts, last) = id.split_at(20);
@@ -39,37 +39,37 @@ pub(crate) fn request() -> String {
     )
 }
 
-/// Returns an id as AWS makes them.
+/// Returns an access key ID in AWS's format.
 pub(crate) fn access_key() -> AccessKeyId {
     AccessKeyId::new(format!("AKIA{}", letters(16)))
 }
 
-/// Returns an id as AWS makes them.
+/// Returns a role ID in AWS's format.
 pub(crate) fn role() -> String {
     format!("AROA{}", letters(17))
 }
 
-/// Returns an id as Amazon EC2 makes them.
+/// Returns a security group ID in EC2's format.
 pub(crate) fn security_group() -> String {
     format!("sg-0{}", hex16())
 }
 
-/// Returns an id as Amazon EC2 makes them.
+/// Returns a security group rule ID in EC2's format.
 pub(crate) fn security_group_rule() -> String {
     format!("sgr-0{}", hex16())
 }
 
-/// Returns an id as AWS makes them.
+/// Returns a user ID in AWS's format.
 pub(crate) fn user() -> String {
     format!("AIDA{}", letters(17))
 }
 
-/// Returns an id as AWS makes them.
+/// Returns a policy ID in AWS's format.
 pub(crate) fn policy() -> String {
     format!("ANPA{}", letters(17))
 }
 
-/// Returns an id as AWS makes them for keys that end.
+/// Returns a temporary access key ID in AWS's format.
 pub(crate) fn session_key() -> AccessKeyId {
     AccessKeyId::new(format!("ASIA{}", letters(16)))
 }
@@ -81,9 +81,9 @@ fn letters(count: u32) -> String {
     (0..count).map(letter).collect()
 }
 
-/// Returns a number from 0 on that is smaller, each as likely as the others.
+/// Returns a uniformly random number in `0..end`.
 pub(crate) fn below(end: usize) -> usize {
-    // Of so many numbers the remainder favours none that anybody could notice.
+    // With 128 random bits, the modulo bias is negligible.
     (random() % end as u128) as usize
 }
 
@@ -100,7 +100,7 @@ pub(crate) fn ec2(prefix: &str, client_token: Option<&str>) -> String {
     )
 }
 
-/// Returns an id as Cloud Map makes them.
+/// Returns a resource ID in Cloud Map's format.
 pub(crate) fn cloud_map(prefix: &str) -> String {
     format!("{prefix}-{}", hex16())
 }
@@ -138,8 +138,8 @@ pub(crate) fn rule() -> RuleId {
     RuleId::new(hex16())
 }
 
-/// Returns a number for files that are to become a volume. Those that tasks begin are numbered by the log, which never gets
-/// that far.
+/// Returns a generation for files that will become a volume. The top bit is set to avoid the generations of
+/// task-created volumes, which are numbered by the raft log.
 pub(crate) fn volume_generation() -> u64 {
     (random() >> 64) as u64 | 1 << 63
 }
@@ -147,6 +147,6 @@ pub(crate) fn volume_generation() -> u64 {
 /// Returns a number of 19 digits, as ECS numbers its deployments.
 pub(crate) fn deployment() -> DeploymentId {
     const FIRST: u64 = 1_000_000_000_000_000_000;
-    // Of 64 bits all are drawn, so that no number is noticeably likelier than another.
+    // Draw all 64 bits, so that the whole range is covered.
     DeploymentId(FIRST + (random() >> 64) as u64 % (8 * FIRST))
 }

@@ -1,4 +1,4 @@
-//! Tokens by which others say who somebody is (OpenID Connect), checked with the keys that their issuer publishes.
+//! Verifies OpenID Connect tokens against their issuer's published keys.
 
 mod signature;
 #[cfg(test)]
@@ -20,16 +20,16 @@ use serde::de::DeserializeOwned;
 use serde_json::Value;
 
 const DEADLINE: Duration = Duration::from_secs(5);
-/// Issuers say their new keys some time before they use them.
+/// Key cache lifetime. Issuers publish new keys some time before using them.
 const KEPT_FOR: Duration = Duration::from_secs(10 * 60);
-/// Who sends a token with an unknown key does not have the issuer asked at once again.
+/// Minimum age of the cached keys before a token with an unknown key triggers a refetch.
 const PAUSE: Duration = Duration::from_secs(10);
 const MOST_ISSUERS: usize = 100;
 const LARGEST_ANSWER: usize = 256 * 1024;
-/// Clocks differ.
+/// Allowed clock skew, in seconds.
 const SKEW: u64 = 60;
 
-/// Why a token says nothing.
+/// The reason a token cannot be verified.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum TokenError {
     #[error("Token expired")]
@@ -57,12 +57,12 @@ impl From<jsonwebtoken::errors::Error> for TokenError {
     }
 }
 
-/// What a token says, and its issuer has signed.
+/// The verified claims of a token.
 #[derive(Debug, Deserialize)]
 pub(crate) struct Claims(BTreeMap<String, Value>);
 
 impl Claims {
-    /// Returns the texts of a claim: one, several or none.
+    /// Returns a claim's string values, if any.
     pub(crate) fn texts(&self, name: &str) -> Vec<String> {
         let text = |value: &Value| value.as_str().map(str::to_owned);
         match self.0.get(name) {
@@ -72,7 +72,7 @@ impl Claims {
         }
     }
 
-    /// Returns whether a claim is there and says no. Some issuers write that as a text.
+    /// Returns whether a claim is present and false. Some issuers send the string `"false"`.
     pub(crate) fn is_false(&self, name: &str) -> bool {
         self.0
             .get(name)
@@ -138,13 +138,13 @@ struct Configuration {
     jwks_uri: String,
 }
 
-/// The keys of issuers that were asked lately.
+/// A cache of recently fetched issuer keys.
 #[derive(Debug, Default)]
 pub(crate) struct Issuers {
     kept: Mutex<BTreeMap<String, (Instant, Arc<KeySet>)>>,
 }
 
-/// Returns who a token says that it is from, which nobody has checked yet.
+/// Returns a token's `iss` claim without verifying it.
 pub(crate) fn claimed(token: &str) -> Option<String> {
     let claims: BTreeMap<String, Value> =
         jsonwebtoken::dangerous::insecure_decode_claims(token).ok()?;
@@ -152,10 +152,11 @@ pub(crate) fn claimed(token: &str) -> Option<String> {
 }
 
 impl Issuers {
-    /// Returns what a token of this issuer says, whose URL has no `https://`. The caller must check the audience.
+    /// Verifies a token and returns its claims. `issuer` is a URL without `https://`. The caller must check the
+    /// audience.
     ///
     /// # Errors
-    /// Fails when the issuer has not signed it, or it is over.
+    /// Fails if the issuer did not sign the token, or the token has expired.
     pub(crate) async fn verify(&self, issuer: &str, token: &str) -> Result<Claims, TokenError> {
         let header = jsonwebtoken::decode_header(token)?;
         // `signature` accepts only public-key algorithms, each with its own type of key.
@@ -185,7 +186,7 @@ impl Issuers {
         ))
     }
 
-    /// Returns the keys of an issuer that are no older than that.
+    /// Returns an issuer's keys, refetching them if the cached ones are older than `oldest`.
     async fn keys(&self, issuer: &str, oldest: Duration) -> Result<Arc<KeySet>, TokenError> {
         let kept = || self.kept.lock();
         if let Some((at, keys)) = kept().get(issuer)
@@ -220,7 +221,7 @@ async fn fetch(issuer: &str) -> Result<KeySet, Failure> {
     .await
 }
 
-/// Returns what an issuer says of itself.
+/// Fetches an issuer's discovery document.
 pub(crate) async fn configuration<T: DeserializeOwned>(issuer: &str) -> Result<T, String> {
     let url = format!("https://{issuer}/.well-known/openid-configuration");
     let asked = async { read(client()?.get(url).send().await?.error_for_status()?).await };
@@ -243,7 +244,7 @@ pub(crate) async fn user_info(url: &str, access_token: &str) -> Result<Claims, S
     claims.await.map_err(|error: Failure| with_causes(&*error))
 }
 
-/// Posts a form to an issuer. A refusal is JSON too.
+/// Posts a form to an issuer. Error responses are also parsed as JSON.
 pub(crate) async fn post<T: DeserializeOwned>(
     url: &str,
     form: &[(&str, &str)],

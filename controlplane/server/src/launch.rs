@@ -29,12 +29,12 @@ use crate::convert::{name, placement, task as convert};
 use crate::{clock, id};
 
 const MOST_TASKS: i32 = 10;
-/// ECS takes overrides of up to 8192 characters.
+/// ECS limits overrides to 8192 characters.
 const LARGEST_OVERRIDES: usize = 8192;
 const LONGEST_STARTED_BY: usize = 128;
 const LONGEST_TOKEN: usize = 64;
 
-/// A checked request.
+/// A validated request to start tasks.
 pub(crate) struct Wanted {
     pub(crate) cluster: ClusterName,
     pub(crate) definition: Option<String>,
@@ -51,7 +51,7 @@ pub(crate) struct Wanted {
     pub(crate) settings: TaskSettings,
     /// Whether the tasks get the tags of their definition too.
     pub(crate) propagate_tags: bool,
-    /// Where a user wants one task each; without any, they are placed.
+    /// Instances on which to start one task each. If empty, the scheduler places the tasks.
     pub(crate) instances: Vec<ContainerInstanceId>,
 }
 
@@ -274,7 +274,7 @@ impl Wanted {
         settings
     }
 
-    /// Answers a request that was carried out before with the tasks that it has started then.
+    /// If the request repeats an earlier one, returns the tasks that the earlier one started.
     pub(crate) fn repeated(
         &self,
         state: &ClusterState,
@@ -298,8 +298,8 @@ impl Wanted {
     }
 }
 
-/// Reads what is kept with the tasks, and whether the tags of their definition are. Capacity and platform are
-/// checked; here they lead to the same hosts.
+/// Returns whether to propagate the definition's tags, and the settings stored with the tasks. Also validates the
+/// capacity and platform settings; every launch type uses the same hosts.
 fn read_settings(request: &RunTaskRequest) -> Result<(bool, TaskSettings), Rejection> {
     let launch_type = settings::launch_type(request.launch_type.as_deref())?;
     let providers = settings::capacity_providers(&request.capacity_provider_strategy)?;
@@ -348,7 +348,7 @@ fn read_settings(request: &RunTaskRequest) -> Result<(bool, TaskSettings), Rejec
     Ok((propagate_tags, settings))
 }
 
-/// Stands for all that a request says.
+/// Hashes the whole request.
 fn fingerprint(request: &RunTaskRequest) -> String {
     let digest = Sha256::digest(request.encode_to_vec());
     digest.iter().map(|byte| format!("{byte:02x}")).collect()
@@ -392,7 +392,7 @@ fn failures(state: &ClusterState, cluster: &ClusterName, nowhere: Nowhere) -> Ve
     nowhere.0.into_iter().map(failure).collect()
 }
 
-/// Finds the revision that a reference means now: a family alone is its newest active one.
+/// Resolves a task definition reference. A bare family means its newest active revision.
 pub(crate) fn resolve(
     state: &ClusterState,
     reference: Option<&str>,
@@ -400,7 +400,7 @@ pub(crate) fn resolve(
     let (family, revision) = name::revision(state, reference)?;
     let usable = state.usable_task_definition(&family, revision);
     let usable = usable.map_err(|rejection| {
-        // ECS's words first: clients look for them.
+        // Start with ECS's message, which clients match on.
         let words = rejection.message.trim_end_matches('.');
         let named = reference.unwrap_or_default();
         Rejection::new(

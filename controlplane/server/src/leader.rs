@@ -22,11 +22,11 @@ pub(crate) struct Reign {
     pub(crate) volume_jobs: parking_lot::Mutex<
         std::collections::BTreeMap<u64, roadstead_proto::agent::VolumeJobReport>,
     >,
-    /// Cancelled when another server leads: sessions end and find it.
+    /// Cancelled when leadership moves, so that sessions close and reconnect to the new leader.
     pub(crate) ended: CancellationToken,
 }
 
-/// Tells who leads, to sessions and views that only the leader can serve.
+/// Provides the current leader term to sessions and views that only the leader can serve.
 #[derive(Debug)]
 pub(crate) struct Reigns<L = Node> {
     log: Arc<L>,
@@ -48,7 +48,7 @@ impl<L: Log> Reigns<L> {
         Self { log, current }
     }
 
-    /// Returns this server's reign, or the answer that sends the caller to the leader.
+    /// Returns this server's leader term, or a status that redirects the caller to the leader.
     pub(crate) fn current(&self) -> Result<Arc<Reign>, Status> {
         self.current
             .borrow()

@@ -1,7 +1,8 @@
-//! Metrics: the leader samples every ten seconds, and every server keeps all samples and answers from its own copy.
+//! Metrics. The leader samples every ten seconds, and every server stores all samples and serves queries from its own
+//! copy.
 //!
-//! counters of agents and load balancers → `sample` (pure) → this server's store, and by `copies` those of the others.
-//! `cloudwatch` reads the series by AWS's names. Raft carries none of it.
+//! `sample` turns agent and load balancer counters into points, without I/O. They are written to the local store, and
+//! `copies` replicates them to the other servers outside raft. `cloudwatch` reads the series by their AWS names.
 
 pub(crate) mod cloudwatch;
 mod copies;
@@ -30,19 +31,20 @@ pub(crate) use usage::UsageRelay;
 
 /// Seconds between two samples.
 pub(crate) const INTERVAL: u64 = Tier::SECONDS.step;
-/// A sample costs as much as there are tasks. With more than these, samples are further apart, and no task has series of its own.
+/// Sampling cost grows with the task count. Above this count, samples are less frequent and there are no per-task
+/// series.
 const MANY_TASKS: usize = 100_000;
 const INTERVAL_OF_MANY_TASKS: u64 = 60;
-/// The answers of more agents at once would hold up their heartbeats.
+/// Maximum agents queried concurrently. More responses at once would delay their heartbeats.
 const ASKED_AT_ONCE: usize = 256;
-/// Seconds after which the samples in memory are filed.
+/// Seconds between flushes of in-memory samples to files.
 const BETWEEN_SETTLINGS: u64 = 600;
-/// The oldest points make room beyond this.
+/// Storage limit, above which the oldest points are deleted.
 const MOST_BYTES: u64 = 4 << 30;
-/// So many threads read for clients, and as many write for them. The log of raft needs the others.
+/// Blocking threads for reads, and the same number for writes. The raft log needs the rest.
 const THREADS: usize = 2;
 
-/// This server's part in keeping metrics.
+/// This server's metrics service.
 #[derive(Debug)]
 pub(crate) struct Metrics {
     pub(crate) usage: UsageRelay,
@@ -51,7 +53,7 @@ pub(crate) struct Metrics {
     copies: Copies,
     readers: Arc<Semaphore>,
     writers: Arc<Semaphore>,
-    /// Whether the log has said that samples do not reach the disk.
+    /// Whether a failure to write samples has already been logged.
     failing: AtomicBool,
 }
 
@@ -76,7 +78,7 @@ impl Metrics {
         Reader::of(&self.store)
     }
 
-    /// Samples while this server leads, and keeps its store in order, until `stop`.
+    /// Samples while this server leads, and maintains its store, until `stop` is cancelled.
     pub(crate) async fn run(self: Arc<Self>, reigns: Reigns, stop: CancellationToken) {
         let all = async { tokio::join!(self.sample(&reigns), self.settle(), self.catch_up()) };
         stop.run_until_cancelled(Box::pin(all)).await;
@@ -106,7 +108,7 @@ impl Metrics {
             let Ok(reign) = reigns.current() else {
                 continue;
             };
-            // The last leader cannot tell any more what this server has missed.
+            // The previous leader can no longer notify this server of missed batches.
             self.copies.behind.notify_one();
             let mut sampler = Sampler::default();
             while !reign.ended.is_cancelled() {
@@ -171,7 +173,7 @@ impl Metrics {
         loop {
             let at = next_multiple(BETWEEN_SETTLINGS).await;
             let at = at.min(clock::now_for_expiry().0.unsigned_abs() / 1000);
-            // Between two samples, so that neither waits.
+            // Flush between two samples, so that neither blocks the other.
             sleep(Duration::from_secs(INTERVAL / 2)).await;
             if let Err(error) = self.write(move |store| store.settle(at)).await {
                 warn!(
@@ -199,7 +201,7 @@ impl Metrics {
             Arc::clone(&self.store),
         );
         let done = roadstead_client::spawn_blocking(move || {
-            // The turn lasts as long as the work, also when its client hangs up.
+            // Hold the permit until the work finishes, even if the client disconnects.
             let _turn = turn;
             work(&store)
         });
@@ -213,7 +215,7 @@ pub(crate) fn now() -> u64 {
     clock::now().0.unsigned_abs() / 1000
 }
 
-/// Reads seconds since the epoch or a time of RFC 3339 in UTC, as milliseconds.
+/// Parses epoch seconds or an RFC 3339 UTC time into epoch milliseconds.
 pub(crate) fn parse_time(text: &str) -> Option<u64> {
     let since = match text.parse() {
         Ok(seconds) => Duration::try_from_secs_f64(seconds).ok()?,
@@ -225,7 +227,7 @@ pub(crate) fn parse_time(text: &str) -> Option<u64> {
     u64::try_from((since.as_micros() + 500) / 1000).ok()
 }
 
-/// Waits until the time of day is a multiple of so many seconds, and returns it.
+/// Sleeps until the wall-clock time is a multiple of `seconds`, and returns that time.
 async fn next_multiple(seconds: u64) -> u64 {
     let (now, period) = (clock::now().0.unsigned_abs(), seconds * 1000);
     let wait = period - now % period;

@@ -7,7 +7,7 @@ use roadstead_proto::ssm;
 
 use super::seconds;
 
-/// Tiers have no effect in Roadstead.
+/// The default tier. Tiers are stored but have no effect.
 const TIER: &str = "Standard";
 const DATA_TYPE: &str = "text";
 

@@ -1,4 +1,4 @@
-//! Who has signed a request.
+//! Authenticates requests by their signature or access key.
 
 use std::sync::Arc;
 
@@ -19,7 +19,7 @@ use crate::api::Api;
 use crate::api::aws::sts::{self, Opened};
 use crate::clock;
 
-/// Who has signed a request, and for which service.
+/// The signer of a request, and the service it was signed for.
 pub(super) enum Caller {
     Signed {
         principal: Principal,
@@ -28,11 +28,11 @@ pub(super) enum Caller {
         /// The state in which the access key was found.
         seen: Option<Arc<ClusterState>>,
     },
-    /// There is no signature.
+    /// The request is unsigned.
     Nobody,
 }
 
-/// More than a token and the name of a role.
+/// Size limit for an unsigned body, which only needs a token and a role name.
 const LARGEST_UNSIGNED: usize = 32 * 1024;
 
 impl Caller {
@@ -43,11 +43,11 @@ impl Caller {
         }
     }
 
-    /// Returns who asks with the state that was read for that, if the signature is for this service: one that was given away for another
-    /// must not open this one.
+    /// Returns the principal and the state used to authenticate it. A signature for one service must not grant access
+    /// to another.
     ///
     /// # Errors
-    /// Fails as a wrong signature does, or when one is needed.
+    /// Fails if the signature is for another service, or is required and missing.
     pub(super) fn for_call(
         self,
         wanted: Service,
@@ -80,10 +80,10 @@ impl Caller {
     }
 }
 
-/// Returns whose access key has signed a request.
+/// Verifies a request's signature and returns its caller.
 ///
 /// # Errors
-/// Fails in AWS's words when the signature is wrong or too old.
+/// Returns an AWS fault if the signature is invalid or expired.
 pub(super) async fn identify(
     api: &Api,
     protocol: Protocol,
@@ -93,7 +93,7 @@ pub(super) async fn identify(
     let refuse = |reason: Reason, message: &str| reason.fault(protocol, message.to_owned());
     let signature = match Signature::read(head, body) {
         Ok(signature) => signature,
-        // Only forms may come without one, and short ones.
+        // Only small form-encoded requests may be unsigned.
         Err(SignatureError::Missing)
             if protocol == Protocol::Query && body.len() <= LARGEST_UNSIGNED =>
         {
@@ -151,7 +151,7 @@ pub(super) fn basic(head: &Parts) -> Option<(String, String)> {
         .map(|(user, password)| (user.to_owned(), password.to_owned()))
 }
 
-/// Returns whose access key it is, if this is its secret.
+/// Returns the principal of an active access key, if `given` is its secret.
 pub(super) async fn of_access_key(
     api: &Api,
     state: &ClusterState,
@@ -163,13 +163,13 @@ pub(super) async fn of_access_key(
         return Ok(None);
     };
     let secret = api.open_access_key(&id, key).await?;
-    // How long it takes to compare digests tells nothing of the secret.
+    // Compare digests, so that timing reveals nothing about the secret.
     Ok((Sha256::digest(secret) == Sha256::digest(given)).then(|| Principal::of_key(state, key)))
 }
 
-/// Who has an access key.
+/// An access key's principal and secret.
 struct Found {
-    /// Absent when it does not hold any more.
+    /// `None` if the session has expired.
     principal: Option<Principal>,
     secret: String,
     seen: Option<Arc<ClusterState>>,
@@ -185,7 +185,7 @@ async fn find(api: &Api, signature: &Signature) -> Result<Option<Found>, Fault> 
             seen: None,
         }));
     }
-    // What was made or deleted a moment ago, on whichever server, is so here too.
+    // A consistent read sees keys that were just created or deleted on any server.
     let state = api.read().await?;
     let Some(key) = state.access_keys.get(&id).filter(|key| !key.inactive) else {
         return Ok(None);
@@ -198,7 +198,7 @@ async fn find(api: &Api, signature: &Signature) -> Result<Option<Found>, Fault> 
     }))
 }
 
-/// What is wrong with a signature.
+/// The reason a signature is rejected.
 #[derive(Debug, Clone, Copy)]
 enum Reason {
     Missing,
@@ -209,7 +209,7 @@ enum Reason {
 }
 
 impl Reason {
-    /// The two families of protocols have each their own names for it, which clients match on.
+    /// The two protocol families use different error codes, which clients match on.
     fn fault(self, protocol: Protocol, message: String) -> Fault {
         let (json, form) = match self {
             Self::Missing => (

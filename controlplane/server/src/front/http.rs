@@ -31,30 +31,30 @@ use crate::api::Api;
 use crate::registry::Address;
 use tls::Tls;
 
-/// More than any other request: a secret has 64 KiB.
+/// Body size limit for everything except layer parts. A secret is at most 64 KiB.
 pub(super) const LARGEST_BODY: usize = 1 << 20;
-/// ECR takes 20 MiB, which come in Base64.
+/// ECR's 20 MiB limit, plus Base64 overhead.
 const LARGEST_LAYER_PART: usize = 28 << 20;
 const LAYER_PARTS_AT_ONCE: usize = 8;
 const MOST_CONNECTIONS: usize = 1024;
-/// Each has a connection of its own, which is no longer one of those.
+/// Terminal connections do not count toward the connection limit.
 const MOST_TERMINALS: usize = 256;
-/// A client sends its head, and then its body, within this.
+/// Timeout for reading the request head, and again for the body.
 pub(super) const READ_TIMEOUT: Duration = Duration::from_secs(30);
-/// After the stop was asked for, a request that is under way gets so long to end.
+/// Grace period for in-flight requests at shutdown.
 const TIME_TO_STOP: Duration = Duration::from_secs(3);
-/// Who connects and says nothing is not waited for.
+/// Drops clients that stall during the TLS handshake.
 const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(5);
 const BETWEEN_TRIES: Duration = Duration::from_secs(1);
-/// After a failure to accept, for instance for want of descriptors.
+/// Delay after a failed `accept`, for example when file descriptors run out.
 const PAUSE: Duration = Duration::from_millis(100);
 
-/// What every connection works with.
+/// State shared by all connections.
 pub(crate) struct Server {
     pub(crate) api: Api,
-    /// This server's own socket, by which it reaches containers.
+    /// This server's Unix socket, used to reach containers.
     pub(crate) socket: PathBuf,
-    /// What others call this host.
+    /// This host's advertised name.
     pub(crate) host: Option<String>,
     pub(crate) stop: CancellationToken,
 }
@@ -67,8 +67,8 @@ struct Served {
     layer_parts: Semaphore,
 }
 
-/// Listens and serves until the server stops, and then ends the requests that are under way. Another program may have the port: the
-/// control plane does without it until it is free.
+/// Serves until shutdown, then drains in-flight requests. If the port is in use, retries binding while the control
+/// plane runs without it.
 pub(crate) async fn run(at: SocketAddr, address: Address, server: Server) {
     let mut told = false;
     let listener = loop {
@@ -87,7 +87,7 @@ pub(crate) async fn run(at: SocketAddr, address: Address, server: Server) {
     };
     if let Ok(local) = listener.local_addr() {
         info!(address = %local, "serving AWS's tools");
-        // It is set once, here.
+        // Cannot fail: this is the only place that sets it.
         let _ = address.set(local);
     }
     let tls = Tls::new(crate::pki::host_names(at.ip(), server.host.as_deref()));
@@ -133,10 +133,10 @@ async fn serve(listener: TcpListener, served: Arc<Served>) {
     connections.wait().await;
 }
 
-/// The first byte of a connection in TLS.
+/// The first byte of a TLS connection.
 const HANDSHAKE: u8 = 0x16;
 
-/// Other hosts speak HTTPS, and this one what it likes, on the same port.
+/// Detects TLS and serves the connection. Remote clients must use HTTPS; local ones can also use HTTP on the same port.
 async fn welcome(stream: TcpStream, from: SocketAddr, served: &Arc<Served>) {
     let mut first = [0];
     let peeked = tokio::select! {
@@ -146,7 +146,7 @@ async fn welcome(stream: TcpStream, from: SocketAddr, served: &Arc<Served>) {
     if !matches!(peeked, Ok(Ok(1))) {
         return;
     }
-    // The end of a blob must not wait for the acknowledgement of its beginning.
+    // Disable Nagle's algorithm, so that the end of a blob does not wait for an ACK.
     if let Err(error) = stream.set_nodelay(true) {
         debug!(%from, %error, "a connection may be slow");
     }
@@ -223,7 +223,7 @@ async fn answer(served: &Served, from: Origin, request: Request<Incoming>) -> Re
         .headers
         .get("x-amz-target")
         .is_some_and(|target| target.as_bytes().ends_with(b".UploadLayerPart"));
-    // Its signature can be checked only when all of it is in memory.
+    // Limit concurrent layer parts: each must be fully buffered before its signature can be verified.
     let place = is_layer.then(|| served.layer_parts.try_acquire());
     let largest = if is_layer {
         LARGEST_LAYER_PART

@@ -98,7 +98,7 @@ impl JsonCall {
     }
 }
 
-/// Services have each their own name for one thing.
+/// Maps an error code to the one that the AWS service uses.
 fn in_words_of(service: Option<Service>, fault: Fault) -> Fault {
     let code = match (service, fault.code.as_str()) {
         (Some(Service::Acm), "CertificateNotFound") => "ResourceNotFoundException",

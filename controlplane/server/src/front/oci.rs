@@ -1,6 +1,7 @@
-//! The OCI distribution specification, 1.1, on the port of AWS's tools.
+//! The OCI distribution specification 1.1, served on the AWS API port.
 //!
-//! path (`route`) → who asks, and whether their policies allow ECR's operation for it → `blobs`, `manifests` or `lists` → answer, or `error`
+//! `route` parses the path. The caller is authenticated, and authorized for the equivalent ECR operation. `blobs`,
+//! `manifests` or `lists` then handles the request, and `error` formats failures.
 
 mod blobs;
 mod error;
@@ -87,11 +88,11 @@ pub(super) async fn respond(api: &Api, from: Origin, request: Request<Incoming>)
         reason.as_deref(),
     );
     if user.is_some() {
-        // A client that is still sending would see a broken pipe, and not why it is refused.
+        // Drain the body, or a client that is still sending would see a broken pipe instead of the error.
         let rest = async { while let Some(Ok(_)) = body.frame().await {} };
         timeout(READ_TIMEOUT, rest).await.unwrap_or_default();
     }
-    // Blobs are users' bytes, and no browser may run them.
+    // Blobs are untrusted content, which browsers must not execute.
     let version = HeaderName::from_static("docker-distribution-api-version");
     for (name, value) in [
         (version, "registry/2.0"),
@@ -105,7 +106,7 @@ pub(super) async fn respond(api: &Api, from: Origin, request: Request<Incoming>)
     response
 }
 
-/// Says who has changed images, who was refused, and what has failed here.
+/// Logs image changes, denied requests and server errors.
 fn log(
     api: &Api,
     head: &Parts,
@@ -119,7 +120,7 @@ fn log(
         &head.method,
         format!("{:.400}", head.uri.path()),
     );
-    // Every client first asks without a password.
+    // Every client first tries without credentials, which does not count as a denial.
     let is_refused = status == StatusCode::FORBIDDEN
         || (status == StatusCode::UNAUTHORIZED && credentials::basic(head).is_some());
     let is_change = user.is_some() && !method.is_safe() && !path.contains("/blobs/uploads/");
@@ -152,7 +153,7 @@ fn log(
     }
 }
 
-/// Finds who asks: by ECR's password, by an access key, or by the token in the URL of a download.
+/// Authenticates the caller by ECR password, access key or the token in a download URL.
 async fn identify(api: &Api, head: &Parts) -> Result<(Principal, Arc<ClusterState>), Refusal> {
     let unknown = || {
         let text = "log in with `ctl registry login`, or with `aws ecr get-login-password | docker login`; a password holds for 12 hours";
@@ -176,14 +177,14 @@ async fn identify(api: &Api, head: &Parts) -> Result<(Principal, Arc<ClusterStat
     Ok((caller.ok_or_else(unknown)?, state))
 }
 
-/// A request of somebody who is known.
+/// An authenticated registry request.
 struct Asked<'a> {
     registry: &'a Arc<Registry>,
     head: &'a Parts,
     /// Empty for a request about the registry as a whole.
     repository: &'a str,
     caller: Principal,
-    /// Read after the request came.
+    /// The state, read after the request arrived.
     state: Arc<ClusterState>,
     from: Origin,
 }
@@ -243,7 +244,7 @@ impl Asked<'_> {
         }
     }
 
-    /// Refuses an operation of ECR that the caller's policies do not allow.
+    /// Checks that the caller's policies allow an ECR operation.
     fn check(&self, operation: &str, repository: &str) -> Result<(), Fault> {
         let input = fields([("repositoryName", repository.to_owned())]);
         self.authorize(&Check::like(&format!("ecr:{operation}"), input))

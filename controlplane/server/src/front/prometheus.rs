@@ -1,6 +1,7 @@
-//! Prometheus' protocols on the port of AWS's tools: `/metrics` to scrape, and `/api/v1/` to query.
+//! Prometheus endpoints on the AWS API port: `/metrics` for scraping, and `/api/v1/` for queries.
 //!
-//! Clients give an access key and its secret by basic authentication. Its policies must allow `cloudwatch:GetMetricData`.
+//! Clients send an access key and its secret with basic authentication. The key's policies must allow
+//! `cloudwatch:GetMetricData`.
 
 mod answer;
 

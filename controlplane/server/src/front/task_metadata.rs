@@ -1,5 +1,5 @@
-//! What containers ask at 169.254.170.2, where Amazon ECS answers them: who they are, the credentials of their task's role, and to be
-//! left alone for a while. Their agent passes it on. Requests of AWS's protocols go the way of all others.
+//! The ECS task endpoint at 169.254.170.2: task metadata, task role credentials and scale-in protection. Agents relay
+//! these requests from their containers. AWS API requests are passed to the regular AWS front end.
 
 pub(crate) mod relay;
 
@@ -23,12 +23,12 @@ use crate::clock;
 use crate::convert;
 use crate::front::aws::respond;
 
-/// Long enough for a control plane that is away for hours.
+/// Credential lifetime in seconds, long enough to survive a control plane outage of several hours.
 const CREDENTIALS_VALID: u64 = 6 * 60 * 60;
 /// The beginning of the year 10000, in milliseconds.
 const END_OF_CALENDAR: i64 = 253_402_300_800_000;
 
-/// Who asks.
+/// The task that made a request.
 struct Asking<'a> {
     task: &'a Task,
     definition: &'a TaskDefinition,
@@ -36,7 +36,7 @@ struct Asking<'a> {
 }
 
 impl<'a> Asking<'a> {
-    /// Finds the task of an id, if it is on the host that passes the request on.
+    /// Finds the task for an endpoint ID, if it is on the host that relayed the request.
     fn find(state: &'a ClusterState, instance: &ContainerInstanceId, id: &'a str) -> Option<Self> {
         let (task, _) = id.split_once('-')?;
         let task = state.tasks.get(&TaskId::new(task))?;
@@ -58,7 +58,7 @@ impl<'a> Asking<'a> {
     }
 }
 
-/// Answers a container of this host.
+/// Handles a request from a container on `instance`.
 pub(crate) async fn answer(
     api: &Api,
     instance: &ContainerInstanceId,
@@ -172,7 +172,7 @@ async fn aws_credentials(
     }
 }
 
-/// Writes a time, which an agent may have told. One that no calendar has is none.
+/// Formats a timestamp. It may come from an agent, so an out-of-range value gives `None`.
 fn date(at: Option<Timestamp>) -> Option<String> {
     let at = at.filter(|at| (0..END_OF_CALENDAR).contains(&at.0));
     let since = Duration::from_millis(at?.0.unsigned_abs());
@@ -303,7 +303,7 @@ fn container(
     }))
 }
 
-/// Amazon ECS leaves out what it does not know.
+/// Removes null fields, as Amazon ECS omits unknown values.
 fn without_nothing(mut value: Value) -> Value {
     if let Some(members) = value.as_object_mut() {
         members.retain(|_, member| !member.is_null());
@@ -318,7 +318,7 @@ struct Wanted {
     expires_in_minutes: Option<u32>,
 }
 
-/// Tells or changes how long the task's service must leave it alone.
+/// Gets or sets the task's scale-in protection.
 async fn protection(api: &Api, asking: &Asking<'_>, method: &Method, body: &[u8]) -> Option<Value> {
     let id = &asking.task.id;
     let failure =

@@ -1,4 +1,5 @@
-//! The terminal of a command in a container, on a WebSocket of AWS's session plugin. It reaches the container as `ctl exec` does.
+//! Exec sessions over the WebSocket protocol of AWS's session plugin. They reach the container the same way as `ctl
+//! exec`.
 
 use std::path::Path;
 use std::time::Duration;
@@ -30,15 +31,15 @@ use crate::clock;
 use crate::front::http::Server;
 
 const PREFIX: &str = "/v1/data-channel/";
-/// The plugin says who it is, and that it is ready, within this.
+/// Timeout for the plugin to authenticate and complete its handshake.
 const DEADLINE: Duration = Duration::from_secs(10);
-/// More than a plugin sends at once.
+/// Message size limit, above anything that the plugin sends.
 pub(super) const LARGEST: usize = 64 * 1024;
 const QUEUE: usize = 16;
 const BETWEEN_PINGS: Duration = Duration::from_secs(30);
-/// Of a plugin that is asked twice in it.
+/// Idle timeout, which spans two pings.
 const SILENCE: Duration = Duration::from_secs(75);
-/// Until the plugin has said its own.
+/// The terminal size until the plugin reports one.
 const USUAL: TerminalSize = TerminalSize {
     columns: 80,
     rows: 24,
@@ -51,12 +52,12 @@ struct Introduction {
     token_value: String,
 }
 
-/// Returns whether a request wants to become a session.
+/// Returns whether a request is a WebSocket upgrade for a session.
 pub(super) fn is_wanted<B>(request: &Request<B>) -> bool {
     request.uri().path().starts_with(PREFIX) && request.headers().contains_key(SEC_WEBSOCKET_KEY)
 }
 
-/// Turns the connection of a request into a session, and returns what opens it.
+/// Starts a session and returns the WebSocket upgrade response.
 pub(super) fn begin(
     server: &Server,
     request: Request<Incoming>,
@@ -79,12 +80,12 @@ enum SessionError {
     Message(&'static str),
 }
 
-/// Messages carry a time that nobody looks at.
+/// Returns the message timestamp, which the protocol carries but does not use.
 fn now() -> u64 {
     clock::now().0.unsigned_abs()
 }
 
-/// The half of a session that speaks to the plugin. Both halves have the state of the channel.
+/// The sending half of a session, with the channel state that both halves share.
 struct Speaker<S> {
     plugin: Mutex<SplitSink<WebSocketStream<S>, Message>>,
     channel: parking_lot::Mutex<DataChannel>,
@@ -99,7 +100,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Speaker<S> {
         Ok(self.plugin.lock().await.send(message).await?)
     }
 
-    /// Returns the next thing that the plugin says; `None` when it has gone.
+    /// Returns the plugin's next message, or `None` once it disconnects.
     async fn hear(
         &self,
         plugin: &mut SplitStream<WebSocketStream<S>>,
@@ -175,7 +176,7 @@ async fn serve<S: AsyncRead + AsyncWrite + Unpin>(
     };
     speaker.shake_hands(&mut plugin).await?;
     let output = match open(socket, allowed.clone()).await {
-        // Each direction goes on while the other one waits: a command that reads nothing still writes.
+        // Run both directions concurrently: a command that does not read its input can still write output.
         Ok((there, from_there)) => tokio::select! {
             output = pass_input(&speaker, &mut plugin, there) => output?,
             output = pass_output(&speaker, from_there) => output?,
@@ -186,14 +187,14 @@ async fn serve<S: AsyncRead + AsyncWrite + Unpin>(
     };
     speaker.close(id, &output).await?;
     speaker.say(Message::Close(None)).await?;
-    // A connection that ends while the plugin still acknowledges takes away what it has not read yet.
+    // Wait for the plugin to disconnect. Closing while it still sends acknowledgments would discard its unread output.
     let gone = async { while let Some(Ok(_)) = plugin.next().await {} };
-    // One that stays has been told everything.
+    // A timeout is harmless: all output has been sent.
     let _ = timeout(DEADLINE, gone).await;
     Ok(())
 }
 
-/// Waits until the user of a session is removed. Returns what people are told.
+/// Waits until the session's user is deleted. Returns the closing message for the user.
 async fn until_withdrawn(api: &Api, allowed: &Allowed) -> String {
     let mut states = api.node.watch();
     match states.wait_for(|state| allowed.is_withdrawn(state)).await {
@@ -202,7 +203,7 @@ async fn until_withdrawn(api: &Api, allowed: &Allowed) -> String {
     }
 }
 
-/// A plugin that is there answers, so that one that has vanished is noticed.
+/// Pings the plugin regularly, so that a dead connection is detected.
 async fn keep_awake<S: AsyncRead + AsyncWrite + Unpin>(speaker: &Speaker<S>) -> SessionError {
     loop {
         sleep(BETWEEN_PINGS).await;
@@ -212,7 +213,7 @@ async fn keep_awake<S: AsyncRead + AsyncWrite + Unpin>(speaker: &Speaker<S>) -> 
     }
 }
 
-/// Begins the command, by this server's own socket: whichever server leads, it finds the agent.
+/// Starts the command through this server's socket, which reaches the agent through the current leader.
 pub(super) async fn open(
     socket: &Path,
     allowed: Allowed,
@@ -250,7 +251,7 @@ pub(super) fn to_agent(message: ToThere) -> ToAgent {
     }
 }
 
-/// Passes on what the plugin says until it goes. Returns what people are told.
+/// Forwards the plugin's input until it disconnects. Returns the closing message for the user.
 async fn pass_input<S: AsyncRead + AsyncWrite + Unpin>(
     speaker: &Speaker<S>,
     plugin: &mut SplitStream<WebSocketStream<S>>,
@@ -265,12 +266,12 @@ async fn pass_input<S: AsyncRead + AsyncWrite + Unpin>(
                 ToThere::TerminalSize(TerminalSize { columns, rows })
             }
         };
-        // A command that has ended says so itself.
+        // If the command has exited, the output stream reports it.
         let _ = there.send(to_agent(message)).await;
     }
 }
 
-/// Passes on what the command writes until it ends. Returns what people are told.
+/// Forwards the command's output until it exits. Returns the closing message for the user.
 async fn pass_output<S: AsyncRead + AsyncWrite + Unpin>(
     speaker: &Speaker<S>,
     mut from_there: Streaming<ToClient>,

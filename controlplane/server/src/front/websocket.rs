@@ -1,4 +1,4 @@
-//! Turns the connection of a request into a WebSocket.
+//! Upgrades HTTP connections to WebSockets.
 
 use std::sync::Arc;
 
@@ -15,7 +15,7 @@ use tokio_util::sync::CancellationToken;
 
 pub(super) type WebSocket = WebSocketStream<TokioIo<Upgraded>>;
 
-/// The WebSockets of one purpose. They no longer count as connections of the port.
+/// A group of WebSockets with its own limit. They do not count toward the port's connection limit.
 pub(super) struct WebSockets {
     places: Arc<Semaphore>,
     settings: WebSocketConfig,
@@ -33,7 +33,7 @@ impl WebSockets {
         }
     }
 
-    /// Returns the answer that opens a WebSocket, which `serve` then has until the server stops.
+    /// Returns the upgrade response, and runs `serve` on the WebSocket until it returns or the server stops.
     pub(super) fn accept<F: Future<Output = ()> + Send>(
         &self,
         request: Request<Incoming>,

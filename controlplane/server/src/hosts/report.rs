@@ -1,4 +1,4 @@
-//! What the leader knows of each role, with what the role says itself.
+//! Role reports, which combine the leader's view of each role with the facts that the role reports.
 
 use std::time::Duration;
 
@@ -20,7 +20,7 @@ use crate::pki::Details;
 
 const AT_ONCE: usize = 256;
 const DEADLINE: Duration = Duration::from_secs(3);
-/// For the digest of a program, or for ports that do not answer.
+/// Allows time to hash a binary or probe unresponsive ports.
 const LONG_DEADLINE: Duration = Duration::from_secs(10);
 /// A server that is further behind is still catching up.
 const MOST_ENTRIES_BEHIND: u64 = 100;
@@ -116,7 +116,7 @@ impl Hosts {
         load_balancers.chain(agents).collect()
     }
 
-    /// Returns the agents that have joined after the backup of a restored state.
+    /// Returns the agents that joined after the restored backup was taken.
     fn newer_agents(&self, state: &ClusterState) -> Vec<RoleReport> {
         let attending = self.attending.lock();
         let newer = attending.keys().filter(|(role, id)| {
@@ -148,7 +148,7 @@ impl Hosts {
                 role.trouble.get_or_insert(failure.message().to_owned());
                 return role;
             }
-            // It is starting, or of a version that takes no orders.
+            // The role is starting, or is too old to accept commands.
             Ok(None) | Err(_) => return role,
         };
         let now = clock::now();

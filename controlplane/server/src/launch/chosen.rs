@@ -10,7 +10,7 @@ use roadstead_proto::ecs::Failure;
 use super::{Wanted, failures};
 
 impl Wanted {
-    /// Places a task on each chosen instance where one fits; strategies, constraints and capacity providers have no say.
+    /// Places a task on each requested instance that has room, ignoring strategies, constraints and capacity providers.
     pub(super) fn place_where_chosen(
         &self,
         state: &ClusterState,

@@ -1,4 +1,4 @@
-//! The request of RunTask that a schedule keeps: checked when it is stored, and placed each time that it is due.
+//! A schedule's `RunTask` request: validated when it is stored, and placed each time the schedule is due.
 
 use std::collections::BTreeSet;
 
@@ -11,7 +11,7 @@ use roadstead_proto::ecs::{Failure, RunTaskRequest};
 use super::{Wanted, check_instances, resolve};
 use crate::convert::name;
 
-/// Returns the text that is kept of a request, unless RunTask would refuse it.
+/// Validates a request as `RunTask` would, and serializes it for storage.
 pub(crate) fn write(state: &ClusterState, request: &RunTaskRequest) -> Result<String, Rejection> {
     if request.client_token.is_some() {
         return Err(Rejection::invalid(

@@ -14,7 +14,7 @@ use crate::access::caller::Caller;
 use crate::raft::Node;
 use crate::raft::log::Leadership;
 
-/// More than the reports of all load balancers.
+/// Large enough for the reports of all load balancers.
 pub(crate) const MAX_RESPONSE: usize = 64 << 20;
 
 /// Marks a forwarded call, which is not forwarded again.
@@ -27,8 +27,8 @@ pub(crate) fn may_forward(caller: &Caller, metadata: &MetadataMap) -> bool {
     matches!(caller, Caller::Local(_)) && !metadata.contains_key(PASSED_ON)
 }
 
-/// Connects to another server that leads. The connection is the caller's own: who reads a log slowly must not hold up what
-/// servers say to each other.
+/// Connects to the leader, if it is another server. Each caller gets its own connection, so that a slow log reader
+/// cannot block traffic between servers.
 pub(crate) async fn channel(node: &Node) -> Option<Channel> {
     let Leadership::Elsewhere(Some(leader)) = node.leadership() else {
         return None;
@@ -43,7 +43,7 @@ pub(crate) async fn call(
     incoming: Incoming,
     peer: &str,
 ) -> Result<Messages<Bytes>, Status> {
-    // If the client disconnects, the stream ends without its final message, from which the leader can tell.
+    // If the client disconnects, the stream ends without its final message, which the leader detects.
     let messages: Sent = Box::pin(incoming.into_messages().map_while(Result::ok));
     let mut request = passed_on(messages);
     if let Ok(peer) = peer.parse() {

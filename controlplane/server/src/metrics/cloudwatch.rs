@@ -1,6 +1,6 @@
-//! Reads series as CloudWatch's metrics: by namespace, name and dimensions, as a statistic for each period.
+//! Reads series as CloudWatch metrics: selected by namespace, name and dimensions, with one statistic per period.
 //!
-//! `names` says which series stand behind AWS's own metrics. `custom` has those that clients put.
+//! `names` maps AWS's built-in metrics to series. `custom` handles the metrics that clients publish.
 
 pub(crate) mod custom;
 mod names;
@@ -18,7 +18,7 @@ use names::Kind;
 
 pub(crate) type Dimensions = BTreeMap<String, String>;
 
-/// What names a metric.
+/// The identity of a metric.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Metric {
     pub(crate) namespace: String,
@@ -45,7 +45,7 @@ pub(crate) struct Datapoint {
     pub(crate) value: f64,
 }
 
-/// How the leader's loops read metrics. The default has none.
+/// Read access to metrics for the leader's control loops. The default reader has no data.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Reader(Option<Arc<MetricStore>>);
 
@@ -54,7 +54,7 @@ impl Reader {
         Self(Some(Arc::clone(store)))
     }
 
-    /// Does work that reads metrics on another thread. Without a store it stays on this one, so a simulation can be repeated.
+    /// Runs `work` on a blocking thread. Without a store it runs inline, which keeps simulations deterministic.
     pub(crate) async fn aside<T: Send + 'static>(
         &self,
         work: impl FnOnce(&Self) -> T + Send + 'static,
@@ -68,7 +68,7 @@ impl Reader {
             .expect("work on the store neither panics nor is aborted")
     }
 
-    /// Returns a point for each period that has samples, oldest first. It may wait for the disk.
+    /// Returns a point for each period that has samples, oldest first. May block on disk I/O.
     pub(crate) fn datapoints(&self, query: &MetricQuery) -> Result<Vec<Datapoint>, MetricsError> {
         let read = |store| Ok(read(store, query, None)?.0);
         self.0.as_deref().map_or(Ok(Vec::new()), read)
@@ -78,16 +78,16 @@ impl Reader {
 /// The series behind a metric.
 struct Source {
     prefix: Series,
-    /// Labels that they have beyond the prefix.
+    /// Labels to match in addition to the prefix.
     labels: Vec<(&'static str, String)>,
     kind: Kind,
-    /// From the unit of the series to that of the metric.
+    /// Converts the series' unit to the metric's unit.
     factor: f64,
-    /// Absent where each series has its own.
+    /// `None` if each series has its own unit.
     unit: Option<&'static str>,
 }
 
-/// Returns the points of a metric and their unit; with `unit`, only of samples in that one.
+/// Returns a metric's points and their unit. If `unit` is set, uses only samples in that unit.
 pub(crate) fn read(
     store: &MetricStore,
     query: &MetricQuery,
@@ -149,7 +149,7 @@ impl Source {
         buckets.sort_by(|one, other| one.0.total_cmp(&other.0));
         let (point, samples_per_report) = match self.kind {
             Kind::Events => (*bounds.get("")?, 1),
-            // AWS reports a level once a minute, and users take the sum of a minute for the total of a service.
+            // AWS reports a gauge once a minute, and users treat one minute's sum as the service total.
             Kind::Level => (*bounds.get("")?, period.min(60) / INTERVAL),
             Kind::Histogram => (estimate(&buckets)?, 1),
         };
@@ -166,7 +166,7 @@ impl Source {
     }
 }
 
-/// Takes each observation of a histogram to lie in the middle of its bucket.
+/// Estimates a histogram's statistics by placing each observation at the midpoint of its bucket.
 fn estimate(buckets: &[(f64, f64)]) -> Option<Point> {
     let (mut all, mut minimum) = (Point::default(), 0.0);
     for (bound, up_to_it) in buckets {
@@ -184,12 +184,12 @@ fn estimate(buckets: &[(f64, f64)]) -> Option<Point> {
     (all.count > 0.0).then_some(all)
 }
 
-/// Tells whether a metric is kept as a histogram.
+/// Returns whether a metric is stored as a histogram.
 pub(crate) fn has_percentiles(query: &MetricQuery) -> bool {
     names::source(query).is_some_and(|source| source.kind == Kind::Histogram)
 }
 
-/// Returns the metrics that have samples since a time, of those whose namespace and name are `wanted`.
+/// Lists the metrics with samples since `since` whose namespace and name satisfy `wanted`.
 pub(crate) fn list(
     store: &MetricStore,
     since: u64,

@@ -1,7 +1,7 @@
-//! Keeps the stores of all servers equal.
+//! Replicates metrics between servers.
 //!
-//! Each batch is sent to every other server once. A server that may have missed one compares the digests of its windows with those of
-//! the others, and merges the windows that differ. All of it has connections of its own, so that raft never waits behind it.
+//! Each batch is sent once to every other server. A server that may have missed one compares window digests with its
+//! peers, and merges the windows that differ. Replication uses separate connections, so that it never delays raft.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -27,23 +27,23 @@ use super::{Metrics, now};
 
 const COPY_DEADLINE: Duration = Duration::from_secs(2);
 const PAGE_DEADLINE: Duration = Duration::from_secs(30);
-/// Stores are compared this often without a reason, and at most this often with one.
+/// The interval of routine store comparisons, and the minimum interval when a batch may have been missed.
 const SELDOM: Duration = Duration::from_secs(3600);
 const OFTEN: Duration = Duration::from_secs(30);
-/// A server that starts learns of the others meanwhile.
+/// Gives a starting server time to discover its peers.
 const AFTER_START: Duration = Duration::from_secs(2);
 
 #[derive(Debug, Default)]
 pub(super) struct Copies {
-    /// Told when this server may have missed a batch.
+    /// Notified when this server may have missed a batch.
     pub(super) behind: Notify,
     channels: Mutex<BTreeMap<Endpoint, Channel>>,
-    /// Members that have not taken their last batch.
+    /// Members that did not acknowledge their last batch.
     missed: Mutex<BTreeSet<Endpoint>>,
 }
 
 impl Metrics {
-    /// Sends a batch to the other servers, and waits for those that took the last one.
+    /// Sends a batch to the other servers, waiting only for those that acknowledged the previous one.
     pub(super) async fn copy(self: &Arc<Self>, batch: &Batch) {
         let mut awaited = Vec::new();
         for member in self.others() {
@@ -74,7 +74,7 @@ impl Metrics {
         }
     }
 
-    /// Fetches what the others have and this server lacks, whenever there may be something.
+    /// Fetches missing data from the other servers whenever this one may be behind.
     pub(super) async fn catch_up(&self) {
         sleep(AFTER_START).await;
         loop {

@@ -1,7 +1,7 @@
-//! Makes the points of one round out of the counters that agents and load balancers report. It does no IO.
+//! Converts the counters that agents and load balancers report into one round of points. Performs no I/O.
 //!
-//! An increase needs two reports, so a new leader has none in its first round. Its running totals begin at zero, which Prometheus
-//! takes for the restart of a counter.
+//! An increase needs two reports, so a new leader has none in its first round. Its running totals start at zero, which
+//! Prometheus treats as a counter reset.
 
 mod counts;
 mod traffic;
@@ -18,12 +18,12 @@ use roadstead_store::metrics::{Point, Series};
 
 use super::INTERVAL;
 
-/// Seconds for which a report or a total is remembered when no newer one comes.
+/// Seconds to retain a report or total that is not updated.
 const MEMORY: u64 = 60;
 
 type Labels<'a> = [(&'a str, &'a str)];
 
-/// What one leader remembers from round to round, each with the time of its round.
+/// State that a leader carries between rounds. Each entry has the time of its round.
 #[derive(Debug, Default)]
 pub(super) struct Sampler {
     hosts: BTreeMap<ContainerInstanceId, (u64, InstanceUsage)>,
@@ -77,7 +77,7 @@ impl Round<'_> {
         self.point(name, labels, Point::of(self.at, value));
     }
 
-    /// Keeps three decimals, which take half the room of all.
+    /// Rounds to three decimals, which halves the storage size.
     fn point(&mut self, name: &str, labels: &Labels<'_>, mut point: Point) {
         for number in [
             &mut point.sum,
@@ -91,12 +91,12 @@ impl Round<'_> {
         self.points.push((series(name, labels), point));
     }
 
-    /// Adds what a counter has grown by in so many rounds.
+    /// Records a counter's increase over `rounds` rounds.
     fn counter(&mut self, name: &str, labels: &Labels<'_>, increase: f64, rounds: u64) {
         let (series, at, count) = (series(name, labels), self.at, rounds as f64);
         let before = self.totals.get(&series).map(|(_, total)| *total);
         if before.is_none() {
-            // Without it, a rate would miss the first increase.
+            // Without an initial zero, a rate would miss the first increase.
             let zero = Point {
                 at: at.saturating_sub(rounds * INTERVAL),
                 ..Point::default()

@@ -1,4 +1,4 @@
-//! Asks the AWS and gRPC front ends what they decide about a request, without running it.
+//! Gets the authorization decisions of the AWS and gRPC front ends for a request, without running it.
 
 use roadstead_core::ClusterState;
 use roadstead_wire::json;

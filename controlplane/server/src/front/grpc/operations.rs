@@ -61,7 +61,7 @@ pub(super) async fn serve(api: &Api, request: http::Request<Body>) -> http::Resp
         .await
 }
 
-/// Checks the caller's certificate, and audits a person who is turned away. Returns the user whose policies apply, if any.
+/// Checks the caller's certificate, and audits denials of human callers. Returns the user whose policies apply, if any.
 pub(super) fn admit(
     api: &Api,
     caller: &Caller,
@@ -202,7 +202,7 @@ fn finish(entry: Entry, error: Option<&Status>) {
     }
 }
 
-/// Returns where a call comes from, unless it came by the socket.
+/// Returns the peer address, or `None` for the Unix socket.
 fn remote_address(connection: &Extensions) -> Option<SocketAddr> {
     let remote = connection.get::<TlsConnectInfo<TcpConnectInfo>>()?;
     remote.get_ref().remote_addr()

@@ -19,7 +19,7 @@ use crate::container_logs::ContainerLogs;
 use crate::raft::Node;
 use crate::sealing;
 
-/// Answers the other members.
+/// Serves calls from the other members.
 #[derive(Debug)]
 pub(crate) struct RaftService {
     pub(crate) node: Arc<Node>,

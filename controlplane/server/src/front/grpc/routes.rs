@@ -35,7 +35,7 @@ const AGENTS: &[Role] = &[Role::Agent];
 struct Gated<'a>(Routes, &'a Arc<Api>);
 
 impl Gated<'_> {
-    /// Puts a service behind the check of who calls.
+    /// Adds a service that only `roles` may call.
     fn allow<S>(self, roles: &'static [Role], service: S) -> Self
     where
         S: Service<
@@ -83,7 +83,7 @@ pub(crate) fn routes(api: &Api, sealing_keys: Arc<sealing::Store>) -> Routes {
     };
     let raft = RaftServer::new(raft).max_encoding_message_size(MAX_MESSAGE);
     let pulls = ForAgents(Arc::clone(registry));
-    // Joining needs no certificate: a token proves who calls.
+    // Joining needs no certificate: a token authenticates the caller.
     let routes = Gated(Routes::new(JoinServer::new(Join::new(&api))), &api)
         .allow(
             &[Role::Server, Role::Agent, Role::LoadBalancer],

@@ -1,5 +1,5 @@
-//! HTTPS for other hosts, with a certificate that people have imported for the name that a client asks for, or one of the control
-//! plane's own.
+//! HTTPS for remote clients. Uses an imported certificate that matches the SNI name, or else one issued by the control
+//! plane.
 
 use std::sync::Arc;
 
@@ -19,11 +19,11 @@ use tokio_rustls::server::TlsStream;
 use crate::api::Api;
 use crate::{clock, pki, sealing};
 
-/// Makes the encrypted side of connections.
+/// The TLS acceptor.
 pub(super) struct Tls {
-    /// The names and addresses by which others know this host.
+    /// The names and addresses by which clients reach this host.
     names: Vec<String>,
-    /// The certificate of this server, with the authority that has signed it and its end.
+    /// This server's cached certificate, with its issuing authority and expiry.
     own: Mutex<Option<(Authority, Timestamp, Arc<ServerConfig>)>>,
 }
 
@@ -37,7 +37,7 @@ impl Tls {
         }
     }
 
-    /// Shakes hands with a client.
+    /// Performs the TLS handshake.
     pub(super) async fn accept(
         &self,
         api: &Api,
@@ -56,7 +56,7 @@ impl Tls {
     }
 
     async fn own(&self, state: &ClusterState) -> Result<Arc<ServerConfig>, Failure> {
-        // Tools have a file with the authorities of the day on which they got it, so the older one signs for as long as it is trusted.
+        // A client's CA file may predate a rotation, so sign with the previous authority for as long as it is trusted.
         let predecessor = state.trust.predecessor().map(|one| &one.authority);
         let authority = predecessor
             .map_or_else(|| pki::authority(state), Ok)?
@@ -80,7 +80,7 @@ impl Tls {
     }
 }
 
-/// Returns the imported certificate for a name, the longest-lived one of several.
+/// Returns the imported certificate for `name` that expires last.
 fn imported<'a>(state: &'a ClusterState, name: &str) -> Option<&'a Arc<Certificate>> {
     let is_for = |domain: &String| match domain.strip_prefix("*.") {
         Some(parent) => name

@@ -19,7 +19,7 @@ use crate::error::Refusal;
 use crate::front::http::READ_TIMEOUT;
 use crate::registry::Upload;
 
-/// A body goes to its upload in pieces of about this size.
+/// Request bodies are appended to the upload in chunks of about this size.
 const PIECE: usize = 1 << 20;
 
 impl Asked<'_> {
@@ -49,7 +49,7 @@ impl Asked<'_> {
         let headers = headers(digest, range.end - range.start)
             .into_iter()
             .chain(content_range);
-        // Once the head is sent, a failure can no longer say why.
+        // Read the first chunk now, because an error cannot be reported after the headers are sent.
         let mut chunks = self.registry.read(digest, blob, range).fuse();
         let first = chunks.try_next().await.map_err(|error| {
             Fault::new("UNAVAILABLE", error.to_string())
@@ -133,7 +133,7 @@ impl Asked<'_> {
         answer(StatusCode::NO_CONTENT, [], whole(""))
     }
 
-    /// Returns the blob that the caller wants from another repository, if it is there and the caller may read it.
+    /// Returns the digest of a cross-repository mount, if the blob exists and the caller may read it.
     fn mountable(&self) -> Option<Digest> {
         let (digest, from) = (
             parameter(self.head, "mount")?.parse().ok()?,
@@ -146,7 +146,7 @@ impl Asked<'_> {
         Some(digest)
     }
 
-    /// Adds a body to an upload, and returns the size of that.
+    /// Appends a body to an upload, and returns the upload's size.
     async fn receive(&self, upload: &Upload<'_>, body: &mut Incoming) -> Result<u64, Refusal> {
         let mut offset = self
             .header(CONTENT_RANGE)
@@ -209,7 +209,7 @@ fn headers(digest: &Digest, length: u64) -> [(HeaderName, String); 4] {
     ]
 }
 
-/// Reads one range of RFC 9110. For anything else the whole blob is sent.
+/// Parses a single RFC 9110 byte range. Anything else gives `None`, and the whole blob is sent.
 fn byte_range(text: &str, size: u64) -> Option<Range<u64>> {
     Some(match text.strip_prefix("bytes=")?.split_once('-')? {
         ("", suffix) => size.saturating_sub(suffix.parse().ok()?)..size,
@@ -218,7 +218,7 @@ fn byte_range(text: &str, size: u64) -> Option<Range<u64>> {
     })
 }
 
-/// Reads the `Content-Range` of a chunk with so many bytes.
+/// Returns the start of a chunk's `Content-Range`, which must match `length`.
 fn first_byte(text: &str, length: Option<u64>) -> Result<u64, Fault> {
     let read = || {
         let (first, last) = text.split_once('-')?;

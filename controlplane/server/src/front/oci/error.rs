@@ -1,4 +1,4 @@
-//! Says a refusal in the words of the distribution specification. The registry itself speaks ECR's.
+//! Translates the registry's ECR errors to OCI distribution errors.
 
 use http::header::{CONTENT_TYPE, WWW_AUTHENTICATE};
 use http::request::Parts;

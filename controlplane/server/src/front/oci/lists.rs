@@ -31,7 +31,7 @@ impl Asked<'_> {
     pub(super) async fn referrers(&self, subject: &Digest) -> Answer {
         // A 404 would tell the client that there is no such API.
         let contents = self.state.repository(self.repository).unwrap_or_default();
-        // Clients leave the plus of a media type as it is, and none has a space.
+        // Clients do not escape the `+` in a media type, so it is decoded as a space. Media types never contain spaces.
         let wanted = parameter(self.head, "artifactType").map(|text| text.replace(' ', "+"));
         let page = Referrers {
             subject,
@@ -58,7 +58,7 @@ impl Asked<'_> {
         answer(StatusCode::OK, headers, whole(index.to_string()))
     }
 
-    /// Answers with the `n` names after `last`, in an order that ignores the case of letters.
+    /// Responds with the `n` names after `last`, sorted case-insensitively.
     fn page(&self, mut names: Vec<&str>, body: impl FnOnce(&[&str]) -> Value) -> Answer {
         let most = parameter(self.head, "n").map_or(Ok(usize::MAX), |text| text.parse());
         let most = most.map_err(|_| Fault::new("UNSUPPORTED", "n must be a number from 0 on"))?;

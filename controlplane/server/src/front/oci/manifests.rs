@@ -102,7 +102,7 @@ impl Asked<'_> {
     }
 }
 
-/// Reads a reference to a manifest that is expected to be there. What can be no tag is not found.
+/// Parses a reference to an existing manifest. An invalid tag is reported as not found.
 fn existing(text: &str) -> Result<Reference, Refusal> {
     if text.contains([':', '%']) {
         return Ok(route::digest(text)?.into());

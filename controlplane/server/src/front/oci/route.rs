@@ -1,4 +1,4 @@
-//! What a path is about. Names of repositories have slashes, so a path is read from its end.
+//! Parses request paths. Repository names can contain slashes, so a path is parsed from the end.
 
 use http::StatusCode;
 use roadstead_core::Rejection;

@@ -1,4 +1,4 @@
-//! The parameters of Prometheus' HTTP API, its answers in JSON, and the page that Prometheus scrapes.
+//! Parameters and JSON responses of the Prometheus HTTP API, and the scrape page.
 
 use std::collections::BTreeSet;
 use std::ops::Range;
@@ -13,10 +13,10 @@ use serde_json::json;
 use crate::metrics::{INTERVAL, now, parse_time};
 
 const MOST_SELECTORS: usize = 20;
-/// Milliseconds that lists look back without `start`.
+/// Lookback of list queries that have no `start`, in milliseconds.
 const LISTED: u64 = 86_400_000;
 
-/// The parameters of a form and of the URL.
+/// Parameters from the form body and the query string.
 pub(super) struct Parameters(Vec<(String, String)>);
 
 impl Parameters {
@@ -37,7 +37,7 @@ impl Parameters {
     }
 
     fn time(&self, name: &str, default: Option<u64>) -> Result<u64, Fault> {
-        // Clients say "always" with a time before the epoch.
+        // Clients send a time before the epoch to mean "unbounded".
         let read = |text: &str| {
             if text.starts_with('-') {
                 Some(0)
@@ -53,7 +53,7 @@ impl Parameters {
         })
     }
 
-    /// Reads the store once for each `match[]`, or all of it without any.
+    /// Reads the store once for each `match[]` selector, or reads all series if there is none.
     fn matched<T: IntoIterator + Default + Extend<T::Item>>(
         &self,
         tier: Tier,

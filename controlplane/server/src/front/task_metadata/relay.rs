@@ -18,7 +18,7 @@ impl ContainerRequests for Api {
     }
 }
 
-/// Answers it as if it had come by HTTP.
+/// Handles a relayed request as if it had arrived over HTTP.
 async fn answer(api: &Api, request: ContainerRequest) -> Result<ContainerResponse, Status> {
     let unfit = |_| Status::invalid_argument("it is no request of HTTP");
     let mut http = Request::builder()
@@ -34,7 +34,7 @@ async fn answer(api: &Api, request: ContainerRequest) -> Result<ContainerRespons
     let address = address.map_err(|_| Status::invalid_argument("address must be one of IP"))?;
     let from = Origin {
         address: SocketAddr::new(address, 0),
-        // The agent's connection is.
+        // The agent's connection is secure.
         secure: true,
     };
     let instance = ContainerInstanceId::new(request.container_instance_id);

@@ -1,6 +1,6 @@
-//! The series of the metrics that clients put.
+//! Series for the custom metrics that clients publish.
 //!
-//! Each server adds to a series of its own, and a query adds those up. So any server takes samples without asking the leader.
+//! Each server writes its own series, and queries aggregate them, so any server can accept samples without the leader.
 
 use roadstead_store::metrics::Series;
 

@@ -1,4 +1,4 @@
-//! AWS's names of metrics and dimensions, and the series and labels that stand behind them.
+//! Maps AWS metric and dimension names to series and labels.
 
 use roadstead_core::alarm::builtin::{self, ECS, ELB, INSIGHTS};
 use roadstead_core::arn::name_id;
@@ -7,16 +7,16 @@ use roadstead_store::metrics::Series;
 use super::{Metric, MetricQuery, Source};
 use crate::metrics::INTERVAL;
 
-/// What the samples of a metric are.
+/// The type of a metric's samples.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Kind {
-    /// Something that lasts, looked at every ten seconds.
+    /// A gauge, sampled every ten seconds.
     Level,
     Events,
     Histogram,
 }
 
-/// A unit of CloudWatch, and the factor that leads to it.
+/// A CloudWatch unit and the factor that converts to it.
 type Unit = (&'static str, f64);
 const PERCENT: Unit = ("Percent", 1.0);
 const COUNT: Unit = ("Count", 1.0);
@@ -25,7 +25,7 @@ const MEMORY: Unit = ("Megabytes", 1.0 / 1_048_576.0);
 const RATE: Unit = ("Bytes/Second", 1.0);
 const PER_MINUTE: Unit = ("Bytes", 60.0);
 
-/// The same for the increase of a counter in one round.
+/// Adapts a unit's factor to a counter's increase per sampling round.
 const fn counted((unit, factor): Unit) -> Unit {
     (unit, factor / INTERVAL as f64)
 }
@@ -145,7 +145,7 @@ const TARGETS: &[Name] = &[
 /// The 5xx responses of a service's tasks and of the load balancer, in all of the service's target groups.
 const ERRORS: &[Name] = &[answers("ErrorCount", "", "5xx")];
 
-/// AWS's name and the label.
+/// An AWS dimension name and its series label.
 type Dimension = (&'static str, &'static str);
 const CLUSTER: Dimension = ("ClusterName", "cluster");
 const SERVICE: Dimension = ("ServiceName", "service");

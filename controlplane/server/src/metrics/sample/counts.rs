@@ -1,4 +1,4 @@
-//! The points that the state alone gives: how many tasks, services and container instances there are.
+//! Metrics derived from the state alone: counts of tasks, services and container instances.
 
 use std::collections::BTreeMap;
 

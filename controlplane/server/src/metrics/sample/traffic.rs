@@ -1,4 +1,4 @@
-//! The points of requests: what all load balancers together have counted for each listener, target group and deployment.
+//! Request metrics for each listener, target group and deployment, summed over all load balancers.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -15,13 +15,13 @@ const UNBOUNDED: u64 = u64::MAX;
 /// A load balancer's report of an earlier round, and its newest.
 type Pair<'a> = (&'a NodeReport, &'a NodeReport);
 
-/// What was counted in one round.
+/// Request counts for one round.
 #[derive(Debug, Default)]
 struct Counted {
     by_target: [f64; 5],
     by_load_balancer: [f64; 5],
     failed: f64,
-    /// Answers by the upper bound of their time, in microseconds.
+    /// Response counts by latency upper bound, in microseconds.
     buckets: BTreeMap<u64, f64>,
 }
 
@@ -34,7 +34,7 @@ pub(super) fn sample(
     let nothing = NodeReport::default();
     let pairs = reports.iter().filter_map(|now| {
         let before = earlier.get(&now.incarnation).map(|(_, before)| &**before);
-        // What an older process has counted may be in the points of another leader.
+        // Count from zero only for a new process: a previous leader may already have recorded an older one's counts.
         let is_new = now.uptime_milliseconds <= (INTERVAL + 2) * 1000;
         Some((before.or(is_new.then_some(&nothing))?, &**now))
     });
@@ -121,7 +121,7 @@ fn part(arn: &str, index: usize) -> &str {
         .unwrap_or(arn)
 }
 
-/// Adds up the growth of one list of all reports, by ARN and name.
+/// Sums the counter increases in `list` across all reports, by ARN and name.
 fn count<'a>(
     pairs: &[Pair<'a>],
     list: fn(&NodeReport) -> &Vec<Traffic>,
@@ -140,7 +140,7 @@ fn count<'a>(
     all
 }
 
-/// A count that has fallen began again at zero.
+/// Returns a counter's increase, treating a decrease as a reset to zero.
 fn grown(before: &[u64], now: &[u64], index: usize) -> f64 {
     let [before, now] = [before, now].map(|counts| counts.get(index).copied().unwrap_or(0));
     now.checked_sub(before).unwrap_or(now) as f64
@@ -163,7 +163,8 @@ impl Counted {
         self.by_target.iter().chain(&self.by_load_balancer).sum()
     }
 
-    /// Series of classes and times begin with their first answer, so that an idle group has few. Those of 5xx are always there.
+    /// Status class and latency series start at their first response, so that an idle group has few series. The 5xx
+    /// series always exist.
     fn record(&self, round: &mut Round<'_>, of: &str, labels: &Labels<'_>, requests: f64) {
         round.counter(&format!("{of}_requests_total"), labels, requests, 1);
         round.counter(

@@ -1,4 +1,4 @@
-//! The points of hosts and tasks, and what they add up to for services and clusters.
+//! Resource usage metrics of hosts and tasks, and their totals for services and clusters.
 
 use std::collections::BTreeMap;
 
@@ -24,17 +24,17 @@ const FLOWS: [&str; 4] = [
 /// Microseconds of CPU, and then the bytes of `FLOWS`.
 type Counters = [Option<i64>; 5];
 
-/// What the counters of a host or of a task's containers have grown by between two reports.
+/// The counter increases of a host, or of a task's containers, between two reports.
 #[derive(Debug, Default, Clone, Copy)]
 struct Growth {
     counters: Counters,
-    /// By the host's own clock.
+    /// Elapsed time by the host's clock.
     seconds: f64,
     rounds: u64,
 }
 
 impl Growth {
-    /// A counter that has fallen belongs to a container that was restarted.
+    /// A decrease means that the container restarted and its counter was reset.
     fn add(&mut self, before: Counters, now: Counters) {
         for ((grown, before), now) in self.counters.iter_mut().zip(before).zip(now) {
             if let Some((before, now)) = before.zip(now) {
@@ -67,7 +67,7 @@ impl Growth {
 
 /// Metrics with one sample for each task, by cluster, service and name. Standalone tasks are a service without a name.
 type Services<'a> = BTreeMap<(&'a str, &'a str), BTreeMap<&'static str, Point>>;
-/// An amount and what the hosts have of it, by cluster and name.
+/// An amount and the hosts' total capacity for it, by cluster and metric name.
 type Shares<'a> = BTreeMap<(&'a str, &'static str), (f64, f64)>;
 
 pub(super) fn sample(
@@ -82,7 +82,7 @@ pub(super) fn sample(
             continue;
         };
         let since = earlier.get(&instance.id).and_then(|(seen, before)| {
-            // It is negative when the host has booted meanwhile.
+            // Negative if the host has rebooted since the last report.
             let passed = now
                 .sampled_at_microseconds?
                 .checked_sub(before.sampled_at_microseconds?)?;
@@ -181,7 +181,7 @@ fn host(
                 of.written_bytes,
             ]
         };
-        // A host's sums fall when an interface or a disk goes: nothing has begun at zero then.
+        // A host's totals drop when an interface or disk is removed, which is not a counter reset.
         let (before, now) = (counters(before), counters(now));
         growth.add(
             std::array::from_fn(|index| before[index].min(now[index])),
@@ -202,7 +202,7 @@ fn host(
     }
 }
 
-/// What the containers of a task use together.
+/// The combined usage of a task's containers.
 struct Used {
     growth: Growth,
     memory_bytes: f64,
@@ -267,7 +267,7 @@ fn task(round: &mut Round<'_>, instance: &ContainerInstance, task: &Task, used: 
 
 fn add_to_service<'a>(services: &mut Services<'a>, at: u64, task: &'a Task, used: &Used) {
     let (cluster, service) = owners(task);
-    // A task that drains gets no requests: it would make its service look idler than it is.
+    // A draining task gets no requests, so it would understate its service's load.
     if task.last_status != LastStatus::Running {
         return;
     }
