@@ -299,7 +299,7 @@ impl Wanted {
 }
 
 /// Returns whether to propagate the definition's tags, and the settings stored with the tasks. Also validates the
-/// capacity and platform settings; every launch type uses the same hosts.
+/// launch type and capacity providers. Every launch type uses the same hosts.
 fn read_settings(request: &RunTaskRequest) -> Result<(bool, TaskSettings), Rejection> {
     let launch_type = settings::launch_type(request.launch_type.as_deref())?;
     let providers = settings::capacity_providers(&request.capacity_provider_strategy)?;
