@@ -1,7 +1,7 @@
-//! Which commands a server of an older format would misread. docs/reference/formats.md has the table of formats.
+//! Detects commands that a server with an older format would misread. docs/reference/formats.md lists the formats.
 //!
-//! Such a server stops at a command that it does not know, and silently leaves out a field that it does not know. Servers say their
-//! format since 11; one that says none counts as format 1, the only older one that was released.
+//! An older server stops at an unknown command, and silently drops unknown fields. Servers report their format from
+//! format 11 on. One that reports none is treated as format 1, the only older format that was released.
 
 mod format_13;
 
@@ -34,7 +34,7 @@ const COMMANDS_OF_FORMAT_1: &str = "\
     DeleteListener AddListenerCertificates RemoveListenerCertificates CreateRule ModifyRule SetRulePriorities DeleteRule \
     ImportCertificate DeleteCertificate";
 
-/// Names what a server of this format does not know in a command.
+/// Names the part of `command`, if any, that a server with this format does not support.
 #[must_use]
 pub fn unknown_to(format: u32, command: &Command) -> Option<String> {
     if format >= FORMAT {
@@ -192,7 +192,7 @@ fn new_in_format_12(command: &Command) -> Option<String> {
     part.map(|part| format!("{} with {part}", name_of(command)))
 }
 
-/// Names what is new in format 12 in a listener or a rule.
+/// Names a listener or rule feature in `command` that requires format 12.
 fn new_routing(command: &Command) -> Option<&'static str> {
     let login =
         |action: Option<&Action>| action.and_then(Action::login).map(|_| "authenticate-oidc");

@@ -1,7 +1,8 @@
-//! The health of every service, task, host and part of the control plane, with the reason when it is not healthy.
+//! The health of every service, task, host and control plane component, with a reason when it is unhealthy.
 //!
-//! The console, `ctl status` and `ctl doctor` all show these rows, so they cannot disagree. The rows are a pure function of a snapshot
-//! and of a server's observations. `service`, `task` and `instance` judge the resources of clusters, and `control_plane` what they share.
+//! The console, `ctl status` and `ctl doctor` all show these rows, so they cannot disagree. The rows are a pure
+//! function of a snapshot and a server's observations. `service`, `task` and `instance` evaluate cluster resources, and
+//! `control_plane` the shared ones.
 
 mod control_plane;
 mod instance;
@@ -28,25 +29,25 @@ pub use jobs::{RunReport, RunStatus, add_unacknowledged_runs, essential_containe
 pub use task::{row as task, unready_cause};
 pub use volume::row as volume;
 
-/// A failure counts for so long: a task that dies every minute runs most of the time.
+/// How long a failure affects health. Otherwise, a task that crashes every minute would usually look healthy.
 pub const RECENT: Duration = Duration::from_mins(10);
 
-/// How something fares, the worst first.
+/// Health levels, ordered worst first.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub enum Health {
-    /// It does not do its job.
+    /// Not working.
     Down,
-    /// It does, but something is wrong.
+    /// Working, but with a problem.
     Degraded,
-    /// It is on the way to what was asked for.
+    /// Converging on its desired state.
     Changing,
     Healthy,
-    /// Nothing is asked of it.
+    /// Not expected to do any work.
     Idle,
 }
 
-/// What a row is about.
+/// The resource type of a row.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub enum Kind {
@@ -60,7 +61,7 @@ pub enum Kind {
     Schedule,
     Backup,
     Volume,
-    /// A part of it, such as the registry.
+    /// A control plane component, such as the registry.
     ControlPlane,
 }
 
@@ -83,23 +84,23 @@ impl Kind {
     }
 }
 
-/// One thing with its health.
+/// The health of one resource.
 #[derive(Debug, Clone, PartialEq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Row {
     pub kind: Kind,
     pub cluster: Option<ClusterName>,
-    /// What the API calls it.
+    /// The identifier used in the API.
     pub id: String,
-    /// What people call it.
+    /// The display name.
     pub name: String,
     pub health: Health,
-    /// A few words, such as its revision and its number of tasks.
+    /// A short summary, such as the revision and task count.
     pub detail: String,
-    /// Why it is not healthy, in sentences.
+    /// Why the resource is not healthy, in full sentences.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub reason: Option<String>,
-    /// The task whose log may say more.
+    /// A task whose log may explain the problem.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub failed_task: Option<TaskId>,
     /// Why the loss of one host would be an outage.
@@ -108,7 +109,7 @@ pub struct Row {
     /// The project of a service.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub project: Option<String>,
-    /// Tells apart the problems of one volume that each need their own message.
+    /// Distinguishes problems of one volume that need separate messages.
     #[serde(skip)]
     pub topic: Option<Topic>,
 }
@@ -138,7 +139,7 @@ impl Row {
         }
     }
 
-    /// Returns it with another health, if there is a reason for that.
+    /// Sets `health` and `reason` if `reason` is `Some`.
     fn unless(self, health: Health, reason: Option<String>) -> Self {
         match reason {
             Some(_) => Self {
@@ -164,19 +165,19 @@ impl Row {
     }
 }
 
-/// Rows by a key that tells each from all others.
+/// Rows indexed by a unique key.
 pub type Rows = BTreeMap<String, Row>;
 
-/// What no snapshot tells, or only by more work than each change is worth.
+/// Inputs that are not in the snapshot, or are too expensive to compute on every change.
 #[derive(Debug, Default)]
 pub struct Observed {
     pub servers: Vec<Server>,
-    /// The load balancer nodes that report to the leader, each with its trouble.
+    /// The load balancer nodes that report to the leader, each with its problem, if any.
     pub load_balancers: BTreeMap<String, Option<String>>,
-    /// By the part of the control plane that has them.
+    /// Problems by control plane component.
     pub problems: BTreeMap<&'static str, Vec<String>>,
     pub traffic: BTreeMap<ServiceId, Traffic>,
-    /// The alarms that are meant for people. One that scales a service is in ALARM on any quiet night.
+    /// Alarms meant for operators. Excludes scaling alarms, which routinely fire when load is low.
     pub alarms: Vec<String>,
     /// The instances whose tasks would not all fit elsewhere, each with the group of such a task.
     pub without_room: BTreeMap<ContainerInstanceId, String>,
@@ -192,7 +193,7 @@ pub struct Observed {
 #[derive(Debug, Default)]
 pub struct Server {
     pub id: i64,
-    /// The name or address in its endpoint.
+    /// The hostname or address of the server's endpoint.
     pub host: Option<String>,
     pub leads: bool,
     pub votes: bool,
@@ -210,11 +211,11 @@ impl Server {
 #[derive(Debug, Clone, Copy, Default)]
 pub struct Traffic {
     pub requests: f64,
-    /// Those that got a 5xx.
+    /// Requests that got a 5xx response.
     pub errors: f64,
 }
 
-/// Judges everything. A service stands for its tasks.
+/// Evaluates all resources. A service's row covers its tasks.
 #[must_use]
 pub fn rows(state: &ClusterState, observed: &Observed, now: Timestamp) -> Rows {
     let mut failures = BTreeMap::new();
@@ -231,7 +232,7 @@ pub fn rows(state: &ClusterState, observed: &Observed, now: Timestamp) -> Rows {
     for one in state.tasks.values() {
         let failed_at = task::failed_at(one);
         if one.service.is_none() {
-            // Its schedule reports the failure of a scheduled task.
+            // A scheduled task's failure is reported on its schedule.
             let is_scheduled = || {
                 one.schedule_id()
                     .is_some_and(|id| state.schedules.contains_key(&id))
@@ -279,7 +280,7 @@ pub fn problems(rows: Rows) -> Vec<Row> {
     problems
 }
 
-/// Returns what turns `old` into `new`: a row, or `None` for one that is gone.
+/// Returns the rows that differ between `old` and `new`, with `None` for removed rows.
 pub fn changes<'a>(
     old: &'a Rows,
     new: &'a Rows,

@@ -1,7 +1,7 @@
-//! What follows from the task network: who is in it, and which way leads from one host to another.
+//! Task network membership, and the routes between hosts.
 //!
-//! `links` turns probes into verdicts, `names` says which tasks a name leads to, `nodes` finds the load balancers, and `problems`
-//! says in words what is wrong. docs/design/0022 has the reasons.
+//! `links` derives link states from probes, `names` resolves names to tasks, `nodes` locates load balancers, and
+//! `problems` describes faults. See docs/design/0022 for the rationale.
 
 pub mod links;
 pub mod mount_targets;
@@ -20,7 +20,8 @@ use crate::id::ContainerInstanceId;
 use crate::state::container_instance::{ContainerInstance, InstanceStatus};
 use crate::state::network::{HostFacts, Link, Mode, Subnet};
 
-/// A wider route, such as a VPN's to all of 10.0.0.0/8, does not say that any of its addresses is in use.
+/// Shortest prefix that counts as an overlap. A wider route, such as a VPN's 10.0.0.0/8, does not imply that its
+/// addresses are in use.
 const WIDEST_NETWORK: u8 = 16;
 
 /// A container instance that is in the task network.
@@ -32,7 +33,7 @@ pub struct Member<'a> {
 }
 
 impl Member<'_> {
-    /// Returns where other hosts reach it.
+    /// Returns the address at which other hosts reach this one.
     #[must_use]
     pub fn address(&self) -> Option<Ipv4Addr> {
         self.instance
@@ -42,14 +43,15 @@ impl Member<'_> {
             .filter(|address: &Ipv4Addr| !address.is_loopback())
     }
 
-    /// Tells whether both agents run in one network namespace, so that no link is needed. Copies of a machine name theirs alike.
+    /// Returns whether both agents share a network namespace, and so need no link. Also compares addresses, because
+    /// cloned machines have identical namespace names.
     #[must_use]
     pub fn shares_host_with(&self, other: &Self) -> bool {
         let (own, other) = (self.instance, other.instance);
         own.network_namespace == other.network_namespace && own.address == other.address
     }
 
-    /// Returns the network of this host that a route to the other's subnet would hide.
+    /// Returns a local network of this host that a route to the other's subnet would shadow.
     #[must_use]
     pub fn overlap_with(&self, other: &Self) -> Option<Ipv4Net> {
         let mut networks = self.facts.networks.iter().copied();
@@ -58,7 +60,7 @@ impl Member<'_> {
         hidden.filter(|_| !self.shares_host_with(other))
     }
 
-    /// Tells whether the two hosts probe each other.
+    /// Returns whether the two hosts probe each other.
     #[must_use]
     pub fn can_link_with(&self, other: &Self) -> bool {
         !self.shares_host_with(other)
@@ -88,7 +90,7 @@ impl ClusterState {
         self.network.hosts.keys().filter_map(|id| self.member(id))
     }
 
-    /// Returns the link between two hosts; `None` while it is being probed, and where there can be none.
+    /// Returns the link between two hosts, or `None` if it is still being probed or they cannot be linked.
     #[must_use]
     pub fn link(&self, one: &Member, other: &Member) -> Option<&Link> {
         self.network
@@ -96,8 +98,8 @@ impl ClusterState {
             .filter(|_| one.can_link_with(other))
     }
 
-    /// Tells whether one host sends to the other's tasks at their own addresses, and not by host ports. With WireGuard it always
-    /// does: a host port would take the traffic out of the tunnel.
+    /// Returns whether `from` reaches the tasks on `to` by task address instead of by host port. Always true with
+    /// WireGuard, because host ports would bypass the tunnel.
     #[must_use]
     pub fn reaches_directly(&self, from: &Member, to: &Member) -> bool {
         from.shares_host_with(to)

@@ -28,7 +28,7 @@ use crate::state::settings::efs::Assumption;
 #[derive(Debug, PartialEq, Eq)]
 pub struct Note {
     pub setting: &'static str,
-    /// What happens instead.
+    /// The actual behaviour.
     pub behaviour: &'static str,
     pub resources: Vec<String>,
 }

@@ -1,7 +1,7 @@
-//! Says what a change would do, by making it on a copy of the state and running the leader's own passes on that.
+//! Predicts the effect of a change by applying it to a copy of the state and running the leader's passes on it.
 //!
-//! Agents and load balancers are played by `plan/hosts.rs`: every task starts, passes its checks and stops at once, and every
-//! hook succeeds. When nothing is left to do now, the clock jumps to the end of the next rest.
+//! `plan/hosts.rs` simulates agents and load balancers: tasks start, pass their checks and stop instantly, and every
+//! hook succeeds. When no work is left, the clock jumps to the next wake-up time.
 
 mod hosts;
 mod volumes;
@@ -20,7 +20,7 @@ use crate::state::service::{
 use crate::state::task::{DesiredStatus, LastStatus, Task};
 use crate::{ClusterState, Command, Event, Rejection, Timestamp};
 
-/// What is asked about; all of it happens at once.
+/// The changes to simulate, all applied at the same time.
 #[derive(Debug, Clone, Default)]
 pub struct Change {
     pub update: Option<(ServiceId, ServiceUpdate)>,
@@ -28,16 +28,16 @@ pub struct Change {
     pub lost: Vec<ContainerInstanceId>,
 }
 
-/// What would follow.
+/// The predicted result of a change.
 #[derive(Debug)]
 pub struct Plan {
     pub moves: Vec<Move>,
     pub milestones: Vec<Milestone>,
     /// The services that the change touches, and those that start or stop tasks meanwhile.
     pub services: BTreeMap<ServiceId, Outcome>,
-    /// The state at the end; it has every task that the moves name.
+    /// The final state, which contains every task referenced by `moves`.
     pub state: ClusterState,
-    /// Whether the caller has ended it early.
+    /// Whether the caller stopped the simulation early.
     pub cut_short: bool,
 }
 
@@ -46,38 +46,38 @@ pub struct Plan {
 pub struct Move {
     /// Moves of one step do not wait for each other.
     pub step: usize,
-    /// The sum of the waits that rules ask for, such as a bake time.
+    /// Total configured wait before this move, such as bake time.
     pub after: Duration,
     pub task: TaskId,
     pub to: DesiredStatus,
 }
 
-/// A deployment comes to a hook, a shift of requests or a bake time.
+/// The point at which a deployment reaches a hook, traffic shift or bake time.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Milestone {
-    /// Counted together with the steps of moves.
+    /// Shares its numbering with the steps of moves.
     pub step: usize,
     pub after: Duration,
     pub service: ServiceId,
-    /// What the deployment does there, as the rest of a sentence.
+    /// Describes the activity, completing a sentence about the deployment.
     pub activity: String,
 }
 
-/// How a service fares, in tasks that run.
+/// A service's running task counts over the course of the plan.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Outcome {
     pub before: usize,
     pub fewest: usize,
     pub most: usize,
     pub after: usize,
-    /// Why it does not get to its steady state, as the rest of a sentence about it.
+    /// Why the service does not reach a steady state. Completes a sentence about the service.
     pub unfinished: Option<String>,
 }
 
-/// Plays a change in a cluster to its end, or until `go_on` says no.
+/// Simulates a change in a cluster until it finishes or `go_on` returns `false`.
 ///
 /// # Errors
-/// Returns the refusal that the change itself would get.
+/// Returns the rejection that the real change would get.
 pub fn foresee(
     state: &ClusterState,
     cluster: &ClusterName,
@@ -138,7 +138,7 @@ struct Play<'a> {
     now: Timestamp,
     ids: Ids,
     resting: Resting,
-    /// The steps of deployments that have their milestone.
+    /// Deployment steps that already have a milestone.
     noted: BTreeSet<(DeploymentId, usize)>,
     plan: Plan,
 }
@@ -178,7 +178,7 @@ impl Play<'_> {
         Ok(())
     }
 
-    /// Does what the leader does in a pass; returns when time alone would give it more to do.
+    /// Simulates one leader pass, and returns the next wake-up time.
     fn pass(&mut self) -> Option<Timestamp> {
         let state = self.plan.state.clone();
         self.resting.wake(&state, self.now);
@@ -233,7 +233,7 @@ impl Play<'_> {
         let after = self.now.since(self.began);
         let mut touched = Vec::new();
         for command in commands {
-            // As on the leader, a command that an earlier one has overtaken is dropped, and the next pass decides afresh.
+            // As on the leader, a command made stale by an earlier one is dropped, and the next pass decides again.
             for event in self.plan.state.apply(command).unwrap_or_default() {
                 let (Event::TaskStarted(id, _)
                 | Event::TaskStopRequested(id)
@@ -324,7 +324,7 @@ fn unfinished(state: &ClusterState, service: &Service) -> Option<String> {
     })
 }
 
-/// Ids that no real task has, and no earlier plan of which this state may have come.
+/// Generates IDs that collide with neither real tasks nor an earlier plan that produced this state.
 struct Ids {
     version: u64,
     next: u64,

@@ -1,6 +1,7 @@
-//! Policies in the language of Identity and Access Management: who may do what with which resource.
+//! Parses and evaluates IAM policies.
 //!
-//! Rules: "Policy evaluation logic" in the guide of AWS IAM. A denial always wins; what nothing allows is denied.
+//! See "Policy evaluation logic" in the AWS IAM guide. An explicit deny always wins, and requests are denied by
+//! default.
 
 mod condition;
 
@@ -11,7 +12,7 @@ use serde::Deserialize;
 use crate::wildcard;
 pub use condition::Conditions;
 
-/// What is known of a request, by the names that conditions have for it, such as `aws:SourceIp`.
+/// Request context values by condition key, such as `aws:SourceIp`.
 pub type Context = BTreeMap<String, Vec<String>>;
 
 /// One policy document.
@@ -63,7 +64,7 @@ struct Statement {
     condition: Conditions,
 }
 
-/// For whom a statement of a trust policy is.
+/// The principals that a trust policy statement applies to.
 #[derive(Debug, Clone, PartialEq, Eq, Deserialize)]
 #[serde(untagged)]
 enum Principals {
@@ -72,7 +73,7 @@ enum Principals {
     Kinds(BTreeMap<String, OneOrMany<String>>),
 }
 
-/// What somebody wants to do.
+/// A request to authorize.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Request<'a> {
     /// Such as `ecs:RunTask`.
@@ -81,23 +82,23 @@ pub struct Request<'a> {
     pub context: &'a Context,
 }
 
-/// Who wants to take a role: the kind of a principal, such as `AWS` or `Federated`, and the names that it goes by.
+/// A principal that asks to assume a role: its type, such as `AWS` or `Federated`, and the names that match it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Taker<'a> {
     pub kind: &'a str,
     pub names: &'a [String],
 }
 
-/// What policies say of a request.
+/// The result of policy evaluation.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Decision {
-    /// None allows it.
+    /// Implicit deny: no policy allows the request.
     Nothing,
     Allowed,
     Denied,
 }
 
-/// Returns what all policies of somebody say together.
+/// Evaluates a request against all of a principal's policies.
 #[must_use]
 pub fn evaluate<'p>(
     policies: impl IntoIterator<Item = &'p Policy>,
@@ -109,7 +110,7 @@ pub fn evaluate<'p>(
 }
 
 impl Policy {
-    /// Returns what a trust policy says of somebody who wants to take its role.
+    /// Evaluates a trust policy for a principal that asks to assume the role.
     #[must_use]
     pub fn trusts(&self, taker: Taker<'_>, action: &str, context: &Context) -> Decision {
         let request = Request {
@@ -120,7 +121,7 @@ impl Policy {
         self.decide_for(taker, &request)
     }
 
-    /// Returns what a resource policy says about a principal's request.
+    /// Evaluates a resource policy for a principal's request.
     #[must_use]
     pub fn decide_for(&self, principal: Taker<'_>, request: &Request<'_>) -> Decision {
         let decisions = self
@@ -147,10 +148,10 @@ impl Policy {
         })
     }
 
-    /// Says why a document cannot be a policy of a role or a user, if it cannot.
+    /// Validates the document as a trust policy if `is_trust` is set, and otherwise as an identity policy.
     ///
     /// # Errors
-    /// Returns what is wrong.
+    /// Returns a description of the problem.
     pub fn check(&self, is_trust: bool) -> Result<(), String> {
         for statement in self.statements.iter() {
             if statement.action.is_some() == statement.not_action.is_some() {
@@ -180,7 +181,7 @@ impl Statement {
             principals.is_some_and(|principals| principals.contain(taker))
         });
         let applies = is_for && self.is_about(request);
-        // What cannot be decided allows nothing, and does not lift a denial.
+        // Fail closed: if a condition cannot be evaluated, an Allow does not apply but a Deny does.
         match (self.effect, applies) {
             (Effect::Allow, true) if self.condition.hold(request.context) == Some(true) => {
                 Decision::Allowed

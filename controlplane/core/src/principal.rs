@@ -8,7 +8,10 @@ use crate::id::{AccessKeyId, RoleName};
 use crate::state::access_key::AccessKey;
 use crate::state::role::Role;
 
-/// Who asks. An operator may do everything: whoever has the socket, a certificate as operator, or an access key whose user nobody has created.
+/// The caller of a request.
+///
+/// An operator has full access. This covers callers that use the local socket, an operator certificate, or an access
+/// key whose user was never created.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Principal {
     Operator(String),
@@ -16,11 +19,11 @@ pub enum Principal {
     Session(Session),
 }
 
-/// Somebody who has taken a role, as the session's token says it.
+/// An assumed-role session, as encoded in its token.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Session {
     pub role: RoleName,
-    /// Tells the role from a later one of the same name.
+    /// Distinguishes the role from a later one with the same name.
     pub role_id: String,
     pub name: String,
     pub tags: Vec<(String, String)>,
@@ -46,7 +49,7 @@ impl Session {
 }
 
 impl Principal {
-    /// Returns whose access key it is: that of a user, with the user's policies, or of an operator.
+    /// Returns an access key's owner: a user, whose policies then apply, or an operator.
     pub fn of_key(state: &ClusterState, key: &AccessKey) -> Self {
         let name = key.user.clone();
         if key.of_user || user::exists(state, &name) {
@@ -56,7 +59,7 @@ impl Principal {
         }
     }
 
-    /// Returns whether an access key is active, and is its own.
+    /// Returns whether the access key is active and belongs to this principal.
     pub fn has_key(&self, state: &ClusterState, id: &AccessKeyId) -> bool {
         state
             .access_keys
@@ -92,7 +95,7 @@ impl Principal {
         }
     }
 
-    /// Returns the role that it has taken, unless that is gone; another one may have its name by now.
+    /// Returns the assumed role, or `None` if it was deleted, even if a new role has the same name.
     pub fn role<'a>(&self, state: &'a ClusterState) -> Option<&'a Role> {
         let Self::Session(session) = self else {
             return None;
@@ -101,7 +104,7 @@ impl Principal {
         (role.id == session.role_id).then_some(role)
     }
 
-    /// Returns what conditions call `aws:PrincipalArn`: for a session it is that of its role.
+    /// Returns the value of `aws:PrincipalArn`. For a session, this is the role's ARN.
     pub fn principal_arn(&self, state: &ClusterState) -> String {
         match self.role(state) {
             Some(role) => state.arns().role(&role.path, &role.name),
@@ -109,12 +112,12 @@ impl Principal {
         }
     }
 
-    /// Returns the names by which a trust policy means it and nobody else.
+    /// Returns the names that identify this principal specifically in a trust policy.
     pub fn own_names(&self, state: &ClusterState) -> Vec<String> {
         vec![self.arn(state), self.principal_arn(state)]
     }
 
-    /// Returns the names by which a trust policy may mean it: its own, and those of the account.
+    /// Returns all names that match this principal in a trust policy, including those of its account.
     pub fn names(&self, state: &ClusterState) -> Vec<String> {
         let account = &state.identity.account;
         let mut names = self.own_names(state);

@@ -1,7 +1,7 @@
-//! The rules of the registry, as functions of a snapshot.
+//! Registry logic, as pure functions of a snapshot.
 //!
-//! `name` reads names of images, and `users` finds who needs one. `lifecycle` and `garbage` decide what goes, and `copies` where
-//! blobs belong.
+//! `name` parses image names, and `users` finds the resources that use an image. `lifecycle` and `garbage` select data
+//! to delete, and `copies` decides where blobs are stored.
 
 pub mod copies;
 pub mod garbage;

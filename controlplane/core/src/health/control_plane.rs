@@ -1,4 +1,4 @@
-//! The health of what all clusters share: servers, load balancers, certificates, alarms, the task network and the registry.
+//! Health of shared resources: servers, load balancers, certificates, alarms, the task network and the registry.
 
 use crate::document::{self, acme::Order, host_group::HostGroup};
 use crate::host_scaling::report;
@@ -9,7 +9,8 @@ use crate::{ClusterState, Timestamp};
 
 use super::{Health, Kind, Observed, Row, sentence};
 
-/// ACME renews a month early, so by then it has failed for two weeks.
+/// Days before expiry at which a certificate is reported. ACME renews a month early, so it has then been failing for
+/// two weeks.
 const FEWEST_DAYS: u64 = 14;
 
 pub(super) fn rows(state: &ClusterState, observed: &Observed, now: Timestamp) -> Vec<Row> {

@@ -1,4 +1,4 @@
-//! The health of a container instance, and whether its cluster could do without it.
+//! The health of a container instance, and whether its cluster could tolerate losing it.
 
 use std::collections::BTreeMap;
 
@@ -90,10 +90,10 @@ fn conditions(
     disk.into_iter().chain(clone).collect()
 }
 
-/// Has the scheduler place the tasks of each cluster's fullest instances on the others, and returns those for which it cannot.
+/// Simulates losing each of a cluster's fullest instances, and returns those whose tasks would not fit elsewhere.
 #[must_use]
 pub fn without_room(state: &ClusterState) -> BTreeMap<ContainerInstanceId, String> {
-    /// Each try looks at every other instance, and this is asked every few seconds.
+    /// Kept low because each simulation scans all other instances, and this runs every few seconds.
     const MOST_TRIED: usize = 3;
     let mut found = BTreeMap::new();
     for cluster in state.clusters.keys() {

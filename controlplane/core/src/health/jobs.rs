@@ -1,4 +1,4 @@
-//! The health of work that nobody watches: scheduled tasks, backups and the delivery of messages.
+//! Health of unattended jobs: scheduled tasks, backups and message delivery.
 
 use serde::Serialize;
 

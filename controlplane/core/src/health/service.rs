@@ -1,4 +1,4 @@
-//! The health of a service. Only tasks that pass their checks count, and what clients get counts more than that.
+//! The health of a service. Only tasks that pass their checks count, and errors seen by clients override those checks.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -20,7 +20,7 @@ const DOWN_FROM_PERCENT: f64 = 90.0;
 const MAX_MOVE: Duration = Duration::from_mins(30);
 const MAX_START_AFTER_MOVE: Duration = Duration::from_mins(5);
 
-/// All that the health of a service depends on.
+/// The inputs that determine a service's health.
 #[derive(Debug, Clone, Copy, Default)]
 struct Facts {
     desired: usize,
@@ -30,7 +30,7 @@ struct Facts {
     /// Whether it is being deployed or deleted.
     is_changing: bool,
     has_trouble: bool,
-    /// Whether requests fail, whatever the checks of its tasks say.
+    /// Whether requests fail, regardless of task health checks.
     is_unreachable: bool,
 }
 
@@ -72,7 +72,7 @@ pub fn running_tasks(state: &ClusterState, service: &Service) -> (usize, usize) 
     (running, unreachable)
 }
 
-/// Returns `None` for a service that is gone.
+/// Returns `None` for a deleted service.
 pub(super) fn row(
     state: &ClusterState,
     service: &Service,
@@ -88,7 +88,7 @@ pub(super) fn row(
     let (mut serving, mut hosts, mut of_task) = (0, BTreeSet::new(), None);
     for one in state.live_tasks_of(id) {
         let host = state.container_instances.get(&one.container_instance);
-        // Load balancers see for themselves whether a task on a silent host answers.
+        // Load balancer health checks still work while a task's agent is disconnected.
         match host.filter(|host| {
             ((is_balanced && !lacks_balancer) || host.agent_connected)
                 && passes_checks(state, service, one)
@@ -137,7 +137,7 @@ pub(super) fn row(
             sentences.push("No task has passed its health checks yet.".to_owned());
         }
         sentences.push(Subject::Service(id.service.clone()).summary(state, &id.cluster));
-        // The summary tells a failure only until the service is steady again.
+        // The summary only mentions a failure until the service is steady again.
         let failure = service
             .primary()
             .newest_failure
@@ -205,7 +205,7 @@ fn error_percent(Traffic { requests, errors }: Traffic) -> Option<f64> {
     (errors >= FEWEST_ERRORS && percent >= DEGRADED_FROM_PERCENT).then_some(percent)
 }
 
-/// A rollback that nobody asked for ends in a steady state, and must not pass for a success.
+/// Reports deployment problems. An automatic rollback ends in a steady state, but must not look like a success.
 fn trouble_of_deployments(service: &Service, now: Timestamp) -> Option<String> {
     let primary = service.primary();
     if let Some(failure) = &primary.failure {

@@ -6,7 +6,7 @@ use crate::{ClusterState, Timestamp};
 
 use super::{Health, Kind, Row, sentence};
 
-/// Judges a task, also one that has stopped.
+/// Evaluates a task, which may be stopped.
 #[must_use]
 pub fn row(state: &ClusterState, task: &Task, now: Timestamp) -> Row {
     let has_failed = failed_at(task).is_some();
@@ -47,7 +47,7 @@ pub fn row(state: &ClusterState, task: &Task, now: Timestamp) -> Row {
     }
 }
 
-/// Returns when a task ended that should not have. Only a task without a service may end with success.
+/// Returns when a task stopped, if it failed. Only a standalone task can exit successfully.
 pub(super) fn failed_at(task: &Task) -> Option<Timestamp> {
     let has_failed = match task.stop_code.filter(|_| task.stopped())? {
         StopCode::TaskFailedToStart => true,
@@ -64,13 +64,13 @@ pub(super) fn failed_at(task: &Task) -> Option<Timestamp> {
 }
 
 fn has_succeeded(task: &Task) -> bool {
-    /// Of a sidecar that is stopped after the work is done.
+    /// Exit code (SIGTERM) of a sidecar that is stopped after the work is done.
     const TERMINATED: i32 = 143;
     let codes = || task.containers.iter().map(|one| one.exit_code);
     codes().any(|code| code == Some(0)) && codes().all(|code| matches!(code, Some(0 | TERMINATED)))
 }
 
-/// Says what is wrong with a task that shall run.
+/// Describes the problem, if any, with a task whose desired status is RUNNING.
 pub(super) fn trouble(state: &ClusterState, task: &Task, now: Timestamp) -> Option<String> {
     if task.desired_status != DesiredStatus::Running {
         return None;
@@ -95,7 +95,7 @@ pub(super) fn trouble(state: &ClusterState, task: &Task, now: Timestamp) -> Opti
     Some(format!("Task {:.8} {}", task.id.as_str(), sentence(&what)))
 }
 
-/// Says why a running task of a service does not pass its checks, if its agent knows.
+/// Explains why a service's running task fails its checks, if its agent has reported a cause.
 #[must_use]
 pub fn unready_cause(state: &ClusterState, task: &Task) -> Option<String> {
     if task.desired_status != DesiredStatus::Running

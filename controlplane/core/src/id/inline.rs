@@ -1,5 +1,5 @@
-//! The text of the ids that large maps have as keys. It lies in the key itself, so a search follows no pointer, and the copy of a
-//! node allocates nothing. It is ordered, hashed and encoded as any text is.
+//! Inline string storage for IDs that are keys of large maps. Lookups follow no pointers, and copying a map node needs
+//! no allocation for its keys. Ordering, hashing and encoding match those of `str`.
 
 use std::cmp::Ordering;
 use std::fmt;
@@ -8,13 +8,13 @@ use std::hash::{Hash, Hasher};
 use arrayvec::ArrayString;
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de};
 
-/// Of every id that the control plane makes or accepts.
+/// Length of every ID that the control plane generates or accepts.
 const DIGITS: usize = 32;
 
 #[derive(Clone, PartialEq, Eq)]
 pub(super) enum InlineText {
     Short(ArrayString<DIGITS>),
-    /// A request may ask for any text.
+    /// Fallback for arbitrary strings in requests.
     Long(Box<str>),
 }
 

@@ -23,9 +23,9 @@ pub(super) enum Token<'a> {
 }
 
 impl Token<'_> {
-    /// Returns the error for a token that is not what a type expects.
+    /// Returns the error for a token of an unexpected type.
     pub(super) fn mismatch(self, expected: &dyn Expected) -> DecodeError {
-        // Text is not quoted, because it may be a secret.
+        // Omit string contents, which may be secret.
         let found = match self {
             Self::Nil => Unexpected::Unit,
             Self::Bool(value) => Unexpected::Bool(value),

@@ -1,7 +1,8 @@
-//! Decides how each two hosts reach each other, by the probes that each has received from the other.
+//! Chooses the link between each pair of hosts, based on the probes that each receives from the other.
 //!
-//! A probe goes one way, so the verdict can say which host drops what. A better link counts at once and a worse one only when it
-//! lasts. Agents send the probes, but the kernel carries the traffic, so the links of an agent that stalls or restarts stay as they are.
+//! Probes are one-way, so the result can identify which host drops packets. A better link takes effect immediately, and
+//! a worse one only if it persists. Agents send the probes but the kernel carries the traffic, so links are left
+//! unchanged when an agent stalls or restarts.
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
@@ -12,14 +13,14 @@ use crate::id::ContainerInstanceId;
 use crate::state::network::{Link, Mode, NetworkChange, Transport};
 use crate::{ClusterState, Command, Timestamp};
 
-/// A host probes so many others in a second.
+/// Number of peers that a host probes per second.
 const HOSTS_PER_SECOND: usize = 16;
-/// A worse verdict counts after so many rounds of probes. An agent that has just started has heard nobody yet.
+/// Probe rounds before a link is downgraded. An agent that has just started has not received any probes yet.
 const ROUNDS: u32 = 4;
 /// An agent without a heartbeat for this long is stalled, and has probably sent no probes either. It sends two a second.
 const MAX_REPORT_GAP: Duration = Duration::from_secs(2);
 
-/// The size of the largest probe that a host has lately received from each other one, by each transport.
+/// Size of the largest probe recently received, by sender and transport.
 pub type Received = BTreeMap<(ContainerInstanceId, Transport), u32>;
 
 /// The probe results of one agent session.
@@ -27,12 +28,12 @@ pub type Received = BTreeMap<(ContainerInstanceId, Transport), u32>;
 pub struct Report {
     received: Received,
     updated_at: Timestamp,
-    /// Since when the agent has reported without a gap.
+    /// Start of the agent's current run of uninterrupted reports.
     steady_since: Timestamp,
 }
 
 impl Report {
-    /// Records a heartbeat. It has results only if they have changed.
+    /// Records a heartbeat, which only includes results if they have changed.
     pub fn update(&mut self, received: Option<Received>, now: Timestamp) {
         if !self.is_fresh(now) {
             self.steady_since = now;
@@ -54,14 +55,14 @@ pub fn probe_interval(state: &ClusterState) -> Duration {
     Duration::from_secs(state.network.hosts.len().div_ceil(HOSTS_PER_SECOND).max(1) as u64)
 }
 
-/// Remembers since when links have looked worse than the state says.
+/// Tracks how long links have been probing worse than their recorded state.
 #[derive(Debug, Default)]
 pub struct Judge {
     worse_since: BTreeMap<(ContainerInstanceId, ContainerInstanceId), Timestamp>,
 }
 
 impl Judge {
-    /// Returns the changes of links that the reports of the connected agents call for.
+    /// Returns the link changes implied by the connected agents' reports.
     pub fn decide(
         &mut self,
         state: &ClusterState,
@@ -141,7 +142,7 @@ fn probed(
     Link::Down { dropped_at }
 }
 
-/// Routes are better than a tunnel, and larger packets than smaller ones.
+/// Ranks a link: direct routing beats a tunnel, and then a larger MTU wins.
 fn worth(link: &Link) -> Option<(Reverse<Transport>, u32)> {
     match link {
         Link::Up { transport, mtu } => Some((Reverse(*transport), *mtu)),

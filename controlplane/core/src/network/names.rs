@@ -1,4 +1,4 @@
-//! Which tasks the names of a service lead to, and when a task that has left them may stop.
+//! Resolves service names to tasks, and decides when a task that was removed from DNS may stop.
 
 use std::net::Ipv4Addr;
 use std::time::Duration;
@@ -8,7 +8,7 @@ use crate::state::service::{ALL_TRAFFIC, Service, ServiceRegistry};
 use crate::state::task::Task;
 use crate::{ClusterState, Command, Timestamp, weights};
 
-/// How long a client may keep an answer.
+/// How long clients may cache a DNS answer.
 pub const TTL: Duration = Duration::from_secs(1);
 /// The zone of internal load balancers.
 pub const OF_LOAD_BALANCERS: &str = "elb.internal";
@@ -18,13 +18,13 @@ pub const OF_LOAD_BALANCERS: &str = "elb.internal";
 pub fn of_load_balancer(name: &crate::id::LoadBalancerName) -> String {
     format!("{name}.{OF_LOAD_BALANCERS}").to_ascii_lowercase()
 }
-/// For the answer that was on its way, and the request that follows it.
+/// Extra time for an in-flight DNS answer and the request that follows it.
 const MARGIN: Duration = Duration::from_millis(500);
-/// A host that does not take new names holds up a stop for so long at most.
+/// The longest that a host can delay a task's stop by failing to apply DNS updates.
 const LONGEST_WAIT: Duration = Duration::from_secs(10);
 
-/// Returns the tasks that the names of a service lead to: those that run, pass their checks, and whose host is heard from. Of
-/// two revisions side by side, one that gets no production traffic is left out.
+/// Returns the tasks that a service's names resolve to: those that are running, pass their checks, and have a connected
+/// agent. In a side-by-side deployment, a revision without production traffic is excluded.
 pub fn named_tasks<'a>(
     state: &'a ClusterState,
     service: &'a Service,
@@ -46,11 +46,11 @@ pub fn named_tasks<'a>(
         let instance = state.container_instances.get(&task.container_instance);
         instance.is_some_and(|instance| instance.agent_connected)
     });
-    // Only their agent may be away, and an empty answer helps nobody.
+    // Prefer tasks with disconnected agents to an empty answer: they may still be running.
     if heard.is_empty() { silent } else { heard }.into_iter()
 }
 
-/// Returns the address that names give for a task: its own, or else that of its host.
+/// Returns a task's address in DNS: its own if it has one, otherwise its host's.
 #[must_use]
 pub fn address(state: &ClusterState, task: &Task) -> Option<Ipv4Addr> {
     match state.member(&task.container_instance) {
@@ -86,15 +86,15 @@ pub fn registered_port(task: &Task, registry: &ServiceRegistry) -> Option<u16> {
         .map(|one| one.host_port)
 }
 
-/// Tells whether a task leaves the answers of resolvers before it is told to stop.
+/// Returns whether a task must be removed from DNS before it is stopped.
 pub(crate) fn leaves_first(state: &ClusterState, task: &Task) -> bool {
     state.service_of(task).is_some_and(|service| {
         task.assigned_address.is_some() || !service.spec.settings.registries.is_empty()
     })
 }
 
-/// Tells whether no client has an answer with this draining task any more. Every answer that a client may
-/// still have is of `in_force` or newer.
+/// Returns whether this draining task has expired from all clients' DNS caches. Any answer still cached dates from
+/// `in_force` or later.
 pub(crate) fn has_left(
     state: &ClusterState,
     task: &Task,
@@ -105,7 +105,7 @@ pub(crate) fn has_left(
     since.is_none_or(|since| in_force.since(since) >= MARGIN || now.distance(since) >= LONGEST_WAIT)
 }
 
-/// Lets the tasks stop that have waited for nothing but their names. `verdict` looks after those in a target group.
+/// Finishes draining tasks that were only waiting for DNS. `verdict` handles tasks in a target group.
 #[must_use]
 pub fn finish_drains(state: &ClusterState, in_force: Timestamp, now: Timestamp) -> Vec<Command> {
     state

@@ -18,7 +18,8 @@ pub fn host_of<'a>(state: &'a ClusterState, node: &LoadBalancerNode) -> Option<M
     let alike = state
         .members()
         .filter(|one| !namespace.is_empty() && one.instance.network_namespace == *namespace);
-    // Copies of a machine name their namespaces alike, and a host that has joined anew may have left an instance behind.
+    // Several instances can match: cloned machines share namespace names, and a host that rejoined may have left a
+    // stale instance.
     alike.max_by_key(|one| {
         let has_address = one
             .address()
@@ -27,7 +28,8 @@ pub fn host_of<'a>(state: &'a ClusterState, node: &LoadBalancerNode) -> Option<M
     })
 }
 
-/// Returns the address at which clients reach the node. Its agent's address wins, because the node also reports those of bridges.
+/// Returns the address at which clients reach the node. Prefers its agent's address, because the node also reports
+/// bridge addresses.
 #[must_use]
 pub fn client_address(state: &ClusterState, node: &LoadBalancerNode) -> Option<Ipv4Addr> {
     let location = &node.location;
@@ -37,7 +39,7 @@ pub fn client_address(state: &ClusterState, node: &LoadBalancerNode) -> Option<I
         .or(location.addresses.first().copied())
 }
 
-/// Returns the addresses from which load balancers come to tasks.
+/// Returns the source addresses that load balancers use to reach tasks.
 #[must_use]
 pub fn sources(state: &ClusterState) -> BTreeSet<Ipv4Addr> {
     let mut sources = BTreeSet::new();
@@ -74,8 +76,10 @@ impl<'a> Nodes<'a> {
         }
     }
 
-    /// Returns where the containers of a host reach the listeners: at the node on their host, else at one of their zone, else at any.
-    /// A silent node comes last. Hosts spread over nodes that are equally near, and stay where they are when others come or go.
+    /// Returns the load balancer address for a host's containers.
+    ///
+    /// Prefers a node on the same host, then one in the same zone, then any. Unresponsive nodes rank last. Rendezvous
+    /// hashing spreads hosts over equally near nodes, and keeps the choice stable as other nodes come and go.
     #[must_use]
     pub fn nearest(&self, from: &Member) -> Option<Ipv4Addr> {
         let Self {
@@ -113,7 +117,7 @@ fn address_of(
         Some(host) if state.reaches_directly(from, &host) => Some(host.subnet.gateway()),
         Some(host) => host.address(),
         None => {
-            // The one that is likeliest on the same network.
+            // Pick the address most likely to be on the same network.
             let own = from.address()?.to_bits();
             node.location
                 .addresses

@@ -1,4 +1,4 @@
-//! Says in words what is wrong with the task network, and what to do about it.
+//! Describes task network problems and how to fix them.
 
 use super::Member;
 use crate::ClusterState;

@@ -1,7 +1,8 @@
-//! What VPCs and subnets mean for tasks and load balancers.
+//! The effect of VPCs and subnets on tasks and load balancers.
 //!
-//! All tasks get their addresses from the one task network. A subnet that a user has created adds a label: it selects a zone, puts the
-//! task in a VPC, and lets security group rules refer to the task by the subnet's range. Default and unknown subnets do none of that.
+//! All tasks get their addresses from the single task network. A user-created subnet acts as a label: it selects a
+//! zone, puts the task in a VPC, and lets security group rules refer to the task by the subnet's range. Default and
+//! unknown subnets do none of that.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -35,7 +35,7 @@ pub(super) fn from_problems(
     now: Timestamp,
 ) -> BTreeMap<String, Alert> {
     let (mut by_host, mut others) = (BTreeMap::<_, Vec<_>>::new(), Vec::new());
-    // Whoever starts a one-off task sees it fail.
+    // Skip one-off tasks: the user who started one sees it fail.
     for row in problems.into_iter().filter(|row| row.kind != Kind::Task) {
         match host_address(state, servers, &row) {
             Some(address) => by_host.entry(address).or_default().push(row),

@@ -8,7 +8,7 @@ use crate::{Timestamp, arn};
 
 const MAX_LISTED: usize = 10;
 
-/// What is counted, and for whom.
+/// The kinds of rate limit, each with its own scope.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Limit {
     /// New and escalated incidents, for each channel. Their resolutions are not counted.

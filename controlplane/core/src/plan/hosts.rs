@@ -1,4 +1,5 @@
-//! The agents, load balancers and hooks of a plan. What they are told succeeds at once; what is unhealthy already stays so.
+//! Simulated agents, load balancers and hooks for plans. Operations succeed instantly, and anything already unhealthy
+//! stays unhealthy.
 
 use imbl::ordmap::DiffItem;
 
@@ -9,7 +10,7 @@ use crate::state::task::{
 };
 use crate::{ClusterState, Command, Timestamp};
 
-/// Returns the next report on each task that has changed since the state that was `answered` last.
+/// Returns the next report for each task that has changed since the `answered` state.
 pub(super) fn reports(
     answered: &ClusterState,
     state: &ClusterState,
@@ -78,7 +79,8 @@ fn observed(task: &Task, last_status: LastStatus, at: Timestamp) -> Command {
     }
 }
 
-/// Returns what a deployment waits to hear: that its hook has succeeded, or that the load balancers have its weights.
+/// Returns the confirmation that a deployment is waiting for: its hook succeeded, or the load balancers applied its
+/// weights.
 pub(super) fn consent(service: &Service, at: Timestamp) -> Option<Command> {
     let deployment = service.deployment_under_way()?;
     let step = deployment.progress.step;
@@ -101,7 +103,7 @@ pub(super) fn consent(service: &Service, at: Timestamp) -> Option<Command> {
     })
 }
 
-/// Returns what the leader learns when a host is gone: its agent is silent, and its targets do not answer.
+/// Simulates losing a host: its agent disconnects and its targets time out.
 pub(super) fn loss(state: &ClusterState, id: &ContainerInstanceId, at: Timestamp) -> Vec<Command> {
     let mut commands = vec![Command::SetAgentConnected {
         id: id.clone(),

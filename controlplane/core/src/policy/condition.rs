@@ -1,4 +1,4 @@
-//! Conditions of policies: an operator, what of the request it looks at, and the values that it compares.
+//! Policy conditions, each made of an operator, a context key and the values to compare.
 
 use std::cmp::Ordering;
 use std::collections::BTreeMap;
@@ -9,11 +9,11 @@ use serde::Deserialize;
 use super::{Context, OneOrMany};
 use crate::wildcard;
 
-/// By their operators, such as `StringEquals`; all must hold.
+/// Conditions keyed by operator, such as `StringEquals`. All must hold.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Deserialize)]
 pub struct Conditions(BTreeMap<String, BTreeMap<String, OneOrMany<Scalar>>>);
 
-/// People write numbers and flags with quotes and without.
+/// A condition value. Numbers and booleans may be quoted or unquoted.
 #[derive(Debug, Clone, PartialEq, Eq, Deserialize)]
 #[serde(untagged)]
 enum Scalar {
@@ -40,10 +40,10 @@ enum Quantity {
     All,
 }
 
-/// Compares what a request has with what a policy has.
+/// Compares a request's value with a policy's value.
 type Compare = fn(&str, &str) -> bool;
 
-/// Operators with what they do, and whether they are the contrary of it.
+/// Each operator's name, comparison, and whether the result is negated.
 const OPERATORS: [(&str, Compare, bool); 20] = [
     ("StringEquals", |found, wanted| found == wanted, false),
     ("StringNotEquals", |found, wanted| found == wanted, true),
@@ -102,7 +102,7 @@ fn compare(found: &str, wanted: &str, fits: fn(Ordering) -> bool) -> bool {
     }
 }
 
-/// Returns whether an address is in a range, or is the one that is named.
+/// Returns whether an address matches a CIDR range or a single address.
 fn is_within(found: &str, wanted: &str) -> bool {
     let (range, length) = wanted.split_once('/').unwrap_or((wanted, "128"));
     let bits = |text: &str| {
@@ -123,7 +123,7 @@ fn is_within(found: &str, wanted: &str) -> bool {
 }
 
 impl Conditions {
-    /// Returns whether all of them hold; `None` when one has an operator or a key that is not known here.
+    /// Returns whether all conditions hold, or `None` if that depends on an unsupported operator or key.
     pub(super) fn hold(&self, context: &Context) -> Option<bool> {
         let mut hold = Some(true);
         for (operator, keys) in &self.0 {
@@ -147,7 +147,7 @@ impl Conditions {
     }
 }
 
-/// Takes an operator apart: how it treats several values, whether a request without any fits, and what it does.
+/// Parses an operator into its set qualifier, `IfExists` flag, comparison and negation flag.
 fn read(operator: &str) -> Option<(Quantity, bool, Compare, bool)> {
     let (quantity, rest) = match operator.split_once(':') {
         Some(("ForAnyValue", rest)) => (Quantity::Any, rest),
@@ -160,7 +160,8 @@ fn read(operator: &str) -> Option<(Quantity, bool, Compare, bool)> {
     found.map(|(_, compare, contrary)| (quantity, name != rest, *compare, *contrary))
 }
 
-/// Returns whether requests say what a condition looks at, wherever it applies. Of other keys nobody can tell whether they are absent.
+/// Returns whether the context includes this key whenever it applies. For other keys, absence from the context proves
+/// nothing.
 fn is_told(key: &str) -> bool {
     const OF_SERVICES: [&str; 7] = [
         "iam:permissionsboundary",
@@ -180,7 +181,7 @@ fn is_told(key: &str) -> bool {
 }
 
 fn holds(operator: &str, key: &str, wanted: &OneOrMany<Scalar>, context: &Context) -> Option<bool> {
-    // Keys are compared whatever the case of their letters.
+    // Keys are case-insensitive.
     let mut all = context.iter();
     let found = all.find(|(name, _)| name.eq_ignore_ascii_case(key));
     if found.is_none() && !is_told(key) {
@@ -204,7 +205,7 @@ fn holds(operator: &str, key: &str, wanted: &OneOrMany<Scalar>, context: &Contex
     })
 }
 
-/// Puts what is known of a request in the place of variables such as `${aws:username}`.
+/// Substitutes context values for policy variables such as `${aws:username}`.
 pub(super) fn filled_in(text: &str, context: &Context) -> String {
     let (mut filled, mut rest) = (String::new(), text);
     while let Some((before, after)) = rest.split_once("${") {
@@ -213,10 +214,10 @@ pub(super) fn filled_in(text: &str, context: &Context) -> String {
         };
         filled += before;
         match (name, context.get(name).map(Vec::as_slice)) {
-            // A star that is meant as such is one character.
+            // An escaped `*` or `?` becomes `?`, which matches any single character.
             ("*" | "?", _) => filled += "?",
             ("$", _) => filled += "$",
-            // A name with a star in it must not fit more than itself.
+            // Skip values that contain wildcards, which would match more than themselves.
             (_, Some([value])) if !value.contains(['*', '?']) => filled += value,
             (_, _) => filled += "${}",
         }

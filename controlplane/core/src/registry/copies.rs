@@ -1,4 +1,4 @@
-//! Where the copies of blobs belong, and what a disk or a bucket has too much or too little.
+//! Blob replica placement, and detection of extra or missing copies on a disk or in a bucket.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher};
@@ -6,10 +6,10 @@ use std::hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher};
 use super::Digest;
 use crate::state::registry::{Blob, BlobId, Location, Registry, RegistryChange};
 
-/// So many servers have each blob.
+/// Number of servers that store each blob.
 pub const COPIES: usize = 2;
 
-/// Returns the servers in the order in which they take a copy of a blob. Each blob has its own order, so disks fill evenly.
+/// Ranks servers for storing a blob. The order differs per blob, so disks fill evenly.
 #[must_use]
 pub fn ranked(digest: &Digest, servers: impl IntoIterator<Item = u64>) -> Vec<u64> {
     let mut servers: Vec<_> = servers.into_iter().collect();
@@ -19,7 +19,7 @@ pub fn ranked(digest: &Digest, servers: impl IntoIterator<Item = u64>) -> Vec<u6
     servers
 }
 
-/// Returns the files of a location that nothing will ever read again. An old state finds fewer, and no others.
+/// Returns the files in a location that will never be read again. A stale state is safe: it only finds a subset.
 #[must_use]
 pub fn superfluous<'a>(
     registry: &Registry,
@@ -37,7 +37,8 @@ pub fn superfluous<'a>(
     files.keys().filter(is_superfluous).collect()
 }
 
-/// Returns the changes after which the state tells the truth about a location. Its files were listed after the state was read.
+/// Returns the changes that make the state match a location's actual files. `files` must be listed after reading the
+/// state.
 #[must_use]
 pub fn corrections(
     registry: &Registry,
@@ -59,7 +60,7 @@ pub fn corrections(
     registry.blobs.iter().filter_map(correction).collect()
 }
 
-/// Returns the changes that forget the copies on servers that are no members any more.
+/// Returns the changes that forget copies on servers that are no longer members.
 #[must_use]
 pub fn of_former_members(registry: &Registry, members: &BTreeSet<u64>) -> Vec<RegistryChange> {
     let locations: BTreeSet<_> = registry
@@ -75,8 +76,8 @@ pub fn of_former_members(registry: &Registry, members: &BTreeSet<u64>) -> Vec<Re
         .collect()
 }
 
-/// Returns the blobs that a server has to copy: into the bucket where there is one, and else onto its own disk. Of `present`
-/// servers, only those with `room` take a copy.
+/// Returns the blobs that `server` must copy, to the bucket if there is one and otherwise to its own disk. Of the
+/// `present` servers, only those in `room` receive a copy.
 #[must_use]
 pub fn wanted(
     registry: &Registry,
@@ -99,7 +100,7 @@ pub fn wanted(
         .collect()
 }
 
-/// Returns how many blobs no other server has, of those that answer.
+/// Counts the blobs that no other reachable server has.
 #[must_use]
 pub fn only_on(registry: &Registry, server: u64, present: &BTreeSet<u64>) -> usize {
     on_servers(registry)
@@ -107,7 +108,7 @@ pub fn only_on(registry: &Registry, server: u64, present: &BTreeSet<u64>) -> usi
         .count()
 }
 
-/// Says which blobs have too few copies on the servers that answer.
+/// Reports blobs that have too few copies on reachable servers.
 #[must_use]
 pub fn problems(registry: &Registry, members: usize, present: &BTreeSet<u64>) -> Vec<String> {
     let with = |copies| {

@@ -1,4 +1,4 @@
-//! What the registry lets go of. `apply` checks each piece again, so a push or a deployment that comes in between wins.
+//! Registry garbage collection. `apply` rechecks each item, so a concurrent push or deployment prevents its deletion.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -8,9 +8,9 @@ use super::{Digest, Users};
 use crate::state::registry::{Contents, RegistryChange, RepositoryChange};
 use crate::{ClusterState, Timestamp};
 
-/// A cached image without a tag stays for so long after it was fetched.
+/// How long an untagged cached image is kept after it is fetched.
 const CACHED_FOR: Duration = Duration::from_hours(7 * 24);
-/// In one command; the next pass has the rest.
+/// Maximum items per command. The next pass handles the rest.
 const AT_ONCE: usize = 1_000;
 
 /// Returns the changes that remove expired images, and links and blobs whose grace period is over.
@@ -57,7 +57,7 @@ pub fn collect(
     changes
 }
 
-/// Returns the untagged images that need no policy to go: referrers without their subject, and old ones in a cache.
+/// Returns untagged images that expire without a policy: referrers whose subject is gone, and old cached images.
 fn orphans(contents: &Contents, now: Timestamp) -> BTreeSet<&Digest> {
     let mut kept = contents.parts();
     kept.extend(contents.tags.values());

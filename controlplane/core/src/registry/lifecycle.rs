@@ -1,4 +1,4 @@
-//! Which images a lifecycle policy lets expire: "Lifecycle policy evaluation rules" in the guide of Amazon ECR.
+//! Evaluates lifecycle policies. See "Lifecycle policy evaluation rules" in the Amazon ECR guide.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
@@ -10,7 +10,7 @@ use super::Digest;
 use crate::state::registry::Contents;
 use crate::{Timestamp, wildcard};
 
-/// ECR's.
+/// ECR's limit.
 const MOST_RULES: usize = 50;
 
 /// A lifecycle policy, in ECR's JSON.
@@ -48,10 +48,10 @@ struct Action {
 }
 
 impl LifecyclePolicy {
-    /// Checks the rules.
+    /// Validates the rules.
     ///
     /// # Errors
-    /// Says what is wrong with the first that ECR would refuse.
+    /// Describes the first rule that ECR would reject.
     pub fn check(&self) -> Result<(), String> {
         let priorities: BTreeSet<_> = self.rules.iter().map(|rule| rule.rule_priority).collect();
         if !(1..=MOST_RULES).contains(&self.rules.len())
@@ -101,7 +101,7 @@ impl LifecyclePolicy {
                 {
                     expired.insert(*digest, *rule_priority);
                 }
-                // The signature of an image that has just expired would push out the next one.
+                // Do not count signatures: one left by a just-expired image would push the next image over the limit.
                 let mut own_tags = tags.get(digest).into_iter().flatten();
                 newer += usize::from(
                     image.subject.is_none()
