@@ -1,7 +1,7 @@
-//! `ctl demo`: the rollout that `make demo` shows in a checkout, from an installed package.
+//! `ctl demo`: runs the `make demo` rollout from an installed package.
 //!
-//! The package brings the scripts, the sample service and the load client in `lib/roadstead`, beside the `bin` that
-//! has `ctl`. They are programs of their own: an image of the sample service holds nothing else.
+//! The package installs the scripts, sample service and load client in `lib/roadstead`, next to the `bin` directory
+//! that contains `ctl`. They are separate executables, so the sample service's image contains nothing else.
 
 use std::io;
 use std::path::{Path, PathBuf};
@@ -23,10 +23,10 @@ enum Command {
     Down,
 }
 
-/// Runs the demo, or removes it.
+/// Runs or removes the demo.
 ///
 /// # Errors
-/// Fails when the package's files are not there, or the demo does.
+/// Fails if the package's files are missing or the demo fails.
 pub(crate) fn run(args: &Args) -> Result<(), Error> {
     let program = std::env::current_exe().map_err(anyhow::Error::from)?;
     let folder = folder(&program)
@@ -44,12 +44,12 @@ pub(crate) fn run(args: &Args) -> Result<(), Error> {
     if status.success() {
         Ok(())
     } else {
-        // The script has said why.
+        // The script has already printed the cause.
         Err(Error::Unfit(format!("the demo exited with {status}")))
     }
 }
 
-/// Returns where a package has put what belongs to this `ctl`.
+/// Returns the package's `lib/roadstead` directory for this `ctl` binary.
 fn folder(program: &Path) -> Option<PathBuf> {
     let prefix = program.parent()?.parent()?;
     Some(prefix.join("lib/roadstead"))

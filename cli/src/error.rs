@@ -1,7 +1,7 @@
-//! What is said when a command fails, what to do about it, and the exit code.
+//! Command errors: their messages, hints and exit codes.
 //!
-//! The control plane names a refusal by its ECS exception in the metadata `roadstead-error`. The
-//! texts are golden (`error/tests.rs`), because scripts and people both read them.
+//! The control plane sends the ECS exception name in the `roadstead-error` metadata. The messages have golden tests
+//! (`error/tests.rs`), because both scripts and people read them.
 
 mod advice;
 
@@ -17,17 +17,17 @@ use crate::config::ConfigError;
 use crate::input::InputError;
 use crate::output::arn::last_part;
 
-/// Metadata of a refusal: the name of the exception in ECS's or ELB's words.
+/// The gRPC metadata key for an error's ECS or ELB exception name.
 pub(crate) const EXCEPTION_METADATA: &str = "roadstead-error";
 
-/// Why a command ends without success.
+/// An error that ends a command.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum Error {
     #[error("{}", with_system_error(.0))]
     Unreachable(#[from] ConnectError),
     #[error(transparent)]
     Join(#[from] JoinError),
-    /// A server answered that it cannot answer now, until the patience was at its end.
+    /// The server kept reporting that it was unavailable until the timeout.
     #[error("the control plane is not ready: {0}")]
     NotReady(String),
     #[error("the control plane gave no answer within {}", humantime::format_duration(*.0))]
@@ -40,10 +40,10 @@ pub(crate) enum Error {
     IncompleteResponse,
     #[error("{message} ({exception})")]
     Refused { message: String, exception: String },
-    /// The items of a request that were refused while others may have been done.
+    /// The failed items of a request. Other items may have succeeded.
     #[error("{}", list(.0))]
     Failures(Vec<Failure>),
-    /// A name that leads nowhere, or an option that does not fit what was found.
+    /// An unknown name, or an option that is invalid for the resource.
     #[error("{0}")]
     Unfit(String),
     /// A name was not found, but a similar one exists.
@@ -55,7 +55,7 @@ pub(crate) enum Error {
         error: Box<Error>,
         clusters: Vec<String>,
     },
-    /// A name that may be a service's, but belongs to nothing.
+    /// A name, possibly intended as a service name, that matches nothing.
     #[error("{message}")]
     UnknownName { name: String, message: String },
     #[error(transparent)]
@@ -73,10 +73,10 @@ pub(crate) enum Error {
         container: String,
         code: u8,
     },
-    /// The control plane, or the agent behind it, went away in the middle of a log.
+    /// The control plane or agent disconnected during a log stream.
     #[error("the log of task {task} broke off: {reason}")]
     LogBrokeOff { task: String, reason: String },
-    /// A command in a container ended like that, or a stream to it; both may have nothing to say.
+    /// Exits with `code` and an optional message, as when a command in a container or its stream fails.
     #[error("{}", .failure.as_deref().unwrap_or("the command failed"))]
     Ended { code: u8, failure: Option<String> },
     #[error("the connection to the container broke off: {0}")]
@@ -87,13 +87,13 @@ pub(crate) enum Error {
     Output(#[from] io::Error),
     #[error("cannot write the output as JSON")]
     Encode(#[from] serde_json::Error),
-    /// A role that ended, with all that its error says.
+    /// A role failed. Includes the full error chain.
     #[error(transparent)]
     Daemon(#[from] anyhow::Error),
 }
 
 impl Error {
-    /// Converts an error in the middle of a streamed response. Only a status that was made on this side has a source.
+    /// Converts an error in the middle of a streamed response. Only a status created by the client has a source.
     pub(crate) fn from_stream(status: Status) -> Self {
         if std::error::Error::source(&status).is_some() && status.code() != Code::Unavailable {
             return Self::IncompleteResponse;
@@ -133,12 +133,12 @@ impl Error {
         }
     }
 
-    /// Whether the caller is not allowed, so that asking again is of no use.
+    /// Returns whether access was denied, in which case retrying is pointless.
     pub(crate) fn is_denial(&self) -> bool {
         matches!(self, Self::Refused { exception, .. } if ["PermissionDenied", "AccessDeniedException"].contains(&exception.as_str()))
     }
 
-    /// Names what a refusal is about, behind words that do not.
+    /// Appends a resource's name to a control plane error that does not mention it.
     pub(crate) fn about(self, name: &str) -> Self {
         match self {
             Self::Refused { message, exception } if !message.contains(name) => {
@@ -152,7 +152,8 @@ impl Error {
         }
     }
 
-    /// Returns what to print, with a hint where there is one; `None` when a reader hung up (`ctl … | head`).
+    /// Returns the message to print, with any hint. Returns `None` for silent errors, such as a broken pipe (`ctl … |
+    /// head`).
     pub(crate) fn report(&self) -> Option<String> {
         match self {
             Self::Output(error) if error.kind() == io::ErrorKind::BrokenPipe => return None,
@@ -161,7 +162,7 @@ impl Error {
             _ => {}
         }
         let text = match self {
-            // Its text has the innermost cause already, and the layers between say nothing more.
+            // The message already includes the root cause, and the intermediate errors add nothing.
             Self::Unreachable(_) => self.to_string(),
             Self::Join(error @ JoinError::Reach { .. }) => with_system_error(error),
             other => with_causes(other),
@@ -176,7 +177,7 @@ impl Error {
 
     fn hint(&self) -> Option<String> {
         match self {
-            // It says itself what to do.
+            // The message already includes advice.
             Self::Unreachable(error) if matches!(error.cause, ReachError::NoCredentials(_)) => None,
             Self::Unreachable(error) if root(error).contains("ermission denied") => {
                 Some("only root and the socket's owner can connect; try sudo".to_owned())
@@ -236,7 +237,7 @@ fn with_system_error(error: &dyn std::error::Error) -> String {
     format!("{error}: {}", root(error))
 }
 
-/// The innermost cause: what the system said. The layers between only say that they failed too.
+/// Returns the root cause, usually an OS error. The intermediate errors add no information.
 fn root(error: &dyn std::error::Error) -> String {
     let mut innermost = error;
     while let Some(cause) = innermost.source() {

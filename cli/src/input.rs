@@ -1,9 +1,8 @@
-//! Reads what a command is given in a file or on standard input; a request in the shape of the AWS CLI's
-//! `--cli-input-json`.
+//! Reads command input from a file or standard input. Requests use the AWS CLI's `--cli-input-json` format.
 //!
-//! bytes → `text` → JSON or YAML → a request, as the wire reads it
+//! bytes → `text` → JSON or YAML → a request, parsed by `roadstead_wire`
 //!
-//! A request is never half understood: what is neither read nor known to say nothing is refused by its path.
+//! Parsing is strict: a field that is neither supported nor known to have no effect is rejected with its path.
 
 mod text;
 mod value;
@@ -52,10 +51,10 @@ fn lines(problems: &[Problem]) -> String {
     lines.collect()
 }
 
-/// Reads one request; `-` is standard input.
+/// Reads one request. `-` is standard input.
 ///
 /// # Errors
-/// Fails when the file cannot be read, is no JSON or YAML, or has values that do not fit the request: all of them are told.
+/// Fails if the file cannot be read or is not JSON or YAML. Otherwise reports every invalid value.
 pub(crate) fn read<T: DeserializeOwned>(file: &str) -> Result<T, InputError> {
     request::read(&read_document(file)?).map_err(|problems| InputError::Request {
         file: file.to_owned(),
@@ -63,10 +62,10 @@ pub(crate) fn read<T: DeserializeOwned>(file: &str) -> Result<T, InputError> {
     })
 }
 
-/// Reads a request that stands at `path` of a file.
+/// Parses a request nested at `path` in a document.
 ///
 /// # Errors
-/// Returns every value that does not fit.
+/// Returns every invalid value.
 pub(crate) fn read_part<T: DeserializeOwned>(value: &Value, path: &str) -> Result<T, Vec<Problem>> {
     request::read(value).map_err(|problems| {
         let within = |problem: Problem| problem.within(path);
@@ -74,10 +73,11 @@ pub(crate) fn read_part<T: DeserializeOwned>(value: &Value, path: &str) -> Resul
     })
 }
 
-/// Reads the one value of a file; `-` is standard input. JSON begins with a brace or a bracket, and YAML does not.
+/// Reads a single document. `-` is standard input. Text that starts with a brace or bracket is parsed as JSON, and
+/// other text as YAML.
 ///
 /// # Errors
-/// Fails when the file cannot be read, or is neither.
+/// Fails if the file cannot be read or parsed.
 pub(crate) fn read_document(file: &str) -> Result<Value, InputError> {
     parse_document(file, &read_text(file)?)
 }
@@ -94,10 +94,10 @@ pub(crate) fn parse_document(file: &str, text: &str) -> Result<Value, InputError
     })
 }
 
-/// Reads the one value of a text.
+/// Parses a single JSON or YAML document.
 ///
 /// # Errors
-/// Says where it is neither JSON nor YAML.
+/// Returns the syntax error and its location.
 pub(crate) fn parse(text: &str) -> Result<Value, String> {
     if json::begins(text) {
         json::parse(text)
@@ -106,10 +106,10 @@ pub(crate) fn parse(text: &str) -> Result<Value, String> {
     }
 }
 
-/// Reads a text, such as PEM; `-` is standard input.
+/// Reads a text file, such as PEM. `-` is standard input.
 ///
 /// # Errors
-/// Fails when the file cannot be read, is too large, or is no text.
+/// Fails if the file cannot be read, is too large, or is not text.
 pub(crate) fn read_text(file: &str) -> Result<String, InputError> {
     let bytes = read_bytes(file)?;
     text::decode(bytes).map_err(|what| InputError::Text {

@@ -1,4 +1,4 @@
-//! Joining a control plane on other hosts: what every role has in common.
+//! Logic shared by all roles for joining a remote control plane.
 
 use std::fs::File;
 use std::io::{self, Read};
@@ -15,11 +15,11 @@ use crate::config::{self, ConfigError};
 use crate::error::Error;
 use crate::runtime;
 
-/// A token has about 100.
+/// A token is about 100 bytes long.
 const MOST_TOKEN_BYTES: u64 = 4096;
 const RECORD: &str = "joined.toml";
 
-/// By whom, and with what.
+/// The server to join and the token to use.
 #[derive(Debug, clap::Args)]
 pub(crate) struct Invitation {
     /// Control plane server to join, as https://host:port.
@@ -92,10 +92,10 @@ impl Invitation {
         })
     }
 
-    /// Turns the token into credentials.
+    /// Exchanges the token for credentials.
     ///
     /// # Errors
-    /// Fails when the token cannot be read or is refused, or the server cannot be reached.
+    /// Fails if the token is unreadable or rejected, or the server is unreachable.
     pub(crate) fn join(&self, applicant: Applicant) -> Result<Joined, Error> {
         let server: Endpoint = config::parse("server", &self.server)?;
         let token = read_token(&self.token_file)?;
@@ -121,52 +121,52 @@ fn read_token(path: &Path) -> Result<Token, Error> {
     Ok(token.map_err(|cause: join::TokenError| wrong(cause.into()))?)
 }
 
-/// What a role that has joined keeps beside its credentials.
+/// The state that a role saves next to its credentials after joining.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub(crate) struct Record {
-    /// The servers at the time; of an agent and a load balancer, as their last session has named them.
+    /// The servers known at join time. Agents and load balancers update the list from each session.
     pub(crate) servers: Vec<String>,
-    /// Servers: which member this one is.
+    /// Set only for servers.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) member: Option<Member>,
 }
 
-/// A server among the members.
+/// A server's membership in the control plane.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct Member {
     pub(crate) id: u64,
-    /// Where the others reach it.
+    /// The endpoint at which other hosts reach this server.
     pub(crate) endpoint: String,
-    /// The first of all makes the control plane; the others find it there.
+    /// Whether this server bootstraps the control plane instead of joining it.
     pub(crate) first: bool,
-    /// It has a log.
+    /// Whether the server has created its Raft log.
     pub(crate) started: bool,
 }
 
 impl Record {
-    /// Returns the record in a data directory; an empty one where nobody has joined.
+    /// Loads the record from a data directory, or returns an empty one if the role has not joined.
     ///
     /// # Errors
-    /// Fails when it cannot be read.
+    /// Fails if the record cannot be read.
     pub(crate) fn load(data_dir: &Path) -> Result<Self, ConfigError> {
         config::read_file_if_any(&data_dir.join(RECORD))
     }
 
-    /// Keeps the record.
+    /// Saves the record.
     ///
     /// # Errors
-    /// Fails when the data directory cannot be written.
+    /// Fails if the data directory cannot be written.
     pub(crate) fn save(&self, data_dir: &Path) -> Result<(), ConfigError> {
         config::write_file(&data_dir.join(RECORD), self)
     }
 }
 
-/// Keeps what joining has brought: the credentials, then the record that says they are there.
+/// Saves the result of a join. The record is written last, so its presence implies that the credentials exist.
 ///
 /// # Errors
-/// Fails when the data directory cannot be written.
+/// Fails if the data directory cannot be written.
 pub(crate) fn keep(data_dir: &Path, joined: &Joined, member: Option<Member>) -> Result<(), Error> {
     let directory = Credentials::directory(data_dir);
     joined
@@ -177,8 +177,8 @@ pub(crate) fn keep(data_dir: &Path, joined: &Joined, member: Option<Member>) -> 
     Ok(Record { servers, member }.save(data_dir)?)
 }
 
-/// Keeps the servers that sessions name, for as long as they come: a role that is restarted knows those that joined
-/// after it, also when all of its own joining are gone.
+/// Persists each server list update, so that a restarted role can reconnect even if all the servers that it knew at
+/// join time are gone.
 pub(crate) async fn keep_servers(data_dir: PathBuf, mut named: watch::Receiver<Vec<Endpoint>>) {
     while named.changed().await.is_ok() {
         let servers = named.borrow_and_update().clone();
@@ -193,7 +193,7 @@ pub(crate) async fn keep_servers(data_dir: PathBuf, mut named: watch::Receiver<V
 }
 
 fn replace_servers(data_dir: &Path, servers: &[Endpoint]) -> Result<(), ConfigError> {
-    // Who has not joined, but reaches a server on its own host, has no certificate for the others.
+    // A role that uses a local server without joining has no certificate for the other servers.
     if !data_dir.join(RECORD).exists() {
         return Ok(());
     }
@@ -206,10 +206,10 @@ fn replace_servers(data_dir: &Path, servers: &[Endpoint]) -> Result<(), ConfigEr
     record.save(data_dir)
 }
 
-/// Adds the servers that a role has heard of behind those that its settings name: after a restore they may be the only ones.
+/// Appends the saved servers to the configured endpoints. After a restore, they may be the only ones left.
 ///
 /// # Errors
-/// Fails when the record cannot be read.
+/// Fails if the record cannot be read.
 pub(crate) fn add_servers(data_dir: &Path, endpoints: &mut Vec<String>) -> Result<(), ConfigError> {
     let mut heard = Record::load(data_dir)?.servers;
     heard.retain(|server| !endpoints.contains(server));

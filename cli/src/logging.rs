@@ -1,4 +1,4 @@
-//! Logs go to standard error, so that standard output stays the answer.
+//! Logging setup. Logs go to standard error, leaving standard output for command results.
 
 use std::io::{self, IsTerminal as _};
 
@@ -22,11 +22,11 @@ pub(crate) fn start(level: LevelFilter) -> Result<(), ConfigError> {
     let is_custom = custom.is_some();
     let filter = match custom {
         Some(text) => config::parse::<Targets>("ROADSTEAD_LOG", &text)?,
-        // openraft tells each vote and heartbeat at `info`, and each that fails as an error, fourteen times a second while a
-        // member is away: of interest to who asks for it. The server itself says that a member is away, once.
+        // openraft logs every vote and heartbeat at `info` and every failed one as an error, 14 times a second while a
+        // member is down. Hide these by default. The server itself logs an unreachable member once.
         None => Targets::new()
             .with_default(level)
-            // It warns of what any client of a load balancer may send, such as acknowledgements that nobody asked for.
+            // h2 warns about frames that any load balancer client can send, such as unsolicited acknowledgements.
             .with_target("h2", level.min(LevelFilter::ERROR))
             .with_target("openraft", level.min(LevelFilter::WARN))
             .with_target("openraft::replication", LevelFilter::OFF)

@@ -1,7 +1,7 @@
-//! What the commands print: JSON in the AWS CLI's shape, or tables for people.
+//! Command output: JSON in the AWS CLI's format, or human-readable tables.
 //!
-//! A view is a pure function from messages to text. `output/golden.rs` holds what each of them
-//! gives for fixed messages, so that a change of it is seen in review.
+//! A view is a pure function from messages to text. `output/golden.rs` has a snapshot of each view, so that changes
+//! show up in review.
 //!
 //! `terminal` escapes control characters in all output, except that of [`write_json`] and [`write_exact`].
 
@@ -44,7 +44,7 @@ use serde::Serialize;
 
 use crate::error::Error;
 
-/// The form of an answer.
+/// The output format.
 #[derive(Debug, Default, Clone, Copy, PartialEq, Eq, ValueEnum)]
 pub(crate) enum Format {
     /// Human-readable tables.
@@ -62,10 +62,10 @@ pub(crate) fn write_json<T: Serialize>(message: &T) -> Result<(), Error> {
     write_exact(&serde_json::to_string_pretty(message)?)
 }
 
-/// Writes a text for people and a newline to standard output, with control characters escaped.
+/// Writes human-readable text and a newline to standard output, with control characters escaped.
 ///
 /// # Errors
-/// Fails when standard output is closed.
+/// Fails if standard output is closed.
 pub(crate) fn write_line(text: &str) -> Result<(), Error> {
     write_exact(&terminal::paragraphs(text))
 }

@@ -1,4 +1,4 @@
-//! Turns SIGTERM and SIGINT into the one token that every role listens to.
+//! Converts SIGTERM and SIGINT into a cancellation token shared by all roles.
 
 use tokio::signal::unix::{SignalKind, signal};
 use tokio_util::sync::CancellationToken;
@@ -6,17 +6,17 @@ use tracing::info;
 
 use crate::error::Error;
 
-/// Returns a token that the first signal cancels; a second signal ends the process at once.
+/// Returns a token that the first signal cancels. A second signal exits the process immediately.
 ///
 /// # Errors
-/// Fails when the system refuses the handlers.
+/// Fails if the signal handlers cannot be installed.
 pub(crate) fn on_signal() -> Result<CancellationToken, Error> {
     let mut terminate = signal(SignalKind::terminate()).map_err(anyhow::Error::from)?;
     let mut interrupt = signal(SignalKind::interrupt()).map_err(anyhow::Error::from)?;
     let stop = CancellationToken::new();
     let cancel = stop.clone();
     roadstead_client::spawn(async move {
-        // By the signals and not by the token: a load balancer that has handed over is stopping already.
+        // Track signals separately from the token, which is already cancelled after a load balancer handover.
         let mut told = false;
         loop {
             tokio::select! {

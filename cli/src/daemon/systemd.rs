@@ -1,4 +1,4 @@
-//! What systemd is told about a unit of `Type=notify` (sd_notify(3)). Nothing is done where systemd has not started the process.
+//! Notifications for systemd units of `Type=notify` (sd_notify(3)). These are no-ops outside systemd.
 
 mod store;
 
@@ -9,12 +9,12 @@ use tracing::warn;
 
 pub(super) use store::Store;
 
-/// The role is of use: what waits for it may start.
+/// Reports that the role is ready, so that dependent units can start.
 pub(super) fn ready() {
     notify(&[NotifyState::Ready], &[]);
 }
 
-/// This process, the unit's main one, has given that place to another one.
+/// Makes `pid` the unit's main process in place of this one.
 pub(super) fn main_process(pid: u32) {
     notify(&[NotifyState::MainPid(pid)], &[]);
 }

@@ -1,13 +1,13 @@
-//! What to do about a refusal of the control plane.
+//! Hints for control plane errors.
 
-/// Finds advice by the words that ECS and ELB have for a refusal, and else by the name of its exception.
+/// Looks up a hint by the ECS or ELB message text, then by exception name.
 pub(super) fn about(message: &str, exception: &str) -> Option<&'static str> {
     let by_words = BY_WORDS.iter().find(|(words, _)| message.contains(words));
     let by_name = BY_EXCEPTION.iter().find(|(name, _)| *name == exception);
     by_words.or(by_name).map(|(_, advice)| *advice)
 }
 
-/// For exceptions that say little.
+/// Hints keyed by message text, for exceptions whose names are too generic.
 const BY_WORDS: [(&str, &str); 12] = [
     (
         "Invalid revision number",

@@ -1,13 +1,13 @@
-//! The text of a file, as editors on all systems save it.
+//! Decodes text files in the encodings that editors commonly use.
 
 const UTF_8: &[u8] = &[0xef, 0xbb, 0xbf];
 const UTF_16_LITTLE: &[u8] = &[0xff, 0xfe];
 const UTF_16_BIG: &[u8] = &[0xfe, 0xff];
 
-/// Reads UTF-8, with or without its byte-order mark, or UTF-16 with one.
+/// Decodes UTF-8 with an optional byte-order mark, or UTF-16 with one. Other encodings are not guessed.
 ///
 /// # Errors
-/// Says in which line it is something else: an unmarked encoding would be a guess.
+/// Reports the line that cannot be decoded.
 pub(super) fn decode(mut bytes: Vec<u8>) -> Result<String, String> {
     let text = if let Some(rest) = bytes.strip_prefix(UTF_16_LITTLE) {
         utf_16(rest, u16::from_le_bytes)?

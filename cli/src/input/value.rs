@@ -1,5 +1,5 @@
-//! Reads a secret value: from a file, from standard input, or typed without being shown. Never from the command line, where
-//! every process of the host can read it.
+//! Reads a secret from a file, standard input or a prompt without echo. Secret values are not taken from the command
+//! line, which every process on the host can read.
 
 use std::io::{self, BufRead as _, IsTerminal as _, Write as _};
 use std::os::fd::AsFd;
@@ -84,7 +84,7 @@ fn drop_line_end(value: &mut Vec<u8>) {
     }
 }
 
-/// A terminal that does not show what is typed, until this is dropped.
+/// A guard that disables terminal echo until dropped.
 struct Silent<'a, T: AsFd> {
     terminal: &'a T,
     before: Termios,

@@ -1,10 +1,10 @@
-//! Access keys, for people.
+//! Text output for access keys.
 
 use roadstead_client::proto::iam::{AccessKey, AccessKeyMetadata};
 
 use super::grid::{fields, grid, text};
 
-/// Returns a new key with its secret, which is told only now.
+/// Renders a new key with its secret, which is shown only once.
 pub(crate) fn created(key: &AccessKey) -> String {
     fields([
         ("User", text(key.user_name.as_ref())),

@@ -1,4 +1,4 @@
-//! The action log, for people. Messages quote users and containers, so control characters are spelt out.
+//! Text output for the action log. Messages contain text from users and containers, so control characters are escaped.
 
 use roadstead_client::proto::console::{ExplainResponse, LoggedAction};
 use roadstead_core::wording;

@@ -1,10 +1,10 @@
-//! Alarms, for people, from CloudWatch's JSON.
+//! Text output for alarms, from CloudWatch's JSON.
 
 use serde_json::Value;
 
 use super::grid::{ABSENT, fields, grid, joined, number, time};
 
-/// The signs of CloudWatch's comparisons; the longer ones come first.
+/// Operators and their CloudWatch names, longest operators first.
 pub(crate) const COMPARISONS: [(&str, &str); 4] = [
     (">=", "GreaterThanOrEqualToThreshold"),
     ("<=", "LessThanOrEqualToThreshold"),
@@ -12,12 +12,12 @@ pub(crate) const COMPARISONS: [(&str, &str); 4] = [
     ("<", "LessThanThreshold"),
 ];
 
-/// Returns the items of a list; one that is absent has none.
+/// Iterates over a JSON array, treating a missing one as empty.
 pub(crate) fn items(list: &Value) -> std::slice::Iter<'_, Value> {
     list.as_array().map(|list| list.iter()).unwrap_or_default()
 }
 
-/// Returns a text or a number, or a dash.
+/// Formats a string or number, or returns a dash.
 pub(super) fn cell(value: &Value) -> String {
     value
         .as_str()

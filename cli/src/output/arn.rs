@@ -1,4 +1,4 @@
-//! What people call the things that ARNs name.
+//! Extracts resource names from ARNs.
 
 pub(crate) use roadstead_project::arn::{last_part, target_group_name};
 

@@ -1,4 +1,4 @@
-//! Backups and restores, for people.
+//! Text output for backups and restores.
 
 use std::time::Duration;
 
@@ -25,7 +25,7 @@ pub(crate) fn name_list(names: impl IntoIterator<Item = impl AsRef<str>>) -> Str
     }
 }
 
-/// Returns what a backup holds.
+/// Summarizes a backup's contents.
 pub(crate) fn contents(contents: &Contents) -> String {
     let missing = match contents.missing_blobs {
         0 => String::new(),
@@ -116,7 +116,7 @@ pub(crate) fn with_gaps(summary: String, gaps: Option<&BackupGaps>) -> String {
     sections.join("\n\n")
 }
 
-/// Returns where backups go, and how the last one went.
+/// Renders the backup schedule and the result of the last backup.
 pub(crate) fn schedule(schedule: &BackupSchedule) -> String {
     let every = humantime::format_duration(Duration::from_secs(schedule.every_seconds()));
     let mut lines = vec![(
@@ -142,7 +142,7 @@ pub(crate) fn schedule(schedule: &BackupSchedule) -> String {
     fields(lines)
 }
 
-/// Returns what a restore waits for.
+/// Renders the status of an unfinished restore.
 pub(crate) fn restore(restore: &RestoreStatus) -> String {
     let mut text = format!(
         "This control plane was restored at {}. Hosts keep their current tasks until {} at the latest, or until you run `ctl restore \

@@ -1,4 +1,4 @@
-//! Certificates, for people.
+//! Text output for certificates.
 
 use roadstead_client::proto::acm::{CertificateDetail, CertificateSummary};
 
@@ -32,7 +32,7 @@ pub(crate) fn list(certificates: &[CertificateSummary]) -> String {
     )
 }
 
-/// Returns what a certificate says.
+/// Renders a certificate's details.
 pub(crate) fn detail(certificate: Option<&CertificateDetail>) -> String {
     let Some(one) = certificate else {
         return String::new();

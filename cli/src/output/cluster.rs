@@ -1,4 +1,4 @@
-//! Clusters, for people.
+//! Text output for clusters.
 
 use roadstead_client::proto::ecs::Cluster;
 
@@ -30,7 +30,7 @@ pub(crate) fn clusters(clusters: &[Cluster]) -> String {
     )
 }
 
-/// Returns the same, followed by borrowed hosts and default strategies.
+/// Renders the cluster table, followed by borrowed hosts and default strategies.
 pub(crate) fn described(all: &[Cluster]) -> String {
     let mut parts = vec![clusters(all)];
     for cluster in all {

@@ -1,4 +1,4 @@
-//! The control plane itself, for people.
+//! Text output for the control plane's status.
 
 use std::time::Duration;
 
@@ -9,8 +9,7 @@ use roadstead_client::proto::console::{
 use super::grid::{fields, grid, joined, number, text, time};
 use super::{backup, terminal};
 
-/// Returns the servers, whether they can decide anything, then the term, and the load balancers that are connected with what keeps them
-/// from serving all that they should.
+/// Renders the servers, the quorum state, the Raft term, and the connected load balancers with their problems.
 pub(crate) fn status(status: &DescribeControlPlaneResponse) -> String {
     let rows = status.members.iter().map(|member| {
         let role = match (member.leader, member.voter) {
@@ -58,7 +57,7 @@ pub(crate) fn status(status: &DescribeControlPlaneResponse) -> String {
     }
 }
 
-/// Returns the section about what is down or degraded.
+/// Renders the section that lists down or degraded resources.
 pub(crate) fn problems(problems: &[Problem]) -> String {
     let line = |one: &Problem| {
         let cluster = one.cluster.iter().filter(|name| *name != "default");
@@ -78,7 +77,7 @@ pub(crate) fn problems(problems: &[Problem]) -> String {
     format!("\n\nProblems:\n  {}", lines.join("\n  "))
 }
 
-/// Returns when each fault was tried last, and what came of it.
+/// Renders the time and result of each fault's latest drill.
 pub(crate) fn drills(receipts: &[DrillReceipt]) -> String {
     let rows = receipts.iter().map(|receipt| {
         let result = match &receipt.trouble {
@@ -121,7 +120,7 @@ fn load_balancers(nodes: &[LoadBalancerNode]) -> String {
     grid(["LOAD BALANCER", "TABLE", "UP", "STATE"], rows)
 }
 
-/// Says what it means that no server leads.
+/// Returns an explanation if there is no leader.
 fn leaderless(status: &DescribeControlPlaneResponse) -> Option<String> {
     if status.members.iter().any(|one| one.leader == Some(true)) {
         return None;

@@ -1,11 +1,11 @@
-//! Deployments with their receipts, for people.
+//! Text output for deployments and their receipts.
 
 use roadstead_client::proto::ecs::{RevisionTraffic, ServiceDeployment, TrafficComparison};
 use roadstead_core::wording;
 
 use super::grid::{ABSENT, grid, number, short, text, time};
 
-/// Returns one row for each deployment, and below them why some have not succeeded.
+/// Returns one row for each deployment, followed by the reasons for unsuccessful ones.
 pub(crate) fn deployments(deployments: &[ServiceDeployment]) -> String {
     let rows = deployments.iter().map(|one| {
         let report = one.report.clone().unwrap_or_default();
@@ -56,7 +56,7 @@ pub(crate) fn deployments(deployments: &[ServiceDeployment]) -> String {
         .to_owned()
 }
 
-/// Returns three lines: how each revision answered, and the verdict.
+/// Returns three lines: traffic statistics for each revision, and the verdict.
 pub(crate) fn comparison(comparison: &TrafficComparison) -> String {
     let line = |name, one: Option<RevisionTraffic>| {
         let one = one.unwrap_or_default();

@@ -1,4 +1,4 @@
-//! Zones, for people.
+//! Text output for DNS zones.
 
 use roadstead_client::proto::console::{AddressHealth, DnsRecord, ListZonesResponse};
 

@@ -1,4 +1,4 @@
-//! Load balancers, listeners, rules and target groups, for people.
+//! Text output for load balancers, listeners, rules and target groups.
 
 use roadstead_client::proto::elb::{
     Action, Certificate, Listener, LoadBalancer, RedirectActionConfig, Rule, RuleCondition,
@@ -164,7 +164,7 @@ fn attribute(group: &TargetGroup, key: &str) -> String {
     text(found.and_then(|one| one.value.as_ref()))
 }
 
-/// `off`, or how long and by which cookie of the application.
+/// Returns `off`, or the duration and any application cookie name.
 fn stickiness(group: &TargetGroup) -> String {
     if attribute(group, "stickiness.enabled") != "true" {
         return "off".to_owned();

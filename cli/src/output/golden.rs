@@ -1,4 +1,4 @@
-//! What each view gives for fixed messages. `UPDATE_EXPECT=1 cargo test` rewrites it after a change.
+//! Snapshot tests of each view. Run `UPDATE_EXPECT=1 cargo test` to update them.
 
 mod fixture;
 mod json;

@@ -80,7 +80,7 @@ impl Ends {
     /// Waits for all roles to exit.
     ///
     /// # Errors
-    /// Returns the first role's error, or fails if a role does not exit in time.
+    /// Returns the first error from a role, or fails if a role does not exit in time.
     pub(super) async fn all(mut self) -> Result<(), Error> {
         let mut first = Ok(());
         let every = async {

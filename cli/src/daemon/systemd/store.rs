@@ -1,5 +1,6 @@
-//! Listening sockets that systemd keeps for the next process of a unit with `FileDescriptorStoreMax=` (sd_notify(3)): whatever this
-//! process ends by, who connects after it waits for the next one instead of being refused.
+//! Keeps listening sockets in systemd's file descriptor store (`FileDescriptorStoreMax=`, sd_notify(3)).
+//!
+//! However this process exits, new connections queue for the next process instead of being refused.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
@@ -15,37 +16,37 @@ use tracing::{info, warn};
 use super::notify;
 use crate::daemon::handover::inherited;
 
-/// Most descriptors of one message (SCM_MAX_FD of the kernel is 253).
+/// The maximum number of descriptors per message (the kernel's SCM_MAX_FD is 253).
 const OF_A_MESSAGE: usize = 128;
 
-/// What systemd says about the sockets that it has for this process is not to be understood.
+/// The socket information passed by systemd is invalid.
 #[derive(Debug, thiserror::Error)]
 #[error("cannot take over the sockets that LISTEN_FDS says systemd has kept")]
 pub(crate) struct StoreError(#[source] io::Error);
 
-/// What systemd keeps of this unit's sockets.
+/// Tracks this unit's sockets in systemd's store.
 #[derive(Debug, Default)]
 pub(crate) struct Store {
-    /// By the names that systemd knows them by. Weak, or a socket would outlive its listener here.
+    /// Keyed by systemd descriptor name. The references are weak so that a socket does not outlive its listener.
     kept: BTreeMap<String, Vec<Weak<TcpListener>>>,
 }
 
-/// What systemd is told so that it keeps other sockets than before.
+/// An update to systemd's store.
 #[derive(Debug)]
 enum Change {
-    /// All that has this name is closed.
+    /// Closes all stored descriptors with this name.
     Forget(String),
     Keep(String, Vec<Arc<TcpListener>>),
 }
 
 impl Store {
-    /// Returns what systemd has kept for this process, and the listening sockets of it. To be called once, at the start.
+    /// Returns the store's state and the listening sockets that systemd passed in. Call this once, at startup.
     ///
     /// # Errors
-    /// Fails when the environment names descriptors that are not open, or is malformed.
+    /// Fails if the environment is malformed or names descriptors that are not open.
     pub(crate) fn take() -> Result<(Self, Vec<TcpListener>), StoreError> {
         let mut store = Self::default();
-        // A predecessor leaves what was said to it, and that is for another process.
+        // Ignore `LISTEN_*` variables inherited from a predecessor, which were meant for that process.
         if sd_notify::listen_fds().map_err(StoreError)?.len() == 0 {
             return Ok((store, Vec::new()));
         }
@@ -74,7 +75,7 @@ impl Store {
         Ok((store, sockets))
     }
 
-    /// Returns what systemd has kept for the predecessor of this process, whose sockets these are.
+    /// Reconstructs the store's state from the sockets inherited from a predecessor.
     pub(crate) fn after(sockets: &[TcpListener]) -> Self {
         let addresses = sockets.iter().filter_map(|socket| socket.local_addr().ok());
         Self {
@@ -84,7 +85,7 @@ impl Store {
         }
     }
 
-    /// Lets systemd keep these listening sockets, and no others.
+    /// Updates systemd's store to hold exactly these sockets.
     pub(crate) fn keep(&mut self, sockets: &[Arc<TcpListener>]) {
         for change in self.change(by_name(sockets)) {
             match change {
@@ -108,7 +109,7 @@ impl Store {
         }
     }
 
-    /// Takes down what is to be kept from now on, and returns what that changes.
+    /// Records the desired sockets and returns the updates to send to systemd.
     fn change(&mut self, wanted: BTreeMap<String, Vec<Arc<TcpListener>>>) -> Vec<Change> {
         let mut changes = Vec::new();
         self.kept.retain(|name, _| {
@@ -123,7 +124,7 @@ impl Store {
             if kept.is_some_and(|kept| are_the_same(kept, &sockets)) {
                 continue;
             }
-            // What a process before this one has left under this name may be the same sockets, or others.
+            // An earlier process may have stored different sockets under this name.
             if kept.is_some() {
                 changes.push(Change::Forget(name.clone()));
             }
@@ -163,7 +164,7 @@ fn by_name(sockets: &[Arc<TcpListener>]) -> BTreeMap<String, Vec<Arc<TcpListener
     named
 }
 
-/// A name without the colon, which separates names (sd_listen_fds(3)).
+/// Returns a descriptor name without colons, which systemd uses as separators (sd_listen_fds(3)).
 fn name(address: SocketAddr) -> String {
     format!("listener-{}-{}", address.ip(), address.port()).replace(':', "_")
 }

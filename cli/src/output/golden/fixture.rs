@@ -67,7 +67,7 @@ pub(super) fn task_definition() -> TaskDefinition {
     }
 }
 
-/// One that says what the other leaves out, with its tags.
+/// Returns a definition that sets the fields that `task_definition` omits, and its tags.
 pub(super) fn fargate_task_definition() -> (TaskDefinition, Vec<Tag>) {
     let mut definition = task_definition();
     definition.network_mode = text("awsvpc");
@@ -228,7 +228,7 @@ pub(super) fn instance() -> ContainerInstance {
 /// Two of three servers are gone.
 pub(super) fn control_plane_without_quorum() -> DescribeControlPlaneResponse {
     let mut status = control_plane();
-    // Only who leads hears them.
+    // Load balancers report only to the leader.
     status.load_balancers = Vec::new();
     for member in &mut status.members {
         member.leader = Some(false);
