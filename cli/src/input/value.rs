@@ -1,5 +1,5 @@
-//! Reads a secret from a file, standard input or a prompt without echo. Secret values are not taken from the command
-//! line, which every process on the host can read.
+//! Reads a secret from a file, standard input or a prompt without echo. This keeps it off the command line, which every
+//! process on the host can read. Only `secret_argument` also accepts a literal argument.
 
 use std::io::{self, BufRead as _, IsTerminal as _, Write as _};
 use std::os::fd::AsFd;
