@@ -29,7 +29,7 @@ pub struct Advisories(Content);
 struct Content {
     release: Release,
     advisories: Vec<Advisory>,
-    /// Sorted by package, each with the indexes of the advisories that say so.
+    /// Sorted by package. Each entry has the indexes of the advisories that share it.
     affected: Vec<(Arc<Affected>, Vec<usize>)>,
 }
 
@@ -40,7 +40,7 @@ pub(crate) struct Advisory {
     pub summary: Arc<str>,
 }
 
-/// What an advisory says about one package. Thousands of advisories may say the same, and share it.
+/// A package's affected versions and severity. Thousands of advisories may share one entry.
 #[derive(Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub(crate) struct Affected {
     pub package: String,
@@ -48,7 +48,7 @@ pub(crate) struct Affected {
     pub ranges: Vec<Range>,
 }
 
-/// An advisory with all that it says about one release.
+/// An advisory and its affected packages in one release.
 pub(crate) type Entry = (Advisory, Vec<Arc<Affected>>);
 
 impl Advisories {
@@ -78,7 +78,7 @@ impl Advisories {
         self.0.advisories.len()
     }
 
-    /// Gives the stored format. The same records give the same bytes, in whatever order they were read.
+    /// Encodes the stored format. The output is deterministic, regardless of the order in which records were read.
     pub fn encode(&self) -> Vec<u8> {
         let json = serde_json::to_vec(&self.0).expect("lists and texts always serialise");
         let mut encoder = GzEncoder::new(HEADER.to_vec(), Compression::default());
@@ -88,7 +88,7 @@ impl Advisories {
             .expect("writing to memory cannot fail")
     }
 
-    /// Reads the stored format, which may unpack to 128 MiB.
+    /// Decodes the stored format, up to 128 MiB uncompressed.
     pub fn decode(bytes: &[u8]) -> Result<Self, ScanError> {
         let invalid = |reason: &str| ScanError::Stored(io::Error::other(reason));
         let packed = bytes

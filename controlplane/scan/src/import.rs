@@ -1,7 +1,7 @@
-//! Turns OSV records into the advisories of each release.
+//! Converts OSV records into per-release advisories.
 //!
-//! Records are read one at a time, and only what matching needs is kept. Of two records with one id,
-//! the one that was modified later counts, also if it withdraws the other.
+//! Records are streamed, and only the fields needed for matching are kept. If two records share an ID, the more
+//! recently modified one wins, even if it is a withdrawal.
 
 mod cvss;
 mod files;
@@ -26,7 +26,7 @@ use record::Record;
 #[derive(Debug, Default)]
 pub struct Import {
     records: BTreeMap<String, Kept>,
-    /// Ubuntu says the same about a hundred kernels in thousands of records.
+    /// Interned entries. Ubuntu repeats identical data for a hundred kernels in thousands of records.
     shared: BTreeSet<Arc<Affected>>,
     count: usize,
 }
@@ -49,7 +49,7 @@ impl Import {
         })
     }
 
-    /// Gives the advisories of each supported release that the records name, sorted by release.
+    /// Returns the advisories of each supported release in the records, sorted by release.
     pub fn finish(self) -> Vec<Advisories> {
         let mut releases = BTreeMap::<_, Vec<_>>::new();
         for (release, entry) in self.records.into_values().flat_map(|kept| kept.entries) {

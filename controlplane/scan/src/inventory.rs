@@ -43,12 +43,12 @@ pub struct Package {
     pub stream: Option<String>,
 }
 
-/// The packages so far, within the limits.
+/// Collects packages and enforces the limits.
 #[derive(Default)]
 struct Packages(Vec<Package>);
 
 impl Packages {
-    /// Adds a package by the names and versions of itself and its source.
+    /// Adds a package. `binary` and `source` are `(name, version)` pairs.
     fn add(
         &mut self,
         binary: (&str, &str),
@@ -169,7 +169,7 @@ fn databases(tree: &Tree, format: Format) -> Vec<String> {
     }
 }
 
-/// Finds the first path that can be read, or else one that is there but leads to files that were not kept.
+/// Returns the first readable path, or else one that exists but points to content that was not retained.
 fn first(tree: &Tree, candidates: &[&str]) -> Option<String> {
     let is_elsewhere = |path: &str| match tree.resolve(path) {
         Some(resolved) if paths::is_needed(&resolved) => tree.get(&resolved).is_some(),

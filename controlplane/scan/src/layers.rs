@@ -1,7 +1,7 @@
-//! Keeps the package databases of an image in memory while its layers stream by.
+//! Extracts an image's package databases into memory while streaming its layers.
 //!
-//! A whiteout hides only what lower layers have, wherever it stands in its archive. The files of a
-//! layer are therefore collected apart, and laid over the others at its end.
+//! A whiteout hides only files in lower layers, regardless of its position in the archive. Each layer's files are
+//! therefore collected separately and overlaid once the layer has been read.
 
 mod decompress;
 pub(crate) mod tree;
@@ -28,9 +28,9 @@ const MAX_KEPT_FILES: usize = 10_000;
 const MAX_HEADER_BYTES: u64 = 1 << 20;
 const MAX_LINK_BYTES: usize = 1024;
 
-/// The files of an image that tell which packages it has.
+/// The image files needed to list its packages.
 ///
-/// An image may unpack to 64 GiB. A database may have 256 MiB, and at most 512 MiB in 10,000 files are kept.
+/// Limits: 64 GiB per unpacked image, 256 MiB per database, and 512 MiB or 10,000 files retained in total.
 #[derive(Debug, Default)]
 pub struct Layers {
     tree: Tree,
@@ -46,7 +46,7 @@ impl Layers {
         result.map_err(ScanError::Layer)
     }
 
-    /// Lists the installed packages, or gives `None` if the image has no package database.
+    /// Lists the installed packages, or returns `None` if the image has no package database.
     pub fn inventory(self) -> Result<Option<Inventory>, ScanError> {
         if self.incomplete {
             return Err(ScanError::Layer(io::Error::other(
@@ -157,7 +157,7 @@ fn within(bytes: u64, limit: u64, what: &str) -> io::Result<()> {
     Ok(())
 }
 
-/// A reader that fails beyond an allowance, which is renewed for each header.
+/// A reader that fails when it exceeds a byte budget. The budget is reset for each header.
 struct Metered<'a, R> {
     source: R,
     allowance: &'a Cell<u64>,

@@ -1,4 +1,4 @@
-//! Gives a release of a distribution one name, whether an image or an OSV record speaks of it.
+//! Normalizes distribution release names from images and OSV records.
 
 use serde::{Deserialize, Serialize};
 

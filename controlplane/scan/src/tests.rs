@@ -1,4 +1,4 @@
-//! Tests through the public API, against the real dpkg, rpm, SQLite and Berkeley DB where they can judge.
+//! Public API tests, checked against the real dpkg, rpm, SQLite and Berkeley DB where possible.
 
 mod damage;
 mod findings;

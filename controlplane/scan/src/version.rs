@@ -34,7 +34,7 @@ fn parts(version: &str) -> (Number<'_>, &str, &str) {
     (Number::take(&mut epoch), upstream, revision)
 }
 
-/// A number of any size: how many significant digits it has, and which.
+/// An arbitrarily large number, stored as its count of significant digits and the digits themselves.
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
 struct Number<'a>(usize, &'a str);
 
@@ -45,14 +45,14 @@ impl<'a> Number<'a> {
     }
 }
 
-/// Cuts the leading characters that are wanted off `text`.
+/// Removes and returns the leading characters of `text` that match `wanted`.
 fn take<'a>(text: &mut &'a str, wanted: impl Fn(char) -> bool) -> &'a str {
     let (taken, rest) = text.split_at(text.find(|c| !wanted(c)).unwrap_or(text.len()));
     *text = rest;
     taken
 }
 
-/// Cuts `prefix` off `text`, and tells whether it was there.
+/// Strips `prefix` from `text`, and returns whether it was present.
 fn skip(text: &mut &str, prefix: &str) -> bool {
     text.strip_prefix(prefix).map(|rest| *text = rest).is_some()
 }

@@ -31,7 +31,7 @@ pub(super) fn findings(content: &Content, packages: &[Package]) -> Vec<Finding> 
     let distinct = packages.iter().filter(|package| {
         format == Format::Rpm || sources.insert((&package.source, &package.source_version))
     });
-    // The oldest version of a package speaks for the others, so findings cannot outnumber what advisories say.
+    // Report only the oldest installed version of a package, so findings cannot outnumber advisory entries.
     let mut found = BTreeMap::<_, Finding>::new();
     for finding in distinct.flat_map(|package| of_package(content, package)) {
         let key = (finding.name.clone(), finding.package.clone());
@@ -77,7 +77,7 @@ fn of_package(content: &Content, package: &Package) -> Vec<Finding> {
     candidates
         .extend(about(content, source).filter(|candidate| !named.contains(&candidate.advisory.id)));
 
-    // A DSA or USN repeats what the records of its CVEs say, and lacks their ratings.
+    // A DSA or USN duplicates the records of its CVEs, but lacks their ratings.
     let known: BTreeSet<_> = candidates
         .iter()
         .filter_map(|candidate| own_cve(candidate.advisory))
@@ -103,7 +103,7 @@ fn of_package(content: &Content, package: &Package) -> Vec<Finding> {
     matches.into_iter().map(|(_, finding)| finding).collect()
 }
 
-/// Gives the CVE of a record that is named after it, such as `DEBIAN-CVE-2024-1234`.
+/// Returns the CVE that a record is named after, as in `DEBIAN-CVE-2024-1234`.
 fn own_cve(advisory: &Advisory) -> Option<&String> {
     advisory
         .cves
@@ -132,7 +132,7 @@ fn about<'a>(content: &'a Content, subject: Subject<'a>) -> impl Iterator<Item =
     })
 }
 
-/// An advisory that names an installed package, in whatever version.
+/// An advisory that names an installed package, before versions are compared.
 struct Candidate<'a> {
     subject: Subject<'a>,
     advisory: &'a Advisory,
@@ -182,8 +182,8 @@ impl Candidate<'_> {
     }
 }
 
-/// A fix in the module `nodejs:20` says nothing about `nodejs:18`. OSV does not name streams, so versions must tell.
-/// Where they cannot, the fix counts: a false finding is better than a missed one.
+/// A fix in the module `nodejs:20` does not apply to `nodejs:18`. OSV does not name streams, so they are inferred from
+/// versions. If that is inconclusive, the fix applies, because a false positive is better than a missed finding.
 fn is_same_stream(subject: Subject, fixed: &str) -> bool {
     let begins_with = |version, stream| {
         without_epoch(version)

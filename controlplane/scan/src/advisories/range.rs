@@ -19,7 +19,7 @@ pub(crate) enum End {
 }
 
 impl Range {
-    /// Tells whether a version is affected, from how it compares to a bound.
+    /// Returns whether a version is affected. `compare_to` compares the version with a bound.
     pub(crate) fn contains(&self, compare_to: impl Fn(&str) -> Ordering) -> bool {
         self.introduced
             .as_deref()

@@ -48,7 +48,7 @@ fn base_score(vector: &str) -> Option<f64> {
     } else {
         6.42 * loss + exploitability
     };
-    // Up to one decimal, but not because of an error of floating point.
+    // Round up to one decimal place, ignoring floating-point error.
     Some(((score.min(10.0) * 100_000.0).round() / 10_000.0).ceil() / 10.0)
 }
 

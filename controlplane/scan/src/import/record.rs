@@ -1,4 +1,4 @@
-//! The members of an OSV record that matter here. All but the id may be missing or null.
+//! The OSV record fields that the scanner uses. All except the ID may be missing or null.
 
 use std::collections::BTreeSet;
 
@@ -76,7 +76,7 @@ pub(super) struct Event {
     pub last_affected: Option<String>,
 }
 
-/// Each database gives these members a shape of its own.
+/// The shape of these fields varies by database.
 #[derive(Default, Deserialize)]
 #[serde(default)]
 pub(super) struct Specific {
@@ -97,7 +97,7 @@ impl Item {
 }
 
 impl Record {
-    /// Is false for withdrawn records, and for errata about bugs (`ALBA-`) or enhancements that fix no CVE.
+    /// Returns `false` for withdrawn records, and for bug fix (`ALBA-`) or enhancement errata that fix no CVE.
     pub(super) fn is_vulnerability(&self) -> bool {
         let is_other_erratum = matches!(
             self.id.get(..5),
@@ -107,7 +107,7 @@ impl Record {
             && !(is_other_erratum && self.cves(None).is_empty())
     }
 
-    /// Lists the packages of supported releases. Ubuntu Pro counts where the plain release is not named.
+    /// Lists the packages of supported releases. Uses Ubuntu Pro entries where the plain release is not listed.
     pub(super) fn packages(&self) -> Vec<(Release, &str, &Item)> {
         let (mut plain, mut pro) = (Vec::new(), Vec::new());
         for item in self.affected.iter() {
@@ -134,7 +134,7 @@ impl Record {
         plain
     }
 
-    /// Lists the CVEs from the most exact member that has any. Older records have them under `related` alone.
+    /// Lists the CVEs from the most specific field that has any. Older records list them only under `related`.
     pub(super) fn cves(&self, item: Option<&Item>) -> Vec<String> {
         let members = [
             only_cves(self.id.find("CVE-").and_then(|start| self.id.get(start..))),
@@ -160,7 +160,7 @@ impl Record {
             .collect()
     }
 
-    /// Gives one short line. Records about a single CVE mostly have only `details`.
+    /// Returns a one-line summary. Records about a single CVE usually have only `details`.
     pub(super) fn short_summary(&self) -> String {
         let text = self
             .summary

@@ -15,7 +15,7 @@ pub(super) const RPM: &[&str] = &[
     "usr/lib/sysimage/rpm/Packages",
     "var/lib/rpm/Packages",
 ];
-/// These are noticed only so that their images do not pass for ones without packages.
+/// Detected only so that these images are not mistaken for images without packages.
 pub(super) const UNSUPPORTED: &[&str] = &[
     "usr/lib/sysimage/rpm/Packages.db",
     "var/lib/rpm/Packages.db",

@@ -1,6 +1,6 @@
-//! Reads the database of rpm: a header for each package, in SQLite or, up to Red Hat 8, in Berkeley DB.
+//! Reads the rpm database, which stores one header per package in SQLite or, up to Red Hat 8, Berkeley DB.
 //!
-//! Both readers only list one table. They keep two large C libraries away from users' files.
+//! Both readers only scan one table. They avoid exposing two large C libraries to untrusted files.
 
 mod berkeley;
 mod sqlite;
@@ -19,7 +19,7 @@ const MODULARITY_LABEL: usize = 5096;
 const INDEX_ENTRY_BYTES: usize = 16;
 const MAX_TEXT_BYTES: usize = 1024;
 
-/// Takes one value of a database. `None` ends the reading as a failure.
+/// Called with each database value. Returning `None` aborts the read with an error.
 type Visit<'a> = &'a mut dyn FnMut(&[u8]) -> Option<()>;
 
 pub(super) fn read(
@@ -71,7 +71,8 @@ fn text(header: &[u8], tag: usize) -> Option<&str> {
         .ok()
 }
 
-/// Gives the data from a tag's value on. A header is two sizes, an index of (tag, type, offset, count), and data.
+/// Returns the data starting at a tag's value. A header consists of two sizes, an index of (tag, type, offset, count),
+/// and data.
 fn field(header: &[u8], tag: usize) -> Option<&[u8]> {
     let index_bytes = big_endian(header, 0, 4)?.checked_mul(INDEX_ENTRY_BYTES)?;
     let (index, data) = header.get(8..)?.split_at_checked(index_bytes)?;

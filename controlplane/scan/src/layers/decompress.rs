@@ -1,4 +1,4 @@
-//! Decompresses a layer by its first bytes, since media types are often wrong.
+//! Decompresses a layer. The format is detected from magic bytes, since media types are often wrong.
 
 use std::io::{self, BufRead, BufReader, Cursor, Read};
 

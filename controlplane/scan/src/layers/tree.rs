@@ -41,7 +41,7 @@ impl Tree {
         self.nodes.get(path)
     }
 
-    /// Gives the content of a file, following links.
+    /// Returns a file's content, following links.
     pub(crate) fn read(&self, path: &str) -> Option<&[u8]> {
         match self.get(&self.resolve(path)?)? {
             Node::File(content) => Some(content),
@@ -58,7 +58,7 @@ impl Tree {
             .collect()
     }
 
-    /// Follows the links in a path, or gives `None` if they form a loop.
+    /// Resolves the links in a path. Returns `None` if they form a loop.
     pub(crate) fn resolve(&self, path: &str) -> Option<String> {
         let mut path = path.to_owned();
         for _ in 0..=MAX_LINKS {

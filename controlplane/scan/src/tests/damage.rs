@@ -1,4 +1,4 @@
-//! Damaged input may give any answer, but it must give one.
+//! Corrupt input may produce any result, but must not panic or hang.
 
 use proptest::{collection::vec, prelude::*, sample::Index};
 

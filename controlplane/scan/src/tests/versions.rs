@@ -3,7 +3,8 @@ use proptest::strategy::{Strategy, ValueTree};
 use super::*;
 use crate::{release::Format, version::compare};
 
-/// Sorts random versions. A judge who agrees on all neighbours agrees on all pairs.
+/// Sorts random versions and returns adjacent pairs. A reference implementation that agrees on these agrees on all
+/// pairs.
 fn neighbours(format: Format, pattern: &str) -> Vec<(String, String, std::cmp::Ordering)> {
     let mut versions = proptest::collection::vec(pattern, 500)
         .new_tree(&mut runner(1))

@@ -1,4 +1,4 @@
-//! The order of apk, for versions such as `1.2.3a_rc1_p2~f00d-r4`.
+//! apk's ordering of versions such as `1.2.3a_rc1_p2~f00d-r4`.
 
 use std::{cmp::Ordering, iter};
 
@@ -17,7 +17,7 @@ enum Segment<'a> {
     End,
     Revision(Number<'a>),
     Commit(&'a str),
-    /// A number that follows no dot.
+    /// A number not preceded by a dot.
     Number(Number<'a>),
     AfterRelease(usize),
     Letter(char),

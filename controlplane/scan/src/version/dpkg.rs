@@ -1,4 +1,4 @@
-//! The order of dpkg for an upstream version or a revision: text and numbers take turns.
+//! dpkg's ordering of upstream versions and revisions, which compares alternating text and numeric parts.
 
 use std::cmp::Ordering;
 

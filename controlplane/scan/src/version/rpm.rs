@@ -1,4 +1,4 @@
-//! The order of rpm for a version or a release: words and numbers count, separators do not.
+//! rpm's ordering of versions and releases, which compares words and numbers and ignores separators.
 
 use std::{cmp::Ordering, iter};
 

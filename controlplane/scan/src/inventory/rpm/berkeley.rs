@@ -1,6 +1,6 @@
-//! Lists the values in a little-endian hash file of Berkeley DB. `None` means that the file is damaged.
+//! Lists the values in a little-endian Berkeley DB hash file. `None` means that the file is corrupt.
 //!
-//! Each overflow page can be taken only once, so a chain of them ends.
+//! Each overflow page can be read only once, so a cyclic chain terminates.
 
 use std::collections::BTreeMap;
 
@@ -33,7 +33,7 @@ pub(super) fn values(file: &[u8], visit: Visit) -> Option<()> {
     let pages = file.chunks_exact(page_bytes);
     let mut unread = pages.clone().enumerate().collect();
     for page in pages.filter(|page| matches!(page.get(PAGE_TYPE), Some(&(HASH | UNSORTED_HASH)))) {
-        // Keys and values take turns, from the end of the page downwards.
+        // Keys and values alternate, from the end of the page downwards.
         let mut rest = page;
         let mut item =
             |index: usize| rest.split_off(little_endian(page, PAGE_HEADER_BYTES + 2 * index, 2)?..);

@@ -1,7 +1,7 @@
-//! Lists the rows of one table in an SQLite file. `None` means that the file is damaged.
+//! Lists the rows of one table in an SQLite file. `None` means that the file is corrupt.
 //!
-//! A page can be taken only once, and the rows together cannot be larger than the file.
-//! That bounds the work, also where pages point at each other.
+//! Each page can be read only once, and the total size of the rows cannot exceed the file's. This bounds the work even
+//! if pages form a cycle.
 
 use std::collections::BTreeMap;
 
@@ -129,7 +129,7 @@ fn column(row: &[u8], index: usize) -> Option<&[u8]> {
     value
 }
 
-/// Refuses the form of nine bytes, which only numbers from 2^56 on need.
+/// Reads a varint. Rejects the nine-byte form, which is needed only for values of 2^56 and above.
 fn varint(bytes: &mut &[u8]) -> Option<usize> {
     let last = bytes.iter().take(8).position(|byte| byte & 0x80 == 0)?;
     Some(
