@@ -1,8 +1,9 @@
-//! Who is calling, and whether they may.
+//! Authentication and authorization.
 //!
-//! `caller` identifies a gRPC peer by its socket or certificate. `policies` collects a principal's IAM policies and role grants,
-//! `permission` evaluates them, and `audit` records the outcome. `task_role` identifies containers. `container` lists the permissions
-//! that a launch or a command in a container needs. An operation's own permission is declared in `api`.
+//! `caller` identifies a gRPC peer by its socket or certificate. `policies` collects a principal's IAM policies and
+//! role grants, `permission` evaluates them, and `audit` records the outcome. `task_role` identifies containers.
+//! `container` lists the permissions that a launch or a command in a container needs. An operation's own permission is
+//! declared in `api`.
 
 pub(crate) mod audit;
 pub(crate) mod aws_roles;

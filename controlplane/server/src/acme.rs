@@ -1,7 +1,7 @@
-//! Gets and renews certificates by ACME, on the leader.
+//! Obtains and renews certificates through ACME. Runs on the leader.
 //!
-//! An attempt writes its challenges into the order, so that every load balancer answers them, and ends by replacing the certificate.
-//! An attempt that is cut off leaves the order due, and the next leader begins it again.
+//! An attempt stores its challenges in the order so that every load balancer can answer them, and finishes by replacing
+//! the certificate. An interrupted attempt leaves the order due, and the next leader retries it.
 
 pub(crate) mod client;
 
@@ -31,16 +31,16 @@ use client::{Client, RequestError, encode, list, member};
 const TICK: Duration = Duration::from_secs(1);
 const AT_ONCE: usize = 4;
 const LONGEST_ATTEMPT: Duration = Duration::from_secs(120);
-/// How long load balancers are waited for. One that is gone must not keep a certificate from being renewed.
+/// Timeout for challenges to reach the load balancers. A dead load balancer must not block a renewal.
 const SPREADING: Duration = Duration::from_secs(5);
 const LONGEST_TOKEN: usize = 128;
-/// Comes before the authority's own words in a failure, because a long failure is truncated.
+/// Placed before the CA's error message, because long messages are truncated.
 const REGISTER: &str = "run `ctl certificate register` to create a new account";
 
-/// Only its text is used: it is kept in the order.
+/// Only the message is used. It is stored in the order.
 type Failure = Box<dyn std::error::Error + Send + Sync>;
 
-/// Carries out the orders that are due.
+/// Processes certificate orders that are due.
 pub(crate) struct Orders {
     store: Store,
     sealing: Arc<Sealing>,
@@ -237,7 +237,7 @@ impl Orders {
         stored.await.map(drop).map_err(told)
     }
 
-    /// Proves those names of the order at `url` that the authority does not remember as proven.
+    /// Completes the challenges for the pending authorizations of the order at `url`.
     async fn prove(
         &self,
         client: &mut Client,
@@ -259,7 +259,7 @@ impl Orders {
             let offer = offer.ok_or("the authority does not offer it")?;
             let domain = member(&authorization["identifier"], "value")?.to_owned();
             let token = member(offer, "token")?.to_owned();
-            // Both become patterns of a rule.
+            // Validate the domain and token, because both become patterns in a listener rule.
             let is_ordered = order
                 .domains
                 .iter()

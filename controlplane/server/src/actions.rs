@@ -24,19 +24,19 @@ pub(crate) use author::{author, by, spawn_for_author};
 
 const RETENTION: Duration = Duration::from_secs(14 * 24 * 60 * 60);
 const MOST_BYTES: u64 = 64 << 20;
-/// Entries of raft whose actions may wait for the disk.
+/// Maximum number of raft entries whose actions are queued for writing.
 const QUEUE: usize = 4096;
 /// Readers wait this long for actions that are not written yet.
 const FLUSH_DEADLINE: Duration = Duration::from_secs(1);
-/// A position is the index of an entry of raft times this, plus the number of the action in that entry.
+/// An action's position is its raft entry index times this, plus its index within the entry.
 const POSITIONS_PER_ENTRY: u64 = 1_000_000;
 
-/// Takes actions and finds them again; cheap to clone.
+/// A handle for recording and querying actions. Cheap to clone.
 #[derive(Debug, Clone)]
 pub(crate) struct ActionLog {
     directory: PathBuf,
     messages: mpsc::Sender<Message>,
-    /// The newest position on disk at the start. Raft applies the entries since its snapshot again.
+    /// The latest position on disk at startup. Avoids duplicates when raft replays the entries since its snapshot.
     stored: u64,
 }
 
@@ -52,12 +52,12 @@ enum Message {
 pub(crate) struct Found {
     /// Oldest first.
     pub(crate) actions: Vec<Action>,
-    /// A follower goes on after this position.
+    /// A client that follows the log resumes after this position.
     pub(crate) position: u64,
 }
 
 impl ActionLog {
-    /// Starts the writer, which ends with the last clone.
+    /// Starts the writer thread, which exits when the last clone is dropped.
     pub(crate) fn open(data_dir: &Path) -> Self {
         let directory = data_dir.join("actions");
         let mut stored = 0;
@@ -81,12 +81,12 @@ impl ActionLog {
         }
     }
 
-    /// Returns whether the entry of raft with this index may have actions that are not on disk.
+    /// Returns whether the raft entry at `index` may have actions that are not on disk.
     pub(crate) fn lacks(&self, index: u64) -> bool {
         index >= self.stored / POSITIONS_PER_ENTRY
     }
 
-    /// Takes all actions of the entry with this index.
+    /// Records all actions of the raft entry at `index`.
     pub(crate) fn record(&self, index: u64, mut actions: Vec<Action>) {
         for (action, position) in actions.iter_mut().zip(index * POSITIONS_PER_ENTRY..) {
             action.position = position;
@@ -99,7 +99,7 @@ impl ActionLog {
         }
     }
 
-    /// Waits until what was recorded is in the files.
+    /// Waits until the recorded actions have been written.
     pub(crate) async fn flush(&self) {
         let (done, written) = oneshot::channel();
         let flushed = async {
@@ -130,7 +130,7 @@ fn write(mut writer: Writer, mut queue: mpsc::Receiver<Message>) {
                 }
                 is_failing = written.is_err();
             }
-            // A reader that has given up needs no answer.
+            // The reader may have timed out.
             Message::Flush(done) => done.send(()).unwrap_or_default(),
         }
     }

@@ -182,7 +182,7 @@ impl Api {
         }
     }
 
-    /// Opens the secret of an access key.
+    /// Decrypts an access key's secret.
     pub(crate) async fn open_access_key(
         &self,
         id: &AccessKeyId,
@@ -194,7 +194,8 @@ impl Api {
     }
 }
 
-/// In AWS it is no mistake to delete what is gone, and scripts rely on that; `ctl` says so.
+/// Ignores the `gone` error for AWS clients, whose scripts rely on deletes being idempotent. `ctl` still gets the
+/// error.
 fn unless_gone<T>(api: &Api, deleted: Result<T, Refusal>, gone: Exception) -> Result<(), Refusal> {
     match deleted {
         Err(Refusal::Rejected(rejection))

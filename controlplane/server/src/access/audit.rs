@@ -1,7 +1,8 @@
-//! The audit log: who has asked for which change, when, from where, and what came of it.
+//! The audit log, which records the caller, time, origin and outcome of each requested change.
 //!
-//! The server that was asked writes the event and gives the others a copy, so refusals are in it too, and it needs no quorum. No call
-//! waits for it. `service` answers who reads it, and `shipping` sends this server's own events elsewhere.
+//! The server that receives a request writes the event and copies it to the others, so rejected requests are logged too
+//! and no quorum is needed. Calls never block on the log. `service` serves reads, and `shipping` exports this server's
+//! own events.
 
 mod service;
 mod shipping;
@@ -37,35 +38,35 @@ pub(crate) const DONE: &str = "done";
 pub(crate) use crate::error::DENIED;
 
 const RETENTION: Duration = Duration::from_hours(400 * 24);
-/// Of this server's own events, and as much again of the others'; never more than this share of the disk for each.
+/// Size and disk percentage limits, applied separately to this server's events and to copies from other servers.
 const MOST_BYTES: u64 = 256 << 20;
 const MOST_PERCENT: u8 = 2;
-/// Events that may wait for the disk.
+/// Maximum number of events queued for writing.
 const QUEUE: usize = 65_536;
 const MOST_RESOURCES: usize = 100;
 const LONGEST_TEXT: usize = 512;
-/// Of the resources of an event as JSON, so that all of it fits a datagram of syslog.
+/// Maximum JSON size of an event's resources, so that the event fits in a syslog datagram.
 const MOST_RESOURCE_BYTES: usize = 48 << 10;
-/// Of the changes of an event as JSON. Further changes continue in the next event.
+/// Maximum JSON size of an event's changes. Further changes continue in the next event.
 const MAX_CHANGE_BYTES: usize = 12 << 10;
-/// Events that come within this are written and copied together.
+/// Events within this window are written and copied as one batch.
 const GATHER: Duration = Duration::from_millis(50);
 const COPY_DEADLINE: Duration = Duration::from_secs(1);
 
-/// This server's part in keeping the audit log.
+/// This server's audit log.
 #[derive(Debug)]
 pub(crate) struct Audit {
     node: Arc<Node>,
     waiting: Mutex<Vec<AuditEvent>>,
     has_news: Notify,
     has_written: Notify,
-    /// One at a time writes and copies, so who has had a turn finds all earlier events on the disk.
+    /// Serializes flushes, so all earlier events are on disk when a flush returns.
     turn: tokio::sync::Mutex<()>,
     own: Arc<Segments>,
     copies: Arc<Segments>,
 }
 
-/// What a caller has asked for.
+/// A request to be audited.
 #[derive(Debug)]
 pub(crate) struct Call {
     pub(crate) action: String,
@@ -83,7 +84,7 @@ impl Call {
     }
 }
 
-/// A call that is under way. Dropped without an end, its caller has hung up, and it may or may not have taken place.
+/// An in-progress call. If it is dropped without `end`, the caller disconnected and the outcome is unknown.
 #[derive(Debug)]
 pub(crate) struct Entry {
     audit: Arc<Audit>,
@@ -103,7 +104,7 @@ impl Entry {
         }
     }
 
-    /// Nothing was done, and the caller asks another server.
+    /// Discards the entry, for a call that did nothing and will be retried on another server.
     pub(crate) fn forget(mut self) {
         self.event = None;
     }
@@ -174,7 +175,7 @@ impl Audit {
         }
     }
 
-    /// Notes a call; without an address it came by the socket.
+    /// Starts an entry for a call. `from` is `None` for the Unix socket.
     pub(crate) fn begin(
         self: &Arc<Self>,
         who: String,
@@ -200,7 +201,7 @@ impl Audit {
         }
     }
 
-    /// Notes something that the leader does for the author of an automation, or by itself.
+    /// Starts an entry for an action that the leader takes on its own or on behalf of an automation's author.
     pub(crate) fn begin_for(
         self: &Arc<Self>,
         state: &ClusterState,
@@ -261,7 +262,7 @@ impl Audit {
         tokio::join!(write, ship);
     }
 
-    /// Writes the events that wait, and gives the other servers a copy.
+    /// Writes the queued events and copies them to the other servers.
     pub(crate) async fn flush(&self) {
         let _turn = self.turn.lock().await;
         let events = std::mem::take(&mut *self.waiting.lock());
@@ -316,11 +317,12 @@ fn first_resources(resources: Vec<String>) -> Vec<String> {
         .collect()
 }
 
-/// A folder of events. Their positions are the microseconds at which they were written, made to grow where the clock does not.
+/// A directory of events. An event's position is its write time in microseconds, adjusted so that positions always
+/// increase.
 #[derive(Debug)]
 struct Segments {
     directory: PathBuf,
-    /// With the last position, once it is known.
+    /// The writer and the last position, once known.
     writer: Mutex<(Writer, Option<u64>)>,
 }
 

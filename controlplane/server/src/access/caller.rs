@@ -1,7 +1,8 @@
-//! Who calls by gRPC.
+//! Identifies gRPC callers.
 //!
-//! On the Unix socket the operating system has decided: whoever may open it is the host's operator. Over TLS the certificate
-//! decides. There is no third way in. `front::grpc` admits every call with it.
+//! On the Unix socket, the operating system controls access: anyone who can open it is the host's operator. Over TLS,
+//! the client certificate identifies the caller. These are the only two ways in. `front::grpc` uses this module to
+//! admit every call.
 
 use roadstead_core::ClusterState;
 use roadstead_core::document::user;
@@ -14,10 +15,10 @@ use tonic::{Extensions, Request, Status};
 use crate::pki::renewal::Refused;
 use crate::pki::{Holder, cluster_label};
 
-/// Who calls.
+/// The identity of a gRPC peer.
 #[derive(Debug, Clone)]
 pub(crate) enum Caller {
-    /// A process on this host that may open the socket, with its user's id.
+    /// A local process connected to the Unix socket, with its UID.
     Local(Option<u32>),
     /// The holder of a certificate that the authority has signed.
     Holder(Holder),
@@ -69,7 +70,7 @@ impl Caller {
         )))
     }
 
-    /// Names it for logs: by the certificate, or by the user on this host.
+    /// Returns the caller's name for logs, from its certificate or local UID.
     pub(crate) fn name(&self) -> String {
         match self {
             Self::Holder(holder) => holder.user.clone().unwrap_or_else(|| holder.name()),
@@ -79,11 +80,12 @@ impl Caller {
         }
     }
 
-    /// Lets only this host's operator and holders of these roles pass. A user passes where operators do, and is returned: policies
-    /// decide the rest.
+    /// Admits only this host's operator and certificates with one of `roles`. A user is admitted wherever operators
+    /// are, and is returned so that policies can be evaluated.
     ///
     /// # Errors
-    /// `UNAUTHENTICATED` without a certificate, `PERMISSION_DENIED` with one of another role or a revoked one.
+    /// `UNAUTHENTICATED` without a certificate, and `PERMISSION_DENIED` if the certificate is revoked or has another
+    /// role.
     pub(crate) fn admit(
         &self,
         state: &ClusterState,
@@ -123,10 +125,10 @@ impl Caller {
     }
 }
 
-/// Lets a caller speak only for itself.
+/// Returns a check that the caller acts only under its own ID.
 ///
 /// # Errors
-/// `PERMISSION_DENIED` when its certificate is another one's.
+/// The check fails with `PERMISSION_DENIED` if the certificate does not match the role and ID.
 pub(crate) fn itself<T>(
     request: &Request<T>,
     role: Role,

@@ -69,7 +69,8 @@ impl<'a> Roles<'a> {
     }
 }
 
-/// Returns what registering, running or deploying a task definition needs beyond the operation's own action.
+/// Returns the permissions needed to register, run or deploy a task definition, in addition to the operation's own
+/// action.
 pub(crate) fn to_launch(
     state: &ClusterState,
     content: &NewTaskDefinition,
@@ -82,7 +83,7 @@ pub(crate) fn to_launch(
             .into_iter()
             .chain(to_pull(state, container))
     });
-    // As in AWS, the execution role reads them where it may.
+    // As in AWS, the execution role performs these reads if it is allowed to.
     let reads = reads.map(|permission| Permission {
         execution_role: execution.map(|role| Session::new(role, "task".to_owned())),
         ..permission

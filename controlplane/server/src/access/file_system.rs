@@ -1,4 +1,4 @@
-//! Decides what a task may do in an EFS file system.
+//! Authorizes a task's access to an EFS file system.
 
 use roadstead_core::ClusterState;
 use roadstead_core::document::file_system::{FileSystem, arn};

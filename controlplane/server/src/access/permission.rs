@@ -33,7 +33,7 @@ const RESOURCE_POLICY: &str = "resource-based policy";
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Origin {
     pub(crate) address: SocketAddr,
-    /// Whether it came encrypted.
+    /// Whether the connection was encrypted.
     pub(crate) secure: bool,
 }
 
@@ -46,7 +46,7 @@ impl Origin {
         })
     }
 
-    /// Returns whether no other host can have read it.
+    /// Returns whether the request was safe from eavesdropping: encrypted or over loopback.
     pub(crate) fn is_private(self) -> bool {
         self.secure || self.address.ip().to_canonical().is_loopback()
     }

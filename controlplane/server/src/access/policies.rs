@@ -32,7 +32,8 @@ pub(crate) fn rights(state: &ClusterState, principal: &Principal) -> Option<Righ
     rights_at(state, principal, clock::now())
 }
 
-/// Counts the groups of a user's last login even after it has expired, or a schedule would stop while its author sleeps.
+/// Like `rights`, but keeps the groups from a user's last login after it expires. Otherwise a schedule would stop when
+/// its author's login expired.
 pub(super) fn lasting_rights(state: &ClusterState, principal: &Principal) -> Option<Rights> {
     rights_at(state, principal, Timestamp(0))
 }
@@ -104,7 +105,8 @@ pub(crate) fn managed_policy(state: &ClusterState, arn: &str) -> Option<String> 
     (arn_of(state, &policy) == arn).then_some(policy.document)
 }
 
-/// Returns the role of an ARN with what it says of those who may take it. Whoever may not does not hear whether it is there.
+/// Returns the role for an ARN with its trust policy. Callers that may not assume the role must not learn whether it
+/// exists.
 pub(crate) fn trust<'a>(state: &'a ClusterState, arn: &str) -> Option<(&'a Role, Policy)> {
     let role = state.role(&RoleName::new(arn::short_name(arn))).ok()?;
     let is_meant = state.arns().role(&role.path, &role.name) == arn;

@@ -10,22 +10,22 @@ use roadstead_core::{ClusterState, arn};
 
 const ADDRESS: &str = "http://169.254.170.2";
 
-/// What containers share instead of their names.
+/// Used in place of a container name to identify the whole task.
 pub(crate) const WHOLE_TASK: &str = "";
 
 const TASKS: &str = "ecs-tasks.amazonaws.com";
 
-/// What an agent says of itself that answers containers.
+/// The attribute of agents that serve the task metadata endpoint.
 const CAPABILITY: &str = "roadstead.capability.task-endpoint";
 
-/// Makes the variables by which the containers of one instance find all this.
+/// Builds the environment variables that point an instance's containers to their metadata and credentials.
 pub(crate) struct Variables<'a> {
     state: &'a ClusterState,
     key: hmac::Key,
 }
 
 impl<'a> Variables<'a> {
-    /// Returns nothing for an instance whose agent answers no containers.
+    /// Returns `None` if the instance's agent does not serve the metadata endpoint.
     pub(crate) fn on(state: &'a ClusterState, instance: &ContainerInstanceId) -> Option<Self> {
         let instance = state.container_instances.get(instance)?;
         instance.attribute(CAPABILITY)?;
@@ -93,7 +93,7 @@ fn wanted_role<'a>(task: &'a Task, definition: &'a TaskDefinition) -> Option<&'a
     own.or(definition.content.task_role_arn.as_deref())
 }
 
-/// Returns the ARN of a role that a definition may call by its short name.
+/// Expands a role's short name to an ARN. An ARN is returned unchanged.
 pub(crate) fn role_arn(state: &ClusterState, wanted: &str) -> String {
     if wanted.starts_with("arn:") {
         return wanted.to_owned();
@@ -104,7 +104,7 @@ pub(crate) fn role_arn(state: &ClusterState, wanted: &str) -> String {
     }
 }
 
-/// Returns the role of that name or ARN, if there is one here that tasks may take.
+/// Returns the local role with this name or ARN, if tasks may assume it.
 pub(crate) fn role<'a>(state: &'a ClusterState, wanted: &str) -> Option<&'a Role> {
     let role = state.role(&RoleName::new(arn::short_name(wanted))).ok()?;
     let is_meant = state.arns().role(&role.path, &role.name) == role_arn(state, wanted);
@@ -114,7 +114,7 @@ pub(crate) fn role<'a>(state: &'a ClusterState, wanted: &str) -> Option<&'a Role
         kind: "Service",
         names: &names,
     };
-    // AWS recommends to ask for these in a role's trust.
+    // AWS recommends these condition keys in trust policies.
     let context = Context::from([
         (
             "aws:SourceAccount".to_owned(),
@@ -129,7 +129,7 @@ pub(crate) fn role<'a>(state: &'a ClusterState, wanted: &str) -> Option<&'a Role
     (is_meant && trusts).then_some(role)
 }
 
-/// Names a container, or its whole task, as nobody else can: other containers ask the same address.
+/// Returns an unguessable ID for a container or a whole task. All containers share the same endpoint address.
 pub(crate) fn endpoint_id(key: &hmac::Key, task: &TaskId, container: &str) -> String {
     let task = task.as_str();
     let tag = hmac::sign(key, [task, "/", container].concat().as_bytes());

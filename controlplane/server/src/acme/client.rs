@@ -1,4 +1,4 @@
-//! The requests of ACME (RFC 8555), signed with ES256. Errors are sentences for the operator.
+//! An ACME (RFC 8555) client that signs requests with ES256. Error messages are written for the operator.
 
 use std::time::Duration;
 
@@ -15,7 +15,7 @@ use sha2::{Digest as _, Sha256};
 use crate::webhook::{self, body_of, failed};
 
 const DEADLINE: Duration = Duration::from_secs(10);
-/// An authority may refuse any nonce, and sends a new one with the refusal.
+/// A CA may reject any nonce, and sends a new one with the error.
 const MOST_NONCES: usize = 10;
 const FIRST_PAUSE: Duration = Duration::from_millis(100);
 const LONGEST_PAUSE: Duration = Duration::from_secs(3);
@@ -58,7 +58,7 @@ impl From<RequestError> for String {
     }
 }
 
-/// One conversation with an authority.
+/// A session with a CA.
 pub(crate) struct Client {
     http: reqwest::Client,
     directory_url: Url,
@@ -113,7 +113,7 @@ impl Client {
         self.directory["meta"]["termsOfService"].as_str()
     }
 
-    /// Creates an account or an order, by its name in the directory; returns its URL.
+    /// Creates an account or order and returns its URL. `what` is the endpoint's key in the ACME directory.
     pub(crate) async fn create(
         &mut self,
         what: &str,
@@ -143,7 +143,7 @@ impl Client {
         parse(&self.download(url).await?)
     }
 
-    /// Returns an order or an authorization once the authority has accepted it; the caller sets the deadline.
+    /// Polls an order or authorization until the CA accepts it. The caller must apply a timeout.
     pub(super) async fn accepted(&mut self, url: &str) -> Result<Value, String> {
         let mut pause = FIRST_PAUSE;
         loop {
@@ -161,7 +161,7 @@ impl Client {
         }
     }
 
-    /// Sends a signed request; without a payload it only reads.
+    /// Sends a signed request. Without a payload, it is a POST-as-GET.
     pub(super) async fn post(
         &mut self,
         url: &str,
@@ -178,7 +178,7 @@ impl Client {
             if status.is_success() {
                 return Ok(response);
             }
-            // A proxy before the authority sends no JSON, and then the status is all there is.
+            // A proxy in front of the CA may not return JSON, which leaves only the status code.
             let problem = parse(&body_of(response).await?).unwrap_or_default();
             if problem["type"] != "urn:ietf:params:acme:error:badNonce" {
                 return Err(RequestError::from_problem(status, &problem));
@@ -189,12 +189,12 @@ impl Client {
         )))
     }
 
-    /// Returns what proves that this account has the token (8.1).
+    /// Returns the key authorization for a challenge token (8.1).
     pub(super) fn key_authorization(&self, token: &str) -> String {
         format!("{token}.{}", encode(Sha256::digest(self.jwk().to_string())))
     }
 
-    /// Refuses a URL on another host, whose addresses were not checked.
+    /// Rejects a URL on another host, whose addresses have not been checked.
     fn own(&self, url: &str) -> Result<Url, String> {
         let parsed = Url::parse(url).ok();
         let own = parsed.filter(|url| url.origin() == self.directory_url.origin());
@@ -212,7 +212,7 @@ impl Client {
         header(&response, "replay-nonce").ok_or_else(|| "the authority gives no nonce".to_owned())
     }
 
-    /// The members stand in the order that a thumbprint needs (RFC 7638 3.2).
+    /// The fields are in the order required for a thumbprint (RFC 7638 3.2).
     fn jwk(&self) -> Value {
         let (x, y) = self.key.public_key().as_ref()[1..].split_at(32);
         json!({"crv": "P-256", "kty": "EC", "x": encode(x), "y": encode(y)})

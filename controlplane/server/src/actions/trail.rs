@@ -1,4 +1,5 @@
-//! Collects for the audit log what accepted commands have changed. Raft reports every command here, so no handler or loop can forget to.
+//! Collects the changes made by accepted commands for the audit log. Raft reports every command here, so no handler or
+//! loop can omit one.
 
 use std::sync::Arc;
 

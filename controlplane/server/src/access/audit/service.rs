@@ -1,4 +1,4 @@
-//! Answers who reads the audit log, from the disks of all servers.
+//! Serves audit log queries from the disks of all servers.
 
 use std::collections::BTreeSet;
 use std::io;

@@ -1,6 +1,7 @@
-//! Sends this server's own events to syslog or to a URL, each at least once and in order.
+//! Sends this server's own events to syslog or a URL, in order and at least once.
 //!
-//! They are sent from the files, and `audit/shipped` has the position of the last one: a receiver that was away misses nothing.
+//! Events are read from disk, and `audit/shipped` stores the last position sent, so a receiver misses nothing during an
+//! outage.
 
 use std::collections::VecDeque;
 use std::error::Error;
@@ -129,7 +130,7 @@ impl AuditDestination {
     }
 }
 
-/// Returns a line of RFC 5424. JSON has no line break, so users' text cannot begin another one.
+/// Formats an RFC 5424 line. The JSON contains no newlines, so user input cannot inject another record.
 fn syslog(host: &str, microseconds: u64, event: &str) -> String {
     let at = humantime::format_rfc3339_millis(UNIX_EPOCH + Duration::from_micros(microseconds));
     format!("<{PRIORITY}>1 {at} {host} roadstead - audit - {event}\n")

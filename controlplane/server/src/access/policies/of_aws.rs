@@ -1,11 +1,11 @@
-//! AWS's own policies, with what they allow here. They are in no state: each control plane has them.
+//! AWS managed policies and their permissions in Roadstead. They are built in rather than stored in the state.
 
 use serde_json::json;
 
-/// What their ARNs begin with.
+/// The ARN prefix of AWS managed policies.
 pub(crate) const PREFIX: &str = "arn:aws:iam::aws:policy/";
 
-/// Reads of everything that is served, but no secret.
+/// Read access to all supported services, excluding secrets.
 const READS: [&str; 48] = [
     "acm:Describe*",
     "acm:List*",
@@ -83,7 +83,7 @@ const ECS: [&str; 8] = [
     "logs:*",
 ];
 
-/// All but identities, and the hosts themselves.
+/// Full access, except to identities and the hosts themselves.
 const POWER: [&str; 21] = [
     "elasticfilesystem:*",
     "sns:*",
@@ -108,7 +108,7 @@ const POWER: [&str; 21] = [
     "ssm:*",
 ];
 
-/// Those that tasks, hosts and pipelines of Amazon ECS have, with what they allow.
+/// The policies used by ECS tasks, hosts and pipelines, with their allowed actions.
 const AWS: [(&str, &[&[&str]]); 48] = [
     (
         "service-role/AmazonECSTaskExecutionRolePolicy",
@@ -261,19 +261,19 @@ const AWS: [(&str, &[&[&str]]); 48] = [
     ("AdministratorAccess", &[&["*"]]),
 ];
 
-/// Returns their ARNs.
+/// Returns the ARNs of the built-in policies.
 pub(crate) fn arns() -> impl Iterator<Item = String> {
     AWS.iter().map(|(name, _)| format!("{PREFIX}{name}"))
 }
 
-/// Returns the path and name of one that is called so under another path.
+/// Suggests a policy that has the same name under a different path.
 pub(crate) fn meant(name: &str) -> Option<&'static str> {
     let short = |one: &str| one.rsplit('/').next().map(str::to_owned);
     let mut all = AWS.iter().map(|(known, _)| *known);
     all.find(|known| *known != name && short(known) == short(name))
 }
 
-/// Returns what one says. AWS has a thousand more for services that are not here: they allow nothing.
+/// Returns a policy's document. AWS has many more policies, for unsupported services, and those allow nothing here.
 pub(crate) fn text(name: &str) -> Option<String> {
     let letter = |byte: u8| byte.is_ascii_alphanumeric() || b"_+=,.@-/".contains(&byte);
     if name.is_empty() || name.len() > 512 || !name.bytes().all(letter) {

@@ -1,4 +1,4 @@
-//! AWS Certificate Manager over gRPC: each operation and the handler that carries it out.
+//! AWS Certificate Manager operations and their handlers.
 
 pub(in crate::api) mod certificate;
 mod order;

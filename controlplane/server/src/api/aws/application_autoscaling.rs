@@ -1,5 +1,5 @@
-//! Application Auto Scaling for services: what may scale, and by which policy. Each is kept as its client has written it,
-//! and read into the rules of `roadstead_core::scaling` for the leader.
+//! Application Auto Scaling for services: scalable targets and policies. They are stored as submitted, and converted to
+//! `roadstead_core::scaling` rules for the leader.
 
 mod activity;
 mod policy;
@@ -81,7 +81,7 @@ fn missing(resource: &str) -> Refusal {
     Fault::new("ObjectNotFoundException", text).into()
 }
 
-/// Refuses what is no number of tasks of a service.
+/// Rejects any namespace or dimension other than an ECS service's desired count.
 fn check(namespace: Option<&str>, dimension: Option<&str>) -> Result<(), Refusal> {
     if namespace.is_some_and(|one| one != NAMESPACE) {
         let text = "ServiceNamespace must be ecs: only services of Amazon ECS scale here";
@@ -155,7 +155,7 @@ async fn register(
         target.role = request.role_arn.clone().or(target.role);
         if let Some(suspended) = &request.suspended_state {
             if target.suspended.scheduled_scaling_suspended {
-                // What was due meanwhile is not made up for.
+                // Skip the actions that fell due while suspended.
                 target.scheduled_until = clock::now();
             }
             target.suspended = suspended.clone();
@@ -180,7 +180,7 @@ async fn enforce_bounds(api: &Api, state: &ClusterState, resource: &str) -> Resu
         return Ok(());
     };
     match api.command(command).await {
-        // Somebody has set the count since the bounds were stored, and the later word stands.
+        // The count was changed after the bounds were stored. The later write wins.
         Err(Refusal::Rejected(rejection)) if rejection.exception == Exception::Stale => Ok(()),
         written => written,
     }
@@ -201,7 +201,7 @@ fn check_service(state: &ClusterState, resource: &str) -> Result<(), Refusal> {
         Some(_) => Err(invalid(format!(
             "{resource} cannot scale: a DAEMON service has one task on each of its hosts"
         ))),
-        // Terraform tries again when it reads this: the service may be on its way.
+        // Terraform retries on this exact message, because the service may still be being created.
         None => Err(invalid(format!("ECS service doesn't exist: {resource}"))),
     }
 }
@@ -212,7 +212,7 @@ struct DescribeScalableTargetsRequest {
     service_namespace: Option<String>,
     resource_ids: Vec<String>,
     scalable_dimension: Option<String>,
-    /// Targets come whole, so that there is no next page.
+    /// Ignored: all targets are returned in one page.
     #[serde(rename = "MaxResults")]
     _max_results: Option<i32>,
 }
@@ -280,7 +280,7 @@ struct DeregisterScalableTargetRequest {
     scalable_dimension: Option<String>,
 }
 
-/// A target takes its policies and scheduled actions along.
+/// Also deletes the target's policies and scheduled actions.
 async fn deregister(
     api: &Api,
     request: DeregisterScalableTargetRequest,

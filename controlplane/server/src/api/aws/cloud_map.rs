@@ -1,4 +1,4 @@
-//! AWS Cloud Map: namespaces, and services whose instances are the tasks of ECS's services. Resolvers answer for both.
+//! AWS Cloud Map namespaces and services, whose instances are the tasks of ECS services. The DNS resolvers serve both.
 
 pub(crate) mod namespace;
 pub(crate) mod service;
@@ -66,7 +66,7 @@ impl Tagged for Resource {
     }
 }
 
-/// What the descriptions of both kinds have.
+/// Fields common to namespace and service descriptions.
 #[derive(Debug, Serialize)]
 #[serde(rename_all = "PascalCase")]
 struct Summary {
@@ -102,7 +102,7 @@ fn new_resource(kind: Kind, name: String, tags: Vec<Tag>) -> Result<Resource, Re
     })
 }
 
-/// Stores a resource, unless its request has been carried out before. Returns the one that is stored.
+/// Stores a resource, unless the request is a retry. Returns the stored resource.
 async fn store(resource: Resource, api: &Api, taken: &'static str) -> Result<Resource, Refusal> {
     let namesake = |state: &ClusterState| {
         let mut all = document::readable::<Resource>(state).into_iter();
@@ -160,7 +160,7 @@ struct Filter {
 }
 
 impl ListRequest {
-    /// Returns those of a kind that fit every filter.
+    /// Returns the services or namespaces that match every filter.
     fn select(&self, state: &ClusterState, services: bool) -> Result<Vec<Resource>, Refusal> {
         let mut all = document::readable::<Resource>(state);
         all.retain(|one| one.service().is_some() == services);
@@ -186,7 +186,7 @@ impl ListRequest {
     }
 }
 
-/// An operation is over when it is answered, so its id says all that there is to know of it.
+/// Operations complete synchronously, so the ID encodes everything about one.
 #[derive(Debug, Default, Serialize, Deserialize)]
 #[serde(rename_all = "PascalCase", default)]
 struct Operation {
@@ -201,7 +201,7 @@ impl Operation {
     }
 }
 
-/// Returns the ARN of what has this id or ARN.
+/// Returns the ARN of a namespace or service, given its ID or ARN.
 pub(crate) fn arn(state: &ClusterState, named: &str) -> String {
     let id = id_of(named);
     let kind = if id.starts_with(NAMESPACE) {

@@ -1,4 +1,4 @@
-//! Alarms of Amazon CloudWatch, as clients write them.
+//! Amazon CloudWatch alarm operations.
 
 mod call_url;
 mod state;
@@ -20,7 +20,7 @@ use crate::convert::within;
 use crate::error::Refusal;
 use crate::store::document::{self};
 
-/// Of one request.
+/// Per-request limit.
 const MOST_NAMES: usize = 100;
 const MAX_RECORDS: i32 = 100;
 /// The name of the previous page's last alarm follows.
@@ -74,7 +74,7 @@ fn find(state: &ClusterState, name: &str) -> Result<Alarm, Refusal> {
     found.map(Alarm::from).ok_or_else(|| unknown(name))
 }
 
-/// Refuses a change of an alarm that a policy has made.
+/// Rejects changes to an alarm owned by a scaling policy.
 fn check_owner(state: &ClusterState, name: &str) -> Result<(), Rejection> {
     if name.starts_with(TRACKING_PREFIX)
         && tracking_alarms(state)?.iter().any(|one| one.name == name)
@@ -103,7 +103,7 @@ async fn put(api: &Api, mut request: PutMetricAlarmRequest) -> Result<Nothing, R
     let given = pairs(std::mem::take(&mut request.tags));
     let put = document::change(api, &name, |state, known: Option<Alarm>| {
         check_owner(state, &name)?;
-        // Tags of an alarm that is there stay: TagResource changes them.
+        // An existing alarm keeps its tags. TagResource changes them.
         let tags = known.map_or_else(|| given.clone(), |known| known.tags);
         Ok(Some(Alarm {
             said: request.clone(),
@@ -236,7 +236,7 @@ struct DeleteAlarmsRequest {
 async fn delete(api: &Api, request: DeleteAlarmsRequest) -> Result<Nothing, Refusal> {
     within(request.alarm_names.len(), MOST_NAMES, "AlarmNames")?;
     for name in &request.alarm_names {
-        // AWS passes over names that no alarm has.
+        // AWS ignores unknown alarm names.
         let deleted = document::change(api, name, |state, _: Option<Alarm>| {
             check_owner(state, name)?;
             Ok(None)

@@ -1,4 +1,4 @@
-//! Operations on certificates that users bring.
+//! Operations on imported certificates.
 
 pub(in crate::api) mod tag;
 
@@ -52,7 +52,7 @@ pub(super) async fn import(
         .map_err(|error| Rejection::validation(error.to_string()))?;
     let replaces = replaced.is_some();
     if let Some(id) = &replaced {
-        // Before anything is sealed for it.
+        // Validate before encrypting the key.
         let state = api.read().await?;
         state.certificate(id)?;
         if document::is_there::<Order>(&state, id.as_str()) {
@@ -109,7 +109,7 @@ pub(super) async fn list(
     request: ListCertificatesRequest,
 ) -> Result<ListCertificatesResponse, Refusal> {
     let state = api.read().await?;
-    // ACM takes up to 1000 at once; a page of fewer is a page.
+    // ACM accepts page sizes up to 1000, but a shorter page is valid.
     let most = request.max_items.map(|most| most.min(100));
     let wanted = Wanted::hundred(request.next_token.as_deref(), most);
     let (now, statuses) = (clock::now(), &request.certificate_statuses);

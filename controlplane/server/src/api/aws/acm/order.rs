@@ -1,4 +1,4 @@
-//! Operations on certificates that are ordered by ACME, and on the account for that. `crate::acme` carries the orders out.
+//! Operations on ACME certificates and the ACME account. `crate::acme` processes the orders.
 
 use std::collections::BTreeSet;
 use std::fmt::Display;
@@ -71,7 +71,7 @@ pub(super) async fn account(api: &Api, _: DescribeAccountRequest) -> Result<acm:
     })
 }
 
-/// The certificate begins as a self-signed one, so that an HTTPS listener can open with it and answer the authority.
+/// The certificate starts out self-signed, so an HTTPS listener can open with it and answer the CA's challenge.
 pub(super) async fn request(
     api: &Api,
     request: RequestCertificateRequest,

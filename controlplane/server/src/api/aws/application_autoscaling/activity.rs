@@ -1,4 +1,4 @@
-//! What scaling has done, newest first.
+//! Lists scaling activities, newest first.
 
 use std::cmp::Reverse;
 
@@ -22,7 +22,7 @@ pub(super) struct DescribeScalingActivitiesRequest {
     resource_id: Option<String>,
     max_results: Option<i32>,
     next_token: Option<String>,
-    /// A decision to change nothing is not stored.
+    /// Ignored: decisions not to scale are not stored.
     #[serde(rename = "IncludeNotScaledActivities")]
     _include_not_scaled_activities: Option<bool>,
 }

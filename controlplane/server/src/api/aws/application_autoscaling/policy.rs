@@ -1,4 +1,4 @@
-//! Scaling policies, as clients write them.
+//! Scaling policy operations.
 
 use roadstead_core::ClusterState;
 use roadstead_core::alarm::Alarm;
@@ -125,7 +125,7 @@ pub(super) struct DescribeScalingPoliciesRequest {
     service_namespace: Option<String>,
     resource_id: Option<String>,
     scalable_dimension: Option<String>,
-    /// Policies come whole, so that there is no next page.
+    /// Ignored: all policies are returned in one page.
     #[serde(rename = "MaxResults")]
     _max_results: Option<i32>,
 }

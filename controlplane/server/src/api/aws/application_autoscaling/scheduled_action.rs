@@ -1,4 +1,4 @@
-//! Changes of a service's limits at certain times, as clients write them.
+//! Scheduled actions, which change a service's scaling bounds at set times.
 
 use roadstead_core::ClusterState;
 use roadstead_core::arn::name_id;
@@ -13,7 +13,7 @@ use crate::convert::seconds;
 use crate::error::Refusal;
 use crate::store::document::{self};
 
-/// An action belongs to its target; no resource has a space.
+/// Action names are scoped to their target. The separator is safe because resource IDs contain no spaces.
 fn key(resource: &str, name: &str) -> String {
     format!("{resource} {name}")
 }
@@ -40,7 +40,7 @@ pub(super) struct PutScheduledActionRequest {
     scalable_target_action: Option<ScalableTargetAction>,
 }
 
-/// What is not said stays as it was.
+/// Omitted fields keep their current values.
 pub(super) async fn put(api: &Api, request: PutScheduledActionRequest) -> Result<Nothing, Refusal> {
     check(
         request.service_namespace.as_deref(),
@@ -86,7 +86,7 @@ pub(super) struct DescribeScheduledActionsRequest {
     service_namespace: Option<String>,
     resource_id: Option<String>,
     scalable_dimension: Option<String>,
-    /// Actions come whole, so that there is no next page.
+    /// Ignored: all actions are returned in one page.
     #[serde(rename = "MaxResults")]
     _max_results: Option<i32>,
 }

@@ -1,4 +1,4 @@
-//! Namespaces. One of DNS is a zone of the resolvers; Service Connect takes both kinds.
+//! Cloud Map namespaces. A DNS namespace is a resolver zone. Service Connect accepts both DNS and HTTP namespaces.
 
 use roadstead_core::document::cloud_map::namespace_named;
 use roadstead_core::{ClusterState, Command};
@@ -21,7 +21,7 @@ pub(super) struct CreateNamespaceRequest {
     description: Option<String>,
     creator_request_id: Option<String>,
     tags: Vec<Tag>,
-    /// There is one network.
+    /// Ignored: there is only one network.
     #[serde(rename = "Vpc")]
     _vpc: Option<String>,
 }
@@ -120,7 +120,7 @@ pub(super) async fn get_operation(api: &Api, request: Operation) -> Result<Value
     Ok(json!({"Operation": {"Id": id, "Type": kind, "Status": "SUCCESS", "Targets": {of: target}}}))
 }
 
-/// Returns the ARN of a cluster's default namespace, and the command that makes it where a name is new.
+/// Returns the ARN of a cluster's default namespace, and a command to create it if the name is new.
 pub(crate) fn for_cluster(
     state: &ClusterState,
     text: &str,

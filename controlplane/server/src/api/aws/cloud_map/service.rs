@@ -1,4 +1,5 @@
-//! Services of Cloud Map. Their instances are stored nowhere: they are the named tasks of the services that register with them.
+//! Cloud Map services. Their instances are not stored, but derived from the discoverable tasks of the ECS services
+//! registered with them.
 
 use roadstead_core::ClusterState;
 use roadstead_core::document::cloud_map::{DnsConfig, HealthCheckCustomConfig, Settings};
@@ -26,7 +27,7 @@ pub(super) struct CreateServiceRequest {
     description: Option<String>,
     creator_request_id: Option<String>,
     tags: Vec<Tag>,
-    /// It follows from whether there are records.
+    /// Ignored: the type is inferred from whether there are DNS records.
     #[serde(rename = "Type")]
     _type: Option<String>,
 }

@@ -1,4 +1,4 @@
-//! The state of an alarm: setting it by hand, its history, and whether it acts.
+//! Alarm state operations: setting the state manually, listing history, and enabling or disabling actions.
 
 use roadstead_core::Rejection;
 use roadstead_core::state::alarm::{AlarmState, HistoryKind, Transition};
@@ -24,7 +24,7 @@ pub(super) struct SetAlarmStateRequest {
     state_reason_data: Option<String>,
 }
 
-/// What a scaling policy reads of `StateReasonData`.
+/// The part of `StateReasonData` that scaling policies use.
 #[derive(Debug, Default, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 struct ReasonData {
@@ -93,7 +93,7 @@ async fn switch(api: &Api, names: &[String], enabled: bool) -> Result<Nothing, R
     for name in names {
         let switched = document::change(api, name, |state, mut known: Option<Alarm>| {
             check_owner(state, name)?;
-            // AWS passes over names that no alarm has.
+            // AWS ignores unknown alarm names.
             if let Some(alarm) = &mut known {
                 alarm.said.actions_enabled = Some(enabled);
             }
@@ -142,7 +142,7 @@ pub(super) async fn history(
             Rejection::validation(format!("MaxRecords must be 1 to {LARGEST_PAGE}")).into(),
         );
     }
-    // The token counts from the old end, where new items move nothing.
+    // The token is an offset from the oldest item, so new items do not shift it.
     let left = request
         .next_token
         .map_or(Ok(usize::MAX), |token| token.parse());

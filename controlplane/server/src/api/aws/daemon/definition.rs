@@ -1,5 +1,5 @@
-//! Daemon task definitions: task definitions with fewer members and ARNs of their own. Nobody calls these operations by gRPC:
-//! their messages are here.
+//! Daemon task definitions, which have fewer fields than ordinary ones and their own ARNs. These operations are not
+//! served over gRPC, so their messages are defined here.
 
 use roadstead_core::id::TaskDefinitionId;
 use roadstead_core::state::task_definition::{NewTaskDefinition, TaskDefinition};
@@ -39,7 +39,7 @@ pub(super) fn arn(state: &ClusterState, id: &TaskDefinitionId) -> String {
         .of("ecs", &format!("daemon-task-definition/{id}"))
 }
 
-/// Finds a revision; a family alone is its newest active one.
+/// Finds a revision. A bare family name means its newest active revision.
 pub(in crate::api) fn find<'a>(
     state: &'a ClusterState,
     reference: Option<&str>,
@@ -54,7 +54,7 @@ pub(in crate::api) fn find<'a>(
         .ok_or_else(|| Rejection::client(format!("'{text}' names no daemon task definition.")))
 }
 
-/// The members of a request to register, and of a description.
+/// The fields of a register request, also used in describe responses.
 #[derive(Debug, Default, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub(crate) struct RegisterDaemonTaskDefinitionRequest {
@@ -90,7 +90,7 @@ fn as_daemon_containers<S: Serializer>(
     described.serialize(serializer)
 }
 
-/// Reads what would be registered.
+/// Converts a register request into a task definition.
 pub(crate) fn content(
     request: RegisterDaemonTaskDefinitionRequest,
 ) -> Result<NewTaskDefinition, Rejection> {
@@ -183,7 +183,7 @@ async fn delete(api: &Api, request: OneDefinitionRequest) -> Result<Written, Ref
     })
 }
 
-/// What a summary and a description both have.
+/// Lifecycle fields common to summaries and descriptions.
 #[derive(Debug, Serialize)]
 #[serde(rename_all = "camelCase")]
 struct Life {

@@ -1,4 +1,5 @@
-//! Tags of certificates, and what of one everybody may see. Nobody calls these operations by gRPC: their messages are here.
+//! Certificate tags and retrieval of the public certificate chain. These operations are not served over gRPC, so their
+//! messages are defined here.
 
 use roadstead_core::state::tagged::Tagged;
 use roadstead_core::{Command, Rejection};
@@ -39,7 +40,7 @@ async fn get(api: &Api, request: GetCertificateRequest) -> Result<GetCertificate
     let id = name::certificate(request.certificate_arn.as_deref())?;
     let state = api.read().await?;
     let chain = &state.certificate(&id)?.chain;
-    // The certificate itself stands first.
+    // The leaf certificate comes first.
     let own = chain.find(END).map_or(chain.len(), |at| at + END.len());
     let (own, authorities) = chain.split_at(own);
     let authorities = authorities.trim_start();
