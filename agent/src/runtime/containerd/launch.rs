@@ -1,8 +1,8 @@
-//! Launches a container: record, writable layer, network, task, start.
+//! Launches a container: creates its containerd record, writable layer, network and task, then starts it.
 //!
-//! The record comes first: it names the snapshot, so the collector leaves that alone without a lease.
-//! What a launch that was cut short has left is cleared and made again; a container whose process has
-//! begun is left alone, because a task runs at most once.
+//! The record comes first because it references the snapshot, which protects the snapshot from garbage collection
+//! without a lease. Leftovers from an interrupted launch are removed and recreated. A container whose process has
+//! started is left alone, because a task runs at most once.
 
 mod attempt;
 mod labels;
@@ -155,7 +155,7 @@ impl Containerd {
         let prepare = async {
             let key = id.to_string();
             let mounts = if launch.container.restarts {
-                // With the files that it has written.
+                // Reuse the writable layer, so that the container keeps its files.
                 self.client.rootfs(&key).await
             } else {
                 self.client.prepare_rootfs(&key, &ready.chain_id).await
@@ -205,7 +205,7 @@ impl Containerd {
             }
             Ok(())
         };
-        // Neither is dropped when the other fails: half a namespace could not be found again.
+        // Do not cancel one when the other fails: a partly created namespace could not be found for cleanup.
         let (mounts, attached) = tokio::join!(prepare, attach);
         let mounts = mounts?;
         attached?;
@@ -226,7 +226,7 @@ impl Containerd {
         Ok(tmpfs::underlays(&linux.tmpfs, &launch.directory, restarted.as_deref()).await?)
     }
 
-    /// Creates the container's record; returns `false` when its process has begun already.
+    /// Creates the container's record. Returns `false` if its process has already started.
     async fn create_record(
         &self,
         attempt: Attempt<'_>,
@@ -260,7 +260,8 @@ impl Containerd {
         }
     }
 
-    /// Returns the OCI runtime of a container, where it is not containerd's own. Secrets are added by one that stands in for it.
+    /// Returns a container's OCI runtime, or `None` for containerd's default. Containers with secrets use the wrapper
+    /// that injects them.
     fn oci_runtime_for(&self, launch: &Launch) -> Result<Option<PathBuf>, RuntimeError> {
         if !has_secrets(&launch.container.definition) {
             return Ok(self.oci_runtime.clone());
@@ -275,7 +276,7 @@ impl Containerd {
         })
     }
 
-    /// Writes the user into the record, which could not be known before the image was mounted.
+    /// Updates the record's spec with the user, which can only be resolved once the image is mounted.
     async fn respecify(&self, attempt: Attempt<'_>, spec: Any) -> Result<(), RuntimeError> {
         let update = UpdateContainerRequest {
             container: Some(Container {
@@ -334,7 +335,7 @@ impl Containerd {
             .map_err(|error| attempt.failed(Step::Start, error.into()))
     }
 
-    /// Removes what there is of a container: its process, record and writable layer.
+    /// Removes a container's process, record and writable layer, if they exist.
     pub(super) async fn clear(&self, id: &ContainerId) -> Result<(), RuntimeError> {
         let error = |cause: ContainerdError| operation("remove", id, cause);
         self.end_task(id).await?;
@@ -368,7 +369,7 @@ pub(super) fn operation(
     }
 }
 
-/// Tells whether a container gets variables that its definition does not have.
+/// Returns whether a container uses secrets or environment files.
 fn has_secrets(definition: &ContainerDefinition) -> bool {
     !definition.secrets.is_empty() || !definition.environment_files.is_empty()
 }
@@ -422,7 +423,7 @@ fn hostname_of(id: &ContainerId, own: bool) -> String {
     name.to_string_lossy().into_owned()
 }
 
-/// Names the logger to the shim, which turns the query into arguments.
+/// Builds the logger's URI. The shim turns the query string into arguments.
 fn logger_uri(logger: &Path, directory: &Path) -> String {
     format!(
         "binary://{}?container-logger={}",

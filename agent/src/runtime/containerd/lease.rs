@@ -1,5 +1,5 @@
-//! Leases: what is made under one is not collected before it ends, or before it expires by itself
-//! when the agent is killed.
+//! Leases, which protect new resources from containerd's garbage collector. If the agent is killed, its leases expire
+//! automatically.
 
 use std::collections::HashMap;
 use std::time::{Duration, SystemTime};
@@ -32,7 +32,7 @@ impl Client {
         Ok(Lease { id })
     }
 
-    /// Ends a lease. One that stays behind ends by itself.
+    /// Deletes a lease. If that fails, the lease expires later.
     pub(super) async fn end_lease(&self, lease: Lease) {
         let id = lease.id.to_str().unwrap_or_default().to_owned();
         let request = DeleteRequest { id, sync: false };

@@ -1,10 +1,10 @@
-//! A containerd of the agent's own, for machines where nobody runs one.
+//! The managed containerd, for hosts that do not already run one.
 //!
-//! It is a daemon, not a child: it leads a session of its own and outlives the agent, which finds it
-//! again by its socket. Its root lies in the data directory, its state and socket in `/run`.
+//! It runs as a daemon in its own session and outlives the agent, which reconnects through its socket. Its root is in
+//! the data directory, and its state and socket are in `/run`.
 //!
-//! No package script restarts it, and an old daemon may be unable to start a new shim. The agent therefore restarts it after an
-//! upgrade. Containers belong to their shims, and keep running.
+//! No package script restarts it, and an old daemon may be unable to start a new shim. The agent therefore restarts it
+//! after an upgrade. Containers belong to their shims, and keep running.
 
 mod binary;
 
@@ -37,7 +37,7 @@ const STOP_DEADLINE: Duration = Duration::from_secs(10);
 const POLL: Duration = Duration::from_millis(20);
 const UPGRADE_POLL: Duration = Duration::from_secs(1);
 
-/// A containerd of the agent's own cannot be had, or not be stopped.
+/// An error starting or stopping the managed containerd.
 #[derive(Debug, thiserror::Error)]
 pub enum OwnError {
     #[error("cannot {operation} {path}")]
@@ -65,7 +65,7 @@ pub enum OwnError {
     Stuck(i32),
 }
 
-/// A containerd of the agent's own.
+/// A containerd daemon managed by the agent.
 #[derive(Debug, Clone)]
 pub struct Own {
     directory: PathBuf,
@@ -74,7 +74,7 @@ pub struct Own {
 }
 
 impl Own {
-    /// Returns the containerd that belongs to an agent; it may not be running.
+    /// Returns a handle to an agent's containerd, without starting it.
     #[must_use]
     pub fn of(config: &Config) -> Self {
         Self {
@@ -84,16 +84,15 @@ impl Own {
         }
     }
 
-    /// Returns where it listens.
     #[must_use]
     pub fn socket(&self) -> PathBuf {
         self.run_dir.join("containerd.sock")
     }
 
-    /// Makes it run, unless it does.
+    /// Starts containerd if it is not responding.
     ///
     /// # Errors
-    /// Fails when it cannot be started or does not answer in time.
+    /// Fails if it cannot be started or does not respond in time.
     pub async fn ensure(&self) -> Result<(), OwnError> {
         let _lock = self.lock().await?;
         if self.answers().await.is_ok() {
@@ -112,7 +111,7 @@ impl Own {
         self.restart().await
     }
 
-    /// Returns why the running daemon must be replaced. It is kept while the installed binary does not run.
+    /// Returns why the running daemon must be replaced. Returns `None` while the installed binary cannot be run.
     pub(super) async fn restart_reason(&self) -> Option<&'static str> {
         let pid = self.started()?;
         let recorded = fs::read_to_string(self.fingerprint_file()).ok();
@@ -141,7 +140,7 @@ impl Own {
         for directory in [&self.directory, &self.run_dir] {
             fs::create_dir_all(directory).map_err(failed("create", directory))?;
         }
-        // Two starters must not both find it missing; whoever waits here waits for a start.
+        // The lock prevents two processes from starting containerd concurrently.
         let path = self.directory.join("lock");
         let file = fs::File::create(&path).map_err(failed("create", &path))?;
         let locked =
@@ -154,7 +153,7 @@ impl Own {
 
     /// The caller holds the lock.
     async fn restart(&self) -> Result<(), OwnError> {
-        // One that is there and hangs would keep a new one from its root.
+        // A hung daemon would lock the new one out of its root directory.
         self.stop().await?;
         let reaper = self.spawn()?;
         let started = Instant::now();
@@ -176,7 +175,7 @@ impl Own {
         Ok(())
     }
 
-    /// Starts it again whenever it dies or is outdated, until it is told to stop.
+    /// Restarts containerd whenever it dies or is outdated, until `stop` is cancelled.
     pub async fn keep_running(&self, stop: &CancellationToken) {
         let keep = async {
             let mut backoff = Backoff::new(Duration::from_millis(100), Duration::from_secs(10));
@@ -200,10 +199,10 @@ impl Own {
         }
     }
 
-    /// Stops it; one that does not run is a success.
+    /// Stops containerd if it is running.
     ///
     /// # Errors
-    /// Fails when it neither obeys nor dies.
+    /// Fails if neither SIGTERM nor SIGKILL stops it.
     pub async fn stop(&self) -> Result<(), OwnError> {
         let Some(pid) = self.running().await else {
             return Ok(());
@@ -225,13 +224,13 @@ impl Own {
         Err(OwnError::Stuck(pid.as_raw()))
     }
 
-    /// Returns the process: the one that listens on the socket, which the kernel knows best, or the
-    /// one that was started last and does not listen.
+    /// Returns the daemon's PID. Prefers the socket's peer credentials, and falls back to the PID file if nothing is
+    /// listening.
     async fn running(&self) -> Option<Pid> {
         listener(&self.socket()).await.or_else(|| self.started())
     }
 
-    /// Returns the process on record, if it is still ours: its number may be another's by now.
+    /// Returns the PID from the PID file, unless another process has reused it.
     fn started(&self) -> Option<Pid> {
         let pid: i32 = fs::read_to_string(self.pid_file())
             .ok()?
@@ -281,7 +280,7 @@ impl Own {
         let mut child = command.spawn().map_err(OwnError::Spawn)?;
         let pid_file = self.pid_file();
         fs::write(&pid_file, child.id().to_string()).map_err(failed("write", &pid_file))?;
-        // Reaps it if it dies before the agent; a thread that waits costs nothing else.
+        // Reap containerd if it exits before the agent. A blocked thread is cheap.
         std::thread::Builder::new()
             .name("containerd".to_owned())
             .stack_size(64 << 10)
@@ -289,7 +288,7 @@ impl Own {
             .map_err(OwnError::Spawn)
     }
 
-    /// Waits on a stream of events that never has any: it ends with containerd.
+    /// Waits for containerd to exit, by subscribing to an event topic that never fires.
     async fn until_death(&self) {
         let Ok(client) = Client::connect(&self.socket(), &self.namespace).await else {
             return;
@@ -306,7 +305,7 @@ impl Own {
 
     fn config(&self) -> String {
         let (directory, run_dir) = (self.directory.display(), self.run_dir.display());
-        // What an orchestrator other than this one needs is switched off: it costs memory and start time.
+        // Disable the plugins that the agent does not use, to save memory and startup time.
         format!(
             r#"version = 2
 root = "{directory}/root"
@@ -355,7 +354,7 @@ pub(super) async fn listener(socket: &Path) -> Option<Pid> {
     (pid != 0).then(|| Pid::from_raw(pid))
 }
 
-/// Returns how a process was started; empty when it has ended, also when nobody has reaped it.
+/// Returns a process's command line. Empty if it has exited, including as a zombie.
 fn command_line(pid: Pid) -> String {
     let line = fs::read(format!("/proc/{pid}/cmdline")).unwrap_or_default();
     String::from_utf8_lossy(&line).into_owned()

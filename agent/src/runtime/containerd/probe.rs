@@ -1,7 +1,7 @@
-//! Health checks: a command in a container, what it printed, and the end of all that it began.
+//! Runs health checks in a container, captures their output and kills their leftover processes.
 //!
-//! The command writes into a pipe that is read here. Without one containerd gives it a /dev/null that
-//! cannot be written to, and whatever prints something fails.
+//! The command's output goes to a pipe. Without one, containerd supplies a read-only /dev/null, and any command that
+//! prints fails.
 
 mod output;
 mod port;
@@ -31,8 +31,7 @@ use crate::runtime::{ContainerId, RuntimeError};
 use output::Output;
 pub(super) use output::forget;
 
-/// What a check printed last arrives within so long after its end. What it left running in the
-/// background may hold its output open for ever.
+/// How long to keep reading output after a check exits. Its background processes may hold the pipe open indefinitely.
 const REST: Duration = Duration::from_millis(500);
 pub(super) const PROCESS_TYPE: &str = "types.containerd.io/opencontainers/runtime-spec/1/Process";
 
@@ -40,7 +39,7 @@ pub(super) const PROCESS_TYPE: &str = "types.containerd.io/opencontainers/runtim
 #[derive(Debug)]
 enum End {
     Exited(u32),
-    /// Says why the OCI runtime does not start it.
+    /// The OCI runtime could not start the command, for this reason.
     Refused(String),
 }
 
@@ -85,7 +84,7 @@ impl Containerd {
     ) -> Result<Result<(), CommandFailure>, RuntimeError> {
         let exec_id = format!("probe-{:016x}", rand::random::<u64>());
         let output = Output::open(&self.probes, &exec_id);
-        // A machine that is out of room says nothing about the container's health.
+        // A full disk on the host must not count as a failed health check.
         let mut output = output.map_err(|cause| RuntimeError::Unavailable(cause.into()))?;
         let path = output.path().display().to_string();
         let exec = ExecProcessRequest {
@@ -131,10 +130,11 @@ impl Containerd {
             container_id: id.to_string(),
             exec_id: exec_id.to_owned(),
         };
-        // With the deadline of the check: if this agent dies now, the shim waits for a reader until then.
+        // Use the check's timeout: if the agent dies now, the shim blocks waiting for a reader until the request
+        // expires.
         match answer(tasks.start(self.client.long(start, limit + REST)).await) {
             Ok(_) => {}
-            // The command cannot be run: that is the container's failure.
+            // A command that cannot be run counts as a failed check.
             Err(ContainerdError::Refused { message, .. }) => return Ok(End::Refused(message)),
             Err(error) => return Err(error),
         }
@@ -142,12 +142,12 @@ impl Containerd {
             container_id: id.to_string(),
             exec_id: exec_id.to_owned(),
         };
-        // Read while it runs: a pipe that is full would hold it up.
+        // Read while the command runs, because a full pipe would block it.
         let ended = tokio::select! {
             ended = tasks.wait(self.client.endless(wait)) => ended,
             never = output.read_for_ever() => match never {},
         };
-        // Nothing more within this time is fine.
+        // Drain the remaining output. A timeout is not an error.
         let _ = timeout(REST, output.read()).await;
         Ok(End::Exited(answer(ended)?.exit_status))
     }
@@ -170,7 +170,7 @@ impl Containerd {
         })
     }
 
-    /// Returns what a container was made from, for the OCI runtime.
+    /// Returns a container's serialized OCI spec.
     pub(super) async fn container_spec(
         &self,
         id: &ContainerId,
@@ -182,8 +182,8 @@ impl Containerd {
         Ok(spec.unwrap_or_default().value)
     }
 
-    /// Kills everything that a check or a client's command has begun. A kill by containerd ends its first process alone, and
-    /// the `curl` that a shell waits for would stay in the container, one more for each check.
+    /// Kills all processes started by a health check or exec command. containerd only kills the first process, so each
+    /// check could leak a child such as a shell's `curl`.
     pub(super) async fn end_session(&self, id: &ContainerId, exec_id: &str) {
         let get = GetRequest {
             container_id: id.to_string(),
@@ -193,13 +193,14 @@ impl Containerd {
         let got = answer(tasks.get(self.client.request(get)).await);
         let leader = got.ok().and_then(|got| got.process).map(|got| got.pid);
         let leader = leader.and_then(|pid| i32::try_from(pid).ok());
-        // 0 is one that has not started.
+        // PID 0 means that the process has not started.
         if let Some(leader) = leader.filter(|pid| *pid > 0) {
             session::kill(leader, || self.cgroups.processes(id));
         }
     }
 
-    /// Removes a process beside the container's own, killed first if it has not ended. It is gone with its container anyway.
+    /// Deletes an exec process, killing it first if necessary. Best effort, because it is removed with its container
+    /// anyway.
     pub(super) async fn remove_probe(&self, id: &ContainerId, exec_id: String) {
         let mut tasks = self.client.tasks();
         let delete = DeleteProcessRequest {
@@ -237,7 +238,7 @@ impl Containerd {
     }
 }
 
-/// Asks a port of a container.
+/// Runs an HTTP, TCP or gRPC probe against a container's port.
 pub(super) async fn ask_port(
     probe: &Probe,
     namespace: Option<PathBuf>,
@@ -250,7 +251,7 @@ pub(super) async fn ask_port(
     }
 }
 
-/// A containerd that does not answer in time says nothing about the container's health.
+/// A containerd timeout must not count as a failed health check.
 fn probe_failed(id: &ContainerId, error: ContainerdError) -> RuntimeError {
     if error.is_timeout() {
         return RuntimeError::Unavailable(error.into());
@@ -258,7 +259,7 @@ fn probe_failed(id: &ContainerId, error: ContainerdError) -> RuntimeError {
     operation("probe", id, error)
 }
 
-/// Returns the container's process with another command.
+/// Returns the container's process spec with the command replaced.
 fn probe_spec(spec: &[u8], command: &[String]) -> Result<Vec<u8>, serde_json::Error> {
     let spec: Spec = serde_json::from_slice(spec)?;
     let mut process: Process = spec.process().clone().unwrap_or_default();

@@ -1,4 +1,4 @@
-//! The processes of containers: how they end, and signals.
+//! Signals container processes and waits for them to exit.
 
 use std::time::Duration;
 
@@ -16,11 +16,11 @@ use crate::runtime::{Cause, ContainerId, Exit, Found, RuntimeError};
 
 pub(super) const SIGKILL: u32 = 9;
 const KILLED: i32 = 137;
-/// The runtime clears up within so long; it ends the logger, which writes its last lines.
+/// The timeout for the runtime's cleanup, which includes the logger flushing its last lines.
 const DELETE_DEADLINE: Duration = Duration::from_secs(60);
 
 impl Containerd {
-    /// Waits for the end of a container's process, through any number of lost connections.
+    /// Waits for a container to exit, retrying if the connection to containerd is lost.
     pub(super) async fn wait_for_exit(&self, id: &ContainerId) -> Exit {
         let mut backoff = Backoff::new(Duration::from_millis(100), Duration::from_secs(5));
         loop {
@@ -34,7 +34,7 @@ impl Containerd {
                 Err(error) => error,
             };
             debug!(container = %id, error = with_causes(&error), "waiting again");
-            // What the task is says more than how the wait ended: the shim may be gone.
+            // Check the task's state instead of relying on the error: the shim may be gone.
             match self.process(id).await {
                 Ok(Some((Status::Stopped, code))) => return self.exit(id, code),
                 Ok(None) => return Exit::Vanished,
@@ -43,7 +43,7 @@ impl Containerd {
         }
     }
 
-    /// Tells how far a container has come.
+    /// Returns whether a container has been started or only created.
     pub(super) async fn found(&self, id: &ContainerId) -> Result<Found, ContainerdError> {
         Ok(match self.process(id).await? {
             Some((Status::Created | Status::Unknown, _)) | None => Found::Prepared,
@@ -53,7 +53,7 @@ impl Containerd {
         })
     }
 
-    /// Sends a signal; a process that is gone is a success.
+    /// Sends a signal. Succeeds if the process has already exited.
     pub(super) async fn kill(&self, id: &ContainerId, signal: u32) -> Result<(), RuntimeError> {
         let kill = KillRequest {
             container_id: id.to_string(),
@@ -68,7 +68,7 @@ impl Containerd {
             .map_err(|error| operation("signal", id, error))
     }
 
-    /// Kills what still runs and removes the task, with its shim and logger.
+    /// Kills the container if it is running, and deletes its containerd task, shim and logger.
     pub(super) async fn end_task(&self, id: &ContainerId) -> Result<(), RuntimeError> {
         let error = |cause: ContainerdError| operation("end", id, cause);
         let state = self.process(id).await.map_err(error)?;
@@ -96,7 +96,7 @@ impl Containerd {
             .map_err(error)
     }
 
-    /// Returns the first process of a container, `None` when it has ended.
+    /// Returns the PID of a container's main process, or `None` if it is gone.
     pub(super) async fn pid(&self, id: &ContainerId) -> Result<Option<u32>, ContainerdError> {
         let get = GetRequest {
             container_id: id.to_string(),
@@ -119,7 +119,7 @@ impl Containerd {
         Ok(found.map(|process| (process.status(), process.exit_status)))
     }
 
-    /// Returns the process that a container was started with.
+    /// Returns a container's main process.
     pub(super) async fn first_process(
         &self,
         id: &ContainerId,
@@ -136,7 +136,7 @@ impl Containerd {
         }
     }
 
-    /// SIGKILL alone may be a stop that took too long; with a kill for memory counted, it was that.
+    /// SIGKILL can also result from a stop timeout, so an OOM kill is only reported if the cgroup counted one.
     fn exit(&self, id: &ContainerId, status: u32) -> Exit {
         let code = i32::try_from(status).unwrap_or(i32::MAX);
         Exit::Code {

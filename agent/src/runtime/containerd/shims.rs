@@ -1,7 +1,7 @@
-//! The shims of the agent's containers, found among the machine's processes.
+//! Finds and kills the orphaned shims of the agent's containers.
 //!
-//! A shim ends by itself shortly after its task is deleted, because containerd tells it to. If agent or
-//! containerd is killed in just that moment, the shim stays, and nobody knows it any more.
+//! containerd tells a shim to exit shortly after its task is deleted. If the agent or containerd is killed at that
+//! moment, the shim is leaked.
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -18,7 +18,7 @@ use crate::runtime::ContainerId;
 
 const PATIENCE: Duration = Duration::from_secs(5);
 const POLL: Duration = Duration::from_millis(10);
-/// Where shims listen, whatever containerd's own state directory is (containerd's `shim.SocketAddress`).
+/// The directory of shim sockets, regardless of containerd's state directory (containerd's `shim.SocketAddress`).
 const SOCKETS: &str = "/run/containerd/s";
 
 /// The shims that one containerd has started for one of its namespaces.
@@ -36,7 +36,7 @@ impl Shims {
         }
     }
 
-    /// Waits until there are none, and kills those that do not end.
+    /// Waits for all shims to exit, and kills any that remain after the timeout.
     pub(crate) async fn end(&self) {
         let began = Instant::now();
         while began.elapsed() < PATIENCE {
@@ -48,20 +48,20 @@ impl Shims {
         self.kill_strays(&BTreeSet::new());
     }
 
-    /// Kills those whose task containerd does not know.
+    /// Kills the shims that have no containerd task.
     pub(super) fn kill_strays(&self, known: &BTreeSet<ContainerId>) {
         for (pid, id) in self.running() {
             if known.contains(&id) {
                 continue;
             }
             warn!(container = %id, "a shim without a task is killed");
-            // One that has ended meanwhile, or has no socket, is what is wanted.
+            // The shim may already have exited or removed its socket.
             let _ = kill(pid, Signal::SIGKILL);
             let _ = fs::remove_file(self.socket(&id));
         }
     }
 
-    /// Returns processes with the ids of their containers.
+    /// Returns each running shim's PID and container ID.
     fn running(&self) -> Vec<(Pid, ContainerId)> {
         let processes = fs::read_dir("/proc").into_iter().flatten().flatten();
         let shims = processes.filter_map(|process| {
@@ -72,8 +72,8 @@ impl Shims {
         shims.collect()
     }
 
-    /// Reads a command line as `/proc` has it: arguments that each end with a zero. What somebody else
-    /// runs in the namespace is not ours by its name.
+    /// Extracts the container ID from a shim's NUL-separated command line. Ignores other users of the namespace, whose
+    /// IDs have another format.
     fn container_of(&self, line: &[u8]) -> Option<ContainerId> {
         let line = String::from_utf8_lossy(line);
         let arguments: Vec<&str> = line.split('\0').collect();

@@ -41,9 +41,9 @@ impl Client {
         }
     }
 
-    /// Prepares a container's writable layer on top of its image; returns how to mount it.
+    /// Prepares a container's writable layer on top of its image, and returns its mounts.
     ///
-    /// The container's record exists by now and names the snapshot: that keeps it from the collector.
+    /// The container's record already references the snapshot, which protects it from garbage collection.
     pub(super) async fn prepare_rootfs(
         &self,
         key: &str,
@@ -63,7 +63,7 @@ impl Client {
             .await
     }
 
-    /// Returns how to mount the writable layer of a container that has one.
+    /// Returns the mounts of a container's existing writable layer.
     pub(super) async fn rootfs(&self, key: &str) -> Result<Vec<Mount>, ContainerdError> {
         let request = MountsRequest {
             snapshotter: SNAPSHOTTER.to_owned(),
@@ -128,7 +128,7 @@ impl Client {
         };
         let commit = Self::leased(self.request(commit), lease);
         match answer(SnapshotsClient::new(self.channel()).commit(commit).await) {
-            // Another image has the same layer, and was faster.
+            // A concurrent pull committed the same layer first.
             Err(error) if error.is(Code::AlreadyExists) => Ok(self.remove_snapshot(&key).await?),
             other => Ok(other.map(drop)?),
         }

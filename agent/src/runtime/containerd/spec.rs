@@ -1,7 +1,7 @@
-//! The OCI runtime specification of a container: what runc is told.
+//! Builds a container's OCI runtime spec.
 //!
-//! A pure function of the task definition, the image's configuration and the place in the network.
-//! Defaults are Docker's, because that is what images are built for.
+//! A pure function of the task definition, the image configuration and the network attachment. Defaults match Docker's,
+//! because images are built for Docker.
 
 mod mounts;
 mod process;
@@ -48,7 +48,7 @@ const READONLY_PATHS: [&str; 5] = [
 
 pub(super) use process::capability;
 
-/// Why a container cannot be specified.
+/// An error building the OCI spec.
 #[derive(Debug, thiserror::Error)]
 pub(super) enum SpecError {
     #[error("no command specified: neither the container definition nor the image has one")]
@@ -57,28 +57,28 @@ pub(super) enum SpecError {
     Build(#[from] OciSpecError),
 }
 
-/// The network that a container sees.
+/// A container's network namespace.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Network<'a> {
-    /// The machine's.
+    /// The host's namespace.
     Host,
-    /// That of a namespace which is held at the path.
+    /// The namespace mounted at this path.
     Namespace(&'a Path),
-    /// Nothing but localhost.
+    /// A new namespace with only loopback.
     None,
 }
 
-/// Whose processes, or memory and semaphores, a container sees.
+/// The PID or IPC namespace that a container uses.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(super) enum Shared {
     #[default]
     Own,
     Host,
-    /// Those of the container with this process.
+    /// The namespace of the process with this PID.
     With(u32),
 }
 
-/// What a container's specification is made of.
+/// The inputs for a container's OCI spec.
 #[derive(Debug, Clone)]
 pub(super) struct Ingredients<'a> {
     pub(super) definition: &'a ContainerDefinition,
@@ -91,25 +91,24 @@ pub(super) struct Ingredients<'a> {
     pub(super) volumes: &'a [VolumeMount],
     pub(super) underlays: &'a [Underlay],
     pub(super) devices: &'a [Granted],
-    /// All that the machine can give.
+    /// All capabilities available on the host.
     pub(super) machine_capabilities: &'a [Capability],
-    /// A program that can be the first process of a container: `PROGRAM container-init -- COMMAND`.
+    /// The init binary, run as `PROGRAM container-init -- COMMAND`.
     pub(super) init: &'a Path,
     pub(super) cgroup: &'a str,
-    /// Whether the machine has control groups of version 2.
+    /// Whether the host uses cgroup v2.
     pub(super) unified: bool,
-    /// Whether the machine can limit what a container swaps.
+    /// Whether the host supports swap limits.
     pub(super) counts_swap: bool,
     /// The limit of open files.
     pub(super) open_files: u64,
     /// The agent's limit of processes and threads, if the machine can enforce one.
     pub(super) process_limit: Option<u32>,
-    /// Has `hosts`, `hostname` and `resolv.conf`.
+    /// The directory that contains `hosts`, `hostname` and `resolv.conf`.
     pub(super) files: &'a Path,
 }
 
 impl Ingredients<'_> {
-    /// Tells whether a container may do to the machine what root may.
     fn privileged(&self) -> bool {
         self.definition.privileged == Some(true)
     }
@@ -139,7 +138,7 @@ pub(super) fn spec(of: &Ingredients) -> Result<Spec, SpecError> {
         .mounts(mounts::mounts(of)?)
         .linux(linux(of)?);
     let mut spec = spec.build()?;
-    // Always set: the builder's own default is a name too.
+    // Always set this, because the builder has its own default hostname.
     spec.set_hostname(of.has_own_network().then(|| of.hostname.to_owned()));
     Ok(spec)
 }
@@ -193,7 +192,7 @@ fn namespaces(of: &Ingredients) -> Result<Vec<LinuxNamespace>, SpecError> {
         }
     }
     if of.has_own_network() {
-        // With the machine's network a container has the machine's name too, as in Docker.
+        // As in Docker, only containers with their own network get their own hostname.
         namespaces.push(own(LinuxNamespaceType::Uts));
     }
     if of.unified {

@@ -1,4 +1,4 @@
-//! Removes everything that the agent has in containerd: its whole namespace.
+//! Deletes the agent's containerd namespace and its contents.
 
 use std::time::Duration;
 
@@ -17,20 +17,20 @@ use crate::runtime::{ContainerId, RuntimeError};
 pub(super) const COLLECT_DEADLINE: Duration = Duration::from_secs(120);
 
 impl Containerd {
-    /// Returns the containers in the agent's namespace. What is not ours by its name is left alone.
+    /// Lists the containers in the agent's namespace, ignoring those whose ID is not in the agent's format.
     pub(super) async fn container_ids(&self) -> Result<Vec<ContainerId>, ContainerdError> {
         let id = |record: Container| ContainerId::parse(&record.id);
         self.client.each_container(id).await
     }
 
-    /// Removes the namespace with all that is in it.
+    /// Deletes the namespace and its contents.
     pub(crate) async fn sweep(&self) -> Result<(), RuntimeError> {
         let error = |error: ContainerdError| RuntimeError::Restore(error.into());
         probe::forget(&self.probes);
         for id in self.container_ids().await.map_err(error)? {
             self.clear(&id).await?;
         }
-        // Before containerd goes: it is who tells them to end.
+        // Do this while containerd is running, because it tells the shims to exit.
         self.shims.end().await;
         sweep_namespace(&self.client).await.map_err(error)
     }
@@ -58,8 +58,8 @@ async fn sweep_namespace(client: &Client) -> Result<(), ContainerdError> {
         let deleted = images.delete(client.request(delete)).await;
         deleted.unless(Code::NotFound)?;
     }
-    // Snapshots and blobs have lost what held them. The end of a lease collects them at once; removing
-    // them one by one would race with the collector, which leaves parents that seem to have children.
+    // The snapshots and blobs are now unreferenced. Deleting a lease triggers an immediate collection. Removing them
+    // individually would race with the collector, leaving parents that appear to have children.
     let lease = client.begin_lease().await?;
     let delete = DeleteRequest {
         id: lease.id.to_str().unwrap_or_default().to_owned(),

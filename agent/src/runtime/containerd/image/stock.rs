@@ -1,4 +1,4 @@
-//! Which images are here, who has them, and how long nobody has had the others.
+//! Lists and removes stored images, and tracks how long each has been unused.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
@@ -19,22 +19,22 @@ use super::{ImageError, ImageName, Images};
 /// An image in this host's containerd.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct StoredImage {
-    /// The complete name, such as `docker.io/library/nginx:latest`.
+    /// The fully qualified name, such as `docker.io/library/nginx:latest`.
     pub name: String,
     pub digest: String,
-    /// Of its layers as they are sent; layers that images share count for each.
+    /// The total download size of the layers. A shared layer counts towards every image that uses it.
     pub size: u64,
-    /// From an archive: no registry is asked for it, and only people remove it.
+    /// Whether the image was imported from an archive. Such images are never pulled or garbage-collected.
     pub imported: bool,
-    /// A container of a task has it.
+    /// Whether a container uses the image.
     pub used: bool,
 }
 
 impl Images {
-    /// Returns the images that are here, by name.
+    /// Lists the stored images, sorted by name.
     ///
     /// # Errors
-    /// Fails when containerd does not answer.
+    /// Fails if containerd is unreachable.
     pub async fn list(&self) -> Result<Vec<StoredImage>, ImageError> {
         let used = self.used().await?;
         let mut stored = Vec::new();
@@ -52,10 +52,10 @@ impl Images {
         Ok(stored)
     }
 
-    /// Removes an image, by its name as a task definition has it; containerd then gives back what no other needs.
+    /// Removes an image, named as in a task definition. containerd then frees the layers that no other image uses.
     ///
     /// # Errors
-    /// Fails when there is none, or a container has it.
+    /// Fails if the image does not exist or a container uses it.
     pub async fn remove(&self, name: &str) -> Result<(), ImageError> {
         let name: ImageName = name.parse()?;
         let complete = name.to_string();
@@ -68,8 +68,8 @@ impl Images {
         Ok(self.delete(&complete).await?)
     }
 
-    /// Returns the images that no container has and that registries may have, each with how long nobody has had or pulled
-    /// it; `seen` is what the last look has found.
+    /// Returns each unused, non-imported image with the time since it was last used or pulled. `seen` carries state
+    /// between calls.
     pub(crate) async fn idle(
         &self,
         seen: &mut BTreeMap<String, Instant>,
@@ -89,7 +89,7 @@ impl Images {
         Ok(since.collect())
     }
 
-    /// Returns the directory on whose disk the images are, as far as containerd tells it.
+    /// Returns the snapshotter's root directory, if containerd reports it.
     pub(crate) async fn directory(&self) -> Option<PathBuf> {
         let filter = format!("type==io.containerd.snapshotter.v1,id=={SNAPSHOTTER}");
         let request = PluginsRequest {
@@ -103,23 +103,23 @@ impl Images {
             .map(PathBuf::from)
     }
 
-    /// Returns the complete names of the images that containers have.
+    /// Returns the fully qualified names of the images used by containers.
     async fn used(&self) -> Result<BTreeSet<String>, ContainerdError> {
         let name = |record: Container| record.image.parse::<ImageName>().ok();
         let names = self.client.each_container(name).await?;
         Ok(names.iter().map(ImageName::to_string).collect())
     }
 
-    /// A manifest that cannot be read belongs to an image that is broken, and that is found when it is used.
+    /// Returns 0 if the manifest is unreadable. The error surfaces when the image is used.
     async fn size(&self, digest: &str) -> u64 {
         let manifest = self.manifest(digest).await;
         let sizes = manifest.map(|manifest| manifest.layers().iter().map(Descriptor::size).sum());
         sizes.unwrap_or(0)
     }
 
-    /// Removes an image by its complete name; that it is gone already is a success.
+    /// Removes an image by its fully qualified name, if it exists.
     ///
-    /// It waits until the layers are gone. Otherwise the next pull could reuse a damaged one.
+    /// Waits until the layers are deleted. Otherwise the next pull could reuse a damaged one.
     pub(crate) async fn delete(&self, name: &str) -> Result<(), ContainerdError> {
         let delete = DeleteImageRequest {
             name: name.to_owned(),

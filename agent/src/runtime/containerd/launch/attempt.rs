@@ -1,7 +1,7 @@
-//! What a failure in a launch means.
+//! Classifies launch failures.
 //!
-//! A containerd that is away fails nothing: the launch is tried again. One that does not finish in time
-//! fails the task, as ecs-agent does it; a launch that always takes too long would go on for ever.
+//! If containerd is unreachable, the launch is retried. A timeout fails the task, as in ecs-agent, because a launch
+//! that always times out would otherwise be retried forever.
 
 use std::time::Instant;
 
@@ -9,17 +9,17 @@ use super::super::client::ContainerdError;
 use super::super::image::ImageError;
 use crate::runtime::{Cause, ContainerId, RuntimeError};
 
-/// Where in a launch something went wrong.
+/// The launch step that failed.
 #[derive(Debug, Clone, Copy)]
 pub(super) enum Step {
     Create,
     Network,
-    /// The OCI runtime creates the process; what is wrong with its program shows here.
+    /// The OCI runtime creates the process. Problems with the executable surface here.
     Process,
     Start,
 }
 
-/// One attempt to launch a container, and when its present transition began.
+/// A launch attempt, with the start time of its current state transition.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Attempt<'a> {
     pub(super) id: &'a ContainerId,
@@ -27,13 +27,13 @@ pub(super) struct Attempt<'a> {
 }
 
 impl<'a> Attempt<'a> {
-    /// Begins with the next transition of a container.
+    /// Starts timing a container's next state transition.
     pub(super) fn of(id: &'a ContainerId) -> Self {
         let began = Instant::now();
         Self { id, began }
     }
 
-    /// Says what a failure means: for the container, or that containerd is away.
+    /// Converts a failure into a container error, or into `Unavailable` if containerd is unreachable.
     pub(super) fn failed(self, step: Step, cause: Cause) -> RuntimeError {
         let containerd = of_containerd(&*cause);
         if containerd.is_some_and(ContainerdError::is_absence) {
@@ -61,7 +61,7 @@ impl<'a> Attempt<'a> {
     }
 }
 
-/// Returns what containerd said, when a failure is its.
+/// Returns the underlying containerd error, if any.
 fn of_containerd<'a>(error: &'a (dyn std::error::Error + 'static)) -> Option<&'a ContainerdError> {
     let image = error.downcast_ref::<ImageError>();
     let image = image.and_then(ImageError::of_containerd);

@@ -1,4 +1,4 @@
-//! The labels of a container in containerd: the agent's own, and those that its definition asks for.
+//! Builds a container's containerd labels from the agent's labels and the container definition's.
 
 use std::collections::HashMap;
 
@@ -6,9 +6,9 @@ use tracing::warn;
 
 use crate::task::{Container, Definition};
 
-/// The agent's own, and those that have a meaning to containerd itself.
+/// Label prefixes reserved by the agent and containerd.
 const RESERVED: [&str; 2] = ["roadstead/", "containerd.io/"];
-/// containerd refuses a container with a longer label, counting name and value.
+/// containerd's limit on the combined length of a label's name and value.
 const LONGEST: usize = 4096;
 
 pub(super) fn labels(task: &Definition, container: &Container) -> HashMap<String, String> {

@@ -1,4 +1,4 @@
-//! What a health check prints: a named pipe that the container's shim writes into. Only the end is kept.
+//! Captures the tail of a health check's output from a named pipe that the container's shim writes to.
 
 use std::convert::Infallible;
 use std::fs;
@@ -12,7 +12,7 @@ use nix::unistd::mkfifo;
 use tokio::io::AsyncReadExt;
 use tokio::net::unix::pipe;
 
-/// As much as Docker keeps of a check.
+/// The number of output bytes retained. Matches Docker.
 const KEPT: usize = 4096;
 
 /// The output of one health check.
@@ -24,7 +24,7 @@ pub(super) struct Output {
 }
 
 impl Output {
-    /// Makes a pipe in a directory, and the directory if need be.
+    /// Creates a named pipe, and its directory if necessary.
     pub(super) fn open(directory: &Path, name: &str) -> io::Result<Self> {
         fs::create_dir_all(directory)?;
         let path = directory.join(name);
@@ -42,10 +42,10 @@ impl Output {
         &self.path
     }
 
-    /// Reads until nobody can write any more; what was read is kept when this is given up.
+    /// Reads until EOF. Cancel-safe: output read so far is retained.
     pub(super) async fn read(&mut self) {
         let mut chunk = [0; KEPT];
-        // A pipe that cannot be read has no more to say.
+        // Treat a read error as EOF.
         while let Ok(read @ 1..) = self.pipe.read(&mut chunk).await {
             self.printed.extend_from_slice(&chunk[..read]);
             let older = self.printed.len().saturating_sub(KEPT);
@@ -58,7 +58,7 @@ impl Output {
         std::future::pending().await
     }
 
-    /// Returns the end of what was printed.
+    /// Returns the tail of the output.
     pub(super) fn text(&self) -> String {
         text(&self.printed)
     }
@@ -66,28 +66,28 @@ impl Output {
 
 impl Drop for Output {
     fn drop(&mut self) {
-        // One that stays goes when the next agent begins.
+        // Leftover pipes are deleted at the next agent start.
         let _ = fs::remove_file(&self.path);
     }
 }
 
-/// Removes the pipes that a killed agent has left. Each is opened first, for a moment: a shim may be waiting for
-/// somebody to read from it, and does nothing else for its container until then.
+/// Removes the pipes left by a killed agent. Opens each one briefly first, because a shim that is blocked waiting for a
+/// reader handles no other requests for its container.
 pub(in super::super) fn forget(directory: &Path) {
     for pipe in fs::read_dir(directory).into_iter().flatten().flatten() {
         let mut options = fs::OpenOptions::new();
         let options = options.read(true).custom_flags(OFlag::O_NONBLOCK.bits());
-        // What is gone, or stays, does no harm: the names are not used again.
+        // Errors are harmless, because pipe names are never reused.
         let _ = options.open(pipe.path());
         let _ = fs::remove_file(pipe.path());
     }
 }
 
-/// Makes text of what a program printed that is safe to show in a terminal: colours and cursor movements
-/// lose the character that makes them work. A progress bar's carriage returns become lines.
+/// Sanitises output for display in a terminal. Replaces control characters to disable escape sequences, and turns
+/// carriage returns from progress bars into newlines.
 fn text(printed: &[u8]) -> String {
     let continues = |byte: &&u8| **byte & 0b1100_0000 == 0b1000_0000;
-    // The end may begin in the middle of a character.
+    // The tail may start in the middle of a UTF-8 character.
     let cut = printed.iter().take(3).take_while(continues).count();
     let text = String::from_utf8_lossy(&printed[cut..]).replace("\r\n", "\n");
     let safe = text.chars().map(|one| match one {
@@ -130,7 +130,7 @@ mod tests {
         let directory = tempfile::tempdir().unwrap();
         let output = Output::open(directory.path(), "one").unwrap();
         let path = output.path().to_owned();
-        // As if the agent were killed: nobody reads any more, and the pipe stays.
+        // Simulate a killed agent: the pipe exists but has no reader.
         drop(output);
         mkfifo(&path, Mode::S_IRUSR | Mode::S_IWUSR).unwrap();
         let shim = std::thread::spawn(move || fs::OpenOptions::new().write(true).open(path));

@@ -1,4 +1,5 @@
-//! Health checks that ask a port of the container, from within its network: what listens on its localhost is reached.
+//! HTTP, TCP and gRPC health checks. They connect from inside the container's network namespace, so they reach servers
+//! that listen on its localhost.
 
 use std::fs::File;
 use std::io;
@@ -18,7 +19,7 @@ use tokio::sync::oneshot;
 use crate::health::Probe;
 
 const USER_AGENT: &str = "Roadstead-HealthCheck";
-/// What is read of an answer.
+/// The maximum response size in bytes.
 const MOST_ANSWER: usize = 64 << 10;
 
 /// `grpc.health.v1.HealthCheckRequest`
@@ -36,10 +37,10 @@ struct HealthCheckResponse {
 }
 const SERVING: i32 = 1;
 
-/// Asks; `namespace` holds the container's network, and is absent for the machine's.
+/// Runs a probe. `namespace` is the path of the container's network namespace, or `None` for the host's.
 ///
 /// # Errors
-/// Says why the container is not healthy.
+/// Returns the reason that the check failed.
 pub(super) async fn ask(
     probe: &Probe,
     namespace: Option<PathBuf>,
@@ -70,7 +71,7 @@ pub(super) async fn ask(
     }
 }
 
-/// Connects in a thread of its own, which never comes back from the namespace; the connection stays there.
+/// Connects from a dedicated thread, which never leaves the namespace. The socket stays in that namespace.
 async fn connect(
     port: u16,
     namespace: Option<PathBuf>,
@@ -80,7 +81,7 @@ async fn connect(
     std::thread::Builder::new()
         .name("health-check".to_owned())
         .spawn(move || {
-            // Nobody waits any more when the time is over.
+            // The receiver is gone if the check timed out.
             let _ = send.send(connect_here(port, namespace.as_deref(), timeout));
         })?;
     let connected = receive.await;
@@ -101,7 +102,7 @@ async fn get(stream: tokio::net::TcpStream, port: u16, path: &str) -> io::Result
     let (mut requests, connection) = hyper::client::conn::http1::handshake(TokioIo::new(stream))
         .await
         .map_err(io::Error::other)?;
-    // Its error is the request's.
+    // Connection errors surface through the request.
     roadstead_client::spawn(async move { drop(connection.await) });
     let request = Request::get(path)
         .header("host", format!("localhost:{port}"))
@@ -119,7 +120,7 @@ async fn check(stream: tokio::net::TcpStream, port: u16, service: &str) -> io::R
     };
     let question = question.encode_to_vec();
     let length = u32::try_from(question.len()).map_err(io::Error::other)?;
-    // Not compressed, so many bytes, the message.
+    // gRPC framing: compression flag, length, message.
     let mut body = vec![0];
     body.extend(length.to_be_bytes());
     body.extend(question);
@@ -136,13 +137,13 @@ async fn check(stream: tokio::net::TcpStream, port: u16, service: &str) -> io::R
     let handshake =
         hyper::client::conn::http2::handshake(TokioExecutor::new(), TokioIo::new(stream));
     let (mut requests, connection) = handshake.await.map_err(io::Error::other)?;
-    // Its error is the request's.
+    // Connection errors surface through the request.
     roadstead_client::spawn(async move { drop(connection.await) });
     let response = requests.send_request(request).await;
     let response: Response<Incoming> = response.map_err(io::Error::other)?;
     let answer = Limited::new(response.into_body(), MOST_ANSWER).collect();
     let answer = answer.await.map_err(io::Error::other)?.to_bytes();
-    // An error of gRPC has no message: a service that is not known is not serving.
+    // A gRPC error, such as an unknown service, has no body and counts as not serving.
     let message = answer.get(5..).unwrap_or_default();
     let answer = HealthCheckResponse::decode(message).map_err(io::Error::other)?;
     Ok(answer.status)

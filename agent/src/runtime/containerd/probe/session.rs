@@ -1,7 +1,7 @@
-//! The processes of one health check, among all of its container.
+//! Finds and kills the processes of one health check in a container.
 //!
-//! The OCI runtime begins a session for each command (setsid(2)), so whatever the command starts belongs to
-//! it, also when its parent has ended.
+//! The OCI runtime creates a session for each command (setsid(2)). The command's descendants stay in that session even
+//! after their parent exits.
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -9,11 +9,10 @@ use std::fs;
 use nix::sys::signal::{Signal, kill as send};
 use nix::unistd::Pid;
 
-/// New processes may appear while the others are killed; nobody needs more rounds than this who does not
-/// fork without end.
+/// Processes may fork while others are being killed. This many rounds suffice unless they fork endlessly.
 const ROUNDS: usize = 10;
 
-/// A process as /proc has it.
+/// A process's entry in /proc.
 #[derive(Debug, Clone, Copy)]
 struct Process {
     pid: i32,
@@ -21,7 +20,7 @@ struct Process {
     session: i32,
 }
 
-/// Kills the processes of a session and their descendants, of those that `processes` returns.
+/// Kills a session's processes and their descendants. Only considers the PIDs that `processes` returns.
 pub(super) fn kill(leader: i32, processes: impl Fn() -> Vec<i32>) {
     for _ in 0..ROUNDS {
         let all: Vec<Process> = processes().into_iter().filter_map(read).collect();
@@ -30,7 +29,7 @@ pub(super) fn kill(leader: i32, processes: impl Fn() -> Vec<i32>) {
             return;
         }
         for pid in found {
-            // One that has ended meanwhile is what is wanted.
+            // The process may already have exited.
             let _ = send(Pid::from_raw(pid), Signal::SIGKILL);
         }
     }
@@ -53,8 +52,8 @@ fn read(pid: i32) -> Option<Process> {
     parse(pid, &fs::read_to_string(format!("/proc/{pid}/stat")).ok()?)
 }
 
-/// Reads `/proc/PID/stat` (proc(5)): after the name, which may have anything in it, come state, parent,
-/// process group and session. What has ended and waits for its parent is left out.
+/// Parses `/proc/PID/stat` (proc(5)). The name may contain any character, and is followed by the state, parent, process
+/// group and session. Skips zombie processes.
 fn parse(pid: i32, stat: &str) -> Option<Process> {
     let (_, rest) = stat.rsplit_once(')')?;
     let mut fields = rest.split_whitespace();

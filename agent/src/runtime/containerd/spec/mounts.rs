@@ -1,4 +1,4 @@
-//! What is mounted in a container besides its image.
+//! The mounts in a container's OCI spec.
 
 use std::path::Path;
 
@@ -56,7 +56,7 @@ const SYSTEM: [(&str, &str, &str, &[&str]); 7] = [
     ),
 ];
 
-/// Files that say who and where the container is.
+/// The generated files that are mounted under `/etc`.
 pub(in super::super) const FILES: [&str; 3] = ["hosts", "hostname", "resolv.conf"];
 
 pub(super) fn mounts(of: &Ingredients) -> Result<Vec<Mount>, SpecError> {
@@ -64,8 +64,8 @@ pub(super) fn mounts(of: &Ingredients) -> Result<Vec<Mount>, SpecError> {
     for (destination, kind, source, options) in SYSTEM {
         let mut options = owned(options);
         let (mut kind, mut source) = (kind, source);
-        // A namespace of the machine's cannot be mounted from below; the machine's view can be shown. Without what is
-        // mounted below it: that would stay writable.
+        // sysfs cannot be mounted for the host's network namespace here, so bind-mount the host's. Do not recurse,
+        // because submounts would stay writable.
         if destination == "/sys" && !of.has_own_network() {
             (kind, source, options) = ("none", "/sys", owned(&["bind", "ro"]));
         }
@@ -103,7 +103,7 @@ pub(super) fn mounts(of: &Ingredients) -> Result<Vec<Mount>, SpecError> {
     let tmpfs = of.definition.linux_parameters.iter();
     for tmpfs in tmpfs.flat_map(|linux| &linux.tmpfs) {
         let destination = tmpfs.container_path.as_deref().unwrap_or_default();
-        // Those of the definition come last, and win.
+        // The container definition's options come last and override these.
         let mut options = owned(&["nosuid", "nodev", "noexec"]);
         options.extend(tmpfs.mount_options.iter().cloned());
         // Without a size, the kernel allows half of the host's memory.

@@ -1,4 +1,4 @@
-//! The first process of a container.
+//! The main process in a container's OCI spec.
 
 use std::collections::HashSet;
 
@@ -9,7 +9,7 @@ use oci_spec::runtime::{
 
 use super::{Ingredients, SpecError};
 
-/// Where a container finds the program that is its first process by `initProcessEnabled`.
+/// The path of the init binary in a container with `initProcessEnabled`.
 pub(super) const INIT: &str = "/sbin/docker-init";
 
 const PATH: &str = "PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin";
@@ -61,7 +61,7 @@ pub(super) fn process(of: &Ingredients) -> Result<Process, SpecError> {
     Ok(process.build()?)
 }
 
-/// Docker's rule: an entry point of the definition also replaces the image's command.
+/// As in Docker, overriding the entry point also discards the image's command.
 fn arguments(of: &Ingredients) -> Result<Vec<String>, SpecError> {
     let config = of.image.config().as_ref();
     let entry_point = &of.definition.entry_point;
@@ -91,7 +91,7 @@ fn arguments(of: &Ingredients) -> Result<Vec<String>, SpecError> {
     Ok(arguments)
 }
 
-/// The image's variables, with the definition's over them.
+/// Merges the environment variables. The container definition overrides the image.
 fn environment(of: &Ingredients) -> Vec<String> {
     let config = of.image.config().as_ref();
     let mut variables = vec![PATH.to_owned(), format!("HOSTNAME={}", of.hostname)];
@@ -114,11 +114,11 @@ fn environment(of: &Ingredients) -> Vec<String> {
     variables
 }
 
-/// Those of the definition, and of open files what the machine gives.
+/// Returns the container definition's ulimits, plus the default `nofile` limit if it sets none.
 fn limits(of: &Ingredients) -> Result<Vec<PosixRlimit>, SpecError> {
     let own = of.definition.ulimits.iter().filter_map(|limit| {
         let kind = limit_kind(limit.name.as_deref()?)?;
-        // Below 0 is none.
+        // A negative value means unlimited.
         let value = |value: Option<i32>| u64::try_from(value.unwrap_or(0)).unwrap_or(u64::MAX);
         Some((kind, value(limit.soft_limit), value(limit.hard_limit)))
     });
@@ -155,8 +155,8 @@ fn limit_kind(name: &str) -> Option<PosixRlimitType> {
     })
 }
 
-/// Root holds the whole set; any other user could only gain it, as execve(2) has it. The empty sets
-/// are written out, because runc refuses what it fills in itself.
+/// As with execve(2), root gets all allowed capabilities, and other users only have them in the bounding set. The empty
+/// sets are explicit, because runc rejects the defaults.
 fn capabilities(of: &Ingredients) -> Result<LinuxCapabilities, SpecError> {
     let all = allowed(of);
     let held = if of.user.uid == 0 {
@@ -173,7 +173,7 @@ fn capabilities(of: &Ingredients) -> Result<LinuxCapabilities, SpecError> {
     Ok(capabilities.build()?)
 }
 
-/// Docker's set, with what the definition drops and adds.
+/// Returns Docker's default capabilities, adjusted by the container definition's `drop` and `add`.
 pub(super) fn allowed(of: &Ingredients) -> Capabilities {
     if of.privileged() {
         return of.machine_capabilities.iter().copied().collect();

@@ -1,4 +1,4 @@
-//! How much of the machine a container may use.
+//! The resource limits in a container's OCI spec.
 
 use oci_spec::runtime::{
     LinuxCpuBuilder, LinuxDeviceCgroup, LinuxDeviceCgroupBuilder, LinuxMemory, LinuxMemoryBuilder,
@@ -8,7 +8,7 @@ use oci_spec::runtime::{
 use super::{Ingredients, SpecError};
 use crate::config::MAX_PROCESS_LIMIT;
 
-/// The least that the kernel takes (ECS sends it for 0 and 1).
+/// The kernel's minimum. ECS also uses it for the values 0 and 1.
 const LEAST_SHARES: u64 = 2;
 /// In microseconds.
 const CPU_PERIOD: u32 = 100_000;
@@ -56,7 +56,7 @@ fn process_limit(of: &Ingredients) -> Option<u32> {
     Some(requested.min(MAX_PROCESS_LIMIT).max(default))
 }
 
-/// Only those that are asked for; runc adds the ones that every container has.
+/// Allows only the requested devices. runc adds the standard ones.
 fn devices(of: &Ingredients) -> Result<Vec<LinuxDeviceCgroup>, SpecError> {
     let all = LinuxDeviceCgroupBuilder::default()
         .allow(of.privileged())
@@ -77,7 +77,7 @@ fn memory(of: &Ingredients) -> Result<LinuxMemory, SpecError> {
     if let Some(limit) = bytes(of.definition.memory) {
         memory = memory.limit(limit);
         if of.counts_swap {
-            // As much again, as Docker has it, unless the definition says how much.
+            // Default to as much swap as memory, like Docker.
             let swap = max_swap.map_or(limit, |mib| i64::from(mib) << 20);
             memory = memory.swap(limit + swap);
         }
@@ -85,7 +85,7 @@ fn memory(of: &Ingredients) -> Result<LinuxMemory, SpecError> {
     if let Some(reservation) = bytes(of.definition.memory_reservation) {
         memory = memory.reservation(reservation);
     }
-    // Version 2 of control groups has no such setting; without `maxSwap` ECS leaves it alone too.
+    // cgroup v2 has no swappiness setting, and ECS ignores it without `maxSwap`.
     let swappiness = linux.and_then(|linux| linux.swappiness);
     if let Some(swappiness) = swappiness.filter(|_| !of.unified && max_swap.is_some()) {
         memory = memory.swappiness(u64::try_from(swappiness).unwrap_or(0));

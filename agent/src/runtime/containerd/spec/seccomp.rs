@@ -14,7 +14,7 @@ use super::SpecError;
 
 /// The kernel's cryptography interface, a recurring source of privilege escalations.
 const AF_ALG: u64 = 38;
-/// Reaches the hypervisor, whatever the network namespace.
+/// Reaches the hypervisor from any network namespace.
 const AF_VSOCK: u64 = 40;
 /// Linux 6 has 46 address families. The rest is room for new ones.
 const ADDRESS_FAMILIES: u64 = 48;
