@@ -1,6 +1,6 @@
-//! What all cores share about one target: whether a request may go there, how many are there, and its health.
+//! Per-target state shared by all workers: eligibility, in-flight request count and health.
 //!
-//! The drain handshake relies on `gate`, where a core counts its request and sees the draining mark in one step.
+//! The drain handshake relies on `gate`, which counts a request and checks the draining flag in one atomic step.
 
 mod gate;
 mod performance;
@@ -31,10 +31,10 @@ use performance::Performance;
 pub(crate) use performance::Start;
 pub(crate) use ticket::Ticket;
 
-/// One target, for as long as a table names it or a request is there.
+/// A target, kept alive by the tables that list it and by its in-flight requests.
 pub(crate) struct Target {
     address: SocketAddr,
-    /// Stands for it in cookies: the same on every load balancer, and meaningless to clients.
+    /// The target's opaque ID in cookies, identical on every load balancer.
     mark: String,
     gate: Gate,
     /// Equals `health.state`, for the cores to read without a lock.
@@ -42,9 +42,9 @@ pub(crate) struct Target {
     health: Mutex<Health>,
     /// The result of the last probe, and how long it took.
     probed: Mutex<Option<(Outcome, Duration)>>,
-    /// The most requests that it gets at once.
+    /// The limit on concurrent requests.
     most_requests: AtomicU64,
-    /// It is in the load balancer's own zone.
+    /// Whether the target is in the load balancer's zone.
     near: AtomicBool,
     group_context: GroupContext,
     traffic: Traffic,
@@ -57,16 +57,14 @@ pub(crate) struct Target {
     performance: Performance,
 }
 
-/// What the targets of a group have in common.
+/// Settings and state shared by the targets of a group.
 #[derive(Debug, Clone)]
 pub(crate) struct GroupContext {
     /// ARN of its group.
     pub(crate) group: Arc<str>,
-    /// What the targets speak.
     pub(crate) protocol: Protocol,
-    /// Whether they speak it over TLS.
     pub(crate) transport: Transport,
-    /// How they are told the client's address of a connection that is passed on as it is.
+    /// The PROXY protocol version, if any, sent on relayed TCP connections.
     pub(crate) proxy_protocol: Option<ProxyProtocol>,
     /// Wakes the control loop when something is to be reported.
     pub(crate) changed: Arc<Notify>,
@@ -116,7 +114,7 @@ impl Target {
         &self.traffic
     }
 
-    /// Counts one of its answers, for itself, its group and its deployment.
+    /// Counts a response for the target, its group and its deployment.
     pub(crate) fn has_answered(&self, worker: usize, answer: CountedAnswer) {
         for traffic in [&self.traffic, self.group_context.traffic.as_ref()] {
             traffic.answered(worker, answer);
@@ -134,18 +132,18 @@ impl Target {
         }
     }
 
-    /// Says where the answers of its deployment are counted from now on.
+    /// Sets the deployment counters for future responses.
     pub(crate) fn set_deployment(&self, traffic: Arc<Traffic>) {
         self.deployment.store(Some(traffic));
     }
 
-    /// Sets the most requests that it gets at once; `None` for any number.
+    /// Sets the limit on concurrent requests. `None` means unlimited.
     pub(crate) fn set_most_requests(&self, most: Option<NonZeroU32>) {
         let most = most.map_or(REQUESTS, |most| most.get().into());
         self.most_requests.store(most, Release);
     }
 
-    /// Says whether it is in the load balancer's own zone.
+    /// Sets whether the target is in the load balancer's zone.
     pub(crate) fn set_near(&self, near: bool) {
         self.near.store(near, Release);
     }
@@ -154,7 +152,7 @@ impl Target {
         self.near.load(Acquire)
     }
 
-    /// Returns whether it has as many requests as it gets at once.
+    /// Returns whether the target is at its concurrency limit.
     pub(crate) fn is_full(&self) -> bool {
         self.requests() >= self.most_requests.load(Acquire)
     }
@@ -168,12 +166,13 @@ impl Target {
         self.performance.weight(now, slow_start)
     }
 
-    /// Returns whether requests have failed there one after the other: it gets none for a while, unless the others are no better.
+    /// Returns whether the target is temporarily ejected after consecutive failures. It then gets requests only if no
+    /// better target exists.
     pub(crate) fn is_ejected(&self, now: Instant) -> bool {
         self.performance.is_ejected(now)
     }
 
-    /// A request was not answered there.
+    /// Records a failed request, which may eject the target.
     fn has_failed(&self) {
         let now = Instant::now();
         if self.performance.failed(now) {
@@ -187,7 +186,7 @@ impl Target {
         }
     }
 
-    /// A request was answered there to the end.
+    /// Records a complete response.
     fn has_served(&self) {
         if self.performance.answered() {
             info!(target = %self.address, group = %self.group_context.group, "no longer ejected: it answers again");
@@ -206,7 +205,7 @@ impl Target {
         self.group_context.transport
     }
 
-    /// Returns what makes its TLS handshakes, if it speaks TLS.
+    /// Returns the TLS connector, if the target uses TLS.
     pub(crate) fn connector(&self) -> Option<&Connector> {
         self.connector.as_ref()
     }
@@ -215,7 +214,7 @@ impl Target {
         self.group_context.proxy_protocol
     }
 
-    /// Counts a connection that is passed on to it as it is.
+    /// Counts a connection relayed to this target.
     pub(crate) fn has_a_connection(&self, worker: usize) {
         for traffic in [&self.traffic, self.group_context.traffic.as_ref()] {
             traffic.connected(worker);
@@ -253,7 +252,7 @@ impl Target {
         text
     }
 
-    /// Takes in the outcome of a probe; returns the pause before the next one.
+    /// Records a probe outcome and returns the delay before the next probe.
     pub(crate) fn observe(
         &self,
         outcome: Outcome,
@@ -281,22 +280,22 @@ impl Target {
         health.pause(check)
     }
 
-    /// Forgets what is known of the target's health, because its group is checked differently now.
+    /// Resets the health state after the group's health check has changed.
     pub(crate) fn reset_health(&self, health: Health) {
         let mut current = self.health.lock();
         *current = health;
         self.state.store(current.state() as u8, Release);
     }
 
-    /// Lets no further request begin, and closes the unused connections.
+    /// Stops new requests and closes idle connections.
     pub(crate) fn drain(&self) {
         self.gate.drain();
-        // After the mark is set: a core that gives a connection back looks at the mark under the pool's lock.
+        // Clear only after setting the flag, which a worker checks under the pool's lock when returning a connection.
         self.pool.clear();
         self.http2_pool.clear();
     }
 
-    /// Tells every request that is still there to end now. The caller must ring the alarm.
+    /// Aborts all in-flight requests. The caller must ring the alarm.
     pub(crate) fn cut(&self) {
         self.gate.cut();
     }
@@ -309,7 +308,7 @@ impl Target {
         self.gate.is_cut()
     }
 
-    /// Returns how many requests are with this target, or on their way to it.
+    /// Returns the number of in-flight requests, including those still connecting.
     pub(crate) fn requests(&self) -> u64 {
         self.gate.requests()
     }

@@ -1,7 +1,7 @@
-//! TLS with clients: what an HTTPS listener needs for its handshakes. TLS with targets is in `target`.
+//! TLS termination for listeners. See `target` for TLS to targets.
 //!
-//! The keyring makes it from the certificates of a table, and outlives the table. So a certificate that stays is not parsed again, and
-//! clients can resume their sessions whatever else has changed.
+//! The keyring builds listener configurations from a table's certificates and outlives the table. Unchanged
+//! certificates are not parsed again, and clients can resume sessions across table updates.
 
 mod certificate;
 mod challenge;
@@ -43,11 +43,11 @@ use names::Names;
 pub(crate) use policy::{Negotiated, TlsPolicy};
 pub(crate) use target::Connector;
 
-/// The protocols that a listener offers by ALPN, the better one first.
+/// The ALPN protocols that a listener offers, in order of preference.
 pub(crate) const HTTP_2: &[u8] = b"h2";
 const HTTP_1_1: &[u8] = b"http/1.1";
 
-/// Why the TLS settings of a listener are refused.
+/// Why a listener's TLS settings were rejected.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum TlsError {
     #[error("it speaks HTTPS and has no certificate")]
@@ -58,12 +58,12 @@ pub enum TlsError {
     ClientAuthority,
     #[error("its security policy allows no supported cipher suite or key exchange group")]
     Policy,
-    /// Refused, because an operator could believe that clients are checked where they are not.
+    /// Rejected so that an operator does not wrongly assume that clients are verified.
     #[error("it speaks HTTP, which has neither certificates nor a client authority")]
     Plain,
 }
 
-/// Why the certificates of a table are refused.
+/// Why a table's certificates were rejected.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) enum KeyringError {
     Certificate {
@@ -75,12 +75,12 @@ pub(crate) enum KeyringError {
     },
 }
 
-/// The handshake of one listener.
+/// A listener's TLS configuration.
 #[derive(Clone)]
 pub(crate) struct Tls(Arc<ServerConfig>, Arc<Challenges>);
 
 impl Tls {
-    /// Shakes hands with a client; the caller sets the deadline.
+    /// Performs the server handshake. The caller applies the timeout.
     pub(crate) async fn accept(&self, stream: Socket) -> io::Result<TlsStream<Socket>> {
         let Self(config, challenges) = self;
         if !challenges.is_empty() {
@@ -106,11 +106,11 @@ impl fmt::Debug for Tls {
     }
 }
 
-/// The certificates of the newest table, and what encrypts the tickets with which sessions are resumed.
+/// The newest table's certificates, and the session ticket keys.
 #[derive(Debug)]
 pub(crate) struct Keyring {
     provider: Arc<CryptoProvider>,
-    /// Each as it was read, with the message from which it was read.
+    /// Each source message with its parsed certificate, by ARN.
     certificates: BTreeMap<String, (lb::Certificate, Certificate)>,
     /// By the text of the client authority, and the security policy.
     authorities: BTreeMap<(String, Option<TlsPolicy>), Authority>,
@@ -121,14 +121,14 @@ pub(crate) struct Keyring {
 #[derive(Debug, Clone)]
 struct Authority {
     verifier: Arc<dyn ClientCertVerifier>,
-    /// Each authority and security policy has its own, because a resumed session is not checked again: a ticket from a listener that
-    /// asks for no certificate, or allows another key exchange, must be worthless here. `None` if the system has no randomness; then
-    /// each session begins with a full handshake.
+    /// Separate for each CA and security policy, because resumed sessions are not verified again. A ticket from a
+    /// listener without client verification, or with another key exchange, must not work here. `None` if no randomness
+    /// is available, which disables resumption.
     tickets: Option<Arc<dyn ProducesTickets>>,
 }
 
-/// Returns the cipher suites, the cheapest first, because all of them are strong. A client without AES in its processor is slower with it
-/// than with ChaCha20, but still fast enough.
+/// Returns a provider that prefers the cheapest cipher suites, since all are strong. Clients without hardware AES would
+/// be faster with ChaCha20, but are still fast enough.
 fn provider() -> CryptoProvider {
     let mut provider = ring::default_provider();
     let is_cheapest = |suite: &SupportedCipherSuite| {
@@ -143,7 +143,6 @@ fn provider() -> CryptoProvider {
 }
 
 impl Keyring {
-    /// Returns an empty keyring.
     pub(crate) fn new() -> Self {
         Self {
             provider: Arc::new(provider()),
@@ -178,14 +177,15 @@ impl Keyring {
         Ok(())
     }
 
-    /// Forgets the client authorities that a table does not use. Call this only once the table is accepted: a refused table must
-    /// not cost clients their tickets.
+    /// Drops the client CAs that `table` does not use. Call only after the table is accepted, so that a rejected table
+    /// does not invalidate session tickets.
     pub(crate) fn forget_all_but(&mut self, table: &lb::Table) {
         let used = BTreeSet::from_iter(table.listeners.iter().map(authority_key));
         self.authorities.retain(|key, _| used.contains(key));
     }
 
-    /// Returns the handshake of a listener of the table whose certificates were taken last; `None` for HTTP.
+    /// Builds a listener's TLS configuration from the certificates last loaded by `take`. Returns `None` if it does not
+    /// terminate TLS.
     pub(crate) fn tls(&mut self, listener: &lb::Listener) -> Result<Option<Tls>, TlsError> {
         if !["HTTPS", "TLS"].contains(&listener.protocol.as_str()) {
             let plain =
@@ -273,8 +273,8 @@ impl ResolvesServerCert for ByName {
         let mut candidates = self.0.candidates(hello.server_name());
         let schemes = hello.signature_schemes();
         let first = candidates.clone().next();
-        // Without a certificate, rustls would answer `access_denied`. With one that does not fit, it answers
-        // that there is nothing in common.
+        // With no certificate, rustls would send `access_denied`. An incompatible one makes it report a negotiation
+        // failure instead.
         candidates
             .find(|candidate| candidate.key.choose_scheme(schemes).is_some())
             .or(first)

@@ -1,6 +1,6 @@
-//! Traces: gives each request its ids, and sends a span for each sampled one.
+//! Distributed tracing: assigns trace IDs to requests and exports a span for each sampled one.
 //!
-//! The queue of spans is bounded and never waited for: a slow collector costs spans, never time.
+//! The span queue is bounded and never blocks, so a slow collector causes dropped spans but no added latency.
 
 mod context;
 mod otlp;
@@ -31,14 +31,14 @@ struct Queue {
     lost: Arc<AtomicU64>,
 }
 
-/// The span of a request that is under way.
+/// The span of an in-flight request.
 #[derive(Debug)]
 pub(crate) struct Span {
     context: Context,
     queue: Queue,
 }
 
-/// What a span says of its request.
+/// The data recorded in a finished span.
 #[derive(Debug)]
 pub(crate) struct Outcome {
     pub(crate) name: &'static str,
@@ -49,7 +49,7 @@ pub(crate) struct Outcome {
 }
 
 impl Tracer {
-    /// Returns a tracer, and the exporter of its spans if they go anywhere.
+    /// Creates a tracer, and an exporter if an OTLP endpoint is configured.
     pub(crate) fn start(traces: &Traces) -> reqwest::Result<(Self, Option<Exporter>)> {
         let mut tracer = Self {
             sample_percent: traces.sample_percent,

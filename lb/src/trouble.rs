@@ -1,16 +1,17 @@
-//! What keeps the newest table from being in force, for the control plane, `/healthz` and the journal.
+//! Problems that prevent the newest table from being applied. Reported to the control plane, `/healthz` and the
+//! journal.
 
 use std::collections::BTreeMap;
 use std::fmt;
 
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(crate) struct Trouble {
-    /// Why a newer table is refused.
+    /// Why a newer table was rejected.
     pub(crate) refused: Option<String>,
-    /// Listeners that are not open, by their ports, and why.
+    /// The errors of listeners that failed to open, by port.
     pub(crate) closed: BTreeMap<u16, String>,
     pub(crate) closed_udp: BTreeMap<u16, String>,
-    /// Why names are not served.
+    /// Why DNS is not being served.
     pub(crate) dns: Option<String>,
 }
 

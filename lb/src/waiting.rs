@@ -1,10 +1,10 @@
-//! Where requests wait for a target: those of a group that is paused, whose targets are all full, or that has none ready.
+//! Queues requests while their target group is paused, full, or has no ready target.
 //!
-//! By default no request waits for a full target, and the answer is 503 with `Retry-After`: `proxy/pick.rs` finds that there is no target,
-//! and `proxy/turn.rs` decides by the group's settings whether and how long the request waits.
+//! By default, requests do not wait for a full target and get 503 with `Retry-After`. `proxy/pick.rs` detects that no
+//! target is available, and `proxy/turn.rs` applies the group's queueing policy.
 //!
-//! The number of waiting requests is limited here. They are called when there may be room: one when a request has ended, all when the
-//! targets have changed. A call carries no data: the request looks for a target again.
+//! This module limits the queue length and notifies waiters: one when a request finishes, and all when the targets
+//! change. A notification, or "call", carries no data. The waiter simply repeats its lookup.
 
 use std::pin::pin;
 use std::sync::Arc;
@@ -12,7 +12,7 @@ use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering::SeqCst};
 
 use tokio::sync::Notify;
 
-/// The waiting requests of one target group, of all workers.
+/// The request queue of one target group, shared by all workers.
 #[derive(Debug, Default)]
 pub(crate) struct Room {
     waiting: AtomicUsize,
@@ -35,12 +35,12 @@ impl Room {
         self.report.notify_one();
     }
 
-    /// Returns how many calls there were. Read this before looking for a target, so that no later call is missed.
+    /// Returns the notification count. Read it before looking for a target, so that no later notification is missed.
     pub(crate) fn calls(&self) -> u64 {
         self.calls.load(SeqCst)
     }
 
-    /// Lets one more wait, and returns how many were there before; `None` when there are `most` requests already.
+    /// Joins the queue and returns the number of earlier waiters, or `None` if `most` requests are already queued.
     pub(crate) fn enter(self: &Arc<Self>, most: usize) -> Option<(Waiter, usize)> {
         let step = |waiting| (waiting < most).then_some(waiting + 1);
         let entered = self.waiting.fetch_update(SeqCst, SeqCst, step);
@@ -57,7 +57,7 @@ impl Room {
         self.waiting() == 0
     }
 
-    /// A target may have room for one more request.
+    /// Wakes one waiter, because a target may have spare capacity.
     pub(crate) fn call_one(&self) {
         if !self.is_empty() {
             self.calls.fetch_add(1, SeqCst);
@@ -65,14 +65,14 @@ impl Room {
         }
     }
 
-    /// Something has changed for all.
+    /// Wakes all waiters.
     pub(crate) fn call_all(&self) {
         self.calls.fetch_add(1, SeqCst);
         self.notify.notify_waiters();
     }
 }
 
-/// A request that waits in a room.
+/// A queued request. Leaves the queue on drop.
 #[derive(Debug)]
 pub(crate) struct Waiter {
     room: Arc<Room>,
@@ -83,7 +83,7 @@ impl Waiter {
         Arc::ptr_eq(&self.room, room)
     }
 
-    /// Waits for a call after the first `calls`.
+    /// Waits for a notification, unless the count has already advanced past `calls`.
     pub(crate) async fn called(&self, calls: u64) {
         let mut called = pin!(self.room.notify.notified());
         called.as_mut().enable();
@@ -96,7 +96,7 @@ impl Waiter {
 impl Drop for Waiter {
     fn drop(&mut self) {
         self.room.waiting.fetch_sub(1, SeqCst);
-        // This request may have been called, and have left before it could use the call. So another one is called.
+        // Wake the next waiter, in case this one was notified but left without using the capacity.
         self.room.call_one();
     }
 }

@@ -1,8 +1,8 @@
-//! A worker: one thread with a runtime of its own, which accepts connections and serves them.
+//! Worker threads, each with its own runtime, that accept and serve connections.
 //!
-//! Each worker has its own socket for every listener, bound with SO_REUSEPORT, and the kernel spreads the clients. If a successor has
-//! another number of workers, a worker may have several sockets, or share one. Nothing that a request touches is moved to another
-//! core, except what `target` shares.
+//! Each worker has its own `SO_REUSEPORT` socket for every listener, and the kernel distributes clients. If a successor
+//! has a different number of workers, a worker may have several sockets or share one. Request state stays on one core,
+//! except for the state shared in `target`.
 
 pub(crate) mod listener;
 
@@ -23,15 +23,15 @@ pub use listener::BindError;
 
 const TRIM_INTERVAL: Duration = Duration::from_secs(1);
 
-/// How long an unused connection is kept once a successor serves. Its client may be sending a request, and cannot be told not to. After
-/// this time without one, that is unlikely.
+/// How long idle connections stay open after a successor takes over. A client may be sending a request and cannot be
+/// told to stop, but that is unlikely after this much idle time.
 pub(crate) const LAST_REQUEST: Duration = Duration::from_secs(5);
 
-/// The same when no successor serves, and new clients wait. By then, busy clients have their last answer, and none of their requests is on
-/// its way when the connection closes.
+/// The equivalent when there is no successor and new clients are waiting. By then, busy clients have received their
+/// last response and have no request in transit.
 const LAST_REQUEST_AT_STOP: Duration = Duration::from_millis(250);
 
-/// How long a worker may take for a command; it does nothing that blocks.
+/// The timeout for a worker command. Workers never block.
 const COMMAND_DEADLINE: Duration = Duration::from_secs(10);
 
 /// Why a worker did not carry out a command.
@@ -53,7 +53,7 @@ enum Command {
     Pass(oneshot::Sender<Result<(), BindError>>),
 }
 
-/// The control loop's end of a worker. Dropping it closes every listener and lets requests end.
+/// The control loop's handle to a worker. Dropping it closes all listeners and lets in-flight requests finish.
 #[derive(Debug)]
 pub(crate) struct Worker {
     index: usize,
@@ -132,7 +132,7 @@ async fn work(shared: Arc<Shared>, index: usize, mut commands: mpsc::Receiver<Co
                 continue;
             }
         };
-        // If a send fails, nobody waits for the answer any more.
+        // A failed send means that the caller has stopped waiting.
         match command {
             None => break,
             Some(Command::Pass(done)) => drop(done.send(Ok(()))),
@@ -157,7 +157,7 @@ async fn work(shared: Arc<Shared>, index: usize, mut commands: mpsc::Receiver<Co
     for listener in &open {
         listener.close_soon();
     }
-    // Wakes HTTP/2 connections, which can tell their clients of the end (GOAWAY) without losing a request.
+    // Wake HTTP/2 connections, which can send GOAWAY without losing a request.
     shared.alarm.ring();
     connections.close();
     let close_unused = async {
@@ -194,7 +194,7 @@ async fn work(shared: Arc<Shared>, index: usize, mut commands: mpsc::Receiver<Co
     }
 }
 
-/// Waits for as long as requests may still go on. That is longer beside a successor than when nobody serves.
+/// Waits out the grace period for in-flight requests, which is longer during a handover than at a stop.
 async fn limit(shared: &Shared) {
     let mut phase = shared.phase.clone();
     let config = &shared.config;

@@ -1,4 +1,4 @@
-//! The zones of the newest table, typed. `answer` makes the answers from them, and `check` probes their addresses.
+//! The parsed DNS zones of the newest table. `answer` builds responses, and `check` probes addresses.
 
 mod answer;
 mod check;
@@ -20,7 +20,7 @@ pub(crate) use answer::Over;
 use check::Check;
 
 const NAME_SERVER_TTL: u32 = 3600;
-/// How long resolvers remember that a name or a type is not there.
+/// The TTL for negative responses.
 const NEGATIVE_TTL: u32 = 30;
 
 #[derive(Debug, Default)]
@@ -37,14 +37,14 @@ struct Zone {
     names: HashMap<Name, Vec<Entry>>,
 }
 
-/// A record, and when it is given.
+/// A record and its routing policy.
 #[derive(Debug)]
 struct Entry {
     data: RData,
     ttl: u32,
     weight: u32,
     standby: bool,
-    /// It is in another region than this load balancer.
+    /// Whether the address is in a different region from this load balancer.
     far: bool,
     near: Vec<IpNet>,
     check: Option<Arc<Check>>,
@@ -65,7 +65,7 @@ impl Entry {
 }
 
 impl Zones {
-    /// Returns the zones of a new table. A health check that stays keeps its verdict.
+    /// Builds the zones of a new table. Unchanged health checks keep their state.
     pub(crate) fn next(&self, table: &Table) -> Result<Self, TableError> {
         let mut next = Self::default();
         for zone in &table.zones {
@@ -99,7 +99,7 @@ impl Zones {
     ) -> Result<(), Box<dyn Error>> {
         let apex = name(zone.name())?;
         let primary = name(zone.name_servers.first().ok_or("it has no name server")?)?;
-        // The serial and the timers are for transfers, and there are none.
+        // The serial and timers matter only for zone transfers, which are not supported.
         let soa = SOA::new(
             primary,
             apex.prepend_label("hostmaster")?,

@@ -1,18 +1,18 @@
-//! The gate of a target, on which the drain handshake relies: whether it is closed, and how many requests are there.
+//! A target's draining flag and in-flight request count, on which the drain handshake relies.
 //!
-//! A core counts its request and sees the draining mark in one atomic step. So once `drain` has returned, no request can
-//! begin, whatever old table a core still holds; and once the number is then zero, it stays zero. The tests have loom try the
-//! orders in which cores may get here.
+//! A worker counts its request and checks the flag in one atomic step. Once `drain` returns, no request can start, even
+//! on a worker that holds an old table, so a count that reaches zero stays zero. The tests check the interleavings with
+//! loom.
 
 use std::sync::atomic::AtomicU64;
 use std::sync::atomic::Ordering::{self, AcqRel, Acquire};
 
 const DRAINING: u64 = 1 << 63;
 const CUT: u64 = 1 << 62;
-/// The most requests that a target can have.
+/// The bit mask and maximum value of the request count.
 pub(super) const REQUESTS: u64 = CUT - 1;
 
-/// What is needed of an atomic number, to use the standard one and, in tests, loom's.
+/// Abstracts over the standard `AtomicU64` and, in tests, loom's.
 pub(super) trait Atomic {
     fn zero() -> Self;
     fn read(&self, ordering: Ordering) -> u64;
@@ -48,7 +48,7 @@ macro_rules! atomic {
 }
 atomic!(AtomicU64);
 
-/// The gate of one target: two marks and a number in one atomic value.
+/// Two flags and a request count, packed into one atomic.
 #[derive(Debug)]
 pub(super) struct Gate<A = AtomicU64>(A);
 
@@ -57,24 +57,24 @@ impl<A: Atomic> Gate<A> {
         Self(A::zero())
     }
 
-    /// Counts one more request; returns false when the target is draining, or has `most` already.
+    /// Counts a new request. Returns false if the target is draining or already has `most` requests.
     pub(super) fn begin(&self, most: u64) -> bool {
         self.0
             .step(|value| (value & DRAINING == 0 && value & REQUESTS < most).then_some(value + 1))
     }
 
-    /// A request is over; returns whether it was the last one of a target that drains.
+    /// Ends a request. Returns whether it was the last one of a draining target.
     pub(super) fn end(&self) -> bool {
         let before = self.0.minus_one(AcqRel);
         before & DRAINING != 0 && before & REQUESTS == 1
     }
 
-    /// Lets no further request begin.
+    /// Prevents new requests from starting.
     pub(super) fn drain(&self) {
         self.0.or(DRAINING, AcqRel);
     }
 
-    /// Tells the requests that are there to end.
+    /// Signals in-flight requests to abort.
     pub(super) fn cut(&self) {
         self.0.or(DRAINING | CUT, AcqRel);
     }
@@ -87,7 +87,7 @@ impl<A: Atomic> Gate<A> {
         self.0.read(Acquire) & CUT != 0
     }
 
-    /// Returns how many requests are there.
+    /// Returns the number of in-flight requests.
     pub(super) fn requests(&self) -> u64 {
         self.0.read(Acquire) & REQUESTS
     }
@@ -105,7 +105,7 @@ mod tests {
 
     #[test]
     fn in_no_order_does_a_request_begin_after_the_target_was_seen_drained() {
-        // Three threads have too many orders to try them all. Those with more thread switches are of the same kind.
+        // Three threads have too many interleavings to explore. More preemptions add no new kind of case.
         let mut model = loom::model::Builder::new();
         model.preemption_bound = Some(3);
         model.check(|| {

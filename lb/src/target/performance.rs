@@ -1,4 +1,4 @@
-//! What the requests show about a target, and since when it is healthy. It is in atomics, for every core to read.
+//! A target's ejection and slow start state, held in atomics that every worker can read.
 
 use std::sync::atomic::Ordering::Relaxed;
 use std::sync::atomic::{AtomicBool, AtomicU32, AtomicU64};
@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 
 use crate::balance::FULL_WEIGHT;
 
-/// After this many failures in a row, without an answer between them, a target is ejected for a while.
+/// The number of consecutive failures after which a target is temporarily ejected.
 const STRIKES: u32 = 5;
 const FIRST_EJECTION: Duration = Duration::from_secs(10);
 const LONGEST_EJECTION: Duration = Duration::from_secs(300);
@@ -14,9 +14,9 @@ const LONGEST_EJECTION: Duration = Duration::from_secs(300);
 /// How a new target begins ("Slow start mode" of ALB's target groups).
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Start {
-    /// With its full share, because no other target has one yet.
+    /// At full weight, because no other target is at full weight yet.
     Full,
-    /// With a growing share, because others have their full share already.
+    /// With a growing weight, because other targets are already at full weight.
     Slow,
 }
 
@@ -24,7 +24,7 @@ pub(crate) enum Start {
 #[derive(Debug)]
 pub(super) struct Performance {
     born: Instant,
-    /// 0 if it has its full share without a slow start.
+    /// 0 if the target started at full weight.
     healthy_since: AtomicU64,
     /// Whether it starts slowly when it becomes healthy.
     slow: AtomicBool,
@@ -74,9 +74,9 @@ impl Performance {
         u32::try_from(share).map_or(FULL_WEIGHT, |share| share.clamp(1, FULL_WEIGHT))
     }
 
-    /// A request was answered; returns whether it is the first since the target was ejected.
+    /// Records a success. Returns whether it is the first since an ejection.
     pub(super) fn answered(&self) -> bool {
-        // Mostly there is nothing to reset, and without a write all cores can share the cache line.
+        // Usually there is nothing to reset. Skipping the write keeps the cache line shared between cores.
         if self.strikes.load(Relaxed) == 0 {
             return false;
         }
@@ -84,9 +84,9 @@ impl Performance {
         self.ejections.swap(0, Relaxed) > 0
     }
 
-    /// A request got no answer; returns whether the target is ejected for that.
+    /// Records a failure. Returns whether it caused an ejection.
     pub(super) fn failed(&self, now: Instant) -> bool {
-        // Requests that were under way when the target was ejected tell nothing new.
+        // Ignore failures of requests that were already in flight at the ejection.
         if self.is_ejected(now) {
             return false;
         }
@@ -113,9 +113,9 @@ impl Performance {
         self.ejected_for(now).is_some()
     }
 
-    /// Returns for how long it is still ejected, if it is.
+    /// Returns the remaining ejection time, if any.
     pub(super) fn ejected_for(&self, now: Instant) -> Option<Duration> {
-        // Mostly it was never ejected, and there is nothing to compute.
+        // Fast path for a target that was never ejected.
         let until = Some(self.ejected_until.load(Relaxed)).filter(|until| *until > 0)?;
         let left = until.saturating_sub(self.at(now));
         (left > 0).then(|| Duration::from_millis(left))

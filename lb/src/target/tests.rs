@@ -61,7 +61,7 @@ fn a_stay_is_counted_by_its_end_and_a_client_that_hung_up_not_at_all() {
     assert_eq!(values.map(Counter::get), [1, 1, 1, 1]);
 }
 
-/// Cores begin requests as fast as they can while the target begins to drain. Once no request is seen there, none may begin again.
+/// Races new requests against a drain. Once the count is seen at zero, no request may start.
 #[test]
 fn no_request_begins_after_the_target_was_seen_drained() {
     for _ in 0..2_000 {

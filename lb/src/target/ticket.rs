@@ -1,25 +1,25 @@
-//! A request's stay with a target.
+//! Tracks one request attempt at a target.
 
 use std::sync::Arc;
 
 use super::Target;
 use crate::counts::Counts;
 
-/// How a request's stay with a target ended.
+/// The outcome of an attempt.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum End {
-    /// It has not ended yet. If the ticket is dropped now, the client hung up or the request was cut.
+    /// Still in progress. A drop in this state means that the client disconnected or the request was aborted.
     Open,
     Served,
     Failed,
-    /// Nothing moved for too long: that may as well be the client's fault.
+    /// Timed out without traffic, which could also be the client's fault.
     Expired,
     PassedOn,
-    /// As `PassedOn`, because the target has refused the request.
+    /// Like `PassedOn`, but the target declined the request.
     Declined,
 }
 
-/// One request's stay with a target. While it exists the target is not drained.
+/// A guard for one in-flight request. The target cannot finish draining while it exists.
 #[derive(Debug)]
 pub(crate) struct Ticket {
     target: Arc<Target>,
@@ -51,27 +51,27 @@ impl Ticket {
         self.worker
     }
 
-    /// The target has answered to the end.
+    /// Records that the target sent a complete response.
     pub(crate) fn served(&mut self) {
         self.end = End::Served;
     }
 
-    /// The request is answered with an error of our own, or its answer broke off.
+    /// Records a gateway error or a truncated response.
     pub(crate) fn failed(&mut self) {
         self.end = End::Failed;
     }
 
-    /// The request is answered with an error of our own, because nothing moved for too long.
+    /// Records an inactivity timeout.
     pub(crate) fn expired(&mut self) {
         self.end = End::Expired;
     }
 
-    /// Another target gets the request, because this one has refused it. That is no failure.
+    /// Records a retry after this target declined the request, which does not count as a failure.
     pub(crate) fn declined(mut self) {
         self.end = End::Declined;
     }
 
-    /// Another target gets the request.
+    /// Records a retry on another target.
     pub(crate) fn passed_on(mut self) {
         self.end = End::PassedOn;
     }
@@ -94,7 +94,7 @@ impl Drop for Ticket {
                 End::Open | End::Served => {}
             }
         }
-        // A retry hides a failure from the client, but not from the judgement of a deployment. A cut is not the target's fault.
+        // A retried failure still counts against the deployment. An abort at the drain deadline does not.
         if matches!(self.end, End::Failed | End::Expired | End::PassedOn)
             && !self.target.is_cut()
             && let Some(deployment) = &*self.target.deployment.load()

@@ -10,7 +10,7 @@ use rustls::sign::CertifiedKey;
 use rustls::{Error, InconsistentKeys};
 use webpki::EndEntityCert;
 
-/// Why a certificate cannot be used. Says nothing of what is in a key.
+/// Why a certificate is unusable. Never includes key material.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum CertificateError {
     #[error("its chain is not PEM with at least one certificate")]
@@ -25,7 +25,7 @@ pub enum CertificateError {
     Mismatch,
 }
 
-/// A certificate that can be shown.
+/// A parsed certificate, ready to present to clients.
 #[derive(Debug)]
 pub(super) struct Certificate {
     pub(super) key: Arc<CertifiedKey>,
@@ -53,7 +53,7 @@ impl Certificate {
             .map_err(|_| CertificateError::KeyKind)?;
         let key = CertifiedKey::new(chain, key);
         match key.keys_match() {
-            // A kind of key that cannot say which certificate it belongs to.
+            // Some key types cannot be checked against the certificate.
             Ok(()) | Err(Error::InconsistentKeys(InconsistentKeys::Unknown)) => {}
             Err(Error::InconsistentKeys(_)) => return Err(CertificateError::Mismatch),
             Err(_) => return Err(CertificateError::Leaf),

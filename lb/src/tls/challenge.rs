@@ -1,4 +1,4 @@
-//! Answers a certificate authority that asks for a name by TLS-ALPN-01 (RFC 8737).
+//! Responds to ACME TLS-ALPN-01 challenges (RFC 8737).
 
 use std::collections::BTreeMap;
 use std::error::Error;
@@ -21,12 +21,12 @@ use crate::socket::Socket;
 
 const ACME: &[u8] = b"acme-tls/1";
 
-/// The handshake that proves each name.
+/// The challenge TLS configuration of each domain.
 #[derive(Debug, Default)]
 pub(super) struct Challenges(BTreeMap<String, Arc<ServerConfig>>);
 
 impl Challenges {
-    /// A challenge that cannot be answered costs its order, and not the table.
+    /// Skips unusable challenges, so that they fail only their ACME order and not the whole table.
     pub(super) fn new(challenges: &[TlsChallenge], provider: &Arc<CryptoProvider>) -> Self {
         let answers = challenges.iter().filter_map(|challenge| {
             let domain = challenge.domain.clone();
@@ -41,7 +41,8 @@ impl Challenges {
         self.0.is_empty()
     }
 
-    /// Shakes hands as `usual`, unless an authority asks. Its connection ends here, because it has shown no client certificate.
+    /// Completes the handshake with `usual`, unless it is an ACME challenge. A challenge connection is closed here,
+    /// because it has presented no client certificate.
     pub(super) async fn accept(
         &self,
         begun: StartHandshake<Socket>,

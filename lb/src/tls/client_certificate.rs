@@ -1,5 +1,5 @@
-//! What a target is told about the certificate of a client, in ALB's headers ("Mutual authentication with TLS in Application Load
-//! Balancer", of verify mode).
+//! Passes client certificate details to targets in ALB's headers (see verify mode in "Mutual authentication with TLS in
+//! Application Load Balancer").
 
 use http::{HeaderName, HeaderValue};
 use pem::{EncodeConfig, LineEnding, Pem};
@@ -16,12 +16,12 @@ static SUBJECT: HeaderName = HeaderName::from_static("x-amzn-mtls-clientcert-sub
 static VALIDITY: HeaderName = HeaderName::from_static("x-amzn-mtls-clientcert-validity");
 static LEAF: HeaderName = HeaderName::from_static("x-amzn-mtls-clientcert-leaf");
 
-/// The headers that tell of a client's certificate.
+/// The headers that describe a client certificate.
 #[derive(Debug, Clone)]
 pub(crate) struct ClientCertificate(Vec<(HeaderName, HeaderValue)>);
 
 impl ClientCertificate {
-    /// Returns the headers for the certificate that a client has shown in its handshake; `None` without one.
+    /// Builds the headers for the client's certificate, if it presented one.
     pub(crate) fn of(session: &ServerConnection) -> Option<Self> {
         let leaf = session.peer_certificates()?.first()?;
         match X509Certificate::from_der(leaf) {
@@ -51,7 +51,7 @@ impl ClientCertificate {
         );
         let pem = Pem::new("CERTIFICATE", der);
         let pem = pem::encode_config(&pem, EncodeConfig::new().set_line_ending(LineEnding::LF));
-        // Encoded as in URLs; `+`, `=` and `/` stay.
+        // URL-encoded, except for `+`, `=` and `/`.
         let leaf = pem.replace(' ', "%20").replace('\n', "%0A");
         let headers = [
             (&SERIAL_NUMBER, serial),
@@ -79,7 +79,7 @@ fn time(time: ASN1Time) -> String {
     humantime::format_rfc3339_seconds(time).to_string()
 }
 
-/// RFC 2253: the most specific first.
+/// Formats a distinguished name, most specific attribute first (RFC 2253).
 fn distinguished(name: &X509Name<'_>) -> String {
     let mut parts: Vec<_> = name
         .iter_attributes()

@@ -2,12 +2,12 @@
 
 use rustls::ServerConnection;
 
-/// What the client and the listener agreed upon.
+/// The negotiated TLS parameters.
 #[derive(Debug, Clone)]
 pub(crate) struct Handshake {
     /// `TLSv1.3` or `TLSv1.2`.
     pub(crate) protocol: String,
-    /// By its IANA name.
+    /// The IANA name of the cipher suite.
     pub(crate) cipher: String,
     /// The name that the client asked for.
     pub(crate) server_name: Option<String>,

@@ -1,13 +1,13 @@
-//! Which certificate goes with the name that a client asks for (SNI).
+//! Selects a certificate by server name (SNI).
 //!
-//! Pure. An exact name comes before a wildcard, which stands for exactly one label (RFC 9525 6.3). A client that asks for no name, or for
-//! an unknown one, gets the listener's default certificate, as with ALB.
+//! An exact match takes precedence over a wildcard, which matches exactly one label (RFC 9525 6.3). As in ALB, a
+//! missing or unknown name gets the listener's default certificate.
 
 use std::collections::BTreeMap;
 
 use crate::routing::without_root;
 
-/// Certificates by name; `T` is what stands for one.
+/// Certificates of type `T`, indexed by name.
 #[derive(Debug)]
 pub(super) struct Names<T> {
     exact: BTreeMap<String, Vec<T>>,
@@ -17,7 +17,7 @@ pub(super) struct Names<T> {
 }
 
 impl<T: Clone> Names<T> {
-    /// Returns the certificates by the names they are good for; the first is the default. `None` if there is none.
+    /// Indexes certificates by their names. The first is the default. Returns `None` if the list is empty.
     pub(super) fn new<N: AsRef<str>>(certificates: Vec<(&[N], T)>) -> Option<Self> {
         let (_, default) = certificates.first()?;
         let mut found = Self {

@@ -1,5 +1,7 @@
-//! TLS with targets, for requests and for probes. As with ALB, it encrypts the connection but does not verify the target's certificate: the
-//! control plane says who the target is.
+//! TLS to targets, for requests and probes.
+//!
+//! As in ALB, connections are encrypted but the target's certificate is not verified. The control plane is trusted to
+//! identify targets.
 
 use std::fmt;
 use std::io;
@@ -24,8 +26,8 @@ const MOST_TICKETS: usize = 8;
 static PROVIDER: LazyLock<Arc<CryptoProvider>> =
     LazyLock::new(|| Arc::new(ring::default_provider()));
 
-/// Makes the TLS handshakes with one target, and resumes its sessions. Each target has its own connector, because sessions are found by IP
-/// address, and targets on one host share that.
+/// A TLS connector and session cache for one target. Connectors are not shared, because sessions are keyed by IP
+/// address, which is the same for all targets on a host.
 pub(crate) struct Connector {
     protocol: Protocol,
     connector: TlsConnector,
@@ -51,10 +53,10 @@ impl Connector {
         }
     }
 
-    /// Shakes hands with the target at `address`; the caller sets the deadline.
+    /// Performs the handshake with the target at `address`. The caller applies the timeout.
     ///
     /// # Errors
-    /// Fails when the target does not speak TLS, or does not offer the protocol over it.
+    /// Fails if the handshake fails or the target does not offer the required protocol.
     pub(crate) async fn shake_hands<S>(
         &self,
         stream: S,

@@ -11,11 +11,11 @@ static AMAZON: HeaderName = HeaderName::from_static("x-amzn-trace-id");
 const SAMPLED: u8 = 1;
 /// The flags that are defined: sampled, and random trace id. Others must not be passed on.
 const KNOWN_FLAGS: u8 = 3;
-/// X-Ray's trace ids have the time in seconds before so many random bits.
+/// An X-Ray trace ID is a timestamp in seconds followed by this many random bits.
 const RANDOM_BITS: u32 = 96;
 const RANDOM_PART: u128 = (1 << RANDOM_BITS) - 1;
 
-/// The place of one request in a trace.
+/// A request's trace context.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Context {
     pub(super) trace: u128,
@@ -27,7 +27,7 @@ pub(super) struct Context {
 }
 
 impl Context {
-    /// Returns the beginning of a new trace.
+    /// Starts a new trace.
     pub(super) fn random(is_sampled: bool) -> Self {
         let seconds = UNIX_EPOCH.elapsed().unwrap_or_default().as_secs();
         Self {
@@ -56,7 +56,7 @@ impl Context {
         if w3c.is_none() {
             headers.remove(&TRACESTATE);
         }
-        // A span that is never sent would be a hole between client and target.
+        // Naming an unexported span as the parent would leave a gap in the trace.
         let is_sent = sends_spans && context.is_sampled();
         if is_sent || w3c.is_none() {
             let parent = parent.filter(|_| !is_sent).unwrap_or(span);
@@ -112,7 +112,7 @@ impl Context {
     }
 }
 
-/// Returns a header that is there exactly once, as text.
+/// Returns a header's text if the header occurs exactly once.
 fn only<'a>(headers: &'a HeaderMap, name: &HeaderName) -> Option<&'a str> {
     let mut all = headers.get_all(name).iter();
     all.next().filter(|_| all.next().is_none())?.to_str().ok()
@@ -120,7 +120,7 @@ fn only<'a>(headers: &'a HeaderMap, name: &HeaderName) -> Option<&'a str> {
 
 fn set(headers: &mut HeaderMap, name: &HeaderName, text: String) {
     let value = HeaderValue::try_from(text).expect("digits and the text of a header are a value");
-    // A request with as many headers as a map can hold goes on without this one.
+    // If the header map is full, forward the request without this header.
     drop(headers.try_insert(name, value));
 }
 
@@ -129,7 +129,7 @@ fn field<'a>(text: &'a str, name: &str) -> Option<&'a str> {
         .find_map(|field| field.trim().strip_prefix(name)?.strip_prefix('='))
 }
 
-/// Reads exactly so many hexadecimal digits in lower case.
+/// Parses exactly `digits` lowercase hexadecimal digits.
 fn hex<T: TryFrom<u128>>(text: &str, digits: usize) -> Option<T> {
     if text.len() != digits
         || !text

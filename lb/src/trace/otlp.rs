@@ -19,9 +19,9 @@ use tracing::{info, warn};
 use super::{Context, Outcome};
 
 const BATCH: usize = 512;
-/// How long spans gather after a batch, unless the next one is full.
+/// The delay between batches, unless the next one is already full.
 const PAUSE: Duration = Duration::from_millis(200);
-/// For one batch, and for all that is left at the end.
+/// The timeout for one batch, and for the final flush.
 const DEADLINE: Duration = Duration::from_secs(3);
 const SPAN_KIND_SERVER: u8 = 2;
 const STATUS_CODE_ERROR: u8 = 2;
@@ -60,7 +60,7 @@ impl Exporter {
         })
     }
 
-    /// Sends the spans that still wait, and ends.
+    /// Flushes queued spans and stops the exporter.
     pub(crate) async fn finish(self) {
         self.stop.cancel();
         if !matches!(timeout(DEADLINE, self.task).await, Ok(Ok(()))) {

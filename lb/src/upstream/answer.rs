@@ -1,4 +1,4 @@
-//! What follows the head of a target's answer, over HTTP/1.1 or HTTP/2.
+//! The body of a target's response, over HTTP/1.1 or HTTP/2.
 
 use std::pin::Pin;
 use std::task::{Context, Poll, ready};
@@ -10,7 +10,7 @@ use roadstead_http1::hop;
 
 use super::{Http1Connection, Http2Answer};
 
-/// Why an answer broke off.
+/// Why a response ended prematurely.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum AnswerError {
     #[error(transparent)]
@@ -21,7 +21,7 @@ pub(crate) enum AnswerError {
     Client,
 }
 
-/// The parts of an answer, and of its request, that are still to come.
+/// The unread part of a response, and the unsent part of its request.
 #[derive(Debug)]
 pub(crate) enum TargetBody {
     /// Boxed, because it is moved often with each request.
@@ -30,7 +30,7 @@ pub(crate) enum TargetBody {
 }
 
 impl TargetBody {
-    /// Returns whether the answer has come to its end.
+    /// Returns whether the whole response has been read.
     pub(crate) fn is_complete(&self) -> bool {
         match self {
             Self::Http1(connection) => connection.is_complete(),
@@ -38,7 +38,7 @@ impl TargetBody {
         }
     }
 
-    /// Returns how long the rest of the answer's body is, if that is known.
+    /// Returns the remaining body length, if known.
     pub(crate) fn length(&self) -> Option<u64> {
         match self {
             Self::Http1(connection) => connection.length(),
@@ -46,7 +46,7 @@ impl TargetBody {
         }
     }
 
-    /// Returns the next frame of the answer's body.
+    /// Polls for the next body frame.
     pub(crate) fn poll_frame(
         &mut self,
         cx: &mut Context<'_>,
@@ -59,7 +59,8 @@ impl TargetBody {
             Self::Http2(answer) => answer,
         };
         let frame = ready!(Pin::new(&mut answer.body).poll_frame(cx));
-        // hyper takes a reset without an error for the end. That is right only after the stream has ended (RFC 9113 8.1).
+        // hyper treats a `NO_ERROR` reset as the end of the body, which is correct only if the stream has already ended
+        // (RFC 9113 8.1).
         if frame.is_none() && !answer.body.is_end_stream() {
             return Poll::Ready(Some(Err(ExchangeError::Closed.into())));
         }
@@ -70,7 +71,7 @@ impl TargetBody {
                 }
                 Ok(frame)
             }
-            // hyper ends a call when the body of its request breaks off.
+            // hyper aborts the stream when the request body fails.
             Err(_) if answer.request_broke_off() => Err(AnswerError::Client),
             Err(error) => Err(AnswerError::Http2(error)),
         }))

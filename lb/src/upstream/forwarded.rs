@@ -1,4 +1,4 @@
-//! What a target is told about the client, in headers that it trusts because a load balancer sets them.
+//! Headers that describe the client to a target, which trusts them because the load balancer sets them.
 
 use http::header::HeaderName;
 use http::{HeaderMap, HeaderValue};
@@ -12,20 +12,20 @@ static X_FORWARDED_PORT: HeaderName = HeaderName::from_static("x-forwarded-port"
 /// Tells the load balancer of another region not to pass the request on to a third one, or back.
 pub(crate) static X_ROADSTEAD_STAY: HeaderName = HeaderName::from_static("x-roadstead-stay");
 
-/// Who sent a request.
+/// The client details forwarded with a request.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Forwarded<'a> {
     pub(crate) address: &'a HeaderValue,
     pub(crate) port: &'a HeaderValue,
     pub(crate) scheme: &'static str,
-    /// Of the client, if its listener asks for one.
+    /// The client certificate, if the listener requests one.
     pub(crate) certificate: Option<&'a ClientCertificate>,
     /// The request may go to another region.
     pub(crate) may_leave: bool,
 }
 
 impl Forwarded<'_> {
-    /// Adds them to headers that are not written as text yet.
+    /// Adds the forwarding headers to a header map.
     pub(super) fn add_to(self, headers: &mut HeaderMap) {
         headers.insert(&X_FORWARDED_PROTO, HeaderValue::from_static(self.scheme));
         headers.insert(&X_FORWARDED_PORT, self.port.clone());
@@ -80,11 +80,11 @@ const BELIEVED: [&str; 5] = [
     "content-length",
     "transfer-encoding",
 ];
-/// The beginning of the headers about a client's certificate, which only a load balancer may set.
+/// The prefix of client certificate headers, which only the load balancer may set.
 const OF_CERTIFICATES: &str = "x-amzn-mtls-clientcert";
 
-/// Returns whether a target could take a client's header for one of the load balancer's. Servers that pass headers on in environment
-/// variables (RFC 3875 4.1.18) take `_` for `-`.
+/// Returns whether a client's header could spoof one set by the load balancer. CGI-style servers treat `_` and `-` as
+/// equal (RFC 3875 4.1.18).
 pub(super) fn is_pretended(name: &HeaderName) -> bool {
     let name = name.as_str().as_bytes();
     let reads_as = |name: &[u8], believed: &str| {

@@ -1,7 +1,7 @@
-//! Targets that speak HTTP/2, with prior knowledge or by ALPN, such as gRPC servers. Many requests share a connection.
+//! Multiplexed connections to HTTP/2 targets such as gRPC servers, using prior knowledge or ALPN.
 //!
-//! hyper reads and writes the frames. Each connection has a task on the worker's thread, and is in the pool from its first request on. It
-//! ends when the pool has dropped it and its last request is over.
+//! hyper handles framing. Each connection runs as a task on its worker's thread and joins the pool with its first
+//! request. It closes once the pool has dropped it and its last request has finished.
 
 mod body;
 
@@ -32,18 +32,19 @@ use super::stream::Stream;
 use crate::request_body::RequestBody;
 use crate::tls::Connector;
 
-/// The most requests at once on a connection, as most servers allow. If a server allows fewer, h2 itself waits.
+/// The maximum concurrent streams per connection, which most servers allow. If a server allows fewer, h2 queues the
+/// rest.
 const MOST_STREAMS: u32 = 100;
-/// How long an unused connection is kept. That may be long, because an HTTP/2 server says when it closes one.
+/// The idle timeout. It can be long, because an HTTP/2 server announces when it closes a connection.
 const UNUSED: Duration = Duration::from_secs(60);
 /// A host that acknowledges nothing for this long is gone.
 const GONE_AFTER: Duration = Duration::from_secs(20);
 const PROBE_INTERVAL: Duration = Duration::from_secs(5);
-/// How long after its head an answer without a body may end.
+/// How long to wait for end-of-stream after the head of a response without a body.
 const END_DEADLINE: Duration = Duration::from_secs(1);
-/// How much of an answer may come before its client reads it.
+/// How much of a response may be buffered before the client reads it.
 const STREAM_WINDOW: u32 = 128 * 1024;
-/// Room for all streams, so that answers that nobody reads do not hold up the others.
+/// Large enough for all streams, so that unread responses do not block the others.
 const CONNECTION_WINDOW: u32 = MOST_STREAMS * STREAM_WINDOW;
 /// The same as for targets that speak HTTP/1.1.
 const MOST_HEAD_BYTES: u32 = 64 * 1024;
@@ -69,11 +70,12 @@ struct Usage {
 
 impl Http2Pool {
     pub(crate) fn new(workers: usize) -> Self {
-        // Without a limit here: the requests of the last minute needed these connections, and requests are limited.
+        // The pool needs no limit of its own: it holds only connections needed in the last minute, and requests are
+        // limited.
         Self(Kept::new(workers, usize::MAX))
     }
 
-    /// Returns a place on a connection that is open and has room.
+    /// Reserves a stream slot on an open connection with spare capacity.
     pub(crate) fn take(&self, worker: usize) -> Option<Http2Connection> {
         self.0.with(worker, |connections| {
             let mut open = connections.iter().filter(|one| !one.requests.is_closed());
@@ -82,7 +84,7 @@ impl Http2Pool {
         })
     }
 
-    /// Keeps a new connection for other requests too, unless `closed` says, under the lock, that the target takes no more requests.
+    /// Adds a new connection to the pool, unless `closed`, checked under the lock, reports that the target is draining.
     pub(crate) fn share(
         &self,
         worker: usize,
@@ -120,7 +122,7 @@ impl Connection {
     }
 }
 
-/// A request's place on a connection.
+/// A request's stream slot on a connection.
 #[derive(Debug)]
 pub(crate) struct Http2Connection {
     connection: Connection,
@@ -141,13 +143,13 @@ fn keepalive() -> TcpKeepalive {
         .with_interval(PROBE_INTERVAL)
 }
 
-/// A call failed before the head of an answer had come.
+/// A request failed before the response head arrived.
 #[derive(Debug)]
 pub(crate) struct CallFailure {
     pub(crate) error: hyper::Error,
-    /// The target has not acted on it, and its body can be sent from the beginning.
+    /// The target did not process the request, and its body can be replayed.
     pub(crate) untouched: bool,
-    /// The target has ended the call, and not the connection.
+    /// The stream was reset, as opposed to the whole connection failing.
     pub(crate) answered: bool,
 }
 
@@ -158,7 +160,7 @@ impl Http2Connection {
         connector: Option<&Connector>,
     ) -> io::Result<Self> {
         let stream = Stream::connect(address, connector).await?;
-        // The kernel finds out that a host is gone, because gRPC servers would take HTTP/2 pings for an attack.
+        // Detect dead hosts with TCP keepalive, because gRPC servers would treat HTTP/2 pings as an attack.
         let socket = SockRef::from(stream.tcp());
         socket.set_tcp_keepalive(&keepalive())?;
         socket.set_tcp_user_timeout(Some(GONE_AFTER))?;
@@ -192,7 +194,7 @@ impl Http2Connection {
         Ok(connection.enter())
     }
 
-    /// Sends a call; returns the answer. Keep this place on the connection until the answer's body has come.
+    /// Sends a request and returns the response. Hold `self` until the response body has been read.
     pub(crate) async fn send(
         &mut self,
         outgoing: &mut Http2Request,
@@ -224,7 +226,7 @@ impl Http2Connection {
     }
 }
 
-/// RFC 9113 8.7: a stream that was refused, or came after those that a GOAWAY names, was not acted upon.
+/// RFC 9113 8.7: a stream that was refused, or is above a GOAWAY's last stream ID, was not processed.
 fn is_refused(error: &h2::Error) -> bool {
     error.reason() == Some(h2::Reason::REFUSED_STREAM) || (error.is_go_away() && error.is_remote())
 }
@@ -241,7 +243,7 @@ fn cause(error: &hyper::Error) -> Option<&h2::Error> {
     None
 }
 
-/// A request on its way to a target that speaks HTTP/2.
+/// An outgoing request to an HTTP/2 target.
 #[derive(Debug)]
 pub(crate) struct Http2Request {
     body: Option<Supply>,
@@ -261,17 +263,17 @@ impl Http2Request {
         self.replayable
     }
 
-    /// Returns whether it can be sent from its beginning.
+    /// Returns whether the body can be replayed from the start.
     fn is_whole(&self) -> bool {
         self.body.as_ref().is_none_or(Supply::is_whole)
     }
 
-    /// Returns whether nothing can be sent before its client sends more.
+    /// Returns whether sending is blocked on more data from the client.
     pub(crate) fn waits_for_client(&self) -> bool {
         self.body.as_ref().is_some_and(Supply::waits_for_client)
     }
 
-    /// Returns whether its client broke it off.
+    /// Returns whether the client aborted the body.
     pub(crate) fn broke_off(&self) -> bool {
         self.body.as_ref().is_some_and(Supply::broke_off)
     }
@@ -311,7 +313,7 @@ impl Http2Request {
     }
 }
 
-/// RFC 9113 8.3.1: the host is the authority, if it is one.
+/// Builds the request URI, using `Host` as the authority if it is valid (RFC 9113 8.3.1).
 fn uri(head: &request::Parts, scheme: Scheme) -> Uri {
     let host = head.headers.get(HOST).map(HeaderValue::as_bytes);
     let authority = host.and_then(|host| Authority::try_from(host).ok());
@@ -329,15 +331,15 @@ fn uri(head: &request::Parts, scheme: Scheme) -> Uri {
     Uri::from_parts(parts).expect("all three parts are there")
 }
 
-/// The body of an answer, on its connection.
+/// A response body and its stream slot.
 #[derive(Debug)]
 pub(crate) struct Http2Answer {
     pub(super) body: Incoming,
-    /// The answer ends with its head (RFC 9110 6.4.1); h2 does not enforce that.
+    /// The response must have no body (RFC 9110 6.4.1), which h2 does not enforce.
     pub(super) is_bodiless: bool,
-    /// The body of its request, which may still be on its way.
+    /// The request body, which may still be streaming.
     request: Option<Supply>,
-    /// Held until the answer is over; then others may use this place.
+    /// Holds the stream slot until the response is finished.
     _connection: Http2Connection,
 }
 
@@ -360,8 +362,8 @@ impl Http2Answer {
         self.request.as_ref().is_some_and(Supply::broke_off)
     }
 
-    /// The answer is complete. If it has no body, its end may come in a separate frame. The stream waits for that frame, or the target
-    /// would take the request for cancelled.
+    /// Finishes a complete response. Without a body, end-of-stream may arrive in a separate frame. The stream stays
+    /// open for that frame, or the target would see a cancellation.
     pub(crate) fn finish(mut self) {
         if !self.is_bodiless || self.body.is_end_stream() {
             return;

@@ -1,5 +1,6 @@
-//! Connections to one target, kept for each worker, so that they never change cores. Only a drain takes the lock of another worker, so that
-//! a worker seldom waits for its own.
+//! Per-worker connection pools for one target, so that connections never move between cores.
+//!
+//! Only a drain locks another worker's pool, so the locks are rarely contended.
 
 use std::time::{Duration, Instant};
 
@@ -7,7 +8,7 @@ use parking_lot::Mutex;
 
 use super::Http1Connection;
 
-/// What is kept for each worker.
+/// A bounded list of connections for each worker.
 #[derive(Debug)]
 pub(super) struct Kept<T> {
     most: usize,
@@ -15,7 +16,7 @@ pub(super) struct Kept<T> {
 }
 
 impl<T> Kept<T> {
-    /// Returns room for `most` connections of each worker.
+    /// Creates a pool that holds up to `most` connections per worker.
     pub(super) fn new(workers: usize, most: usize) -> Self {
         Self {
             most,
@@ -23,12 +24,12 @@ impl<T> Kept<T> {
         }
     }
 
-    /// Calls `act` with what is kept for a worker.
+    /// Calls `act` with a worker's connections.
     pub(super) fn with<R>(&self, worker: usize, act: impl FnOnce(&mut Vec<T>) -> R) -> R {
         act(&mut self.workers[worker].lock())
     }
 
-    /// Keeps one, unless there are enough or `closed` says, under the lock, that the target takes no more requests.
+    /// Adds a connection, unless the pool is full or `closed`, checked under the lock, returns true.
     pub(super) fn put(&self, worker: usize, one: T, closed: impl Fn() -> bool) {
         self.with(worker, |kept| {
             if kept.len() < self.most && !closed() {
@@ -37,7 +38,7 @@ impl<T> Kept<T> {
         });
     }
 
-    /// Drops all. Make `closed` true before, so that nothing more is put here.
+    /// Drops all connections. Make `closed` return true first, so that none is added afterward.
     pub(super) fn clear(&self) {
         for kept in &self.workers {
             let kept = std::mem::take(&mut *kept.lock());
@@ -57,9 +58,9 @@ impl Pool {
         Self(Kept::new(workers, most))
     }
 
-    /// Returns the connection that was used last, if that is less than `age` ago.
+    /// Returns the most recently used connection that has been idle for less than `age`.
     ///
-    /// The target may be closing it just now; the exchange will find out.
+    /// The target may be closing it concurrently, which the exchange will detect.
     pub(crate) fn take(
         &self,
         worker: usize,
@@ -80,8 +81,8 @@ impl Pool {
         })
     }
 
-    /// Keeps a connection that is unused since now, unless there are enough or `closed` says, under the lock, that the target
-    /// takes no more requests.
+    /// Returns an idle connection to the pool, unless the pool is full or `closed`, checked under the lock, returns
+    /// true.
     pub(crate) fn put(
         &self,
         worker: usize,

@@ -1,4 +1,4 @@
-//! The bytes between the load balancer and a target, with or without TLS.
+//! The byte stream to a target, with or without TLS.
 
 use std::io;
 use std::mem::MaybeUninit;
@@ -15,7 +15,7 @@ use tokio_rustls::client::TlsStream;
 use crate::socket::Socket;
 use crate::tls::Connector;
 
-/// RFC 8446 5.1: the most bytes in a TLS record. The other side cannot read part of a record.
+/// The maximum TLS record size (RFC 8446 5.1). The peer cannot read a partial record.
 const MOST_OF_A_RECORD: usize = 16 * 1024;
 
 /// A connection to a target.
@@ -36,7 +36,7 @@ impl Stream {
         match connector {
             None => Ok(Self::Plain(socket)),
             Some(connector) => {
-                // Boxed, so that a request to other targets needs no room for a handshake.
+                // Boxed to keep the future small for plaintext targets.
                 let shaken = Box::pin(connector.shake_hands(socket, address)).await?;
                 Ok(Self::Tls(Box::new(shaken)))
             }
@@ -51,7 +51,7 @@ impl Stream {
         }
     }
 
-    /// Returns whether it is open and silent, as far as the runtime knows.
+    /// Returns whether the connection is open and has no unread data, according to the runtime.
     pub(super) fn is_quiet(&mut self) -> bool {
         let mut byte = [0];
         match self {
@@ -66,7 +66,7 @@ impl Stream {
         }
     }
 
-    /// Ends it abruptly, so that the data does not look complete.
+    /// Aborts the connection, so that truncated data does not look complete.
     pub(crate) fn break_off(&self) {
         match self {
             Self::Plain(socket) => socket.reset_at_end(),
@@ -75,7 +75,7 @@ impl Stream {
         }
     }
 
-    /// Returns whether it is open and silent, by asking the kernel.
+    /// Returns whether the connection is open and has no unread data, according to the kernel.
     pub(crate) fn is_open(&self) -> bool {
         let mut byte = [MaybeUninit::uninit()];
         is_nothing(&SockRef::from(self.tcp()).peek(&mut byte))
@@ -116,7 +116,7 @@ impl Drop for Stream {
     fn drop(&mut self) {
         if let Self::Tls(stream) = self {
             let (socket, session) = stream.get_mut();
-            // What could not be sent must not be sent now: the request may be on its way to another target.
+            // Do not flush unsent data: the request may already be retrying on another target.
             if session.wants_write() {
                 return;
             }

@@ -1,4 +1,4 @@
-//! The listening sockets of a port, and what a worker accepts from them.
+//! Listening sockets and the worker's accept loop.
 
 use std::io;
 use std::net::{IpAddr, SocketAddr, TcpListener as Listening};
@@ -19,8 +19,8 @@ use crate::shared::{OpenListener, Shared};
 use crate::socket::Socket;
 
 const BACKLOG: i32 = 4096;
-/// Of an answer, the kernel takes so much more than it can send. Without a bound it takes megabytes, and reports no room for minutes while a slow
-/// client reads them: such a client would seem to have stopped.
+/// Limits unsent response data in the kernel. Without a limit, the kernel buffers megabytes and the socket stays
+/// unwritable for minutes, so a slow client would appear stalled.
 const MOST_UNSENT: u32 = 128 * 1024;
 
 /// A listener cannot be opened.
@@ -68,7 +68,7 @@ pub(crate) fn open(address: SocketAddr) -> io::Result<socket2::Socket> {
     Ok(socket)
 }
 
-/// Lets this thread's runtime watch sockets.
+/// Registers sockets with this thread's runtime.
 pub(crate) fn watch(
     sockets: Vec<Listening>,
     address: SocketAddr,

@@ -1,4 +1,4 @@
-//! Answers one query as an authoritative server: there is neither recursion nor a transfer.
+//! Answers DNS queries authoritatively, without recursion or zone transfers.
 
 use std::cmp::Reverse;
 use std::net::IpAddr;
@@ -13,7 +13,7 @@ use rand::seq::SliceRandom as _;
 use super::{Entry, Zone, Zones};
 use crate::balance::drawn;
 
-/// As Route 53 gives.
+/// The maximum number of addresses in a response, as in Route 53.
 const MOST_ADDRESSES: usize = 8;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -23,7 +23,7 @@ pub(crate) enum Over {
 }
 
 impl Zones {
-    /// Returns `None` for what is no query: two servers must not answer each other's answers.
+    /// Returns `None` for anything but a query, so that two servers never reply to each other in a loop.
     pub(crate) fn respond(&self, query: &[u8], client: IpAddr, over: Over) -> Option<Vec<u8>> {
         let query = Message::from_vec(query).ok()?;
         if query.metadata.message_type != MessageType::Query {
@@ -133,7 +133,7 @@ fn choose(entries: &[Entry], asked: RecordType, client: IpAddr) -> Vec<&Entry> {
     let best = ranked.iter().filter(|(rank, _)| Some(rank) == least);
     let mut best: Vec<&Entry> = best.map(|(_, one)| *one).collect();
     if best.iter().any(|one| one.weight != best[0].weight) {
-        // Resolvers reorder what they get, so only a single address keeps to the weights.
+        // Resolvers reorder records, so weights work only if a single address is returned.
         let weighted = best.iter().map(|one| (*one, one.weight));
         return Vec::from_iter(drawn(rand::random(), weighted));
     }
@@ -142,7 +142,8 @@ fn choose(entries: &[Entry], asked: RecordType, client: IpAddr) -> Vec<&Entry> {
     best
 }
 
-/// The addresses of the least rank are given. So a name whose addresses all fail still has an answer: the check may be wrong.
+/// Ranks an address. The lowest-ranked addresses are returned, so a name still resolves if all its checks fail, in case
+/// the checks are wrong.
 fn rank(entry: &Entry, client: IpAddr) -> impl Ord + use<> {
     let fails = entry
         .check

@@ -1,4 +1,4 @@
-//! Probes one address of a zone. Each name server judges for itself, so that it fails over without a control plane.
+//! Probes one address of a zone. Each name server probes independently, so failover needs no control plane.
 
 use std::net::{IpAddr, SocketAddr};
 use std::time::{Duration, Instant};
@@ -19,7 +19,7 @@ pub(super) struct Check {
 }
 
 impl Check {
-    /// Asks `address` for `url` until it is dropped.
+    /// Probes `url` at `address` until dropped.
     pub(super) fn start(address: IpAddr, url: &Url) -> Self {
         let address = SocketAddr::new(address, url.port_or_known_default().unwrap_or_default());
         let (question, transport) = match url.scheme() {

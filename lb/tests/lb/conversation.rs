@@ -1,4 +1,4 @@
-//! What a client is told of its connection, and what becomes of it.
+//! Tests how client connections are kept alive and closed.
 
 use std::io::ErrorKind;
 use std::time::Duration;
@@ -25,10 +25,10 @@ async fn a_client_that_still_sends_gets_its_answer_and_no_reset() {
             "POST / HTTP/1.1\r\nHost: a\r\nContent-Length: {length}\r\n\r\n"
         ))
         .await;
-    // Part by part: the answer comes in their midst.
+    // Send in parts, so that the response arrives mid-upload.
     for _ in 0..length / 4096 {
         let part = within(connection.stream.write_all(&[b'x'; 4096])).await;
-        // The load balancer may have heard the end of the body before the kernel has sent its own.
+        // The load balancer may finish reading and close first, so allow a broken pipe.
         assert!(part.is_ok() || part.is_err_and(|error| error.kind() == ErrorKind::BrokenPipe));
     }
     let answer = rest(&mut connection).await;
@@ -84,7 +84,7 @@ async fn requests_wait_behind_bodies_of_either_framing() {
     assert_eq!(get(lb.address, "/").await.text(), "");
 }
 
-/// Returns a load balancer that answers by itself, with a client timeout that a test can wait for.
+/// Starts a load balancer that responds without a target and has a short client timeout.
 async fn answering_itself() -> Lb {
     let change = |config: &mut roadstead_lb::Config| {
         config.client_timeout = Duration::from_millis(500);
@@ -98,7 +98,7 @@ async fn answering_itself() -> Lb {
 async fn a_client_that_asks_for_much_at_once_still_has_its_time_to_keep() {
     let lb = answering_itself().await;
     let mut connection = lb.connect().await;
-    // Until it has given its buffers back: all that follows is one turn of its task.
+    // Wait for the connection to free its buffers, so that its task handles all further input in one poll.
     for _ in 0..20 {
         assert_eq!(get(lb.address, "/").await.status, 200);
     }

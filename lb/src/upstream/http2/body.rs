@@ -1,6 +1,7 @@
-//! The body of a request to a target that speaks HTTP/2. Its beginning is kept until the target answers, so that it can be sent
-//! again: a target may take part of a request and then say that it has not acted on it (RFC 9113 8.7), as gRPC servers do
-//! whenever they end a connection.
+//! A replayable request body for HTTP/2 targets.
+//!
+//! The start of the body is buffered until the target responds. A target may read part of a request and then report
+//! that it did not process it (RFC 9113 8.7), as gRPC servers do whenever they close a connection.
 
 use std::collections::VecDeque;
 use std::pin::Pin;
@@ -14,7 +15,7 @@ use parking_lot::Mutex;
 
 use crate::request_body::{ReceiveError, RequestBody};
 
-/// How much is kept: more than most gRPC calls have.
+/// The replay buffer limit, which covers most gRPC calls.
 const MOST_KEPT: usize = 16 * 1024;
 
 /// A body, shared by all attempts to send it.
@@ -24,16 +25,16 @@ pub(super) struct Supply(Arc<Mutex<Stock>>);
 #[derive(Debug)]
 struct Stock {
     received: RequestBody,
-    /// What this attempt has taken; `None` once that is no longer kept.
+    /// The parts consumed by the current attempt, or `None` once buffering has stopped.
     taken: Option<Vec<Part>>,
     kept_bytes: usize,
-    /// What an earlier attempt had taken, and this one has not.
+    /// Parts from an earlier attempt that have yet to be replayed.
     again: VecDeque<Part>,
-    /// Which attempt may take more.
+    /// The current attempt, the only one allowed to read.
     attempt: usize,
-    /// The next part has not come yet.
+    /// Waiting for the client to send the next part.
     waits: bool,
-    /// The client broke off the body.
+    /// The client aborted the body.
     broke_off: bool,
 }
 
@@ -87,12 +88,12 @@ impl Supply {
         })))
     }
 
-    /// Returns the body for one more attempt, from its beginning. The body of an earlier attempt gets nothing more.
+    /// Returns a rewound body for a new attempt. Bodies of earlier attempts receive no more data.
     pub(super) fn body(&self) -> OutgoingBody {
         let mut stock = self.0.lock();
         stock.attempt += 1;
         if let Some(taken) = stock.taken.as_mut().map(std::mem::take) {
-            // It goes before the parts that this attempt has not taken again yet.
+            // These parts precede any that are still waiting to be replayed.
             for part in taken.into_iter().rev() {
                 stock.again.push_front(part);
             }
@@ -101,7 +102,7 @@ impl Supply {
         OutgoingBody(Some((Arc::clone(&self.0), stock.attempt)))
     }
 
-    /// Returns whether it can still be sent from its beginning.
+    /// Returns whether the body can still be replayed from the start.
     pub(super) fn is_whole(&self) -> bool {
         self.0.lock().taken.is_some()
     }
@@ -114,7 +115,7 @@ impl Supply {
         self.0.lock().broke_off
     }
 
-    /// The target has acted on it: nothing of it is kept any more.
+    /// Discards the replay buffer once the target has processed the request.
     pub(super) fn forget(&self) {
         self.0.lock().taken = None;
     }
@@ -148,7 +149,7 @@ impl Stock {
     }
 }
 
-/// The body of a request in one attempt to send it, or nothing.
+/// The request body for one attempt, possibly empty.
 #[derive(Debug)]
 pub(crate) struct OutgoingBody(Option<(Arc<Mutex<Stock>>, usize)>);
 
@@ -171,7 +172,7 @@ impl Body for OutgoingBody {
         };
         let mut stock = stock.lock();
         if stock.attempt != *attempt {
-            // The stream of that attempt is over, and nobody waits for this.
+            // This attempt's stream is closed, so no wakeup is needed.
             return Poll::Pending;
         }
         let part = ready!(stock.poll_part(cx));
