@@ -1,4 +1,4 @@
-//! A load balancer that serves from a table file, without a control plane, before servers that a test starts itself.
+//! A standalone load balancer, configured by a table file, in front of servers that the test starts.
 
 use std::ffi::OsString;
 use std::fs;
@@ -22,10 +22,10 @@ pub fn table(port: u16, target: u16) -> String {
     )
 }
 
-/// Makes a certificate for `localhost` in the folder, and returns what of a table names it `own`.
+/// Creates a certificate for `localhost` in `folder`, and returns a table entry that names it `own`.
 ///
 /// # Errors
-/// Fails when a file cannot be written.
+/// Fails if a file cannot be written.
 pub fn own_certificate(folder: &Path) -> anyhow::Result<String> {
     let made = rcgen::generate_simple_self_signed(["localhost".to_owned()])?;
     fs::write(folder.join("own.pem"), made.cert.pem())?;
@@ -34,10 +34,10 @@ pub fn own_certificate(folder: &Path) -> anyhow::Result<String> {
     Ok(table.to_owned())
 }
 
-/// Returns how many client connections a load balancer has, by its metrics.
+/// Reads the number of client connections from a load balancer's metrics.
 ///
 /// # Errors
-/// Fails when the page does not say so.
+/// Fails if the metric cannot be read.
 pub async fn connections(metrics: &Url) -> anyhow::Result<usize> {
     let page = http::get(metrics, DEADLINE).await?.text();
     let mut lines = page.lines();
@@ -65,10 +65,10 @@ pub async fn start(
     Ok(process)
 }
 
-/// Waits until a process listens.
+/// Waits until a process listens on `port`.
 ///
 /// # Errors
-/// Fails when it ends, or does not listen in time.
+/// Fails if the process exits or does not listen in time.
 pub async fn listening(process: &mut Process, port: u16) -> anyhow::Result<()> {
     eventually(DEADLINE, "it listens", async || {
         process.check_running()?;

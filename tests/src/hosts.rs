@@ -1,5 +1,5 @@
-//! Several hosts on one machine: network namespaces joined by a bridge, each with `ctl` processes and a containerd of
-//! its own. A test says what happens to them; every process keeps a log, which is shown when a test fails.
+//! Several hosts on one machine: network namespaces joined by a bridge, each with its own `ctl` processes and
+//! containerd. Tests inject faults into them. Each process has a log, which is printed if the test fails.
 
 mod disk;
 mod faults;
@@ -29,7 +29,8 @@ use crate::{eventually, sample};
 
 const START_DEADLINE: Duration = Duration::from_secs(60);
 const CLUSTER: &str = "default";
-/// Of the names of hosts and all that is on them; the id of the test's process follows, padded so that no name contains another test's.
+/// The name prefix for hosts and their resources. The test's PID follows, padded so that no name contains another
+/// test's name.
 const PREFIX: &str = "rh";
 
 /// The hosts of one test.
@@ -40,15 +41,15 @@ pub struct Hosts {
     credentials: Option<Credentials>,
     name: String,
     finished: bool,
-    // Dropped last: the processes live in it.
+    // Dropped last, because the processes run in its namespaces.
     _network: Network,
 }
 
 impl Hosts {
-    /// Makes so many hosts; nothing runs on them.
+    /// Creates `count` hosts with nothing running on them.
     ///
     /// # Errors
-    /// Fails when the network cannot be made.
+    /// Fails if the network cannot be created.
     pub fn new(count: u8) -> anyhow::Result<Self> {
         sweep()?;
         let name = format!("{PREFIX}{:07}", std::process::id());
@@ -71,10 +72,10 @@ impl Hosts {
         })
     }
 
-    /// Three servers on the hosts 0 to 2, agents on 3 and 4, which have the sample images, and a load balancer on 0.
+    /// Starts servers on hosts 0 to 2, agents with the sample images on hosts 3 and 4, and a load balancer on host 0.
     ///
     /// # Errors
-    /// Fails when something does not come up.
+    /// Fails if a role does not start.
     pub async fn five() -> anyhow::Result<Self> {
         let mut hosts = Self::new(5)?;
         hosts.start_control_plane(&[0, 1, 2]).await?;
@@ -85,10 +86,10 @@ impl Hosts {
         Ok(hosts)
     }
 
-    /// Returns a host.
+    /// Returns a host by index.
     ///
     /// # Panics
-    /// Panics when there is none of this number.
+    /// Panics if `number` is out of range.
     pub fn host(&mut self, number: usize) -> &mut Host {
         &mut self.hosts[number]
     }
@@ -102,10 +103,10 @@ impl Hosts {
         self.hosts = hosts;
     }
 
-    /// Makes the first of these hosts the first server, and lets the others join.
+    /// Initializes the control plane on the first of these hosts, and joins the others to it.
     ///
     /// # Errors
-    /// Fails when a server does not become a member.
+    /// Fails if a server does not become a member.
     pub async fn start_control_plane(&mut self, hosts: &[usize]) -> anyhow::Result<()> {
         let [first, others @ ..] = hosts else {
             return Ok(());
@@ -120,18 +121,18 @@ impl Hosts {
         self.add_servers(*first, others).await
     }
 
-    /// Lets these hosts join as servers, one after the other, by the server on `first`.
+    /// Joins these hosts as servers, one at a time, through the server on `first`.
     ///
     /// # Errors
-    /// Fails when a server does not become a member.
+    /// Fails if a server does not become a member.
     pub async fn add_servers(&mut self, first: usize, others: &[usize]) -> anyhow::Result<()> {
         self.add_servers_within(START_DEADLINE, first, others).await
     }
 
-    /// The same, with so much time for each: a large state takes longer to copy.
+    /// Like `add_servers`, with a custom timeout per server because a large state takes longer to copy.
     ///
     /// # Errors
-    /// Fails when a server does not become a member.
+    /// Fails if a server does not become a member.
     pub async fn add_servers_within(
         &mut self,
         deadline: Duration,
@@ -154,18 +155,18 @@ impl Hosts {
         Ok(())
     }
 
-    /// Lets a host join as an agent, and waits until its container instance is there with the sample images.
+    /// Joins a host as an agent, imports the sample images, and waits until its container instance is connected.
     ///
     /// # Errors
-    /// Fails when it does not come up.
+    /// Fails if the agent does not start.
     pub async fn start_agent(&mut self, host: usize) -> anyhow::Result<()> {
         self.start_agent_with(host, &[]).await
     }
 
-    /// Does the same with more flags.
+    /// Like `start_agent`, with extra flags.
     ///
     /// # Errors
-    /// Fails when it does not come up.
+    /// Fails if the agent does not start.
     pub async fn start_agent_with(&mut self, host: usize, flags: &[&str]) -> anyhow::Result<()> {
         let (token, endpoint) = self.invitation("agent")?;
         self.hosts[host].join_as_agent(&endpoint, &token, flags)?;
@@ -195,10 +196,10 @@ impl Hosts {
         .await
     }
 
-    /// Lets a host join as a load balancer, and waits until the control plane knows it.
+    /// Joins a host as a load balancer, and waits until it has registered.
     ///
     /// # Errors
-    /// Fails when it does not come up.
+    /// Fails if the load balancer does not start.
     pub async fn start_load_balancer(&mut self, host: usize) -> anyhow::Result<()> {
         let client = self.client()?;
         let before = client.load_balancer_nodes().await?;
@@ -210,20 +211,20 @@ impl Hosts {
         .await
     }
 
-    /// Returns the control plane, as an operator on another host sees it: by every server, over TLS.
+    /// Returns a remote operator's client, which can use any server over TLS.
     ///
     /// # Errors
-    /// Fails before there is a control plane.
+    /// Fails if the control plane has not been started.
     pub fn client(&self) -> anyhow::Result<Client> {
         let credentials = self.credentials.clone();
         let credentials = credentials.context("there is no control plane yet")?;
         Ok(Client::remote(self.servers(), credentials))
     }
 
-    /// Returns the control plane as seen by one of its servers only.
+    /// Returns a client for the server on `host` only.
     ///
     /// # Errors
-    /// Fails before there is a control plane.
+    /// Fails if the control plane has not been started.
     pub fn client_of(&self, host: usize) -> anyhow::Result<Client> {
         let credentials = self.credentials.clone();
         let credentials = credentials.context("there is no control plane yet")?;
@@ -233,10 +234,10 @@ impl Hosts {
         ))
     }
 
-    /// Returns the number of the host whose server leads.
+    /// Returns the index of the leader's host.
     ///
     /// # Errors
-    /// Fails when none does in time.
+    /// Fails if no leader is elected in time.
     pub async fn leader(&self) -> anyhow::Result<usize> {
         let client = self.client()?;
         let endpoint = eventually(START_DEADLINE, "a leader", async || {
@@ -251,10 +252,10 @@ impl Hosts {
             .context("the leader is on no host")
     }
 
-    /// Ends all roles as an operator would, removes everything, and checks that nothing is left.
+    /// Stops all roles gracefully, removes everything, and checks that nothing is left.
     ///
     /// # Errors
-    /// Fails when a role does not end with success, or something is left on the machine.
+    /// Fails if a role exits unsuccessfully or something is left on the machine.
     pub async fn finish(mut self) -> anyhow::Result<()> {
         for role in [Role::LoadBalancer, Role::Agent, Role::Server] {
             for host in &mut self.hosts {
@@ -307,7 +308,7 @@ impl Drop for Hosts {
         if self.finished {
             return;
         }
-        // The tails for who reads the report, the whole for who looks closer.
+        // Print the end of each log in the test report, and save the full logs.
         let kept = logs::directory();
         for host in &mut self.hosts {
             logs::print_last(&host.log_tails());
@@ -319,12 +320,12 @@ impl Drop for Hosts {
                 eprintln!("cannot clean up: {error:#}");
             }
         }
-        // Kept where something could not be removed; the next run of this machine's tests may look at it.
+        // If this fails, the directory is left for the next test run to clean up.
         fs::remove_dir_all(&self.directory).ok();
     }
 }
 
-/// Removes the hosts whose test process is gone: killed by hand, or by the runner after its timeout.
+/// Removes hosts whose test process was killed, either manually or by the runner's timeout.
 fn sweep() -> anyhow::Result<()> {
     if is_isolated() {
         return Ok(());
@@ -338,10 +339,10 @@ fn sweep() -> anyhow::Result<()> {
         if owner.is_none_or(runs) {
             continue;
         }
-        // Only the roles have this flag: containerd, its shims and the loggers are for `agent remove`.
+        // Only the roles have this flag. `agent remove` stops containerd, its shims and the loggers.
         let roles = format!("--data-dir {}/", entry.path().display());
         for process in processes(&roles)? {
-            // It fails only for a process that has just ended by itself.
+            // Fails only if the process has just exited.
             kill(Pid::from_raw(process.pid), Signal::SIGKILL).ok();
         }
         for host in fs::read_dir(entry.path())? {
@@ -356,7 +357,7 @@ fn sweep() -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Returns where a server at `address` listens for other hosts.
+/// Returns the TLS endpoint of a server at `address`.
 fn endpoint(address: Ipv4Addr) -> Endpoint {
     Endpoint::Tls {
         host: address.to_string(),

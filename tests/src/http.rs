@@ -1,5 +1,5 @@
-//! One connection of a client that hides nothing: no retry, no pool, every failure by its kind. It is HTTP/1.1, or what both sides agree on
-//! in TLS.
+//! A single-connection HTTP client with no retries or pooling, which classifies every failure. It uses HTTP/1.1, or the
+//! protocol negotiated with ALPN.
 
 mod tls;
 
@@ -20,14 +20,14 @@ use tokio::time::timeout;
 
 pub use self::tls::Tls;
 
-/// Where to ask, split as a request needs it.
+/// An HTTP URL, split into authority and path.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Url {
     authority: String,
     path: String,
 }
 
-/// A text is not the URL of a plain HTTP server.
+/// The string is not a valid `http://` URL.
 #[derive(Debug, thiserror::Error)]
 #[error("`{0}` is not of the form http://host:port/path")]
 pub struct UrlError(String);
@@ -57,7 +57,7 @@ impl Url {
         &self.authority
     }
 
-    /// Returns the same on another host.
+    /// Returns this URL with a different host.
     #[must_use]
     pub fn at(&self, address: Ipv4Addr) -> Self {
         let port = self.authority.rsplit(':').next().unwrap_or("80");
@@ -98,7 +98,7 @@ pub enum Failure {
     },
     #[error("the connection broke before the answer was complete")]
     Reset(#[source] hyper::Error),
-    /// The server has ended the connection, with notice (RFC 9113 6.8), and can know nothing of the request.
+    /// The server sent GOAWAY (RFC 9113 6.8) and cannot have seen the request.
     #[error("the connection had ended before the request was sent")]
     Unsent(#[source] hyper::Error),
     #[error("no complete answer within {0:?}")]
@@ -116,7 +116,7 @@ pub enum Failure {
 }
 
 impl Failure {
-    /// Returns the word under which failures are counted.
+    /// Returns the label under which this failure is counted.
     #[must_use]
     pub fn kind(&self) -> String {
         match self {
@@ -131,7 +131,7 @@ impl Failure {
     }
 }
 
-/// A complete answer, whatever its status.
+/// A complete response with any status.
 #[derive(Debug)]
 pub struct Answer {
     pub status: StatusCode,
@@ -147,7 +147,7 @@ impl Answer {
     }
 }
 
-/// An open connection, good for one request after the other.
+/// An open connection for sequential requests.
 #[derive(Debug)]
 pub struct Connection(Sender);
 
@@ -166,10 +166,10 @@ impl Connection {
         Self::over(connect(url).await?, false).await
     }
 
-    /// Connects to the server of `url`, and shakes hands.
+    /// Connects to the server of `url` over TLS.
     ///
     /// # Errors
-    /// Fails with `Connect` when the server cannot be reached, or is not trusted.
+    /// Fails with `Connect` if the server is unreachable or not trusted.
     pub async fn open_in_tls(url: &Url, tls: &Tls) -> Result<Self, Failure> {
         let stream = tls.shake(connect(url).await?).await;
         let stream = stream.map_err(|cause| unreachable(url, cause))?;
@@ -182,7 +182,7 @@ impl Connection {
         S: AsyncRead + AsyncWrite + Unpin + Send + 'static,
     {
         let stream = TokioIo::new(stream);
-        // The driver ends with the sender; what goes wrong on the way reaches the request that it breaks.
+        // The connection task exits when the sender is dropped. Its errors surface in the affected request.
         Ok(Self(if is_http2 {
             let shaken = http2::handshake(TokioExecutor::new(), stream).await;
             let (sender, connection) = shaken.map_err(Failure::Reset)?;
@@ -204,12 +204,12 @@ impl Connection {
         }
     }
 
-    /// Asks for `url` and reads the whole answer.
+    /// Sends a GET request and reads the whole response.
     ///
     /// # Errors
-    /// Fails with `Reset` when the connection ends before the answer does, also when the server closed it while
-    /// it was idle: that request is lost to the caller, and a hidden second attempt would hide it. Only with HTTP/2 a server can say
-    /// that there shall be no more requests: `Unsent` is one that has not begun.
+    /// Fails with `Reset` if the connection closes before the response is complete, even if the server closed it while
+    /// idle. Retrying would hide that lost request. Fails with `Unsent` if an HTTP/2 server sent GOAWAY before the
+    /// request started.
     pub async fn get(&mut self, url: &Url) -> Result<Answer, Failure> {
         let response = self.send(url).await?;
         let (head, body) = response.into_parts();
@@ -258,10 +258,10 @@ fn unreachable(url: &Url, cause: io::Error) -> Failure {
     }
 }
 
-/// Asks once, on a connection of its own.
+/// Sends one GET request on a new connection.
 ///
 /// # Errors
-/// Fails when no complete answer came within `deadline`.
+/// Fails if no complete response arrives within `deadline`.
 pub async fn get(url: &Url, deadline: Duration) -> Result<Answer, Failure> {
     let exchange = async { Connection::open(url).await?.get(url).await };
     timeout(deadline, exchange)

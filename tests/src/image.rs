@@ -1,7 +1,7 @@
-//! Makes OCI images from files, without any tool, registry or network.
+//! Builds OCI images from files, without external tools, a registry or network access.
 //!
-//! The same input gives the same bytes: entries keep their order, times are the epoch, owners are root. An image
-//! becomes an archive that `ctl image import` takes, or its parts are pushed to a registry.
+//! Builds are reproducible: entries keep their order, timestamps are the epoch, and root owns all files. An image can
+//! be archived for `ctl image import` or pushed to a registry.
 
 use std::io::{self, Write};
 use std::path::Path;
@@ -17,7 +17,7 @@ const INDEX: &str = "application/vnd.oci.image.index.v1+json";
 const CONFIG: &str = "application/vnd.oci.image.config.v1+json";
 const LAYER: &str = "application/vnd.oci.image.layer.v1.tar+gzip";
 
-/// What a container of the image runs unless its task definition says otherwise.
+/// The image's default entry point, command and environment. A task definition can override them.
 #[derive(Debug, Clone, Default)]
 pub struct Config {
     pub entry_point: Vec<String>,
@@ -38,10 +38,10 @@ pub struct Image {
 }
 
 impl Image {
-    /// Returns the image whose root file system is what `root` unpacks to.
+    /// Builds an image whose root file system is the tar archive `root`.
     ///
     /// # Errors
-    /// Fails when compressing does.
+    /// Fails if gzip encoding fails.
     pub fn new(name: &str, root: &[u8], config: &Config) -> io::Result<Self> {
         // Compressing, and unpacking again, would cost every test a second for each image.
         let mut gzip = GzEncoder::new(Vec::new(), Compression::none());
@@ -53,10 +53,10 @@ impl Image {
         })
     }
 
-    /// Returns an OCI layout as tar: what `ctl image import` takes.
+    /// Returns the image as an OCI layout in a tar archive, for `ctl image import`.
     ///
     /// # Errors
-    /// Fails when an entry cannot be written.
+    /// Fails if an entry cannot be written.
     pub fn archive(&self) -> io::Result<Vec<u8>> {
         let manifest = json!({
             "schemaVersion": 2,
@@ -103,7 +103,7 @@ pub fn root(files: &[(&Path, u32, &[u8])]) -> io::Result<Vec<u8>> {
     archive.into_inner()
 }
 
-/// Returns the architecture of this machine as images name it.
+/// Returns the OCI name of this machine's architecture.
 #[must_use]
 pub fn architecture() -> &'static str {
     match std::env::consts::ARCH {

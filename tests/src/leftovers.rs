@@ -1,4 +1,4 @@
-//! Finds what an agent has left on this machine: the promise is nothing.
+//! Finds resources that an agent has leaked on this machine. There should be none.
 
 use std::ffi::OsStr;
 use std::fs;
@@ -8,11 +8,11 @@ use anyhow::Context;
 
 const DEEPEST_CGROUP: usize = 4;
 
-/// Returns one line for each process, mount, network link, firewall table, cgroup and directory of sockets that bears
-/// the agent's `name`. Empty when nothing is left.
+/// Returns one line for each process, mount, network link, firewall table, cgroup and socket directory whose name
+/// contains the agent's `name`.
 ///
 /// # Errors
-/// Fails when the machine cannot be looked at.
+/// Fails if the machine cannot be inspected.
 pub fn leftovers(name: &str) -> anyhow::Result<Vec<String>> {
     let mut found = processes(name)?
         .into_iter()
@@ -35,7 +35,7 @@ pub struct FoundProcess {
 }
 
 impl FoundProcess {
-    /// True when it runs the program of this file name.
+    /// Returns whether the process's executable has this file name.
     #[must_use]
     pub fn runs(&self, program: &str) -> bool {
         let first = self.command.split(' ').next().unwrap_or("");
@@ -53,7 +53,7 @@ pub(crate) fn is_isolated() -> bool {
     std::env::var_os("ROADSTEAD_HOST_NETWORK").is_some()
 }
 
-/// Returns whether a process runs; one that has ended and that nobody has reaped does not.
+/// Returns whether a process is running. Zombie processes do not count.
 #[must_use]
 pub fn runs(pid: u32) -> bool {
     fs::read(format!("/proc/{pid}/cmdline")).is_ok_and(|line| !line.is_empty())
@@ -75,7 +75,7 @@ pub fn processes(text: &str) -> anyhow::Result<Vec<FoundProcess>> {
         else {
             continue;
         };
-        // A process that ends while we look has no command line; neither has a kernel thread.
+        // Kernel threads and processes that exit during the scan have no command line.
         let arguments = fs::read(entry.path().join("cmdline")).unwrap_or_default();
         let command = String::from_utf8_lossy(&arguments).replace('\0', " ");
         if command.contains(text) && u32::try_from(pid) != Ok(own) {
@@ -115,7 +115,7 @@ fn firewall_tables(name: &str, found: &mut Vec<String>) -> anyhow::Result<()> {
 }
 
 fn cgroups(folder: &Path, name: &str, depth: usize, found: &mut Vec<String>) {
-    // A cgroup may vanish while we look: then it is not left.
+    // A cgroup that disappears during the scan is not a leak.
     for entry in fs::read_dir(folder).into_iter().flatten().flatten() {
         if !entry.file_type().is_ok_and(|kind| kind.is_dir()) {
             continue;

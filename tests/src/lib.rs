@@ -1,8 +1,11 @@
-//! The harness: real `ctl` processes on a real containerd, and a client that counts what it loses.
+//! The test harness: real `ctl` processes on a real containerd, and a load generator that counts failed requests.
 //!
-//! `cluster` starts and kills the roles on one host, `hosts` on several, `client` speaks to their control plane, `web` is the service
-//! that most stories roll out, `load` puts a constant rate on it, `image` makes what it runs, `debian` has real
-//! programs. Nothing here retries or waits in silence: a condition has a deadline, a failed request has a kind.
+//! - `cluster` starts and kills the roles on one host, and `hosts` does so on several.
+//! - `client` calls the control plane.
+//! - `web` is the service that most tests deploy, and `load` sends it requests at a constant rate.
+//! - `image` builds container images, and `debian` provides images of real programs.
+//!
+//! Nothing here retries or waits silently. Every wait has a timeout, and every failed request is classified.
 
 pub mod binaries;
 pub mod browser;

@@ -1,9 +1,10 @@
-//! A load of a constant rate: N requests a second by the clock, whatever the server does.
+//! A constant-rate load generator whose schedule does not depend on the server's speed.
 //!
-//! Request k is due at start + k / rate and taken by the first free connection; its latency counts from when it
-//! was due. The connections are bounded, and kept alive unless each request shall have its own. Nothing is tried twice: a request is ok when its whole
-//! 2xx answer arrived in time and says what was expected, and failed otherwise. The load runs on a thread of
-//! its own, so that a test that blocks does not slow it.
+//! Request k is due at start + k / rate and is sent on the first free connection. Its latency is measured from its due
+//! time. The number of connections is bounded, and they are kept alive by default.
+//!
+//! Requests are not retried. A request succeeds only if a complete 2xx response with the expected body arrives in time.
+//! The generator runs on its own thread, so a blocking test does not slow it.
 
 mod histogram;
 mod report;
@@ -31,26 +32,26 @@ use crate::http::{Answer, Connection, Failure, Tls, Url};
 
 const ANSWERS_DEADLINE: Duration = Duration::from_secs(30);
 
-/// What to ask, how often, and what counts as an answer.
+/// The URL, rate and success criteria of a load.
 #[derive(Debug, Clone)]
 pub struct Options {
     pub url: Url,
-    /// How to shake hands; without it nobody does.
+    /// The TLS configuration, or `None` for plain HTTP.
     pub tls: Option<Tls>,
-    /// Requests a second.
+    /// Requests per second.
     pub rate: NonZeroU32,
-    /// At most so many connections, each with one request at a time.
+    /// The maximum number of connections. Each carries one request at a time.
     pub connections: NonZeroUsize,
-    /// Whether a connection is used again; without it each request opens its own.
+    /// Whether to reuse connections. If false, each request opens its own.
     pub keep_alive: bool,
-    /// A request whose answer is not complete by then has failed.
+    /// The time limit for a complete response.
     pub timeout: Duration,
-    /// What the body must contain; any body is good when absent.
+    /// Text that the body must contain. `None` accepts any body.
     pub expect: Option<String>,
 }
 
 impl Options {
-    /// Returns 300 requests a second to `url` over 32 connections, each answered within 10 s.
+    /// Returns the defaults: 300 requests per second to `url`, 32 connections and a 10 s timeout.
     #[must_use]
     pub fn new(url: Url) -> Self {
         Self {
@@ -73,10 +74,10 @@ pub struct Load {
 }
 
 impl Load {
-    /// Begins to ask.
+    /// Starts sending requests.
     ///
     /// # Errors
-    /// Fails when the system has no thread or no event queue to give.
+    /// Fails if the thread, the runtime or the timers cannot be created.
     pub fn start(options: Options) -> io::Result<Self> {
         let runtime = tokio::runtime::Builder::new_current_thread()
             .enable_all()
@@ -109,10 +110,10 @@ impl Load {
         self.shared.report()
     }
 
-    /// Waits for so many more good answers: shows that the service serves at this moment.
+    /// Waits for `more` additional successful responses, which shows that the service is currently serving.
     ///
     /// # Errors
-    /// Fails when they have not come within 30 s.
+    /// Times out after 30 s.
     pub async fn wait_for_answers(&self, more: u64) -> anyhow::Result<()> {
         let enough = self.so_far().ok + more;
         eventually(ANSWERS_DEADLINE, "more answers", async || {
@@ -121,10 +122,10 @@ impl Load {
         .await
     }
 
-    /// Asks for nothing more, waits for the answers under way (at most the timeout) and returns the counts.
+    /// Stops sending, waits for in-flight requests to finish or time out, and returns the counts.
     ///
     /// # Panics
-    /// Panics if the load itself has panicked: its counts would be worth nothing.
+    /// Panics if the load thread panicked, since its counts would be unreliable.
     #[must_use]
     pub fn stop(mut self) -> Report {
         self.shared.stop.cancel();
@@ -196,7 +197,7 @@ async fn lane(shared: Arc<Shared>, timer: Timer) {
 async fn ask(shared: &Shared, connection: &mut Option<Connection>) -> Result<Answer, Failure> {
     let options = &shared.options;
     let exchange = async {
-        // A connection known to be closed carries nothing, so nothing is lost by opening another.
+        // No request is sent on a connection known to be closed, so reconnecting hides no failure.
         let mut idle = connection.take();
         if let Some(kept) = &mut idle
             && !kept.is_usable().await
@@ -211,7 +212,7 @@ async fn ask(shared: &Shared, connection: &mut Option<Connection>) -> Result<Ans
                 (None, None) => Connection::open(&options.url).await?,
             };
             match open.get(&options.url).await {
-                // The server has just said that it takes no more, and the client knows it.
+                // The server sent GOAWAY before this request started, so this is not a lost request.
                 Err(Failure::Unsent(_)) => shared.counts().reconnected(),
                 answered => break (open, answered?),
             }

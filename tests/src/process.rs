@@ -1,4 +1,4 @@
-//! A role as a process of its own, that a test kills and starts again. Its log is one file for all its lives.
+//! A role's process, which a test can kill and restart. All its runs append to one log file.
 
 mod life;
 
@@ -15,9 +15,9 @@ use self::life::Life;
 use crate::eventually;
 use crate::leftovers::processes;
 
-/// How long a role may take to end after SIGTERM.
+/// How long a role may take to exit after SIGTERM.
 const STOP_DEADLINE: Duration = Duration::from_secs(20);
-/// How long a load balancer may take to hand over, and to end what it has begun.
+/// How long a load balancer may take to hand over and finish its in-flight requests.
 const HANDOVER_DEADLINE: Duration = Duration::from_secs(40);
 const TAIL_LINES: usize = 60;
 
@@ -33,10 +33,10 @@ pub struct Process {
 }
 
 impl Process {
-    /// Starts `program`; both its outputs are appended to `log`.
+    /// Starts `program`, appending its stdout and stderr to `log`.
     ///
     /// # Errors
-    /// Fails when the program or the log cannot be opened.
+    /// Fails if the program or the log cannot be opened.
     pub fn start(
         name: &str,
         program: &Path,
@@ -89,10 +89,10 @@ impl Process {
         }
     }
 
-    /// Starts the role once more, with the same arguments, after it was killed or has ended.
+    /// Restarts the role with the same arguments.
     ///
     /// # Errors
-    /// Fails when it still runs, or cannot be started.
+    /// Fails if it is still running or cannot be started.
     pub fn start_again(&mut self) -> anyhow::Result<()> {
         ensure!(self.life.is_none(), "{} runs already", self.name);
         let log = File::options()
@@ -112,10 +112,10 @@ impl Process {
         Ok(())
     }
 
-    /// Kills the role with SIGKILL and waits for its end.
+    /// Kills the role with SIGKILL and waits for it to exit.
     ///
     /// # Errors
-    /// Fails when it had ended by itself: then the test does not test what it says.
+    /// Fails if it had already exited, which would invalidate the test.
     pub fn kill(&mut self) -> anyhow::Result<()> {
         self.check_running()?;
         if let Some(mut life) = self.life.take() {
@@ -124,20 +124,20 @@ impl Process {
         Ok(())
     }
 
-    /// Asks the role to end with SIGTERM and returns how it did.
+    /// Sends SIGTERM and returns the exit status.
     ///
     /// # Errors
-    /// Fails when it had ended by itself, or has not ended within 20 s.
+    /// Fails if the role had already exited, or does not exit within 20 s.
     pub async fn terminate(&mut self) -> anyhow::Result<ExitStatus> {
         self.check_running()?;
         self.signal(Signal::SIGTERM)?;
         self.ended(STOP_DEADLINE).await
     }
 
-    /// Tells a load balancer to hand over, and returns when it has ended; from then on its successor is the role.
+    /// Tells a load balancer to hand over and waits for it to exit. `self` then refers to the successor.
     ///
     /// # Errors
-    /// Fails when it does not end with success, or has no successor.
+    /// Fails if it exits unsuccessfully or has no successor.
     pub async fn hand_over(&mut self) -> anyhow::Result<()> {
         self.begin_handover()?;
         self.end_handover().await
@@ -146,28 +146,29 @@ impl Process {
     /// Tells a load balancer to hand over.
     ///
     /// # Errors
-    /// Fails when it was killed or has ended.
+    /// Fails if it is not running.
     pub fn begin_handover(&mut self) -> anyhow::Result<()> {
         Self::expect_handovers()?;
         self.signal(Signal::SIGUSR2)
     }
 
-    /// Makes this process the parent of the successors of load balancers that somebody else tells to hand over.
+    /// Makes this process a subreaper, so that it adopts a load balancer's successor even if another process triggers
+    /// the handover.
     ///
     /// # Errors
-    /// Fails when the system refuses.
+    /// Fails if the system call fails.
     pub fn expect_handovers() -> anyhow::Result<()> {
         Ok(life::adopt_orphans()?)
     }
 
-    /// Waits until a load balancer that was told to hand over has ended; from then on its successor is the role.
+    /// Waits for a load balancer to exit after a handover. `self` then refers to the successor.
     ///
     /// # Errors
-    /// Fails when it does not end with success, or has no successor.
+    /// Fails if it exits unsuccessfully or has no successor.
     pub async fn end_handover(&mut self) -> anyhow::Result<()> {
         let status = self.ended(HANDOVER_DEADLINE).await?;
         ensure!(status.success(), "{} ended with {status}", self.name);
-        // `nsenter` has become the role, and left its own arguments behind.
+        // `nsenter` execs the role, so its own arguments are not in the role's command line.
         let line: Vec<_> = self
             .arguments
             .iter()
@@ -185,17 +186,17 @@ impl Process {
     /// Sends the role a signal.
     ///
     /// # Errors
-    /// Fails when it was killed or has ended.
+    /// Fails if it is not running.
     pub fn signal(&mut self, signal: Signal) -> anyhow::Result<()> {
         self.check_running()?;
         let life = self.life.as_ref().context("never started")?;
         Ok(life.signal(signal)?)
     }
 
-    /// Waits until it has ended by itself; returns how.
+    /// Waits for the role to exit on its own, and returns its exit status.
     ///
     /// # Errors
-    /// Fails when it was killed, or runs at the deadline.
+    /// Fails if it was killed, or is still running after `deadline`.
     pub async fn ended(&mut self, deadline: Duration) -> anyhow::Result<ExitStatus> {
         let what = format!("the end of {}", self.name);
         let life = self.life.as_mut().context("never started")?;
@@ -204,10 +205,10 @@ impl Process {
         Ok(status)
     }
 
-    /// Checks that the role runs.
+    /// Checks that the role is running.
     ///
     /// # Errors
-    /// Fails when it was killed or has ended, and says how.
+    /// Fails if it is not. The error includes the exit status if it exited on its own.
     pub fn check_running(&mut self) -> anyhow::Result<()> {
         let life = self
             .life
@@ -222,16 +223,16 @@ impl Process {
         Ok(())
     }
 
-    /// Returns where its log is.
+    /// Returns the path of the log file.
     #[must_use]
     pub fn log(&self) -> &Path {
         &self.log
     }
 
-    /// Returns the id of the process.
+    /// Returns the process ID.
     ///
     /// # Errors
-    /// Fails when it was killed or has ended.
+    /// Fails if the role is not running.
     pub fn pid(&mut self) -> anyhow::Result<u32> {
         self.check_running()?;
         Ok(self.life.as_ref().context("never started")?.pid())

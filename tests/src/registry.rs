@@ -1,4 +1,4 @@
-//! A real registry on loopback, Debian's docker-registry, that wants a user and a password.
+//! Runs Debian's docker-registry on loopback, with basic authentication.
 
 use std::ffi::OsStr;
 use std::fs;
@@ -19,13 +19,13 @@ use crate::{Process, eventually};
 
 const USER: &str = "puller";
 const PASSWORD: &str = "secret";
-/// The same, as a secret for ECS has them.
+/// The same credentials in the format of an ECS secret.
 pub const CREDENTIALS: &str = r#"{"username": "puller", "password": "secret"}"#;
-/// `puller:secret` in base64, as a Docker config file has it.
+/// `puller:secret` in base64, for a Docker config file.
 const USER_AND_PASSWORD: &str = "cHVsbGVyOnNlY3JldA==";
 const DEADLINE: Duration = Duration::from_secs(10);
 
-/// A running registry; ends when dropped.
+/// A running registry, killed on drop.
 #[derive(Debug)]
 pub struct Registry {
     /// `127.0.0.1:PORT`, the first part of the names of its images.
@@ -36,10 +36,10 @@ pub struct Registry {
 }
 
 impl Registry {
-    /// Starts a registry with its files below `directory`, and checks that it refuses the unknown.
+    /// Starts a registry with its files under `directory`, and checks that it rejects unauthenticated requests.
     ///
     /// # Errors
-    /// Fails when `docker-registry` or `htpasswd` is not installed, or does not come up.
+    /// Fails if `docker-registry` or `htpasswd` is not installed, or the registry does not start.
     pub async fn start(directory: &Path) -> anyhow::Result<Self> {
         let port = free_port()?;
         let host = format!("127.0.0.1:{port}");
@@ -48,7 +48,7 @@ impl Registry {
         let auth_file = directory.join("docker-config.json");
         let credentials = json!({"auths": {(host.as_str()): {"auth": USER_AND_PASSWORD}}});
         fs::write(&auth_file, credentials.to_string())?;
-        // The registry's configuration is YAML, of which JSON is a part.
+        // The registry's configuration is YAML, which is a superset of JSON.
         let config = json!({
             "version": 0.1,
             "log": {"level": "warn"},
@@ -76,12 +76,12 @@ impl Registry {
         })
     }
 
-    /// Pushes an image under its own name and returns the full one: `127.0.0.1:PORT/NAME`.
+    /// Pushes an image and returns its full name, `127.0.0.1:PORT/NAME`.
     ///
     /// # Errors
-    /// Fails when the registry refuses a part.
+    /// Fails if the registry rejects the push.
     pub async fn push(&self, image: &Image) -> anyhow::Result<String> {
-        // An error says that another test of this process has installed the same provider.
+        // An error means that another test in this process already installed the provider.
         rustls::crypto::ring::default_provider()
             .install_default()
             .ok();
@@ -102,7 +102,7 @@ impl Registry {
     }
 }
 
-/// The registry takes no other hash than bcrypt.
+/// The registry supports only bcrypt hashes.
 fn bcrypt_line() -> anyhow::Result<Vec<u8>> {
     let made = Command::new("htpasswd")
         .args(["-Bbn", USER, PASSWORD])

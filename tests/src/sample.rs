@@ -10,7 +10,7 @@ use anyhow::ensure;
 use crate::binaries;
 use crate::image::{Config, Image, root};
 
-/// A binary cannot be made into an image of its own.
+/// An error packaging the binary as an image.
 #[derive(Debug, thiserror::Error)]
 pub enum SampleError {
     #[error(
@@ -77,7 +77,8 @@ pub fn archive(version: &str) -> anyhow::Result<PathBuf> {
     Ok(archive)
 }
 
-/// Returns whether an ELF binary names a loader (a program header PT_INTERP, elf(5)); `None` if it is no such file.
+/// Returns whether an ELF binary has a PT_INTERP program header (elf(5)), or `None` if it is not a valid 64-bit
+/// little-endian ELF file.
 fn needs_loader(binary: &[u8]) -> Option<bool> {
     const PT_INTERP: u32 = 3;
     if !binary.starts_with(b"\x7fELF\x02\x01") {

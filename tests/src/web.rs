@@ -1,4 +1,4 @@
-//! The sample service behind a listener: what most stories roll out.
+//! The sample service behind a listener, which most tests deploy.
 
 use std::net::{Ipv4Addr, TcpListener};
 
@@ -17,31 +17,31 @@ use crate::http::Url;
 
 /// The name of the service, its family, its container and its target group.
 pub const WEB: &str = "web";
-/// Far more than the sample service needs, and little enough to run out of.
+/// Far more than the sample service needs, but small enough for a test to exhaust.
 const MEMORY_MIB: i32 = 32;
 
-/// A service of the revision that runs `sample:v1`.
+/// The `web` service, which runs `sample:v1` by default.
 #[derive(Debug)]
 pub struct Web {
-    /// Where the load balancer answers for it.
+    /// The service's URL on the load balancer.
     pub url: Url,
     /// The ARN of the revision that it started with.
     pub revision: String,
 }
 
 impl Web {
-    /// Creates the service with so many tasks, and waits until all of them serve.
+    /// Creates the service with `tasks` tasks, and waits until all are serving.
     ///
     /// # Errors
-    /// Fails when a step is refused, or not every task comes up.
+    /// Fails if a request is rejected or a task does not start.
     pub async fn start(client: &Client, tasks: i32) -> anyhow::Result<Self> {
         Self::start_with(client, tasks, definition(&[container("sample:v1", &[])])).await
     }
 
-    /// Does the same with another definition, whose container `web` listens on 8080 and answers `/health`.
+    /// Like `start`, with a custom definition. Its `web` container must listen on port 8080 and serve `/health`.
     ///
     /// # Errors
-    /// Fails when a step is refused, or not every task comes up.
+    /// Fails if a request is rejected or a task does not start.
     pub async fn start_with(
         client: &Client,
         tasks: i32,
@@ -60,7 +60,7 @@ impl Web {
                 container_port: Some(8080),
                 advanced_configuration: None,
             }],
-            // Half as many again while it rolls out, or one: the rest of the machine is for the load.
+            // Allow 50% extra tasks (at least one) during a rollout, leaving the rest of the machine for the load.
             deployment_configuration: Some(DeploymentConfiguration {
                 maximum_percent: Some(if tasks == 1 { 200 } else { 150 }),
                 minimum_healthy_percent: Some(100),
@@ -76,7 +76,7 @@ impl Web {
         })
     }
 
-    /// Returns where a load balancer on another host answers for it.
+    /// Returns the service's URL on the load balancer at `address`.
     #[must_use]
     pub fn url_at(&self, address: Ipv4Addr) -> Url {
         self.url.at(address)
@@ -164,10 +164,10 @@ async fn listen(client: &Client, port: u16) -> anyhow::Result<String> {
     target_group.context("the target group has no ARN")
 }
 
-/// Returns a port that nobody listens on at the moment.
+/// Returns a port that is currently unused.
 ///
 /// # Errors
-/// Fails when the system has none.
+/// Fails if no port is available.
 pub fn free_port() -> anyhow::Result<u16> {
     Ok(TcpListener::bind("127.0.0.1:0")?.local_addr()?.port())
 }

@@ -1,4 +1,4 @@
-//! What can happen to a host: its cable, its disk.
+//! Network and disk fault injection for a host.
 
 use std::fs::{self, File};
 use std::io::{self, Write as _};
@@ -14,18 +14,18 @@ use super::network;
 use crate::cluster::Role;
 use crate::eventually;
 
-/// The size of a server's own file system: a log needs little.
+/// The size of a server's dedicated file system. The raft log needs little space.
 const DISK_MIB: u64 = 128;
 const BALLAST: &str = "ballast";
 const ATTACH_DEADLINE: Duration = Duration::from_secs(10);
 
-/// A disk that is slow, or fails, for as long as this is held.
+/// A guard that keeps a disk slow or failing until it is dropped.
 #[derive(Debug)]
 pub struct FaultyDisk(Child);
 
 impl Drop for FaultyDisk {
     fn drop(&mut self) {
-        // SIGTERM lets strace detach in order; killed, it would leave calls half done.
+        // SIGTERM lets strace detach cleanly. SIGKILL would leave system calls half done.
         let pid = self.0.id().to_string();
         Command::new("kill").arg(pid).status().ok();
         self.0.wait().ok();
@@ -41,34 +41,34 @@ impl Host {
         network::connect(self.namespace(), false)
     }
 
-    /// Lets nothing that others send reach the host; they still hear it.
+    /// Drops all packets to the host. Its outgoing packets are still delivered.
     ///
     /// # Errors
-    /// Fails when the firewall refuses.
+    /// Fails if `nft` fails.
     pub fn deafen(&self) -> anyhow::Result<()> {
         network::drop_packets(self.namespace(), "input", "iifname eth0")
     }
 
-    /// Lets nothing that the host sends reach others; it still hears them.
+    /// Drops all packets from the host. Its incoming packets are still delivered.
     ///
     /// # Errors
-    /// Fails when the firewall refuses.
+    /// Fails if `nft` fails.
     pub fn mute(&self) -> anyhow::Result<()> {
         network::drop_packets(self.namespace(), "output", "oifname eth0")
     }
 
-    /// Lets nothing that one other host sends reach this one.
+    /// Drops all packets from `other` to this host.
     ///
     /// # Errors
-    /// Fails when the firewall refuses.
+    /// Fails if `nft` fails.
     pub fn ignore(&self, other: Ipv4Addr) -> anyhow::Result<()> {
         network::drop_packets(self.namespace(), "input", &format!("ip saddr {other}"))
     }
 
-    /// Lets the host send no more than so many megabits a second.
+    /// Limits the host's outgoing bandwidth to `megabits` per second.
     ///
     /// # Errors
-    /// Fails when the kernel has no token bucket filter.
+    /// Fails if the kernel has no token bucket filter.
     pub fn throttle(&self, megabits: u32) -> anyhow::Result<()> {
         let filter = format!("tbf rate {megabits}mbit burst 8k latency 1s");
         self.shell(&format!("tc qdisc add dev eth0 root {filter}"))?;
@@ -84,18 +84,18 @@ impl Host {
         network::connect(self.namespace(), true)
     }
 
-    /// Changes the firewall of the host, in the words of nft(8).
+    /// Applies nft(8) rules to the host's firewall.
     ///
     /// # Errors
-    /// Fails when `nft` refuses.
+    /// Fails if `nft` rejects the rules.
     pub fn change_firewall(&self, rules: &str) -> anyhow::Result<()> {
         network::nft(self.namespace(), rules)
     }
 
-    /// Gives the server of this host a file system of its own, of 128 MiB; before it is started.
+    /// Gives this host's server a dedicated 128 MiB file system. Call it before the server starts.
     ///
     /// # Errors
-    /// Fails when it cannot be made or mounted.
+    /// Fails if the file system cannot be created or mounted.
     pub fn limit_disk(&self) -> anyhow::Result<()> {
         let (image, at) = (self.disk_image(), self.disk());
         fs::create_dir_all(&at)?;
@@ -120,10 +120,10 @@ impl Host {
         network::run("mount", &["-o", "loop", &from, &to])
     }
 
-    /// Leaves no byte free on the disk of [`Host::limit_disk`].
+    /// Completely fills the file system created by [`Host::limit_disk`].
     ///
     /// # Errors
-    /// Fails when the disk cannot be written to for another reason.
+    /// Fails on any write error other than a full disk.
     pub fn fill_disk(&self) -> anyhow::Result<()> {
         let mut ballast = File::create(self.disk().join(BALLAST))?;
         for size in [1 << 20, 4 << 10, 1] {
@@ -147,19 +147,19 @@ impl Host {
         Ok(fs::remove_file(self.disk().join(BALLAST))?)
     }
 
-    /// Makes every flush of the server's files take so much longer, until what it returns is dropped.
+    /// Delays each of the server's `fsync` and `fdatasync` calls until the returned guard is dropped.
     ///
     /// # Errors
-    /// Fails when strace does not attach to the server.
+    /// Fails if strace does not attach to the server.
     pub async fn slow_disk(&mut self, delay: Duration) -> anyhow::Result<FaultyDisk> {
         self.change_flushes(&format!("delay_enter={}", delay.as_micros()))
             .await
     }
 
-    /// Makes every flush of the server's files fail, until what it returns is dropped.
+    /// Fails each of the server's `fsync` and `fdatasync` calls until the returned guard is dropped.
     ///
     /// # Errors
-    /// Fails when strace does not attach to the server.
+    /// Fails if strace does not attach to the server.
     pub async fn break_disk(&mut self) -> anyhow::Result<FaultyDisk> {
         self.change_flushes("error=EIO").await
     }
@@ -209,7 +209,7 @@ impl Host {
         Ok(())
     }
 
-    /// Takes the disk away again, if it has one of its own.
+    /// Undoes [`Host::limit_disk`], if it was called.
     pub(super) fn unmount_disk(&self) -> anyhow::Result<()> {
         if !fs::exists(self.disk_image())? {
             return Ok(());

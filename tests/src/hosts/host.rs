@@ -1,4 +1,4 @@
-//! One host: its processes, and what can happen to it.
+//! A test host and the lifecycle of its processes.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -19,19 +19,19 @@ use crate::image::Image;
 use crate::leftovers::processes;
 use crate::{Process, binaries};
 
-/// For commands that act on containerd, or on all hosts; handed to timeout(1).
+/// The timeout(1) argument for `ctl` commands, long enough for those that use containerd or act on all hosts.
 const COMMAND_SECONDS: &str = "240";
 const SERVER_FLAGS: [&str; 2] = ["--aws-bind", "0.0.0.0:7480"];
 
 /// One host.
 #[derive(Debug)]
 pub struct Host {
-    /// Names the agent too.
+    /// Also used as the agent's name.
     namespace: String,
     address: Ipv4Addr,
     directory: PathBuf,
     roles: BTreeMap<Role, Process>,
-    /// The `ctl` of this host, for what is started from now on.
+    /// The `ctl` binary for processes started on this host from now on.
     pub program: PathBuf,
     /// The flags of a server that is started from now on.
     pub server_flags: Vec<&'static str>,
@@ -55,7 +55,7 @@ impl Host {
         })
     }
 
-    /// Returns a host of which only its directory, and what runs there, is known.
+    /// Returns a handle for cleaning up a host left by an earlier test, given only its directory.
     pub(super) fn left_behind(directory: &Path) -> Self {
         let namespace = directory.file_name().unwrap_or_default();
         Self {
@@ -74,7 +74,7 @@ impl Host {
         self.address
     }
 
-    /// Returns where its server listens for other hosts, if it has one.
+    /// Returns the TLS endpoint that a server on this host listens on.
     #[must_use]
     pub fn endpoint(&self) -> Endpoint {
         endpoint(self.address)
@@ -89,7 +89,7 @@ impl Host {
         process.with_context(|| format!("{} has no {role:?}", self.namespace))
     }
 
-    /// Returns the name of its network namespace, which its agent and its cable have too.
+    /// Returns the name of the host's network namespace, which is also the name of its agent and its veth interface.
     #[must_use]
     pub fn namespace(&self) -> &str {
         &self.namespace
@@ -122,18 +122,18 @@ impl Host {
         self.start_server()
     }
 
-    /// Starts the server of a data directory that is ready, in the place of one that has ended.
+    /// Starts a server on an initialized data directory, replacing one that has exited.
     ///
     /// # Errors
-    /// Fails when it cannot be started.
+    /// Fails if the server cannot be started.
     pub fn start_server(&mut self) -> anyhow::Result<()> {
         self.start(Role::Server, "controlplane", &self.server_flags.clone())
     }
 
-    /// Kills its server for good, and removes that server's data.
+    /// Kills the host's server and deletes its data.
     ///
     /// # Errors
-    /// Fails when it has none that runs.
+    /// Fails if no server is running.
     pub fn lose_server(&mut self) -> anyhow::Result<()> {
         self.role(Role::Server)?.kill()?;
         self.roles.remove(&Role::Server);
@@ -171,7 +171,7 @@ impl Host {
         self.start(Role::LoadBalancer, "lb", &[])
     }
 
-    /// Returns a token, made by the server on this host.
+    /// Creates a join token on this host's server.
     pub(super) fn token(&self, role: &str) -> anyhow::Result<Token> {
         let text = self.ctl(&["token", "create", "--role", role], "")?;
         Ok(text.trim().parse()?)
@@ -208,10 +208,10 @@ impl Host {
         Ok(())
     }
 
-    /// Runs `ctl` on this host, against the server on it, with something on its standard input; returns what it prints.
+    /// Runs `ctl` on this host against its local server, with `input` on stdin, and returns stdout.
     ///
     /// # Errors
-    /// Fails when the command does, with what it says.
+    /// Fails with the command's error message if the command fails.
     pub fn ctl(&self, arguments: &[&str], input: &str) -> anyhow::Result<String> {
         let socket = Path::new(&self.data("controlplane")).join("server.sock");
         let mut child = Command::new("timeout")
@@ -277,7 +277,7 @@ impl Host {
         self.roles.clear();
     }
 
-    /// Removes all that its agent made, and its disk.
+    /// Removes the agent's resources and the host's disk.
     pub(super) fn remove(&self) -> anyhow::Result<()> {
         self.unmount_disk()?;
         let data = self.data("agent");
@@ -302,10 +302,10 @@ impl Host {
         Ok(())
     }
 
-    /// Kills the agent's own containerd, as nobody can prepare for.
+    /// Kills the agent's containerd with SIGKILL.
     ///
     /// # Errors
-    /// Fails when it does not run.
+    /// Fails if containerd is not running.
     pub fn kill_containerd(&self) -> anyhow::Result<()> {
         self.signal_containerd(Signal::SIGKILL)
     }
@@ -378,7 +378,7 @@ impl Host {
         Ok(())
     }
 
-    /// A command that becomes `ctl` in the host's network namespace. `ip netns exec` would hide the cgroups.
+    /// Returns a command that executes `ctl` in the host's network namespace. `ip netns exec` would hide the cgroups.
     fn entering(&self) -> [String; 3] {
         let into = format!("--net=/run/netns/{}", self.namespace);
         let ctl = self.program.display().to_string();

@@ -1,4 +1,4 @@
-//! What a process on a host sees and reaches.
+//! Runs commands and opens connections inside a host's network namespace.
 
 use std::fs::File;
 use std::net::{SocketAddr, TcpStream};
@@ -11,10 +11,10 @@ use nix::sched::{CloneFlags, setns};
 use super::Host;
 
 impl Host {
-    /// Runs a script of bash in the host's network, and returns what it prints.
+    /// Runs a bash script in the host's network namespace, and returns its stdout.
     ///
     /// # Errors
-    /// Fails when one of its commands does.
+    /// Fails if any command in the script fails.
     pub fn shell(&self, script: &str) -> anyhow::Result<String> {
         let into = format!("--net=/run/netns/{}", self.namespace());
         let output = Command::new("nsenter")
@@ -29,10 +29,10 @@ impl Host {
         Ok(said)
     }
 
-    /// Connects from the host.
+    /// Opens a TCP connection from the host.
     ///
     /// # Errors
-    /// Fails when nobody accepts in time.
+    /// Fails if the connection is not established within `deadline`.
     pub fn connect(&self, to: SocketAddr, deadline: Duration) -> anyhow::Result<TcpStream> {
         let namespace = File::open(format!("/run/netns/{}", self.namespace()))?;
         let thread = std::thread::spawn(move || {

@@ -1,10 +1,10 @@
-//! Where the logs of a failed test are kept, and when they are shown.
+//! Saves and prints the logs of a failed test.
 
 use std::cell::RefCell;
 use std::fs;
 use std::path::{Path, PathBuf};
 
-/// What is printed when the test's thread ends.
+/// Text to print when the test's thread exits.
 struct Last(String);
 
 impl Drop for Last {
@@ -22,13 +22,13 @@ pub(super) fn print_last(text: &str) {
     LAST.with_borrow_mut(|last| last.0.push_str(text));
 }
 
-/// Returns an empty directory for this test's logs, under `target/test-logs`; says where it is.
+/// Creates an empty directory for this test's logs under `target/test-logs`, and prints its path.
 pub(super) fn directory() -> Option<PathBuf> {
     let thread = std::thread::current();
     let test = thread.name().unwrap_or("test").replace("::", "-");
     let all = Path::new(env!("CARGO_MANIFEST_DIR")).join("../target/test-logs");
     let directory = all.join(test);
-    // There is none of an earlier failure.
+    // Remove the logs of an earlier failure, if any.
     fs::remove_dir_all(&directory).ok();
     match fs::create_dir_all(&directory) {
         Ok(()) => {

@@ -1,4 +1,4 @@
-//! A bridge, and behind each of its ports a network namespace that a host's processes live in.
+//! A bridge that connects one network namespace per host.
 
 use std::net::Ipv4Addr;
 use std::process::Command;
@@ -14,10 +14,10 @@ pub(super) struct Network {
 }
 
 impl Network {
-    /// Makes the bridge. The process's own id makes name and addresses differ from other tests'.
+    /// Creates the bridge. Its name and addresses derive from the PID to avoid collisions with other tests.
     pub(super) fn new(name: &str) -> anyhow::Result<Self> {
         let [.., x, y] = std::process::id().to_be_bytes();
-        // Not 10.0 to 10.99, which machines use for themselves.
+        // Avoid 10.0 to 10.99, which the machine's own networks may use.
         let network = Self {
             name: name.to_owned(),
             prefix: [100 + x % 100, y],
@@ -37,7 +37,7 @@ impl Network {
         Ok(network)
     }
 
-    /// Returns the network of a test that is gone, to be dropped.
+    /// Returns a handle to a network left by an earlier test. Dropping it removes the network.
     pub(super) fn left_behind(name: &str) -> Self {
         Self {
             name: name.to_owned(),
@@ -45,7 +45,7 @@ impl Network {
         }
     }
 
-    /// Adds a host; returns its namespace, whose name its cable to the bridge has too, and its address.
+    /// Adds a host, and returns its namespace and address. Its veth interface has the same name as the namespace.
     pub(super) fn add_host(&self, number: u8) -> anyhow::Result<(String, Ipv4Addr)> {
         let namespace = format!("{}h{number}", self.name);
         let address = self.address(10 + number);
@@ -59,7 +59,7 @@ impl Network {
     }
 }
 
-/// Creates a host's namespace, and connects it to the bridge whose name it extends.
+/// Creates a host's namespace, and connects it to the bridge whose name is the namespace's prefix.
 pub(super) fn create_namespace(namespace: &str, address: Ipv4Addr) -> anyhow::Result<()> {
     let (bridge, _) = namespace.rsplit_once('h').context("not a host's name")?;
     let [a, b, c, _] = address.octets();
@@ -93,7 +93,7 @@ pub(super) fn create_namespace(namespace: &str, address: Ipv4Addr) -> anyhow::Re
 }
 
 pub(super) fn delete_namespace(namespace: &str) -> anyhow::Result<()> {
-    // Deleting the namespace would delete the cable too, but asynchronously.
+    // Deleting the namespace would also delete the veth pair, but asynchronously.
     ip(&["link", "delete", namespace])?;
     ip(&["netns", "delete", namespace])
 }
@@ -113,7 +113,7 @@ impl Drop for Network {
         for namespace in namespaces {
             let namespace = namespace.file_name().display().to_string();
             if namespace.starts_with(&format!("{}h", self.name)) {
-                // The cable first: with its namespace it would go too, but later.
+                // Delete the veth pair first. Deleting the namespace would remove it only asynchronously.
                 said(ip(&["link", "delete", &namespace]));
                 said(ip(&["netns", "delete", &namespace]));
             }
@@ -128,16 +128,16 @@ fn said(outcome: anyhow::Result<()>) {
     }
 }
 
-/// Pulls a host's cable out of the bridge, or puts it back.
+/// Sets a host's link to the bridge up or down.
 pub(super) fn connect(namespace: &str, connected: bool) -> anyhow::Result<()> {
     let state = if connected { "up" } else { "down" };
     ip(&["link", "set", namespace, state])
 }
 
-/// The table of a host's firewall that drops packets.
+/// The nftables table used to inject packet loss.
 const TABLE: &str = "rh_faults";
 
-/// Drops the packets that come in, or go out, and that `which` matches in the words of nft(8).
+/// Drops packets at `hook` that match the nft(8) expression `which`.
 pub(super) fn drop_packets(namespace: &str, hook: &str, which: &str) -> anyhow::Result<()> {
     drop_nothing(namespace)?;
     let chain = format!("{{ type filter hook {hook} priority 0; {which} drop; }};");
@@ -149,7 +149,7 @@ pub(super) fn drop_packets(namespace: &str, hook: &str, which: &str) -> anyhow::
 
 /// Undoes [`drop_packets`].
 pub(super) fn drop_nothing(namespace: &str) -> anyhow::Result<()> {
-    // A table can be deleted only where there is one.
+    // Declare the table first, because deleting a missing table fails.
     nft(
         namespace,
         &format!("table inet {TABLE}; delete table inet {TABLE}"),
@@ -166,7 +166,7 @@ fn ip(arguments: &[&str]) -> anyhow::Result<()> {
     run("ip", arguments)
 }
 
-/// Runs a command of the system.
+/// Runs an external command and checks its exit status.
 pub(super) fn run(program: &str, arguments: &[&str]) -> anyhow::Result<()> {
     let output = Command::new(program).args(arguments).output();
     let output = output.with_context(|| format!("cannot run {program}"))?;

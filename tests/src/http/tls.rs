@@ -1,4 +1,4 @@
-//! The handshake of a client that trusts one authority.
+//! A TLS client that trusts a single CA.
 
 use std::io;
 use std::path::Path;
@@ -11,15 +11,15 @@ use tokio::net::TcpStream;
 use tokio_rustls::TlsConnector;
 use tokio_rustls::client::TlsStream;
 
-/// How a client shakes hands with `localhost`.
+/// TLS client configuration for connecting to `localhost`.
 #[derive(Debug, Clone)]
 pub struct Tls(Arc<ClientConfig>);
 
 impl Tls {
-    /// Returns that of a client that trusts the certificate in this file alone, and speaks `protocol`: `http/1.1` or `h2`.
+    /// Trusts only the certificate in `file`, and offers `protocol` (`http/1.1` or `h2`) with ALPN.
     ///
     /// # Errors
-    /// Fails when there is no such certificate in the file.
+    /// Fails if the file has no valid certificate.
     pub fn trusting(file: &Path, protocol: &str) -> anyhow::Result<Self> {
         let mut roots = RootCertStore::empty();
         roots.add(CertificateDer::from_pem_file(file)?)?;

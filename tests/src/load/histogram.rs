@@ -1,12 +1,12 @@
-//! Latencies in bounded memory: each doubling of the value is split into 128 steps, so an answer is at most 1 % off.
+//! A fixed-size latency histogram. Each power of two is split into 128 buckets, so results are within 1%.
 
 use std::time::Duration;
 
 const STEPS: u64 = 128;
-/// Enough doublings of 128 microseconds for days.
+/// Enough powers of two above 128 microseconds to cover days.
 const BUCKETS: usize = 38 * 128;
 
-/// Counts durations by size.
+/// A histogram of durations.
 #[derive(Debug, Clone)]
 pub struct Histogram {
     buckets: Vec<u64>,
@@ -33,7 +33,7 @@ impl Histogram {
         self.most = self.most.max(value);
     }
 
-    /// Returns the duration that `part` of all (0.99 for the 99th percentile) do not exceed; zero when there are none.
+    /// Returns the quantile `part` (0.99 for the 99th percentile), or zero if the histogram is empty.
     #[must_use]
     pub fn quantile(&self, part: f64) -> Duration {
         let rank = (self.count as f64 * part).ceil().max(1.0);
@@ -54,7 +54,8 @@ impl Histogram {
     }
 }
 
-/// Values below `STEPS` have a bucket each; above, a bucket is named by the highest bit and the seven below it.
+/// Values below `STEPS` get one bucket each. Larger values are bucketed by their highest set bit and the next seven
+/// bits.
 fn bucket(micros: u64) -> usize {
     let shift = u64::from(micros.max(1).ilog2()).saturating_sub(STEPS.ilog2().into());
     let index = shift * STEPS + (micros >> shift);

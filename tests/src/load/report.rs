@@ -1,4 +1,4 @@
-//! What a load came to: the counts while it runs, and the report that is read from them.
+//! A load's running counters, and the report built from them.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -10,9 +10,9 @@ use serde::Serialize;
 use super::histogram::Histogram;
 use crate::http::{Answer, Failure};
 
-/// How many failures are kept word for word; all are counted.
+/// How many failure messages are stored. All failures are counted.
 const KEPT_FAILURES: usize = 20;
-/// How many different first words of answers are told apart.
+/// How many distinct first words of response bodies are tracked.
 const KEPT_ANSWERS: usize = 16;
 
 #[derive(Debug, Default)]
@@ -80,20 +80,20 @@ pub struct Report {
     pub requests: u64,
     pub ok: u64,
     pub failed: u64,
-    /// How many failed in which way: "connect", "reset", "timeout", "body", "status 503".
+    /// Failure counts by kind, such as "connect", "reset", "timeout", "body" or "status 503".
     pub failures: BTreeMap<String, u64>,
-    /// The first of them in full.
+    /// Details of the first failures.
     pub first_failures: Vec<FailureAt>,
     /// Connections that the server had closed before the next request was sent; those requests went on new ones.
     pub reconnects: u64,
-    /// How many answers began with which word; the sample service's is its version.
+    /// Response counts by the first word of the body. For the sample service, that is its version.
     pub answers: BTreeMap<String, u64>,
     pub duration_ms: u64,
-    /// From the moment at which a request was due, so a stalled server cannot hide behind a waiting client.
+    /// Measured from each request's due time, to avoid coordinated omission when the server stalls.
     pub latency_ms: Latency,
 }
 
-/// One failure and when it was noticed, since the load began.
+/// A failure, and the time since the load started at which it was noticed.
 #[derive(Debug, Clone, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct FailureAt {

@@ -22,7 +22,7 @@ async fn serve(answers: &'static [&'static str], close: bool) -> SocketAddr {
                         return;
                     }
                     stream.write_all(answer.as_bytes()).await.unwrap();
-                    // A truncated answer ends with its connection.
+                    // Close the connection after a truncated response.
                     if close || !answer.ends_with('\n') {
                         return;
                     }
@@ -39,7 +39,7 @@ async fn counts_after(requests: u64, options: Options) -> Report {
         Ok((load.so_far().requests >= requests).then_some(()))
     });
     enough.await.unwrap();
-    // It waits for the request under way, which the server on this thread has to answer.
+    // `stop` blocks on the in-flight request, which the server on this thread must answer.
     tokio::task::spawn_blocking(|| load.stop()).await.unwrap()
 }
 
@@ -73,7 +73,7 @@ async fn every_failure_is_counted_by_its_kind() {
 async fn a_closed_idle_connection_is_never_hidden_by_a_second_attempt() {
     let address = serve(&[GOOD], true).await;
     let report = counts_after(30, one_connection(address)).await;
-    // The request after each good answer found a closed connection: known beforehand, or noticed by its loss.
+    // Each success is followed by a closed connection, which causes either a reconnect or a lost request.
     let lost = report.failures.get("reset").copied().unwrap_or_default();
     assert!(report.reconnects + lost + 1 >= report.ok, "{report}");
 }

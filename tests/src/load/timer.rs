@@ -1,4 +1,4 @@
-//! A timer that is exact to microseconds, as the latency that is counted from it is; those of the runtime know milliseconds.
+//! A microsecond-precision timer, to match the latencies measured from it. Tokio's timers have millisecond resolution.
 
 use std::io;
 use std::os::fd::OwnedFd;
@@ -10,7 +10,7 @@ use rustix::time::{
 use tokio::io::unix::AsyncFd;
 use tokio::time::Instant;
 
-/// A timer of the kernel, timerfd_create(2), which the runtime watches.
+/// A timerfd_create(2) timer registered with the runtime.
 #[derive(Debug)]
 pub(super) struct Timer(AsyncFd<OwnedFd>);
 
@@ -21,16 +21,16 @@ impl Timer {
     /// Fails when the process has no descriptor left.
     pub(super) fn new() -> io::Result<Self> {
         let timer = timerfd_create(TimerfdClockId::Monotonic, TimerfdFlags::NONBLOCK)?;
-        // SAFETY: an OwnedFd is the same open descriptor as long as it lives.
+        // SAFETY: an `OwnedFd` refers to the same open file descriptor for its whole lifetime.
         #[expect(unsafe_code, reason = "tokio cannot know it of every type")]
         let watched = unsafe { AsyncFd::register(timer) };
         Ok(Self(watched?))
     }
 
-    /// Returns at `moment`, or at once when it has passed.
+    /// Waits until `moment`. Returns immediately if it has passed.
     ///
     /// # Errors
-    /// Fails when the kernel does not take the time, which is a mistake of this program.
+    /// Fails if the kernel rejects the time, which indicates a bug.
     pub(super) async fn until(&self, moment: Instant) -> io::Result<()> {
         let left = moment.saturating_duration_since(Instant::now());
         if left.is_zero() {
@@ -41,7 +41,7 @@ impl Timer {
             it_value: Timespec::try_from(left).map_err(io::Error::other)?,
         };
         timerfd_settime(&self.0, TimerfdTimerFlags::empty(), &once)?;
-        // It may still be ready for an earlier moment.
+        // Readiness may be left over from an earlier expiration.
         while Instant::now() < moment {
             self.0.readable().await?.clear_ready();
         }

@@ -1,4 +1,4 @@
-//! One life of a role: a process that was started here, or a successor that one of those has started.
+//! One run of a role: either a child process or a successor started by one.
 
 use std::io;
 use std::os::unix::process::ExitStatusExt as _;
@@ -12,11 +12,11 @@ use nix::unistd::Pid;
 #[derive(Debug)]
 pub(super) enum Life {
     Started(Child),
-    /// Its parent has ended, and left it to this process.
+    /// An orphan that was reparented to this process.
     Adopted(u32),
 }
 
-/// From now on this process is the parent of those that lose theirs.
+/// Makes this process a subreaper for orphaned descendants.
 pub(super) fn adopt_orphans() -> io::Result<()> {
     Ok(set_child_subreaper(true)?)
 }
@@ -33,7 +33,7 @@ impl Life {
         Ok(kill(raw(self.pid())?, signal)?)
     }
 
-    /// Returns how it has ended; `None` while it runs.
+    /// Returns the exit status, or `None` if the process is still running.
     pub(super) fn try_wait(&mut self) -> io::Result<Option<ExitStatus>> {
         match self {
             Self::Started(child) => child.try_wait(),
@@ -45,7 +45,7 @@ impl Life {
         }
     }
 
-    /// Kills it with SIGKILL and waits for its end.
+    /// Kills the process with SIGKILL and waits for it to exit.
     pub(super) fn kill(&mut self) -> io::Result<()> {
         match self {
             Self::Started(child) => {
