@@ -1,4 +1,4 @@
-//! Writes answers and errors as the protocol of the request has them.
+//! Serializes responses and errors in the request's protocol.
 
 use http::header::{CONTENT_TYPE, HeaderName, HeaderValue};
 use http::{Response, StatusCode};
@@ -7,17 +7,17 @@ use serde_json::{Value, json};
 use crate::protocol::{Protocol, Service};
 use crate::{cbor, xml};
 
-/// Why an operation was not carried out, in the words of its service.
+/// An AWS API error.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Fault {
-    /// As JSON's clients know it; those of forms know it without `Exception` at its end.
+    /// The code in the JSON protocol. The Query protocol omits the `Exception` suffix.
     pub code: String,
     pub message: String,
     pub status: StatusCode,
 }
 
 impl Fault {
-    /// A fault of the request: clients do not repeat it.
+    /// Creates a client error, which clients do not retry.
     pub fn new(code: impl Into<String>, message: impl Into<String>) -> Self {
         Self {
             code: code.into(),
@@ -26,27 +26,27 @@ impl Fault {
         }
     }
 
-    /// Returns it with another status.
+    /// Overrides the HTTP status.
     #[must_use]
     pub fn with_status(self, status: StatusCode) -> Self {
         Self { status, ..self }
     }
 }
 
-/// What becomes of a request: what it asked for, or a fault.
+/// A response before serialization.
 #[derive(Debug)]
 pub struct Answer<'a> {
     pub protocol: Protocol,
-    /// The operation that was asked for, if that much is known.
+    /// The requested operation, if known.
     pub operation: Option<(Service, &'a str)>,
-    /// The answer in JSON, which is the whole work where the client speaks it.
+    /// The response as JSON, which JSON clients receive unchanged.
     pub outcome: Result<String, Fault>,
     pub request_id: &'a str,
 }
 
-/// The only code of a form's service that has `Exception` at its end there too.
+/// The only error code that keeps its `Exception` suffix in the Query protocol.
 const WHOLE: &str = "ExpiredTokenException";
-/// In which clients of a service that had another protocol find the code that they know from there.
+/// Carries the legacy error code for services that migrated from the Query protocol.
 const QUERY_ERROR: HeaderName = HeaderName::from_static("x-amzn-query-error");
 
 fn read(answer: &str) -> Value {
@@ -54,7 +54,7 @@ fn read(answer: &str) -> Value {
 }
 
 impl Answer<'_> {
-    /// Writes the answer.
+    /// Builds the HTTP response.
     #[must_use]
     pub fn write(&self) -> Response<Vec<u8>> {
         let (content_type, body) = match self.protocol {
@@ -98,7 +98,7 @@ impl Answer<'_> {
         }
     }
 
-    /// Amazon EC2 has no element around the members of an answer, and errors of its own form.
+    /// EC2 has no result element around a response's fields, and has its own error format.
     fn ec2(&self) -> String {
         let mut text = String::new();
         let id = json!(self.request_id);

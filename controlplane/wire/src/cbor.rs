@@ -1,4 +1,4 @@
-//! CBOR as AWS's newest clients have it: the values of JSON, and times with a tag.
+//! The CBOR encoding of newer AWS clients: JSON's data model plus tagged timestamps.
 
 use ciborium::Value as Cbor;
 use serde_json::Value as Answer;
@@ -6,13 +6,13 @@ use serde_json::Value as Answer;
 use crate::json::{DEEPEST, Value};
 use crate::xml::is_time;
 
-/// Seconds since 1970.
+/// The CBOR tag for seconds since the epoch.
 const TIME: u64 = 1;
 
-/// Reads the one value of a body; an empty one has no members.
+/// Parses a request body. An empty body is an empty object.
 ///
 /// # Errors
-/// Says what is wrong with it.
+/// Fails if the body is not a single valid CBOR value.
 pub(crate) fn parse(body: &[u8]) -> Result<Value, String> {
     if body.is_empty() {
         return Ok(Value::Members(Vec::new()));
@@ -50,7 +50,7 @@ fn given(value: Cbor) -> Result<Value, String> {
     })
 }
 
-/// Writes an answer.
+/// Encodes a response.
 pub(crate) fn write(value: &Answer) -> Vec<u8> {
     let mut body = Vec::new();
     ciborium::into_writer(&told("", value), &mut body)
@@ -75,7 +75,7 @@ fn told(name: &str, value: &Answer) -> Cbor {
             Cbor::Array(values.iter().map(|value| told(name, value)).collect())
         }
         Answer::Object(members) => {
-            // An absent member has no name here either.
+            // Omit null fields.
             let there = members.iter().filter(|(_, value)| !value.is_null());
             let member =
                 |(name, value): (&String, &Answer)| (Cbor::Text(name.clone()), told(name, value));

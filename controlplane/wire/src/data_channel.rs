@@ -1,25 +1,26 @@
-//! What AWS's session plugin speaks on a WebSocket: a command's terminal, in numbered messages that each side acknowledges.
+//! The WebSocket protocol of AWS's Session Manager plugin. It carries a command's terminal in sequenced, acknowledged
+//! messages.
 //!
-//! Rules: `message/clientmessage.go` and `message/messageparser.go` of amazon-ssm-agent's session-manager-plugin.
+//! See `message/clientmessage.go` and `message/messageparser.go` in amazon-ssm-agent's session-manager-plugin.
 
 use ring::digest;
 use ring::rand::{SecureRandom as _, SystemRandom};
 use serde::Deserialize;
 use serde_json::json;
 
-/// What stands before the payload; its length is the last number of it.
+/// The header size in bytes. Its last field is the payload length.
 const HEADER: usize = 120;
-/// As the header says its own length: without that last number.
+/// The header's declared length, which excludes the payload length field.
 const SAID_LENGTH: u32 = 116;
 const SCHEMA: u32 = 1;
 const INPUT: &str = "input_stream_data";
 const OUTPUT: &str = "output_stream_data";
 const ACKNOWLEDGE: &str = "acknowledge";
 const CLOSED: &str = "channel_closed";
-/// New enough for all that plugins ask an agent's version for.
+/// Recent enough to pass all of the plugin's agent version checks.
 const AGENT_VERSION: &str = "3.3.0.0";
 
-/// The kinds of payloads that are of use here.
+/// The supported payload types.
 mod payload {
     pub(super) const OUTPUT: u32 = 1;
     pub(super) const SIZE: u32 = 3;
@@ -32,10 +33,10 @@ mod payload {
 /// The flag with which a client ends its session.
 const TERMINATE: [u8; 4] = [0, 0, 0, 2];
 
-/// What a client has said.
+/// A message from the client.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Said {
-    /// It is ready for the terminal.
+    /// The client is ready for the terminal.
     Ready,
     Input(Vec<u8>),
     Size {
@@ -45,7 +46,7 @@ pub enum Said {
     Terminate,
 }
 
-/// One end of the channel: the numbers of the messages that come and go.
+/// One end of the channel, with the sequence numbers for both directions.
 #[derive(Debug, Default)]
 pub struct DataChannel {
     next_to_come: i64,
@@ -83,7 +84,7 @@ fn parse(frame: &[u8]) -> Option<Message<'_>> {
     })
 }
 
-/// Writes an id as text; in a message its second half stands first.
+/// Formats an id as a UUID. The wire format swaps its two halves.
 fn text_of(id: [u8; 16]) -> String {
     let hex = |bytes: &[u8]| crate::encoding::hex(bytes);
     let (low, high) = id.split_at(8);
@@ -99,7 +100,7 @@ fn text_of(id: [u8; 16]) -> String {
 
 fn write(kind: &str, sequence: i64, at: u64, payload_type: u32, payload: &[u8]) -> Vec<u8> {
     let mut id = [0; 16];
-    // Ids need only differ; without random numbers the sequence tells messages apart.
+    // Ids only need to be distinct. If randomness fails, the sequence number still identifies the message.
     let _ = SystemRandom::new().fill(&mut id);
     let mut frame = Vec::with_capacity(HEADER + payload.len());
     frame.extend(SAID_LENGTH.to_be_bytes());
@@ -118,11 +119,11 @@ fn write(kind: &str, sequence: i64, at: u64, payload_type: u32, payload: &[u8]) 
 }
 
 impl DataChannel {
-    /// Takes a frame of the client. Returns what it says and the frame that acknowledges it; one that has come before says
-    /// nothing again, and one that came too early will come again.
+    /// Handles a client frame, returning its message and an acknowledgement. A duplicate is only acknowledged. A frame
+    /// that arrives early is dropped, and the client retransmits it.
     ///
     /// # Errors
-    /// Fails when it is no message.
+    /// Fails if the frame is malformed.
     pub fn receive(
         &mut self,
         frame: &[u8],
@@ -170,7 +171,7 @@ impl DataChannel {
         write(OUTPUT, sequence, at, payload_type, payload)
     }
 
-    /// Returns the first message of all: what the client is to do.
+    /// Returns the handshake request, which opens the session.
     pub fn handshake(&mut self, at: u64) -> Vec<u8> {
         let parameters = json!({"SessionType": "Standard_Stream", "Properties": null});
         let action = json!({"ActionType": "SessionType", "ActionParameters": parameters});
@@ -186,12 +187,12 @@ impl DataChannel {
         self.send(payload::HANDSHAKE_COMPLETE, complete.as_bytes(), at)
     }
 
-    /// Returns the message with what a command has written.
+    /// Returns a frame with the command's output.
     pub fn output(&mut self, data: &[u8], at: u64) -> Vec<u8> {
         self.send(payload::OUTPUT, data, at)
     }
 
-    /// Returns the last message of a session, with what people are told.
+    /// Returns the session's closing frame, with a message for the user.
     #[must_use]
     pub fn closed(&self, session: &str, output: &str, at: u64) -> Vec<u8> {
         let closed = json!({

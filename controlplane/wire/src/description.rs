@@ -1,18 +1,17 @@
-//! What `describe` prints is taken as a request again: without its wrapper, and without what only the service itself
-//! can say.
+//! Accepts `describe` output as a request, by removing its wrapper and read-only fields.
 //!
-//! One entry for each request that is read from a file.
+//! There is one entry for each request type that is read from a file.
 
 use crate::json::Value;
 
 struct Description {
     request: &'static str,
-    /// The members of an answer that hold one such description, or a list of them.
+    /// The response fields that contain a description or a list of them.
     wrappers: &'static [&'static str],
     read_only: &'static [&'static str],
-    /// What a description calls otherwise, and the request's name for it.
+    /// Pairs of a field's name in the description and its name in the request.
     renamed: &'static [(&'static str, &'static str)],
-    /// What to say of a file that is a list.
+    /// The error message for a file that contains a list.
     list: &'static str,
 }
 
@@ -58,10 +57,10 @@ const DESCRIPTIONS: [Description; 2] = [
     },
 ];
 
-/// A member with its path and name.
+/// A field's path, name and value.
 pub(crate) type Member<'a> = (String, &'a str, &'a Value);
 
-/// Returns the members of a request out of those of the request or of a description.
+/// Extracts the request fields from either a request or a description.
 pub(crate) fn members<'a>(request: &str, given: &'a [(String, Value)]) -> Vec<Member<'a>> {
     let top = |(name, value): &'a (String, Value)| (name.clone(), name.as_str(), value);
     let mut members: Vec<Member<'a>> = given.iter().map(top).collect();
@@ -87,13 +86,13 @@ pub(crate) fn members<'a>(request: &str, given: &'a [(String, Value)]) -> Vec<Me
     members
 }
 
-/// Says what is missing around a list.
+/// Returns the error message for a list given in place of a request.
 pub(crate) fn about_a_list(request: &str) -> &'static str {
     let description = DESCRIPTIONS.iter().find(|one| one.request == request);
     description.map_or("expected members in {}, found a list", |one| one.list)
 }
 
-/// Returns the one description that an answer holds; of several, none is meant more than the others.
+/// Returns the single description in a response. Several would be ambiguous, and give `None`.
 fn unwrapped<'a>(name: &str, value: &'a Value) -> Option<(String, &'a [(String, Value)])> {
     match value {
         Value::Members(inner) => Some((name.to_owned(), inner)),

@@ -1,4 +1,4 @@
-//! Bytes as letters: in URLs and forms, and as hex digits.
+//! Percent-encoding and hex encoding.
 
 /// Encodes everything but letters, digits and `-_.~`.
 pub(crate) fn encoded(bytes: &[u8]) -> String {

@@ -1,4 +1,5 @@
-//! The parameters of a form as values: `Tags.member.1.Key=a` is the member `Key` of the first element of the list `Tags`.
+//! Parses form parameters into nested values. `Tags.member.1.Key=a` sets the field `Key` of the first element of the
+//! list `Tags`.
 
 use std::collections::BTreeMap;
 
@@ -7,20 +8,20 @@ use crate::json::Value;
 
 /// Deeper than any request of these services.
 const DEEPEST: usize = 12;
-/// Each part of a name takes room of its own, so that a short text could fill the memory.
+/// Each name segment allocates a node, so without a limit a small request could exhaust memory.
 const MOST_PARTS: usize = 50_000;
 
-/// A parameter's place among the others.
+/// A node in the parameter tree.
 #[derive(Debug, Default)]
 struct Node {
     text: Option<String>,
     below: BTreeMap<String, Node>,
 }
 
-/// Reads the parameters of a form.
+/// Parses form parameters.
 ///
 /// # Errors
-/// Says which one cannot be read.
+/// Fails if a parameter is malformed or a limit is exceeded.
 pub(crate) fn parse(text: &str) -> Result<Vec<(String, Value)>, String> {
     let (mut root, mut parts) = (Node::default(), 0);
     for parameter in text.split('&').filter(|one| !one.is_empty()) {

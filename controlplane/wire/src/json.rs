@@ -1,7 +1,7 @@
-//! JSON as people have it: with comments and trailing commas, as the YAML reader of the official deploy action takes it.
+//! A lenient JSON parser that accepts comments and trailing commas, like the YAML parser in the official deploy action.
 //!
-//! Numbers keep the letters in which they were written, and members their order and their repetitions. So `1.10` is not
-//! rounded to `1.1` where a text is wanted, and a member that stands twice is noticed.
+//! Numbers keep their source text, so `1.10` does not become `1.1` in a string field. Objects keep their field order
+//! and duplicates, so a repeated field can be detected.
 
 /// Deeper than any request, and shallow enough for the stack.
 pub const DEEPEST: usize = 64;
@@ -18,7 +18,7 @@ pub enum Value {
 }
 
 impl Value {
-    /// Returns whether it says nothing at any level; such values are what templates leave behind.
+    /// Returns whether the value is recursively empty, as unfilled templates are.
     #[must_use]
     pub fn is_empty(&self) -> bool {
         match self {
@@ -30,7 +30,7 @@ impl Value {
         }
     }
 
-    /// Returns the member of that name, whatever its case.
+    /// Looks up a field case-insensitively.
     #[must_use]
     pub fn member(&self, name: &str) -> Option<&Self> {
         let Self::Members(members) = self else {
@@ -41,7 +41,7 @@ impl Value {
         found.map(|(_, value)| value)
     }
 
-    /// Returns what it is where a text is wanted: a name of digits may come as a number.
+    /// Coerces a scalar to a string. An all-digit name, for example, may be written as a number.
     #[must_use]
     pub fn text(&self) -> Option<&str> {
         match self {
@@ -52,7 +52,7 @@ impl Value {
         }
     }
 
-    /// Returns whether it says nothing but `false`, which is what happens to a member that has no effect.
+    /// Returns whether the value contains only `false` and empty values, which is equivalent to ignoring the field.
     pub(crate) fn is_off(&self) -> bool {
         match self {
             Self::Bool(flag) => !flag,
@@ -63,7 +63,7 @@ impl Value {
     }
 }
 
-/// Returns whether a text is JSON rather than YAML, which begins with the name of a member.
+/// Returns whether the text looks like JSON rather than YAML, which starts with a field name.
 #[must_use]
 pub fn begins(text: &str) -> bool {
     let mut parser = Parser { text, at: 0 };
@@ -73,10 +73,10 @@ pub fn begins(text: &str) -> bool {
     }
 }
 
-/// Reads the one value of a file.
+/// Parses a file that contains one value.
 ///
 /// # Errors
-/// Says in which line and column what was expected.
+/// Reports a syntax error with its line, column and expected token.
 pub fn parse(text: &str) -> Result<Value, String> {
     let mut parser = Parser { text, at: 0 };
     let value = parser.value(0)?;
@@ -138,7 +138,7 @@ impl Parser<'_> {
         Ok(Value::List(values))
     }
 
-    /// A comma may also stand behind the last one.
+    /// Consumes a separator. A trailing comma is allowed.
     fn comma_before(&mut self, end: char) -> Result<(), String> {
         match self.next_character()? {
             Some(',') => self.at += 1,
@@ -167,7 +167,7 @@ impl Parser<'_> {
         Ok(text)
     }
 
-    /// A number, or one of the three words that JSON has; YAML and Python write them with capitals too.
+    /// Parses a number, `true`, `false` or `null`. Also accepts the capitalized forms from YAML and Python.
     fn word(&mut self) -> Result<Value, String> {
         let rest = &self.text[self.at..];
         let belongs = |one: char| one.is_alphanumeric() || "+-._".contains(one);
@@ -187,7 +187,7 @@ impl Parser<'_> {
         Ok(value)
     }
 
-    /// Skips space and comments, and returns what comes next without reading it.
+    /// Skips whitespace and comments, and peeks at the next character.
     fn next_character(&mut self) -> Result<Option<char>, String> {
         loop {
             let rest = &self.text[self.at..];

@@ -1,18 +1,18 @@
-//! Which operation a request wants, and how it is written.
+//! Detects a request's protocol, service and operation.
 
 use http::request::Parts;
 
 use crate::json::{self, Value};
 use crate::{Fault, cbor, efs, foreign, form, rest_json, route53, scheduler};
 
-/// How a service's requests and answers are written.
+/// The encoding of a service's requests and responses.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Protocol {
     /// JSON, with the operation in a header.
     Json,
-    /// The parameters of a form; answers are XML.
+    /// Form-encoded requests and XML responses.
     Query,
-    /// The same as Amazon EC2 has it, with names of its own in XML.
+    /// EC2's variant of `Query`, with different XML element names.
     Ec2,
     /// CBOR, with the operation in the path.
     Cbor,
@@ -20,7 +20,7 @@ pub enum Protocol {
     RestXml,
 }
 
-/// A service of AWS that is served here.
+/// A supported AWS service.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Service {
     Ecs,
@@ -47,8 +47,8 @@ pub enum Service {
     Efs,
 }
 
-/// What tells the requests of a service from those of the others: what stands before the operation in `X-Amz-Target` or in the path, or
-/// the version of the API in a form.
+/// The marker that identifies each service's requests: the operation's prefix in `X-Amz-Target` or the path, or a
+/// form's API version.
 const SERVICES: [(Service, Protocol, &str); 27] = [
     (Service::Efs, Protocol::Json, efs::SCOPE),
     (Service::Sns, Protocol::Query, "2010-03-31"),
@@ -84,7 +84,7 @@ const SERVICES: [(Service, Protocol, &str); 27] = [
         Protocol::Json,
         "AnyScaleFrontendService",
     ),
-    // Each generation of clients has another one.
+    // Each generation of CloudWatch clients uses a different protocol.
     (
         Service::CloudWatch,
         Protocol::Json,
@@ -108,7 +108,7 @@ const SERVICES: [(Service, Protocol, &str); 27] = [
     ),
 ];
 
-/// What a request asks for.
+/// A parsed API call.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Call {
     pub service: Service,
@@ -117,7 +117,7 @@ pub struct Call {
 }
 
 impl Service {
-    /// Returns how AWS calls it in scopes and tools.
+    /// Returns the service's name in credential scopes and AWS tools.
     #[must_use]
     pub fn name(self) -> &'static str {
         match self {
@@ -146,7 +146,7 @@ impl Service {
         }
     }
 
-    /// Returns the namespace of its XML.
+    /// Returns the service's XML namespace.
     pub(crate) fn namespace(self) -> &'static str {
         match self {
             Self::Ecs
@@ -177,7 +177,7 @@ impl Service {
     }
 }
 
-/// Returns how a request is written, and so its answer, whatever comes of it.
+/// Detects a request's protocol, which is also used for its response or error.
 #[must_use]
 pub fn of(request: &Parts) -> Protocol {
     let header = |name: &str| {
@@ -193,7 +193,7 @@ pub fn of(request: &Parts) -> Protocol {
     if request.uri.path().split('/').nth(1) == Some(route53::VERSION) {
         return Protocol::RestXml;
     }
-    // Only the scope of the signature tells before the body is read.
+    // Before the body is read, only the credential scope distinguishes EC2 from Query.
     let query = request.uri.query().unwrap_or_default();
     let scope = header("authorization").unwrap_or(query);
     if scope.contains("/ec2/aws4_request") || scope.contains("%2Fec2%2Faws4_request") {
@@ -203,10 +203,10 @@ pub fn of(request: &Parts) -> Protocol {
     }
 }
 
-/// Reads what a request asks for.
+/// Parses a request into an API call.
 ///
 /// # Errors
-/// Fails with what AWS says of an unknown operation, or of a body that is neither JSON nor a form.
+/// Returns AWS's error for an unknown operation or a malformed body.
 pub fn read(request: &Parts, body: &[u8]) -> Result<Call, Fault> {
     let protocol = of(request);
     let text = || std::str::from_utf8(body).map_err(|_| malformed(protocol, "it is no UTF-8"));
@@ -245,7 +245,7 @@ pub fn read(request: &Parts, body: &[u8]) -> Result<Call, Fault> {
         }
         (Protocol::Query | Protocol::Ec2, _) => {
             let text = text()?;
-            // A few clients ask in the query string.
+            // A few clients send parameters in the query string.
             let text = if text.is_empty() {
                 request.uri.query().unwrap_or_default()
             } else {
@@ -261,7 +261,7 @@ pub fn read(request: &Parts, body: &[u8]) -> Result<Call, Fault> {
             };
             let (version, action) = (take("Version"), take("Action"));
             let (version, action) = (version.unwrap_or_default(), action.unwrap_or_default());
-            // The signature may stand there too.
+            // Remove any signature parameters.
             input.retain(|(name, _)| !name.starts_with("X-Amz-"));
             (version, action, Value::Members(input))
         }
@@ -279,7 +279,7 @@ pub fn read(request: &Parts, body: &[u8]) -> Result<Call, Fault> {
     })
 }
 
-/// What is said of an operation that is not served: never a server's error, which clients repeat for minutes.
+/// Returns the error for an unsupported operation. It is never a 5xx, which clients would retry for minutes.
 #[must_use]
 pub fn unknown(protocol: Protocol, service: &str, operation: &str) -> Fault {
     let text = format!("Roadstead does not serve {operation} of {service}.");

@@ -1,9 +1,8 @@
-//! Reads a request out of JSON as people have it, and tells at once of everything that does not fit.
+//! Deserializes requests from lenient JSON, and reports all invalid values at once.
 //!
-//! serde asks for types: a message with the names of its members, a number, a text. So this one reader knows for every
-//! request which members exist and what a value is to become. It drops what says nothing, as the official deploy action
-//! does. A value that does not fit is noted, and a default goes on in its place, since a request with a note is never
-//! sent.
+//! serde tells the deserializer each expected type and its field names, so one implementation handles every request.
+//! Empty values are dropped, as in the official deploy action. An invalid value is recorded and replaced with a default
+//! so that parsing can continue. A request with errors is never sent.
 
 use std::cell::RefCell;
 use std::collections::BTreeSet;
@@ -19,11 +18,11 @@ use crate::description::{self, Member};
 use crate::json::Value;
 use crate::unsupported;
 
-/// Members in which an empty text is an argument or a label like any other, or, as in WAF's `{"Allow": {}}`, a choice.
+/// Fields whose empty values are meaningful: arguments, labels, or a choice such as WAF's `{"Allow": {}}`.
 const VERBATIM: [&str; 4] = ["command", "entryPoint", "dockerLabels", "DefaultAction"];
-/// The same, where it is a map and no list.
+/// Treated like `VERBATIM` when it is a map rather than a list.
 const TAGS: &str = "tags";
-/// Members of updates in which nothing is something: it takes away what was there.
+/// Fields in which an empty value clears the existing setting.
 const CLEARED: &[(&str, &str)] = &[
     ("DeploymentConfiguration", "lifecycleHooks"),
     ("UpdateServiceRequest", "placementConstraints"),
@@ -41,16 +40,17 @@ const CLEARED_MESSAGES: &[(&str, &str)] = &[
     ("DeploymentGroupRequest", "alarmConfiguration"),
     ("DeploymentGroupRequest", "autoRollbackConfiguration"),
 ];
-/// What an empty list becomes there, as messages cannot tell one from none: a list of one message without members.
+/// Represents a cleared list as one empty message, because messages cannot distinguish an empty list from an absent
+/// one.
 static EMPTY_LIST: LazyLock<Value> = LazyLock::new(|| Value::List(vec![Value::Members(vec![])]));
-/// What is said of a member that has no likeness to any other.
+/// The error message for an unknown field that resembles no known one.
 pub const UNKNOWN: &str = "there is no such member here";
-/// More are not read by anybody.
+/// Limits the error list to a readable length.
 const MOST_PROBLEMS: usize = 100;
-/// How much of a text a message repeats.
+/// Maximum length of input quoted in an error message.
 const LONGEST_QUOTE: usize = 60;
 
-/// A value that is not understood, and why.
+/// An error at a path in the request.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Problem {
     /// Empty for the file as a whole.
@@ -59,7 +59,7 @@ pub struct Problem {
 }
 
 impl Problem {
-    /// Says what is wrong with the value at `path`, which is empty for the file as a whole.
+    /// Creates an error for the value at `path`. An empty path means the whole file.
     #[must_use]
     pub fn new(path: impl Into<String>, what: impl Into<String>) -> Self {
         Self {
@@ -68,7 +68,7 @@ impl Problem {
         }
     }
 
-    /// Returns the problem of a value that itself stands at `path`.
+    /// Prefixes the error's path with `path`.
     #[must_use]
     pub fn within(self, path: &str) -> Self {
         let dot = if self.path.is_empty() || path.is_empty() {
@@ -89,10 +89,10 @@ impl fmt::Display for Problem {
     }
 }
 
-/// Reads a request.
+/// Deserializes a request.
 ///
 /// # Errors
-/// Returns every value that does not fit, those of a message before those within its members.
+/// Returns all invalid values. A message's own errors come before those nested in its fields.
 pub fn read<T: DeserializeOwned>(value: &Value) -> Result<T, Vec<Problem>> {
     let problems = RefCell::default();
     let read = T::deserialize(Reader {
@@ -115,7 +115,7 @@ fn innermost(mut problems: Vec<Problem>, error: Option<Error>) -> Vec<Problem> {
         path: String::new(),
         what: error.to_string(),
     }));
-    // Of a member and one within it, the inner one says more.
+    // Prefer an error in a nested field to one in its parent.
     let all = problems.clone();
     problems.retain(|outer| {
         let within = |inner: &Problem| {
@@ -127,13 +127,13 @@ fn innermost(mut problems: Vec<Problem>, error: Option<Error>) -> Vec<Problem> {
     problems
 }
 
-/// Returns why a member of a message is not taken, if that is known.
+/// Returns the reason that a field is unsupported, if one is known.
 #[must_use]
 pub fn unsupported(message: &str, member: &str) -> Option<&'static str> {
     unsupported::why(message, member)
 }
 
-/// Returns the members of a request as [`read`] takes them: also out of what `describe` prints.
+/// Returns a request's fields as [`read`] sees them. Also accepts `describe` output.
 #[must_use]
 pub fn members<'a>(request: &str, value: &'a Value) -> Vec<(&'a str, &'a Value)> {
     let Value::Members(given) = value else {
@@ -146,11 +146,11 @@ pub fn members<'a>(request: &str, value: &'a Value) -> Vec<(&'a str, &'a Value)>
         .collect()
 }
 
-/// A value, and where it stands.
+/// A deserializer for one value and its path.
 struct Reader<'a> {
     value: &'a Value,
     path: String,
-    /// The messages around it, the outermost first: their paths and members.
+    /// The paths and field names of the enclosing messages, outermost first.
     around: Vec<(String, &'static [&'static str])>,
     verbatim: bool,
     problems: &'a RefCell<Vec<Problem>>,
@@ -254,7 +254,7 @@ impl<'a> Reader<'a> {
             .collect()
     }
 
-    /// Returns the members of a map, whose names are the user's own.
+    /// Returns the entries of a map with user-defined keys.
     fn map(&self) -> Vec<(String, Self)> {
         let Value::Members(members) = self.value else {
             self.misfit("members in {}");
@@ -273,7 +273,7 @@ impl<'a> Reader<'a> {
         map
     }
 
-    /// Returns what a message is given, with paths; a whole request may also be a description.
+    /// Returns a message's input fields with their paths. The top level may also be `describe` output.
     fn given(&self, message: &str) -> Vec<Member<'a>> {
         let whole_request = self.around.is_empty();
         match self.value {
@@ -293,7 +293,7 @@ impl<'a> Reader<'a> {
         }
     }
 
-    /// Returns the members of a message by the names that it knows, and notes the others.
+    /// Returns a message's known fields, and records errors for the others.
     fn message(&self, message: &str, fields: &'static [&'static str]) -> Vec<(&'static str, Self)> {
         let mut known: Vec<(&'static str, Self)> = Vec::new();
         for (path, name, value) in self.given(message) {
@@ -333,7 +333,7 @@ impl<'a> Reader<'a> {
         known
     }
 
-    /// Says what may have been meant by a member that does not exist.
+    /// Builds the error message for an unknown field, with a suggestion if possible.
     fn unknown(&self, name: &str, fields: &[&str]) -> String {
         let letters = |name: &str| {
             let letters = name.chars().filter(char::is_ascii_alphanumeric);
@@ -356,7 +356,7 @@ impl<'a> Reader<'a> {
     }
 }
 
-/// Returns whether a member is not served, and asks for nothing else than what happens.
+/// Returns whether a field is unsupported but safe to ignore, because it is false or empty.
 fn is_passed_over(message: &str, member: &str, value: &Value) -> bool {
     unsupported::why(message, member).is_some() && value.is_off()
 }
@@ -373,7 +373,7 @@ fn clears(message: &str, member: &str, value: &Value) -> bool {
         .any(|(of, name)| *of == message && name.eq_ignore_ascii_case(member))
 }
 
-/// Of labels, only an absent value says nothing.
+/// Returns whether a value is empty. In a verbatim map such as labels, only null values count as empty.
 fn says_nothing(value: &Value, verbatim: bool) -> bool {
     match value {
         Value::Members(labels) if verbatim => labels.iter().all(|(_, one)| *one == Value::Null),
@@ -381,8 +381,8 @@ fn says_nothing(value: &Value, verbatim: bool) -> bool {
     }
 }
 
-/// Reads `256`, and `256.0` as spreadsheets write it. What may be an octal number, or a thousand with a point in it, is
-/// none.
+/// Parses an integer such as `256`, or `256.0` as spreadsheets write it. Rejects ambiguous forms: possible octal
+/// numbers, and a period that could be a thousands separator.
 fn whole<N: FromStr>(written: &str) -> Option<N> {
     let number = written.strip_suffix(".0").unwrap_or(written);
     let digits = number.strip_prefix('-').unwrap_or(number);
@@ -444,7 +444,7 @@ impl<'de> Deserializer<'de> for Reader<'_> {
         visitor.visit_map(MapDeserializer::new(members.into_iter()))
     }
 
-    /// A document: any value, as it was written.
+    /// Deserializes a free-form document verbatim.
     fn deserialize_any<V: Visitor<'de>>(mut self, visitor: V) -> Result<V::Value, Error> {
         self.verbatim = true;
         match self.value {

@@ -1,4 +1,4 @@
-//! What a request may have: the names that its type knows, found by letting the type read itself.
+//! Discovers a request type's fields by tracing its `Deserialize` implementation.
 
 use serde::Deserializer;
 use serde::de::value::Error;
@@ -6,23 +6,23 @@ use serde::de::{
     DeserializeOwned, DeserializeSeed, IntoDeserializer, MapAccess, SeqAccess, Visitor,
 };
 
-/// The form of a value.
+/// The structure of a value.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub enum Shape {
     #[default]
     Value,
     List(Box<Shape>),
-    /// With names of the user's own.
+    /// A map with user-defined keys.
     Map,
-    /// The name of the message, and its members.
+    /// A message's name and fields.
     Message(&'static str, Vec<(&'static str, Shape)>),
 }
 
-/// Returns the form of a type.
+/// Returns the shape of `T`.
 #[must_use]
 pub fn of<T: DeserializeOwned>() -> Shape {
     let mut shape = Shape::Value;
-    // What comes of reading nothing is of no use; the way there is.
+    // Only the trace matters, not the deserialized value.
     drop(T::deserialize(Tracer(&mut shape)));
     shape
 }
@@ -102,7 +102,7 @@ impl<'de> Deserializer<'de> for Tracer<'_> {
     }
 }
 
-/// One element, whose form is that of all.
+/// Yields one element, to trace a list's element type.
 struct Elements<'a>(&'a mut Option<Shape>, &'a mut Shape);
 
 impl<'de> SeqAccess<'de> for Elements<'_> {

@@ -1,6 +1,6 @@
-//! Signatures of requests: version 4, in headers or in the query string.
+//! AWS Signature Version 4, in headers or in the query string.
 //!
-//! Rules: "Signature Version 4 signing process" in the AWS General Reference.
+//! See "Signature Version 4 signing process" in the AWS General Reference.
 
 mod sign;
 
@@ -13,27 +13,27 @@ use crate::encoding::{decoded, encoded, hex, unhex};
 pub use sign::{Credentials, sign};
 
 const ALGORITHM: &str = "AWS4-HMAC-SHA256";
-/// How far the clocks of client and server may be apart.
+/// Maximum clock skew between client and server.
 const WINDOW: Duration = Duration::from_secs(5 * 60);
-/// A signature in a query string says itself how long it holds, and not for longer.
+/// Maximum lifetime of a presigned URL.
 const LONGEST: Duration = Duration::from_secs(7 * 24 * 60 * 60);
 
-/// Why a request has no sound signature, in AWS's words.
+/// An error parsing a request's signature.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum SignatureError {
-    /// There is none.
+    /// The request is unsigned.
     Missing,
-    /// A part of it is not there, or unreadable.
+    /// The named component is missing or malformed.
     Incomplete(&'static str),
 }
 
-/// What a signature says, before it is known whether it is right.
+/// A parsed but unverified signature.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Signature {
     pub access_key: String,
     pub session_token: Option<String>,
     pub region: String,
-    /// As it stands in the scope: `ecs`, `elasticloadbalancing`, …
+    /// The service name in the credential scope, such as `ecs` or `elasticloadbalancing`.
     pub service: String,
     /// `20260102T030405Z`
     time: String,
@@ -43,7 +43,7 @@ pub struct Signature {
     canonical_request: String,
 }
 
-/// Where the parts of a signature stand.
+/// The raw signature components from the headers or query string.
 struct Written {
     credential: String,
     signed_headers: String,
@@ -91,16 +91,16 @@ impl Signature {
         })
     }
 
-    /// Returns whether it was made with this secret, and for this request.
+    /// Verifies the request's signature against `secret`.
     #[must_use]
     pub fn matches(&self, secret: &str) -> bool {
         let (key, to_sign) = self.signing(secret);
         let given = unhex(&self.signature);
-        // In a time that says nothing about the right one.
+        // Compares in constant time.
         given.is_some_and(|given| hmac::verify(&key, to_sign.as_bytes(), &given).is_ok())
     }
 
-    /// Returns the key that is derived from a secret, and the text that is signed with it.
+    /// Returns the derived signing key and the string to sign.
     fn signing(&self, secret: &str) -> (hmac::Key, String) {
         let day = &self.time[..8];
         let (region, service) = (&self.region, &self.service);
@@ -118,7 +118,7 @@ impl Signature {
         (key, to_sign)
     }
 
-    /// Returns why it does not hold at this time, if it does not.
+    /// Returns an error message if the signature is not valid at `now`.
     #[must_use]
     pub fn out_of_time(&self, now: SystemTime) -> Option<String> {
         let Some(signed) = seconds(&self.time) else {
@@ -192,11 +192,11 @@ fn canonical_request(
     body: &[u8],
 ) -> Result<String, SignatureError> {
     let names: Vec<&str> = signed_headers.split(';').collect();
-    // Each once: what is repeated would make a short request long.
+    // Reject duplicates, which could expand a small request into a huge canonical one.
     if !names.is_sorted_by(|one, next| one < next) {
         return Err(SignatureError::Incomplete("the order of SignedHeaders"));
     }
-    // It says which operation is meant.
+    // This header selects the operation, so it must be signed.
     let target = "x-amz-target";
     if request.headers.contains_key(target) && !names.contains(&target) {
         return Err(SignatureError::Incomplete("x-amz-target in SignedHeaders"));
@@ -209,7 +209,7 @@ fn canonical_request(
             .collect();
         let mut values = values.unwrap_or_default();
         if values.is_empty() && *name == "host" {
-            // HTTP/2 has it elsewhere.
+            // HTTP/2 sends the host in `:authority`.
             values.extend(request.uri.authority().map(ToString::to_string));
         }
         if values.is_empty() {
@@ -230,12 +230,12 @@ fn canonical_request(
     ))
 }
 
-/// Spaces around a value say nothing, and several in it are one.
+/// Trims whitespace and collapses inner runs to one space.
 fn folded(value: &str) -> String {
     value.split_whitespace().collect::<Vec<_>>().join(" ")
 }
 
-/// The path as it came is encoded once more, without what leads nowhere.
+/// Normalizes empty, `.` and `..` segments, and percent-encodes the path a second time.
 fn canonical_path(path: &str) -> String {
     let mut parts: Vec<&str> = Vec::new();
     for part in path.split('/') {
@@ -280,7 +280,7 @@ fn parameter<'a>(query: &'a str, name: &str) -> Option<&'a str> {
     parameters.find_map(|(other, value)| (other == name).then_some(value))
 }
 
-/// Returns the seconds since 1970 of `20260102T030405Z`.
+/// Converts a timestamp such as `20260102T030405Z` to seconds since the epoch.
 fn seconds(time: &str) -> Option<u64> {
     if time.len() != 16 || !time.is_ascii() || &time[8..9] != "T" || !time.ends_with('Z') {
         return None;

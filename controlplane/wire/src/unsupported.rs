@@ -1,8 +1,8 @@
-//! Members that ECS has and Roadstead does not, with what Roadstead has instead, or why not.
+//! Unsupported ECS fields, each with an alternative or a reason.
 //!
-//! A member leaves this table when it begins to have an effect.
+//! Remove a field from this table when it is implemented.
 
-/// The messages that have the members, and what is said of each.
+/// Space-separated message names, and their unsupported fields with explanations.
 type Message = (&'static str, &'static [(&'static str, &'static str)]);
 
 const NOT_YET: &str = "not supported yet";
@@ -128,7 +128,7 @@ const MESSAGES: [Message; 12] = [
     ),
 ];
 
-/// Returns what is said of a value in that member; `None` of one that works, or that ECS does not have either.
+/// Returns the explanation for an unsupported field, or `None` if it is supported or unknown to ECS.
 pub(crate) fn why(message: &str, member: &str) -> Option<&'static str> {
     let own = |(names, _): &&Message| names.split(' ').any(|name| name == message);
     let mut members = MESSAGES

@@ -11,7 +11,7 @@ const MAPS: [&str; 3] = [
     "ExtendedStatistics",
 ];
 
-/// What the elements of lists are called.
+/// The naming style for list elements.
 #[derive(Debug, Clone, Copy)]
 pub(crate) enum Lists {
     Members,
@@ -21,7 +21,7 @@ pub(crate) enum Lists {
     Singular,
 }
 
-/// Writes the element of this name; an absent value has none.
+/// Writes an element, unless the value is null.
 pub(crate) fn element(name: &str, value: &Value, lists: Lists, out: &mut String) {
     if value.is_null() {
         return;
@@ -68,7 +68,7 @@ pub(crate) fn element(name: &str, value: &Value, lists: Lists, out: &mut String)
     *out += &format!("</{name}>");
 }
 
-/// JSON has seconds there, and XML a date.
+/// Returns whether a field is a timestamp, which is epoch seconds in JSON and a date string in XML.
 pub(crate) fn is_time(name: &str) -> bool {
     ["Time", "Date", "Timestamp", "Timestamps"]
         .iter()
@@ -86,10 +86,10 @@ fn escape(text: &str, out: &mut String) {
             '&' => *out += "&amp;",
             '<' => *out += "&lt;",
             '>' => *out += "&gt;",
-            // Readers would make a line feed of it.
+            // XML parsers would normalize a literal CR to LF.
             '\r' => *out += "&#13;",
             '\t' | '\n' => out.push(letter),
-            // XML has no way to say these.
+            // XML cannot represent these characters.
             letter if letter.is_control() && letter < ' ' => out.push('\u{fffd}'),
             '\u{fffe}' | '\u{ffff}' => out.push('\u{fffd}'),
             letter => out.push(letter),

@@ -1,6 +1,6 @@
-//! YAML as the same values as JSON, with anchors and merge keys, as Compose files have them.
+//! Parses YAML into the same `Value` type as JSON, with the anchors and merge keys that Compose files use.
 //!
-//! Numbers keep their letters too. What YAML 1.1 took for more, such as `yes` and `22:22`, is a text.
+//! Numbers keep their source text. Scalars that are special only in YAML 1.1, such as `yes` and `22:22`, are strings.
 
 pub mod compose;
 mod repair;
@@ -11,15 +11,15 @@ use saphyr_parser::{Event, Marker, Parser, ScalarStyle, Tag};
 
 use crate::json::{DEEPEST, Value};
 
-/// How many bytes aliases may add: they can make a small file grow without end.
+/// Maximum number of bytes that aliases may add. Without a limit, a small file could expand enormously.
 const MOST_REPEATED: usize = 8 << 20;
-/// What one value takes beside its text.
+/// The per-value overhead in bytes, in addition to its text.
 const VALUE: usize = 32;
 
-/// Reads the one document of a file.
+/// Parses a single-document file.
 ///
 /// # Errors
-/// Says in which line and column what is wrong.
+/// Reports an error with its line and column.
 pub fn parse(text: &str) -> Result<Value, String> {
     let mut documents = parse_documents(text, Dialect::Standard)?;
     Ok(documents.pop().unwrap_or(Value::Null))
@@ -49,10 +49,10 @@ fn at(marker: &Marker, what: &str) -> String {
     format!("line {line}, column {column}: {what}")
 }
 
-/// A list or members that have not ended yet.
+/// A sequence or mapping that is still being parsed.
 enum Open {
     List(Vec<Value>),
-    /// With the name of the member whose value comes next.
+    /// The entries so far, and the key whose value comes next.
     Members(Vec<(String, Value)>, Option<String>),
 }
 
@@ -155,7 +155,7 @@ impl Builder {
     }
 }
 
-/// Reads a value by the core schema of YAML 1.2; only a plain one can be something else than a text.
+/// Resolves a scalar with the YAML 1.2 core schema. Only plain scalars can have a non-string type.
 fn scalar(text: &str, style: ScalarStyle, tag: Option<&Tag>) -> Result<Value, String> {
     let is_text = match tag {
         Some(tag) if tag.is_yaml_core_schema() => tag.suffix == "str",
@@ -175,7 +175,7 @@ fn scalar(text: &str, style: ScalarStyle, tag: Option<&Tag>) -> Result<Value, St
     })
 }
 
-/// Adds what `<<` names, where the members do not say it themselves.
+/// Applies `<<` merge keys. Explicit keys take precedence.
 fn merged(members: Vec<(String, Value)>) -> Result<Vec<(String, Value)>, String> {
     let (merges, mut members): (Vec<_>, Vec<_>) =
         members.into_iter().partition(|(name, _)| name == "<<");

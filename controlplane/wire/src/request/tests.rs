@@ -48,7 +48,7 @@ fn what_says_nothing_is_dropped_at_every_level() {
     let expected = ContainerDefinition {
         name: Some("web".to_owned()),
         environment: vec![variable("EMPTY"), variable("ABSENT")],
-        // Said, if only what happens anyway.
+        // An explicit value is kept even if it equals the default.
         privileged: Some(false),
         linux_parameters: Some(LinuxParameters {
             init_process_enabled: Some(false),

@@ -9,19 +9,19 @@ use ring::hmac;
 use super::{ALGORITHM, Signature, SignatureError};
 use crate::encoding::hex;
 
-/// With what a client signs.
+/// A client's signing credentials.
 #[derive(Debug, Clone, Copy)]
 pub struct Credentials<'a> {
     pub access_key: &'a str,
     pub secret: &'a str,
-    /// As scopes have it: `ecs`, `iam`, …
+    /// The service name in the credential scope, such as `ecs` or `iam`.
     pub service: &'a str,
 }
 
-/// Adds the headers of a signature to a request that has its `host`.
+/// Adds signature headers to a request. Its `host` must already be set.
 ///
 /// # Errors
-/// Fails when a header that is signed is missing.
+/// Fails if a signed header is missing.
 pub fn sign(
     request: &mut Parts,
     body: &[u8],
