@@ -1,4 +1,4 @@
-//! Finds the body of an HTTP/1.1 message in the bytes of a connection (RFC 9112 6), for requests and answers.
+//! HTTP/1.1 body framing for requests and responses (RFC 9112 6).
 
 mod chunked;
 #[cfg(test)]
@@ -11,7 +11,7 @@ use http_body::Frame;
 use crate::buffer::cut;
 use chunked::Chunked;
 
-/// The end of a body cannot be found, or could be in more than one place.
+/// A body's framing is invalid or ambiguous.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum FramingError {
     #[error("the length of the body cannot be read, or there are two")]
@@ -24,7 +24,7 @@ pub enum FramingError {
     Trailers,
 }
 
-/// The part of a body that is still to come.
+/// The decoder state for the rest of a body.
 #[derive(Debug)]
 pub enum Body {
     Length(u64),
@@ -48,7 +48,7 @@ impl Body {
         }
     }
 
-    /// Returns how much is still to come, if that is known.
+    /// Returns the number of bytes remaining, if known.
     pub fn length(&self) -> Option<u64> {
         match self {
             Self::Length(left) => Some(*left),
@@ -69,16 +69,16 @@ impl Body {
     }
 }
 
-/// Returns whether an answer of that status has no body, whatever its head says (RFC 9112 6.3).
+/// Returns whether responses with this status never have a body, regardless of their headers (RFC 9112 6.3).
 pub fn has_no_body(status: StatusCode) -> bool {
     status.is_informational()
         || [StatusCode::NO_CONTENT, StatusCode::NOT_MODIFIED].contains(&status)
 }
 
-/// Reads one length (RFC 9110 8.6).
+/// Parses a single `Content-Length` value (RFC 9110 8.6).
 pub fn length(digits: &[u8]) -> Result<u64, FramingError> {
     let digits = str::from_utf8(digits).map_err(|_| FramingError::Length)?;
-    // `parse` would take a sign as well.
+    // `parse` would also accept a sign.
     if !digits.bytes().all(|digit| digit.is_ascii_digit()) {
         return Err(FramingError::Length);
     }

@@ -1,7 +1,7 @@
-//! Reads into memory that the connections of a thread share.
+//! Read buffers shared by all connections on a thread.
 //!
-//! With a buffer for each connection, 512 busy ones cost 7 % more CPU than 64: the buffers do not fit into the processor's cache,
-//! though most connections only wait.
+//! With per-connection buffers, 512 busy connections use 7% more CPU than 64, because the buffers do not fit in the CPU
+//! cache even though most connections are only waiting.
 
 use std::cell::RefCell;
 use std::io;
@@ -15,11 +15,11 @@ use tokio_util::io::poll_read_buf;
 /// Shorter output is copied together and written by one `send`, which costs the kernel less than `writev`.
 pub(crate) const JOINED: usize = 2048;
 
-/// How much is read at once: enough for most messages, and more for large ones.
+/// The initial read size. It fits most messages, and grows for large ones.
 pub(crate) const LEAST_READ: usize = 8 * 1024;
 const MOST_READ: usize = 128 * 1024;
 
-/// How much to read next.
+/// An adaptive read size.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Appetite(usize);
 
@@ -30,13 +30,13 @@ impl Default for Appetite {
 }
 
 impl Appetite {
-    /// Returns the appetite for a message that is about as long as the last one was, in bytes.
+    /// Returns the read size for a message of about `last` bytes.
     pub(crate) fn after(last: usize) -> Self {
         Self(last.clamp(LEAST_READ, MOST_READ).next_power_of_two())
     }
 
-    /// Returns how much to read when `left` bytes are to come, if that is known. The room is one byte larger: a read that does not fill its
-    /// room has found all there is, and the runtime needs no other read to know.
+    /// Returns the read size given the remaining length, if known. It includes one spare byte, because a short read
+    /// tells the runtime that the socket is drained and saves another read.
     pub(crate) fn room(self, left: Option<u64>) -> usize {
         let left = left.filter(|left| *left > 0);
         left.map_or(self.0, |left| {
@@ -46,7 +46,7 @@ impl Appetite {
         })
     }
 
-    /// Doubles the room if it was filled, because more may be there.
+    /// Doubles the read size after a read fills the buffer.
     pub(crate) fn has_read(&mut self, read: usize, room: usize) {
         if read >= room {
             self.0 = (2 * room).min(MOST_READ);
@@ -54,8 +54,8 @@ impl Appetite {
     }
 }
 
-/// The size of a block in which several connections keep what they have read. The last of them to let go frees it, so that one which keeps
-/// a few bytes for long costs no more than a buffer of its own would.
+/// The size of a block that holds several connections' input. Any reference keeps the block alive, so it is no larger
+/// than a per-connection buffer would be.
 const SHARED: usize = LEAST_READ;
 
 /// Where a small read is kept.
@@ -63,7 +63,7 @@ const SHARED: usize = LEAST_READ;
 pub(crate) enum Keep {
     /// In a block that other connections use as well.
     Together,
-    /// In a buffer of its own. Many parts of a body may wait for long, and each must keep only itself alive.
+    /// In a separate buffer. Many body chunks can be queued for a long time, and must not keep shared blocks alive.
     Apart,
 }
 
@@ -104,7 +104,7 @@ impl Memory {
             return Poll::Ready(Ok(0));
         }
         if input.is_empty() && keep == Keep::Together {
-            // Without room at its end, the block is used again from its beginning, or replaced by a new one.
+            // When the block is full, this reclaims it or allocates a new one.
             self.kept.extend_from_slice(read);
             *input = self.kept.split();
         } else {
@@ -114,8 +114,8 @@ impl Memory {
     }
 }
 
-/// Reads up to `room` bytes, which are appended to `input`; returns how many, and zero at the end. For reads up to [`LEAST_READ`], it takes
-/// no memory until something comes.
+/// Appends up to `room` bytes to `input`. Returns the count, or zero at EOF. Reads of up to [`LEAST_READ`] allocate
+/// nothing until data arrives.
 pub(crate) fn poll_read_into(
     stream: &mut (impl AsyncRead + Unpin),
     input: &mut BytesMut,

@@ -1,7 +1,7 @@
-//! One connection to a target, and exchanges on it, until the target switches to another protocol.
+//! An HTTP/1.1 client connection to a target, up to any protocol upgrade.
 //!
-//! The request's own task moves the bytes in both directions; the connection has neither a task nor a channel. Nothing watches an unused
-//! connection. If the target has closed it, the next request finds out.
+//! The request's task drives I/O in both directions, so the connection needs no task or channel. Idle connections are
+//! not polled. If the target closes one, the next request detects it.
 
 mod answer;
 #[cfg(test)]
@@ -31,19 +31,19 @@ pub use outgoing::{Incomplete, Outgoing, RequestBody};
 use outgoing::{Rest, SendError};
 pub use request::{Additions, write_header};
 
-/// What carries the bytes: TCP, or TLS over it.
+/// The underlying stream: TCP or TLS.
 pub trait Transport: AsyncRead + AsyncWrite + Unpin {
     /// Returns whether a failed write of `length` bytes has sent nothing that the other side could read.
     fn is_all_or_nothing(&self, length: usize) -> bool;
 
-    /// Returns whether some of what was written has not been sent; a flush sends it.
+    /// Returns whether written data is still buffered and needs a flush.
     fn is_unsent(&self) -> bool;
 
     /// Waits until there may be something to read.
     fn poll_read_ready(&self, cx: &mut Context<'_>) -> Poll<io::Result<()>>;
 }
 
-/// Why an exchange failed or broke off.
+/// An error during a request/response exchange.
 #[derive(Debug, thiserror::Error)]
 pub enum ExchangeError {
     #[error("the connection to the target broke")]
@@ -56,7 +56,7 @@ pub enum ExchangeError {
     Client(Incomplete),
 }
 
-/// An exchange failed before the head of an answer had come.
+/// A failure before the response head arrived.
 #[derive(Debug)]
 pub struct SendFailure {
     pub error: ExchangeError,
@@ -69,18 +69,18 @@ pub struct SendFailure {
 /// A connection to a target.
 pub struct Connection<T, B> {
     transport: T,
-    /// Bytes that were read and not taken yet.
+    /// Unconsumed input.
     input: BytesMut,
     appetite: Appetite,
-    /// How much was read since the connection was last put aside.
+    /// Bytes read since the connection last became idle.
     read: usize,
-    /// The part of the request that is still to be sent while its answer comes.
+    /// The unsent request body, which is written while the response is read.
     rest: Rest<B>,
-    /// The part of the answer that is still to come.
+    /// The rest of the response body.
     body: Body,
     /// Whether the connection can carry another exchange after this one.
     reusable: bool,
-    /// When it was put aside; `None` for a new connection.
+    /// When the connection became idle, or `None` if it is new.
     unused_since: Option<Instant>,
 }
 
@@ -112,39 +112,38 @@ impl<T: Transport, B: RequestBody> Connection<T, B> {
         self.reusable && self.is_complete() && self.is_sent() && self.input.is_empty()
     }
 
-    /// Returns whether the whole request is on its way.
+    /// Returns whether the whole request has been written and flushed.
     fn is_sent(&self) -> bool {
         self.rest.is_sent() && !self.transport.is_unsent()
     }
 
-    /// Returns whether the answer has come to its end.
+    /// Returns whether the whole response has been read.
     pub fn is_complete(&self) -> bool {
         self.body.is_complete()
     }
 
-    /// Returns how long the rest of the answer's body is, if that is known.
+    /// Returns the remaining length of the response body, if known.
     pub fn length(&self) -> Option<u64> {
         self.body.length()
     }
 
-    /// Puts the connection aside until its next request, and frees its buffer. The next answer is expected to be as large as the last one,
-    /// so that one read is enough for it.
+    /// Marks the connection idle and frees its buffer. Sizes the next read to fit a response as large as the last one.
     pub fn set_aside(&mut self, now: Instant) {
         self.unused_since = Some(now);
         self.appetite = Appetite::after(std::mem::take(&mut self.read));
         self.input = BytesMut::new();
     }
 
-    /// Returns when the connection was put aside; `None` for a new one.
+    /// Returns when the connection became idle, or `None` if it is new.
     pub fn unused_since(&self) -> Option<Instant> {
         self.unused_since
     }
 
-    /// Sends a request and returns the head of the answer. Interim answers go to `announce` before. The body comes
-    /// from [`Connection::poll_frame`].
+    /// Sends a request and returns the response head. Interim (1xx) responses are passed to `announce`. Read the body
+    /// with [`Connection::poll_frame`].
     ///
     /// # Errors
-    /// Says whether the target may have acted on the request.
+    /// The error indicates whether the target may have processed the request.
     pub async fn send(
         &mut self,
         outgoing: &mut Outgoing<B>,
@@ -174,7 +173,8 @@ impl<T: Transport, B: RequestBody> Connection<T, B> {
                     self.rest = std::mem::take(&mut outgoing.body);
                 }
                 self.body = head.body;
-                // In a 426 answer, `Upgrade` is not only for this hop: it tells the client which protocol to use (RFC 9110 15.5.22).
+                // In a 426 response, `Upgrade` must be forwarded, because it tells the client which protocol to use
+                // (RFC 9110 15.5.22).
                 match head.upgrade {
                     Some(protocols) if head.response.status == StatusCode::UPGRADE_REQUIRED => {
                         Ok(with_upgrade(head.response, protocols))
@@ -252,12 +252,12 @@ impl<T: Transport, B: RequestBody> Connection<T, B> {
         outgoing.body.poll_send(&mut self.transport, cx)
     }
 
-    /// Returns the transport after the target has switched to another protocol, with what was read since.
+    /// Returns the transport and any buffered input after a protocol upgrade.
     pub fn into_tunnel(self) -> (T, BytesMut) {
         (self.transport, self.input)
     }
 
-    /// Returns the next frame of the answer's body, and goes on sending what is left of the request.
+    /// Polls for the next response body frame, while continuing to send the request body.
     pub fn poll_frame(
         &mut self,
         cx: &mut Context<'_>,
@@ -281,10 +281,10 @@ impl<T: Transport, B: RequestBody> Connection<T, B> {
         }
     }
 
-    /// Sends as much of the rest of the request as can be sent now.
+    /// Sends as much of the remaining request as possible without blocking.
     ///
     /// # Errors
-    /// Fails when the client broke off the request, because the target would wait for the rest.
+    /// Fails if the client aborted the request, because the target would keep waiting for the rest.
     pub fn send_on(&mut self, cx: &mut Context<'_>) -> Result<(), ExchangeError> {
         if self.is_sent() {
             return Ok(());
@@ -292,7 +292,7 @@ impl<T: Transport, B: RequestBody> Connection<T, B> {
         match self.rest.poll_send(&mut self.transport, cx) {
             Poll::Pending | Poll::Ready(Ok(())) => Ok(()),
             Poll::Ready(Err(SendError::Client(error))) => Err(ExchangeError::Client(error)),
-            // The target does not want the rest, but its answer counts.
+            // The target stopped reading, but its response is still valid.
             Poll::Ready(Err(SendError::Target(_))) => {
                 self.reusable = false;
                 self.rest = Rest::default();
@@ -301,11 +301,11 @@ impl<T: Transport, B: RequestBody> Connection<T, B> {
         }
     }
 
-    /// Reads what there is; returns how much, and zero at the end.
+    /// Reads available input. Returns the byte count, or zero at EOF.
     fn poll_fill(&mut self, cx: &mut Context<'_>) -> Poll<io::Result<usize>> {
         let room = self.appetite.room(self.length());
         if room > LEAST_READ {
-            // A connection that waits holds no buffer.
+            // Wait for readiness before allocating a buffer.
             ready!(self.transport.poll_read_ready(cx))?;
         }
         let Self {
@@ -313,14 +313,14 @@ impl<T: Transport, B: RequestBody> Connection<T, B> {
         } = self;
         let polled = poll_read_into(transport, input, room, Keep::Together, cx);
         if polled.is_pending() && input.is_empty() {
-            // Over TLS, only the read shows that nothing has come. The buffer is freed here instead.
+            // With TLS, readiness does not guarantee data, so free the unused buffer.
             *input = BytesMut::new();
         }
         let read = ready!(polled)?;
         self.appetite.has_read(read, room);
         self.read = self.read.saturating_add(read);
         if room > 2 * LEAST_READ && read <= LEAST_READ {
-            // More was expected. The few bytes must not keep a large buffer alive, because their client may be slow.
+            // Copy an unexpectedly short read, so that a slow client does not keep a large buffer alive.
             self.input = BytesMut::from(&self.input[..]);
             self.appetite = Appetite::default();
         }
@@ -328,7 +328,7 @@ impl<T: Transport, B: RequestBody> Connection<T, B> {
     }
 }
 
-/// Returns the head of an answer with its `Upgrade` header, which must reach the client.
+/// Adds the upgrade headers that must reach the client to a response head.
 fn with_upgrade(mut head: Box<ResponseHead>, protocol: HeaderValue) -> Box<ResponseHead> {
     let upgrade = HeaderValue::from_static("upgrade");
     head.headers.append(CONNECTION, upgrade);
@@ -343,7 +343,7 @@ struct Sending {
     sent: usize,
     /// Whether more may have been sent than is known.
     uncertain: bool,
-    /// Why nothing more is sent.
+    /// The write error that stopped sending.
     broken: Option<io::Error>,
     answered: bool,
 }

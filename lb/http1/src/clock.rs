@@ -1,7 +1,8 @@
-//! How long the other side may take: one clock for each connection, and with HTTP/2 for each request.
+//! Inactivity timeouts: one clock per connection and, with HTTP/2, per request.
 //!
-//! A clock knows since when nothing has moved; the stage says how long that may last. Where the client sets the pace, bytes buy time: each
-//! moves that moment forward by the time it may take at the least rate, but never past now.
+//! A clock records the time of the last activity, and the current stage selects the timeout. When the client sets the
+//! pace, a minimum transfer rate applies: each byte advances the last activity time by its duration at that rate, but
+//! never past the present.
 
 use std::io;
 use std::sync::atomic::{AtomicBool, AtomicU8, AtomicU32, AtomicU64, Ordering::Relaxed};
@@ -9,43 +10,45 @@ use std::task::Poll;
 use std::time::{Duration, Instant};
 
 const NANOSECONDS: u64 = 1_000_000_000;
-/// How long a client that has closed its side may go without a byte of the answer. It may wait for the answer or be gone; nobody can tell.
+/// The response inactivity timeout after a client half-closes. A client that is still waiting is indistinguishable from
+/// one that is gone.
 const HALF_CLOSED: Duration = Duration::from_secs(5);
 /// How long a closed listener waits for the first request of a connection. Clients do not retry a request that fails on a new connection.
 const FIRST_REQUEST: Duration = Duration::from_secs(2);
 
-/// How long the other side may take.
+/// Timeouts and the minimum transfer rate.
 #[derive(Debug, Clone, Copy)]
 pub struct Limits {
-    /// Between two requests, and for the head of one.
+    /// The timeout between requests, and for reading a request head.
     pub idle: Duration,
-    /// Without a byte while a request is under way.
+    /// The inactivity timeout during a request.
     pub silence: Duration,
-    /// The least bytes a second that a client must send of a body, or read of an answer that waits for it; 0 allows any rate.
+    /// The minimum bytes per second at which a client must send a body or read a pending response. 0 disables the
+    /// limit.
     pub least_rate: u32,
 }
 
-/// What is under way on a connection, and so which side is waited for.
+/// A connection's state, which determines the applicable timeout.
 //
 //   Idle ─► Head ─► Exchange ─► Idle      Exchange ◄─► Upload, Untimed, Blocked
 //                       └────► Expired ─► Over
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Stage {
-    /// Nothing: the next request may come.
+    /// Waiting for the next request.
     Idle,
-    /// Part of a request's head has come; more of it buys no time.
+    /// Reading a request head. Further bytes do not extend the deadline.
     Head,
-    /// A request waits for its answer, or gets it as fast as it comes.
+    /// Waiting for the response, or forwarding it without backpressure.
     Exchange,
     /// The client sends the body of its request, at its own pace.
     Upload,
-    /// The request may be silent for any time: it waits for its turn, or is a gRPC call.
+    /// No timeout applies, because the request is queued or is a gRPC call.
     Untimed,
-    /// The client does not read what is written.
+    /// Writes are blocked because the client is not reading.
     Blocked,
-    /// Nothing has moved for too long: the request must give up, and can still be answered.
+    /// The request timed out and must abort, but an error response can still be sent.
     Expired,
-    /// The request was not answered in time, and ends without an answer.
+    /// The request timed out and ends without a response.
     Over,
 }
 
@@ -62,14 +65,14 @@ impl Stage {
     ];
 }
 
-/// What is to be done when a timer has fired.
+/// The action to take when the timer fires.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Due {
-    /// Nothing yet; check again at this moment.
+    /// Check again at this time.
     At(Instant),
-    /// The request must be polled, so that it gives up; check again at this moment.
+    /// Poll the request so that it aborts, and check again at this time.
     Expired(Instant),
-    /// The connection ends, at this stage.
+    /// Close the connection, which timed out in this stage.
     Over(Stage),
 }
 
@@ -80,9 +83,9 @@ pub struct Clock {
     limits: Limits,
     /// Replaces both time limits, unless it is 0.
     timeout_seconds: AtomicU32,
-    /// How much time a byte buys a slow client.
+    /// The time credited to a slow client for each byte.
     nanoseconds_per_byte: u64,
-    /// Nanoseconds from `born` until something last moved.
+    /// The time of the last activity, in nanoseconds since `born`.
     quiet_since: AtomicU64,
     stage: AtomicU8,
     /// The client has closed its side.
@@ -130,7 +133,7 @@ impl Clock {
         self.stage.store(stage as u8, Relaxed);
     }
 
-    /// Returns the age of the connection when something last moved.
+    /// Returns the connection's age at its last activity.
     pub fn age(&self) -> Duration {
         Duration::from_nanos(self.quiet_since.load(Relaxed))
     }
@@ -140,31 +143,31 @@ impl Clock {
         Some(self.born + FIRST_REQUEST).filter(|until| self.age().is_zero() && now < *until)
     }
 
-    /// Begins a request, whose head is complete; returns the time.
+    /// Starts a request whose head is complete. Returns the current time.
     pub fn begin(&self) -> Instant {
         self.enter(Stage::Exchange);
         self.touch()
     }
 
-    /// From now on, the client is waited for: it sends the body of its request.
+    /// Starts waiting for the request body.
     pub fn upload(&self) {
         self.enter(Stage::Upload);
     }
 
-    /// The client is not waited for any more: its whole body has come, or the target has begun to answer. Then both may go on to talk, and any
-    /// byte of either counts.
+    /// Ends the upload stage, because the body is complete or the target has started responding. From now on, a byte in
+    /// either direction resets the timeout.
     pub fn uploaded(&self) {
         if self.stage() == Stage::Upload {
             self.begin();
         }
     }
 
-    /// The request may be silent from now on.
+    /// Disables the timeout for this request.
     pub fn stop(&self) {
         self.enter(Stage::Untimed);
     }
 
-    /// The client has closed its side of the connection.
+    /// Records that the client half-closed the connection.
     pub fn half_close(&self) {
         self.half_closed.store(true, Relaxed);
         self.touch();
@@ -174,7 +177,7 @@ impl Clock {
         self.half_closed.load(Relaxed)
     }
 
-    /// The answer is complete. The client's time runs since something last moved, or since `then` if that is later.
+    /// Marks the response complete. The idle timeout starts at the last activity or at `then`, whichever is later.
     pub fn end(&self, then: Instant) {
         self.enter(Stage::Idle);
         let moved = self.quiet_since.load(Relaxed);
@@ -182,7 +185,7 @@ impl Clock {
         self.quiet_since.store(then, Relaxed);
     }
 
-    /// Bytes have come from the client.
+    /// Records bytes read from the client.
     pub fn read(&self, bytes: usize) {
         match self.stage() {
             Stage::Idle => self.enter(Stage::Head),
@@ -192,12 +195,12 @@ impl Clock {
         }
     }
 
-    /// The bytes that have come do not begin a head.
+    /// Returns to `Idle`, because the bytes read did not start a request head.
     pub fn read_nothing(&self) {
         self.enter(Stage::Idle);
     }
 
-    /// Something was written to the client, and more will follow.
+    /// Records a non-final write to the client.
     pub fn wrote(&self, polled: &Poll<io::Result<usize>>) {
         match (self.stage(), polled) {
             (Stage::Exchange | Stage::Upload, Poll::Pending) => {
@@ -212,8 +215,8 @@ impl Clock {
         }
     }
 
-    /// The end of an answer was written to the client. [`Clock::end`] follows at once and sets the clock. But if the client was slow to
-    /// read, its time for the next request begins only now.
+    /// Records a response's final write, just before [`Clock::end`]. If the client was slow to read, its idle timeout
+    /// only starts now.
     pub fn wrote_all(&self, polled: &Poll<io::Result<usize>>) {
         if polled.is_pending() {
             self.wrote(polled);
@@ -226,7 +229,7 @@ impl Clock {
         self.stage() == Stage::Expired
     }
 
-    /// Returns whether nothing is under way, and has not been for a while.
+    /// Returns whether the connection has been idle for at least the given duration.
     pub fn is_unused(&self, now: Instant, a_while: Duration) -> bool {
         self.stage() == Stage::Idle && now >= self.quiet_since() + a_while
     }
@@ -252,7 +255,7 @@ impl Clock {
                 self.quiet_since.store(self.since_born(now), Relaxed);
                 Due::Expired(latest)
             }
-            // A client that does not read cannot be told, so its answer just ends.
+            // A client that is not reading cannot receive an error, so end the response.
             Stage::Blocked | Stage::Expired => {
                 self.enter(Stage::Over);
                 Due::Over(stage)
@@ -266,7 +269,7 @@ impl Clock {
         }
     }
 
-    /// Returns when the timer must fire at the latest. Either limit can begin to run at any time, so the shorter one counts.
+    /// Returns the latest time for the next check. Uses the shorter timeout, because either can start at any moment.
     pub fn latest(&self, now: Instant) -> Instant {
         let limits = self.limits();
         now + limits.idle.min(limits.silence)
@@ -276,14 +279,14 @@ impl Clock {
         self.born + Duration::from_nanos(self.quiet_since.load(Relaxed))
     }
 
-    /// Something has moved.
+    /// Records activity and returns the current time.
     pub fn touch(&self) -> Instant {
         let now = Instant::now();
         self.quiet_since.store(self.since_born(now), Relaxed);
         now
     }
 
-    /// Bytes have moved at the client's pace: each buys the time that it may take at the least rate.
+    /// Credits the client with the time that `bytes` would take at the minimum rate.
     fn buy(&self, bytes: usize) {
         let now = self.since_born(Instant::now());
         let bought = u64::try_from(bytes).unwrap_or(u64::MAX);

@@ -1,4 +1,4 @@
-//! Writes what requests and answers have in common.
+//! Encoding helpers shared by requests and responses.
 
 use bytes::BufMut;
 use http::HeaderMap;

@@ -1,11 +1,11 @@
-//! Which headers concern one connection only, and stay on it (RFC 9110 7.6.1).
+//! Hop-by-hop headers, which are not forwarded (RFC 9110 7.6.1).
 
 use http::header::{
     CONNECTION, CONTENT_LENGTH, EXPECT, HOST, HeaderName, TE, TRANSFER_ENCODING, UPGRADE,
 };
 use http::{HeaderMap, HeaderValue};
 
-/// The headers that always concern one connection. The framing is among them: it is written anew on the next hop.
+/// Headers that are always hop-by-hop. This includes the transfer coding, because each hop frames the body again.
 static ALWAYS: [HeaderName; 6] = [
     CONNECTION,
     TRANSFER_ENCODING,
@@ -15,12 +15,12 @@ static ALWAYS: [HeaderName; 6] = [
     HeaderName::from_static("proxy-connection"),
 ];
 
-/// Returns whether a header always concerns one connection.
+/// Returns whether a header is always hop-by-hop.
 pub fn is_hop_by_hop(name: &HeaderName) -> bool {
     ALWAYS.contains(name)
 }
 
-/// As [`is_hop_by_hop`], for a name as it was read, in upper or lower case.
+/// Like [`is_hop_by_hop`], for a raw name. Case-insensitive.
 pub fn is_named_hop_by_hop(name: &str) -> bool {
     let mut names = ALWAYS.iter();
     names.any(|hop| name.eq_ignore_ascii_case(hop.as_str()))
@@ -38,7 +38,7 @@ pub fn named(value: &[u8]) -> impl Iterator<Item = HeaderName> + '_ {
         .filter(|name| *name != CONTENT_LENGTH && *name != HOST && !is_hop_by_hop(name))
 }
 
-/// Returns what all `Connection` headers name, as [`named`] does.
+/// Applies [`named`] to all `Connection` headers.
 pub fn private(headers: &HeaderMap) -> Vec<HeaderName> {
     let connection = headers.get_all(CONNECTION).iter();
     connection
@@ -46,8 +46,8 @@ pub fn private(headers: &HeaderMap) -> Vec<HeaderName> {
         .collect()
 }
 
-/// Returns the headers of a request that are passed on to a target of any HTTP version. `Expect` is not: the proxy itself asks for
-/// the body once there is a target.
+/// Returns the request headers to forward, for any HTTP version. Omits `Expect`, because the proxy requests the body
+/// itself once it has a target.
 pub fn going_on(headers: &HeaderMap) -> impl Iterator<Item = (&HeaderName, &HeaderValue)> {
     let private = private(headers);
     let stays =
@@ -91,7 +91,7 @@ pub fn expects_continue(value: &[u8]) -> bool {
     elements(value).any(|expected| expected.eq_ignore_ascii_case(b"100-continue"))
 }
 
-/// Returns the elements of a list (RFC 9110 5.6.1), such as `Connection` and `Content-Length` have.
+/// Splits a comma-separated header value (RFC 9110 5.6.1), such as `Connection` or `Content-Length`.
 pub fn elements(value: &[u8]) -> impl Iterator<Item = &[u8]> {
     value.split(|byte| *byte == b',').map(<[u8]>::trim_ascii)
 }

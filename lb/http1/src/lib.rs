@@ -1,8 +1,8 @@
-//! HTTP/1.1 as both sides of a proxy speak it.
+//! An HTTP/1.1 server and client for the proxy.
 //!
-//! `server` reads requests from a client's connection and has a `Service` answer them. `client` sends a request to a target and reads the
-//! answer. Both read through `buffer`, find the end of a body with `body`, and drop the headers that `hop` lists, because those concern one
-//! connection only. `clock` limits how long the other side may take, on connections of other protocols too.
+//! `server` reads requests from a client connection and passes them to a `Service`. `client` sends a request to a
+//! target and reads the response. Both use `buffer` for reading, `body` for framing, and `hop` to drop hop-by-hop
+//! headers. `clock` implements timeouts, and is also used for other protocols.
 
 pub mod body;
 mod buffer;
@@ -30,7 +30,7 @@ pub use timer::Timer;
 pub struct Progress {
     pub clock: Clock,
     pub interim: Interim,
-    /// Bytes of the request's body that the service has taken.
+    /// Request body bytes consumed by the service.
     received: AtomicU64,
 }
 
@@ -44,20 +44,20 @@ impl Progress {
         }
     }
 
-    /// Begins a request, whose head is complete; returns the time.
+    /// Starts a request whose head is complete. Returns the current time.
     pub fn begin(&self) -> Instant {
         self.interim.begin();
         self.received.store(0, Relaxed);
         self.clock.begin()
     }
 
-    /// Counts bytes of the request's body that the service has taken.
+    /// Records request body bytes consumed by the service.
     pub fn has_received(&self, bytes: usize) {
         let all = self.received() + bytes as u64;
         self.received.store(all, Relaxed);
     }
 
-    /// Returns how many bytes of the request's body were taken.
+    /// Returns the number of request body bytes consumed.
     pub fn received(&self) -> u64 {
         self.received.load(Relaxed)
     }

@@ -1,10 +1,10 @@
-//! Random input for the tests of parsers: messages with a few bytes changed, and places to cut them.
+//! Fuzz inputs for the parsers: mutated messages and split points.
 
 use proptest::collection::vec;
 use proptest::prelude::*;
 use proptest::sample::{Index, select};
 
-/// A change of one byte, or of a stretch, at some place.
+/// A mutation of one byte or a range of bytes.
 #[derive(Debug, Clone)]
 enum Change {
     Replace(Index, u8),
@@ -13,7 +13,7 @@ enum Change {
     Repeat(Index, Index),
 }
 
-/// Returns any byte, and most often one that means something to a parser.
+/// Generates a byte, biased toward those that are significant to a parser.
 fn byte() -> impl Strategy<Value = u8> {
     let known = b"\r\n\0\t ,;:=#/?*@%+-.0159afxzAF\x16\x7f\x80\xff";
     prop_oneof![3 => select(known.to_vec()), 1 => any::<u8>()]
@@ -58,14 +58,14 @@ pub(crate) fn mutated<M: AsRef<[u8]>>(messages: &[M]) -> impl Strategy<Value = V
     })
 }
 
-/// Returns such a message, or random bytes.
+/// Generates a mutated message or random bytes.
 pub(crate) fn any_or_mutated<M: AsRef<[u8]>>(
     messages: &[M],
 ) -> impl Strategy<Value = Vec<u8>> + use<M> {
     prop_oneof![1 => vec(any::<u8>(), 0..200), 4 => mutated(messages)]
 }
 
-/// A message, and where it is cut.
+/// A message with split points.
 #[derive(Debug, Clone)]
 pub(crate) struct Cut {
     pub(crate) bytes: Vec<u8>,
@@ -93,7 +93,7 @@ impl Cut {
     }
 }
 
-/// Cuts messages anywhere.
+/// Splits messages at random positions.
 pub(crate) fn cut(messages: impl Strategy<Value = Vec<u8>>) -> impl Strategy<Value = Cut> {
     (messages, vec(any::<Index>(), 0..6)).prop_map(|(bytes, places)| {
         let end = bytes.len();

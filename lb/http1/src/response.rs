@@ -1,23 +1,23 @@
-//! The head of an answer on its way to a client.
+//! Response heads for forwarding to clients.
 //!
-//! A client of HTTP/1.1 gets the header lines of an HTTP/1.1 target as they are, except those about the connection to the target. So the
-//! lines are not parsed into a map: a list says where they are.
+//! Between an HTTP/1.1 target and client, all but the hop-by-hop headers are forwarded unchanged. They are therefore
+//! stored as offsets into the original bytes instead of in a map.
 
 use bytes::Bytes;
 use http::header::{CONNECTION, CONTENT_LENGTH, UPGRADE};
 use http::{HeaderMap, HeaderName, HeaderValue, StatusCode, response};
 
-/// The head of an answer. It is mostly boxed, because it is moved often.
+/// A response head. Usually boxed, because it is moved often.
 #[derive(Debug)]
 pub struct ResponseHead {
     pub status: StatusCode,
-    /// Set if it is not the usual one of the status.
+    /// The reason phrase, if it differs from the canonical one.
     pub reason: Option<Bytes>,
     pub headers: Headers,
 }
 
 impl ResponseHead {
-    /// Returns it with its headers in a map, as HTTP/2 sends them.
+    /// Converts the head to `Parts`, for HTTP/2.
     pub fn into_parts(self) -> response::Parts {
         let (mut parts, ()) = http::Response::new(()).into_parts();
         parts.status = self.status;
@@ -33,7 +33,7 @@ impl ResponseHead {
 
 impl From<response::Parts> for ResponseHead {
     fn from(mut parts: response::Parts) -> Self {
-        // HTTP/2 may have several lengths (RFC 9110 8.6). They are equal, because others are refused before.
+        // An HTTP/2 response may repeat `Content-Length` (RFC 9110 8.6). Conflicting values were already rejected.
         if parts.headers.get_all(CONTENT_LENGTH).iter().count() > 1
             && let Some(length) = parts.headers.remove(CONTENT_LENGTH)
         {
@@ -47,7 +47,7 @@ impl From<response::Parts> for ResponseHead {
     }
 }
 
-/// Headers as they were read in HTTP/1.1, or as they were made.
+/// Raw HTTP/1.1 header lines or a header map.
 #[derive(Debug)]
 pub enum Headers {
     Lines(Lines),
@@ -81,7 +81,7 @@ impl Headers {
         }
     }
 
-    /// Returns whether they say how long the body is.
+    /// Returns whether `Content-Length` is present.
     pub fn have_a_length(&self) -> bool {
         match self {
             Self::Lines(lines) => lines.has_length,
@@ -97,7 +97,7 @@ impl Headers {
                 for (name, value) in lines.read() {
                     let name = HeaderName::from_bytes(name);
                     let value = HeaderValue::from_maybe_shared(lines.head.slice_ref(value));
-                    // Always so: the parser has refused anything else.
+                    // Always succeeds, because the parser validated both.
                     if let (Ok(name), Ok(value)) = (name, value) {
                         map.append(name, value);
                     }
@@ -109,7 +109,7 @@ impl Headers {
     }
 }
 
-/// The lines of a head that are passed on, left where they were read.
+/// The header lines to forward, as offsets into the original head.
 #[derive(Debug)]
 pub struct Lines {
     head: Bytes,
@@ -150,7 +150,7 @@ impl Lines {
         });
     }
 
-    /// Adds a length that was read as a list of equal ones.
+    /// Adds a `Content-Length` that was received as a list of equal values.
     pub fn push_length(&mut self, length: u64) {
         self.has_length = true;
         self.added.push((CONTENT_LENGTH, length.into()));

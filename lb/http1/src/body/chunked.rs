@@ -8,12 +8,12 @@ use httparse::{EMPTY_HEADER, Status};
 use super::{FramingError, take};
 use crate::hop;
 
-/// The longest size of a chunk, with its extensions.
+/// Maximum length of a chunk-size line, including extensions.
 const MOST_SIZE_BYTES: usize = 1024;
 const MOST_TRAILER_BYTES: usize = 16 * 1024;
 const MOST_TRAILERS: usize = 64;
 
-/// The part of a chunked body that is still to come.
+/// A chunked body decoder.
 #[derive(Debug, Default)]
 pub struct Chunked {
     position: Position,
@@ -44,7 +44,7 @@ impl Chunked {
         matches!(self.position, Position::Done)
     }
 
-    /// Takes the next frame from `input`; `None` when it is over or more input is needed.
+    /// Decodes the next frame from `input`. Returns `None` if the body is complete or more input is needed.
     pub(crate) fn next(
         &mut self,
         input: &mut BytesMut,
@@ -60,7 +60,7 @@ impl Chunked {
         };
         if *left == 0 {
             self.position = Position::DataEnd;
-            // Reads the end at once, so that it is known together with the last data, unless there are trailers.
+            // If there are no trailers, consume the terminator now, so that the end is reported with the last data.
             if input.starts_with(b"\r\n0\r\n\r\n") {
                 self.skip(input)?;
             }
@@ -68,7 +68,7 @@ impl Chunked {
         Ok(Some(Frame::data(data)))
     }
 
-    /// Goes on to the next data, or as far as the input goes; returns the trailers, if there are any.
+    /// Consumes framing up to the next chunk data or the end of the input. Returns any trailers.
     fn skip(&mut self, input: &mut BytesMut) -> Result<Option<HeaderMap>, FramingError> {
         loop {
             match self.position {
@@ -116,7 +116,7 @@ impl Chunked {
     }
 }
 
-/// Returns whether a line ends in LF alone. Readers differ on whether it ends there (RFC 9112 2.2).
+/// Returns whether the input contains a bare LF. Parsers disagree on whether it ends a line (RFC 9112 2.2).
 fn has_bare_lf(lines: &[u8]) -> bool {
     let mut ends = memchr::memchr_iter(b'\n', lines);
     ends.any(|end| end == 0 || lines[end - 1] != b'\r')
@@ -129,7 +129,7 @@ fn trailers(
     let mut fields = [EMPTY_HEADER; MOST_TRAILERS];
     let mut trailers = HeaderMap::new();
     let length = match httparse::parse_headers(input, &mut fields) {
-        // The parser takes a bare LF for the end of a line.
+        // `httparse` accepts a bare LF as a line ending.
         Ok(Status::Complete((length, _)))
             if length > MOST_TRAILER_BYTES || has_bare_lf(&input[..length]) =>
         {
@@ -159,7 +159,7 @@ fn trailers(
 mod tests {
     use super::*;
 
-    /// Feeds a body in pieces; returns its data, its trailers and what is left of the input.
+    /// Feeds a body in pieces. Returns its data, its trailers and the remaining input.
     fn read(body: &[u8], piece: usize) -> Result<(String, Vec<String>, String), FramingError> {
         let (mut chunked, mut input) = (Chunked::default(), BytesMut::new());
         let (mut data, mut trailers) = (String::new(), Vec::new());

@@ -1,4 +1,4 @@
-//! Compares how random chunked bodies are read with a reader that takes them line by line (RFC 9112 7.1).
+//! Fuzzes the chunked decoder against a line-based reference implementation (RFC 9112 7.1).
 
 use bytes::BytesMut;
 use http::HeaderMap;
@@ -16,7 +16,7 @@ const BODIES: [&str; 6] = [
     "ffffffffffffffff\r\nx",
 ];
 
-/// What was read of a body.
+/// The result of decoding a body.
 #[derive(Debug, Default, PartialEq)]
 struct Read {
     data: Vec<u8>,
@@ -59,7 +59,7 @@ fn line<'a>(bytes: &mut &'a [u8]) -> Option<&'a [u8]> {
     (!line.iter().any(|byte| b"\r\n".contains(byte))).then_some(line)
 }
 
-/// Returns the data of a whole body, and what is behind it.
+/// Returns a complete body's data and the remaining input.
 fn data(mut bytes: &[u8]) -> Option<(Vec<u8>, &[u8])> {
     let mut data = Vec::new();
     loop {

@@ -1,4 +1,4 @@
-//! Reads the head of an answer, and from it how the body ends (RFC 9112 6.3).
+//! Parses a response head and determines the body's framing (RFC 9112 6.3).
 
 use std::mem::MaybeUninit;
 
@@ -12,13 +12,14 @@ use crate::buffer::cut;
 use crate::hop;
 use crate::response::{Headers, Lines, ResponseHead};
 
-/// Every answer begins with this. A target that speaks another protocol may never send a whole head.
+/// The prefix of every response. Checked early, because a target that speaks another protocol may never send a complete
+/// head.
 const PROTOCOL: &[u8] = b"HTTP/1.";
 const MOST_HEAD_BYTES: usize = 64 * 1024;
-/// Room for the headers of most answers. For the others, the headers are counted first.
+/// Enough for most responses. Larger ones are parsed again after counting their headers.
 const USUAL_HEADERS: usize = 128;
 
-/// What a target sent is not an answer of HTTP/1.1.
+/// The target sent an invalid HTTP/1.1 response.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum Malformed {
     #[error("the head of the answer is not HTTP/1.1")]
@@ -33,7 +34,7 @@ pub enum Malformed {
     Upgrade,
 }
 
-/// The head of an answer, with the headers that are passed on.
+/// A parsed response head, with the headers to forward.
 pub(super) struct Head {
     pub(super) response: Box<ResponseHead>,
     pub(super) body: Body,
@@ -43,15 +44,15 @@ pub(super) struct Head {
     pub(super) upgrade: Option<HeaderValue>,
 }
 
-/// What may come at the beginning of an answer.
+/// An interim or final response head.
 pub(super) enum Taken {
-    /// An interim answer, which the client may get meanwhile. The final one is still to come.
+    /// A 1xx response, which may be forwarded ahead of the final one.
     Interim(Box<ResponseHead>),
     Final(Head),
 }
 
-/// Takes the next head of the answer to a request with `method` from `input`; `None` when more input is
-/// needed. 100 (Continue) is skipped, because the proxy itself asks the client for the body.
+/// Parses the next response head from `input`, or returns `None` if more input is needed. Skips 100 (Continue), because
+/// the proxy sends its own to the client.
 pub(super) fn take_head(input: &mut BytesMut, method: &Method) -> Result<Option<Taken>, Malformed> {
     loop {
         // Byte by byte: right after a system call, a function call to compare so few bytes costs ten times as much.
@@ -120,7 +121,7 @@ fn parse_with<'a>(
     headers: &mut [MaybeUninit<httparse::Header<'a>>],
 ) -> Result<Head, Unparsed> {
     let mut head = httparse::Response::new(&mut []);
-    // RFC 9112 5.1: white space before a colon is removed from an answer. In a request it is an error.
+    // RFC 9112 5.1: whitespace before a colon is stripped from responses, but is an error in requests.
     let parsed = ParserConfig::default()
         .allow_spaces_after_header_name_in_responses(true)
         .parse_response_with_uninit_headers(&mut head, bytes, headers);
@@ -143,7 +144,7 @@ fn parse_with<'a>(
     Ok(fields.finish(status, reason, method))
 }
 
-/// The headers of an answer: those that are passed on, and what the others say.
+/// A response's headers to forward, and the connection and framing state derived from them.
 struct Fields {
     lines: Lines,
     private: Vec<HeaderName>,
@@ -178,7 +179,8 @@ impl Fields {
             self.keep_alive |= says(b"keep-alive");
             self.private.extend(hop::named(value));
         } else if is(&TRANSFER_ENCODING) {
-            // Another coding was not asked for, and its name would be lost with this header.
+            // Reject other codings: none was requested, and this header is not forwarded, so the client could not
+            // decode them.
             if self.chunked || self.minor == 0 || !value.eq_ignore_ascii_case(b"chunked") {
                 return Err(Malformed::Coding);
             }
@@ -210,7 +212,7 @@ impl Fields {
         let bodiless = *method == Method::HEAD || body::has_no_body(status);
         let mut keep_alive = !self.close && (self.minor > 0 || self.keep_alive);
         if self.chunked && self.length.is_some() {
-            // The coding counts (RFC 9112 6.3), but the connection of a target that sends both is not used again.
+            // `Transfer-Encoding` takes precedence (RFC 9112 6.3), but do not reuse a connection that sent both.
             self.lines.remove(&CONTENT_LENGTH);
             keep_alive = false;
         }

@@ -1,4 +1,4 @@
-//! Random answers of targets: the parsers never panic, and what they read does not depend on where an answer is cut.
+//! Fuzzes the response parsers. They must never panic, and the result must not depend on how the input is split.
 //!
 //! `make fuzz` runs these tests for longer.
 
@@ -14,11 +14,11 @@ use crate::body::Body;
 use crate::hop;
 use crate::mutation::{Cut, any_or_mutated, cut};
 
-/// What was read of an answer before its end, or before nothing more came.
+/// The result of parsing until the response or the input ends.
 #[derive(Debug, Default, PartialEq)]
 struct Read {
     status: Option<u16>,
-    /// As clients of HTTP/1.1 get them.
+    /// As forwarded to HTTP/1.1 clients.
     headers: Vec<(Bytes, Bytes)>,
     body: Vec<u8>,
     trailers: Option<HeaderMap>,
@@ -69,7 +69,7 @@ fn read<'a>(parts: impl Iterator<Item = &'a [u8]>, method: &Method) -> Read {
     read
 }
 
-/// Pieces of answers, valid and invalid.
+/// Valid and invalid response fragments.
 fn piece() -> impl Strategy<Value = Bytes> {
     let known = [
         "HTTP/1.1 200 OK\r\n",
@@ -109,7 +109,7 @@ const ANSWERS: [&str; 8] = [
     "HTTP/1.1 200\r\nSet-Cookie: a=b; Path=/\r\nX : \t1\t\nProxy-Connection: close\r\nTransfer-Encoding: chunked\r\nContent-Length: 5\r\n\r\n0\r\n\r\n",
 ];
 
-/// Returns an answer, and where it is cut.
+/// Generates a response with split points.
 fn answer() -> impl Strategy<Value = Cut> {
     cut(prop_oneof![
         1 => vec(piece(), 0..12).prop_map(|pieces| pieces.concat()),
@@ -124,7 +124,7 @@ fn answer() -> impl Strategy<Value = Cut> {
 
 fn assert_is_read_in_one_way(answer: &Cut, method: &Method) -> Result<(), TestCaseError> {
     let (whole, cut) = (read(answer.whole(), method), read(answer.parts(), method));
-    // How much is passed on before an error is found depends on where the answer is cut.
+    // The amount forwarded before an error depends on the split points.
     if whole.error.is_none() {
         prop_assert_eq!(&cut, &whole);
     } else {

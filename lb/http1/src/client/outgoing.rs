@@ -1,4 +1,4 @@
-//! A request on its way to a target.
+//! Buffers and sends a request to a target.
 
 use std::collections::VecDeque;
 use std::error::Error;
@@ -15,10 +15,10 @@ use super::request::{Additions, Framing, encode};
 use super::{Transport, upgrade};
 use crate::buffer::JOINED;
 
-/// The most bytes and parts of a body that wait here to be written. Beyond that, the client has to wait.
+/// Limits on queued body bytes and parts. Reaching either applies backpressure to the client.
 const MOST_WAITING: usize = 64 * 1024;
 const MOST_PARTS: usize = 64;
-/// The most parts in one write.
+/// Maximum number of slices per vectored write.
 const MOST_SLICES: usize = 16;
 
 /// The body of a request as its client sends it.
@@ -28,11 +28,10 @@ pub trait RequestBody:
 }
 impl<B: Body<Data = Bytes, Error: Into<Box<dyn Error + Send + Sync>>> + Unpin> RequestBody for B {}
 
-/// A request as it is written to a target; it can be written again as long as nothing of its body has
-/// been taken.
+/// A request encoded for a target. It can be resent until any of its body has been consumed.
 #[derive(Debug)]
 pub struct Outgoing<B> {
-    /// Includes a short body that was at hand.
+    /// Includes the body if it is short and was already available.
     pub(super) head: Vec<u8>,
     pub(super) body: Rest<B>,
     pub(super) method: Method,
@@ -44,7 +43,7 @@ pub struct Outgoing<B> {
 }
 
 impl<B: RequestBody> Outgoing<B> {
-    /// Returns a request as its target gets it.
+    /// Encodes a request for its target.
     pub fn new(head: &request::Parts, body: Option<B>, additions: &impl Additions) -> Self {
         let left = body.as_ref().and_then(|body| body.size_hint().exact());
         let framing = match (&body, left) {
@@ -52,7 +51,7 @@ impl<B: RequestBody> Outgoing<B> {
             (Some(_), Some(_)) => Framing::Length,
             (Some(_), None) => Framing::Chunked,
         };
-        // A safe method (RFC 9110 9.2.1) changes nothing at the target, and without a body all of the request is still there.
+        // A safe method (RFC 9110 9.2.1) has no side effects, and a request without a body is fully buffered.
         let replayable = head.method.is_safe() && framing == Framing::NoBody;
         // A request with a body does not ask for an upgrade: the target could switch before it has read the body.
         let upgrade = upgrade::asked(head).filter(|_| framing == Framing::NoBody);
@@ -71,16 +70,16 @@ impl<B: RequestBody> Outgoing<B> {
         self.replayable
     }
 
-    /// Returns whether nothing can be sent before its client sends more.
+    /// Returns whether sending is blocked on more data from the client.
     pub fn waits_for_client(&self) -> bool {
         self.body.waits_for_client()
     }
 
-    /// Adds a short body that is at hand to the head. A body for which the client may wait to be asked is left alone, because
-    /// the target may answer without it.
+    /// Appends a short, already available body to the head. Skips requests with `Expect`, because the target may
+    /// respond without the body.
     ///
     /// # Errors
-    /// Fails when the client broke off the request.
+    /// Fails if the client aborted the request.
     pub(super) fn gather(&mut self, cx: &mut Context<'_>) -> Result<(), Incomplete> {
         match &mut self.body.0 {
             Some(unsent) if !self.has_expectation => {
@@ -109,12 +108,12 @@ impl<B> Default for Rest<B> {
 struct Unsent<B> {
     /// `None` when the client has sent all of it.
     incoming: Option<B>,
-    /// How much is still to come; `None` for a body without a length, which is sent in chunks.
+    /// The remaining length, or `None` for a chunked body.
     left: Option<u64>,
     queue: Queue,
 }
 
-/// Why a request cannot be sent on.
+/// An error forwarding a request.
 #[derive(Debug)]
 pub(super) enum SendError {
     Target(io::Error),
@@ -152,7 +151,7 @@ impl<B: RequestBody> Rest<B> {
             .is_some_and(|unsent| unsent.incoming.is_some() && unsent.queue.is_empty())
     }
 
-    /// Sends as much as can be sent now; ready when all is sent, including what was written before.
+    /// Sends as much as possible. Ready once everything, including earlier writes, is flushed.
     pub(super) fn poll_send(
         &mut self,
         stream: &mut impl Transport,
@@ -195,7 +194,7 @@ impl<B: RequestBody> Unsent<B> {
         }
     }
 
-    /// Takes what the client has sent, up to a bound.
+    /// Queues available body data from the client until the queue is full.
     fn take_in(&mut self, cx: &mut Context<'_>) -> Result<(), Incomplete> {
         while !self.queue.is_full()
             && let Some(incoming) = &mut self.incoming
@@ -236,7 +235,7 @@ impl<B: RequestBody> Unsent<B> {
 
     fn end(&mut self, trailers: Option<&HeaderMap>) -> Result<(), Incomplete> {
         match self.left {
-            // The target would take the next request for the rest.
+            // The target would read the next request as the rest of this body.
             Some(left) if left > 0 => return Err(Incomplete::Short(left)),
             Some(_) => {}
             None => self.queue.push_last_chunk(trailers),
@@ -290,7 +289,7 @@ impl Queue {
         slices
     }
 
-    /// Drops what was written.
+    /// Removes `count` written bytes from the front.
     fn advance(&mut self, mut count: usize) {
         self.length -= count;
         while let Some(front) = self.parts.front_mut() {

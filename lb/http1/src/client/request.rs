@@ -1,4 +1,4 @@
-//! Writes the head of a request as its target gets it (RFC 9112 3).
+//! Encodes a request head for a target (RFC 9112 3).
 
 use http::header::{CONNECTION, CONTENT_LENGTH, HeaderName, UPGRADE};
 use http::{HeaderMap, HeaderValue, Method, request};
@@ -20,7 +20,7 @@ pub(super) enum Framing {
 
 /// The headers of a request that the proxy itself writes.
 pub trait Additions {
-    /// Returns whether a header is not passed on as it came: the client may not set it, or the proxy writes it anew.
+    /// Returns whether to drop a client's header, because clients may not set it or the proxy rewrites it.
     fn replace(&self, name: &HeaderName) -> bool;
 
     /// Writes the proxy's own headers, each with [`crate::client::write_header`]; `has_replaced` says whether any
@@ -33,8 +33,8 @@ pub fn write_header(bytes: &mut Vec<u8>, name: &HeaderName, value: &[u8]) {
     line(bytes, name.as_str().as_bytes(), value);
 }
 
-/// Writes the head of a request for the next hop: in origin form, without the headers about the client's connection, and with those of the
-/// proxy. `upgrade` is written anew for this hop.
+/// Encodes a request head in origin form, dropping hop-by-hop headers and adding the proxy's own. `upgrade` sets this
+/// hop's `Upgrade` header.
 pub(super) fn encode(
     head: &request::Parts,
     additions: &impl Additions,
@@ -92,7 +92,7 @@ mod tests {
 
     use super::*;
 
-    /// Says who it is, whatever the request says.
+    /// Sets `x-proxy`, overriding any value in the request.
     struct Own;
 
     impl Additions for Own {

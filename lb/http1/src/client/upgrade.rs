@@ -1,13 +1,13 @@
-//! Which protocols a request asks to switch to, and whether its target switches to one of them (RFC 9110 7.8).
+//! Protocol upgrade negotiation (RFC 9110 7.8).
 
 use http::header::{CONNECTION, UPGRADE};
 use http::{HeaderValue, Version, request};
 
 use crate::hop;
 
-/// Returns the protocols that a request asks for.
+/// Returns the protocols that a request offers to upgrade to.
 ///
-/// Returns none if a version of HTTP is among them. Its requests would pass as bytes of a tunnel, without any of our checks.
+/// Returns `None` if they include an HTTP version, because tunneled requests would bypass the proxy's checks.
 pub(super) fn asked(head: &request::Parts) -> Option<HeaderValue> {
     let mut offers = head.headers.get_all(UPGRADE).iter();
     let (Some(offer), None) = (offers.next(), offers.next()) else {

@@ -15,7 +15,7 @@ fn clock() -> Clock {
     clock
 }
 
-/// Moves the last sign of life back by this much.
+/// Sets the last activity to `by` ago.
 fn lag(clock: &Clock, by: Duration) -> Instant {
     let since = Instant::now().checked_sub(by).unwrap();
     clock.quiet_since.store(clock.since_born(since), Relaxed);

@@ -7,7 +7,7 @@ fn take_from(text: &str, method: &Method) -> Result<Option<Head>, Malformed> {
     take_head(&mut BytesMut::from(text), method).map(final_of)
 }
 
-/// Returns the head of an answer that is not interim.
+/// Unwraps a final response head.
 fn final_of(taken: Option<Taken>) -> Option<Head> {
     taken.map(|taken| match taken {
         Taken::Final(head) => head,
