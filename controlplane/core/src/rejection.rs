@@ -1,8 +1,8 @@
-//! The answer of a rule that says no.
+//! Errors for rejected commands.
 
 use serde::{Deserialize, Serialize};
 
-/// The name that a service of AWS gives to a refusal; clients match on it.
+/// An AWS error code. Clients match on these.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Exception {
     ClientException,
@@ -30,7 +30,7 @@ pub enum Exception {
     OperationNotPermitted,
     ResourceInUse,
     ValidationError,
-    /// Not for clients: a loop's decision came too late, and the next pass decides afresh.
+    /// Internal: a control loop decided on outdated state, and its next pass decides again.
     Stale,
     ConflictException,
     ResourceNotFoundException,
@@ -57,7 +57,7 @@ pub enum Exception {
 }
 
 impl Exception {
-    /// Returns the name as it stands on the wire.
+    /// Returns the error code as sent on the wire.
     #[must_use]
     pub fn name(self) -> &'static str {
         match self {
@@ -115,7 +115,7 @@ impl Exception {
     }
 }
 
-/// Why a command was refused. The state is as it was before.
+/// Why a command was rejected. The state is unchanged.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, thiserror::Error)]
 #[error("{message}")]
 pub struct Rejection {
@@ -131,17 +131,17 @@ impl Rejection {
         }
     }
 
-    /// A `ClientException`: what the request asks for is wrong.
+    /// Creates a `ClientException`, for an invalid request.
     pub fn client(message: impl Into<String>) -> Self {
         Self::new(Exception::ClientException, message)
     }
 
-    /// An `InvalidParameterException`: one parameter is wrong.
+    /// Creates an `InvalidParameterException`, for a single invalid parameter.
     pub fn invalid(message: impl Into<String>) -> Self {
         Self::new(Exception::InvalidParameterException, message)
     }
 
-    /// A `ValidationError` of ELB.
+    /// Creates an ELB `ValidationError`.
     pub fn validation(message: impl Into<String>) -> Self {
         Self::new(Exception::ValidationError, message)
     }

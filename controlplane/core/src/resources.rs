@@ -1,4 +1,4 @@
-//! CPU, memory, GPUs and host ports: what instances have and tasks reserve.
+//! Resources that instances provide and tasks reserve: CPU, memory, GPUs and host ports.
 
 use std::collections::BTreeSet;
 
@@ -7,7 +7,6 @@ use serde::{Deserialize, Serialize};
 /// The maximum number of GPUs of a host, and therefore of a container.
 pub const MAX_GPUS: u32 = 256;
 
-/// TCP or UDP.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum Protocol {
     Tcp,
@@ -43,7 +42,7 @@ fn is_zero(count: &u32) -> bool {
     *count == 0
 }
 
-/// What an instance lacks for a task, in the order in which ECS looks.
+/// A resource that an instance lacks for a task, in the order that ECS checks them.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Lack {
     /// First, so that a GPU host that is short of memory counts as a closer match than a host without GPUs.
@@ -54,7 +53,7 @@ pub enum Lack {
 }
 
 impl Resources {
-    /// Returns the first resource in which `needed` does not fit beside `self` into `total`.
+    /// Returns the first resource for which `self` plus `needed` exceeds `total`.
     #[must_use]
     pub fn lack(&self, total: &Self, needed: &Self) -> Option<Lack> {
         if needed.gpus > 0 && needed.gpus > self.free_gpus(total) {
@@ -68,7 +67,7 @@ impl Resources {
             .iter()
             .any(|port| self.ports.contains(port) || total.ports.contains(port))
         {
-            // An instance's own set names the ports that are reserved on it for other use.
+            // `total.ports` lists the ports that the instance reserves for other uses.
             Some(Lack::Ports)
         } else {
             None
@@ -94,7 +93,7 @@ impl Resources {
         free.take(count as usize).cloned().collect()
     }
 
-    /// Adds what a placed task reserves.
+    /// Adds a placed task's reservation.
     pub fn reserve(&mut self, needed: &Self) {
         self.cpu_units = self.cpu_units.saturating_add(needed.cpu_units);
         self.memory_mib = self.memory_mib.saturating_add(needed.memory_mib);
@@ -103,7 +102,7 @@ impl Resources {
         self.gpu_ids.extend(needed.gpu_ids.iter().cloned());
     }
 
-    /// Gives back what a stopped task had reserved.
+    /// Releases a stopped task's reservation.
     pub fn release(&mut self, reserved: &Self) {
         self.cpu_units = self.cpu_units.saturating_sub(reserved.cpu_units);
         self.memory_mib = self.memory_mib.saturating_sub(reserved.memory_mib);

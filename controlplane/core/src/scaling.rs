@@ -1,9 +1,12 @@
-//! One pass over alarms and scalable targets: which alarms change their state, and which services their desired count.
+//! The auto scaling pass, which updates alarm states and services' desired counts.
 //!
-//!     metrics ──► alarm::Evaluation ──► SetAlarmState
-//!                        └──► policy::Signal ──► target::Target ──► ScaleService
+//! ```text
+//! metrics ──► alarm::Evaluation ──► SetAlarmState
+//!                    └──► policy::Signal ──► target::Target ──► ScaleService
+//! ```
 //!
-//! Only the last evaluations are in memory. A new leader makes them again, and finds all else in the state.
+//! Only the latest evaluations are kept in memory. A new leader recomputes them, and reads everything else from the
+//! state.
 
 pub mod idle;
 mod policy;
@@ -25,33 +28,33 @@ use twins::Twins;
 
 /// Samples are taken at multiples of this.
 const SAMPLE_MILLISECONDS: i64 = 10_000;
-/// A pass stays short: further alarms are left to the next one.
+/// Keeps a pass short. Remaining alarms wait for the next pass.
 const MOST_EVALUATIONS: usize = 200;
 
-/// What users have asked for.
+/// The configured alarms and scalable targets.
 #[derive(Debug, Clone, Default)]
 pub struct Rules {
     pub alarms: BTreeMap<String, Alarm>,
     pub targets: BTreeMap<ServiceId, Target>,
 }
 
-/// Evaluates alarms and scales services, from pass to pass.
+/// Evaluates alarms and scales services, keeping state between passes.
 #[derive(Debug, Default)]
 pub struct Autoscaler {
     rules: Rules,
-    /// By alarm, each with the time at which the next one is due.
+    /// Each alarm's next due time and latest evaluation.
     evaluations: BTreeMap<String, (Timestamp, Evaluation)>,
 }
 
 impl Autoscaler {
-    /// Takes new rules; alarms that have changed are evaluated afresh.
+    /// Replaces the rules. Changed alarms are reevaluated.
     pub fn follow(&mut self, rules: Rules) {
         self.evaluations
             .retain(|name, _| self.rules.alarms.get(name) == rules.alarms.get(name));
         self.rules = rules;
     }
 
-    /// Returns what is to be written now.
+    /// Runs one pass and returns the commands to propose.
     pub fn pass(&mut self, state: &ClusterState, now: Timestamp, read: Read<'_>) -> Vec<Command> {
         let twins = Twins::default();
         self.evaluate(state, now, &|metric, window| {
@@ -87,7 +90,7 @@ impl Autoscaler {
         commands
     }
 
-    /// Evaluates the alarms that have waited longest. A state that a user has set stands for one evaluation.
+    /// Evaluates the most overdue alarms. A manually set state replaces one evaluation.
     fn evaluate(&mut self, state: &ClusterState, now: Timestamp, read: Read<'_>) {
         let mut due = Vec::new();
         for (name, alarm) in &self.rules.alarms {
@@ -115,7 +118,7 @@ impl Autoscaler {
         }
     }
 
-    /// Returns what the alarms of each service say; `None` while one of them has not been evaluated.
+    /// Returns each service's alarm signals, or `None` if any of its alarms has not been evaluated yet.
     fn signals(&self) -> BTreeMap<&ServiceId, Option<Vec<Signal<'_>>>> {
         let mut all = BTreeMap::new();
         for (name, alarm) in &self.rules.alarms {
@@ -154,7 +157,7 @@ fn set_by_hand<'a>(
     (last.by_hand && now.distance(last.at) < alarm.interval()).then_some(last)
 }
 
-/// Returns the command that stores an evaluation, unless the stored one says the same.
+/// Returns the command that stores an evaluation, unless the stored one is equivalent.
 fn update(
     state: &ClusterState,
     alarm: &Alarm,
@@ -171,7 +174,7 @@ fn update(
         at: set.map_or(now, |set| set.at),
     });
     let is_stored = state.alarms.get(&alarm.name).is_some_and(|status| {
-        // The other reasons change with each datapoint, which is not worth a write.
+        // In other states the reason changes with every datapoint, which is not worth a write.
         let has_reason = evaluation.state != AlarmState::InsufficientData
             || status.last.reason == evaluation.reason;
         status.last.to == evaluation.state && has_reason && status.rolls_back == change.rolls_back

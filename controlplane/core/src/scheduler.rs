@@ -1,11 +1,12 @@
-//! Chooses a container instance for each task that shall start.
+//! Chooses a container instance for each new task.
 //!
-//! Reads a snapshot and a scratch copy of what is reserved, so that the choices of one pass count
-//! each other. It does not reserve: capacity is taken by `apply`, which rejects what came too late.
+//! The scheduler reads a snapshot and a scratch copy of the reservations, so that placements in one pass account for
+//! each other. It reserves nothing itself: `apply` takes the capacity, and rejects stale placements.
 //!
-//! A task waits when no instance fits, however idle: it lacks CPU, memory or a port, drains, is disconnected, lacks an attribute that the
-//! task requires, breaks a constraint, waits for a critical daemon, is in no capacity provider of the task, or another one has the task's
-//! volume. `scheduler/filter.rs` has these reasons, and the events of the service say it.
+//! A task waits if no instance fits, even when instances are idle. An instance does not fit if it lacks CPU, memory, a
+//! port or a required attribute, is draining or disconnected, violates a constraint, awaits a critical daemon, or is
+//! outside the task's capacity providers, or if the task's volume is elsewhere. `scheduler/filter.rs` defines these
+//! reasons, and service events report them.
 
 pub mod architecture;
 pub mod capacity;
@@ -38,18 +39,18 @@ pub(crate) use filter::lacks_subnet;
 pub use places::Places;
 pub use query::{Query, QueryError};
 
-/// How instances that fit are put in order: "Amazon ECS task placement strategies".
+/// How eligible instances are ranked. See "Amazon ECS task placement strategies".
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Strategy {
-    /// Evenly over the values of a field.
+    /// Spreads tasks evenly over the values of a field.
     Spread(SpreadField),
-    /// Where the least of it is left.
+    /// Prefers the instance with the least of a resource remaining.
     Binpack(BinpackField),
-    /// In an order that differs from one state to the next.
+    /// Uses a pseudorandom order that changes with each state version.
     Random,
 }
 
-/// What `spread` counts by.
+/// The field that `spread` groups instances by.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum SpreadField {
     Instance,
@@ -57,7 +58,7 @@ pub enum SpreadField {
 }
 
 impl SpreadField {
-    /// Returns the value that an instance has. Those without the attribute count together, as one more value.
+    /// Returns an instance's value for this field. Instances without the attribute form one more group.
     pub(crate) fn of<'a>(&self, instance: &'a ContainerInstance) -> Option<&'a str> {
         match self {
             Self::Instance => Some(instance.id.as_str()),
@@ -66,7 +67,7 @@ impl SpreadField {
     }
 }
 
-/// What `binpack` fills up.
+/// The resource that `binpack` packs by.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum BinpackField {
     Cpu,
@@ -74,7 +75,7 @@ pub enum BinpackField {
 }
 
 impl BinpackField {
-    /// Returns how much of it an instance has beside what is `reserved`.
+    /// Returns how much of the resource remains on an instance after `reserved`.
     fn left(self, instance: &ContainerInstance, reserved: &Resources) -> usize {
         let amount = |of: &Resources| match self {
             Self::Cpu => of.cpu_units,
@@ -96,15 +97,15 @@ pub fn default_strategy() -> Vec<Strategy> {
 /// The tasks that a task is spread against.
 #[derive(Debug, Clone, Copy)]
 pub enum Kind<'a> {
-    /// Those of one deployment of a service: those of older ones are about to go, and a rollout that counted them would
-    /// end as uneven as it was on its way.
+    /// The tasks of one deployment. Older deployments' tasks are about to stop, so counting them would leave the final
+    /// spread uneven.
     Deployment(&'a ServiceId, DeploymentId),
     /// Standalone tasks of a group.
     Group(&'a str),
 }
 
 impl Kind<'_> {
-    /// Returns the group that its tasks have.
+    /// Returns the task group name.
     fn group(self) -> Arc<str> {
         match self {
             Self::Deployment(service, _) => format!("service:{}", service.service).into(),
@@ -112,7 +113,7 @@ impl Kind<'_> {
         }
     }
 
-    /// Returns the instances with a task of its group that has not stopped, of whichever deployment.
+    /// Returns the instances that have a live task of this group, from any deployment.
     pub(crate) fn occupied<'s>(
         self,
         state: &'s ClusterState,
@@ -125,7 +126,7 @@ impl Kind<'_> {
         }
     }
 
-    /// Counts the tasks that shall run on each instance.
+    /// Counts the tasks with desired status RUNNING on each instance.
     fn counts<'s>(
         self,
         state: &'s ClusterState,
@@ -155,7 +156,7 @@ impl Kind<'_> {
     }
 }
 
-/// What a task needs, and whom it is spread against.
+/// A task's placement requirements, and the tasks that it is spread against.
 #[derive(Debug, Clone)]
 pub struct Demand<'a> {
     pub cluster: &'a ClusterName,
@@ -163,19 +164,19 @@ pub struct Demand<'a> {
     pub needed: Resources,
     /// The attributes that an instance must have.
     pub required: Vec<Requirement>,
-    /// Volumes that outlive their tasks; those that exist have a host.
+    /// Persistent volumes. Those that already exist are tied to a host.
     pub volumes: Vec<VolumeId>,
     pub strategy: &'a [Strategy],
-    /// The capacity providers that an instance must be in one of; none means any instance.
+    /// The allowed capacity providers. If empty, any instance is allowed.
     pub capacity: Vec<&'a CapacityProvider>,
     pub constraints: Vec<&'a Constraint>,
     pub subnets: &'a [String],
-    /// The one instance that it may go to, if a user has chosen one.
+    /// The only allowed instance, if the user specified one.
     pub instance: Option<&'a ContainerInstanceId>,
 }
 
 impl<'a> Demand<'a> {
-    /// Returns what a task of a service needs, in a deployment of this definition.
+    /// Returns the requirements of a service's task, for a deployment of `definition`.
     #[must_use]
     pub fn of_service(
         state: &'a ClusterState,
@@ -203,7 +204,8 @@ impl<'a> Demand<'a> {
         }
     }
 
-    /// Returns what another task like this one would need. The placement rules of a `RunTask` request are known only while the task waits.
+    /// Returns the requirements of another task like this one. A `RunTask` request's placement rules are only available
+    /// while the task awaits placement.
     pub(crate) fn of_task(state: &'a ClusterState, task: &'a Task) -> Option<Self> {
         let definition = state.task_definitions.get(&task.task_definition)?;
         if let Some((service, of)) = state.service_of(task).zip(task.service.as_ref()) {
@@ -235,7 +237,7 @@ impl<'a> Demand<'a> {
     }
 }
 
-/// Nothing fits: each instance of the cluster with the reason.
+/// A placement failure, listing each of the cluster's instances and why it does not fit.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Nowhere(pub Vec<(ContainerInstanceId, Unfit)>);
 
@@ -259,7 +261,7 @@ impl fmt::Display for Nowhere {
     }
 }
 
-/// The capacity as one pass sees it: the snapshot's, less what the pass has given away.
+/// Capacity during one pass: the snapshot's capacity minus the pass's own placements.
 #[derive(Debug)]
 pub struct Scratch<'a> {
     state: &'a ClusterState,
@@ -288,7 +290,7 @@ impl<'a> Scratch<'a> {
         }
     }
 
-    /// Returns the places for tasks that need and are the same, to be taken one after the other.
+    /// Returns a source of successive placements for identical tasks.
     pub fn places<'p>(&'p mut self, demand: &'p Demand<'p>) -> Places<'p, 'a> {
         Places::new(self, demand)
     }
@@ -298,7 +300,7 @@ impl<'a> Scratch<'a> {
         Places::unranked(self, demand).nowhere()
     }
 
-    /// Takes room for the task of a daemon, which has no choice of instances.
+    /// Takes capacity for a daemon task on a specific instance.
     pub(crate) fn take_on(
         &mut self,
         instance: &ContainerInstanceId,
@@ -315,7 +317,7 @@ impl<'a> Scratch<'a> {
         Ok(())
     }
 
-    /// Tells why an instance would have no room for `needed` even with `freed` given back.
+    /// Checks that `needed` would fit on an instance after releasing `freed`.
     pub(crate) fn fits_in_place(
         &self,
         instance: &ContainerInstance,
@@ -327,7 +329,7 @@ impl<'a> Scratch<'a> {
         filter::lack(self.state, instance, &reserved, needed).map_or(Ok(()), Err)
     }
 
-    /// Returns how many values of a field the instances of a cluster have that take tasks and meet these constraints.
+    /// Counts the distinct values of `field` among a cluster's instances that accept tasks and meet `constraints`.
     pub(crate) fn breadth(
         &mut self,
         cluster: &ClusterName,

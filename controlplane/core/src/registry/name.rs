@@ -1,4 +1,5 @@
-//! Digests, tags and names of repositories as the OCI distribution specification has them, and which names of images mean this registry.
+//! Parses digests, tags and repository names per the OCI distribution specification, and recognizes image names that
+//! refer to this registry.
 
 use std::fmt;
 use std::str::FromStr;
@@ -32,20 +33,20 @@ pub struct ImageName {
 }
 
 impl Digest {
-    /// Returns the digest with these digits.
+    /// Builds a digest from its hex digits.
     ///
     /// # Errors
-    /// Fails unless they are 64 or 128 hex digits.
+    /// Fails unless there are 64 or 128 hex digits.
     pub fn of_hex(hex: &str) -> Result<Self, Rejection> {
         format!("sha{}:{hex}", hex.len() * 4).parse()
     }
 
-    /// Returns the image that a tag of cosign is about, such as `sha256-DIGITS.sig`.
+    /// Returns the image that a cosign tag, such as `sha256-DIGITS.sig`, refers to.
     pub(crate) fn of_attachment(tag: &str) -> Option<Self> {
         Self::of_hex(tag.strip_prefix("sha256-")?.split('.').next()?).ok()
     }
 
-    /// Returns the digits.
+    /// Returns the hex digits without the algorithm prefix.
     #[must_use]
     pub fn hex(&self) -> &str {
         self.0.split_once(':').map_or(&self.0, |(_, hex)| hex)
@@ -85,10 +86,10 @@ impl fmt::Display for Digest {
 }
 
 impl Reference {
-    /// Reads a tag.
+    /// Parses a tag.
     ///
     /// # Errors
-    /// Says what a tag is made of.
+    /// Fails if the tag's length or characters are invalid.
     pub fn tag(text: &str) -> Result<Self, Rejection> {
         let is_allowed = |byte: u8| byte.is_ascii_alphanumeric() || b"_.-".contains(&byte);
         if (1..=128).contains(&text.len())
@@ -133,7 +134,7 @@ impl fmt::Display for Reference {
 impl FromStr for ImageName {
     type Err = Rejection;
 
-    /// Reads `REPOSITORY[:TAG][@DIGEST]`. A digest counts before a tag.
+    /// Parses `REPOSITORY[:TAG][@DIGEST]`. A digest takes precedence over a tag.
     fn from_str(text: &str) -> Result<Self, Rejection> {
         let (tagged, digest) = text
             .split_once('@')
@@ -151,7 +152,7 @@ impl FromStr for ImageName {
 }
 
 impl RegistrySettings {
-    /// Returns the image that a name means if it begins with an address of this registry.
+    /// Parses an image name, if it starts with one of this registry's addresses.
     #[must_use]
     pub fn own_image(&self, name: &str) -> Option<ImageName> {
         let (address, path) = name.split_once('/')?;
@@ -160,7 +161,7 @@ impl RegistrySettings {
             .then(|| path.parse().ok())?
     }
 
-    /// Returns the same, or else the place of an upstream image in the cache.
+    /// Like `own_image`, but also maps upstream images to their name in the cache.
     #[must_use]
     pub fn served_image(&self, name: &str) -> Option<ImageName> {
         self.own_image(name).or_else(|| {
@@ -191,7 +192,7 @@ pub fn is_at_ecr(name: &str) -> bool {
     })
 }
 
-/// Docker Hub has three names.
+/// Normalizes Docker Hub's three hostnames to one.
 pub(crate) fn usual_address(address: &str) -> &str {
     if ["registry-1.docker.io", "index.docker.io"].contains(&address) {
         DOCKER_HUB
@@ -200,15 +201,15 @@ pub(crate) fn usual_address(address: &str) -> &str {
     }
 }
 
-/// Docker takes any other beginning of a name for a user of Docker Hub.
+/// Docker treats any other first component of an image name as a Docker Hub user.
 fn looks_like_address(text: &str) -> bool {
     text.contains(['.', ':']) || text == "localhost"
 }
 
-/// Checks the address of a registry.
+/// Validates a registry address.
 ///
 /// # Errors
-/// Says what an address is made of.
+/// Fails with a message that describes the valid syntax.
 pub fn check_address(address: &str) -> Result<(), Rejection> {
     let is_allowed =
         |byte: u8| byte.is_ascii_lowercase() || byte.is_ascii_digit() || b".-:[]".contains(&byte);
@@ -220,10 +221,10 @@ pub fn check_address(address: &str) -> Result<(), Rejection> {
     )))
 }
 
-/// Checks the name of a repository.
+/// Validates a repository name.
 ///
 /// # Errors
-/// Says what a name is made of.
+/// Fails with a message that describes the valid syntax.
 pub fn check_repository_name(name: &str) -> Result<(), Rejection> {
     static NAME: LazyLock<Regex> = LazyLock::new(|| {
         Regex::new("^[a-z0-9]+(([./]|__?|-+)[a-z0-9]+)*$").expect("it is a pattern")

@@ -1,4 +1,4 @@
-//! Who uses the images of a repository: services, their past revisions, tasks, and active task definitions.
+//! Finds the users of a repository's images: services, their past revisions, tasks and active task definitions.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
@@ -10,16 +10,16 @@ use crate::state::service::{Deployment, ServiceStatus};
 use crate::state::task::DesiredStatus;
 use crate::{ClusterState, Exception, Rejection};
 
-/// A sentence names so many users.
+/// Maximum number of users listed in a message.
 const NAMED: usize = 3;
 
-/// Something that needs an image.
+/// A resource that depends on an image.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub enum User {
     Service(ServiceId),
     Task(TaskId),
     TaskDefinition(TaskDefinitionId),
-    /// A rollback may need it.
+    /// A past revision, which a rollback may need.
     PastRevision(ServiceId),
 }
 
@@ -27,11 +27,11 @@ pub enum User {
 #[derive(Debug, Default)]
 pub struct Users {
     by_reference: BTreeMap<Reference, BTreeSet<User>>,
-    /// What the current deployments and tasks of services have pulled.
+    /// Digests pulled by services' current deployments and tasks.
     deployed: BTreeSet<Digest>,
 }
 
-/// For each task definition that names the repository, what each of its containers names.
+/// References to the repository, by task definition and container name.
 type Named<'a> = BTreeMap<&'a TaskDefinitionId, BTreeMap<&'a str, Reference>>;
 
 impl Users {
@@ -151,7 +151,8 @@ impl Users {
         }
     }
 
-    /// Who uses a tag uses its image. Who uses a manifest uses its index, which has the signature and the other platforms.
+    /// Propagates usage from tags to their images, and between manifests and their index, which holds the signature and
+    /// the other platforms.
     fn follow(&mut self, contents: &Contents) {
         let tags = contents
             .tags
@@ -179,7 +180,7 @@ impl Users {
 }
 
 fn named<'a>(state: &'a ClusterState, repository: &str) -> Named<'a> {
-    // Every name of its images has this, so most definitions need no closer look.
+    // A cheap filter that skips most definitions: every matching image name contains this.
     let last_part = repository.rsplit('/').next().unwrap_or_default();
     let mut named = Named::new();
     for (id, definition) in &state.task_definitions {
@@ -201,7 +202,7 @@ fn named<'a>(state: &'a ClusterState, repository: &str) -> Named<'a> {
     named
 }
 
-/// Returns the images of the repository that the tags of a deployment have led to.
+/// Returns the digests in this repository that a deployment's tags resolved to.
 fn resolved(named: &Named<'_>, deployment: &Deployment) -> impl Iterator<Item = Digest> {
     let containers = named.get(&deployment.task_definition);
     let own = deployment.images.iter().filter(move |image| {

@@ -6,7 +6,7 @@ use crate::id::ServiceId;
 use crate::state::service::Service;
 use crate::{ClusterState, Command, Timestamp};
 
-/// What the load balancers report about one service.
+/// A service's request activity, as reported by the load balancers.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct Activity {
     /// Changes with every response.

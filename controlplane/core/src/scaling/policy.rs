@@ -1,18 +1,18 @@
-//! The arithmetic of one scaling policy: how many tasks it wants for a datapoint.
+//! Computes the task count that one scaling policy requests for a datapoint.
 
 use std::time::Duration;
 
 use crate::alarm::{Condition, Evaluation, Expression};
 use crate::state::alarm::AlarmState;
 
-/// How a service follows a metric.
+/// A target tracking or step scaling policy.
 #[derive(Debug, Clone, PartialEq)]
 pub enum Policy {
     Tracking(Tracking),
     Steps(Steps),
 }
 
-/// Keeps a metric at a value. One alarm above that value and one a little below say when.
+/// Keeps a metric at a target value. Triggered by one alarm above the target and one slightly below it.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Tracking {
     pub target_value: f64,
@@ -28,18 +28,19 @@ pub struct Steps {
     pub cooldown: Duration,
 }
 
-/// What the amount of a step means.
+/// How a step's amount is interpreted.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Adjustment {
     Change,
     Exact,
-    /// Rounded towards zero, but at least so many tasks.
+    /// A percentage, rounded towards zero, but at least `least` tasks.
     Percent {
         least: u32,
     },
 }
 
-/// Its bounds are relative to the threshold, and infinite where it has none. The one nearer to the threshold belongs to it.
+/// A step adjustment. Bounds are relative to the threshold, and infinite if unset. The bound nearer the threshold is
+/// inclusive.
 #[derive(Debug, Clone, Copy, PartialEq)]
 pub struct Step {
     pub lower: f64,
@@ -47,7 +48,7 @@ pub struct Step {
     pub amount: i32,
 }
 
-/// What one alarm tells one policy.
+/// An alarm's evaluation, as input to one policy.
 pub(super) struct Signal<'a> {
     pub(super) alarm: &'a str,
     pub(super) policy: &'a str,
@@ -65,8 +66,8 @@ impl Signal<'_> {
         self.condition.comparison.is_upward()
     }
 
-    /// Returns how many tasks keep this alarm quiet under the load that `running` tasks have now, if one is not enough.
-    /// That is known only of metrics that tasks share out among themselves.
+    /// Returns the task count that keeps this alarm from firing at the current load on `running` tasks, if that is more
+    /// than one. Only works for metrics that are divided among the tasks.
     pub(super) fn quiet_with(&self, running: u32) -> Option<u32> {
         let Expression::Metric(metric) = &self.condition.watched else {
             return None;
@@ -82,7 +83,7 @@ impl Signal<'_> {
 }
 
 impl Policy {
-    /// Returns the count that it wants in the place of `base` tasks.
+    /// Returns the task count that the policy requests, starting from `base` tasks.
     pub(super) fn wanted(&self, base: u32, signal: &Signal<'_>) -> Option<u32> {
         let value = signal.evaluation.value;
         match self {

@@ -4,12 +4,12 @@ use super::Bounds;
 use crate::Timestamp;
 use crate::calendar::{Calendar, LATEST};
 
-/// A minimum, a maximum or both, and when they are set.
+/// Sets the minimum, the maximum or both on a schedule.
 #[derive(Debug, Clone)]
 pub struct ScheduledAction {
     pub name: String,
     pub calendar: Calendar,
-    /// Times up to this one are done, or lie before its start.
+    /// Occurrences up to this time have already run, or precede the start time.
     pub after: Timestamp,
     pub end: Timestamp,
     pub least: Option<u32>,
@@ -17,7 +17,7 @@ pub struct ScheduledAction {
 }
 
 impl ScheduledAction {
-    /// Returns the first of its times that is neither done nor too long ago.
+    /// Returns the first occurrence that has not run and is not too late to run.
     #[must_use]
     pub fn next(&self, now: Timestamp) -> Option<Timestamp> {
         let oldest = Timestamp(now.0 - Timestamp(0).after(LATEST).0);
@@ -28,8 +28,8 @@ impl ScheduledAction {
 }
 
 impl Bounds {
-    /// Returns the bounds after all actions that are due, in the order of their times, and the name of the last one.
-    /// A bound that an action does not name gives way to the one that it names.
+    /// Applies all due actions in chronological order, and returns the new bounds and the last action's name. If an
+    /// action sets only one bound, the other is adjusted as needed.
     #[must_use]
     pub fn after_actions(
         mut self,

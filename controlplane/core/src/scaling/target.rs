@@ -1,7 +1,7 @@
-//! The desired count of one service, from all of its policies: out if any wants it, in only if none objects.
+//! Combines a service's policies into one desired count: scales out if any policy asks to, and in only if none objects.
 //!
-//! Two rules keep a steady load from swinging the count, also without cooldowns. A datapoint counts only if its period began
-//! after the last change. And a service does not shrink so far that the same load would make it grow again.
+//! Two rules prevent oscillation under steady load, even without cooldowns. A datapoint counts only if its period began
+//! after the last change. A service never scales in so far that the same load would scale it out again.
 
 use std::collections::BTreeMap;
 
@@ -23,7 +23,8 @@ impl Bounds {
         count.max(self.least).min(self.most).min(MOST_TASKS)
     }
 
-    /// Returns the command that brings a service within them, if it is outside. `who` has set them.
+    /// Returns a command that brings a service's desired count within the bounds, if needed. `who` names the source of
+    /// the bounds.
     #[must_use]
     pub fn enforce(
         self,
@@ -55,7 +56,7 @@ impl Bounds {
     }
 }
 
-/// A service that scales.
+/// A service's scaling configuration.
 #[derive(Debug, Clone, Default, PartialEq)]
 pub struct Target {
     pub bounds: Bounds,
@@ -91,7 +92,7 @@ impl Target {
             now,
         };
         let deploys = service.primary().rollout_state == RolloutState::InProgress;
-        // A count that a user has set outside the bounds moves only towards them.
+        // A count that was manually set outside the bounds only moves towards them.
         let (wish, to) = if let Some(wish) = situation.out().filter(|_| !self.scale_out_suspended) {
             (wish, self.bounds.nearest(wish.count).max(from))
         } else {
@@ -131,17 +132,18 @@ struct Situation<'a> {
     state: &'a ClusterState,
     service: &'a ServiceId,
     desired: u32,
-    /// When each task started that has not stopped.
+    /// Start times of the tasks that have not stopped.
     started: Vec<Timestamp>,
     last: Option<&'a ScalingActivity>,
-    /// Until then the tasks of two revisions may have shared the load.
+    /// Before this time, tasks of two revisions may have shared the load.
     deployed_at: Timestamp,
     signals: Vec<(&'a Policy, &'a Signal<'a>)>,
     now: Timestamp,
 }
 
 impl<'a> Situation<'a> {
-    /// Returns the largest wish to grow. Tasks that are on their way, or came within the cooldown, count as part of it.
+    /// Returns the largest scale-out request. Tasks that are starting, or were added during the cooldown, count towards
+    /// it.
     fn out(&self) -> Option<Wish<'a>> {
         let last = self.last.map(|one| &one.change);
         let wishes = self.signals.iter().filter_map(|&(policy, signal)| {
@@ -172,7 +174,7 @@ impl<'a> Situation<'a> {
             .max_by_key(|wish| wish.count)
     }
 
-    /// Returns the most cautious wish to shrink.
+    /// Returns the most conservative scale-in request.
     fn inward(&self) -> Option<Wish<'a>> {
         let running = self.running_at(Timestamp(i64::MAX));
         let mut lower_alarms = self
@@ -216,11 +218,11 @@ impl<'a> Situation<'a> {
             })
     }
 
-    /// Returns how many tasks have shared the load since a time. One that was replaced meanwhile counts: overload kills
-    /// tasks, and the service has to grow just then.
+    /// Returns how many tasks have shared the load since `since`. Replaced tasks count too, because overload kills
+    /// tasks just when the service needs to grow.
     fn loaded_since(&self, since: Timestamp) -> u32 {
         let (lasting, running) = (self.running_at(since), self.running_at(Timestamp(i64::MAX)));
-        // Stopped tasks have no index, and all of the cluster's are searched.
+        // Fast path: stopped tasks are not indexed, so finding them requires a full scan.
         if lasting == running {
             return running;
         }

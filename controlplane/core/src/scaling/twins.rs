@@ -12,7 +12,7 @@ use crate::arn::name_id;
 
 const GROUP: &str = "TargetGroup";
 
-/// The other group of each such group; found when a pass first needs it.
+/// Maps each paired target group to its partner. Computed on first use in a pass.
 #[derive(Default)]
 pub(super) struct Twins<'a>(OnceCell<BTreeMap<&'a str, &'a str>>);
 

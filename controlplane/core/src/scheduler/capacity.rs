@@ -1,4 +1,4 @@
-//! Capacity providers: names of groups of hosts. A host says in an attribute which group it is in.
+//! Capacity providers, which are named groups of hosts. Each host declares its group in an attribute.
 
 use crate::document::host_group::HostGroup;
 use crate::id::ClusterName;
@@ -6,14 +6,15 @@ use crate::state::ClusterState;
 use crate::state::container_instance::{ContainerInstance, InstanceStatus};
 use crate::state::service::{CapacityProvider, LaunchType};
 
-/// The attribute that has a host's group.
+/// The attribute that names a host's group.
 pub const ATTRIBUTE: &str = "capacity-provider";
 
-/// Weights are at most 1000, so that this keeps the quotients of two counts and their weights apart.
+/// Fixed-point scale. Weights are at most 1000, so different count-to-weight ratios stay distinct.
 const PRECISION: usize = 1_000_000;
 
-/// Returns the groups whose hosts a task may go to; none means every host. A provider without any host of its own stands for all
-/// hosts of the cluster, as `FARGATE` does, so that what ran elsewhere runs here.
+/// Returns the capacity providers that a task may use. An empty list allows every host.
+///
+/// A provider without hosts, such as `FARGATE`, matches all hosts in the cluster, so that migrated workloads still run.
 #[must_use]
 pub fn groups<'a>(
     state: &'a ClusterState,
@@ -57,8 +58,10 @@ fn is_in(host: &ContainerInstance, group: &str) -> bool {
     host.attribute(ATTRIBUTE) == Some(group)
 }
 
-/// Returns when it is the turn of a provider that has so many tasks to get another one; smaller is sooner. The base comes
-/// first, and the rest goes by weight. A provider without weight gets only what fits nowhere else.
+/// Returns a provider's priority for the next task, given its task count. Lower goes first.
+///
+/// The base is filled first, and the rest is divided by weight. A provider with no weight only gets tasks that fit
+/// nowhere else.
 pub(super) fn turn(provider: &CapacityProvider, tasks: usize) -> usize {
     let Some(beyond_base) = tasks.checked_sub(provider.base.unwrap_or(0) as usize) else {
         return 0;

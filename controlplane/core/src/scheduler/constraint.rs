@@ -5,15 +5,15 @@ use serde::{Deserialize, Serialize};
 use super::Query;
 use crate::Rejection;
 
-/// Of a service or a request together with its task definition, as in ECS.
+/// Combined limit for a service or request and its task definition, as in ECS.
 const MOST: usize = 10;
 
-/// "Define which container instances Amazon ECS uses for tasks".
+/// A placement constraint. See "Define which container instances Amazon ECS uses for tasks".
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Constraint {
     /// No two tasks of a service or a group share an instance.
     DistinctInstance,
-    /// Tasks go only to instances that the query chooses.
+    /// Tasks are only placed on instances that match the query.
     MemberOf(Query),
     /// A service's tasks stay on the instance of its first task. ECS has no such constraint.
     SameInstance,
@@ -28,10 +28,10 @@ impl Constraint {
     }
 }
 
-/// Checks how many constraints apply to one task.
+/// Checks the number of constraints that apply to one task.
 ///
 /// # Errors
-/// Refuses more than ECS takes.
+/// Fails if it exceeds ECS's limit.
 pub fn check_constraints(
     own: &[Constraint],
     of_definition: &[Constraint],

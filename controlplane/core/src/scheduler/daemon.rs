@@ -1,4 +1,4 @@
-//! The instances that a daemon belongs on, and those that take no other task before it runs there.
+//! Finds the instances that a daemon should run on, and those that must wait for a daemon before accepting other tasks.
 
 use std::collections::BTreeSet;
 
@@ -11,7 +11,7 @@ use crate::state::service::{Service, ServiceSpec, ServiceStatus};
 use crate::state::task::{DesiredStatus, HealthStatus, LastStatus, Task};
 use crate::state::task_definition::Requirement;
 
-/// Where a daemon belongs.
+/// The set of instances that a daemon should run on.
 #[derive(Debug)]
 pub(crate) struct Reach<'a> {
     state: &'a ClusterState,
@@ -23,7 +23,7 @@ pub(crate) struct Reach<'a> {
 }
 
 impl<'a> Reach<'a> {
-    /// Returns `None` for a service of replicas.
+    /// Returns `None` for a replica service.
     pub(crate) fn of(state: &'a ClusterState, service: &'a Service) -> Option<Self> {
         let mut reach = Self::of_spec(state, &service.id, &service.spec)?;
         reach.deleted = service.status != ServiceStatus::Active;
@@ -32,7 +32,7 @@ impl<'a> Reach<'a> {
         Some(reach)
     }
 
-    /// Does the same for a service that is about to be created.
+    /// Like `of`, for a service that is about to be created.
     pub(crate) fn of_spec(
         state: &'a ClusterState,
         id: &'a ServiceId,
@@ -56,9 +56,9 @@ impl<'a> Reach<'a> {
         })
     }
 
-    /// Returns whether the daemon is meant for an instance, whatever the instance's status.
+    /// Returns whether the daemon targets an instance, regardless of the instance's status.
     pub(crate) fn matches(&self, instance: &ContainerInstance) -> bool {
-        // Without the daemon's own task, or a query about tasks would start and stop it by turns.
+        // Exclude the daemon's own task, or a query on task groups would start and stop it repeatedly.
         let groups = || {
             let mut groups = groups_on(self.state, instance);
             groups.retain(|group| group.strip_prefix("service:") != Some(self.id.service.as_str()));
@@ -76,7 +76,7 @@ impl<'a> Reach<'a> {
             && self.constraints.iter().all(holds)
     }
 
-    /// Returns the instances that shall have a task now; their number is the desired count.
+    /// Returns the instances that should have a task now. Their number is the desired count.
     pub(crate) fn instances(&self) -> impl Iterator<Item = &'a ContainerInstance> {
         let all = self.state.container_instances.values().map(AsRef::as_ref);
         all.filter(|one| self.includes(one))

@@ -8,18 +8,18 @@ use crate::state::container_instance::{ContainerInstance, InstanceStatus};
 use crate::state::limits::MAX_VOLUMES;
 use crate::state::task_definition::Requirement;
 
-/// Why an instance does not fit. The order is how close it came: the last is the closest.
+/// Why an instance does not fit. Ordered by how close it came to fitting, closest last.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Unfit {
-    /// Deregistered; as good as absent.
+    /// Deregistered, and treated as absent.
     Inactive,
-    /// The task needs a new volume, and the control plane has its maximum number.
+    /// The task needs a new volume, but the control plane has reached its volume limit.
     VolumeLimit,
-    /// In none of the groups that the task may go to.
+    /// Not in any of the task's capacity providers.
     OtherCapacityProvider,
-    /// In none of the zones of the task's subnets.
+    /// Not in the zone of any of the task's subnets.
     OtherZone,
-    /// The expression of a `memberOf` constraint does not choose it.
+    /// Does not match a `memberOf` expression.
     MemberOf,
     /// Another host has a volume that the task needs.
     VolumeElsewhere,
@@ -31,7 +31,7 @@ pub enum Unfit {
     DiskPressure,
     /// The task has security groups, and the host has no subnet in the task network.
     NoSecurityGroups,
-    /// Of another platform, or its agent cannot do what the definition asks for.
+    /// The platform differs, or the agent lacks a capability that the task definition requires.
     MissingAttribute(Requirement),
     /// It has a task of the same service or group already.
     DistinctInstance,
@@ -67,7 +67,7 @@ impl Unfit {
         }
     }
 
-    /// Returns what the reason does not say.
+    /// Returns extra detail for the failure reason.
     #[must_use]
     pub fn detail(self) -> Option<String> {
         match self {
@@ -138,8 +138,8 @@ impl fmt::Display for Unfit {
     }
 }
 
-/// Returns why `instance` of `state`, with `reserved` taken, cannot take `needed` or has not what is `required`; `None` when it
-/// can and has.
+/// Returns why `instance` cannot run a task with the `needed` resources and `required` attributes, given that
+/// `reserved` is in use. Returns `None` if the task fits.
 pub(super) fn unfit(
     state: &ClusterState,
     instance: &ContainerInstance,

@@ -1,8 +1,8 @@
-//! The places for tasks of one kind, one after the other, each counting the ones before it.
+//! Places identical tasks one at a time, accounting for earlier placements.
 //!
-//! The instances that fit are looked at once. Those that no attribute tells apart share a heap, because only what was
-//! placed on an instance changes its rank among them; what was placed anywhere changes the rank of a whole zone, and
-//! there are few zones. So N places on M instances in Z zones cost M + N (Z + log M).
+//! Instances are scanned once. Those with the same spread attributes (a zone) share a heap, because an instance's rank
+//! within its zone only changes when it gets a task. Any placement can change the ranking of zones, but there are few
+//! zones. N placements on M instances in Z zones therefore cost M + N (Z + log M).
 
 mod moves;
 
@@ -21,7 +21,7 @@ use crate::network::vpc::SubnetPlacement;
 use crate::state::container_instance::{ContainerInstance, InstanceStatus};
 use crate::state::task_definition::Requirement;
 
-/// The agent keeps apart the service names and volumes of tasks from different clusters.
+/// The agent isolates the service names and volumes of tasks from different clusters.
 const SHARED_HOST: Requirement = Requirement {
     attribute: "roadstead.capability.shared-host",
     value: None,
@@ -33,11 +33,11 @@ pub(super) const VPC_ISOLATION: Requirement = Requirement {
     value: None,
 };
 
-/// Smaller is better. The strategies that look at the instance alone, in their order; then the emptiest, then the lowest
-/// id, so that the same snapshot gives the same choice.
+/// An instance's rank, where lower is better. Compares the per-instance strategies in order, then prefers the emptiest
+/// instance, then the lowest ID to make the choice deterministic.
 type Rank<'a> = (Vec<usize>, u32, &'a ContainerInstanceId);
 
-/// The places for one demand; see [`Scratch::places`].
+/// Placement state for one demand. See [`Scratch::places`].
 #[derive(Debug)]
 pub struct Places<'p, 'a> {
     scratch: &'p mut Scratch<'a>,
@@ -57,7 +57,7 @@ pub struct Places<'p, 'a> {
 }
 
 impl<'p, 'a> Places<'p, 'a> {
-    /// Knows who fits, and has no place to take.
+    /// Skips ranking, so the result can check which instances fit but cannot place tasks.
     pub(super) fn unranked(scratch: &'p mut Scratch<'a>, demand: &'p Demand<'p>) -> Self {
         let distinct = demand.constraints.contains(&&Constraint::DistinctInstance);
         Self {
@@ -97,10 +97,10 @@ impl<'p, 'a> Places<'p, 'a> {
         places
     }
 
-    /// Takes the best place, and the resources there out of the scratch capacity.
+    /// Picks the best instance and deducts the task's resources from the scratch capacity.
     ///
     /// # Errors
-    /// Tells for each instance why it does not fit, when none does.
+    /// If no instance fits, returns the reason for each.
     pub fn take(&mut self) -> Result<ContainerInstanceId, Nowhere> {
         match self.heads().min() {
             Some((_, zone)) => Ok(self.take_in(zone).clone()),
@@ -123,7 +123,7 @@ impl<'p, 'a> Places<'p, 'a> {
             })
     }
 
-    /// Takes the best instance of a zone that has one.
+    /// Places a task on the best instance of a non-empty zone.
     fn take_in(&mut self, zone: usize) -> &'a ContainerInstanceId {
         let Reverse((.., id)) = self.zones[zone].1.pop().expect("a head was seen");
         let instance = &self.scratch.state.container_instances[id];
@@ -277,7 +277,7 @@ impl<'p, 'a> Places<'p, 'a> {
 
     pub(crate) fn nowhere(&self) -> Nowhere {
         let reasons = self.members().filter_map(|one| {
-            // A deregistered one is as good as absent.
+            // Omit deregistered instances.
             let reason = self
                 .unfit(one)
                 .filter(|reason| *reason != Unfit::Inactive)?;
@@ -302,7 +302,8 @@ impl<'p, 'a> Places<'p, 'a> {
         (keys, reserved.memory_mib, &instance.id)
     }
 
-    /// Draws an instance's lot from the version of the state. One that has got a task in this pass waits for the next round.
+    /// Returns a pseudorandom rank seeded by the state version. An instance that got a task in this pass waits for the
+    /// next round.
     fn lot(&self, instance: &ContainerInstance) -> usize {
         let round = self.scratch.placed(instance).len();
         let seed = (self.scratch.state.version, round, &instance.id);

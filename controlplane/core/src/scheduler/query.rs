@@ -1,6 +1,6 @@
-//! The cluster query language: expressions that choose container instances.
+//! The cluster query language: expressions that select container instances.
 //!
-//! A query is stored as its text and read again when it is loaded, so `query/parse.rs` may learn to take more, never less.
+//! Queries are stored as text and reparsed on load, so `query/parse.rs` must never become stricter.
 
 mod parse;
 
@@ -16,7 +16,7 @@ use crate::state::task::DesiredStatus;
 
 pub use parse::QueryError;
 
-/// An expression, with the text that it was read from.
+/// A parsed expression with its source text.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 #[serde(try_from = "String", into = "String")]
 pub struct Query {
@@ -39,7 +39,7 @@ enum Subject {
     AgentVersion,
     Attribute(String),
     Ec2InstanceId,
-    /// In whole seconds since the epoch; the parser turns dates into the same.
+    /// In whole seconds since the epoch. The parser converts dates to the same unit.
     RegisteredAt,
     RunningTasksCount,
     /// Has one value for each task on the instance.
@@ -55,19 +55,18 @@ enum Test {
 }
 
 impl Query {
-    /// Returns the text as its user wrote it.
+    /// Returns the original source text.
     #[must_use]
     pub fn as_str(&self) -> &str {
         &self.text
     }
 
-    /// Returns whether the query chooses `instance`.
     #[must_use]
     pub fn matches(&self, state: &ClusterState, instance: &ContainerInstance) -> bool {
         self.matches_with(instance, &|| groups_on(state, instance))
     }
 
-    /// Does the same for an instance whose tasks have these groups; most queries never ask for them.
+    /// Like `matches`, but gets the instance's task groups from a callback, which most queries never call.
     pub(crate) fn matches_with<'a>(
         &self,
         instance: &ContainerInstance,
@@ -77,7 +76,7 @@ impl Query {
     }
 }
 
-/// Returns the group of each task that shall run on `instance`.
+/// Returns the group of each task on `instance` whose desired status is RUNNING.
 pub(crate) fn groups_on<'a>(
     state: &'a ClusterState,
     instance: &'a ContainerInstance,
@@ -120,7 +119,7 @@ impl Test {
     }
 }
 
-/// Compares versions part by part, numbers as numbers and texts as texts. A number and a text have no order.
+/// Compares versions by component, numbers numerically and strings lexically. A number and a string are unordered.
 fn compare(subject: &Subject, value: &str, wanted: &str) -> Option<Ordering> {
     if *subject == Subject::AgentVersion {
         return Some(version(value)?.cmp(&version(wanted)?));
@@ -132,7 +131,7 @@ fn compare(subject: &Subject, value: &str, wanted: &str) -> Option<Ordering> {
     }
 }
 
-/// Reads `1.2`, `1.2.3` or `1.2.3-rc1`.
+/// Parses `1.2`, `1.2.3` or `1.2.3-rc1`.
 fn version(text: &str) -> Option<[u64; 3]> {
     let release = text.split(['-', '+']).next()?;
     let mut parts = [0; 3];

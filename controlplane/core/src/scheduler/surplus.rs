@@ -1,4 +1,5 @@
-//! Which tasks go when a service shrinks: placement in reverse, so that those that stay are where its strategies want them.
+//! Chooses the tasks to stop on scale-in. This is placement in reverse, so the remaining tasks still follow the
+//! service's strategies.
 
 use std::collections::{BTreeMap, BinaryHeap};
 
@@ -11,22 +12,22 @@ use crate::state::container_instance::ContainerInstance;
 use crate::state::service::Service;
 use crate::state::task::Task;
 
-/// A task that may go, and whether it is healthy.
+/// A task that may be stopped, and whether it is healthy.
 pub(crate) type Candidate<'a> = (&'a Task, bool);
 
-/// The next task of an instance; the greatest goes first.
+/// An instance's next candidate. The greatest is stopped first.
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
 struct Next<'a> {
     unproven: bool,
-    /// Of the strategies that look at the instance alone.
+    /// Sort keys of the per-instance strategies.
     keys: Vec<usize>,
-    /// How many tasks the instance has, then how new this one is.
+    /// Tie-breakers: the instance's task count, then the task's creation time.
     tie: (usize, Timestamp, &'a TaskId),
     instance: &'a ContainerInstanceId,
 }
 
-/// Chooses `count` tasks: first those that do not serve yet, then by capacity providers and strategies, then from the instance
-/// with most, the newest first.
+/// Chooses `count` tasks to stop. Prefers tasks that are not serving yet, then follows capacity providers and
+/// strategies, then picks the newest task on the instance with the most.
 pub(crate) fn choose<'a>(
     state: &'a ClusterState,
     service: &Service,
@@ -34,7 +35,7 @@ pub(crate) fn choose<'a>(
     count: usize,
 ) -> Vec<&'a Task> {
     let primary = service.primary();
-    // A revision is kept while a deployment has it, and an instance while it has tasks.
+    // Indexing is safe: a revision exists while a deployment uses it, and an instance while it has tasks.
     let (definition, instances) = (
         &state.task_definitions[&primary.task_definition],
         &state.container_instances,
@@ -91,7 +92,7 @@ fn next<'a>(
     let key = |strategy: &Strategy| match strategy {
         Strategy::Spread(SpreadField::Attribute(_)) => None,
         Strategy::Spread(SpreadField::Instance) | Strategy::Random => Some(tasks.len()),
-        // The emptiest instance is emptied.
+        // Stop tasks on the emptiest instance first.
         Strategy::Binpack(field) => Some(field.left(instance, &instance.reserved)),
     };
     Some(Next {

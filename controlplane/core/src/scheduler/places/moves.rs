@@ -1,7 +1,7 @@
-//! Moves that spread the tasks of a deployment more evenly.
+//! Finds moves that spread a deployment's tasks more evenly.
 //!
-//! A move lowers the sum of the squared counts of one `spread` strategy, and raises that of no strategy before it. These sums
-//! cannot fall for ever, so tasks never move back and forth.
+//! Each move lowers the sum of squared counts for one `spread` strategy, without raising it for any earlier strategy.
+//! These sums cannot fall forever, so tasks never move back and forth.
 
 use std::cmp::Ordering;
 
@@ -20,7 +20,8 @@ impl<'a> Places<'_, 'a> {
         }
     }
 
-    /// Takes a better place for a task of the most crowded instance that `can_give` one; returns from where it moves, and where to.
+    /// Takes a better place for a task on the most crowded instance that `can_give` accepts. Returns the source and
+    /// destination.
     pub(crate) fn take_better(
         &mut self,
         can_give: impl Fn(&ContainerInstanceId) -> bool,

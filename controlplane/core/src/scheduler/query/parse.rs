@@ -1,4 +1,4 @@
-//! Reads a query: "Create expressions to define container instances for Amazon ECS tasks".
+//! Query parser. See "Create expressions to define container instances for Amazon ECS tasks".
 //!
 //! ```text
 //! any  = all { ("or" | "||") all }
@@ -13,10 +13,10 @@ use regex_lite::{Regex, RegexBuilder};
 
 use super::{Expression, Subject, Test, version};
 
-/// In characters, as in ECS.
+/// Maximum query length in characters, as in ECS.
 const LONGEST: usize = 2000;
 const DEEPEST: usize = 32;
-/// In bytes, once it is compiled: the leader runs a pattern for each instance.
+/// Maximum size of a compiled regex in bytes. The leader runs it against every instance.
 const LARGEST_PATTERN: usize = 32 * 1024;
 
 const SUBJECTS: &str = "attribute:NAME, agentConnected, agentVersion, ec2InstanceId, registeredAt, runningTasksCount or task:group";
@@ -30,7 +30,7 @@ enum Operator {
     Matches,
 }
 
-/// The spellings of each operator, and whether they negate it. A sign stands before those that it begins with.
+/// Each operator's spellings, and whether they negate it. A symbol must precede its prefixes, such as `>=` before `>`.
 const OPERATORS: [(&[&str], Operator, bool); 12] = [
     (&["==", "equals"], Operator::Equals, false),
     (&["!=", "not_equals"], Operator::Equals, true),
@@ -62,7 +62,7 @@ const OPERATORS: [(&[&str], Operator, bool); 12] = [
     (&["!~", "not_matches"], Operator::Matches, true),
 ];
 
-/// Why a text is no query.
+/// An error parsing a query.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum QueryError {
     #[error("an expression may have at most {LONGEST} characters")]
@@ -183,7 +183,7 @@ impl<'a> Parser<'a> {
         Ok(values)
     }
 
-    /// Reads a value, and returns it in the form that the subject's own values have.
+    /// Parses a value and normalizes it to the subject's format.
     fn value(&mut self, subject: &Subject) -> Result<String, QueryError> {
         let word = self.word()?;
         let (value, expected) = match subject {
@@ -210,7 +210,8 @@ impl<'a> Parser<'a> {
         value.ok_or_else(|| unexpected(expected, word))
     }
 
-    /// Reads a text in quotes, or else up to what cannot belong to it. A pattern may have brackets of its own.
+    /// Parses a quoted string, or an unquoted word up to the next delimiter. Allows balanced brackets, which patterns
+    /// may contain.
     fn word(&mut self) -> Result<&'a str, QueryError> {
         let rest = self.rest;
         if let Some(inner) = rest.strip_prefix(['\'', '"']) {
@@ -236,7 +237,7 @@ impl<'a> Parser<'a> {
         }
     }
 
-    /// Passes over the first of these that stands here; a word must stand whole, in any case.
+    /// Consumes the first matching spelling. Keywords match case-insensitively, and only as whole words.
     fn skip(&mut self, spellings: &[&str]) -> bool {
         let found = spellings.iter().find(|one| {
             self.rest
@@ -274,10 +275,10 @@ fn unexpected(expected: &'static str, found: &str) -> QueryError {
     QueryError::Unexpected { expected, found }
 }
 
-/// Compiles a pattern that has to match a whole value, as Java's `matches` has it.
+/// Compiles a pattern that must match the whole value, like Java's `matches`.
 fn pattern(text: &str) -> Result<Regex, QueryError> {
     let build = |text: &str| RegexBuilder::new(text).size_limit(LARGEST_PATTERN).build();
-    // By itself first: `a)|(b` would get out of the anchors.
+    // Compile it unanchored first, to reject patterns such as `a)|(b` that would escape the anchors.
     let whole = build(text).and_then(|_| build(&format!("^(?:{text})$")));
     whole.map_err(|error| QueryError::Pattern {
         pattern: text.to_owned(),
@@ -285,7 +286,7 @@ fn pattern(text: &str) -> Result<Regex, QueryError> {
     })
 }
 
-/// Reads a date, with or without a time and its offset, as seconds since the epoch.
+/// Parses a date, with an optional time and UTC offset, into seconds since the epoch.
 fn seconds(text: &str) -> Option<i64> {
     let (date, time) = text.split_once('T').unwrap_or((text, "00:00:00"));
     let (local, offset) = time.split_once(['+', '-']).unwrap_or((time, "00:00"));
