@@ -38,8 +38,8 @@ pub(crate) use outages::Outages;
 const TICK: Duration = Duration::from_millis(250);
 /// The interval for low-frequency loops, which changes do not wake.
 const SELDOM: Duration = Duration::from_secs(1);
-/// After a pass longer than this, the next is delayed to `PASS_TO_PASS` times its duration. This leaves most of a core
-/// for requests and reports.
+/// After a pass longer than this, passes start `PASS_TO_PASS` times its duration apart, with a pause of at most one
+/// tick. This leaves CPU time for requests and reports.
 const LONG_PASS: Duration = Duration::from_millis(5);
 const PASS_TO_PASS: u32 = 6;
 /// With more tasks than this, passes run on another thread, so that requests and heartbeats do not wait for them.
