@@ -1,4 +1,4 @@
-//! Answers are counted for the deployment of the target that gave them.
+//! Tests that responses are attributed to the deployment of the target that sent them.
 
 use roadstead_proto::lb::{NodeReport, Target, Traffic};
 
@@ -11,7 +11,7 @@ fn of(deployment: &str, backend: std::net::SocketAddr) -> Target {
     }
 }
 
-/// Returns the 2xx, the 5xx, the timed answers and the failures of a deployment.
+/// Returns a deployment's counts of 2xx responses, 5xx responses, latency samples and failures.
 fn counted(report: &NodeReport, deployment: &str) -> [u64; 4] {
     let mut all = report.deployments.iter();
     let one = all

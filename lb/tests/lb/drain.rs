@@ -7,7 +7,7 @@ use crate::harness::{Backend, Lb, Load, draining, get, request, target, text, wi
 use roadstead_proto::lb;
 
 const LONG: Duration = Duration::from_secs(300);
-/// Requests while both the old target and the new one are there.
+/// The number of requests to send while the old and new targets overlap.
 const REQUESTS_EACH: u64 = 30;
 
 fn check() -> lb::HealthCheck {
@@ -17,9 +17,10 @@ fn check() -> lb::HealthCheck {
     }
 }
 
-/// The promise of the handshake: a server that stops when it is reported as drained loses nothing. Swaps targets for new ones, one after the
-/// other, while `load` asks: each request is answered, and none is repeated. `speak` says how targets, of which `serve` starts one, are
-/// spoken to.
+/// Checks the drain guarantee: stopping a target once it is reported as drained loses no request.
+///
+/// Replaces targets one at a time under `load`. Every request must succeed without a retry. `serve` starts a target,
+/// and `speak` sets the group's protocol.
 pub(crate) async fn swap_under_load(
     swaps: usize,
     serve: impl AsyncFn() -> Backend,

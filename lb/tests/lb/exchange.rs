@@ -1,4 +1,4 @@
-//! The exchange with a target that does what no well-behaved server library would.
+//! Tests exchanges with misbehaving targets.
 
 use std::time::Duration;
 

@@ -1,4 +1,4 @@
-//! gRPC through the load balancer, in all four shapes, with tonic on both sides.
+//! Tests all four kinds of gRPC call through the load balancer, with tonic on both sides.
 
 use std::pin::Pin;
 
@@ -21,7 +21,7 @@ fn number(from: u32) -> CodeRange {
     CodeRange { from, to: 0 }
 }
 
-/// Answers with the sum of what it is sent, or counts up to it.
+/// A test service that sums its input or counts up to it.
 #[derive(Clone)]
 struct Sums;
 
@@ -154,7 +154,7 @@ async fn one_message_for_many() {
     assert_eq!(within(call).await.unwrap().into_inner(), number(500_500));
 }
 
-/// Each answer is waited for before the next message is sent.
+/// Waits for each response before sending the next message.
 #[tokio::test]
 async fn many_messages_for_many_in_turns() {
     let (_lb, _backend, mut client) = start().await;
@@ -245,7 +245,7 @@ async fn targets_of_grpc_get_only_what_may_be_a_call() {
     );
     let mut connection = Http2::connect(lb.address).await;
     assert_eq!(connection.get("/sums/Unary").await.0, 464);
-    // As with ALB: what it is a POST of is the target's affair.
+    // As in ALB, any POST is forwarded, and the target checks its content.
     let answer = connection.send(http2::post("/sums/Unary", "no message"));
     assert_ne!(within(answer).await.unwrap().status(), 464);
 

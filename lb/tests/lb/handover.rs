@@ -16,7 +16,7 @@ use crate::harness::{
 
 const LONG: Duration = Duration::from_secs(300);
 
-/// One process of a node, as far as the load balancer can tell.
+/// Simulates one load balancer process of a node.
 struct Member {
     handle: Supervisor,
     stop: CancellationToken,
@@ -39,7 +39,7 @@ impl Member {
         }
     }
 
-    /// Starts one with this table, and waits until it has it on its disk.
+    /// Starts the first process and waits until it has saved its table.
     async fn first(config: Config, control_plane: &FakeControlPlane) -> Self {
         let mut first = Self::start(
             config,
@@ -70,7 +70,7 @@ impl Member {
         sockets.map(|socket| socket.try_clone().unwrap()).collect()
     }
 
-    /// Lets a successor take over; returns it, while this one ends its requests.
+    /// Hands over to a successor and returns it while this process finishes its requests.
     async fn hand_over(&mut self, config: Config, source: Source) -> Self {
         let sockets = self.sockets().await;
         let mut successor = Self::start(config, source, Supervised::after(sockets));
@@ -95,10 +95,10 @@ fn with_workers(data_dir: &Path, workers: usize) -> Config {
     }
 }
 
-/// A client that works as fast as it can, on a connection for each request or on as few as it may.
+/// Sends requests as fast as possible, with a new connection for each if `anew` is set.
 async fn work(lb: SocketAddr, anew: bool, made: watch::Sender<usize>) -> Result<(), String> {
     let mut connection = Connection::open(lb).await;
-    // Until nobody counts any more.
+    // Run until the receiver is dropped.
     while !made.is_closed() {
         connection.send("GET / HTTP/1.1\r\nHost: lb\r\n\r\n").await;
         let close = match connection.try_answer().await {
@@ -218,7 +218,7 @@ async fn a_connection_of_the_predecessor_has_one_more_request() {
     let mut first = Member::first(config(directory.path()), &control_plane).await;
     let mut used = Connection::open(address).await;
     assert_eq!(used.get("/").await.header("connection"), None);
-    // Whoever has accepted it, nothing has come on it yet.
+    // Either process may accept this connection, which has sent nothing yet.
     let mut unused = Connection::open(address).await;
     let second = first
         .hand_over(config(directory.path()), control_plane.source())
@@ -253,7 +253,7 @@ async fn a_handshake_under_way_is_finished_and_its_request_answered() {
     let _second = first
         .hand_over(config(directory.path()), control_plane.source())
         .await;
-    // It is told where its last request is.
+    // Wait until the predecessor has closed its idle connections.
     used.closed().await;
     let client = TlsClient::new().offering(&[b"http/1.1"]);
     let stream = client.shake_over(one, "shop.example").await.unwrap();

@@ -1,4 +1,4 @@
-//! Starts a load balancer with everything around it, and waits for conditions instead of times.
+//! Starts a load balancer with its test fixtures, and waits on conditions instead of sleeping.
 
 mod backend;
 mod client;
@@ -25,10 +25,10 @@ pub(crate) use http2::Http2;
 pub(crate) use load::Load;
 pub(crate) use tls::{Authority, TlsClient, acceptor, certificate, https};
 
-/// No condition of these tests takes a second; a slow machine may need more.
+/// Conditions normally hold within a second. The margin is for slow machines.
 const DEADLINE: Duration = Duration::from_secs(20);
 
-/// Waits for something that must come.
+/// Awaits `future`, and panics after `DEADLINE`.
 pub(crate) async fn within<F: Future>(future: F) -> F::Output {
     tokio::time::timeout(DEADLINE, future)
         .await
@@ -47,7 +47,7 @@ pub(crate) struct Lb {
 }
 
 impl Lb {
-    /// Starts one with a listener and the target group `web`, and waits until it listens.
+    /// Starts a load balancer with one listener and the target group `web`, and waits until it listens.
     pub(crate) async fn start(targets: &[lb::Target]) -> Self {
         Self::start_with(targets, |_config| {}).await
     }
@@ -85,13 +85,13 @@ impl Lb {
         self.table.revision
     }
 
-    /// Replaces the targets of `web` and waits until that is in force.
+    /// Replaces the targets of `web` and waits until the table is applied.
     pub(crate) async fn retarget(&mut self, targets: &[lb::Target]) {
         let revision = self.change(|table| table.target_groups[0].targets = targets.to_vec());
         self.until(|report| report.table_revision >= revision).await;
     }
 
-    /// Has every request answered with 200, and no target asked, and waits until that is in force.
+    /// Installs a fixed 200 response for all requests and waits until the table is applied.
     pub(crate) async fn answer_itself(&mut self) {
         let response = lb::FixedResponse {
             status_code: 200,
@@ -105,7 +105,7 @@ impl Lb {
         self.until(|report| report.table_revision == revision).await;
     }
 
-    /// Waits for a report, as the control plane gets it.
+    /// Waits until the control plane receives a report that satisfies `condition`.
     pub(crate) async fn until(
         &mut self,
         condition: impl Fn(&lb::NodeReport) -> bool,
@@ -139,7 +139,7 @@ impl Lb {
         );
     }
 
-    /// Changes the table, and waits until it is in force.
+    /// Changes the table and waits until it is applied.
     pub(crate) async fn apply(&mut self, change: impl FnOnce(&mut lb::Table)) {
         let revision = self.change(change);
         self.until(|report| report.table_revision == revision).await;
@@ -182,14 +182,14 @@ pub(crate) fn config(data_dir: &std::path::Path) -> Config {
         data_dir: data_dir.join("lb"),
         bind: [127, 0, 0, 1].into(),
         workers: 2,
-        // At once, so that every test that asks twice is a test of this too.
+        // Park almost immediately, so that every test with two requests also covers parking.
         park_after: Duration::from_millis(1),
         ..Config::default()
     }
 }
 
-/// Returns an address on which nobody listens: below those that the kernel gives to connections, one of which could take it
-/// from a load balancer that starts again.
+/// Returns an unused address. The port is below the ephemeral range, so that an outgoing connection cannot take it
+/// while a load balancer restarts.
 pub(crate) fn free_address() -> SocketAddr {
     loop {
         let port = rand::random_range(20_000..32_000);
@@ -209,7 +209,7 @@ pub(crate) fn target(id: &str, address: SocketAddr) -> lb::Target {
     }
 }
 
-/// Returns the target as it leaves, with so long for what is under way.
+/// Returns a copy of `target` that is draining, with a deadline `delay` from now.
 pub(crate) fn draining(target: &lb::Target, delay: Duration) -> lb::Target {
     let deadline = std::time::SystemTime::now() + delay;
     let since = deadline.duration_since(std::time::UNIX_EPOCH).unwrap();

@@ -23,7 +23,7 @@ fn check(path: &str) -> Option<lb::HealthCheck> {
     })
 }
 
-/// A target whose health is what the test says.
+/// Starts a target whose health check status the test controls.
 async fn moody() -> (Backend, Arc<AtomicU16>) {
     let mood = Arc::new(AtomicU16::new(204));
     let status = Arc::clone(&mood);
@@ -134,7 +134,7 @@ async fn a_group_without_a_healthy_target_fails_open() {
     assert_eq!(connection.answer().await.text(), "answered");
 }
 
-/// Waits for the health of a target that is asked in its own way; returns what the last probe came to.
+/// Probes a target with a custom health check, and returns its report once it reaches `state`.
 async fn asked(
     backend: &Backend,
     version: &str,

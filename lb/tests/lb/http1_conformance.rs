@@ -1,9 +1,13 @@
-//! What RFC 9110 and RFC 9112 demand of an intermediary that speaks HTTP/1.1: one line is one rule, and its name says where it is.
+//! Conformance tests for an HTTP/1.1 intermediary (RFC 9110 and RFC 9112). Each table row tests one rule and is named
+//! after its section.
 //!
-//! Not kept, and in none of these tables: targets are told of no proxy by `Via` (9110 7.6.3), for then some compress nothing, and ALB
-//! does not either; a higher minor version is refused (9110 2.5), and so are empty elements in a list of codings (9110 5.6.1); of interim
-//! answers (9110 15.2) the first 16 are passed on, as `interim.rs` shows, and never 100, which is said in the target's place (9110 10.1.1);
-//! hyper passes on none of a target that speaks HTTP/2.
+//! Known deviations, which the tables omit:
+//!
+//! - No `Via` header is sent to targets (9110 7.6.3), because some would disable compression. ALB omits it too.
+//! - Higher minor versions (9110 2.5) and empty elements in a list of codings (9110 5.6.1) are rejected.
+//! - Only the first 16 interim responses are forwarded (9110 15.2; see `interim.rs`). 100 is never forwarded, because
+//!   the load balancer sends it itself (9110 10.1.1).
+//! - hyper forwards no interim responses from HTTP/2 targets.
 
 mod answers;
 mod bodies;
@@ -22,19 +26,19 @@ use answers::answers;
 use recorder::Recorder;
 use refused::refused;
 
-/// Reads until the load balancer closes; whatever it has said counts, also if the end is a reset.
+/// Returns everything received until the connection is closed or reset.
 async fn all_of(connection: &mut Connection) -> String {
     let mut bytes = Vec::new();
     drop(within(connection.stream.read_to_end(&mut bytes)).await);
     String::from_utf8_lossy(&bytes).into_owned()
 }
 
-/// Fails with all that was found, so that one run shows it all.
+/// Reports all failures together, so that one run shows them all.
 fn assert_none(failures: &[String]) {
     assert!(failures.is_empty(), "\n{}", failures.join("\n"));
 }
 
-/// Says which rule it was, when a test waits for something in vain.
+/// Prints the current rule's name if the test panics, for example on a timeout.
 struct Rule(&'static str);
 
 impl Drop for Rule {
@@ -45,15 +49,15 @@ impl Drop for Rule {
     }
 }
 
-/// Reads the answer that ends a connection; returns what came in its place, if it was another one, or not the last.
+/// Checks that the next response has `status` and closes the connection. The error holds the unexpected data.
 async fn last_is(connection: &mut Connection, status: u16) -> Result<(), String> {
     let answer = connection.head().await;
     let is_it = answer.as_ref().is_some_and(|answer| {
-        // RFC 9110 15.5.6: who may not do this is told what may be done.
+        // RFC 9110 15.5.6: a 405 must include `Allow`.
         let says_what_may_be = status != 405 || answer.header("allow").is_some();
         answer.status == status && answer.header("connection") == Some("close") && says_what_may_be
     });
-    // A connection that stays would be waited for.
+    // Return early, because reading to EOF would hang on an open connection.
     if !is_it {
         return Err(format!("{answer:?}"));
     }
@@ -82,7 +86,7 @@ async fn what_no_target_may_get_is_refused_and_ends_its_connection() {
     assert_eq!(backend.connections(), 0);
 }
 
-/// Sends a request, and returns all of it that its target has seen; otherwise why there is nothing.
+/// Sends a request and returns it as the target received it, or an error if it was not forwarded.
 async fn passed(recorder: &mut Recorder, lb: &Lb, request: &str) -> Result<String, String> {
     recorder.forget();
     let mut connection = lb.connect().await;
@@ -167,7 +171,7 @@ async fn a_target_gets_the_whole_body_in_a_framing_of_its_own() {
     assert_none(&failures);
 }
 
-/// A target that gives, to a request for `/7`, the seventh of these answers, and then ends.
+/// Starts a target that responds to `/N` with `answers[N]` and then closes the connection.
 async fn answering(answers: Vec<String>) -> Backend {
     let answers = std::sync::Arc::new(answers);
     Backend::raw(move |mut stream, _| {
@@ -187,7 +191,8 @@ async fn answering(answers: Vec<String>) -> Backend {
     .await
 }
 
-/// Returns an answer without our date and the notice that the connection ends; there must be one date.
+/// Strips the `date` and `connection: close` headers added by the load balancer. The response must have exactly one
+/// date.
 fn without_ours(answer: &str) -> String {
     let (head, body) = answer.split_once("\r\n\r\n").unwrap_or((answer, ""));
     let dates = head.to_ascii_lowercase().matches("\r\ndate: ").count();
@@ -235,12 +240,12 @@ async fn an_answer_to_the_end_of_its_connection_does_not_end_with_a_reset() {
     connection
         .send("GET / HTTP/1.1\r\nHost: a\r\nConnection: close\r\n\r\n")
         .await;
-    // RFC 9112 8: nobody may take it for whole. The reset may have come before the answer, which then is a 502.
+    // RFC 9112 8: the response must not look complete. If the reset arrives first, the result is a 502.
     let answer = all_of(&mut connection).await;
     assert!(!answer.ends_with("\r\n0\r\n\r\n"), "{answer:?}");
 }
 
-/// Sends a head, and a body when its target has the head.
+/// Sends a request head, then the body once the target has received the head.
 async fn begun(recorder: &mut Recorder, lb: &Lb, fields: &str, body: &str) -> Connection {
     recorder.forget();
     let mut connection = lb.connect().await;
@@ -300,7 +305,7 @@ async fn who_waits_to_be_told_to_go_on_is_told_and_nobody_else() {
             true => &"hi"[sent.len()..],
             false => "",
         };
-        // Whoever was told wrongly was told then.
+        // Any unexpected 100 (Continue) has been sent by the time the target has the head.
         let head = recorder.next().await;
         let mut statuses = Vec::new();
         if is_told {

@@ -20,7 +20,7 @@ use crate::harness::{
 
 const LONG: Duration = Duration::from_secs(300);
 
-/// A target that answers `/slow` when it is let go, and everything else at once.
+/// Starts a target that holds `/slow` until released and responds to other paths immediately.
 async fn slow() -> (Backend, watch::Receiver<usize>, watch::Sender<bool>) {
     let (arrived, arrivals) = watch::channel(0);
     let (release, gate) = watch::channel(false);
@@ -82,7 +82,7 @@ async fn a_preface_in_two_parts_is_understood() {
     stream.set_nodelay(true).unwrap();
     let (first, rest) = PREFACE.split_at(18);
     stream.write_all(first).await.unwrap();
-    // Another one is served meanwhile, so that the first part has arrived.
+    // Serve another connection to give the first part time to arrive.
     assert_eq!(lb.connect().await.get("/").await.status, 200);
     let settings = frame(SETTINGS, 0, 0, []).bytes();
     stream.write_all(&[rest, &settings].concat()).await.unwrap();
@@ -313,7 +313,7 @@ async fn a_target_that_breaks_off_its_answer_breaks_off_the_request_alone() {
     let mut lb = Lb::start(&[target("b", backend.address)]).await;
     let mut client = Http2::connect(lb.address).await;
     for _ in 0..2 {
-        // The end may overtake the head.
+        // The reset may arrive before the head.
         if let Ok(answer) = within(client.send(http2::get("/"))).await {
             within(answer.into_body().collect()).await.unwrap_err();
         }
@@ -336,7 +336,7 @@ async fn what_is_refused_is_refused_for_one_request() {
     let mut large = http2::get("/");
     let filler = "x".repeat(5000).parse().unwrap();
     large.headers_mut().insert("x-filler", filler);
-    // By its settings the client knows that it may not be sent, or is told so.
+    // Either the client rejects the request because of SETTINGS, or it gets a 431.
     if let Ok(answer) = within(client.send(large)).await {
         assert_eq!(answer.status(), 431);
     }

@@ -1,8 +1,11 @@
-//! What RFC 9113 and RFC 7541 make an error, frame by frame.
+//! Frame-level tests of the errors defined by RFC 9113 and RFC 7541.
 //!
-//! Three rules for requests are not kept by h2, and by us with it: a client that does not begin with SETTINGS is served (3.4), and pseudo-headers
-//! in trailers are dropped, where they are malformed (8.1); neither reaches a target. And h2 does not say which fields must never be
-//! indexed (RFC 7541 6.2.3), so that towards targets of HTTP/2 only `Authorization` and `Cookie` never are.
+//! Three deviations for requests are inherited from h2. The first two are invisible to targets:
+//!
+//! - A client that does not start with SETTINGS is still served (3.4).
+//! - Pseudo-headers in trailers are dropped instead of being treated as malformed (8.1).
+//! - h2 does not expose the never-indexed flag (RFC 7541 6.2.3), so only `Authorization` and `Cookie` are sent to
+//!   HTTP/2 targets as never indexed.
 
 mod answers;
 mod connection_errors;
@@ -29,15 +32,15 @@ const REFUSED_STREAM: u32 = 7;
 const COMPRESSION_ERROR: u32 = 9;
 const ENHANCE_YOUR_CALM: u32 = 11;
 
-/// The first byte of an answer with 200, and of one with 400: an index of the static table (RFC 7541 A).
+/// The first byte of a 200 and of a 400 response: a static table index (RFC 7541 appendix A).
 const OK: u8 = 0x88;
 const BAD_REQUEST: u8 = 0x8c;
-/// How one with 405 begins, in Huffman's code (B).
+/// The Huffman-coded start of a 405 response (RFC 7541 appendix B).
 const METHOD_NOT_ALLOWED: &[u8] = &[0x48, 0x83, 0x68, 0x0d, 0xff];
 
 async fn served() -> (Lb, Backend) {
     let backend = Backend::http(|request| async move {
-        // Some of them end before their end.
+        // Some request bodies are truncated.
         let body = request.into_body().collect().await;
         text(body.map(Collected::to_bytes).unwrap_or_default())
     })
@@ -124,7 +127,7 @@ async fn connect_is_not_for_a_proxy_of_none() {
 async fn who_says_nothing_for_a_while_may_still_begin() {
     let (lb, _backend) = served().await;
     let mut connection = Frames::silent(lb.address).await;
-    // Another connection is served meanwhile, so that this one waits with its buffers given back.
+    // Serve other connections, so that this one is idle and has freed its buffers.
     for _ in 0..20 {
         assert_eq!(get_http1(lb.address, "/").await.status, 200);
     }
@@ -163,7 +166,7 @@ async fn no_more_is_sent_than_the_windows_allow() {
     let backend = Backend::text("hello").await;
     let lb = Lb::start(&[target("b", backend.address)]).await;
     let mut connection = Frames::open(lb.address).await;
-    // 6.9.2: three bytes of each stream.
+    // 6.9.2: set the initial stream window to three bytes.
     connection.send(setting(4, 3).bytes()).await;
     connection.send(get(1).bytes()).await;
     let part = connection.next_of(&[DATA], "an answer").await;
@@ -171,7 +174,7 @@ async fn no_more_is_sent_than_the_windows_allow() {
         (part.flags & END_STREAM, &part.payload[..]),
         (0, &b"hel"[..])
     );
-    // Nothing but what was asked for comes before the window grows.
+    // Only the pong may arrive before the window grows.
     connection.send(frame(PING, 0, 0, [0; 8]).bytes()).await;
     assert_eq!(connection.next_of(&[DATA, PING], "a ping").await.kind, PING);
     connection.send(window(1, 9).bytes()).await;
@@ -196,7 +199,7 @@ async fn a_body_that_is_reset_is_never_whole_for_its_target() {
     })
     .await;
     let lb = Lb::start(&[target("b", backend.address)]).await;
-    // 8.1: only servers end a body by a reset without an error.
+    // 8.1: only a server may end a body with a `NO_ERROR` reset.
     for code in [0, 8] {
         let mut connection = Frames::open(lb.address).await;
         connection.send(headers(1, 0, &[]).bytes()).await;
@@ -238,7 +241,7 @@ async fn requests_that_are_taken_back_at_once_end_their_connection() {
     let mut connection = Frames::open(lb.address).await;
     let cancel = u32::to_be_bytes(8);
     let stream = |number: u32| 2 * number + 1;
-    // At once: only what has not been looked at counts.
+    // Send in one batch, because only streams reset before being accepted count.
     let resets = (0..1_000).flat_map(|number| {
         let reset = frame(RST_STREAM, 0, stream(number), cancel);
         [get(stream(number)).bytes(), reset.bytes()]

@@ -1,4 +1,4 @@
-//! Targets: an HTTP server that behaves, and a socket that does what a test says.
+//! Test targets: a well-behaved HTTP server and a scriptable raw socket.
 
 use std::convert::Infallible;
 use std::net::SocketAddr;
@@ -36,7 +36,7 @@ impl Backend {
         Self::http(move |_request| async move { text(answer) }).await
     }
 
-    /// Answers every request with its own body. That takes a moment, so that requests are under way whenever a target leaves.
+    /// Echoes each request body after yielding, so that requests are in flight whenever a target is removed.
     pub(crate) async fn echo() -> Self {
         Self::http(|request| async move {
             tokio::task::yield_now().await;
@@ -45,7 +45,7 @@ impl Backend {
         .await
     }
 
-    /// Answers every request with "slow" once it is let go, and tells how many have come.
+    /// Responds with "slow" once released. Also returns the arrival count and the release switch.
     pub(crate) async fn slow() -> (Self, watch::Receiver<usize>, watch::Sender<bool>) {
         let (arrived, arrivals) = watch::channel(0);
         let (release, gate) = watch::channel(false);
@@ -75,7 +75,7 @@ impl Backend {
                     let answer = handler(request);
                     async move { Ok::<_, Infallible>(answer.await) }
                 });
-                // The load balancer closes connections as it likes.
+                // The load balancer may close the connection at any time.
                 drop(
                     hyper::server::conn::http1::Builder::new()
                         .serve_connection(TokioIo::new(stream), service)
@@ -86,7 +86,7 @@ impl Backend {
         .await
     }
 
-    /// Answers in HTTP/2, with prior knowledge; after `most` requests each connection says that it takes no more.
+    /// Serves HTTP/2 with prior knowledge. Each connection sends GOAWAY after `most` requests.
     pub(crate) async fn http2<B, F>(
         most: usize,
         handler: impl Fn(Request<Incoming>) -> F + Clone + Send + Sync + 'static,

@@ -1,4 +1,4 @@
-//! A client that sees every byte.
+//! A byte-level HTTP/1.1 test client.
 
 use std::net::SocketAddr;
 use std::time::Duration;
@@ -55,12 +55,12 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<S> {
         within(self.stream.write_all(text.as_ref())).await.unwrap();
     }
 
-    /// Sends what a connection that is closed meanwhile need not take.
+    /// Sends `text`, ignoring errors from a closed connection.
     pub(crate) async fn try_send(&mut self, text: &str) {
         drop(within(self.stream.write_all(text.as_bytes())).await);
     }
 
-    /// Returns whether an answer, or the end, has come before the pause is over.
+    /// Returns whether a response or EOF arrives within `pause`.
     pub(crate) async fn has_answer(&mut self, pause: Duration) -> bool {
         timeout(pause, self.stream.fill_buf()).await.is_ok()
     }
@@ -84,7 +84,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<S> {
         self.try_answer().await.expect("an answer must come")
     }
 
-    /// Returns the answer; `None` if the connection ends before its end.
+    /// Reads a response, or returns `None` if it is truncated.
     pub(crate) async fn try_answer(&mut self) -> Option<Answer> {
         let mut answer = self.head().await?;
         if answer.header("transfer-encoding").is_some() {
@@ -92,7 +92,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<S> {
                 let line = self.line().await?;
                 let size = usize::from_str_radix(&line, 16).ok()?;
                 if size == 0 {
-                    // Behind the trailers, if there are any.
+                    // Skip any trailers.
                     while !self.line().await?.is_empty() {}
                     return Some(answer);
                 }
@@ -115,7 +115,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<S> {
         Some(answer)
     }
 
-    /// Reads an answer's head; the body is still to be read, if there is one.
+    /// Reads a response head and leaves the body unread.
     pub(crate) async fn head(&mut self) -> Option<Answer> {
         let status = self.line().await?;
         let status = status.split(' ').nth(1)?.parse().ok()?;

@@ -1,4 +1,4 @@
-//! A control plane that sends the table it is told to, and keeps the last report.
+//! A fake control plane that sends a given table and records the latest report.
 
 use std::path::{Path, PathBuf};
 use std::pin::Pin;
@@ -60,7 +60,7 @@ impl FakeControlPlane {
         control_plane
     }
 
-    /// Begins to listen, after `kill`.
+    /// Starts listening again after `kill`.
     pub(crate) fn restart(&mut self) {
         let listener = UnixListener::bind(&self.socket).unwrap();
         let session = Session {
@@ -73,7 +73,7 @@ impl FakeControlPlane {
         self.server = Some(tokio::spawn(async move { serving.await.unwrap() }));
     }
 
-    /// Ends all sessions without a word, and listens no more.
+    /// Stops the server abruptly and removes its socket.
     pub(crate) fn kill(&mut self) {
         if let Some(server) = self.server.take() {
             server.abort();

@@ -1,4 +1,4 @@
-//! Frames of HTTP/2, written and read by hand: what a library would not send (RFC 9113 4.1).
+//! Raw HTTP/2 frames (RFC 9113 4.1), for input that a library would not send.
 
 use std::net::SocketAddr;
 
@@ -26,7 +26,7 @@ pub(crate) const ACK: u8 = 1;
 pub(crate) const END_HEADERS: u8 = 4;
 pub(crate) const PADDED: u8 = 8;
 
-/// How the heads of answers begin: a status by its index (RFC 7541 A), or one whose digits are in Huffman's code (B).
+/// HPACK prefixes of response heads: an indexed status (RFC 7541 appendix A) or a Huffman-coded one (appendix B).
 pub(crate) const OK: &[u8] = &[0x88];
 pub(crate) const CONTINUE: &[u8] = &[0x48, 0x82, 0x08, 0x01];
 pub(crate) const EARLY_HINTS: &[u8] = &[0x48, 0x82, 0x08, 0x19];
@@ -70,7 +70,7 @@ impl Frame {
     }
 }
 
-/// Returns fields as literals that are not put into the table (RFC 7541 6.2.2).
+/// Encodes fields as literals without indexing (RFC 7541 6.2.2).
 pub(crate) fn literals(fields: &[(&str, &str)]) -> Vec<u8> {
     let mut block = Vec::new();
     for (name, value) in fields {
@@ -100,26 +100,26 @@ pub(crate) fn headers(stream: u32, flags: u8, further: &[(&str, &str)]) -> Frame
     frame(HEADERS, flags | END_HEADERS, stream, block)
 }
 
-/// A connection on which frames are sent as they are.
+/// A connection that sends frames without validating them.
 pub(crate) struct Frames {
     stream: TcpStream,
 }
 
 impl Frames {
-    /// Connects, and begins as a client must.
+    /// Connects and sends the client preface.
     pub(crate) async fn open(address: SocketAddr) -> Self {
         let mut frames = Self::silent(address).await;
         frames.begin().await;
         frames
     }
 
-    /// Says what a client must say first.
+    /// Sends the client preface and an empty SETTINGS frame.
     pub(crate) async fn begin(&mut self) {
         self.send(PREFACE).await;
         self.send(frame(SETTINGS, 0, 0, []).bytes()).await;
     }
 
-    /// Takes a connection as a server must; `None` if its client does not begin.
+    /// Performs the server handshake. Returns `None` if the client sends no preface.
     pub(crate) async fn accept(mut stream: TcpStream) -> Option<Self> {
         let mut preface = [0; PREFACE.len()];
         stream.read_exact(&mut preface).await.ok()?;
@@ -129,14 +129,14 @@ impl Frames {
         Some(frames)
     }
 
-    /// Connects, and says nothing yet.
+    /// Connects without sending anything.
     pub(crate) async fn silent(address: SocketAddr) -> Self {
         let stream = within(TcpStream::connect(address)).await.unwrap();
         Self { stream }
     }
 
     pub(crate) async fn send(&mut self, bytes: impl AsRef<[u8]>) {
-        // Whoever was told to go may find the connection closed.
+        // The peer may have closed the connection after GOAWAY.
         let _sent = within(self.stream.write_all(bytes.as_ref())).await;
     }
 
@@ -151,7 +151,7 @@ impl Frames {
         Some(frame(kind, flags, u32::from_be_bytes(stream), payload))
     }
 
-    /// Returns the next frame of one of these kinds, of which there must be one; `why` is said if there is none.
+    /// Returns the next frame of one of `kinds`. Panics with `why` if the connection closes first.
     pub(crate) async fn next_of(&mut self, kinds: &[u8], why: &str) -> Frame {
         loop {
             let next = self.next().await;

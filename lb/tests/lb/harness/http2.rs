@@ -25,12 +25,12 @@ pub(crate) struct Http2 {
 }
 
 impl Http2 {
-    /// Connects without TLS, knowing that the other side understands.
+    /// Connects without TLS, using prior knowledge.
     pub(crate) async fn connect(address: SocketAddr) -> Self {
         Self::over(within(TcpStream::connect(address)).await.unwrap()).await
     }
 
-    /// Connects with TLS, and agrees upon HTTP/2.
+    /// Connects over TLS and negotiates HTTP/2 with ALPN.
     pub(crate) async fn agree(address: SocketAddr) -> Self {
         let client = TlsClient::new().offering(&[b"http/1.1", b"h2"]);
         let stream = client.shake(address, "shop.example").await.unwrap();
@@ -50,7 +50,7 @@ impl Http2 {
         }
     }
 
-    /// Sends a request; the future waits for the head of its answer.
+    /// Sends a request. The future resolves to the response head.
     pub(crate) fn send(
         &mut self,
         request: Request<Body>,
@@ -58,7 +58,7 @@ impl Http2 {
         self.requests.send_request(request)
     }
 
-    /// Returns the status and the text of an answer.
+    /// Sends a GET and returns the status and body.
     pub(crate) async fn get(&mut self, path: &str) -> (u16, String) {
         let answer = within(self.send(get(path))).await.unwrap();
         let status = answer.status().as_u16();
@@ -69,7 +69,7 @@ impl Http2 {
 
     /// Waits until the other side has closed the connection.
     pub(crate) async fn closed(self) {
-        // However it did that.
+        // An error also counts as closed.
         drop(within(self.connection).await.unwrap());
     }
 }

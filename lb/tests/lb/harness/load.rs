@@ -1,4 +1,4 @@
-//! Clients that ask as fast as they can, each on one connection, and count what they get.
+//! A load generator. Each client sends requests as fast as possible on one connection and counts the responses.
 
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
@@ -11,10 +11,10 @@ use tokio::task::JoinSet;
 use super::http2::post;
 use super::{Connection, Http2, within};
 
-/// Requests of one client of HTTP/2.
+/// Concurrent requests per HTTP/2 client.
 const AT_ONCE: usize = 4;
 
-/// How many answers there were of each status.
+/// Response counts by status.
 type Answers = BTreeMap<u16, u64>;
 
 pub(crate) struct Load {
@@ -24,7 +24,7 @@ pub(crate) struct Load {
 }
 
 impl Load {
-    /// Starts so many clients, which use these methods in turn; those that are not GET have a body, and targets echo it.
+    /// Starts clients that cycle through `methods`. Requests other than GET have a body, which targets must echo.
     pub(crate) fn start(lb: SocketAddr, clients: usize, methods: &'static [&'static str]) -> Self {
         let answers = Arc::new(watch::Sender::default());
         let stop = watch::Sender::new(false);
@@ -37,7 +37,7 @@ impl Load {
         }
     }
 
-    /// Starts so many clients, each of which has several requests at once on one connection of HTTP/2; targets echo their bodies.
+    /// Starts clients that each multiplex requests on one HTTP/2 connection. Targets must echo the bodies.
     pub(crate) fn start_over_http2(lb: SocketAddr, clients: usize) -> Self {
         let answers = Arc::new(watch::Sender::default());
         let stop = watch::Sender::new(false);
@@ -50,7 +50,7 @@ impl Load {
         }
     }
 
-    /// Waits until there are so many more answers.
+    /// Waits for `number` more responses.
     pub(crate) async fn until_more(&self, number: u64) {
         let made = |answers: &Answers| answers.values().sum::<u64>();
         let enough = made(&self.answers.borrow()) + number;
@@ -64,7 +64,7 @@ impl Load {
         self.answers.borrow().clone()
     }
 
-    /// Lets every client end its last request; returns what they have got.
+    /// Stops the clients after their current requests and returns the response counts.
     pub(crate) async fn end(mut self) -> Answers {
         self.stop.send_replace(true);
         while let Some(client) = within(self.clients.join_next()).await {

@@ -1,4 +1,4 @@
-//! Certificates, and clients that shake hands and look at what they are shown.
+//! Test certificates, and TLS clients that can inspect the server's certificate.
 
 use std::io;
 use std::net::SocketAddr;
@@ -22,7 +22,7 @@ use tokio_rustls::{TlsAcceptor, TlsConnector};
 
 use super::{Connection, within};
 
-/// Returns a certificate that is good for these names.
+/// Returns a self-signed certificate for `names`.
 pub(crate) fn certificate(arn: &str, names: &[&str]) -> lb::Certificate {
     let names: Vec<_> = names.iter().map(ToString::to_string).collect();
     let made = rcgen::generate_simple_self_signed(names).unwrap();
@@ -42,7 +42,7 @@ pub(crate) fn https(table: &mut lb::Table, certificates: &[lb::Certificate]) {
     table.certificates = certificates.to_vec();
 }
 
-/// Returns what a target needs to speak TLS, with a certificate that nobody knows.
+/// Returns a TLS acceptor for a target, with a self-signed certificate.
 pub(crate) fn acceptor(name: &str) -> TlsAcceptor {
     let made = rcgen::generate_simple_self_signed([name.to_owned()]).unwrap();
     let key = PrivateKeyDer::try_from(made.signing_key.serialize_der()).unwrap();
@@ -55,7 +55,7 @@ pub(crate) fn acceptor(name: &str) -> TlsAcceptor {
     TlsAcceptor::from(Arc::new(config))
 }
 
-/// An authority that gives certificates to clients.
+/// A CA that issues client certificates.
 pub(crate) struct Authority {
     pub(crate) pem: String,
     issuer: Issuer<'static, KeyPair>,
@@ -84,7 +84,7 @@ impl Authority {
     }
 }
 
-/// A client that takes every certificate.
+/// A client that accepts any server certificate.
 #[derive(Clone)]
 pub(crate) struct TlsClient {
     pub(crate) config: Arc<ClientConfig>,
@@ -131,7 +131,7 @@ impl TlsClient {
         self
     }
 
-    /// Shakes hands; asks for no name if `name` is an address.
+    /// Performs a TLS handshake. Sends no SNI if `name` is an IP address.
     pub(crate) async fn shake(
         &self,
         address: SocketAddr,

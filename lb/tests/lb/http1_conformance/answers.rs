@@ -1,32 +1,32 @@
-//! Answers as a target gives them, and as a client gets them.
+//! Target responses and the results expected at the client.
 
 use super::whole_answers::{BODILESS, OF_OLDER, OTHERS};
 use Asked::{Get, Head, Old, OldThatStays};
 use Gets::{BadGateway, NoEnd, This};
 
-/// Who asks.
+/// The kind of request that the client sends.
 #[derive(Debug, Clone, Copy)]
 pub(super) enum Asked {
     Get,
     Head,
     /// With HTTP/1.0.
     Old,
-    /// The same, and wants its connection to stay.
+    /// With HTTP/1.0 and `Connection: keep-alive`.
     OldThatStays,
 }
 
-/// What a client gets, but for our date and the end of its connection.
+/// The expected response, excluding the added `date` and `connection: close` headers.
 #[derive(Debug, Clone, Copy)]
 pub(super) enum Gets<T = &'static str> {
     This(T),
-    /// No more than this, and then the end of the connection: nobody may take it for whole.
+    /// At most this much before the connection closes. The response must not look complete.
     NoEnd(T),
     BadGateway,
 }
 
 pub(super) type Answer = (&'static str, Asked, &'static str, Gets);
 
-/// An answer as it is given; whoever asks for it with its number gets that.
+/// A target response, requested by its index, and the expected result.
 pub(super) struct Case {
     pub(super) name: &'static str,
     pub(super) asked: Asked,
@@ -34,7 +34,7 @@ pub(super) struct Case {
     pub(super) gets: Gets<String>,
 }
 
-/// What our own answer says for an answer that is none.
+/// The load balancer's response when the target's is malformed.
 const BAD_GATEWAY: &str = "HTTP/1.1 502 Bad Gateway\r\ncontent-type: text/plain\r\nserver: roadstead\r\n\
                            content-length: 16\r\n\r\n502 Bad Gateway\n";
 
@@ -94,7 +94,7 @@ pub(super) fn answers() -> Vec<Case> {
     parts.chain(whole).collect()
 }
 
-/// Fields of an answer with 200 and two bytes, and those that its client gets.
+/// Header fields of a 200 response with a two-byte body, as sent and as forwarded.
 const FIELDS: [(&str, &str, &str); 24] = [
     (
         "9110 5.1: a field that nobody knows",
@@ -202,7 +202,7 @@ const FIELDS: [(&str, &str, &str); 24] = [
     ),
 ];
 
-/// Fields of an answer that is none with them.
+/// Header fields that make a response malformed.
 const MALFORMED: [(&str, &str); 23] = [
     ("9112 5.2: a folded line", "X: 1\r\n 2"),
     ("9112 2.2: a space before the first field", " X: 1"),
@@ -250,7 +250,7 @@ const MALFORMED: [(&str, &str); 23] = [
     ("9112 7: no coding", "Transfer-Encoding:"),
 ];
 
-/// Bodies in chunks, and what a client gets of them.
+/// Chunked bodies, as sent and as forwarded.
 const CHUNKS: [(&str, &str, Gets); 20] = [
     (
         "9112 7.1: chunks",

@@ -1,8 +1,8 @@
-//! The bodies of requests: what a target gets of them, and which it must never take for whole.
+//! Request bodies: how valid ones are forwarded, and invalid ones that must never look complete to a target.
 
 use super::passed_on::Sees::{self, Line, No, Values};
 
-/// Fields of a POST behind its host, with its body; what a target sees of the head, and all that it gets behind it.
+/// A POST case: name, fields after `Host`, body, checks on the forwarded head, and forwarded body.
 pub(super) type Body = (
     &'static str,
     &'static str,
@@ -14,7 +14,7 @@ pub(super) type Body = (
 const CHUNKED: &str = "Transfer-Encoding: chunked";
 const CHUNKS: &str = "2\r\nhi\r\n0\r\n\r\n";
 
-/// The head of a body in chunks is the same for all.
+/// Checks on the forwarded head, shared by all chunked cases.
 const IN_CHUNKS: &[Sees] = &[
     Values("transfer-encoding", &["chunked"]),
     No("content-length"),
@@ -138,7 +138,7 @@ pub(super) const BODIES: [Body; 17] = [
     ),
 ];
 
-/// The same of other methods and versions.
+/// Bodies with other methods and versions.
 pub(super) const OF_OTHERS: [(&str, &str, &str); 5] = [
     (
         "9110 9.3.1: of GET",
@@ -167,7 +167,7 @@ pub(super) const OF_OTHERS: [(&str, &str, &str); 5] = [
     ),
 ];
 
-/// Bodies that break off, or are none: their heads, what comes of them, and what a target may get of them at most.
+/// Malformed or truncated bodies: name, fields, body, and the most that the target may receive.
 pub(super) const BROKEN: [(&str, &str, &str, &str); 20] = [
     (
         "9112 7.1: a size that is none",
@@ -281,7 +281,7 @@ pub(super) const BROKEN: [(&str, &str, &str, &str); 20] = [
     ),
 ];
 
-/// The same when nothing comes any more.
+/// Like `BROKEN`, for clients that stop sending early.
 pub(super) const SHORT: [(&str, &str, &str, &str); 6] = [
     (
         "9112 8: less than a length",
@@ -306,7 +306,7 @@ pub(super) const SHORT: [(&str, &str, &str, &str); 6] = [
     ("9112 8: half of the trailers", CHUNKED, "0\r\nX: 1\r\n", ""),
 ];
 
-/// Heads, what comes with them of a body, and whether their client is told to go on before the answer.
+/// `Expect` cases: name, head, body bytes sent with it, and whether the client gets 100 (Continue).
 pub(super) const EXPECTATIONS: [(&str, &str, &str, bool); 12] = [
     (
         "9110 10.1.1: who waits is told",

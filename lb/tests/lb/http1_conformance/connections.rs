@@ -1,7 +1,9 @@
-//! What becomes of connections, on both sides.
+//! Connection persistence, for both clients and targets.
 
-/// Requests that come at once on one connection, and the statuses and bodies of all answers to them before it is closed. A target
-/// says of each request its method, its path and its body. `REFUSED` comes behind each: who reads on refuses it.
+/// Pipelined requests, with the status and body of every response until the connection closes.
+///
+/// The target echoes each request's method, path and body. `REFUSED` is appended to each sequence, so a connection that
+/// stays open ends with a 400.
 pub(super) const SEQUENCES: [(&str, &str, &[&str]); 19] = [
     (
         "9112 9.3: it stays",
@@ -102,7 +104,7 @@ pub(super) const SEQUENCES: [(&str, &str, &[&str]); 19] = [
 
 pub(super) const REFUSED: &str = "no request\r\n\r\n";
 
-/// Answers of a target, and whether its connection is used for another request.
+/// Target responses, and whether the connection is reused afterward.
 pub(super) const OF_TARGETS: [(&str, &str, bool); 14] = [
     (
         "9112 9.3: it stays",

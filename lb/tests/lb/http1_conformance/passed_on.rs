@@ -1,11 +1,11 @@
-//! Requests, and what of them a target sees.
+//! Valid requests and how they are forwarded.
 
-/// What a target sees of a request.
+/// An assertion about the request that a target receives.
 #[derive(Debug, Clone, Copy)]
 pub(super) enum Sees {
     /// This line, once.
     Line(&'static str),
-    /// All that is there of a field, in this order.
+    /// Exactly these values of a field, in order.
     Values(&'static str, &'static [&'static str]),
     /// No field of this name.
     No(&'static str),
@@ -14,7 +14,7 @@ use Sees::{Line, No, Values};
 
 pub(super) type PassedOn = (&'static str, &'static str, &'static [Sees]);
 
-/// First lines, as they come and as they go on; the host is `a` on both sides.
+/// Request lines, as received and as forwarded. The host is `a` in both.
 pub(super) const LINES: [(&str, &str, &str); 19] = [
     (
         "9112 2.3: our own version for an older one",
@@ -109,7 +109,7 @@ pub(super) const LINES: [(&str, &str, &str); 19] = [
     ),
 ];
 
-/// Fields of a GET behind its host.
+/// Header fields that follow `Host` in a GET.
 pub(super) const FIELDS: [PassedOn; 39] = [
     (
         "9110 5.1: a field that nobody knows",
@@ -300,7 +300,7 @@ pub(super) const FIELDS: [PassedOn; 39] = [
     ),
 ];
 
-/// Requests that are of other parts.
+/// Complete requests that do not fit the other tables.
 pub(super) const OTHERS: [PassedOn; 11] = [
     (
         "9112 3.2.2: a URI's host counts",
@@ -360,7 +360,7 @@ pub(super) const OTHERS: [PassedOn; 11] = [
 ];
 
 impl Sees {
-    /// Returns what is seen in its place, if it is not.
+    /// Returns a failure message if the assertion does not hold.
     pub(super) fn fails(self, seen: &str) -> Option<String> {
         let (head, _body) = seen.split_once("\r\n\r\n").unwrap_or((seen, ""));
         let of = |wanted: &str| -> Vec<&str> {

@@ -1,4 +1,4 @@
-//! A target that tells what it was sent, to the last byte.
+//! A target that records the exact bytes it receives.
 
 use std::net::SocketAddr;
 
@@ -14,7 +14,7 @@ pub(super) struct Recorder {
 }
 
 impl Recorder {
-    /// Starts one that answers each request with 204 when it is whole.
+    /// Starts a recorder that responds to each complete request with 204.
     pub(super) async fn start() -> Self {
         let (tell, seen) = mpsc::unbounded_channel();
         let backend = Backend::raw(move |mut stream, _| {
@@ -31,7 +31,8 @@ impl Recorder {
         Self { backend, seen }
     }
 
-    /// Starts one that tells when a head is there, and then what came behind it, whole or not; only what is whole is answered.
+    /// Starts a recorder that reports the head and then the body, even if truncated. Only complete requests get a
+    /// response.
     pub(super) async fn of_parts() -> Self {
         let (tell, seen) = mpsc::unbounded_channel();
         let backend = Backend::raw(move |mut stream, _| {
@@ -70,12 +71,12 @@ impl Recorder {
         self.backend.address
     }
 
-    /// Forgets what nobody has asked for.
+    /// Discards unread recordings.
     pub(super) fn forget(&mut self) {
         while self.seen.try_recv().is_ok() {}
     }
 
-    /// Returns what it tells next.
+    /// Returns the next recording.
     pub(super) async fn next(&mut self) -> String {
         within(self.seen.recv()).await.unwrap()
     }
@@ -95,7 +96,7 @@ async fn whole_request(stream: &mut TcpStream) -> Option<String> {
     }
 }
 
-/// Returns whether a request has come to its end, as a reader has it who believes in chunks, and then in lengths.
+/// Returns whether a request is complete. Chunked encoding takes precedence over `Content-Length`.
 fn is_whole(text: &str) -> bool {
     let Some((head, body)) = text.split_once("\r\n\r\n") else {
         return false;

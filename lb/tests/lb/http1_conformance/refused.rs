@@ -1,9 +1,9 @@
-//! Requests that no target may get, each with its answer. Where a rule lets a server be lenient, this one is not: what two readers
-//! could read in two ways is refused.
+//! Requests that must never reach a target, with their expected status. Ambiguous requests are rejected even where the
+//! RFC allows leniency.
 
 type Refused = (&'static str, Vec<u8>, u16);
 
-/// First lines; a sound head follows.
+/// Request lines, each followed by valid headers.
 const LINES: [(&str, &str, u16); 20] = [
     (
         "9112 3: two spaces after the method",
@@ -55,7 +55,7 @@ const LINES: [(&str, &str, u16); 20] = [
     ),
 ];
 
-/// Fields behind the host of a request that could have a body.
+/// Header fields that follow `Host` in a request that may have a body.
 const FIELDS: [(&str, &str, u16); 37] = [
     ("9112 5.1: a space before the colon", "X : 1", 400),
     (
@@ -164,13 +164,13 @@ const FIELDS: [(&str, &str, u16); 37] = [
     ),
 ];
 
-/// RFC 9112 3.2: what is no host.
+/// Invalid hosts (RFC 9112 3.2).
 const HOSTS: [&str; 17] = [
     "a b", "a/b", "a?b", "a#b", "a,b", "a@b", "a\\b", "a<b", "a^b", "a:b", "a:-1", "a:80:80",
     "a%zz", "[::1", "::1", "[::1]b", "\u{e9}",
 ];
 
-/// Requests that are not of the same parts as others.
+/// Complete requests that do not fit the other tables.
 const OTHERS: [(&str, &str, u16); 9] = [
     ("9112 3.2: no host", "GET / HTTP/1.1\r\n\r\n", 400),
     (
@@ -235,7 +235,7 @@ pub(super) fn refused() -> Vec<Refused> {
     all
 }
 
-/// Beyond the bound of a head, which is 64 KiB.
+/// Heads that exceed the 64 KiB size limit or the limit on header count.
 fn too_long() -> [Refused; 3] {
     let long = "x".repeat(70_000);
     let target = format!("GET /{long} HTTP/1.1\r\nHost: a\r\n\r\n");

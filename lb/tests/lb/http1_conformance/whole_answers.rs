@@ -1,10 +1,10 @@
-//! Whole answers of a target, each with what its client gets.
+//! Complete target responses and the results expected at the client.
 
 use super::answers::Answer;
 use super::answers::Asked::{Get, Head, Old, OldThatStays};
 use super::answers::Gets::{BadGateway, NoEnd, This};
 
-/// First lines, and ends.
+/// Status lines and message framing.
 pub(super) const OTHERS: [Answer; 27] = [
     (
         "9112 4: a status that nobody knows",
@@ -160,7 +160,7 @@ pub(super) const OTHERS: [Answer; 27] = [
     ),
 ];
 
-/// What has no body, whatever its head says.
+/// Responses that have no body, regardless of their headers.
 pub(super) const BODILESS: [Answer; 12] = [
     (
         "9110 15.3.5: 204 has no body",
@@ -238,7 +238,7 @@ pub(super) const BODILESS: [Answer; 12] = [
     ),
 ];
 
-/// To a client of HTTP/1.0.
+/// Responses to HTTP/1.0 clients.
 pub(super) const OF_OLDER: [Answer; 8] = [
     (
         "9110 6.2: an older client is told our version",

@@ -1,4 +1,4 @@
-//! Answers of targets that are malformed (RFC 9113 8.1.1), or break the rules of their connection: nobody may take them for good.
+//! Target responses that are malformed (RFC 9113 8.1.1) or violate the protocol must never look valid to a client.
 
 mod mended;
 mod refused;
@@ -19,7 +19,7 @@ use refused::{breaking, malformed};
 
 const OK: (&str, &str) = (":status", "200");
 
-/// What a target does with each request: its frames are of the stream 1 of the table, whichever stream the request is.
+/// The frames that a target sends for each request. Stream ID 1 is replaced with the request's stream ID.
 #[derive(Clone, Default)]
 pub(super) struct Script(Arc<Mutex<Vec<Frame>>>);
 
@@ -39,7 +39,7 @@ impl Script {
     }
 }
 
-/// A target that speaks HTTP/2 frame by frame, as its script says, and a load balancer before it.
+/// Starts a scripted HTTP/2 target behind a load balancer.
 pub(super) async fn scripted() -> (Lb, Backend, Script) {
     let script = Script::default();
     let own = script.clone();
@@ -80,13 +80,13 @@ fn last_data(data: &str) -> Frame {
     frame(DATA, END_STREAM, 1, data)
 }
 
-/// Whether a client has an answer, and which.
+/// The result that a client observes.
 #[derive(Debug, PartialEq, Eq)]
 enum Outcome {
     BadGateway,
-    /// It has no end: the connection is closed, or the stream is reset.
+    /// The response was truncated by a connection close or a stream reset.
     BrokenOff,
-    /// With its status and its body.
+    /// A complete response, with its status and body.
     Whole(u16, String),
 }
 
@@ -100,7 +100,7 @@ async fn outcome_of_http1(lb: &Lb) -> Outcome {
     }
 }
 
-/// Reads frames: a library might find the error that we have passed on.
+/// Reads raw frames, because a client library could mask a forwarded error by detecting it itself.
 async fn outcome_of_http2(lb: &Lb) -> Outcome {
     let mut connection = Frames::open(lb.address).await;
     connection.send(get(1).bytes()).await;
@@ -146,7 +146,7 @@ async fn an_answer_that_is_malformed_is_a_502_or_breaks_off_and_the_next_one_is_
     assert!(failures.is_empty(), "\n{}", failures.join("\n"));
 }
 
-/// Returns all that a client of HTTP/1.1 reads.
+/// Returns the raw response that an HTTP/1.1 client receives.
 async fn text_of_http1(lb: &Lb) -> String {
     let mut connection = lb.connect().await;
     let request = "GET / HTTP/1.1\r\nHost: lb\r\nConnection: close\r\n\r\n";
@@ -158,7 +158,7 @@ async fn text_of_http1(lb: &Lb) -> String {
     text
 }
 
-/// Returns what a client of HTTP/2 reads, written as in HTTP/1.1.
+/// Returns the response that an HTTP/2 client receives, formatted as HTTP/1.1.
 async fn text_of_http2(lb: &Lb) -> hyper::Result<String> {
     let mut client = Http2::connect(lb.address).await;
     let (head, body) = within(client.send(http2::get("/"))).await?.into_parts();
@@ -191,7 +191,7 @@ async fn an_answer_to_head_ends_with_its_head() {
     }
 }
 
-/// What h2 does not refuse, and we neither; but what is wrong with it ends with us.
+/// Invalid responses that h2 accepts are forwarded without their invalid parts.
 #[tokio::test]
 async fn what_is_let_through_comes_without_what_is_wrong_with_it() {
     let (lb, _backend, script) = scripted().await;

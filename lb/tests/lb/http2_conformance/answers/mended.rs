@@ -1,10 +1,10 @@
-//! Answers that h2 does not refuse, and we neither.
+//! Invalid responses that both h2 and the load balancer accept.
 
 use super::super::setting;
 use super::{OK, head, last_data, last_head};
 use crate::harness::frames::{DATA, Frame, RST_STREAM, frame};
 
-/// Answers that are wrong and taken all the same: what is good in them, and what nobody gets.
+/// Repairable responses: name, frames, text that must reach the client, and text that must not.
 pub(super) fn mended() -> Vec<(&'static str, Vec<Frame>, &'static str, &'static str)> {
     let answer = |fields: &[(&str, &str)]| vec![head(fields), last_data("data")];
     let with = |name, value| answer(&[OK, (name, value)]);
@@ -35,7 +35,7 @@ pub(super) fn mended() -> Vec<(&'static str, Vec<Frame>, &'static str, &'static 
             "data",
             "wrong",
         ),
-        // 8.2.2: requests may have it.
+        // 8.2.2: only requests may have `TE`.
         (
             "TE for trailers",
             with("te", "trailers"),
@@ -73,7 +73,7 @@ pub(super) fn mended() -> Vec<(&'static str, Vec<Frame>, &'static str, &'static 
             "x: 1\r\n",
             "x:  ",
         ),
-        // RFC 9110 6.5.1: too late.
+        // RFC 9110 6.5.1: these fields are not allowed in trailers.
         (
             "a length in trailers",
             with_trailers(("content-length", "9"), sound),
@@ -86,7 +86,7 @@ pub(super) fn mended() -> Vec<(&'static str, Vec<Frame>, &'static str, &'static 
             "data",
             "wrong",
         ),
-        // RFC 9110 6.4.1 and 8.6: no content, and no length of what is never there.
+        // RFC 9110 6.4.1 and 8.6: 204 and 304 have no content, and 204 has no length.
         (
             "data of 204",
             answer(&[(":status", "204")]),
@@ -120,7 +120,7 @@ pub(super) fn mended() -> Vec<(&'static str, Vec<Frame>, &'static str, &'static 
             "HTTP/1.1 204",
             "content-length",
         ),
-        // 8.6: there is no such thing, and what comes behind it is the answer.
+        // 8.6: HTTP/2 has no 101, so the next head is the response.
         (
             "a switch before the answer",
             vec![
@@ -131,7 +131,7 @@ pub(super) fn mended() -> Vec<(&'static str, Vec<Frame>, &'static str, &'static 
             "data",
             "wrong",
         ),
-        // 5.1: the answer was whole before.
+        // 5.1: the response was already complete.
         (
             "a head behind the end",
             behind(last_head(&[OK, ("x", "wrong")])),
@@ -153,16 +153,16 @@ pub(super) fn mended() -> Vec<(&'static str, Vec<Frame>, &'static str, &'static 
     ]
 }
 
-/// Answers with which something comes that a target must not send, and that changes nothing.
+/// Responses accompanied by a forbidden but harmless frame.
 pub(super) fn odd() -> Vec<(&'static str, Vec<Frame>)> {
     let answer = [head(&[OK]), last_data("data")];
     vec![
-        // 6.5.2: we have not allowed it to push.
+        // 6.5.2: a server must not enable push.
         (
             "a push that is allowed",
             [&[setting(2, 1)], &answer[..]].concat(),
         ),
-        // 5.1: the answer was whole before.
+        // 5.1: the response was already complete.
         (
             "a reset behind the end",
             [&answer[..], &[frame(RST_STREAM, 0, 1, [0, 0, 0, 2])]].concat(),

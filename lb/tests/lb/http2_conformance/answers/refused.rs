@@ -1,4 +1,4 @@
-//! Answers of which nobody gets the end.
+//! Responses that must never reach a client as complete.
 
 use super::super::window;
 use super::{OK, head, last_data, last_head};
@@ -9,7 +9,7 @@ use crate::harness::frames::{
 
 type Row = (&'static str, Vec<Frame>);
 
-/// Answers that are malformed (8.1.1): nobody gets their end.
+/// Malformed responses (8.1.1).
 pub(super) fn malformed() -> Vec<Row> {
     let answer = |fields: &[(&str, &str)]| vec![head(fields), last_data("data")];
     let with = |name, value| answer(&[OK, (name, value)]);
@@ -38,7 +38,7 @@ pub(super) fn malformed() -> Vec<Row> {
             "a length beyond all",
             with("content-length", "99999999999999999999"),
         ),
-        // 8.2.2: what concerns a connection of HTTP/1.1.
+        // 8.2.2: connection-specific HTTP/1.1 fields.
         ("Connection", with("connection", "close")),
         ("Keep-Alive", with("keep-alive", "timeout=5")),
         ("Proxy-Connection", with("proxy-connection", "close")),
@@ -72,7 +72,7 @@ pub(super) fn malformed() -> Vec<Row> {
         ),
         ("an unknown pseudo-header", with(":unknown", "1")),
         ("a pseudo-header behind a field", answer(&[("x", "1"), OK])),
-        // 8.1: interim answers are not the end, and trailers are.
+        // 8.1: interim responses must not end the stream, and trailers must.
         (
             "an interim answer that is the end",
             vec![last_head(&[(":status", "103")])],
@@ -101,7 +101,7 @@ pub(super) fn malformed() -> Vec<Row> {
     ]
 }
 
-/// Answers with frames that their connection must not have.
+/// Responses with frames that violate the protocol.
 pub(super) fn breaking() -> Vec<Row> {
     let within = |wrong: Frame| vec![head(&[OK]), wrong, last_data("data")];
     let block = |bytes: &[u8]| vec![frame(HEADERS, END_HEADERS, 1, bytes), last_data("data")];
@@ -109,7 +109,7 @@ pub(super) fn breaking() -> Vec<Row> {
     let promise = frame(PUSH_PROMISE, END_HEADERS, 1, promise);
     let long = literals(&[("x", &"1".repeat(100))]).repeat(170);
     vec![
-        // 8.4: we have said that we take none.
+        // 8.4: the load balancer has disabled push.
         (
             "a promise before the head",
             vec![promise.clone(), head(&[OK]), last_data("data")],
@@ -156,7 +156,7 @@ pub(super) fn breaking() -> Vec<Row> {
             "a farewell before the end",
             within(frame(GOAWAY, 0, 1, [0; 8])),
         ),
-        // RFC 7541, behind a good status.
+        // RFC 7541: HPACK errors in a block with a valid status.
         ("a field of no index", block(&[0x88, 0x80])),
         ("a field beyond the tables", block(&[0x88, 0xff, 0x00])),
         ("a text that is cut off", block(&[0x88, 0x00, 0x05, b'a'])),
