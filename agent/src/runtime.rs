@@ -206,9 +206,9 @@ pub trait Runtime: Send + Sync + 'static {
         signal: i32,
     ) -> impl Future<Output = Result<(), RuntimeError>> + Send;
 
-    /// Runs a health check probe. A command passes if it exits with code 0 within `timeout`, and any processes that it
-    /// leaves behind are killed at the timeout. `namespace` is the owner of the container's network namespace, or
-    /// `None` for the host's.
+    /// Runs a health check probe. A command passes if it exits with code 0 within `timeout`. On timeout, it is killed
+    /// along with its descendants. `namespace` is the owner of the container's network namespace, or `None` for the
+    /// host's.
     fn probe(
         &self,
         id: &ContainerId,
@@ -217,8 +217,8 @@ pub trait Runtime: Send + Sync + 'static {
         timeout: Duration,
     ) -> impl Future<Output = Result<ProbeResult, RuntimeError>> + Send;
 
-    /// Runs a client's command in a container until it exits, the client disconnects or `stop` is cancelled. Its child
-    /// processes are then killed too.
+    /// Runs a client's command in a container. If the client disconnects or `stop` is cancelled before it exits, the
+    /// command and its descendants are killed.
     fn exec(
         &self,
         id: &ContainerId,

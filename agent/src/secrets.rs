@@ -1,8 +1,8 @@
-//! What containers get and no disk may have: variables from secrets, and what opens a registry.
+//! Stores containers' secrets and registry credentials without writing them to disk.
 //!
-//! They come with the desired tasks and live in a tmpfs of the agent's, one directory for each container, until the container
-//! is released. The next agent finds them there. containerd never has them: it keeps the specification of a container in its
-//! database. `oci_runtime` adds them when the container is created.
+//! Secrets arrive with the desired tasks and are stored in a tmpfs, in one directory per container, until the container
+//! is released. They survive an agent restart. They are never sent to containerd, which persists container specs in its
+//! database. Instead, `oci_runtime` injects them when the container is created.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ffi::OsStr;
@@ -21,20 +21,20 @@ use crate::config::Config;
 use crate::runtime::ContainerId;
 use crate::task::TaskId;
 
-/// The name by which the agent's own program knows that it stands in for the OCI runtime.
+/// When invoked under this name, the agent's binary acts as the OCI runtime wrapper.
 pub(crate) const STAND_IN: &str = "roadstead-oci-runtime";
-/// Leads to the OCI runtime that the stand-in starts.
+/// A symlink to the real OCI runtime, which the wrapper executes.
 pub(crate) const RUNTIME: &str = "oci-runtime";
 const DIRECTORY: &str = "secrets";
-/// In a container's directory: variables, with a null character behind each.
+/// Per-container file: NUL-terminated environment variables.
 const VARIABLES: &str = "variables";
-/// In a container's directory: the paths that its files have there, with a null character behind each. The files themselves are
-/// called by their number.
+/// Per-container file: the NUL-terminated mount paths of the secret files. Each secret file is named after its index in
+/// this list.
 const PATHS: &str = "paths";
-/// In a container's directory: user and password for the image's registry, with a null character between them.
+/// Per-container file: the registry user name and password, separated by NUL.
 const LOGIN: &str = "login";
 
-/// What opens a registry.
+/// Registry credentials.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Login {
     pub(crate) username: String,
@@ -64,7 +64,7 @@ impl Secrets {
         }
     }
 
-    /// Takes the values out of a complete desired set, and forgets those of tasks that it does not have.
+    /// Moves the secret values from a complete desired set into the store, and deletes the secrets of all other tasks.
     pub(crate) fn take(&self, tasks: &mut [DesiredTask]) {
         self.forget_others(tasks);
         for task in tasks {
@@ -82,7 +82,7 @@ impl Secrets {
                     );
                 }
             }
-            // What is missing now was here when the task was sent first.
+            // Ignore a secrets error if all values were stored when the task was first sent.
             let named = |(_, one): &(usize, &ContainerDefinition)| {
                 !one.secrets.is_empty() || !one.environment_files.is_empty()
             };
@@ -95,12 +95,12 @@ impl Secrets {
         }
     }
 
-    /// Tells whether the values of a container are here.
+    /// Returns whether a container's secrets are stored.
     pub(crate) fn has(&self, container: &ContainerId) -> bool {
         self.directory_of(container).join(VARIABLES).exists()
     }
 
-    /// Returns what opens the registry of a container's image.
+    /// Returns the registry credentials for a container's image.
     pub(crate) fn login(&self, container: &ContainerId) -> Option<Login> {
         let text = fs::read_to_string(self.directory_of(container).join(LOGIN)).ok()?;
         let (username, password) = text.split_once('\0')?;
@@ -110,15 +110,15 @@ impl Secrets {
         })
     }
 
-    /// Forgets what a container had.
+    /// Deletes a container's secrets.
     pub(crate) fn forget(&self, container: &ContainerId) {
         remove(&self.directory_of(container));
     }
 
-    /// Returns the program that containerd has to start in the place of the OCI runtime.
+    /// Returns the path of the wrapper that containerd must run instead of the OCI runtime.
     ///
     /// # Errors
-    /// Fails when it cannot be put where it belongs.
+    /// Fails if its symlinks cannot be created.
     pub(crate) fn stand_in(&self) -> io::Result<PathBuf> {
         let link = self.run_dir.join(STAND_IN);
         lead(&link, &self.program)?;
@@ -128,7 +128,7 @@ impl Secrets {
         Ok(link)
     }
 
-    /// The first values stay: the container may have begun with them.
+    /// Stores a container's secrets. Never overwrites them, because the container may already have started with them.
     fn keep(&self, container: &ContainerId, secrets: &ContainerSecrets) -> io::Result<()> {
         if self.has(container) {
             return Ok(());
@@ -139,7 +139,7 @@ impl Secrets {
         private().create(&directory)?;
         let mut paths = String::new();
         for (number, (path, content)) in secrets.files.iter().enumerate() {
-            // Whatever user the container has reads it; on the host only root comes here.
+            // Readable by any container user. On the host, only root can enter the directory.
             write(&directory.join(number.to_string()), content, 0o444)?;
             paths.push_str(path);
             paths.push('\0');
@@ -149,12 +149,12 @@ impl Secrets {
             let login = format!("{}\0{}", login.username, login.password);
             write(&directory.join(LOGIN), login.as_bytes(), 0o600)?;
         }
-        // Last: with it, everything is here.
+        // Written last, because its presence marks the directory as complete.
         let variables = encode(&secrets.variables);
         write(&directory.join(VARIABLES), variables.as_bytes(), 0o600)
     }
 
-    /// Makes the directory be on a tmpfs of its own. `/run` may be on a disk, or swapped to one.
+    /// Mounts a dedicated tmpfs, because `/run` may be on disk or swapped out.
     fn prepare(&self) -> io::Result<()> {
         let directory = self.run_dir.join(DIRECTORY);
         private().recursive(true).create(&directory)?;
@@ -166,13 +166,13 @@ impl Secrets {
             let tmpfs = Some("tmpfs");
             mount(tmpfs, &directory, tmpfs, flags, Some(options))
         };
-        // Linux knows `noswap` since 6.4.
+        // `noswap` requires Linux 6.4.
         mount("mode=0700,noswap").or_else(|_| mount("mode=0700"))?;
         Ok(())
     }
 
     fn forget_others(&self, tasks: &[DesiredTask]) {
-        // There is none before the first secret.
+        // The directory is created with the first secret.
         let Ok(kept) = fs::read_dir(self.run_dir.join(DIRECTORY)) else {
             return;
         };
@@ -201,7 +201,7 @@ pub(crate) fn variables(directory: &Path) -> io::Result<Vec<String>> {
     texts(&directory.join(VARIABLES))
 }
 
-/// Returns the files of a container: where each is, and where the container finds it.
+/// Returns a container's secret files as (host path, container path).
 pub(crate) fn files(directory: &Path) -> io::Result<Vec<(PathBuf, String)>> {
     let paths = texts(&directory.join(PATHS))?.into_iter().enumerate();
     Ok(paths
@@ -222,7 +222,7 @@ fn encode(variables: &BTreeMap<String, String>) -> String {
         .collect()
 }
 
-/// Writes a file that others may read as `mode` says.
+/// Writes a file, creating it with the permissions `mode`.
 pub(crate) fn write(path: &Path, content: &[u8], mode: u32) -> io::Result<()> {
     let mut options = OpenOptions::new();
     options.write(true).create(true).truncate(true).mode(mode);
@@ -235,7 +235,7 @@ fn private() -> DirBuilder {
     builder
 }
 
-/// Makes a link, in the place of one that leads elsewhere.
+/// Creates a symlink, or atomically replaces one with a different target.
 pub(crate) fn lead(link: &Path, target: &Path) -> io::Result<()> {
     if fs::read_link(link).is_ok_and(|there| there == target) {
         return Ok(());

@@ -1,7 +1,8 @@
-//! The session with the control plane: registers, reports, and passes on what is desired.
+//! The session with the control plane. Registers the instance, sends reports and passes the desired tasks to the
+//! engine.
 //!
-//! Both directions are complete sets, so a lost connection needs no care: the next session begins with
-//! everything. While there is no session, nothing stops: the engine goes on with the last desired set.
+//! Both sides send complete sets, so a new session recovers from a lost connection without special handling. While
+//! disconnected, the engine keeps running the last desired set.
 
 mod push;
 mod ship;
@@ -38,13 +39,12 @@ use crate::volumes::Volumes;
 use window::{Window, Windows};
 
 const HEARTBEAT: Duration = Duration::from_millis(500);
-/// The control plane takes a message, or accepts a session, within so long.
+/// The timeout for opening a session or sending a message.
 const DEADLINE: Duration = Duration::from_secs(5);
 const QUEUE: usize = 8;
-/// The complete set of a large instance, with its tasks' environments, is more than tonic's 4 MiB: a task definition may
-/// have 64 KiB.
+/// The desired set of a large instance can exceed tonic's 4 MiB default, because each task definition can be 64 KiB.
 pub(crate) const LARGEST_MESSAGE: usize = 256 << 20;
-/// Logs that are read at once: a person may read those of all tasks of a large host.
+/// The maximum number of concurrent log readers. A user may read the logs of all tasks on a large host.
 const LOGS: usize = 512;
 
 /// Why a session ended.
@@ -62,7 +62,7 @@ enum SessionError {
     Identity(#[from] IdentityError),
 }
 
-/// What an agent needs to speak with its control plane.
+/// The state and channels of the control plane session.
 #[derive(Debug)]
 pub(crate) struct Session {
     pub(crate) control_plane: ControlPlane,
@@ -78,24 +78,24 @@ pub(crate) struct Session {
     pub(crate) report: watch::Receiver<TaskReport>,
     /// Cancelled when the host is being shut down.
     pub(crate) leaving: CancellationToken,
-    /// The text with which the host has announced its end; empty when it has not.
+    /// The host's termination notice, or empty if there is none.
     pub(crate) end_notice: watch::Receiver<String>,
     /// Whether the disk is too full for new tasks.
     pub(crate) disk_pressure: watch::Receiver<bool>,
     /// Streams that the control plane asks for.
     pub(crate) streams: mpsc::Sender<OpenStream>,
-    /// Questions about what this host uses.
+    /// Requests for this host's resource usage.
     pub(crate) usage: mpsc::Sender<usage::Asked>,
     /// Absent with a runtime that has no network.
     pub(crate) network: Option<Arc<Network>>,
     /// Absent with a runtime that pulls nothing.
     pub(crate) registry: Option<Arc<ClusterRegistry>>,
-    /// The newest revision that was taken in.
+    /// The latest accepted revision of the desired set.
     pub(crate) revision: u64,
 }
 
 impl Session {
-    /// Keeps a session up until it is stopped.
+    /// Maintains a session, reconnecting as needed, until `stop` is cancelled.
     pub(crate) async fn run(mut self, stop: &CancellationToken) {
         let mut backoff = Backoff::new(Duration::from_millis(100), Duration::from_secs(5));
         loop {
@@ -143,7 +143,7 @@ impl Session {
         let opened = opened.map_err(|_| SessionError::Stalled)?;
         let opened = opened.map_err(ended)?;
         let mut instructions = opened.into_inner();
-        // The logs that are read by way of this session end with it.
+        // Cancels this session's log streams when the session ends.
         let over = CancellationToken::new();
         let _guard = over.clone().drop_guard();
         let (logs, mut windows) = (Arc::new(Semaphore::new(LOGS)), Windows::default());
@@ -205,7 +205,7 @@ impl Session {
                         }
                         Some(Instruction::SampleUsage(request)) => {
                             let client = AgentSessionClient::new(channel.clone());
-                            // Who asks without a pause is not answered each time.
+                            // Drop the request if the queue is full.
                             let _ = self.usage.try_send(usage::Asked { request, client });
                         }
                         // From a control plane that is newer than this agent.
@@ -216,7 +216,7 @@ impl Session {
         }
     }
 
-    /// Takes in a desired set, unless it is another control plane's or older than the last one.
+    /// Accepts a desired set, unless it is stale or from another control plane.
     fn take(&mut self, mut set: DesiredTasks) -> Result<(), IdentityError> {
         if !self.identity.belongs_to(&set.control_plane_id)? {
             error!(
@@ -260,7 +260,8 @@ impl Session {
         Ok(())
     }
 
-    /// Takes in a view of the task network, unless it is another control plane's; the set of tasks that follows says so.
+    /// Accepts a task network view, unless it is from another control plane. That error is logged for the task set that
+    /// follows.
     fn take_view(&mut self, view: NetworkView) -> Result<(), IdentityError> {
         if let Some(network) = &self.network
             && self.identity.belongs_to(&view.control_plane_id)?
@@ -308,7 +309,7 @@ async fn say(send: &mpsc::Sender<AgentMessage>, message: Message) -> Result<(), 
     };
     match timeout(DEADLINE, send.send(message)).await {
         Ok(Ok(())) => Ok(()),
-        // The stream's own end tells why, if it comes; this may be seen first.
+        // This may be noticed before the response stream delivers the actual error.
         Ok(Err(_)) => Err(SessionError::Closed),
         Err(_) => Err(SessionError::Stalled),
     }

@@ -1,6 +1,7 @@
-//! Tells a host that is being shut down from an agent that is only stopped.
+//! Distinguishes a host shutdown from an agent stop.
 //!
-//! Containers outlive the agent, but not their host: there they are stopped in order first, while the network is still up.
+//! Containers keep running when the agent stops. On a host shutdown, they are first stopped gracefully while the
+//! network is still up.
 
 use std::process::Stdio;
 use std::time::Duration;
@@ -12,19 +13,19 @@ use tracing::info;
 
 const DEADLINE: Duration = Duration::from_secs(5);
 
-/// What ends an agent.
+/// The agent's shutdown signals.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Ending {
-    /// Somebody has asked for it: nothing is begun any more.
+    /// A stop was requested, so no new work is started.
     pub(crate) asked: CancellationToken,
     /// The host is being shut down: the tasks are stopped first.
     pub(crate) leaving: CancellationToken,
-    /// It ends now.
+    /// The agent must exit now.
     pub(crate) now: CancellationToken,
 }
 
 impl Ending {
-    /// Returns one that does not ask whether the host is being shut down.
+    /// Returns signals that stop the agent without checking for a host shutdown.
     pub(crate) fn at(stop: &CancellationToken) -> Self {
         Self {
             asked: stop.clone(),
@@ -33,7 +34,7 @@ impl Ending {
         }
     }
 
-    /// Waits until the agent is asked to end, and says how it shall.
+    /// Waits for a stop request, then cancels `leaving` if the host is shutting down, or `now` otherwise.
     pub(crate) async fn decide(self) {
         tokio::select! {
             () = self.asked.cancelled() => {}
@@ -48,7 +49,7 @@ impl Ending {
     }
 }
 
-/// Without systemd nobody can tell, and containers are left as they are.
+/// Returns whether the host is shutting down. Always `false` without systemd, so containers are left running.
 async fn is_under_way() -> bool {
     let asked = Command::new("systemctl")
         .arg("is-system-running")

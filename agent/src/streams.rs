@@ -1,7 +1,7 @@
-//! Streams between clients and containers: commands, files and connections to ports. Files of volumes come and go the same way.
+//! Streams between clients and containers: exec, file copies, port forwarding and volume transfers.
 //!
-//! The session only brings the wish. Each stream then has a connection to the control plane of its own, so that a client
-//! which reads slowly holds up neither the session nor another stream, and it goes on when another server leads.
+//! The session only delivers the request. Each stream opens its own connection to the control plane, so a slow client
+//! blocks neither the session nor other streams, and the stream survives a leader change.
 
 pub mod archive;
 mod connect;
@@ -30,17 +30,17 @@ use crate::runtime::{ContainerId, Runtime};
 use crate::task::TaskId;
 use crate::volumes::Volumes;
 
-/// Streams that are open at once on this host.
+/// The maximum number of concurrent streams on this host.
 const MOST: usize = 128;
-/// Messages on their way to the client; each has at most [`CHUNK`] bytes.
+/// The number of messages queued for the client. Each has at most [`CHUNK`] bytes.
 const QUEUE: usize = 4;
-/// What is sent at once.
+/// The maximum payload of one message, in bytes.
 pub(crate) const CHUNK: usize = 32 << 10;
-/// The control plane answers within so long.
+/// The timeout for joining a stream at the control plane.
 const DEADLINE: Duration = Duration::from_secs(10);
-/// When the agent stops, what it says last is on its way for so long.
+/// Time allowed for final messages to be delivered when the agent stops.
 const LAST_WORDS: Duration = Duration::from_millis(500);
-/// An agent that stops ends what runs within so long.
+/// How long a stopping agent waits for streams to finish.
 const LONGEST_STOP: Duration = Duration::from_secs(2);
 
 /// Opens streams when the control plane asks for them.
@@ -52,62 +52,62 @@ pub(crate) struct Streams<R> {
     pub(crate) control_plane: ControlPlane,
 }
 
-/// What a client sends.
+/// Receives messages from a client.
 #[derive(Debug)]
 pub struct Incoming(mpsc::Receiver<to_agent::Message>);
 
 impl Incoming {
-    /// Returns the next message, or `None` when the client has gone.
+    /// Returns the next message, or `None` if the client has disconnected.
     pub async fn next(&mut self) -> Option<to_agent::Message> {
         self.0.recv().await
     }
 
-    /// Does the same on a thread that may wait.
+    /// Blocking version of `next`.
     pub(crate) fn next_blocking(&mut self) -> Option<to_agent::Message> {
         self.0.blocking_recv()
     }
 }
 
-/// The way to a client. Clones share it.
+/// Sends messages to a client. Clones share the stream.
 #[derive(Debug, Clone)]
 pub struct Outgoing(mpsc::Sender<ToClient>);
 
-/// The client has gone.
+/// The client has disconnected.
 #[derive(Debug)]
 pub struct Gone;
 
 impl Outgoing {
-    /// Waits until the client has gone.
+    /// Waits until the client disconnects.
     pub async fn gone(&self) {
         self.0.closed().await;
     }
 
-    /// Whether the client has gone.
+    /// Returns whether the client has disconnected.
     pub(crate) fn has_gone(&self) -> bool {
         self.0.is_closed()
     }
 
-    /// Says that what was asked for has begun.
+    /// Tells the client that the requested operation has started.
     ///
     /// # Errors
-    /// Fails when the client has gone.
+    /// Fails if the client has disconnected.
     pub async fn opened(&self, directory: bool) -> Result<(), Gone> {
         self.send(to_client::Message::Opened(Opened { directory }))
             .await
     }
 
-    /// Does the same on a thread that may wait.
+    /// Blocking version of `opened`.
     ///
     /// # Errors
-    /// Fails when the client has gone.
+    /// Fails if the client has disconnected.
     pub(crate) fn opened_blocking(&self, directory: bool) -> Result<(), Gone> {
         self.send_blocking(to_client::Message::Opened(Opened { directory }))
     }
 
-    /// Sends a message from a thread that may wait.
+    /// Blocking version of `send`.
     ///
     /// # Errors
-    /// Fails when the client has gone.
+    /// Fails if the client has disconnected.
     pub(crate) fn send_blocking(&self, message: to_client::Message) -> Result<(), Gone> {
         let message = ToClient {
             message: Some(message),
@@ -115,10 +115,10 @@ impl Outgoing {
         self.0.blocking_send(message).map_err(|_| Gone)
     }
 
-    /// Sends a message, when those before it were taken.
+    /// Sends a message, waiting if the queue is full.
     ///
     /// # Errors
-    /// Fails when the client has gone.
+    /// Fails if the client has disconnected.
     pub async fn send(&self, message: to_client::Message) -> Result<(), Gone> {
         let message = ToClient {
             message: Some(message),
@@ -127,7 +127,7 @@ impl Outgoing {
     }
 }
 
-/// Returns the end of a stream that could not do what it was for.
+/// Builds the final message of a failed stream.
 pub(crate) fn failed(failure: impl Into<String>) -> End {
     End {
         exit_code: None,
@@ -136,7 +136,7 @@ pub(crate) fn failed(failure: impl Into<String>) -> End {
 }
 
 impl<R: Runtime> Streams<R> {
-    /// Opens streams until `stop`, and returns when the commands that they ran are gone.
+    /// Serves streams until `stop` is cancelled, then waits for their commands to end.
     pub(crate) async fn run(self, mut asked: mpsc::Receiver<OpenStream>, stop: &CancellationToken) {
         let (streams, open) = (Arc::new(self), TaskTracker::new());
         let room = Arc::new(Semaphore::new(MOST));
@@ -160,12 +160,12 @@ impl<R: Runtime> Streams<R> {
         open.wait().await;
     }
 
-    /// Goes to the client that waits, does what it wants, and says how that ended.
+    /// Connects to the waiting client, serves its request and sends the result.
     async fn open(&self, request: OpenStream, full: bool, stop: &CancellationToken) {
         let (send, sent) = mpsc::channel(QUEUE);
         let client = Outgoing(send);
         let joined = timeout(DEADLINE, async {
-            // There is room for it.
+            // The queue is empty, so this cannot block.
             let join = to_client::Message::Join(request.stream_id.clone());
             let _ = client.send(join).await;
             let channel = self.control_plane.connect().await;
@@ -189,13 +189,13 @@ impl<R: Runtime> Streams<R> {
                 self.serve(request, Incoming(incoming), client.clone(), stop)
                     .await
             };
-            // A client that has gone needs no answer.
+            // Ignore a disconnected client.
             let _ = client.send(to_client::Message::End(end)).await;
             drop(client);
         };
         let mut received = std::pin::pin!(receive(from_client, pass_on));
         let mut served = std::pin::pin!(served);
-        // A client that takes nothing must not keep an agent from ending: its host would count as lost.
+        // A stalled client must not block the agent's exit, or the host would be considered lost.
         let mut cut_off = std::pin::pin!(async {
             stop.cancelled().await;
             sleep(LONGEST_STOP).await;
@@ -215,7 +215,7 @@ impl<R: Runtime> Streams<R> {
             stop.cancelled().await;
             sleep(LAST_WORDS).await;
         };
-        // The client ends the stream: who hangs up earlier takes back what is still on the way to it.
+        // Let the client close the stream. Closing it first would discard data that is still in flight.
         tokio::select! {
             () = received => {}
             () = stopped => {}
@@ -297,7 +297,7 @@ impl<R: Runtime> Streams<R> {
         }
     }
 
-    /// Returns the first process of a container that runs.
+    /// Returns the PID of a running container's main process.
     async fn process(&self, request: &OpenStream) -> Result<u32, End> {
         let id = self.find(request).await?;
         match self.runtime.process_id(&id).await {
@@ -323,7 +323,7 @@ impl<R: Runtime> Streams<R> {
     }
 }
 
-/// Passes on what a client sends until it has gone, also when nobody wants it any more.
+/// Forwards a client's messages until it disconnects. Keeps draining them after the receiver is dropped.
 async fn receive(mut client: Streaming<ToAgent>, to: mpsc::Sender<to_agent::Message>) {
     while let Ok(Some(message)) = client.message().await {
         if let Some(message) = message.message {

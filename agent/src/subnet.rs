@@ -11,39 +11,39 @@ use ipnet::{IpAdd, Ipv4Net};
 pub use choice::SubnetTaken;
 pub(crate) use choice::settle;
 
-/// The first that an agent tries.
+/// The first subnet that an agent tries.
 const FIRST: Ipv4Net = Ipv4Net::new_assert(Ipv4Addr::new(10, 213, 0, 0), 16);
 
 /// A block of IPv4 addresses with room for containers, written `172.31.0.0/16`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Subnet(Ipv4Net);
 
-/// Why a text is not a subnet.
+/// An invalid subnet.
 #[derive(Debug, thiserror::Error, PartialEq, Eq)]
 #[error("subnet `{0}` is not of the form A.B.C.D/N with N from 8 to 29 and no host bits set")]
 pub struct SubnetError(String);
 
 impl Subnet {
-    /// Returns the subnet of an interface with this address; `None` where it has no room for containers.
+    /// Returns the subnet that contains an address, or `None` unless the prefix length is 8 to 29.
     #[must_use]
     pub(crate) fn around(address: Ipv4Addr, prefix: u8) -> Option<Self> {
         let network = Ipv4Net::new(address, prefix).ok()?.trunc();
         (8..=29).contains(&prefix).then_some(Self(network))
     }
 
-    /// Returns the first address: the bridge's own, and the containers' way out.
+    /// Returns the first address, which belongs to the bridge and is the containers' default gateway.
     #[must_use]
     pub fn gateway(&self) -> Ipv4Addr {
         self.0.addr().saturating_add(1)
     }
 
-    /// Returns how many leading bits are the network's.
+    /// Returns the prefix length.
     #[must_use]
     pub fn prefix(&self) -> u8 {
         self.0.prefix_len()
     }
 
-    /// Returns how many containers have an address at most: all but network, gateway and broadcast.
+    /// Returns the number of container addresses: all except the network, gateway and broadcast addresses.
     #[must_use]
     pub fn size(&self) -> u32 {
         u32::from(self.0.hostmask()) - 2

@@ -1,8 +1,8 @@
-//! A task as the agent knows it: what it shall be, and how far it has come.
+//! The agent's model of a task: its desired and observed state.
 //!
-//! A `Task` is plain data, kept in a file so that the next agent can go on with it (`records`; the small types
-//! here that serde knows are written as they are, so their names are on disks). The methods here are its only
-//! transitions; each takes what was seen and the time, and none does anything.
+//! A `Task` is plain data, persisted so that a restarted agent can resume it (`records`). The small types here that
+//! derive serde traits are stored directly, so their field and variant names are part of the disk format. State only
+//! changes through the methods in this module, which take an observation and the time and perform no I/O.
 //!
 //! ```text
 //! container:  Pending ─► Launching ─► Running ─► Stopped ─► Released
@@ -31,11 +31,11 @@ use crate::runtime::ContainerId;
 pub(crate) use definition::{Definition, LOG_DRIVERS, NetworkMode, Sharing, TaskId};
 pub(crate) use transition::Now;
 
-/// What the kernel takes (ECS sends the least for 0 and 1).
+/// The kernel's range of CPU shares. ECS uses the minimum for the values 0 and 1.
 const LEAST_SHARES: u64 = 2;
 const MOST_SHARES: u64 = 262_144;
 
-/// What the control plane wants of a task.
+/// A task's desired state.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum Wanted {
     Running,
@@ -45,7 +45,7 @@ pub(crate) enum Wanted {
     Gone,
 }
 
-/// How far a container has come. It only grows, but for a launch that is tried again.
+/// A container's lifecycle phase. It only advances, unless the container is launched again.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum Phase {
     Pending,
@@ -55,21 +55,20 @@ pub enum Phase {
     Released,
 }
 
-/// Why a task stopped by itself, in the words of ECS.
+/// Why a task stopped on its own, as an ECS stop code and reason.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct StopCause {
     pub code: StopCode,
     pub reason: String,
 }
 
-/// The stop codes that an agent gives.
+/// The stop codes that an agent reports.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum StopCode {
     TaskFailedToStart,
     EssentialContainerExited,
 }
 
-/// `tcp` or `udp`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Protocol {
@@ -88,7 +87,7 @@ impl Protocol {
     }
 }
 
-/// A port of a container and the host port that leads there.
+/// A mapping from a host port to a container port.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Binding {
     pub protocol: Protocol,
@@ -96,7 +95,7 @@ pub struct Binding {
     pub host_port: u16,
 }
 
-/// A container's place in the network.
+/// A container's address and port bindings.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub struct Attachment {
     /// Its own address; absent in network mode `host`.
@@ -104,12 +103,11 @@ pub struct Attachment {
     pub bindings: Vec<Binding>,
 }
 
-/// What must be remembered of a container's image.
+/// The image details that are persisted with a container.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Image {
     /// The digest of the manifest for this platform.
     pub digest: String,
-    /// The signal that asks its process to stop.
     pub stop_signal: i32,
     /// Why the pull failed, if this is a cached image that may be out of date.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -123,12 +121,12 @@ pub struct Image {
     pub health_check: Option<crate::health::ImageCheck>,
 }
 
-/// How far the stop of a container has come. Not kept: the next agent begins anew.
+/// The progress of stopping a container. Not persisted, so a restarted agent starts over.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub enum Stop {
     #[default]
     NotBegun,
-    /// The runtime refused to send the signal, for the first time then.
+    /// The runtime failed to send the signal. Holds the time of the first failure.
     Refused(Instant),
     Signalled(Instant),
     Killed,
@@ -142,13 +140,13 @@ pub struct Container {
     pub image: Option<Image>,
     pub network: Option<Attachment>,
     pub exit_code: Option<i32>,
-    /// Why it stopped, where the exit code does not tell; empty otherwise.
+    /// Why the container stopped, if the exit code does not explain it. Otherwise empty.
     pub reason: String,
-    /// Milliseconds since the epoch; 0 before.
+    /// Milliseconds since the epoch, or 0 if not started.
     pub started_at: i64,
     /// Present when the definition has a health check and the container has been running.
     pub health: Option<Health>,
-    /// Its process has ended, and it starts again in place.
+    /// Whether the container has exited and is being restarted in place.
     pub restarts: bool,
     pub stop: Stop,
     pub ports: PortCheck,
@@ -164,7 +162,7 @@ impl Container {
             .collect()
     }
 
-    /// Tells whether the task ends with this container; it does unless the definition says otherwise.
+    /// Returns whether the task stops when this container does. Defaults to `true`.
     #[must_use]
     pub fn essential(&self) -> bool {
         self.definition.essential.unwrap_or(true)
@@ -193,7 +191,7 @@ impl Container {
     }
 }
 
-/// Milliseconds since the epoch; 0 for what has not happened.
+/// Lifecycle timestamps in milliseconds since the epoch. 0 means that the event has not happened.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub(crate) struct Times {
     pub pull_started_at: i64,
@@ -203,45 +201,45 @@ pub(crate) struct Times {
     pub stopped_at: i64,
 }
 
-/// A task as the agent knows it.
+/// A task's definition, desired state and observed state.
 #[derive(Debug, Clone, PartialEq)]
 pub(crate) struct Task {
     pub definition: Definition,
     pub wanted: Wanted,
     pub containers: Vec<Container>,
-    /// Set when the task stopped, or must stop, for a reason of its own.
+    /// Set when the task has stopped, or must stop, without a request from the control plane.
     pub cause: Option<StopCause>,
     pub times: Times,
-    /// The runtime has nothing of it any more.
+    /// Whether the task has been removed from the runtime.
     pub removed: bool,
 }
 
 impl Task {
-    /// Returns the identity of one of its containers, the same after every restart.
+    /// Returns a container's ID, which is stable across restarts.
     #[must_use]
     pub(crate) fn container_id(&self, container: usize) -> ContainerId {
         ContainerId::new(&self.definition.id, container)
     }
 
-    /// Tells whether no container runs, or will.
+    /// Returns whether all containers have stopped.
     #[must_use]
     pub(crate) fn has_stopped(&self) -> bool {
         self.containers.iter().all(|c| c.phase >= Phase::Stopped)
     }
 
-    /// Tells whether the task shall stop, or has.
+    /// Returns whether the task is stopping or has stopped.
     #[must_use]
     pub(crate) fn is_ending(&self) -> bool {
         self.wanted != Wanted::Running || self.cause.is_some()
     }
 
-    /// Tells whether it is over and only its record and log are kept, for who asks.
+    /// Returns whether only the task's record and logs remain.
     #[must_use]
     pub(crate) fn is_only_kept(&self) -> bool {
         self.removed && self.wanted == Wanted::Gone
     }
 
-    /// Returns the weight that the task has against others when the CPU is short.
+    /// Returns the task's relative weight under CPU contention.
     #[must_use]
     pub(crate) fn cpu_shares(&self) -> u64 {
         let containers = self.containers.iter();
@@ -252,8 +250,8 @@ impl Task {
         }
     }
 
-    /// Returns the container whose processes or memory others share in the modes `task`: an essential one, because the
-    /// others end with it.
+    /// Returns the container whose PID or IPC namespace to join in `task` mode. It must be essential, because the other
+    /// containers stop with it.
     #[must_use]
     pub(crate) fn shares_with(&self, container: usize) -> Option<ContainerId> {
         let modes = [self.definition.pid_mode, self.definition.ipc_mode];
@@ -265,7 +263,7 @@ impl Task {
         Some(self.container_id(first))
     }
 
-    /// Tells whether every image is here.
+    /// Returns whether all required images have been pulled.
     #[must_use]
     pub(crate) fn has_images(&self) -> bool {
         self.containers

@@ -1,7 +1,7 @@
-//! A container runtime that behaves, for tests and for the simulation of whole clusters.
+//! A fake container runtime for tests and cluster simulations.
 //!
-//! Containers are timers. How one behaves hangs on its image; the default runs until it is told to
-//! stop. Clones share one "machine", so an agent can be dropped and another one can adopt the rest.
+//! Containers are timers whose behaviour is configured per image. By default, they run until stopped. Clones share one
+//! simulated host, so a test can drop an agent and let another adopt its containers.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -25,17 +25,17 @@ const SIGKILL: i32 = 9;
 /// How the containers of an image behave.
 #[derive(Debug, Clone, Default)]
 pub struct Behaviour {
-    /// Why the image cannot be pulled.
+    /// Makes pulls fail with this error.
     pub pull_error: Option<String>,
-    /// Why a container of it does not start.
+    /// Makes starts fail with this error.
     pub start_error: Option<String>,
     pub start_takes: Duration,
-    /// Ends by itself after a time.
+    /// Makes the container exit after a delay.
     pub exits: Option<(Duration, Exit)>,
     pub ignores_stop_signal: bool,
-    /// The kernel has killed others of its processes for memory.
+    /// Simulates OOM kills of processes other than the main one.
     pub had_kills_for_memory: bool,
-    /// What its health check says.
+    /// Makes health checks fail.
     pub sick: bool,
 }
 
@@ -47,7 +47,7 @@ struct Machine {
     launches: usize,
 }
 
-/// A machine without real containers.
+/// A simulated host.
 #[derive(Debug, Clone)]
 pub struct Fake {
     machine: Arc<Mutex<Machine>>,
@@ -66,7 +66,7 @@ impl Default for Fake {
 }
 
 impl Fake {
-    /// Says how containers of an image behave from now on.
+    /// Sets the behaviour of an image's future containers.
     pub fn behave(&self, image: &str, behaviour: Behaviour) {
         self.machine
             .lock()
@@ -74,19 +74,19 @@ impl Fake {
             .insert(image.to_owned(), behaviour);
     }
 
-    /// Makes the runtime answer or not; its containers do not care.
+    /// Makes the runtime reachable or unreachable. Containers are unaffected.
     pub fn reachable(&self, reachable: bool) {
         self.machine.lock().reachable = reachable;
     }
 
-    /// Ends a container as if its process had ended.
+    /// Simulates the exit of a container's process.
     pub fn exit(&self, id: &ContainerId, exit: Exit) {
         if let Some((_, ended)) = self.machine.lock().containers.get(id) {
             ended.send_replace(Some(exit));
         }
     }
 
-    /// Returns the containers whose process runs.
+    /// Returns the running containers.
     #[must_use]
     pub fn running(&self) -> Vec<ContainerId> {
         let machine = self.machine.lock();

@@ -1,4 +1,4 @@
-//! Answers a request for a log: pushes its lines to the control plane, and follows it if asked to.
+//! Serves a log request by streaming lines to the control plane, optionally following the log.
 
 use std::path::PathBuf;
 use std::time::Duration;
@@ -16,10 +16,10 @@ use crate::records::{RecordError, Records};
 use crate::session::window::Window;
 use crate::task::{Task, TaskId};
 
-/// Lines on their way: bounds what a slow reader costs.
+/// The number of queued lines. Bounds the memory used for a slow reader.
 const QUEUE: usize = 64;
 const LOOK: Duration = Duration::from_millis(200);
-/// The logger has written the last line of a container that stopped so long ago.
+/// Time allowed for the logger to write its last lines after a container stops.
 const SETTLED: Duration = Duration::from_secs(1);
 
 /// One request for a log.
@@ -32,12 +32,12 @@ pub(super) struct Push {
     pub(super) window: Window,
 }
 
-/// Nobody takes lines any more.
+/// The reader has disconnected.
 struct HungUp;
 
 impl Push {
     pub(super) async fn run(self) {
-        // The record, not the report: it outlives the task, and so can the log be read.
+        // Use the record, because the log stays readable after the task has left the report.
         let (records, request) = (self.records.clone(), self.request.clone());
         let found = roadstead_client::spawn_blocking(move || find(&records, &request)).await;
         match found {
@@ -65,7 +65,7 @@ impl Push {
             self.client,
             self.request,
             |send: mpsc::Sender<LogPush>| async move {
-                // Nobody to tell, if that fails.
+                // Ignore a disconnected reader.
                 let _ = send.send(error).await;
             },
         )
@@ -73,7 +73,7 @@ impl Push {
     }
 }
 
-/// Streams what `produce` sends, until either side ends.
+/// Streams the output of `produce` until either side finishes.
 async fn push<F>(
     mut client: AgentSessionClient,
     request: OpenLogs,
@@ -98,7 +98,7 @@ async fn push<F>(
     }
 }
 
-/// Sends the log: first a chunk with the request's id alone, so that also an empty log answers.
+/// Sends the log. The first chunk identifies the request and has no line, so that an empty log also gets a response.
 async fn read(
     send: mpsc::Sender<LogPush>,
     directory: PathBuf,
@@ -150,7 +150,7 @@ async fn read(
     }
 }
 
-/// Sends everything that is there; returns the reader, and whether there was nothing.
+/// Sends all available lines. Returns the reader, and `true` if there were no lines.
 async fn drain(
     mut reader: Reader,
     send: &mpsc::Sender<LogPush>,
@@ -189,7 +189,7 @@ async fn fail(send: &mpsc::Sender<LogPush>, error: &std::io::Error) {
         error: format!("the log cannot be read: {error}"),
         ..LogPush::default()
     };
-    // Nobody to tell, if that fails.
+    // Ignore a disconnected reader.
     let _ = send.send(chunk).await;
 }
 
@@ -202,7 +202,7 @@ fn chunk(line: Line) -> LogPush {
     }
 }
 
-/// Returns the directory of the log that a request means.
+/// Returns the directory of the requested log.
 fn find(records: &Records, request: &OpenLogs) -> Result<Option<PathBuf>, RecordError> {
     let Some(id) = TaskId::parse(&request.task_id) else {
         return Ok(None);
@@ -212,7 +212,7 @@ fn find(records: &Records, request: &OpenLogs) -> Result<Option<PathBuf>, Record
     Ok(index.map(|index| records.container(&id, index)))
 }
 
-/// Returns the container with a name, which may be left out when there is only one.
+/// Returns the index of the named container. The name may be empty if the task has only one.
 fn container(task: &Task, name: &str) -> Option<usize> {
     let mut containers = task.containers.iter();
     match name {

@@ -5,7 +5,7 @@ use roadstead_client::proto::agent::DesiredTask;
 fn session(directory: &std::path::Path) -> Session {
     let address = std::net::IpAddr::from([127, 0, 0, 1]);
     let mut config = Config::new("c".into(), directory.into(), address, "/bin/ctl".into());
-    // Of nobody: what this agent has of secrets is looked at.
+    // Use a name that no real agent has, because the session accesses that agent's secrets directory.
     config.name = "nobody".into();
     let (desired, _) = watch::channel(None);
     let (_, report) = watch::channel(TaskReport::default());

@@ -1,4 +1,4 @@
-//! How much of a log may be on its way: who reads one slowly holds up neither another log nor a heartbeat.
+//! Per-log flow control, so that a slow reader blocks neither other logs nor heartbeats.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Weak};
@@ -11,7 +11,7 @@ use tokio::sync::Semaphore;
 #[derive(Debug, Default)]
 pub(super) struct Windows(BTreeMap<String, Weak<Semaphore>>);
 
-/// What may still be sent of one log.
+/// One log's send window.
 #[derive(Debug)]
 pub(super) struct Window {
     /// In bytes; `None` where the control plane sets no limit.
@@ -31,7 +31,7 @@ impl Windows {
         Window { left, size }
     }
 
-    /// The reader of a log has taken so much.
+    /// Replenishes a window by the number of bytes that the reader has consumed.
     pub(super) fn take(&self, taken: &TakeLogs) {
         let window = self.0.get(&taken.request_id).and_then(Weak::upgrade);
         if let Some(window) = window {
@@ -45,7 +45,7 @@ impl Window {
     pub(super) async fn wait_for(&self, text: &str) {
         if let Some(left) = &self.left {
             let size = container_log::size_on_the_way(text).min(self.size);
-            // It is never closed.
+            // The semaphore is never closed.
             if let Ok(room) = left.acquire_many(size).await {
                 room.forget();
             }
@@ -76,7 +76,7 @@ mod tests {
         );
         assert!(slow.wait_for(&text).now_or_never().is_some());
         assert!(slow.wait_for(&text).now_or_never().is_none());
-        // A line that is larger than the window goes alone.
+        // A line that is larger than the window is sent on its own.
         assert!(other.wait_for(&text).now_or_never().is_some());
         let taken = TakeLogs {
             request_id: "slow".to_owned(),

@@ -32,7 +32,7 @@ pub use warnings::{Warning, Warnings};
 /// A kernel file is read into memory, because a tar header needs the size first.
 const MAX_KERNEL_FILE: u64 = 16 << 20;
 
-/// What an archive is for.
+/// The purpose of an archive.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum ArchiveKind {
     /// Has only files, directories and symbolic links, which every release of `ctl cp` can extract.

@@ -1,4 +1,5 @@
-//! A connection to a port in a container's network, also when the port is not published or only listens on localhost.
+//! Forwards a connection to a port in a container's network namespace, even if the port is unpublished or bound to
+//! localhost.
 
 use std::fs::File;
 use std::io;
@@ -20,7 +21,7 @@ use super::{CHUNK, Gone, Incoming, Outgoing, failed};
 
 const DEADLINE: Duration = Duration::from_secs(5);
 
-/// Carries what client and port say to each other, until both have ended or one has gone.
+/// Relays data in both directions until both reach EOF or one side disconnects.
 pub(super) async fn run(
     process: u32,
     connect: &Connect,
@@ -77,14 +78,14 @@ async fn send(mut client: Incoming, mut port: OwnedWriteHalf) -> Result<(), Gone
     }
 }
 
-/// Connects from inside the network of a process. A socket stays in the network in which it was made.
+/// Connects from a process's network namespace. A socket stays in the namespace in which it was created.
 async fn connect_from(process: u32, port: u16) -> io::Result<TcpStream> {
     let (send, receive) = oneshot::channel();
-    // A thread of its own, because it never comes back to the network it was born in.
+    // Use a dedicated thread, because it never returns to its original namespace.
     std::thread::Builder::new()
         .name("port".to_owned())
         .spawn(move || {
-            // Nobody waits any more when the client has gone.
+            // The receiver is gone if the client has disconnected.
             let _ = send.send(connect_here(process, port));
         })?;
     let connected = receive.await;
@@ -109,7 +110,7 @@ fn connect_here(process: u32, port: u16) -> io::Result<Connection> {
     Ok(connection)
 }
 
-/// Returns the addresses that this network has beside localhost: some programs listen on one of them alone.
+/// Returns the namespace's non-loopback addresses, because some servers only listen on one of those.
 fn own_addresses() -> impl Iterator<Item = IpAddr> {
     let interfaces = getifaddrs().into_iter().flatten();
     let addresses = interfaces.filter_map(|interface| {

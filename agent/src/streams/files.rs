@@ -1,4 +1,4 @@
-//! Copies files out of a container and into it, as tar archives, whatever its image has.
+//! Copies files to and from a container as tar archives. Needs no tools in the image.
 
 mod read;
 mod root;
@@ -41,7 +41,7 @@ pub(super) async fn read_directory(
     carry_out(work, client, stop).await
 }
 
-/// Takes in a file or a directory.
+/// Receives a file or a directory.
 pub(super) async fn write(
     process: u32,
     files: WriteFiles,
@@ -57,8 +57,8 @@ pub(super) async fn write(
     carry_out(work, client, stop).await
 }
 
-/// Works on a thread of its own: a client that does not read would keep one from the agent's other work. When the client
-/// goes, the thread's next word to it fails, and it ends.
+/// Runs `work` on a dedicated thread, so that a stalled client cannot tie up a shared one. If the client disconnects,
+/// the thread's next send fails and it exits.
 pub(super) async fn carry_out(
     work: impl FnOnce() -> io::Result<Warnings> + Send + 'static,
     client: Outgoing,
@@ -71,7 +71,7 @@ pub(super) async fn carry_out(
         let done = work().map(|warnings| send_warnings(&warnings, &warned));
         // The stream stays open for as long as any clone exists.
         drop(warned);
-        // Nobody waits any more when the client has gone.
+        // The receiver is gone if the client has disconnected.
         drop(send.send(done));
     };
     if let Err(error) = thread.spawn(run) {
@@ -98,7 +98,7 @@ fn send_warnings(warnings: &Warnings, client: &Outgoing) {
     }
 }
 
-/// An archive on its way to the client.
+/// A writer that sends archive data to the client.
 struct Sending(Outgoing);
 
 impl Write for Sending {
@@ -114,12 +114,12 @@ impl Write for Sending {
     }
 }
 
-/// An archive that comes from the client.
+/// A reader of archive data from the client.
 pub(super) struct Archive {
     client: Incoming,
     rest: Vec<u8>,
     read: usize,
-    /// Nothing comes any more.
+    /// Whether EOF has been reached.
     ended: bool,
 }
 

@@ -1,4 +1,4 @@
-//! Copies the files of a volume that outlives its tasks to a client, and takes in others in their place.
+//! Sends a persistent volume's files to a client, or replaces them with files from a client.
 
 use std::fs::{self, Permissions};
 use std::io::{self, Read};
@@ -34,7 +34,7 @@ pub(super) async fn read(
     files::read_directory(directory, client, stop).await
 }
 
-/// Takes in all files of a volume. They have its name only when every one is on the disk.
+/// Receives a volume's files into a temporary directory, which is renamed only once all of them are on disk.
 pub(super) async fn write(
     volumes: &Volumes,
     volume: &WriteVolume,
@@ -55,7 +55,7 @@ pub(super) async fn write(
             .map_err(|_| io::ErrorKind::BrokenPipe.into())
             .and_then(|()| unpack(files::Archive::new(from_client), &draft))
             .and_then(|warnings| match send.has_gone() {
-                // Nobody would make it the volume.
+                // Without the client, this generation would never be activated.
                 true => Err(io::ErrorKind::BrokenPipe.into()),
                 false => keep(&draft, &directory).map(|()| warnings),
             });
@@ -71,7 +71,8 @@ pub(super) async fn write(
     end
 }
 
-/// Makes a directory for the files, with the owner and mode of those that they replace, should the archive not say.
+/// Creates the temporary directory. Its owner and mode default to those of the directory that it replaces, unless the
+/// archive sets them.
 fn begin(draft: &Path) -> io::Result<()> {
     let volume = draft.parent().unwrap_or(Path::new("/"));
     fs::create_dir_all(volume)?;
@@ -85,7 +86,8 @@ fn begin(draft: &Path) -> io::Result<()> {
     Ok(())
 }
 
-/// Gives the files their name for good: the control plane removes those that they replace, from a disk of its own.
+/// Renames the directory durably, because the control plane then deletes the old generation and persists that decision
+/// on its own disk.
 fn keep(draft: &Path, directory: &Path) -> io::Result<()> {
     fs::rename(draft, directory)?;
     let volume = directory.parent().unwrap_or(Path::new("/"));
@@ -121,7 +123,7 @@ fn unpack(archive: impl Read, directory: &Path) -> io::Result<Warnings> {
     if !found {
         return Err(io::Error::other("the archive is empty"));
     }
-    // Empty blocks are its end: without them it was cut off. Behind them the client says that it sends no more.
+    // An archive without the trailing zero blocks is truncated. The client's EOF follows them.
     if io::copy(&mut archive.into_inner(), &mut io::sink())? == 0 {
         return Err(io::Error::other(
             "the archive has no end: a part is missing",

@@ -1,8 +1,8 @@
-//! Which subnet the containers of this host get.
+//! Chooses the bridge's subnet.
 //!
-//! A subnet that the host reaches by another interface would vanish behind the bridge, and with it name servers and
-//! neighbours. So a subnet is chosen by the host's routes, and kept beside the agent's identity: containers that run
-//! keep their addresses over every restart.
+//! An overlapping bridge subnet would shadow a network that the host reaches through another interface, including its
+//! DNS servers and hosts. The choice is therefore based on the host's routes. It is stored next to the agent's
+//! identity, so running containers keep their addresses across restarts.
 
 use std::fs;
 use std::io;
@@ -17,12 +17,14 @@ use super::Subnet;
 
 const KEPT: &str = "subnet";
 const ROUTES: &str = "/proc/net/route";
-/// Docker takes its own from 172.17.0.0 on and from 192.168.0.0, and people like to begin with 10.0.0.0.
+/// The candidate ranges. They avoid Docker's, which start at 172.17.0.0 and 192.168.0.0, and the commonly used
+/// 10.0.0.0.
 const FIRST: [(u8, u8, usize); 3] = [(10, 213, 40), (172, 28, 3), (100, 96, 20)];
-/// A cloud gives a host a part of its network and a router for the rest; the whole has up to this prefix.
+/// The assumed prefix length of a cloud network. A host is on-link with only part of it, and reaches the rest through a
+/// router.
 const WHOLE_NETWORK: u8 = 16;
 
-/// Why containers get no subnet.
+/// An error choosing the bridge's subnet.
 #[derive(Debug, thiserror::Error)]
 pub enum SubnetTaken {
     #[error(
@@ -51,14 +53,14 @@ pub enum SubnetTaken {
 struct Route {
     interface: String,
     destination: Ipv4Net,
-    /// Whether a router stands between.
+    /// Whether the route has a gateway.
     routed: bool,
 }
 
-/// Returns the subnet for the bridge: the one given, the one of before, or a free one; and keeps it.
+/// Chooses and stores the bridge's subnet: the configured one, else the previous one, else a free one.
 ///
 /// # Errors
-/// Fails when the given one is taken, none is free, or it cannot be kept.
+/// Fails if the configured subnet is in use, none is free, or the choice cannot be stored.
 pub(crate) fn settle(
     given: Option<Subnet>,
     bridge: &str,
@@ -87,8 +89,8 @@ pub(crate) fn settle(
     Ok(subnet)
 }
 
-/// A subnet that somebody chose gives way only to a route that is as narrow or narrower: that one would vanish. Of a
-/// wider one, such as a VPN's to the whole of 10.0.0.0/8, only a part does, and that may be meant.
+/// A configured subnet is only rejected if it contains the whole of another route. Shadowing part of a broader route,
+/// such as a VPN's 10.0.0.0/8, may be intentional.
 fn choose(
     given: Option<Subnet>,
     kept: Option<Subnet>,
@@ -98,7 +100,8 @@ fn choose(
     let (own, others): (Vec<&Route>, Vec<&Route>) =
         routes.iter().partition(|route| route.interface == bridge);
     let is_on_bridge = |subnet: &Subnet| own.iter().any(|route| route.destination == subnet.0);
-    // The bridge is there: containers may run, and keep their addresses. After a change it has more than one subnet.
+    // If the bridge exists, running containers must keep their addresses. After a subnet change, it has several
+    // subnets.
     let current = kept.filter(is_on_bridge);
     let subnet = |route: &&Route| {
         let (address, prefix) = (route.destination.addr(), route.destination.prefix_len());
@@ -157,13 +160,12 @@ fn free(others: &[&Route]) -> Result<Subnet, SubnetTaken> {
     free.map(Subnet).ok_or(SubnetTaken::All)
 }
 
-/// Tells whether an address is in both.
 fn overlap(one: Ipv4Net, other: Ipv4Net) -> bool {
     one.contains(&other) || other.contains(&one)
 }
 
-/// Reads the kernel's table: interface, destination, gateway, flags, …, mask, as hexadecimal numbers in the order of
-/// the network. What leads to more than a /8 is a way to the whole internet, which any subnet is a part of.
+/// Parses the kernel's routing table: interface, destination, gateway, flags, …, mask, in hexadecimal and network byte
+/// order. Skips routes broader than /8, which act as default routes and may overlap any subnet.
 fn routes(table: &str) -> Vec<Route> {
     let route = |line: &str| {
         let fields: Vec<&str> = line.split_ascii_whitespace().collect();

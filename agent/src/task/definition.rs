@@ -1,4 +1,4 @@
-//! The part of a task that never changes: what the control plane sent, checked.
+//! The immutable part of a task, validated from the control plane's message.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -24,7 +24,6 @@ impl TaskId {
         sound.then(|| Self(text.to_owned()))
     }
 
-    /// Returns the id as text.
     #[must_use]
     pub fn as_str(&self) -> &str {
         &self.0
@@ -63,16 +62,16 @@ impl NetworkMode {
     }
 }
 
-/// What of the host's, or of each other, the containers of a task see.
+/// The PID or IPC namespace mode of a task's containers.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Sharing {
-    /// Nothing, but what each container has for itself.
+    /// Each container has its own namespace.
     #[default]
     Own,
-    /// What the host has.
+    /// Containers use the host's namespace.
     Host,
-    /// What the first essential container of the task has.
+    /// Containers share the namespace of the first essential container.
     Task,
 }
 
@@ -87,7 +86,7 @@ impl Sharing {
     }
 }
 
-/// What never changes about a task.
+/// A task's immutable settings.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Definition {
     pub id: TaskId,
@@ -103,18 +102,16 @@ pub struct Definition {
     pub cpu_units: u32,
     pub memory_mib: u32,
     pub volumes: Vec<Volume>,
-    /// Of the volumes that outlive the task, by name: tells each from an earlier one of that name.
+    /// The generation of each persistent volume, by name. Distinguishes it from earlier volumes with that name.
     pub volume_generations: BTreeMap<String, u64>,
     pub file_systems: Vec<FileSystemMount>,
-    /// Processes that containers see.
     pub pid_mode: Sharing,
-    /// Memory and semaphores that containers share.
     pub ipc_mode: Sharing,
     /// The ID of each GPU, with the name of the container that gets it.
     pub gpus: BTreeMap<String, String>,
 }
 
-/// Why a task cannot be taken on.
+/// The reason that the agent rejects a task.
 #[derive(Debug, thiserror::Error, PartialEq, Eq)]
 pub(crate) enum DefinitionError {
     #[error("task id `{0}` is not made of letters and digits")]
@@ -127,7 +124,7 @@ pub(crate) enum DefinitionError {
         member: &'static str,
         mode: String,
     },
-    /// What the control plane says of values that cannot be had.
+    /// The control plane's error for secrets that it could not resolve.
     #[error("{0}")]
     Secrets(String),
     #[error("container {container} has {member}, which this agent does not know")]
@@ -138,14 +135,14 @@ pub(crate) enum DefinitionError {
 }
 
 impl Definition {
-    /// Reads what never changes about a task, and says why the task cannot run here if it cannot.
+    /// Extracts a task's immutable settings. Also returns the reason if this agent cannot run the task.
     ///
     /// # Errors
-    /// Fails when the task has an id that could not be kept.
+    /// Fails if the task ID is invalid.
     pub(crate) fn read(
         desired: &DesiredTask,
     ) -> Result<(Self, Option<DefinitionError>), DefinitionError> {
-        // Every field by name: one that is new on the wire must not be dropped in silence.
+        // Destructure every field, so that a new wire field cannot be silently ignored.
         let DesiredTask {
             // The disk monitor reads it from the desired set.
             ephemeral_storage_gib: _,
@@ -169,7 +166,7 @@ impl Definition {
             file_systems,
             assigned_address,
             gpus,
-            // `Secrets::take` has them.
+            // Handled by `Secrets::take`.
             secrets: _,
             secrets_error,
         } = desired;
@@ -215,12 +212,12 @@ impl Definition {
     }
 }
 
-/// Finds what a container asks for and would not get.
+/// Returns an error if the container uses an unsupported setting.
 fn refusal(definition: &ContainerDefinition) -> Option<DefinitionError> {
     let ContainerDefinition {
         name,
         log_configuration,
-        // All of these have their effect.
+        // All of these are supported.
         secrets: _,
         environment_files: _,
         firelens_configuration: _,
@@ -259,7 +256,7 @@ fn refusal(definition: &ContainerDefinition) -> Option<DefinitionError> {
         pseudo_terminal: _,
         docker_security_options: _,
         disable_networking: _,
-        // The control plane heeds it.
+        // Handled by the control plane.
         version_consistency: _,
         // The control plane assigns the devices in `gpus`.
         resource_requirements: _,

@@ -16,7 +16,7 @@ pub(crate) fn now() -> Now {
     }
 }
 
-/// A desired task with a container for each name; each image is called like its container.
+/// A desired task with one container per name. Each image is named after its container.
 pub(crate) fn desired(id: &str, containers: &[&str]) -> DesiredTask {
     let containers = containers.iter().map(|name| ContainerDefinition {
         name: Some((*name).to_owned()),
@@ -33,7 +33,7 @@ pub(crate) fn desired(id: &str, containers: &[&str]) -> DesiredTask {
     }
 }
 
-/// A task whose container asks for everything that there is, about to be launched.
+/// A task that is ready to launch, with a fully populated container definition.
 pub(crate) fn full(id: &str) -> Task {
     let some = |text: &str| Some(text.to_owned());
     let mut desired = desired(id, &["web"]);

@@ -1,7 +1,7 @@
-//! The network that the containers of a task share in mode `awsvpc`.
+//! The network namespace that a task's containers share in `awsvpc` mode.
 //!
-//! The first container holds it, whether it runs, has ended or never ran: the namespace has its name, and goes
-//! with it. So a container is the same to runtime and records in all modes.
+//! The first container owns the namespace, even if it has stopped or never ran. The namespace is named after that
+//! container and removed with it, so the runtime and the records treat containers alike in all modes.
 
 use std::net::Ipv4Addr;
 
@@ -11,7 +11,7 @@ use super::{Attachment, NetworkMode, Phase, Task};
 use crate::runtime::ContainerId;
 
 impl Task {
-    /// Returns how a container reaches the network: as its task does, unless it has none.
+    /// Returns a container's network mode: the task's, unless the container disables networking.
     #[must_use]
     pub(crate) fn network_mode(&self, container: usize) -> NetworkMode {
         match self.containers[container].definition.disable_networking {
@@ -20,7 +20,7 @@ impl Task {
         }
     }
 
-    /// Returns the names of others that a container knows: those of its definition, and its links.
+    /// Returns a container's extra `/etc/hosts` entries, from its definition and its links.
     #[must_use]
     pub(crate) fn hosts(&self, container: usize) -> Vec<HostEntry> {
         let definition = &self.containers[container].definition;
@@ -57,7 +57,7 @@ impl Task {
             .collect()
     }
 
-    /// Returns the address that all containers share, in network mode `awsvpc` once the first was launched.
+    /// Returns the containers' shared address in `awsvpc` mode, once one of them has been launched.
     #[must_use]
     pub(crate) fn address(&self) -> Option<Ipv4Addr> {
         if self.definition.network_mode != NetworkMode::Awsvpc {
@@ -67,7 +67,8 @@ impl Task {
         networks.filter_map(|network| network.address).next()
     }
 
-    /// Returns whose network namespace a container lives in: its own, or the first one's where all share it.
+    /// Returns the owner of a container's network namespace: the first container in `awsvpc` mode, otherwise the
+    /// container itself.
     #[must_use]
     pub(crate) fn namespace(&self, container: usize) -> ContainerId {
         match self.network_mode(container) {
@@ -78,7 +79,7 @@ impl Task {
         }
     }
 
-    /// Tells whether a container is launched into a network namespace that another one has begun in.
+    /// Returns whether a container joins a network namespace in which another container has already started.
     #[must_use]
     pub(crate) fn joins(&self, container: usize) -> bool {
         let others = self.containers.iter().enumerate();
@@ -87,8 +88,8 @@ impl Task {
             && others.any(|(_, other)| other.started_at != 0)
     }
 
-    /// Returns what a container gives back at its end. With the first one goes the network that all share, also if
-    /// it was never launched itself.
+    /// Returns the attachment to release with a container. The first container also releases the shared network, even
+    /// if it was never launched.
     #[must_use]
     pub(crate) fn attachment(&self, container: usize) -> Attachment {
         let mut attachment = self.containers[container]
@@ -101,7 +102,8 @@ impl Task {
         attachment
     }
 
-    /// Tells whether others still need what a stopped container holds: the first one is the last to go.
+    /// Returns whether other containers still need a stopped container's namespace. The first container is released
+    /// last.
     #[must_use]
     pub(crate) fn is_held(&self, container: usize) -> bool {
         let others = self.containers.iter().enumerate();

@@ -1,4 +1,4 @@
-//! Runs health checks in a container, captures their output and kills their leftover processes.
+//! Runs health checks in a container, captures their output and kills their processes on timeout.
 //!
 //! The command's output goes to a pipe. Without one, containerd supplies a read-only /dev/null, and any command that
 //! prints fails.

@@ -1,6 +1,6 @@
-//! Who a container's process is: a name or a number, looked up in the image's own files.
+//! Resolves a container's user and groups from the image's `/etc/passwd` and `/etc/group`.
 //!
-//! The files are opened with the image's root as the root, so that no symbolic link leads out of it.
+//! Paths are resolved inside the image's root, so symlinks cannot escape it.
 
 use std::fs::File;
 use std::io::{self, Read};
@@ -18,7 +18,7 @@ pub(super) struct User {
     pub additional_gids: Vec<u32>,
 }
 
-/// Why there is no such user.
+/// An error resolving a user or group.
 #[derive(Debug, thiserror::Error)]
 pub(super) enum UserError {
     #[error("unable to find user {0}: no matching entry in the image's passwd file")]
@@ -33,14 +33,13 @@ pub(super) enum UserError {
     },
 }
 
-/// The files that are looked into; more than this is not a user database.
+/// The maximum number of bytes read from `passwd` or `group`.
 const LARGEST_FILE: u64 = 1 << 20;
 
-/// Returns the user written `name`, `uid`, `name:group` or `uid:gid`; the layers are searched from the
-/// first to the last.
+/// Resolves `name`, `uid`, `name:group` or `uid:gid`. Searches the layers in order.
 ///
 /// # Errors
-/// Fails when a name is not in the image's files, or these cannot be read.
+/// Fails if a name is not found or the image's files cannot be read.
 pub(super) fn resolve(user: &str, layers: &[PathBuf]) -> Result<User, UserError> {
     let passwd = read(layers, "etc/passwd")?;
     let group = read(layers, "etc/group")?;
@@ -76,7 +75,7 @@ fn look_up(user: &str, passwd: &str, group: &str) -> Result<User, UserError> {
     });
     let (name, uid, gid) = match (entry, user.parse()) {
         (Some((name, uid, gid)), _) => (name, uid, gid),
-        // A number needs no entry; its group is root's, as Docker has it.
+        // A numeric user needs no entry. As in Docker, its group defaults to root.
         (None, Ok(uid)) => (user.to_owned(), uid, 0),
         (None, Err(_)) => return Err(UserError::User(user.to_owned())),
     };
@@ -108,7 +107,7 @@ fn look_up(user: &str, passwd: &str, group: &str) -> Result<User, UserError> {
     })
 }
 
-/// Reads a file from the first layer that has it; nowhere is an empty file.
+/// Reads a file from the first layer that contains it. A missing file reads as empty.
 fn read(layers: &[PathBuf], file: &'static str) -> Result<String, UserError> {
     for layer in layers {
         match open(layer, file) {

@@ -1,5 +1,5 @@
-//! Makes the directories of volumes. A new or empty one gets the image's files at its path, with owners and modes, as in
-//! Docker: a database that is not root can write there.
+//! Creates volume directories. As in Docker, a new or empty volume is populated from the image's files at the mount
+//! path. Owners and modes are preserved, so that a non-root database can write there.
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -22,13 +22,13 @@ use super::snapshot::lower_directories;
 use crate::runtime::Launch;
 use crate::volumes::Source;
 
-/// A path of the host is there within so long, or its server is away.
+/// The timeout for accessing a host path, which may be on an unreachable file server.
 const PATIENCE: Duration = Duration::from_secs(30);
 
 /// The mode of a volume at a path that the image does not have.
 const DEFAULT_MODE: u32 = 0o755;
 
-/// A volume cannot be made.
+/// An error preparing a volume.
 #[derive(Debug, thiserror::Error)]
 #[error("cannot {operation} {path}")]
 pub(super) struct VolumeError {
@@ -109,7 +109,7 @@ pub(super) async fn prepare(launch: &Launch, rootfs: &[Mount]) -> Result<(), Vol
     Ok(())
 }
 
-/// Tells whether the image has a directory at `path`. The image is briefly mounted below `scratch`.
+/// Returns whether the image has a directory at `path`. The image is briefly mounted under `scratch`.
 pub(super) async fn is_in_image(
     path: &str,
     scratch: &Path,
@@ -129,14 +129,14 @@ pub(super) async fn is_in_image(
     .await
 }
 
-/// Makes a directory by a copy. The root is mounted in a namespace of a thread's own, so nothing is left of it whatever
-/// happens.
+/// Creates a volume by copying from the image. The image is mounted in a thread-private mount namespace, so the mount
+/// cannot leak.
 async fn make(path: PathBuf, inside: String, rootfs: Vec<Mount>) -> Result<(), VolumeError> {
     let target = path.clone();
     apart(&path, move || copy(&target, &inside, &rootfs)).await
 }
 
-/// Works on a thread of its own: on a file system whose server is away that may take for ever.
+/// Runs `work` on a dedicated thread, because I/O on an unreachable network file system may block forever.
 pub(super) async fn apart<T: Send + 'static>(
     path: &Path,
     work: impl FnOnce() -> Result<T, VolumeError> + Send + 'static,
@@ -145,7 +145,7 @@ pub(super) async fn apart<T: Send + 'static>(
     std::thread::Builder::new()
         .name("volume".to_owned())
         .spawn(move || {
-            // Nobody waits any more if the launch was given up.
+            // The receiver is gone if the launch was cancelled.
             let _ = send.send(work());
         })
         .map_err(failed("start a thread for", path))?;
@@ -154,7 +154,7 @@ pub(super) async fn apart<T: Send + 'static>(
 }
 
 fn copy(path: &Path, inside: &str, rootfs: &[Mount]) -> Result<(), VolumeError> {
-    // Complete before it has its name, so that one that is there is whole.
+    // Copy under a temporary name and then rename, so that a new volume is never incomplete.
     let draft = path.with_extension(format!("{:08x}.new", rand::random::<u32>()));
     if let Some(parent) = path.parent() {
         fs::create_dir_all(parent).map_err(failed("create", parent))?;
@@ -172,7 +172,7 @@ fn copy(path: &Path, inside: &str, rootfs: &[Mount]) -> Result<(), VolumeError> 
                 .map_err(failed("run cp for", path))?;
             if !copied.status.success() {
                 let said = String::from_utf8_lossy(&copied.stderr).into_owned();
-                // What came over is worth nothing without the rest.
+                // Discard the partial copy.
                 let removed = fs::remove_dir_all(&draft);
                 let cause = match removed {
                     Err(error) if error.kind() != io::ErrorKind::NotFound => error,
@@ -252,7 +252,7 @@ pub(super) fn mount_root(point: &Path, rootfs: &[Mount]) -> io::Result<fs::File>
         [only] => fs::File::open(directory.join(only)),
         layers => {
             fs::create_dir(point)?;
-            // Relative, because the kernel takes a page of options, and an image may have a hundred layers.
+            // Use relative paths: mount options are limited to one page, and an image may have a hundred layers.
             std::env::set_current_dir(&directory)?;
             let options = format!("lowerdir={}", layers.join(":"));
             let kind = Some("overlay");
@@ -264,7 +264,7 @@ pub(super) fn mount_root(point: &Path, rootfs: &[Mount]) -> io::Result<fs::File>
                 Some(options.as_str()),
             )?;
             let root = fs::File::open(point)?;
-            // The open root keeps it.
+            // The open file descriptor keeps the mount alive.
             umount2(point, MntFlags::MNT_DETACH)?;
             fs::remove_dir(point)?;
             Ok(root)

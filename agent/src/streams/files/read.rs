@@ -14,7 +14,7 @@ use super::root::{self, Root};
 use crate::streams::Outgoing;
 use crate::streams::archive::{ArchiveKind, Packer, Warning, Warnings, is_kernel_file};
 
-/// Each level keeps a directory open.
+/// The maximum directory depth. Each level holds a file descriptor.
 const DEEPEST: usize = 256;
 
 pub(super) fn run(

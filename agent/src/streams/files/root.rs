@@ -1,7 +1,7 @@
-//! The file system of a container as its processes see it, with its volumes, from outside.
+//! Accesses a container's file system, including its volumes, from the host.
 //!
-//! Every path is resolved by the kernel as if the container's root were that of the host: neither `..` nor a link leads out
-//! of it, also when the container changes them meanwhile.
+//! The kernel resolves every path inside the container's root. Neither `..` nor a symlink can escape it, even if the
+//! container changes them concurrently.
 
 use std::fs::File;
 use std::io;
@@ -12,7 +12,7 @@ use nix::errno::Errno;
 use nix::fcntl::{OFlag, OpenHow, ResolveFlag, openat2};
 use nix::sys::stat::Mode;
 
-/// The kernel gives up when directories are moved at the same time, and wants to be asked again.
+/// `openat2` fails with EAGAIN during concurrent renames and must be retried.
 const ATTEMPTS: usize = 64;
 
 /// The root of a container.
@@ -24,17 +24,17 @@ impl Root {
         Self::at(format!("/proc/{process}/root"))
     }
 
-    /// Takes a directory of the host for a root.
+    /// Uses a host directory as the root.
     pub(super) fn at(path: impl AsRef<Path>) -> io::Result<Self> {
         File::open(path).map(Self)
     }
 
-    /// Finds what is at a path, links followed. It can be looked at, and opened by [`path`].
+    /// Resolves a path to an `O_PATH` handle, following symlinks. Reopen it through [`path`] to access its contents.
     pub(super) fn find(&self, path: &Path) -> io::Result<File> {
         self.open(path, OFlag::O_PATH, Mode::empty())
     }
 
-    /// Opens a file for writing, and makes it if need be.
+    /// Creates or truncates a file and opens it for writing.
     pub(super) fn create(&self, path: &Path, mode: Mode) -> io::Result<File> {
         let flags = OFlag::O_WRONLY | OFlag::O_CREAT | OFlag::O_TRUNC | OFlag::O_NONBLOCK;
         self.open(path, flags, mode)
@@ -57,7 +57,7 @@ impl Root {
     }
 }
 
-/// Returns a path to what is open, for as long as it is.
+/// Returns a `/proc/self/fd` path that is valid while the file is open.
 pub(super) fn path(file: &File) -> PathBuf {
     PathBuf::from(format!("/proc/self/fd/{}", file.as_raw_fd()))
 }

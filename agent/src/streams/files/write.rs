@@ -1,4 +1,4 @@
-//! Unpacks what a client sends into a container. The files belong to its root, as with `docker cp`.
+//! Extracts a client's archive into a container. As with `docker cp`, the files are owned by root.
 
 use std::fs::{self, File, Permissions};
 use std::io::{self, Read};
@@ -58,7 +58,7 @@ fn about(path: &Path, error: &io::Error) -> io::Error {
     )
 }
 
-/// Decides where the copy goes, as `cp` does: into a directory that is there, else by the name that was given.
+/// Chooses the destination as `cp` does: inside the given path if it is an existing directory, otherwise at that path.
 fn copy_path(root: &Root, files: &WriteFiles) -> io::Result<PathBuf> {
     let path = Path::new(&files.path);
     let is_directory =
@@ -84,7 +84,7 @@ fn copy_path(root: &Root, files: &WriteFiles) -> io::Result<PathBuf> {
     Ok(path.to_owned())
 }
 
-/// Returns the place of an entry, which stays below the copy.
+/// Returns an entry's destination, rejecting paths that would escape `copy`.
 fn below(copy: &Path, entry: &Path) -> io::Result<PathBuf> {
     let mut path = copy.to_owned();
     for component in entry.components() {
@@ -116,7 +116,7 @@ fn add(root: &Root, entry: &mut Entry<'_, impl Read>, path: &Path) -> io::Result
             let made = in_parent(root, path, |path| fs::create_dir(path));
             match made {
                 Err(error) if error.kind() != io::ErrorKind::AlreadyExists => return Err(error),
-                // One that was there keeps its permissions.
+                // An existing directory keeps its permissions.
                 Err(_) => return Ok(Outcome::Done),
                 Ok(()) => {}
             }
@@ -150,7 +150,7 @@ fn add(root: &Root, entry: &mut Entry<'_, impl Read>, path: &Path) -> io::Result
     }
 }
 
-/// Does something to a name in a directory that is found inside the container.
+/// Resolves a path's parent directory inside the container, and calls `work` with the path of the entry in it.
 fn in_parent(
     root: &Root,
     path: &Path,
