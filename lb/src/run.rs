@@ -71,8 +71,8 @@ pub enum LbError {
 /// Serves until `stop`, then waits for in-flight requests to finish.
 ///
 /// # Errors
-/// Fails only at startup: if the table file is invalid, one of its listeners cannot be opened, or the data directory or
-/// access log is unusable.
+/// Fails only at startup, for example if the table file is invalid, one of its listeners cannot be opened, or the data
+/// directory is unusable.
 pub async fn run(config: Config, source: Source, stop: CancellationToken) -> Result<(), LbError> {
     run_observed(config, source, watch::Sender::default(), stop).await
 }

@@ -253,7 +253,7 @@ async fn a_handshake_under_way_is_finished_and_its_request_answered() {
     let _second = first
         .hand_over(config(directory.path()), control_plane.source())
         .await;
-    // Wait until the predecessor has closed its idle connections.
+    // The predecessor closes the established connection with GOAWAY.
     used.closed().await;
     let client = TlsClient::new().offering(&[b"http/1.1"]);
     let stream = client.shake_over(one, "shop.example").await.unwrap();
