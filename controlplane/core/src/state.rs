@@ -1,7 +1,7 @@
-//! Everything that the control plane knows, and the only way to change it.
+//! The control plane's replicated state, and the only way to change it.
 //!
-//! The maps are persistent (`imbl`), so a clone is a cheap, consistent snapshot. Indices and sums
-//! are kept by the same functions that change what they are made of, and are rebuilt after loading.
+//! The maps are persistent (`imbl`), so a clone is a cheap, consistent snapshot. Indices and totals are maintained by
+//! the functions that change their source data, and are rebuilt after loading.
 
 pub mod access_key;
 pub mod alarm;
@@ -87,12 +87,12 @@ use volume::{Volume, VolumeFiles};
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 pub struct ClusterState {
     pub identity: Identity,
-    /// Grows by one with each command that changed something.
+    /// Incremented by each command that changes the state.
     pub version: u64,
     /// The version at which a listener, rule, target group or target last changed.
     pub routing_version: u64,
     pub clusters: OrdMap<ClusterName, Arc<Cluster>>,
-    /// The highest revision ever given to a family; revisions are never used again.
+    /// The highest revision assigned in each family. Revisions are never reused.
     pub families: OrdMap<Family, u32>,
     pub task_definitions: OrdMap<TaskDefinitionId, Arc<TaskDefinition>>,
     pub services: OrdMap<ServiceId, Arc<Service>>,
@@ -104,22 +104,22 @@ pub struct ClusterState {
     pub load_balancer_nodes: OrdMap<NodeId, Arc<LoadBalancerNode>>,
     #[serde(default)]
     pub certificates: OrdMap<CertificateId, Arc<Certificate>>,
-    /// The fingerprint of the key that seals secrets; the key itself is on the servers' disks, and in no state.
+    /// Fingerprint of the key that seals secrets. The key itself is on the servers' disks, never in the state.
     #[serde(default)]
     pub sealing_key: Option<String>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub key_rotation: Option<Arc<KeyRotation>>,
     #[serde(default)]
     pub join_tokens: OrdMap<JoinTokenId, Arc<JoinToken>>,
-    /// Every server that ever joined, by its number among the members; numbers are never used again.
+    /// Every server that ever joined, by raft member ID. IDs are never reused.
     #[serde(default)]
     pub servers: OrdMap<u64, Arc<Server>>,
-    /// By name; only those of which something is said.
+    /// Log groups by name. Holds only explicitly created or configured groups, and tombstones of deleted ones.
     #[serde(default)]
     pub log_groups: OrdMap<String, LogGroup>,
     #[serde(default)]
     pub volumes: OrdMap<VolumeId, Volume>,
-    /// With the time of their removal.
+    /// Removed volumes, with their removal times.
     #[serde(default)]
     pub removed_volumes: OrdMap<VolumeFiles, Timestamp>,
     #[serde(default)]
@@ -128,14 +128,14 @@ pub struct ClusterState {
     pub secrets: OrdMap<SecretName, Arc<Secret>>,
     #[serde(default)]
     pub parameters: OrdMap<ParameterName, Arc<Parameter>>,
-    /// By the name that each has in S3: `BUCKET/KEY`.
+    /// Keyed by S3 name: `BUCKET/KEY`.
     #[serde(default)]
     pub environment_files: OrdMap<String, Arc<EnvironmentFile>>,
     #[serde(default)]
     pub access_keys: OrdMap<AccessKeyId, Arc<AccessKey>>,
     #[serde(default)]
     pub roles: OrdMap<RoleName, Arc<Role>>,
-    /// By name; only those that have been evaluated.
+    /// The status of each alarm that has been evaluated, by name.
     #[serde(default)]
     pub alarms: OrdMap<String, Arc<AlarmStatus>>,
     #[serde(default)]
@@ -162,10 +162,10 @@ pub struct ClusterState {
     task_index: TaskIndex,
 }
 
-/// Who this control plane is; set once, when it is made.
+/// The control plane's identity, set once at creation.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Identity {
-    /// Empty until the first leader has named it.
+    /// Empty until the first leader sets it.
     pub control_plane_id: String,
     pub region: String,
     pub account: String,
@@ -184,9 +184,9 @@ impl ClusterState {
     /// Applies one committed command. A rejected command leaves the state untouched.
     ///
     /// # Errors
-    /// Returns the rule that refused the command.
+    /// Returns the reason that the command was rejected.
     pub fn apply(&mut self, command: Command) -> Result<Vec<Event>, Rejection> {
-        // Counted first so that a change can say in which version it came; a rejection undoes it.
+        // Increment first, so that changes can record their version. This is undone if nothing changes.
         self.version += 1;
         let outcome = self.dispatch(command);
         if !matches!(&outcome, Ok(events) if !events.is_empty()) {
@@ -203,7 +203,7 @@ impl ClusterState {
         Ok(vec![Event::RoutingChanged])
     }
 
-    /// Returns the maker of ARNs for this control plane.
+    /// Returns the ARN builder for this control plane.
     #[must_use]
     pub fn arns(&self) -> Arns {
         Arns::new(&self.identity.region, &self.identity.account)

@@ -69,7 +69,7 @@ fn between(state: &ClusterState, one: &Member, other: &Member) -> Option<String>
             ));
         }
     }
-    // No probe reaches a host that is down or has moved, whatever its firewall allows.
+    // No probe reaches a host that is down or has moved, regardless of its firewall.
     if !one.instance.agent_connected || !other.instance.agent_connected {
         return None;
     }

@@ -52,7 +52,7 @@ fn state(instances: Vec<ContainerInstance>) -> ClusterState {
     state
 }
 
-/// Places `count` equal tasks and returns where they went.
+/// Places `count` identical tasks and returns their instances.
 fn place(
     state: &ClusterState,
     count: usize,
@@ -237,7 +237,7 @@ fn a_cluster_without_instances_says_so() {
     );
 }
 
-/// Chooses as the documentation of the strategies says, by looking at everything anew for each task.
+/// Reference implementation of the documented strategies, which rescans all instances for each task.
 fn naive(
     state: &ClusterState,
     count: usize,
@@ -304,7 +304,7 @@ proptest::proptest! {
     ) {
         let instances = sizes.iter().enumerate().map(|(at, (zone, rack, cpu, memory))| {
             let mut one = instance(&format!("i{at:02}"), ["a", "b", "c"][*zone], *cpu, *memory);
-            // One of three has no such attribute.
+            // One instance in three lacks the attribute.
             if *rack > 0 {
                 one.attributes.insert("rack".to_owned(), rack.to_string());
             }
@@ -358,7 +358,7 @@ fn tasks_with_a_volume_go_where_it_is_or_all_to_where_it_begins() {
         let reasons: Vec<Unfit> = nowhere.0.iter().map(|(_, unfit)| *unfit).collect();
         let elsewhere = reasons.iter().filter(|one| **one == Unfit::VolumeElsewhere);
         assert_eq!(elsewhere.count(), 2, "{reasons:?}");
-        // What keeps its own host from taking a third is what people are told.
+        // The message explains why the volume's own host cannot fit a third task.
         assert!(
             nowhere.to_string().contains("insufficient CPU"),
             "{nowhere}"

@@ -1,16 +1,16 @@
-//! Zones: instances that are in one capacity provider and agree in every attribute that tasks are spread over.
+//! Zones: groups of instances with the same capacity provider and the same values for all spread attributes.
 //!
-//! Placing a task and choosing one to stop both rank whole zones by what a [`Tally`] has counted.
+//! Placement and scale-in both rank whole zones by the counts in a [`Tally`].
 
 use std::collections::BTreeMap;
 
 use super::{Demand, SpreadField, Strategy, capacity};
 use crate::state::container_instance::ContainerInstance;
 
-/// What the instances of a zone have in common.
+/// The properties shared by a zone's instances.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct Zone<'a> {
-    /// Its place among the capacity providers of the demand.
+    /// Index into the demand's capacity providers.
     pub(super) provider: Option<usize>,
     /// For each strategy, the value if it spreads over an attribute.
     values: Vec<Option<&'a str>>,
@@ -55,7 +55,7 @@ impl<'a> Tally<'a> {
         self.by_value.get(&(strategy, value)).copied().unwrap_or(0)
     }
 
-    /// Returns the keys of all strategies in their order: the counts of the zone's attributes between an instance's `own` keys.
+    /// Returns sort keys in strategy order, merging the zone's attribute counts with an instance's `own` keys.
     pub(super) fn keys(
         &self,
         strategies: &[Strategy],

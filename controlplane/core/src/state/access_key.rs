@@ -1,4 +1,4 @@
-//! Access keys, by which AWS's clients sign their requests.
+//! Access keys, which AWS clients use to sign requests.
 
 use std::sync::Arc;
 
@@ -10,21 +10,22 @@ use super::sealed::Sealed;
 use crate::id::AccessKeyId;
 use crate::{Event, Exception, Rejection, Timestamp};
 
-/// Each program and each machine may have one of its own.
+/// Enough to give each application and machine its own key.
 const MOST_OF_A_USER: usize = 50;
 const MOST: usize = 5_000;
 const LONGEST_USER: usize = 64;
 
-/// An access key. Its secret is needed to check signatures, so it is sealed and no hash.
+/// An access key. The secret is sealed instead of hashed, because verifying signatures requires it.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct AccessKey {
     pub user: String,
     pub secret: Sealed,
     pub created_at: Timestamp,
-    /// Whether its user was there when it was made: it never has more rights than that user, also when the user is gone.
+    /// Whether the user existed when the key was created. If so, the key never exceeds that user's permissions, even
+    /// after the user is deleted.
     #[serde(default)]
     pub of_user: bool,
-    /// Switched off: nobody can sign with it.
+    /// An inactive key cannot sign requests.
     #[serde(default)]
     pub inactive: bool,
 }

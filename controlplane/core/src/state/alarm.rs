@@ -1,4 +1,4 @@
-//! The states of alarms, their history, and the calls that they still owe. What an alarm watches is a document.
+//! Alarm states, history and pending calls. Alarm definitions are stored as documents.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -12,7 +12,6 @@ use crate::{Event, Rejection, Timestamp};
 const MOST_HISTORY: usize = 30;
 const MOST_CALLS: usize = 20;
 
-/// What an alarm makes of its metric.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub enum AlarmState {
     Ok,
@@ -22,7 +21,7 @@ pub enum AlarmState {
 }
 
 impl AlarmState {
-    /// Returns CloudWatch's name for it.
+    /// Returns the state's name in CloudWatch.
     #[must_use]
     pub fn name(self) -> &'static str {
         match self {
@@ -33,7 +32,7 @@ impl AlarmState {
     }
 }
 
-/// How an alarm came into its state.
+/// An alarm's state transition.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 pub struct Transition {
     pub from: AlarmState,
@@ -41,21 +40,21 @@ pub struct Transition {
     pub reason: String,
     /// The newest datapoint.
     pub value: Option<f64>,
-    /// A user has set the state.
+    /// Whether a user set the state manually.
     pub by_hand: bool,
     pub at: Timestamp,
 }
 
-/// A state of an alarm, with the actions that belong to it.
+/// A transition, with the actions of its new state.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct AlarmChange {
     pub transition: Transition,
     pub rolls_back: Vec<ServiceId>,
-    /// They are called only if the state is a new one.
+    /// Called only if the state actually changes.
     pub urls: Vec<String>,
 }
 
-/// A call that is owed. It is stored, so that the next leader makes it if this one cannot.
+/// A pending call. It is stored so that the next leader can make it if this one fails.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct AlarmCall {
     pub id: String,
@@ -63,14 +62,14 @@ pub struct AlarmCall {
     pub transition: Transition,
 }
 
-/// What a line of an alarm's history is about.
+/// The type of an alarm history entry.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum HistoryKind {
     StateUpdate,
     Action,
 }
 
-/// A line of an alarm's history.
+/// An alarm history entry.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct HistoryItem {
     pub kind: HistoryKind,
@@ -78,11 +77,11 @@ pub struct HistoryItem {
     pub at: Timestamp,
 }
 
-/// What has become of an alarm.
+/// An alarm's current state, pending calls and history.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 pub struct AlarmStatus {
     pub last: Transition,
-    /// Since when it has its state; `last` may have given it a newer reason.
+    /// When the alarm entered its state. `last` can be newer if only the reason changed.
     pub since: Timestamp,
     pub rolls_back: Vec<ServiceId>,
     /// Oldest first.
@@ -117,14 +116,14 @@ impl ClusterState {
             .unwrap_or_default()
     }
 
-    /// Returns since when an alarm is in ALARM, if it is.
+    /// Returns when an alarm entered ALARM, or `None` if it is in another state.
     #[must_use]
     pub fn in_alarm_since(&self, name: &str) -> Option<Timestamp> {
         let status = self.alarms.get(name)?;
         (status.last.to == AlarmState::Alarm).then_some(status.since)
     }
 
-    /// Returns the alarms in ALARM whose action is to roll back the deployment of this service that is under way.
+    /// Returns the firing alarms whose action rolls back this service's deployment in progress.
     pub fn alarms_that_roll_back(&self, service: &ServiceId) -> impl Iterator<Item = &str> {
         self.alarms
             .iter()

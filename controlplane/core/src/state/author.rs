@@ -15,11 +15,11 @@ use crate::{Command, Event, Rejection};
 /// The user who last defined an automation.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Author {
-    /// As the audit log names the user.
+    /// The user's name in the audit log.
     pub name: String,
     /// For temporary credentials, the role with the session's policies and tags. It does not expire with the credentials.
     pub principal: Principal,
-    /// Tells a user from a later one of the same name.
+    /// Distinguishes the user from a later one with the same name.
     pub user_id: Option<String>,
     /// The condition keys of the request, so that policies which depend on them decide the same later.
     pub address: Option<IpAddr>,

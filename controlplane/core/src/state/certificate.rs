@@ -1,5 +1,4 @@
-//! Certificates with which listeners prove who they are. Their private keys are sealed: no state, log or snapshot can be read
-//! for them.
+//! TLS certificates for listeners. Private keys are sealed, so the state, log and snapshots do not expose them.
 
 use std::fmt;
 use std::sync::Arc;
@@ -13,12 +12,12 @@ use crate::{Event, Exception, Rejection, Timestamp};
 
 /// ACM: 2,500 imported certificates in a region.
 const MOST_CERTIFICATES: usize = 2_500;
-/// The most bytes of a certificate with its chain: one of ten certificates with large RSA keys has a third of this.
+/// Maximum size of a certificate and its chain. Ten certificates with large RSA keys take a third of this.
 pub const MOST_CHAIN_BYTES: usize = 64 * 1024;
-/// The most bytes of a private key, sealed.
+/// Maximum size of a sealed private key.
 pub const MOST_KEY_BYTES: usize = 16 * 1024;
 
-/// A certificate that a user has brought or requested.
+/// An imported or requested certificate.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Certificate {
     pub id: CertificateId,
@@ -28,7 +27,7 @@ pub struct Certificate {
     pub sealed_key: Vec<u8>,
     /// The fingerprint of the key that sealed it.
     pub sealed_with: String,
-    /// The DNS names that it is for, the first one its own.
+    /// The DNS names that it covers, primary name first.
     pub domains: Vec<String>,
     pub subject: String,
     pub issuer: String,
@@ -51,7 +50,7 @@ impl fmt::Debug for Certificate {
 }
 
 impl ClusterState {
-    /// Names the key that seals secrets, in the place of `replaces`; of several at once, the first wins.
+    /// Records the sealing key, provided the current one is `replaces`. The first of several concurrent attempts wins.
     pub(super) fn name_sealing_key(
         &mut self,
         fingerprint: String,
@@ -66,7 +65,7 @@ impl ClusterState {
         Ok(vec![Event::SealingKeyNamed])
     }
 
-    /// Takes in a certificate, in the place of the one with its id if there is one.
+    /// Imports a certificate, replacing any existing one with the same ID.
     pub(super) fn import_certificate(
         &mut self,
         mut certificate: Certificate,

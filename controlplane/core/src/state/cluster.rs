@@ -1,4 +1,4 @@
-//! Clusters: the name under which everything else lives.
+//! Clusters, which group services, tasks and container instances.
 
 use std::sync::Arc;
 
@@ -24,13 +24,13 @@ pub struct Cluster {
     pub settings: Vec<(String, String)>,
     #[serde(default)]
     pub tags: Vec<(String, String)>,
-    /// What its tasks may name, beside `FARGATE` and what hosts say of themselves.
+    /// Providers that tasks may use, in addition to `FARGATE` and those that hosts declare.
     #[serde(default)]
     pub capacity_providers: Vec<String>,
-    /// Where a task goes that says neither a launch type nor a provider.
+    /// Used for tasks that specify neither a launch type nor a capacity provider.
     #[serde(default)]
     pub default_strategy: Vec<CapacityProvider>,
-    /// The ARN of the namespace of Service Connect for services that name none.
+    /// ARN of the Service Connect namespace for services that specify none.
     #[serde(default)]
     pub default_namespace: Option<String>,
     /// Whether its tasks run on the host pool while it has no hosts. False for clusters from before version 0.3.0.
@@ -40,7 +40,7 @@ pub struct Cluster {
 
 const MOST_PROVIDERS: usize = 20;
 
-/// The only setting of a cluster that ECS has, and its values.
+/// ECS's only cluster setting, and its valid values.
 const SETTING: (&str, [&str; 3]) = ("containerInsights", ["disabled", "enabled", "enhanced"]);
 
 impl Cluster {
@@ -58,7 +58,7 @@ impl Cluster {
     }
 }
 
-/// What a cluster holds, counted.
+/// Resource counts for a cluster.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct ClusterCounts {
     pub container_instances: usize,
@@ -68,10 +68,10 @@ pub struct ClusterCounts {
 }
 
 impl ClusterState {
-    /// Returns a cluster that may be used.
+    /// Looks up an active cluster.
     ///
     /// # Errors
-    /// `ClusterNotFoundException` for an unknown or a deleted one.
+    /// `ClusterNotFoundException` if the cluster is unknown or deleted.
     pub fn active_cluster(&self, name: &ClusterName) -> Result<&Arc<Cluster>, Rejection> {
         let refuse = |message: &str| Rejection::new(Exception::ClusterNotFoundException, message);
         match self.clusters.get(name) {
@@ -81,7 +81,7 @@ impl ClusterState {
         }
     }
 
-    /// Counts what `cluster` holds.
+    /// Counts a cluster's instances, tasks and services.
     #[must_use]
     pub fn cluster_counts(&self, cluster: &ClusterName) -> ClusterCounts {
         let mut counts = ClusterCounts::default();

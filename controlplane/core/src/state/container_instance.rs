@@ -13,34 +13,34 @@ use crate::id::{ClusterName, ContainerInstanceId, ServiceName, TaskId};
 use crate::resources::Resources;
 use crate::{Event, Rejection, Timestamp};
 
-/// Whether an instance takes tasks.
+/// Whether an instance accepts tasks.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum InstanceStatus {
     Active,
-    /// Takes no new task; the tasks of services move away.
+    /// Accepts no new tasks, and service tasks move elsewhere.
     Draining,
-    /// Deregistered; kept for a while to be described.
+    /// Deregistered, but can still be described for a while.
     Inactive,
 }
 
-/// What an agent says of its host when it registers.
+/// The host details that an agent sends when it registers.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct InstanceRegistration {
     pub id: ContainerInstanceId,
     pub cluster: ClusterName,
     pub host_name: String,
-    /// Where the host ports of its tasks are reached.
+    /// The address at which its tasks' host ports are reachable.
     pub address: String,
     pub agent_version: String,
-    /// What the host has; `ports` are those that tasks may not use.
+    /// The host's resources. `ports` lists the ports that tasks may not use.
     pub registered: Resources,
     pub attributes: BTreeMap<String, String>,
-    /// Who has the same one shares the host's ports; empty when the agent does not tell.
+    /// Processes in the same namespace share the host's ports. Empty if the agent does not report it.
     #[serde(default)]
     pub network_namespace: String,
 }
 
-/// A host and what is reserved on it.
+/// A host and its reserved resources.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ContainerInstance {
     pub id: ContainerInstanceId,
@@ -50,7 +50,7 @@ pub struct ContainerInstance {
     pub agent_version: String,
     pub registered: Resources,
     pub attributes: BTreeMap<String, String>,
-    /// Who has the same one shares the host's ports; empty when the agent does not tell.
+    /// Processes in the same namespace share the host's ports. Empty if the agent does not report it.
     #[serde(default)]
     pub network_namespace: String,
     pub status: InstanceStatus,
@@ -59,13 +59,13 @@ pub struct ContainerInstance {
     pub connection_changed_at: Timestamp,
     /// Invariant: the sum over the tasks placed here that have not stopped.
     pub reserved: Resources,
-    /// The state's version at which the tasks that the agent shall have last changed.
+    /// The state version at which the agent's desired tasks last changed.
     pub desired_version: u64,
-    /// Attributes that people have given it. They go before those of its agent.
+    /// User-defined attributes, which override the agent's.
     #[serde(default)]
     pub given_attributes: BTreeMap<String, String>,
-    /// The critical daemons whose failure has drained it; it is active again when the last has recovered. Empty when a user has
-    /// drained it.
+    /// The critical daemons whose failure drained the instance. It becomes active again once all have recovered. Empty
+    /// if a user drained it.
     #[serde(default)]
     pub drained_by: BTreeSet<ServiceName>,
     /// Whether its agent reports a nearly full disk. It then gets no new tasks, except those of daemons.
@@ -112,7 +112,7 @@ const CERTAIN_OVERLAP: Duration = Duration::from_secs(30);
 
 const MOST_ATTRIBUTES: usize = 50;
 const LONGEST_ATTRIBUTE: usize = 128;
-/// How the names of those begin that say what a host is and can.
+/// Attribute prefixes reserved for agents to describe a host and its capabilities.
 const OF_AGENTS: [&str; 2] = ["ecs.", "roadstead."];
 
 fn check_attributes(attributes: &[(String, String)]) -> Result<(), Rejection> {
@@ -142,7 +142,7 @@ fn check_attributes(attributes: &[(String, String)]) -> Result<(), Rejection> {
 }
 
 impl ContainerInstance {
-    /// Returns whether new tasks may go there.
+    /// Returns whether the instance accepts new tasks.
     #[must_use]
     pub fn takes_tasks(&self) -> bool {
         self.status == InstanceStatus::Active && self.agent_connected
@@ -154,15 +154,15 @@ impl ContainerInstance {
         self.status == InstanceStatus::Active || !self.drained_by.is_empty()
     }
 
-    /// Returns whether new tasks of daemons may go there.
+    /// Returns whether the instance accepts new daemon tasks.
     #[must_use]
     pub fn takes_daemons(&self) -> bool {
         self.is_in_service() && self.agent_connected
     }
 
-    /// Returns whether an agent that registers as this instance from `address` must be taken for a copy of it.
+    /// Returns whether an agent that registers as this instance from `address` must be treated as a clone.
     ///
-    /// A host that has a new address looks the same, until its old address has been silent for a while.
+    /// A host whose address has changed looks the same, until its old address has been silent for a while.
     #[must_use]
     pub fn is_cloned_at(&self, address: &str, now: Timestamp) -> bool {
         let may_be_alive =
@@ -221,7 +221,7 @@ impl ClusterState {
             .map_or(host.as_str(), |host| &host.host_name)
     }
 
-    /// Returns the instances whose agents have something new to hear. What the two states share is not looked at.
+    /// Returns the instances whose agents need an update, skipping structure that the two states share.
     pub fn instances_to_tell_since<'a>(
         &'a self,
         before: &'a Self,
@@ -257,7 +257,7 @@ impl ClusterState {
                  its agent again: it registers as a new instance."
             )));
         }
-        // The same host again keeps its status and its tasks.
+        // A host that registers again keeps its status and tasks.
         let kept = known;
         let instance = ContainerInstance {
             status: kept.map_or(InstanceStatus::Active, |known| known.status),
@@ -299,7 +299,7 @@ impl ClusterState {
         }
         instance.agent_connected = connected;
         instance.connection_changed_at = at;
-        // Its targets are looked at more closely, or no longer.
+        // Update routing: targets are checked more closely while their agent is disconnected.
         self.routing_version = self.version;
         Ok(vec![Event::ContainerInstanceChanged(id.clone())])
     }
@@ -396,7 +396,7 @@ impl ClusterState {
         self.forget_storage_on(id);
         self.fence_lost_writers(id);
         let mut events = vec![Event::ContainerInstanceDeregistered(id.clone())];
-        // Out of service first, so that the end of a critical daemon is not taken for its failure.
+        // Drain first, so that stopping a critical daemon is not mistaken for a failure.
         self.set_container_instance_status(id, InstanceStatus::Draining)?;
         for task in orphans {
             let reason = "Container instance deregistration forced by user";

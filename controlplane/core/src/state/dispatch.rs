@@ -1,4 +1,4 @@
-//! Leads each command to the function that carries it out.
+//! Dispatches each command to its handler.
 
 use super::ClusterState;
 use super::load_balancer::{ListenerChange, RuleChange};

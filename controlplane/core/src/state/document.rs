@@ -1,5 +1,5 @@
-//! Objects of AWS's API that `apply` does not look into: security groups, repositories, scaling policies, users. Each is kept as the
-//! text that its service has made of it. The exception is `limits`, which reads whether a project is a preview.
+//! AWS API objects that are opaque to `apply`, such as security groups, repositories, scaling policies and users. Each
+//! is stored as text serialized by its service. The exception is `limits`, which reads whether a project is a preview.
 
 use std::sync::Arc;
 
@@ -9,11 +9,11 @@ use super::ClusterState;
 use super::service::scaling::service_of;
 use crate::{Event, Exception, Rejection};
 
-/// Of each kind.
+/// Maximum number of documents of each kind.
 const MOST: usize = 5_000;
 const LONGEST: usize = 64 * 1024;
 
-/// What a document describes.
+/// The type of object that a document stores.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum DocumentKind {
     SecurityGroup,
@@ -27,7 +27,7 @@ pub enum DocumentKind {
     CapacityProvider,
     AccountSetting,
     ScheduledAction,
-    /// A namespace of Cloud Map, or a service in one.
+    /// A Cloud Map namespace or service.
     CloudMap,
     AcmeAccount,
     CertificateOrder,
@@ -82,7 +82,7 @@ pub enum DocumentKind {
     FileSystem,
 }
 
-/// A document, by its kind and its name.
+/// Identifies a document by kind and name.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct DocumentId {
     pub kind: DocumentKind,
@@ -114,7 +114,7 @@ impl ClusterState {
             .map(|(id, text)| (id.name.as_str(), text.as_ref()))
     }
 
-    /// An alarm or a scalable target that is made again under the same name begins afresh.
+    /// Clears history, so that an alarm or scalable target recreated with the same name starts fresh.
     fn forget_history_of(&mut self, id: &DocumentId) {
         if id.kind == DocumentKind::MetricAlarm {
             self.alarms.remove(&id.name);
@@ -125,7 +125,7 @@ impl ClusterState {
         }
     }
 
-    /// Puts `after` in the place of `before`; `None` is a document that is not there.
+    /// Replaces `before` with `after`. `None` means that the document does not exist.
     pub(super) fn change_document(
         &mut self,
         id: DocumentId,

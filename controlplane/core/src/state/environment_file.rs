@@ -1,4 +1,4 @@
-//! Files with variables for containers, under the names that they have in S3.
+//! Environment files for containers, stored under their S3 names.
 
 use std::sync::Arc;
 
@@ -12,7 +12,7 @@ const MOST_FILES: usize = 1_000;
 /// A bucket's name, a slash and a key.
 const LONGEST_OBJECT: usize = 63 + 1 + 1024;
 
-/// A file with variables. People keep passwords in them, so it is sealed as secrets are.
+/// An environment file. It is sealed like a secret, because these files often contain passwords.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct EnvironmentFile {
     pub content: Sealed,

@@ -1,4 +1,4 @@
-//! What has ended can be described for a while; then it is forgotten.
+//! Removes ended resources, after a period in which they can still be described.
 
 use super::ClusterState;
 use super::container_instance::InstanceStatus;
@@ -7,7 +7,7 @@ use crate::Event;
 use crate::id::{ContainerInstanceId, ServiceId, TaskId};
 
 impl ClusterState {
-    /// Drops each of these that has ended; what has come back meanwhile stays.
+    /// Removes the listed resources that have ended, skipping any that have become active again.
     pub(super) fn forget(
         &mut self,
         tasks: &[TaskId],

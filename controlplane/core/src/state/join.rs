@@ -1,4 +1,4 @@
-//! Who may join: tokens, the servers that were admitted, and the authority that signs for all of them.
+//! Join tokens, admitted servers, and the certificate authority that signs their certificates.
 
 use std::fmt;
 use std::sync::Arc;
@@ -10,24 +10,24 @@ use super::ClusterState;
 use crate::id::{ClusterName, JoinTokenId};
 use crate::{Event, Rejection, Timestamp};
 
-/// More tokens at a time are a mistake.
+/// Sanity limit on the number of live tokens.
 const MOST_TOKENS: usize = 1_000;
 
-/// What a certificate lets its holder do.
+/// The role that a certificate grants its holder.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Role {
     /// A member of the control plane.
     Server,
     Agent,
     LoadBalancer,
-    /// A person, or a program, that uses the public API with all rights.
+    /// A person or program with full access to the public API.
     Operator,
-    /// A person who may do what the policies of one user allow.
+    /// A person whose access is limited by one user's policies.
     User,
 }
 
 impl Role {
-    /// The roles that a token is made for by their name.
+    /// The roles that can be selected by name when creating a token.
     pub const ALL: [Self; 4] = [
         Self::Server,
         Self::Agent,
@@ -35,7 +35,7 @@ impl Role {
         Self::Operator,
     ];
 
-    /// Returns its name, as it stands in certificates and on the command line.
+    /// Returns the name used in certificates and on the command line.
     #[must_use]
     pub fn name(self) -> &'static str {
         match self {
@@ -47,20 +47,20 @@ impl Role {
         }
     }
 
-    /// Returns the name by which a certificate of this role says whose it is.
+    /// Returns the name that identifies the holder in a certificate with this role.
     #[must_use]
     pub fn holder(self, id: &str) -> String {
         format!("{id}.{}.roadstead", self.name())
     }
 
-    /// Returns the role of this name.
+    /// Looks up a role by name.
     #[must_use]
     pub fn named(name: &str) -> Option<Self> {
         Self::ALL.into_iter().find(|role| role.name() == name)
     }
 }
 
-/// The right to join in a role. The secret itself is known only to whom it was given.
+/// A token for joining in a given role. Only a hash of its secret is stored.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct JoinToken {
     pub id: JoinTokenId,
@@ -69,7 +69,7 @@ pub struct JoinToken {
     pub secret_hash: Vec<u8>,
     pub created_at: Timestamp,
     pub expires_at: Timestamp,
-    /// For [`Role::User`]: the user's name, and the id that tells it from a later one of that name.
+    /// For [`Role::User`]: the user's name, and the ID that distinguishes it from a later user with that name.
     #[serde(default)]
     pub user: Option<(String, String)>,
     /// For [`Role::Agent`]: the only cluster that the host can join.
@@ -81,14 +81,14 @@ pub struct JoinToken {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Server {
     pub endpoint: String,
-    /// Names its admission, so that the number can be found; made for it alone.
+    /// Unique identifier of this admission, used to look up the assigned member ID.
     pub admission: String,
     pub admitted_at: Timestamp,
-    /// It may not become a member again.
+    /// A dismissed server cannot rejoin.
     pub dismissed: bool,
 }
 
-/// The certificate authority: who has its key can speak for everyone.
+/// The certificate authority. Its key can impersonate any server, host or user.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Authority {
     /// PEM
@@ -161,14 +161,14 @@ impl ClusterState {
         }
     }
 
-    /// Returns the server of this number, unless it was dismissed.
+    /// Returns the server with this member ID, unless it was dismissed.
     #[must_use]
     pub fn admitted_server(&self, id: u64) -> Option<&Server> {
         let server = self.servers.get(&id)?;
         (!server.dismissed).then_some(server.as_ref())
     }
 
-    /// Returns the number that an admission gave.
+    /// Returns the member ID that an admission assigned.
     #[must_use]
     pub fn admitted(&self, admission: &str) -> Option<u64> {
         let mut servers = self.servers.iter();
@@ -222,7 +222,7 @@ mod tests {
         };
         state.admit_server(server("x"), 1).unwrap();
         assert_eq!(state.admitted("x"), Some(2));
-        // The same address again, with an empty disk: another server.
+        // The same address with an empty disk is a new server.
         state.admit_server(server("y"), 1).unwrap();
         assert_eq!(state.admitted("y"), Some(3));
         assert_eq!(state.admit_server(server("x"), 9).unwrap(), []);

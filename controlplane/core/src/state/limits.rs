@@ -1,7 +1,9 @@
-//! Limits the numbers of projects, previews and volumes. Only creation is rejected, so a state above a limit keeps what it has.
+//! Limits the numbers of projects, previews and volumes. Only creation is rejected, so existing resources above a limit
+//! remain.
 //!
-//! Format 12 has none of these limits, and its commands must have the same result on every server. `apply` therefore enforces
-//! the limits only after the command from [`ClusterState::limits_activation`]. The scheduler and the API always check them.
+//! Format 12 has none of these limits, and its commands must have the same result on every server. `apply` therefore
+//! enforces the limits only after the command from [`ClusterState::limits_activation`]. The scheduler and the API
+//! always check them.
 
 use std::collections::BTreeSet;
 

@@ -45,7 +45,7 @@ pub struct LoadBalancer {
     pub tags: Vec<(String, String)>,
 }
 
-/// A port on which requests are taken.
+/// A port on which a load balancer accepts traffic.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Listener {
     pub id: ListenerRef,
@@ -57,19 +57,19 @@ pub struct Listener {
     pub protocol: ListenerProtocol,
     #[serde(default)]
     pub attributes: ListenerAttributes,
-    /// What happens to a request that no rule takes.
+    /// The action for requests that match no rule.
     #[serde(deserialize_with = "action::stored")]
     pub default: Action,
-    /// By their priority.
+    /// Sorted by priority.
     pub rules: Vec<(RuleId, Rule)>,
     #[serde(default)]
     pub tags: Vec<(String, String)>,
 }
 
-/// What changes of a listener; the rest stays.
+/// A partial update of a listener.
 #[derive(Debug)]
 pub(super) struct ListenerChange {
-    /// What it is to speak, and what it spoke when that was decided.
+    /// The new protocol, and the previous protocol that the change was based on.
     pub(super) protocol: Option<(ListenerProtocol, ListenerProtocol)>,
     pub(super) attributes: Vec<ListenerAttribute>,
     pub(super) default: Option<Action>,
@@ -219,7 +219,7 @@ impl ClusterState {
         self.store_listener(listener)
     }
 
-    /// Puts a listener behind those that already have the port.
+    /// Assigns a port to a listener, ranking it after the listeners that already use the port.
     fn take_port(&self, listener: &mut Listener, port: u16) -> Result<(), Rejection> {
         if port == 0 {
             return Err(Rejection::validation("port must be 1 to 65535"));
@@ -277,7 +277,7 @@ impl ClusterState {
         })
     }
 
-    /// Changes what is given, and keeps the rest.
+    /// Updates only the fields set in `change`.
     pub(super) fn modify_listener(
         &mut self,
         id: &ListenerRef,
@@ -313,7 +313,7 @@ impl ClusterState {
         self.replace_listener(changed, force)
     }
 
-    /// Puts a changed listener in the place of the one before, unless a service would lose its traffic.
+    /// Replaces a listener, unless a service would lose its traffic.
     fn replace_listener(
         &mut self,
         mut changed: Listener,
@@ -344,7 +344,7 @@ impl ClusterState {
         }
     }
 
-    /// A service whose target group no listener reached any more would lose its traffic unseen.
+    /// Rejects a change that would leave a service's target group without a listener, silently cutting off its traffic.
     fn check_traffic_remains(&self, remaining: &[&Listener], force: bool) -> Result<(), Rejection> {
         if force {
             return Ok(());
@@ -355,7 +355,7 @@ impl ClusterState {
             .filter(|one| one.status == ServiceStatus::Active);
         for service in active {
             for group in service.spec.target_groups() {
-                // One that nothing reaches already loses nothing.
+                // A group that is already unreachable loses nothing.
                 let mut today = self.listeners.values();
                 if !remaining.iter().any(|listener| listener.forwards_to(group))
                     && today.any(|listener| listener.forwards_to(group))

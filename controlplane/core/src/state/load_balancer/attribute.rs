@@ -1,4 +1,4 @@
-//! What a listener lets through: who may connect, and how many requests each client may make.
+//! Listener attributes, such as source address filters and per-client rate limits.
 
 use serde::{Deserialize, Serialize};
 
@@ -11,26 +11,26 @@ const MOST_RANGES: usize = 100;
 /// The settings of a listener that ELB does not have.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ListenerAttributes {
-    /// Of each client address; 0: any number.
+    /// Rate limit per client address. 0 means unlimited.
     pub requests_per_second: u32,
-    /// So many requests may come at once; 0: those of a second.
+    /// Maximum burst size. 0 means one second's worth of requests.
     pub burst: u32,
-    /// In CIDR form: who may connect; empty: everybody.
+    /// CIDR ranges that may connect. If empty, all clients may.
     pub allowed_sources: Vec<String>,
-    /// In CIDR form: who may not, even if allowed.
+    /// CIDR ranges that may not connect. Overrides `allowed_sources`.
     pub denied_sources: Vec<String>,
-    /// Connections begin with a header of the PROXY protocol.
+    /// Whether connections start with a PROXY protocol header.
     #[serde(default)]
     pub proxy_protocol: bool,
     /// The name of ELB's security policy. `Listener::tls_policy` returns the policy in effect.
     #[serde(default)]
     pub ssl_policy: Option<String>,
-    /// Whether it may take a port that another load balancer has.
+    /// Whether the listener may share a port with another load balancer.
     #[serde(default)]
     pub shares_port: bool,
 }
 
-/// One of them, with its new value. A change names only what it changes, so that two at once do not undo each other.
+/// A new value for one attribute. Updates list only changed attributes, so concurrent updates do not undo each other.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum ListenerAttribute {
     RequestsPerSecond(u32),
@@ -43,10 +43,10 @@ pub enum ListenerAttribute {
 }
 
 impl ListenerAttributes {
-    /// Returns the settings after some changes.
+    /// Returns the attributes with `changes` applied.
     ///
     /// # Errors
-    /// Names the first value that no listener may have.
+    /// Describes the first invalid value.
     pub fn changed(mut self, changes: Vec<ListenerAttribute>) -> Result<Self, Rejection> {
         for change in changes {
             match change {

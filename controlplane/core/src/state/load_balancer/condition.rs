@@ -1,4 +1,4 @@
-//! What a rule asks of a request: each condition one thing, with alternatives.
+//! Listener rule conditions. Each tests one part of a request against a list of alternatives.
 
 use std::net::IpAddr;
 
@@ -13,27 +13,28 @@ const MOST_WILDCARDS: usize = 5;
 const LONGEST_VALUE: usize = 128;
 const LONGEST_NAME: usize = 40;
 
-/// A parameter of the query string; without a key any parameter will do.
+/// A query string parameter. Without a key, the value may match any parameter.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct QueryParameter {
     pub key: Option<String>,
     pub value: String,
 }
 
-/// Holds when one of its values does. `*` stands for any number of characters and `?` for one, except in methods and addresses.
+/// Matches if any of its values does. `*` matches any number of characters and `?` exactly one, except in methods and
+/// addresses.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Condition {
-    /// Disregards case.
+    /// Case-insensitive.
     HostHeader(Vec<String>),
-    /// Heeds case, and never sees the query.
+    /// Case-sensitive. Excludes the query string.
     PathPattern(Vec<String>),
-    /// Disregards case.
+    /// Case-insensitive.
     HttpHeader { name: String, values: Vec<String> },
-    /// Heeds case (RFC 9110 9.1).
+    /// Case-sensitive (RFC 9110 9.1).
     HttpRequestMethod(Vec<String>),
-    /// Disregards case.
+    /// Case-insensitive.
     QueryString(Vec<QueryParameter>),
-    /// In CIDR form; the address of the connection, whatever X-Forwarded-For says.
+    /// CIDR ranges, matched against the connection's address. X-Forwarded-For is ignored.
     SourceIp(Vec<String>),
     /// The values are regular expressions.
     Regex {
@@ -50,7 +51,7 @@ pub enum RegexSubject {
 }
 
 impl Condition {
-    /// Returns the name of its kind, as ELB has it.
+    /// Returns ELB's field name for this condition.
     #[must_use]
     pub fn field(&self) -> &'static str {
         match self {
@@ -146,10 +147,10 @@ impl Condition {
     }
 }
 
-/// Checks the conditions of one rule.
+/// Validates the conditions of one rule.
 ///
 /// # Errors
-/// Names the first thing that no rule may have.
+/// Describes the first violation.
 pub fn check(conditions: &[Condition]) -> Result<(), Rejection> {
     let values: usize = conditions.iter().map(Condition::values).sum();
     if !(1..=MOST_VALUES).contains(&values) {
@@ -188,7 +189,7 @@ fn each(
     }
 }
 
-/// A name is a token (RFC 9110 5.1). For the host there is a condition of its own.
+/// Checks that a header name is a token (RFC 9110 5.1). `Host` is rejected because it has its own condition.
 fn check_header(name: &str) -> Result<(), Rejection> {
     if name.len() > LONGEST_NAME || !is_token(name) {
         return Err(Rejection::validation(format!(
@@ -208,7 +209,7 @@ fn is_method(text: &str) -> bool {
     text.len() <= LONGEST_NAME && text.bytes().all(fits)
 }
 
-/// Returns whether a text is a range of addresses in CIDR form.
+/// Returns whether `text` is a CIDR range.
 pub(super) fn is_range(text: &str) -> bool {
     let Some((address, length)) = text.split_once('/') else {
         return false;
@@ -218,7 +219,7 @@ pub(super) fn is_range(text: &str) -> bool {
         Ok(IpAddr::V6(_)) => 128,
         Err(_) => return false,
     };
-    // As it is written, and not `+8` or `008`: load balancers read it by another library.
+    // Require the canonical form, not `+8` or `008`, because load balancers parse it with a different library.
     length
         .parse::<u8>()
         .is_ok_and(|number| number <= most && number.to_string() == length)

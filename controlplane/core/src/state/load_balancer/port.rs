@@ -1,7 +1,7 @@
-//! Host ports that a load balancer and tasks of the same host both want.
+//! Host port conflicts between a load balancer and tasks on the same host.
 //!
-//! Every load balancer serves every listener. So on a container instance that shares its ports with one, the ports of
-//! listeners are taken.
+//! Every load balancer node serves every listener, so all listener ports are unavailable on an instance that shares its
+//! network namespace with one.
 
 use super::super::ClusterState;
 use super::super::container_instance::{ContainerInstance, InstanceStatus};
@@ -10,7 +10,7 @@ use crate::resources::{Protocol, Resources};
 use crate::{Exception, Rejection};
 
 impl ClusterState {
-    /// Returns the first port of `needed` that a listener has on the instance's host.
+    /// Returns the first port in `needed` that a listener uses on the instance's host.
     #[must_use]
     pub(crate) fn port_of_listener(
         &self,
@@ -26,7 +26,7 @@ impl ClusterState {
         self.has_load_balancer(instance).then_some(*port)
     }
 
-    /// Refuses a port for a listener that a task has on a host of a load balancer.
+    /// Rejects a listener port that a task already uses on a load balancer's host.
     pub(super) fn check_port_is_free(
         &self,
         transport: Protocol,
@@ -53,7 +53,7 @@ impl ClusterState {
         Ok(())
     }
 
-    /// Returns the addresses of container instances on whose hosts load is balanced.
+    /// Returns the addresses of container instances whose hosts run a load balancer.
     pub fn load_balancer_addresses(&self) -> impl Iterator<Item = &str> {
         let instances = self.container_instances.values();
         let shared = instances
