@@ -8,6 +8,7 @@
 
 pub mod action;
 pub mod alarm;
+mod apply;
 pub mod arn;
 pub mod automation;
 pub mod bucket_url;

@@ -10,10 +10,8 @@ pub mod author;
 pub mod certificate;
 pub mod cluster;
 pub mod container_instance;
-mod dispatch;
 pub mod document;
 pub mod environment_file;
-mod forget;
 mod host_pool;
 pub mod join;
 pub mod limits;
@@ -46,6 +44,7 @@ use std::sync::Arc;
 use imbl::OrdMap;
 use serde::{Deserialize, Serialize};
 
+use crate::Timestamp;
 use crate::arn::Arns;
 use crate::automation::Automation;
 use crate::id::{
@@ -53,7 +52,6 @@ use crate::id::{
     LoadBalancerName, NodeId, ParameterName, RoleName, SecretName, ServiceId, TargetGroupName,
     TaskDefinitionId, TaskId, VolumeId,
 };
-use crate::{Command, Event, Rejection, Timestamp};
 use access_key::AccessKey;
 use alarm::AlarmStatus;
 use certificate::Certificate;
@@ -159,7 +157,7 @@ pub struct ClusterState {
     #[serde(default)]
     pub releases: OrdMap<release::ReleaseId, Arc<release::Release>>,
     #[serde(skip)]
-    task_index: TaskIndex,
+    pub(crate) task_index: TaskIndex,
 }
 
 /// The control plane's identity, set once at creation.
@@ -181,28 +179,6 @@ pub struct Identity {
 }
 
 impl ClusterState {
-    /// Applies one committed command. A rejected command leaves the state untouched.
-    ///
-    /// # Errors
-    /// Returns the reason that the command was rejected.
-    pub fn apply(&mut self, command: Command) -> Result<Vec<Event>, Rejection> {
-        // Increment first, so that changes can record their version. This is undone if nothing changes.
-        self.version += 1;
-        let outcome = self.dispatch(command);
-        if !matches!(&outcome, Ok(events) if !events.is_empty()) {
-            self.version -= 1;
-        }
-        outcome
-    }
-
-    fn name_control_plane(&mut self, identity: Identity) -> Result<Vec<Event>, Rejection> {
-        if !self.identity.control_plane_id.is_empty() {
-            return Err(Rejection::stale("the control plane has its name already"));
-        }
-        self.identity = identity;
-        Ok(vec![Event::RoutingChanged])
-    }
-
     /// Returns the ARN builder for this control plane.
     #[must_use]
     pub fn arns(&self) -> Arns {

@@ -161,3 +161,11 @@ fn check_result(state: &ClusterState, service: &Service, task: &Task) -> CheckRe
         CheckResult::Unchecked
     }
 }
+
+impl ClusterState {
+    /// Returns whether a task passes every check that its service has.
+    pub(crate) fn is_healthy(&self, task: &Task, at: Timestamp) -> bool {
+        let service = self.service_of(task);
+        service.is_some_and(|service| fitness(self, service, task, at) == Fitness::Healthy)
+    }
+}

@@ -1,16 +1,13 @@
 //! Records the user for whom each [`Automation`] acts.
 
 use std::net::IpAddr;
-use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
 use super::ClusterState;
 use super::join::Role;
-use crate::automation::Automation;
 use crate::document::user;
 use crate::principal::Principal;
-use crate::{Command, Event, Rejection};
 
 /// The user who last defined an automation.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -56,46 +53,5 @@ impl Author {
             Principal::User(name) => user::unique_id(state, name) != self.user_id,
             Principal::Session(_) => self.principal.role(state).is_none(),
         }
-    }
-}
-
-impl ClusterState {
-    /// Applies a command and records its author, or does neither.
-    pub(super) fn apply_authored(
-        &mut self,
-        author: Author,
-        automations: Vec<Automation>,
-        command: Command,
-    ) -> Result<Vec<Event>, Rejection> {
-        let events = self.dispatch(command)?;
-        let recorded = self.set_author(author, automations);
-        // The action log names the author of the command's own events.
-        Ok(if events.is_empty() { recorded } else { events })
-    }
-
-    /// Also forgets the authors of automations that no longer exist.
-    pub(super) fn set_author(
-        &mut self,
-        author: Author,
-        automations: Vec<Automation>,
-    ) -> Vec<Event> {
-        let author = Arc::new(author);
-        let mut events = Vec::new();
-        for automation in automations {
-            if self.authors.get(&automation) != Some(&author) {
-                self.authors.insert(automation.clone(), Arc::clone(&author));
-                events.push(Event::AuthorChanged(automation));
-            }
-        }
-        if !events.is_empty() {
-            let gone = self
-                .authors
-                .keys()
-                .filter(|automation| !automation.is_stored(self));
-            for automation in Vec::from_iter(gone.cloned()) {
-                self.authors.remove(&automation);
-            }
-        }
-        events
     }
 }

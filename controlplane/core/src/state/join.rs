@@ -1,17 +1,12 @@
 //! Join tokens, admitted servers, and the certificate authority that signs their certificates.
 
 use std::fmt;
-use std::sync::Arc;
 
-use imbl::OrdMap;
 use serde::{Deserialize, Serialize};
 
 use super::ClusterState;
+use crate::Timestamp;
 use crate::id::{ClusterName, JoinTokenId};
-use crate::{Event, Rejection, Timestamp};
-
-/// Sanity limit on the number of live tokens.
-const MOST_TOKENS: usize = 1_000;
 
 /// The role that a certificate grants its holder.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
@@ -104,63 +99,6 @@ impl fmt::Debug for Authority {
 }
 
 impl ClusterState {
-    pub(super) fn create_join_token(
-        &mut self,
-        token: JoinToken,
-        at: Timestamp,
-    ) -> Result<Vec<Event>, Rejection> {
-        let live = self
-            .join_tokens
-            .iter()
-            .filter(|(_, one)| one.expires_at > at);
-        let mut live: OrdMap<_, _> = live
-            .map(|(id, one)| (id.clone(), Arc::clone(one)))
-            .collect();
-        if live.len() >= MOST_TOKENS {
-            return Err(Rejection::client(
-                "There are 1000 join tokens already. Delete some with `ctl token delete`.",
-            ));
-        }
-        if self.join_tokens.contains_key(&token.id) {
-            return Err(Rejection::stale(format!("token {} exists", token.id)));
-        }
-        let id = token.id.clone();
-        live.insert(id.clone(), Arc::new(token));
-        self.join_tokens = live;
-        Ok(vec![Event::JoinTokenCreated(id)])
-    }
-
-    pub(super) fn delete_join_token(&mut self, id: &JoinTokenId) -> Result<Vec<Event>, Rejection> {
-        match self.join_tokens.remove(id) {
-            Some(_) => Ok(vec![Event::JoinTokenDeleted(id.clone())]),
-            None => Err(Rejection::client(format!("Join token {id} was not found."))),
-        }
-    }
-
-    pub(super) fn admit_server(
-        &mut self,
-        server: Server,
-        above: u64,
-    ) -> Result<Vec<Event>, Rejection> {
-        if self.admitted(&server.admission).is_some() {
-            return Ok(Vec::new());
-        }
-        let highest = self.servers.get_max().map_or(0, |(id, _)| *id);
-        let id = highest.max(above) + 1;
-        self.servers.insert(id, Arc::new(server));
-        Ok(vec![Event::ServerAdmitted(id)])
-    }
-
-    pub(super) fn dismiss_server(&mut self, id: u64) -> Vec<Event> {
-        match self.servers.get_mut(&id).map(Arc::make_mut) {
-            Some(server) if !server.dismissed => {
-                server.dismissed = true;
-                vec![Event::ServerDismissed(id)]
-            }
-            Some(_) | None => Vec::new(),
-        }
-    }
-
     /// Returns the server with this member ID, unless it was dismissed.
     #[must_use]
     pub fn admitted_server(&self, id: u64) -> Option<&Server> {

@@ -103,14 +103,14 @@ impl ClusterState {
         ))
     }
 
-    pub(super) fn enforce_project_limit(&self, document: &str) -> Result<(), Rejection> {
+    pub(crate) fn enforce_project_limit(&self, document: &str) -> Result<(), Rejection> {
         if self.settings.enforces_limits {
             self.check_project_limit(is_preview(document))?;
         }
         Ok(())
     }
 
-    pub(super) fn enforce_volume_limit<'a>(
+    pub(crate) fn enforce_volume_limit<'a>(
         &'a self,
         volumes: impl IntoIterator<Item = &'a VolumeId>,
     ) -> Result<(), Rejection> {

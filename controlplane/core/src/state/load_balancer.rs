@@ -1,13 +1,13 @@
 //! Load balancers with their listeners and rules, as Elastic Load Balancing names them.
 
 pub(crate) mod action;
-mod attribute;
-mod condition;
+pub(crate) mod attribute;
+pub(crate) mod condition;
 mod login;
 mod port;
-mod protocol;
-mod rule;
-mod settings;
+pub(crate) mod protocol;
+pub(crate) mod rule;
+pub(crate) mod settings;
 mod sharing;
 mod tls_policy;
 mod transform;
@@ -17,17 +17,15 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 
 use super::ClusterState;
-use super::service::ServiceStatus;
-use super::target_group::{check_name, group_not_found};
 use crate::id::{ListenerRef, LoadBalancerName, RuleId, TargetGroupName};
-use crate::{Event, Exception, Rejection, Timestamp};
+use crate::{Exception, Rejection, Timestamp};
 pub use action::{Action, FixedResponse, Forward, Redirect};
 pub use attribute::{ListenerAttribute, ListenerAttributes};
 pub use condition::{Condition, QueryParameter, RegexSubject, check as check_conditions};
 pub use login::{Login, MAX_SESSION_SECONDS, OnUnauthenticated};
 pub use protocol::{ListenerProtocol, Tls};
 pub use rule::Rule;
-pub(super) use rule::RuleChange;
+pub(crate) use rule::RuleChange;
 pub(super) use rule::rule_not_found;
 pub use settings::LoadBalancerSettings;
 pub use sharing::Claims;
@@ -68,12 +66,12 @@ pub struct Listener {
 
 /// A partial update of a listener.
 #[derive(Debug)]
-pub(super) struct ListenerChange {
+pub(crate) struct ListenerChange {
     /// The new protocol, and the previous protocol that the change was based on.
-    pub(super) protocol: Option<(ListenerProtocol, ListenerProtocol)>,
-    pub(super) attributes: Vec<ListenerAttribute>,
-    pub(super) default: Option<Action>,
-    pub(super) port: Option<u16>,
+    pub(crate) protocol: Option<(ListenerProtocol, ListenerProtocol)>,
+    pub(crate) attributes: Vec<ListenerAttribute>,
+    pub(crate) default: Option<Action>,
+    pub(crate) port: Option<u16>,
 }
 
 impl ClusterState {
@@ -84,99 +82,6 @@ impl ClusterState {
             .values()
             .any(|listener| listener.forwards_to(group))
             || self.is_paired(group)
-    }
-
-    pub(super) fn create_load_balancer(
-        &mut self,
-        name: LoadBalancerName,
-        at: Timestamp,
-    ) -> Result<Vec<Event>, Rejection> {
-        check_name(name.as_str())?;
-        if self.load_balancers.contains_key(&name) {
-            return Err(Rejection::new(
-                Exception::DuplicateLoadBalancerName,
-                format!("A load balancer with the name '{name}' exists already."),
-            ));
-        }
-        self.load_balancers.insert(
-            name.clone(),
-            Arc::new(LoadBalancer {
-                name,
-                created_at: at,
-                settings: LoadBalancerSettings::default(),
-                tags: Vec::new(),
-            }),
-        );
-        Ok(self.routing_changed())
-    }
-
-    pub(super) fn modify_load_balancer(
-        &mut self,
-        name: &LoadBalancerName,
-        settings: LoadBalancerSettings,
-        before: &LoadBalancerSettings,
-    ) -> Result<Vec<Event>, Rejection> {
-        let mut changed = self.load_balancer(name)?.as_ref().clone();
-        settings.check()?;
-        if changed.settings != *before {
-            return Err(Rejection::stale(format!(
-                "load balancer '{name}' has changed meanwhile; look again, and try again"
-            )));
-        }
-        if changed.settings == settings {
-            return Ok(Vec::new());
-        }
-        let changes_routing = settings.enforces_security_groups
-            || before.enforces_security_groups
-            || settings.addresses != before.addresses
-            || settings.web_acl != before.web_acl
-            || settings.drops_invalid_headers() != before.drops_invalid_headers()
-            || settings.idle_timeout_seconds() != before.idle_timeout_seconds()
-            || (settings.subnets != before.subnets && crate::network::vpc::has_subnets(self));
-        changed.settings = settings;
-        let mut after = self.clone();
-        after.load_balancers.insert(name.clone(), Arc::new(changed));
-        self.check_shared_ports(&after, name)?;
-        self.load_balancers = after.load_balancers;
-        if changes_routing {
-            self.routing_version = self.version;
-        }
-        Ok(vec![Event::LoadBalancerChanged(name.clone())])
-    }
-
-    /// Records that the rules or the members of a security group have changed. Routing tables list the clients that groups admit.
-    pub(super) fn security_groups_changed(&mut self) {
-        let mut balancers = self.load_balancers.values();
-        if balancers.any(|one| one.settings.enforces_security_groups)
-            || crate::network::vpc::has_subnets(self)
-        {
-            self.routing_version = self.version;
-        }
-    }
-
-    pub(super) fn delete_load_balancer(
-        &mut self,
-        name: &LoadBalancerName,
-        force: bool,
-    ) -> Result<Vec<Event>, Rejection> {
-        if self.load_balancer(name)?.settings.is_protected() {
-            return Err(Rejection::new(
-                Exception::OperationNotPermitted,
-                format!(
-                    "Load balancer '{name}' cannot be deleted because deletion protection is enabled"
-                ),
-            ));
-        }
-        let leaves = |listener: &Listener| listener.id.load_balancer == *name;
-        let all = self.listeners.values().map(AsRef::as_ref);
-        let (leaving, staying): (Vec<&Listener>, Vec<&Listener>) = all.partition(|one| leaves(one));
-        self.check_traffic_remains(&staying, force)?;
-        let listeners: Vec<_> = leaving.into_iter().map(|one| one.id.clone()).collect();
-        for listener in listeners {
-            self.listeners.remove(&listener);
-        }
-        self.load_balancers.remove(name);
-        Ok(self.routing_changed())
     }
 
     /// Returns the load balancer.
@@ -192,78 +97,6 @@ impl ClusterState {
         })
     }
 
-    pub(super) fn create_listener(
-        &mut self,
-        id: ListenerRef,
-        port: u16,
-        protocol: ListenerProtocol,
-        attributes: Vec<ListenerAttribute>,
-        default: Action,
-    ) -> Result<Vec<Event>, Rejection> {
-        self.load_balancer(&id.load_balancer)?;
-        let attributes = ListenerAttributes::default().changed(attributes)?;
-        self.check_protocol(&protocol)?;
-        self.check_action(&default)?;
-        let mut listener = Listener {
-            id,
-            port,
-            port_rank: 0,
-            protocol,
-            attributes,
-            default,
-            rules: Vec::new(),
-            tags: Vec::new(),
-        };
-        self.take_port(&mut listener, port)?;
-        self.check_fits(&listener)?;
-        self.store_listener(listener)
-    }
-
-    /// Assigns a port to a listener, ranking it after the listeners that already use the port.
-    fn take_port(&self, listener: &mut Listener, port: u16) -> Result<(), Rejection> {
-        if port == 0 {
-            return Err(Rejection::validation("port must be 1 to 65535"));
-        }
-        let own = &listener.id.load_balancer;
-        let mut rank = 0;
-        for other in self.listeners.values().filter(|other| other.port == port) {
-            let owner = &other.id.load_balancer;
-            if owner == own || (!listener.attributes.shares_port && self.share_address(own, owner))
-            {
-                return Err(Rejection::new(
-                    Exception::DuplicateListener,
-                    format!("A listener already exists on port {port}"),
-                ));
-            }
-            rank = rank.max(other.port_rank.saturating_add(1));
-        }
-        (listener.port, listener.port_rank) = (port, rank);
-        listener
-            .protocol
-            .transports()
-            .iter()
-            .try_for_each(|transport| self.check_port_is_free(*transport, port))
-    }
-
-    fn store_listener(&mut self, listener: Listener) -> Result<Vec<Event>, Rejection> {
-        let (mut after, id) = (self.clone(), listener.id.clone());
-        after.listeners.insert(id.clone(), Arc::new(listener));
-        self.check_shared_ports(&after, &id.load_balancer)?;
-        self.listeners = after.listeners;
-        Ok(self.routing_changed())
-    }
-
-    pub(super) fn delete_listener(
-        &mut self,
-        id: &ListenerRef,
-        force: bool,
-    ) -> Result<Vec<Event>, Rejection> {
-        self.listener(id)?;
-        self.check_traffic_remains(&self.listeners_but(id), force)?;
-        self.listeners.remove(id);
-        Ok(self.routing_changed())
-    }
-
     /// Returns the listener.
     ///
     /// # Errors
@@ -275,107 +108,6 @@ impl ClusterState {
                 format!("Listener '{}' not found", id.listener),
             )
         })
-    }
-
-    /// Updates only the fields set in `change`.
-    pub(super) fn modify_listener(
-        &mut self,
-        id: &ListenerRef,
-        change: ListenerChange,
-        force: bool,
-    ) -> Result<Vec<Event>, Rejection> {
-        let mut changed = self.listener(id)?.as_ref().clone();
-        if let Some((protocol, before)) = change.protocol {
-            if changed.protocol != before {
-                return Err(Rejection::stale(format!(
-                    "the certificates of the listener on port {} have changed meanwhile; look again, and try again",
-                    changed.port
-                )));
-            }
-            self.check_protocol(&protocol)?;
-            for transport in protocol
-                .transports()
-                .iter()
-                .filter(|transport| !before.transports().contains(transport))
-            {
-                self.check_port_is_free(*transport, change.port.unwrap_or(changed.port))?;
-            }
-            changed.protocol = protocol;
-        }
-        changed.attributes = changed.attributes.changed(change.attributes)?;
-        if let Some(default) = change.default {
-            self.check_action(&default)?;
-            changed.default = default;
-        }
-        if let Some(port) = change.port.filter(|port| *port != changed.port) {
-            self.take_port(&mut changed, port)?;
-        }
-        self.replace_listener(changed, force)
-    }
-
-    /// Replaces a listener, unless a service would lose its traffic.
-    fn replace_listener(
-        &mut self,
-        mut changed: Listener,
-        force: bool,
-    ) -> Result<Vec<Event>, Rejection> {
-        changed.sort_rules()?;
-        self.check_fits(&changed)?;
-        let mut remaining = self.listeners_but(&changed.id);
-        remaining.push(&changed);
-        self.check_traffic_remains(&remaining, force)?;
-        self.store_listener(changed)
-    }
-
-    fn listeners_but(&self, leaving: &ListenerRef) -> Vec<&Listener> {
-        self.listeners
-            .values()
-            .map(AsRef::as_ref)
-            .filter(|one| one.id != *leaving)
-            .collect()
-    }
-
-    fn check_action(&self, action: &Action) -> Result<(), Rejection> {
-        action.check()?;
-        let mut groups = action.forwards().iter().map(|one| &one.target_group);
-        match groups.find(|group| !self.target_groups.contains_key(*group)) {
-            Some(missing) => Err(group_not_found(missing)),
-            None => Ok(()),
-        }
-    }
-
-    /// Rejects a change that would leave a service's target group without a listener, silently cutting off its traffic.
-    fn check_traffic_remains(&self, remaining: &[&Listener], force: bool) -> Result<(), Rejection> {
-        if force {
-            return Ok(());
-        }
-        let active = self
-            .services
-            .values()
-            .filter(|one| one.status == ServiceStatus::Active);
-        for service in active {
-            for group in service.spec.target_groups() {
-                // A group that is already unreachable loses nothing.
-                let mut today = self.listeners.values();
-                if !remaining.iter().any(|listener| listener.forwards_to(group))
-                    && today.any(|listener| listener.forwards_to(group))
-                {
-                    return Err(Rejection::new(
-                        Exception::ResourceInUse,
-                        format!(
-                            "service {} gets its requests for target group '{group}' only through this; delete the service, or forward to '{group}' from elsewhere first",
-                            service.id
-                        ),
-                    ));
-                }
-            }
-        }
-        Ok(())
-    }
-
-    pub(super) fn routing_changed(&mut self) -> Vec<Event> {
-        self.routing_version = self.version;
-        vec![Event::RoutingChanged]
     }
 }
 

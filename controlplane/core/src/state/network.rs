@@ -13,10 +13,9 @@ use imbl::OrdMap;
 use ipnet::Ipv4Net;
 use serde::{Deserialize, Serialize};
 
-use super::ClusterState;
 use super::node::{LoadBalancerNode, Location};
 use crate::id::{ContainerInstanceId, NodeId};
-use crate::{Event, Rejection, Timestamp};
+use crate::{Rejection, Timestamp};
 pub use subnet::Subnet;
 
 /// Each host probes every other one, and the state has a link for each pair.
@@ -28,7 +27,7 @@ pub struct Network {
     pub settings: NetworkSettings,
     pub hosts: OrdMap<ContainerInstanceId, Arc<Host>>,
     /// Keyed by host pair, smaller ID first. A missing pair is still being probed.
-    links: OrdMap<(ContainerInstanceId, ContainerInstanceId), Link>,
+    pub(crate) links: OrdMap<(ContainerInstanceId, ContainerInstanceId), Link>,
     /// Unresponsive load balancer nodes. They may still be serving from their last routing table, so security groups
     /// admit them for a while.
     pub former_nodes: OrdMap<NodeId, Arc<LoadBalancerNode>>,
@@ -131,7 +130,7 @@ pub struct Host {
     /// `None` until a subnet is available.
     pub subnet: Option<Subnet>,
     /// Reserved addresses and when each reservation expires (`None` while the task is alive).
-    taken: OrdMap<Ipv4Addr, Option<Timestamp>>,
+    pub(crate) taken: OrdMap<Ipv4Addr, Option<Timestamp>>,
     last_assigned: Option<Ipv4Addr>,
 }
 
@@ -167,14 +166,14 @@ impl Network {
         self.links.get(&pair(one, other))
     }
 
-    pub(super) fn forget_host(&mut self, id: &ContainerInstanceId) {
+    pub(crate) fn forget_host(&mut self, id: &ContainerInstanceId) {
         self.hosts.remove(id);
         for other in self.hosts.keys() {
             self.links.remove(&pair(id, other));
         }
     }
 
-    fn configure(&mut self, settings: NetworkSettings) -> Result<(), Rejection> {
+    pub(crate) fn configure(&mut self, settings: NetworkSettings) -> Result<(), Rejection> {
         settings.range.map(subnet::check_range).transpose()?;
         let has_same_tunnel = settings.tunnel() == self.settings.tunnel();
         let holds = |link: &Link| match link {
@@ -191,61 +190,9 @@ impl Network {
     }
 }
 
-fn pair(
+pub(crate) fn pair(
     one: &ContainerInstanceId,
     other: &ContainerInstanceId,
 ) -> (ContainerInstanceId, ContainerInstanceId) {
     (one.min(other).clone(), one.max(other).clone())
-}
-
-impl ClusterState {
-    pub(super) fn change_network(
-        &mut self,
-        change: NetworkChange,
-    ) -> Result<Vec<Event>, Rejection> {
-        let network = &mut self.network;
-        match change {
-            NetworkChange::Configure { before, after } => {
-                if before != network.settings {
-                    return Err(Rejection::stale(
-                        "the network's settings have changed meanwhile",
-                    ));
-                }
-                network.configure(after)?;
-            }
-            NetworkChange::ReportHost { id, facts } => {
-                if !self.container_instances.contains_key(&id) {
-                    return Err(Rejection::stale(format!("container instance {id} is gone")));
-                }
-                Arc::make_mut(network.hosts.entry(id).or_default()).facts = facts;
-            }
-            NetworkChange::LocateNode { id, location } => {
-                let Some(node) = self.load_balancer_nodes.get_mut(&id) else {
-                    return Err(Rejection::stale(format!("load balancer node {id} is gone")));
-                };
-                Arc::make_mut(node).location = location;
-                network.former_nodes.remove(&id);
-            }
-            NetworkChange::ForgetFormerNode(id) => drop(network.former_nodes.remove(&id)),
-            NetworkChange::SetLink {
-                hosts: (one, other),
-                link,
-                settings,
-            } => {
-                let are_known = [&one, &other]
-                    .into_iter()
-                    .all(|id| network.hosts.contains_key(id));
-                if !are_known || settings != network.settings {
-                    return Err(Rejection::stale(
-                        "the network has changed since it was probed",
-                    ));
-                }
-                network.links.insert(pair(&one, &other), link);
-            }
-        }
-        self.assign_subnets();
-        // Load balancers reach a task at its address or by a host port, as the links allow.
-        self.routing_version = self.version;
-        Ok(vec![Event::NetworkChanged])
-    }
 }

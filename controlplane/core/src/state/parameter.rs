@@ -6,17 +6,8 @@ use serde::{Deserialize, Serialize};
 
 use super::ClusterState;
 use super::sealed::Sealed;
-use super::secret::{check, check_description};
 use crate::id::ParameterName;
-use crate::{Event, Exception, Rejection, Timestamp};
-
-const MOST_PARAMETERS: usize = 10_000;
-const LONGEST_NAME: usize = 1011;
-const LONGEST_DESCRIPTION: usize = 1024;
-/// With the current one, this makes AWS's 100 versions.
-const MAX_EARLIER_VERSIONS: usize = 99;
-/// Limit on the total history of all parameters. Above it, updating a parameter drops its oldest versions.
-const MAX_HISTORY_BYTES: usize = 8 << 20;
+use crate::{Exception, Rejection, Timestamp};
 
 /// A parameter's declared type. Values of every type are encrypted.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
@@ -105,31 +96,6 @@ impl Parameter {
 }
 
 impl ClusterState {
-    /// Returns the history of the version that follows `current`.
-    fn history_after(&self, current: &Parameter) -> Vec<ParameterVersion> {
-        let stored = self
-            .parameters
-            .values()
-            .flat_map(|parameter| &parameter.history);
-        let mut bytes = stored
-            .map(|earlier| earlier.value.bytes.len())
-            .sum::<usize>()
-            + current.value.bytes.len();
-        let mut history = current.history.clone();
-        history.push(ParameterVersion {
-            version: current.version,
-            kind: current.kind,
-            value: current.value.clone(),
-            changed_at: current.changed_at,
-        });
-        while history.len() > MAX_EARLIER_VERSIONS
-            || (bytes > MAX_HISTORY_BYTES && !history.is_empty())
-        {
-            bytes -= history.remove(0).value.bytes.len();
-        }
-        history
-    }
-
     /// Returns the parameter.
     ///
     /// # Errors
@@ -141,68 +107,5 @@ impl ClusterState {
                 format!("There is no parameter {name}."),
             )
         })
-    }
-
-    pub(super) fn put_parameter(
-        &mut self,
-        name: ParameterName,
-        new: NewParameter,
-        overwrite: bool,
-        at: Timestamp,
-    ) -> Result<Vec<Event>, Rejection> {
-        check(
-            "Name",
-            name.as_str(),
-            1..=LONGEST_NAME,
-            "letters, digits and /_.-",
-            |byte| byte.is_ascii_alphanumeric() || b"/_.-".contains(&byte),
-        )?;
-        check_description(new.description.as_deref(), LONGEST_DESCRIPTION)?;
-        let before = self.parameters.get(&name);
-        self.check_room_for(&new.value, before.map(|before| &before.value))?;
-        if before.is_some() && !overwrite {
-            return Err(Rejection::new(
-                Exception::ParameterAlreadyExists,
-                format!("There is a parameter {name} already; Overwrite gives it a new value."),
-            ));
-        }
-        if before.is_none() && self.parameters.len() >= MOST_PARAMETERS {
-            return Err(Rejection::new(
-                Exception::LimitExceeded,
-                format!("There are {MOST_PARAMETERS} parameters, which is the most; delete some."),
-            ));
-        }
-        let kind = new.kind.or(before.map(|before| before.kind));
-        let known = before.map_or_else(Declared::default, |before| before.declared.clone());
-        let description = new
-            .description
-            .or_else(|| before.and_then(|before| before.description.clone()));
-        let parameter = Parameter {
-            written: new.written,
-            kind: kind.unwrap_or(ParameterKind::SecureString),
-            description: description.filter(|text| !text.is_empty()),
-            value: new.value,
-            version: before.map_or(1, |before| before.version.saturating_add(1)),
-            changed_at: at,
-            history: before
-                .filter(|_| new.keeps_history)
-                .map_or_else(Vec::new, |before| self.history_after(before)),
-            tags: before.map_or_else(Vec::new, |before| before.tags.clone()),
-            declared: Declared {
-                tier: new.declared.tier.or(known.tier),
-                key_id: new.declared.key_id.or(known.key_id),
-            },
-        };
-        self.parameters.insert(name.clone(), Arc::new(parameter));
-        Ok(vec![Event::ParameterChanged(name)])
-    }
-
-    pub(super) fn delete_parameter(
-        &mut self,
-        name: ParameterName,
-    ) -> Result<Vec<Event>, Rejection> {
-        self.parameter(&name)?;
-        self.parameters.remove(&name);
-        Ok(vec![Event::ParameterChanged(name)])
     }
 }

@@ -9,7 +9,7 @@
 
 mod blob;
 mod image;
-mod scan;
+pub(crate) mod scan;
 mod settings;
 
 use std::sync::Arc;
@@ -20,7 +20,7 @@ use serde::{Deserialize, Serialize};
 use super::ClusterState;
 use super::document::{DocumentId, DocumentKind};
 use crate::registry::{Digest, Reference};
-use crate::{Event, Exception, Rejection, Timestamp};
+use crate::{Exception, Rejection, Timestamp};
 pub use blob::{Blob, BlobId, Link, Location};
 pub use image::{Child, Image};
 pub use scan::{Advisories, Scan, Severity};
@@ -132,87 +132,21 @@ impl ClusterState {
             .cloned()
             .unwrap_or_default())
     }
-
-    pub(super) fn change_registry(
-        &mut self,
-        change: RegistryChange,
-        at: Timestamp,
-    ) -> Result<Vec<Event>, Rejection> {
-        // The copy is cheap, and a rejection drops it.
-        let mut registry = self.registry.clone();
-        let mut pushed = None;
-        match change {
-            RegistryChange::Configure { before, after } => {
-                self.check_addresses_stay(&after)?;
-                registry.configure(&before, after)?;
-            }
-            RegistryChange::ReserveBlob { digest, size } => registry.reserve(digest, size, at),
-            RegistryChange::AddCopies { blob, locations } => {
-                registry.add_copies(&blob, locations, at)?;
-            }
-            RegistryChange::RemoveCopy { blob, location } => {
-                registry.remove_copy(&blob, location)?;
-            }
-            RegistryChange::CollectBlobs(digests) => registry.collect(&digests, at),
-            RegistryChange::PutAdvisories {
-                release,
-                digest,
-                count,
-            } => {
-                registry.put_advisories(
-                    release,
-                    Advisories {
-                        digest,
-                        count,
-                        imported_at: at,
-                    },
-                )?;
-            }
-            RegistryChange::Repository(name, change) => {
-                if let RepositoryChange::PutImage { digest, tag, .. } = &change {
-                    let references = tag
-                        .iter()
-                        .cloned()
-                        .map(Reference::Tag)
-                        .chain([Reference::Digest(digest.clone())]);
-                    pushed = Some((name.clone(), Vec::from_iter(references)));
-                }
-                let edit = Edit {
-                    state: self,
-                    registry: &mut registry,
-                    name: &name,
-                    contents: self.repository(&name)?,
-                    at,
-                };
-                if let Some(contents) = edit.apply(change)? {
-                    registry.repositories.insert(name, contents);
-                } else {
-                    registry.repositories.remove(&name);
-                    self.documents.remove(&document(&name));
-                }
-            }
-        }
-        self.registry = registry;
-        if let Some((repository, references)) = pushed {
-            self.retry_services_with_image(&repository, &references);
-        }
-        Ok(vec![Event::RegistryChanged])
-    }
 }
 
 /// An in-progress change to a repository.
-struct Edit<'a> {
+pub(crate) struct Edit<'a> {
     /// The state before the change.
-    state: &'a ClusterState,
-    registry: &'a mut Registry,
-    name: &'a str,
-    contents: Contents,
-    at: Timestamp,
+    pub(crate) state: &'a ClusterState,
+    pub(crate) registry: &'a mut Registry,
+    pub(crate) name: &'a str,
+    pub(crate) contents: Contents,
+    pub(crate) at: Timestamp,
 }
 
 impl Edit<'_> {
     /// Returns the repository's new contents, or `None` if it was deleted.
-    fn apply(mut self, change: RepositoryChange) -> Result<Option<Contents>, Rejection> {
+    pub(crate) fn apply(mut self, change: RepositoryChange) -> Result<Option<Contents>, Rejection> {
         match change {
             RepositoryChange::Link(digest) => self.link(digest)?,
             RepositoryChange::Unlink(digest) => self.unlink(&digest)?,
@@ -247,7 +181,7 @@ pub fn unknown_repository(name: &str) -> Rejection {
     Rejection::new(Exception::RepositoryNotFoundException, message)
 }
 
-fn document(name: &str) -> DocumentId {
+pub(crate) fn document(name: &str) -> DocumentId {
     DocumentId {
         kind: DocumentKind::Repository,
         name: name.to_owned(),

@@ -1,6 +1,6 @@
 //! A project's numbered releases, as they are stored. [`crate::release`] decides how they proceed.
 
-mod change;
+pub(crate) mod change;
 mod step;
 
 use std::collections::BTreeMap;

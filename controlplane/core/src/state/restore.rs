@@ -4,20 +4,18 @@
 //! until the restore finishes, so an operator can first review the tasks that will be stopped.
 
 use std::net::Ipv4Addr;
-use std::sync::Arc;
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
 use super::ClusterState;
-use super::join::Role;
 use super::task::{LastStatus, StopCode, TaskStateChange};
-use crate::{Event, Timestamp};
+use crate::Timestamp;
 
 /// Returns the first version of a restored state. It must exceed every version that a host has seen, because hosts reject older ones.
 ///
 /// Earlier restores of this or another backup count too, so the version is the time in microseconds. No cluster applies commands that fast.
-fn version_after_restore(backup_version: u64, at: Timestamp) -> u64 {
+pub(crate) fn version_after_restore(backup_version: u64, at: Timestamp) -> u64 {
     /// More commands than any control plane could have applied since its backup.
     const LEAP_WITHOUT_CLOCK: u64 = 1 << 32;
     const ONE_SECOND: u64 = 1_000_000;
@@ -75,56 +73,6 @@ impl ClusterState {
             change.stop_code = Some(StopCode::ServiceSchedulerInitiated);
             change.stopped_reason =
                 Some("Task was stopped after the restored backup was taken".to_owned());
-        }
-    }
-
-    pub(super) fn begin_restore(
-        &mut self,
-        lost_servers: &[u64],
-        grace: Duration,
-        checks_copies: bool,
-        at: Timestamp,
-    ) -> Vec<Event> {
-        let backup_version = self.version;
-        self.version = version_after_restore(backup_version, at);
-        if checks_copies {
-            // The version has already been incremented for this command.
-            self.begin_copy_check(backup_version.saturating_sub(1));
-        }
-        self.routing_version = self.version;
-        for id in Vec::from_iter(self.container_instances.keys().cloned()) {
-            if let Some(instance) = self.container_instances.get_mut(&id) {
-                Arc::make_mut(instance).desired_version = self.version;
-            }
-        }
-        // These jobs may have succeeded after the backup. Failing them would delete files that are now the only copy.
-        Arc::make_mut(&mut self.storage).jobs.clear();
-        self.fail_releases_with_jobs(at);
-        let mut events = vec![Event::RestoreBegun];
-        for id in lost_servers {
-            events.extend(self.dismiss_server(*id));
-            events.push(self.revoke(Role::Server.holder(&id.to_string()), at));
-        }
-        let nodes = self.load_balancer_nodes.values();
-        let nodes = nodes.chain(self.network.former_nodes.values());
-        self.restore = Some(Restore {
-            at,
-            grace,
-            load_balancers: nodes
-                .flat_map(|one| one.location.addresses.clone())
-                .collect(),
-            finished: false,
-        });
-        events
-    }
-
-    pub(super) fn finish_restore(&mut self) -> Vec<Event> {
-        match &mut self.restore {
-            Some(restore) if !restore.finished => {
-                restore.finished = true;
-                vec![Event::RestoreFinished]
-            }
-            Some(_) | None => Vec::new(),
         }
     }
 }

@@ -8,9 +8,8 @@ use serde::{Deserialize, Serialize};
 use super::ClusterState;
 use super::task_definition::tag;
 use crate::id::RoleName;
-use crate::{Event, Exception, Rejection, Timestamp};
+use crate::{Exception, Rejection, Timestamp};
 
-const MOST_ROLES: usize = 5_000;
 const LONGEST_NAME: usize = 64;
 const LONGEST_DESCRIPTION: usize = 1_000;
 /// AWS's limits, in characters.
@@ -61,7 +60,7 @@ pub enum RoleChange {
 }
 
 impl Role {
-    fn check(&self) -> Result<(), Rejection> {
+    pub(crate) fn check(&self) -> Result<(), Rejection> {
         let name = self.name.as_str();
         let letter = |byte: u8| byte.is_ascii_alphanumeric() || b"_+=,.@-".contains(&byte);
         if !(1..=LONGEST_NAME).contains(&name.len()) || !name.bytes().all(letter) {
@@ -104,7 +103,7 @@ impl Role {
         tag::check(&self.tags)
     }
 
-    fn change(&mut self, change: RoleChange) -> Result<(), Rejection> {
+    pub(crate) fn change(&mut self, change: RoleChange) -> Result<(), Rejection> {
         let missing = |policy: &str| {
             Rejection::new(
                 Exception::NoSuchEntity,
@@ -160,59 +159,6 @@ impl ClusterState {
                 format!("The role with name {name} cannot be found."),
             )
         })
-    }
-
-    pub(super) fn create_role(&mut self, role: Role) -> Result<Vec<Event>, Rejection> {
-        role.check()?;
-        let name = role.name.clone();
-        if self.roles.contains_key(&name) {
-            return Err(Rejection::new(
-                Exception::EntityAlreadyExists,
-                format!("Role with name {name} already exists."),
-            ));
-        }
-        if self.roles.len() >= MOST_ROLES {
-            return Err(Rejection::new(
-                Exception::LimitExceeded,
-                format!("There are {MOST_ROLES} roles, which is the most; delete some."),
-            ));
-        }
-        self.roles.insert(name.clone(), Arc::new(role));
-        Ok(vec![Event::RoleChanged(name)])
-    }
-
-    pub(super) fn change_role(
-        &mut self,
-        name: &RoleName,
-        change: RoleChange,
-    ) -> Result<Vec<Event>, Rejection> {
-        let before = self.role(name)?;
-        let mut role = Role::clone(before);
-        role.change(change)?;
-        role.check()?;
-        if role == **before {
-            return Ok(Vec::new());
-        }
-        self.roles.insert(name.clone(), Arc::new(role));
-        Ok(vec![Event::RoleChanged(name.clone())])
-    }
-
-    pub(super) fn delete_role(&mut self, name: &RoleName) -> Result<Vec<Event>, Rejection> {
-        let role = self.role(name)?;
-        if !role.attached_policies.is_empty() {
-            return Err(Rejection::new(
-                Exception::DeleteConflict,
-                "Cannot delete entity, must detach all policies first.",
-            ));
-        }
-        if !role.inline_policies.is_empty() {
-            return Err(Rejection::new(
-                Exception::DeleteConflict,
-                "Cannot delete entity, must delete policies first.",
-            ));
-        }
-        self.roles.remove(name);
-        Ok(vec![Event::RoleChanged(name.clone())])
     }
 }
 

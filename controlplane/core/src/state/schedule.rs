@@ -11,16 +11,11 @@ use serde::{Deserialize, Serialize};
 
 use super::ClusterState;
 use super::task::{NewTask, Task};
-use super::task_definition::validate::is_name;
 use crate::calendar::{Calendar, LATEST};
 use crate::id::{ClusterName, TaskId};
-use crate::{Event, Exception, Rejection, Timestamp};
+use crate::{Exception, Rejection, Timestamp};
 
 const CLOCK_CORRECTION: Duration = Duration::from_hours(3);
-const MOST_SCHEDULES: usize = 1000;
-const MOST_RUNS: usize = 20;
-const LONGEST_NAME: usize = 64;
-const LARGEST_REQUEST: usize = 32 * 1024;
 /// Suffix of the reason recorded when `skip_if_running` skips a run.
 const SKIPPED: &str = "of an earlier run has not stopped";
 
@@ -251,110 +246,5 @@ impl ClusterState {
             let text = format!("Cluster {} has no schedule {}.", id.cluster, id.name);
             Rejection::new(Exception::ResourceNotFoundException, text)
         })
-    }
-
-    pub(super) fn put_schedule(
-        &mut self,
-        id: ScheduleId,
-        mut schedule: Schedule,
-        before: Option<u64>,
-    ) -> Result<Vec<Event>, Rejection> {
-        self.active_cluster(&id.cluster)?;
-        if !is_name(&id.name) || id.name.len() > LONGEST_NAME {
-            return Err(Rejection::invalid(format!(
-                "The name of a schedule must have 1 to {LONGEST_NAME} letters, digits, hyphens or underscores."
-            )));
-        }
-        self.check_schedule_version(&id, before)?;
-        let is_full = before.is_none() && self.schedules.len() >= MOST_SCHEDULES;
-        if is_full || schedule.request.len() > LARGEST_REQUEST {
-            let text = format!(
-                "There may be {MOST_SCHEDULES} schedules, with requests of {LARGEST_REQUEST} bytes each."
-            );
-            return Err(Rejection::new(Exception::LimitExceeded, text));
-        }
-        schedule.version = self.version;
-        self.schedules.insert(id.clone(), Arc::new(schedule));
-        Ok(vec![Event::ScheduleChanged(id)])
-    }
-
-    pub(super) fn delete_schedule(&mut self, id: ScheduleId) -> Result<Vec<Event>, Rejection> {
-        self.schedule(&id)?;
-        self.schedules.remove(&id);
-        Ok(vec![Event::ScheduleChanged(id)])
-    }
-
-    pub(super) fn run_schedule(
-        &mut self,
-        id: ScheduleId,
-        run: ScheduledRun,
-    ) -> Result<Vec<Event>, Rejection> {
-        self.check_schedule_version(&id, Some(run.version))?;
-        let mut schedule = Schedule::clone(self.schedule(&id)?);
-        let mut events = vec![Event::ScheduleChanged(id.clone())];
-        let tasks = match run.tasks {
-            Ok(tasks) => {
-                schedule.last_tasks = tasks.iter().map(|task| task.id.clone()).collect();
-                events.extend(self.start_tasks(tasks, run.at)?);
-                Ok(schedule.last_tasks.clone())
-            }
-            Err(why) => Err(why),
-        };
-        schedule.runs.retain(|one| one.due != run.due);
-        schedule.runs.push_front(Run {
-            due: run.due,
-            tasks,
-            ends: BTreeMap::new(),
-            failed: None,
-        });
-        if let Some(oldest) = schedule.runs.get(MOST_RUNS) {
-            let report = crate::health::run_report(self, &schedule, oldest);
-            if report.needs_attention() {
-                schedule.older_failure = Some(Box::new(FailedRun {
-                    due: report.due,
-                    tasks: report.tasks,
-                    reason: report.reason,
-                }));
-            }
-        }
-        schedule.runs.truncate(MOST_RUNS);
-        schedule.next = run.next;
-        schedule.version = self.version;
-        self.schedules.insert(id, Arc::new(schedule));
-        Ok(events)
-    }
-
-    /// Records the outcome of a task that is being removed from the state, so it stays in the run history.
-    pub(super) fn keep_scheduled_end(&mut self, task: &Task) {
-        let Some(id) = task.schedule_id() else { return };
-        let has_failed = crate::health::has_failed_job(self, task);
-        let Some(schedule) = self.schedules.get_mut(&id).map(Arc::make_mut) else {
-            return;
-        };
-        let has_it = |run: &&mut Run| run.tasks.iter().flatten().any(|one| *one == task.id);
-        if let Some(run) = schedule.runs.iter_mut().find(has_it) {
-            run.ends
-                .insert(task.id.clone(), format!("{:.255}", task.why_it_ended()));
-            if has_failed {
-                run.failed = Some(task.id.clone());
-            }
-            schedule.version = self.version;
-        }
-    }
-
-    /// Deletes the schedules of a cluster that is deleted.
-    pub(super) fn delete_schedules_of(&mut self, cluster: &ClusterName) {
-        let all = std::mem::take(&mut self.schedules).into_iter();
-        self.schedules = all.filter(|(id, _)| id.cluster != *cluster).collect();
-    }
-
-    fn check_schedule_version(&self, id: &ScheduleId, seen: Option<u64>) -> Result<(), Rejection> {
-        if self.schedules.get(id).map(|one| one.version) == seen {
-            return Ok(());
-        }
-        Err(Rejection::stale(format!(
-            "schedule {} has changed meanwhile",
-            id.name
-        )))
     }
 }

@@ -40,7 +40,7 @@ impl fmt::Debug for Sealed {
 
 impl ClusterState {
     /// Rejects a value that exceeds the per-value or total size limit. `before` is the value it replaces.
-    pub(super) fn check_room_for(
+    pub(crate) fn check_room_for(
         &self,
         value: &Sealed,
         before: Option<&Sealed>,

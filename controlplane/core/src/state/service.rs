@@ -2,25 +2,21 @@
 
 mod architecture;
 mod balancer;
-mod change;
+pub(crate) mod change;
 mod daemon;
 mod discovery;
 mod dormancy;
-mod events;
-mod failure;
+pub(crate) mod events;
+pub(crate) mod failure;
 mod history;
-mod host_path;
-mod image;
-mod lifecycle;
-mod pause;
-mod prefetch;
+pub(crate) mod image;
+pub(crate) mod prefetch;
 mod progress;
-mod retry;
+pub(crate) mod retry;
 pub mod rollback;
-mod rollout;
+pub(crate) mod rollout;
 pub mod scaling;
 mod settings;
-mod validate;
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -31,11 +27,11 @@ use serde::{Deserialize, Serialize};
 
 use super::task::Task;
 use super::task_definition::TaskDefinition;
-use crate::Timestamp;
 use crate::deployment::analysis::Comparison;
 use crate::id::{ContainerInstanceId, DeploymentId, ServiceId, TargetGroupName, TaskDefinitionId};
 use crate::scheduler::Strategy;
-
+use crate::state::ClusterState;
+use crate::{Exception, Rejection, Timestamp};
 pub use balancer::{AdvancedConfiguration, RuleRef, ServiceLoadBalancer};
 pub use change::DeploymentChange;
 pub use daemon::{ManagedDaemon, Scheduling, check_desired_count};
@@ -345,7 +341,12 @@ impl Service {
     }
 
     /// Returns a rolling deployment of the service's current revision.
-    fn next_deployment(&self, id: DeploymentId, replaces: u32, at: Timestamp) -> Deployment {
+    pub(crate) fn next_deployment(
+        &self,
+        id: DeploymentId,
+        replaces: u32,
+        at: Timestamp,
+    ) -> Deployment {
         Deployment {
             alternate: self.serves_from_alternate(),
             ..Deployment::new(id, self.spec.task_definition.clone(), replaces, at)
@@ -384,7 +385,7 @@ impl Service {
 
 impl Deployment {
     /// Plans the deployment's steps. If they shift traffic, switches it to the other set of target groups.
-    fn with_steps(self, spec: &ServiceSpec, source: Option<DeploymentId>) -> Self {
+    pub(crate) fn with_steps(self, spec: &ServiceSpec, source: Option<DeploymentId>) -> Self {
         let replaces = source.is_some() && self.replaces != Some(0);
         let progress = Progress::plan(spec, replaces, self.created_at);
         Self {
@@ -395,7 +396,7 @@ impl Deployment {
         }
     }
 
-    fn new(
+    pub(crate) fn new(
         id: DeploymentId,
         task_definition: TaskDefinitionId,
         replaces: u32,
@@ -426,3 +427,18 @@ impl Deployment {
         }
     }
 }
+
+impl ClusterState {
+    /// Returns the service.
+    ///
+    /// # Errors
+    /// `ClusterNotFoundException`, `ServiceNotFoundException`.
+    pub fn service(&self, id: &ServiceId) -> Result<&Arc<Service>, Rejection> {
+        self.active_cluster(&id.cluster)?;
+        let missing = || Rejection::new(Exception::ServiceNotFoundException, "Service not found.");
+        self.services.get(id).ok_or_else(missing)
+    }
+}
+
+/// 5000 tasks per service is ECS's quota.
+pub const MOST_TASKS: u32 = 5000;

@@ -5,22 +5,17 @@ mod elsewhere;
 mod protocol;
 mod stickiness;
 
-use std::sync::Arc;
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-use super::ClusterState;
 use crate::id::TargetGroupName;
-use crate::{Event, Exception, Rejection};
-
+use crate::{Exception, Rejection};
 pub use capacity::Capacity;
 pub use elsewhere::Elsewhere;
 pub use protocol::{HealthCheckProtocol, ProtocolVersion, ProxyProtocol, TargetProtocol};
 pub(super) use stickiness::LONGEST_STICKINESS;
 pub use stickiness::Stickiness;
-
-const LONGEST_NAME: usize = 32;
 const MOST_CODE_RANGES: usize = 20;
 
 /// How targets are probed. Times are seconds.
@@ -131,76 +126,6 @@ impl TargetGroup {
     }
 }
 
-impl ClusterState {
-    pub(super) fn create_target_group(
-        &mut self,
-        name: TargetGroupName,
-        spec: TargetGroupSpec,
-    ) -> Result<Vec<Event>, Rejection> {
-        check_name(name.as_str())?;
-        spec.check()?;
-        self.check_elsewhere(&name, &spec)?;
-        match self.target_groups.get(&name) {
-            Some(known) if known.spec == spec => return Ok(Vec::new()),
-            Some(_) => {
-                return Err(Rejection::new(
-                    Exception::DuplicateTargetGroupName,
-                    format!(
-                        "A target group with the name '{name}' exists already with other settings."
-                    ),
-                ));
-            }
-            None => {}
-        }
-        let tags = Vec::new();
-        self.target_groups
-            .insert(name.clone(), Arc::new(TargetGroup { name, spec, tags }));
-        Ok(self.routing_changed())
-    }
-
-    pub(super) fn modify_target_group(
-        &mut self,
-        name: &TargetGroupName,
-        spec: TargetGroupSpec,
-        before: Option<&TargetGroupSpec>,
-    ) -> Result<Vec<Event>, Rejection> {
-        spec.check()?;
-        self.check_elsewhere(name, &spec)?;
-        let group = self
-            .target_groups
-            .get_mut(name)
-            .ok_or_else(|| group_not_found(name))?;
-        if before.is_some_and(|before| group.spec != *before) {
-            return Err(Rejection::stale(format!(
-                "target group '{name}' has changed meanwhile; look again, and try again"
-            )));
-        }
-        if group.spec == spec {
-            return Ok(Vec::new());
-        }
-        Arc::make_mut(group).spec = spec;
-        Ok(self.routing_changed())
-    }
-
-    pub(super) fn delete_target_group(
-        &mut self,
-        name: &TargetGroupName,
-    ) -> Result<Vec<Event>, Rejection> {
-        if !self.target_groups.contains_key(name) {
-            return Err(group_not_found(name));
-        }
-        if self.target_group_in_use(name) {
-            return Err(Rejection::new(
-                Exception::ResourceInUse,
-                format!("Target group '{name}' is currently in use by a listener or a rule"),
-            ));
-        }
-        self.check_none_fails_over_to(name)?;
-        self.target_groups.remove(name);
-        Ok(self.routing_changed())
-    }
-}
-
 impl TargetGroupSpec {
     pub(crate) fn has_settings_that_udp_ignores(&self) -> bool {
         self.protocol.has_udp()
@@ -306,22 +231,7 @@ impl TargetGroupSpec {
     }
 }
 
-/// ELB: at most 32 letters, digits and hyphens, none at either end.
-pub(super) fn check_name(name: &str) -> Result<(), Rejection> {
-    let allowed = |character: char| character.is_ascii_alphanumeric() || character == '-';
-    if (1..=LONGEST_NAME).contains(&name.len())
-        && name.chars().all(allowed)
-        && !name.starts_with('-')
-        && !name.ends_with('-')
-    {
-        return Ok(());
-    }
-    Err(Rejection::validation(format!(
-        "name '{name}' must have 1 to 32 letters, digits or hyphens, and no hyphen at either end"
-    )))
-}
-
-pub(super) fn group_not_found(name: &TargetGroupName) -> Rejection {
+pub(crate) fn group_not_found(name: &TargetGroupName) -> Rejection {
     Rejection::new(
         Exception::TargetGroupNotFound,
         format!("Target group '{name}' not found"),

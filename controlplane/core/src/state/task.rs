@@ -13,13 +13,10 @@
 
 mod index;
 mod protection;
-mod provisioning;
-mod relocate;
+pub(crate) mod provisioning;
 mod settings;
 mod size;
-mod start;
-mod status;
-mod stop;
+pub(crate) mod status;
 
 use std::collections::BTreeMap;
 use std::net::Ipv4Addr;
@@ -32,8 +29,8 @@ use crate::id::{
     TaskDefinitionId, TaskId,
 };
 use crate::resources::{Protocol, Resources};
-
-pub(super) use index::TaskIndex;
+use crate::state::ClusterState;
+pub(crate) use index::TaskIndex;
 pub use provisioning::{MAX_PROVISIONING, Placement};
 pub use settings::{ClientToken, TaskSettings};
 pub use size::Size;
@@ -279,7 +276,7 @@ impl Task {
 }
 
 impl Task {
-    fn placed(new: NewTask, reserved: Resources, at: Timestamp, version: u64) -> Self {
+    pub(crate) fn placed(new: NewTask, reserved: Resources, at: Timestamp, version: u64) -> Self {
         let group = match (&new.service, new.group) {
             (Some(service), _) => format!("service:{}", service.name),
             (None, Some(group)) => group,
@@ -315,5 +312,23 @@ impl Task {
             healthy_since: None,
             protected_until: None,
         }
+    }
+}
+
+impl NewTask {
+    pub(crate) fn service_id(&self) -> Option<ServiceId> {
+        Some(ServiceId {
+            cluster: self.cluster.clone(),
+            service: self.service.as_ref()?.name.clone(),
+        })
+    }
+}
+
+impl ClusterState {
+    /// Returns `false` if the task has been told to stop but its agent is disconnected and cannot report the stop.
+    pub(crate) fn will_tell(&self, task: &Task) -> bool {
+        let instance = self.container_instances.get(&task.container_instance);
+        task.instruction() == DesiredStatus::Running
+            || instance.is_some_and(|instance| instance.agent_connected)
     }
 }

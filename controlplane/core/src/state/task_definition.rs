@@ -12,7 +12,7 @@ mod log_configuration;
 mod order;
 mod requirement;
 mod runtime_platform;
-pub(in crate::state) mod tag;
+pub(crate) mod tag;
 pub(crate) mod validate;
 mod volume;
 
@@ -26,8 +26,7 @@ use super::ClusterState;
 use crate::id::{ClusterName, Family, TaskDefinitionId};
 use crate::resources::{Protocol, Resources};
 use crate::scheduler::Constraint;
-use crate::{Event, Rejection, Timestamp};
-
+use crate::{Rejection, Timestamp};
 pub use advanced::{
     AdvancedParameters, ContainerCondition, ContainerDependency, HostEntry, RestartPolicy, Secret,
     Ulimit,
@@ -320,68 +319,6 @@ impl ClusterState {
         self.task_definitions
             .range(id(NonZeroU32::MIN)..=id(NonZeroU32::MAX))
             .map(|(_, definition)| definition)
-    }
-
-    pub(super) fn register_task_definition(
-        &mut self,
-        content: NewTaskDefinition,
-        registered_for: Vec<ClusterName>,
-        at: Timestamp,
-    ) -> Result<Vec<Event>, Rejection> {
-        content.check()?;
-        if self
-            .revisions(&content.family)
-            .next()
-            .is_some_and(|known| known.content.for_daemons != content.for_daemons)
-        {
-            return Err(Rejection::client(format!(
-                "Family {} cannot have both task definitions and daemon task definitions; choose another name.",
-                content.family
-            )));
-        }
-        let next = self
-            .families
-            .get(&content.family)
-            .copied()
-            .unwrap_or(0)
-            .checked_add(1);
-        let Some(revision) = next.and_then(NonZeroU32::new) else {
-            return Err(Rejection::client(format!(
-                "family {} has no revision left",
-                content.family
-            )));
-        };
-        let id = TaskDefinitionId {
-            family: content.family.clone(),
-            revision,
-        };
-        let definition = TaskDefinition {
-            id: id.clone(),
-            content,
-            registered_at: at,
-            deregistered_at: None,
-            deleted_at: None,
-            registered_for,
-        };
-        self.families.insert(id.family.clone(), revision.get());
-        self.task_definitions
-            .insert(id.clone(), Arc::new(definition));
-        Ok(vec![Event::TaskDefinitionRegistered(id)])
-    }
-
-    pub(super) fn deregister_task_definition(
-        &mut self,
-        id: &TaskDefinitionId,
-        at: Timestamp,
-    ) -> Result<Vec<Event>, Rejection> {
-        let Some(definition) = self.task_definitions.get_mut(id) else {
-            return Err(Rejection::client("Unable to describe task definition."));
-        };
-        if !definition.active() {
-            return Ok(Vec::new());
-        }
-        Arc::make_mut(definition).deregistered_at = Some(at);
-        Ok(vec![Event::TaskDefinitionDeregistered(id.clone())])
     }
 }
 

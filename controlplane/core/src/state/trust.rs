@@ -1,6 +1,5 @@
 //! Certificate trust: the current CA, its predecessor and revocations.
 
-use std::sync::Arc;
 use std::time::Duration;
 
 use imbl::OrdMap;
@@ -8,10 +7,7 @@ use serde::{Deserialize, Serialize};
 
 use super::ClusterState;
 use super::join::Authority;
-use crate::{Event, Exception, Rejection, Timestamp};
-
-/// A revocation is kept for good, because an expired certificate can be readmitted.
-const MOST_REVOCATIONS: usize = 100_000;
+use crate::Timestamp;
 
 /// Changes to trust since the control plane was created with its initial CA.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -115,62 +111,6 @@ impl ClusterState {
         let before = self.trust.predecessor();
         let before = before.map_or("", |one| &one.authority.certificate);
         Some(format!("{}{before}", self.authority()?.certificate))
-    }
-
-    pub(super) fn change_trust(
-        &mut self,
-        change: TrustChange,
-        at: Timestamp,
-    ) -> Result<Vec<Event>, Rejection> {
-        let changed = || Rejection::stale("the authority was rotated meanwhile");
-        match change {
-            TrustChange::Rotate {
-                authority,
-                number,
-                cross_certificate,
-            } => {
-                let current = self
-                    .authority()
-                    .filter(|_| self.trust.number() + 1 == number);
-                let predecessor = Some(Predecessor {
-                    authority: current.ok_or_else(changed)?.clone(),
-                    cross_certificate,
-                });
-                Arc::make_mut(&mut self.trust).rotation = Some(Rotation {
-                    authority,
-                    number,
-                    at,
-                    predecessor,
-                });
-                Ok(vec![Event::AuthorityRotated(number)])
-            }
-            TrustChange::Retire { number } if number != self.trust.number() => Err(changed()),
-            TrustChange::Retire { number } => {
-                let rotation = Arc::make_mut(&mut self.trust).rotation.as_mut();
-                let retired = rotation.and_then(|one| one.predecessor.take());
-                Ok(Vec::from_iter(
-                    retired.map(|_| Event::AuthorityRetired(number - 1)),
-                ))
-            }
-            TrustChange::Revoke { holder } => {
-                if self.trust.revocations.len() >= MOST_REVOCATIONS {
-                    let text = format!("{MOST_REVOCATIONS} holders are revoked already.");
-                    return Err(Rejection::new(Exception::LimitExceeded, text));
-                }
-                Ok(vec![self.revoke(holder, at)])
-            }
-            TrustChange::Readmit { until } => {
-                Arc::make_mut(&mut self.trust).readmits_until = Some(until);
-                Ok(vec![Event::ReadmissionChanged])
-            }
-        }
-    }
-
-    pub(super) fn revoke(&mut self, holder: String, at: Timestamp) -> Event {
-        let generation = self.trust.generation(&holder) + 1;
-        let revocations = &mut Arc::make_mut(&mut self.trust).revocations;
-        revocations.insert(holder.clone(), Revocation { generation, at });
-        Event::HolderRevoked(holder)
     }
 }
 

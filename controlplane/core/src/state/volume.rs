@@ -1,24 +1,22 @@
 //! Persistent volumes. Each lives on one host, and tasks that use it are placed there, so a database never starts with
 //! an empty volume elsewhere.
 
-mod change;
-mod dispute;
-mod files;
-mod job;
-mod outcome;
+pub(crate) mod change;
+pub(crate) mod dispute;
+pub(crate) mod job;
+pub(crate) mod outcome;
 pub mod policy;
-mod repository;
-mod trash;
+pub(crate) mod repository;
+pub(crate) mod trash;
 
 use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
 use super::ClusterState;
-use crate::document::{self, file_system::FileSystem};
 use crate::id::{ClusterName, ContainerInstanceId, TaskId, VolumeId};
 use crate::state::container_instance::{ContainerInstance, InstanceStatus};
-use crate::state::task::{DesiredStatus, NewTask, Task};
+use crate::state::task::{DesiredStatus, Task};
 use crate::state::task_definition::TaskDefinition;
 use crate::state::task_definition::validate::is_name;
 use crate::{Rejection, Timestamp};
@@ -92,65 +90,6 @@ impl ClusterState {
             })
     }
 
-    /// Names the volumes that would leave the cluster with a host, and says how to keep them.
-    pub(super) fn stranded_volumes(&self, host: &ContainerInstanceId) -> Option<String> {
-        let volumes = self
-            .volumes
-            .iter()
-            .filter(|(_, volume)| volume.container_instance == *host);
-        let names = Vec::from_iter(volumes.map(|(id, _)| id.name.as_str())).join(", ");
-        let command = if self.is_connected(host) {
-            "move"
-        } else {
-            "failover"
-        };
-        (!names.is_empty()).then(|| format!("The instance has volumes that outlive their tasks: {names}. Run `ctl volume {command}` for them first, or deregister with force."))
-    }
-
-    pub(super) fn forget_move_failures(&mut self, host: &ContainerInstanceId) {
-        for (id, volume) in &self.volumes.clone() {
-            if volume.container_instance == *host && volume.protection.move_failure.is_some() {
-                self.change_protection(id, |protection| protection.move_failure = None);
-            }
-        }
-    }
-
-    /// Rejects a change of the label `roadstead.per-replica` after which a service would start with an empty volume.
-    pub(super) fn check_replica_label(
-        &self,
-        service: &crate::id::ServiceId,
-        new: &TaskDefinition,
-    ) -> Result<(), Rejection> {
-        let running = self
-            .services
-            .get(service)
-            .filter(|service| service.status == super::service::ServiceStatus::Active);
-        let Some(old) =
-            running.and_then(|service| self.task_definitions.get(&service.spec.task_definition))
-        else {
-            return Ok(());
-        };
-        let exists = |name: &String| {
-            self.volumes.contains_key(&VolumeId {
-                cluster: service.cluster.clone(),
-                name: name.clone(),
-            })
-        };
-        for declared in new.content.shared_volumes() {
-            if let [Some(before), Some(after)] =
-                [&old.content, &new.content].map(|content| content.volume_name(declared, Some(0)))
-                && exists(&before)
-                && !exists(&after)
-            {
-                return Err(Rejection::client(format!(
-                    "Changing the label roadstead.per-replica replaces volume {before} with {after}, which would be empty. Stop the service, and run \
-                     `ctl volume snapshot {before}` and `ctl volume restore {before} --snapshot latest --as {after}`. To start empty, rename the volume."
-                )));
-            }
-        }
-        Ok(())
-    }
-
     /// Returns the first of those volumes that is on another host.
     #[must_use]
     pub fn volume_elsewhere<'a>(
@@ -171,46 +110,6 @@ impl ClusterState {
         let tasks = volume.map(|volume| self.live_tasks_on(&volume.container_instance));
         let has = move |task: &&Arc<super::Task>| self.volumes_of(task).contains(id);
         tasks.into_iter().flatten().filter(has).map(|task| &task.id)
-    }
-
-    /// Creates the volumes of a starting task on its host, and applies their labels.
-    pub(super) fn place_volumes(
-        &mut self,
-        task: &NewTask,
-        definition: &TaskDefinition,
-        at: Timestamp,
-    ) {
-        for declared in definition.content.shared_volumes() {
-            let Some(name) = definition
-                .content
-                .volume_name(declared, task.settings.replica)
-            else {
-                continue;
-            };
-            let (id, docker) = (
-                VolumeId {
-                    cluster: task.cluster.clone(),
-                    name,
-                },
-                definition.content.docker_volume(declared),
-            );
-            // A second cluster must not get an empty copy of a local file system. Its task fails instead.
-            let is_taken = document::is_there::<FileSystem>(self, &id.name)
-                && self.volumes.keys().any(|other| other.name == id.name);
-            if !is_taken && !self.volumes.contains_key(&id) {
-                self.replace_files(&id, task.container_instance.clone(), self.version, at);
-            }
-            let Some(docker) = docker else { continue };
-            let (family, settings) = (&definition.id.family, policy::from_labels(&docker.labels));
-            self.change_protection(&id, |protection| {
-                protection.is_on_by_default &= !docker.driver_opts.contains_key("device");
-                match &mut protection.labels {
-                    // A task of another family, such as a migration, need not repeat the labels.
-                    Some((owner, labels)) if owner != family => labels.extend(settings),
-                    labels => *labels = (!settings.is_empty()).then(|| (family.clone(), settings)),
-                }
-            });
-        }
     }
 
     /// Checks that no task is using the volume.
@@ -284,7 +183,7 @@ impl VolumeId {
 }
 
 impl Volume {
-    fn removed(self, id: &VolumeId) -> VolumeFiles {
+    pub(crate) fn removed(self, id: &VolumeId) -> VolumeFiles {
         VolumeFiles {
             container_instance: self.container_instance,
             name: id.name.clone(),
@@ -293,9 +192,28 @@ impl Volume {
     }
 }
 
-fn unknown(id: &VolumeId) -> Rejection {
+pub(crate) fn unknown(id: &VolumeId) -> Rejection {
     Rejection::client(format!(
         "There is no volume {} in cluster {}. See `ctl volume list`.",
         id.name, id.cluster
     ))
+}
+
+impl ClusterState {
+    pub(crate) fn check_volume_host(
+        &self,
+        id: &VolumeId,
+        host: &ContainerInstanceId,
+    ) -> Result<(), Rejection> {
+        let of_cluster = |one: &Arc<ContainerInstance>| {
+            self.may_use_hosts(&id.cluster, &one.cluster) && one.status != InstanceStatus::Inactive
+        };
+        if self.container_instances.get(host).is_some_and(of_cluster) {
+            return Ok(());
+        }
+        Err(Rejection::client(format!(
+            "Container instance {host} has left cluster {}.",
+            id.cluster
+        )))
+    }
 }

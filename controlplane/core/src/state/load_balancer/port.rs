@@ -27,7 +27,7 @@ impl ClusterState {
     }
 
     /// Rejects a listener port that a task already uses on a load balancer's host.
-    pub(super) fn check_port_is_free(
+    pub(crate) fn check_port_is_free(
         &self,
         transport: Protocol,
         port: u16,

@@ -7,11 +7,7 @@ use super::condition::{self, Condition};
 use super::{Listener, Transform};
 use crate::id::{ListenerRef, RuleId};
 use crate::state::ClusterState;
-use crate::state::task_definition::tag;
-use crate::{Event, Exception, Rejection};
-
-/// ALB allows 100 rules per load balancer, excluding default rules. Here the limit is per listener.
-const MOST_RULES: usize = 100;
+use crate::{Exception, Rejection};
 
 /// An action for requests that match all of the conditions.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -28,10 +24,10 @@ pub struct Rule {
 
 /// `None` keeps the current value.
 #[derive(Debug, Default)]
-pub(in crate::state) struct RuleChange {
-    pub(in crate::state) conditions: Option<Vec<Condition>>,
-    pub(in crate::state) action: Option<Action>,
-    pub(in crate::state) transforms: Option<Vec<Transform>>,
+pub(crate) struct RuleChange {
+    pub(crate) conditions: Option<Vec<Condition>>,
+    pub(crate) action: Option<Action>,
+    pub(crate) transforms: Option<Vec<Transform>>,
 }
 
 /// The on-disk form of a rule. Also accepts the legacy `hosts`, `paths` and `forward` fields.
@@ -71,96 +67,6 @@ impl From<StoredRule> for Rule {
     }
 }
 
-impl ClusterState {
-    pub(in crate::state) fn create_rule(
-        &mut self,
-        listener: &ListenerRef,
-        id: RuleId,
-        rule: Rule,
-    ) -> Result<Vec<Event>, Rejection> {
-        check_priority(rule.priority)?;
-        condition::check(&rule.conditions)?;
-        tag::check(&rule.tags)?;
-        self.check_action(&rule.action)?;
-        let known = self.listener(listener)?;
-        if known.rules.len() >= MOST_RULES {
-            return Err(Rejection::new(
-                Exception::TooManyRules,
-                format!(
-                    "listener '{}' has {MOST_RULES} rules, which is the most",
-                    listener.listener
-                ),
-            ));
-        }
-        let mut changed = known.as_ref().clone();
-        changed.rules.push((id, rule));
-        self.replace_listener(changed, false)
-    }
-
-    /// Updates only the given fields.
-    pub(in crate::state) fn modify_rule(
-        &mut self,
-        listener: &ListenerRef,
-        id: &RuleId,
-        RuleChange {
-            conditions,
-            action,
-            transforms,
-        }: RuleChange,
-        force: bool,
-    ) -> Result<Vec<Event>, Rejection> {
-        let known = self.listeners.get(listener);
-        let mut changed = known.ok_or_else(|| rule_not_found(id))?.as_ref().clone();
-        let rule = changed.rule_mut(id)?;
-        if let Some(conditions) = conditions {
-            condition::check(&conditions)?;
-            rule.conditions = conditions;
-        }
-        if let Some(action) = action {
-            self.check_action(&action)?;
-            rule.action = action;
-        }
-        if let Some(transforms) = transforms {
-            rule.transforms = transforms;
-        }
-        self.replace_listener(changed, force)
-    }
-
-    /// Sets rule priorities atomically, so that two rules can swap places.
-    pub(in crate::state) fn set_rule_priorities(
-        &mut self,
-        priorities: &[(ListenerRef, RuleId, u32)],
-    ) -> Result<Vec<Event>, Rejection> {
-        let Some((listener, ..)) = priorities.first() else {
-            return Err(Rejection::validation("rulePriorities must name a rule"));
-        };
-        if priorities.iter().any(|(other, ..)| other != listener) {
-            return Err(Rejection::validation(
-                "rulePriorities must be of rules of one listener",
-            ));
-        }
-        let mut changed = self.listener(listener)?.as_ref().clone();
-        for (_, id, priority) in priorities {
-            check_priority(*priority)?;
-            changed.rule_mut(id)?.priority = *priority;
-        }
-        self.replace_listener(changed, false)
-    }
-
-    pub(in crate::state) fn delete_rule(
-        &mut self,
-        listener: &ListenerRef,
-        id: &RuleId,
-        force: bool,
-    ) -> Result<Vec<Event>, Rejection> {
-        let known = self.listeners.get(listener);
-        let mut changed = known.ok_or_else(|| rule_not_found(id))?.as_ref().clone();
-        changed.rule_mut(id)?;
-        changed.rules.retain(|(one, _)| one != id);
-        self.replace_listener(changed, force)
-    }
-}
-
 impl ListenerRef {
     /// Returns the ID of the rule that represents the listener's default action.
     #[must_use]
@@ -170,7 +76,7 @@ impl ListenerRef {
 }
 
 impl Listener {
-    fn rule_mut(&mut self, id: &RuleId) -> Result<&mut Rule, Rejection> {
+    pub(crate) fn rule_mut(&mut self, id: &RuleId) -> Result<&mut Rule, Rejection> {
         let found = self.rules.iter_mut().find(|(one, _)| one == id);
         found
             .map(|(_, rule)| rule)
@@ -178,7 +84,7 @@ impl Listener {
     }
 
     /// Sorts the rules into evaluation order. Fails if two have the same priority.
-    pub(super) fn sort_rules(&mut self) -> Result<(), Rejection> {
+    pub(crate) fn sort_rules(&mut self) -> Result<(), Rejection> {
         self.rules.sort_by_key(|(_, rule)| rule.priority);
         let priorities = self.rules.iter().map(|(_, rule)| rule.priority);
         let mut neighbours = priorities.clone().zip(priorities.skip(1));
@@ -189,14 +95,7 @@ impl Listener {
     }
 }
 
-fn check_priority(priority: u32) -> Result<(), Rejection> {
-    if (1..=50_000).contains(&priority) {
-        return Ok(());
-    }
-    Err(Rejection::validation("priority must be 1 to 50000"))
-}
-
-pub(in crate::state) fn rule_not_found(id: &RuleId) -> Rejection {
+pub(crate) fn rule_not_found(id: &RuleId) -> Rejection {
     Rejection::new(Exception::RuleNotFound, format!("Rule '{id}' not found"))
 }
 

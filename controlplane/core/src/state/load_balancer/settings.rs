@@ -42,7 +42,7 @@ pub struct LoadBalancerSettings {
 }
 
 impl LoadBalancerSettings {
-    pub(super) fn check(&self) -> Result<(), Rejection> {
+    pub(crate) fn check(&self) -> Result<(), Rejection> {
         let names = self.subnets.iter().chain(&self.security_groups);
         let texts = names.chain(self.attributes.keys());
         let mut texts = texts.chain(self.attributes.values());
@@ -92,7 +92,7 @@ impl LoadBalancerSettings {
     }
 
     /// Whether deletion protection is enabled.
-    pub(super) fn is_protected(&self) -> bool {
+    pub(crate) fn is_protected(&self) -> bool {
         let protected = self.attributes.get("deletion_protection.enabled");
         protected.is_some_and(|value| value == "true")
     }

@@ -109,7 +109,7 @@ impl ClusterState {
     }
 
     /// Returns whether one address reaches both load balancers.
-    pub(super) fn share_address(&self, one: &LoadBalancerName, other: &LoadBalancerName) -> bool {
+    pub(crate) fn share_address(&self, one: &LoadBalancerName, other: &LoadBalancerName) -> bool {
         let addresses = |name| Some(&self.load_balancers.get(name)?.settings.addresses);
         let both = addresses(one).zip(addresses(other));
         both.is_none_or(|(one, other)| one == other || !one.is_disjoint(other))
@@ -145,7 +145,7 @@ impl ClusterState {
     }
 
     /// Rejects a change that gives a load balancer a new conflict. An old one, which a renewed certificate can cause, blocks nothing.
-    pub(in crate::state) fn check_shared_ports(
+    pub(crate) fn check_shared_ports(
         &self,
         after: &Self,
         name: &LoadBalancerName,

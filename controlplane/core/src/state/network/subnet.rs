@@ -2,13 +2,12 @@
 
 use std::fmt;
 use std::net::Ipv4Addr;
-use std::sync::Arc;
 
 use ipnet::{IpAdd as _, IpSub as _, Ipv4AddrRange, Ipv4Net};
 use serde::{Deserialize, Serialize};
 
 use super::{MOST_HOSTS, Network};
-use crate::{ClusterState, Rejection};
+use crate::Rejection;
 
 const PREFIX: u8 = 22;
 /// Candidate ranges. They avoid the default ranges of Docker, a default VPC and the agent's bridge.
@@ -92,46 +91,8 @@ pub(super) fn check_range(range: Ipv4Net) -> Result<(), Rejection> {
     )))
 }
 
-impl ClusterState {
-    /// Assigns a subnet to each host that lacks one, until subnets run out.
-    pub(in crate::state) fn assign_subnets(&mut self) {
-        let waiting = self
-            .network
-            .hosts
-            .iter()
-            .filter(|(_, host)| host.subnet.is_none() && host.facts.is_some());
-        let waiting: Vec<_> = waiting.map(|(id, _)| id.clone()).collect();
-        for id in waiting {
-            let Some(subnet) = self.network.free_subnet(self.host_addresses()) else {
-                return;
-            };
-            Arc::make_mut(&mut self.network.hosts[&id]).subnet = Some(subnet);
-        }
-    }
-
-    /// Returns the addresses of all hosts of any role. A host may reach them by its default route, which it does not report.
-    fn host_addresses(&self) -> impl Iterator<Item = Ipv4Addr> {
-        let servers = self
-            .servers
-            .values()
-            .flat_map(|one| one.endpoint.split(['/', ':']));
-        let instances = self
-            .container_instances
-            .values()
-            .map(|one| one.address.as_str());
-        let nodes = self
-            .load_balancer_nodes
-            .values()
-            .flat_map(|one| one.location.addresses.iter().copied());
-        servers
-            .chain(instances)
-            .filter_map(|text| text.parse().ok())
-            .chain(nodes)
-    }
-}
-
 impl Network {
-    fn free_subnet(&self, hosts: impl Iterator<Item = Ipv4Addr>) -> Option<Subnet> {
+    pub(crate) fn free_subnet(&self, hosts: impl Iterator<Item = Ipv4Addr>) -> Option<Subnet> {
         let assigned: Vec<Subnet> = self.hosts.values().filter_map(|host| host.subnet).collect();
         if assigned.len() >= MOST_HOSTS {
             return None;

@@ -130,7 +130,7 @@ impl Registry {
         self.blob(digest)
     }
 
-    pub(super) fn reserve(&mut self, digest: Digest, size: u64, at: Timestamp) {
+    pub(crate) fn reserve(&mut self, digest: Digest, size: u64, at: Timestamp) {
         let blob = self.blobs.entry(digest).or_insert_with(|| {
             self.generation += 1;
             Blob {
@@ -144,7 +144,7 @@ impl Registry {
         blob.needed_at = blob.needed_at.max(at);
     }
 
-    pub(super) fn add_copies(
+    pub(crate) fn add_copies(
         &mut self,
         id: &BlobId,
         locations: Vec<Location>,
@@ -158,14 +158,14 @@ impl Registry {
         Ok(())
     }
 
-    pub(super) fn remove_copy(&mut self, id: &BlobId, location: Location) -> Result<(), Rejection> {
+    pub(crate) fn remove_copy(&mut self, id: &BlobId, location: Location) -> Result<(), Rejection> {
         self.of_generation(id)?
             .copies
             .retain(|one| *one != location);
         Ok(())
     }
 
-    pub(super) fn collect(&mut self, digests: &[Digest], at: Timestamp) {
+    pub(crate) fn collect(&mut self, digests: &[Digest], at: Timestamp) {
         for digest in digests {
             if self
                 .blobs

@@ -136,7 +136,7 @@ impl Scan {
 }
 
 impl Registry {
-    pub(super) fn put_advisories(
+    pub(crate) fn put_advisories(
         &mut self,
         release: String,
         advisories: Advisories,

@@ -133,7 +133,7 @@ impl RegistrySettings {
 impl ClusterState {
     /// Rejects removing an address that is in use: its images could not be pulled and would count as unused. ECR
     /// addresses are exempt, because pulls then go to ECR again.
-    pub(super) fn check_addresses_stay(&self, after: &RegistrySettings) -> Result<(), Rejection> {
+    pub(crate) fn check_addresses_stay(&self, after: &RegistrySettings) -> Result<(), Rejection> {
         let before = &self.registry.settings;
         if before.addresses.is_subset(&after.addresses) {
             return Ok(());
@@ -168,7 +168,7 @@ impl ClusterState {
 }
 
 impl Registry {
-    pub(super) fn configure(
+    pub(crate) fn configure(
         &mut self,
         before: &RegistrySettings,
         after: Arc<RegistrySettings>,

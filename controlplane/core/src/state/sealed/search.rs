@@ -81,7 +81,7 @@ impl Encoding {
 
 impl ClusterState {
     /// Returns a copy of the state in which `replace` has visited every value that a sealing key encrypts.
-    pub(super) fn with_sealed_replaced(
+    pub(crate) fn with_sealed_replaced(
         &self,
         replace: &mut Replace<'_>,
     ) -> Result<Self, Rejection> {

@@ -89,7 +89,7 @@ impl ClusterState {
     }
 
     /// Checks that a service meets the requirements of its deployment strategy.
-    pub(super) fn check_strategy(&self, spec: &ServiceSpec) -> Result<(), Rejection> {
+    pub(crate) fn check_strategy(&self, spec: &ServiceSpec) -> Result<(), Rejection> {
         if !spec.rollout.shifts_traffic() {
             return Ok(());
         }
@@ -116,7 +116,7 @@ impl ClusterState {
     }
 
     /// Checks the alternate target group and the rules, and that no other service has a group whose weights would move.
-    pub(super) fn check_pair(
+    pub(crate) fn check_pair(
         &self,
         id: &ServiceId,
         balancer: &ServiceLoadBalancer,

@@ -7,18 +7,10 @@
 //!    └──────────────────────────────────────────────┘
 //! ```
 
-use std::sync::Arc;
-
 use serde::{Deserialize, Serialize};
 
-use super::{LaunchType, RolloutState, Service, ServiceSpec, ServiceStatus};
-use crate::id::{ContainerInstanceId, ServiceId};
-use crate::scheduler::daemon::Reach;
-use crate::scheduler::{Constraint, check_constraints};
-use crate::state::ClusterState;
-use crate::state::container_instance::InstanceStatus;
-use crate::state::task::{HealthStatus, StopCode, Task};
-use crate::{Event, Rejection, Timestamp};
+use super::{RolloutState, Service, ServiceStatus};
+use crate::Rejection;
 
 /// A service's scheduling strategy. The variant cannot change after creation.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
@@ -77,140 +69,6 @@ impl Service {
             .is_some_and(|one| one.critical)
             && self.status == ServiceStatus::Active
             && !(self.completed.is_empty() && self.primary().rollout_state == RolloutState::Failed)
-    }
-}
-
-impl ClusterState {
-    /// Sets a new daemon's desired count to the number of eligible instances.
-    pub(super) fn with_daemon_count(&self, id: &ServiceId, mut spec: ServiceSpec) -> ServiceSpec {
-        if let Some(count) = Reach::of_spec(self, id, &spec).map(|reach| reach.count()) {
-            spec.desired_count = count;
-        }
-        spec
-    }
-
-    /// Validates a service's placement settings.
-    pub(super) fn check_placement(&self, spec: &ServiceSpec) -> Result<(), Rejection> {
-        let settings = &spec.settings;
-        let definition = self
-            .task_definitions
-            .get(&spec.task_definition)
-            .map(|one| &one.content);
-        let of_definition = definition.map_or(&[][..], |one| &one.placement_constraints);
-        check_constraints(&settings.placement_constraints, of_definition)?;
-        if !settings.is_daemon() {
-            return Ok(());
-        }
-        let mistakes = [
-            (
-                definition.is_some_and(|one| one.shared_volumes().next().is_some()),
-                "a shared volume, which is on one instance only; give the volume a host sourcePath",
-            ),
-            (spec.rollout.min_ready_seconds > Some(0), "minReadySeconds"),
-            (
-                settings
-                    .placement_constraints
-                    .contains(&Constraint::SameInstance),
-                "the sameInstance constraint",
-            ),
-            (
-                spec.deployment_configuration.maximum_percent != 100,
-                "a maximumPercent other than 100; an instance never has two of its tasks",
-            ),
-            (
-                settings.names_placement_strategy,
-                "a placementStrategy; placementConstraints choose its instances",
-            ),
-            (
-                !settings.capacity_providers.is_empty(),
-                "a capacityProviderStrategy; use a placement constraint on attribute:capacity-provider",
-            ),
-            (
-                settings.launch_type == Some(LaunchType::Fargate),
-                "launchType FARGATE; use EC2",
-            ),
-        ];
-        match mistakes.iter().find(|(made, _)| *made) {
-            None => Ok(()),
-            Some((_, what)) => Err(Rejection::invalid(format!(
-                "The daemon scheduling strategy does not support {what}."
-            ))),
-        }
-    }
-
-    pub(in crate::state) fn set_daemon_count(
-        &mut self,
-        id: &ServiceId,
-        count: u32,
-    ) -> Result<Vec<Event>, Rejection> {
-        let service = self.services.get_mut(id).filter(|one| {
-            one.status == ServiceStatus::Active
-                && one.spec.settings.is_daemon()
-                && one.spec.desired_count != count
-        });
-        let Some(service) = service.map(Arc::make_mut) else {
-            return Err(Rejection::stale(format!("service {id} needs no new count")));
-        };
-        service.spec.desired_count = count;
-        service.steady = false;
-        Ok(vec![Event::ServiceUpdated(id.clone())])
-    }
-
-    /// Drains a task's instance if the latest report shows that a critical daemon has failed.
-    pub(in crate::state) fn drain_if_critical(&mut self, task: &Task, at: Timestamp) {
-        let failed = task.stopped() || task.health == HealthStatus::Unhealthy;
-        if !failed || task.stop_code == Some(StopCode::ServiceSchedulerInitiated) {
-            return;
-        }
-        // A new daemon starts on all instances at once: a mistake in it must not drain the whole cluster.
-        let has_worked = |service: &Service| task.was_healthy || !service.completed.is_empty();
-        let service = self
-            .service_of(task)
-            .filter(|one| one.is_critical() && has_worked(one));
-        let Some(id) = service.map(|one| one.id.clone()) else {
-            return;
-        };
-        let on = &task.container_instance;
-        let instance = self.container_instances.get_mut(on);
-        if let Some(instance) = instance
-            .filter(|one| one.is_in_service())
-            .map(Arc::make_mut)
-            && instance.drained_by.insert(id.service.clone())
-        {
-            instance.status = InstanceStatus::Draining;
-            let message = format!(
-                "is draining (container-instance {on}) because its critical (task {}) has failed.",
-                task.id
-            );
-            self.tell(&id, &message, at);
-        }
-    }
-
-    pub(in crate::state) fn end_daemon_drain(
-        &mut self,
-        id: &ServiceId,
-        on: ContainerInstanceId,
-        at: Timestamp,
-    ) -> Result<Vec<Event>, Rejection> {
-        let instance = self.container_instances.get_mut(&on);
-        let Some(instance) = instance
-            .filter(|one| one.drained_by.contains(&id.service))
-            .map(Arc::make_mut)
-        else {
-            return Err(Rejection::stale(format!(
-                "daemon {id} does not drain container instance {on}"
-            )));
-        };
-        instance.drained_by.remove(&id.service);
-        if instance.drained_by.is_empty() {
-            instance.status = InstanceStatus::Active;
-        }
-        self.tell(
-            id,
-            &format!("no longer drains (container-instance {on})."),
-            at,
-        );
-        Ok(vec![Event::ContainerInstanceChanged(on)])
     }
 }
 

@@ -51,7 +51,7 @@ pub struct Connectivity {
 }
 
 impl Connectivity {
-    pub(super) fn of(settings: &ServiceSettings) -> Self {
+    pub(crate) fn of(settings: &ServiceSettings) -> Self {
         Self {
             network_configuration: settings.network_configuration.clone(),
             registries: settings.registries.clone(),
@@ -149,7 +149,7 @@ impl ServiceSettings {
         self.service_connect.as_ref()?.namespace.as_deref()
     }
 
-    pub(super) fn check_discovery(&self, definition: &TaskDefinition) -> Result<(), Rejection> {
+    pub(crate) fn check_discovery(&self, definition: &TaskDefinition) -> Result<(), Rejection> {
         for registry in &self.registries {
             registry.check(definition)?;
         }

@@ -6,12 +6,11 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 
 use super::{Attempts, Connectivity, Deployment, ResolvedImage, RolloutState, Service, Stage};
+use crate::Timestamp;
 use crate::deployment::analysis::Comparison;
-use crate::deployment::{circuit_breaker, healthy_by_time, incumbent};
-use crate::id::{DeploymentId, ServiceId, TaskDefinitionId, TaskId};
-use crate::state::ClusterState;
-use crate::state::task::{DesiredStatus, Task};
-use crate::{Event, Rejection, Timestamp};
+use crate::deployment::circuit_breaker;
+use crate::id::{DeploymentId, TaskDefinitionId};
+use crate::state::task::Task;
 
 /// Why a deployment failed.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -41,188 +40,18 @@ impl fmt::Display for Failure {
 }
 
 /// The target of a rollback.
-pub(super) struct WayBack {
-    task_definition: TaskDefinitionId,
+pub(crate) struct WayBack {
+    pub(crate) task_definition: TaskDefinitionId,
     /// The digests that its tags resolved to. The tags may now point to the failing image.
-    images: Vec<ResolvedImage>,
+    pub(crate) images: Vec<ResolvedImage>,
     /// The deployment whose tasks may still run.
-    deployment: Option<DeploymentId>,
-    connectivity: Option<Arc<Connectivity>>,
-}
-
-impl ClusterState {
-    /// Fails a deployment whose circuit breaker is open, and starts `rollback` if the service enables rollbacks.
-    pub(in crate::state) fn fail_deployment(
-        &mut self,
-        id: &ServiceId,
-        deployment: DeploymentId,
-        rollback: DeploymentId,
-        at: Timestamp,
-    ) -> Result<Vec<Event>, Rejection> {
-        let failed = |service: &&Arc<Service>| {
-            service.primary().id == deployment && circuit_breaker::is_open(service)
-        };
-        let Some(service) = self.services.get(id).filter(failed) else {
-            return Err(Rejection::stale(format!(
-                "deployment {deployment} has not failed"
-            )));
-        };
-        let breaker = service.spec.deployment_configuration.circuit_breaker;
-        let rollback = breaker.is_some_and(|one| one.rollback).then_some(rollback);
-        Ok(self.give_up(id, Failure::CircuitBreaker, rollback, at))
-    }
-
-    /// Marks the primary deployment as failed, and starts `rollback` if there is a rollback target.
-    pub(super) fn give_up(
-        &mut self,
-        id: &ServiceId,
-        failure: Failure,
-        rollback: Option<DeploymentId>,
-        at: Timestamp,
-    ) -> Vec<Event> {
-        let service = &self.services[id];
-        let rollback = rollback.zip(self.way_back(service));
-        let (deployment, shifted) = (
-            service.primary().id,
-            service.primary().progress.keeps_old_tasks(),
-        );
-        // Existing raft logs contain circuit breaker rollbacks that replace every task, and must replay identically.
-        // They predate the minimum ready time.
-        let adopts = shifted
-            || failure != Failure::CircuitBreaker
-            || service.spec.rollout.min_ready_seconds.is_some();
-        self.tell(
-            id,
-            &format!("(deployment {deployment}) deployment failed: {failure}."),
-            at,
-        );
-        self.with_service(id, |service| {
-            let primary = &mut service.deployments[0];
-            if let Failure::Worse(comparison) = failure {
-                primary.comparison = Some(comparison);
-            }
-            primary.rollout_state = RolloutState::Failed;
-            primary.updated_at = at;
-            primary.failure = Some(failure);
-            primary.rolled_back_by = rollback.as_ref().map(|(rollback, _)| *rollback);
-            service.steady = false;
-            service.archive(at);
-        });
-        if shifted || rollback.is_some() {
-            self.routing_version = self.version;
-        }
-        let mut events = vec![Event::DeploymentFailed(id.clone(), deployment)];
-        if let Some((rollback, way_back)) = rollback {
-            if let Some(from) = way_back.deployment.filter(|_| adopts) {
-                self.adopt(id, from, rollback);
-            }
-            self.with_service(id, |service| service.begin_rollback(rollback, way_back, at));
-            self.tell(id, &format!("rolling back to deployment {rollback}."), at);
-            events.push(Event::DeploymentStarted(id.clone(), rollback));
-        }
-        events
-    }
-
-    /// Moves tasks that already run the target revision into the rollback. This is the fastest option, and they are
-    /// known to work.
-    fn adopt(&mut self, id: &ServiceId, from: DeploymentId, rollback: DeploymentId) {
-        let alternate = self.services[id].serves_from_alternate();
-        let serves = |task: &&Arc<Task>| {
-            let of = task.service.as_ref();
-            task.desired_status == DesiredStatus::Running
-                && of.is_some_and(|of| of.deployment == from && of.alternate == alternate)
-        };
-        let tasks: Vec<_> = self
-            .live_tasks_of(id)
-            .filter(serves)
-            .map(|task| task.id.clone())
-            .collect();
-        for task in tasks {
-            let task = self.tasks.get_mut(&task).map(Arc::make_mut);
-            if let Some(of) = task.and_then(|task| task.service.as_mut()) {
-                of.deployment = rollback;
-            }
-        }
-        // With no tasks left, it cannot serve as a comparison baseline or a rollback target.
-        self.with_service(id, |service| {
-            service.deployments.retain(|one| one.id != from);
-        });
-    }
-
-    /// Returns the rollback target: the deployment kept running alongside the primary, or else the last completed one.
-    /// A rollback cannot itself be rolled back.
-    pub(super) fn way_back(&self, service: &Service) -> Option<WayBack> {
-        let primary = service.primary();
-        if primary.rolls_back {
-            return None;
-        }
-        let kept = incumbent(self, service).filter(|_| primary.progress.keeps_old_tasks());
-        let mut older = service.deployments.iter().skip(1);
-        if let Some(last) =
-            kept.or_else(|| older.find(|one| one.rollout_state == RolloutState::Completed))
-        {
-            return Some(WayBack {
-                task_definition: last.task_definition.clone(),
-                images: last.images.clone(),
-                deployment: Some(last.id),
-                connectivity: last.connectivity.clone(),
-            });
-        }
-        let last = service.completed.first()?;
-        (*last != primary.task_definition).then(|| WayBack {
-            task_definition: last.clone(),
-            images: Vec::new(),
-            deployment: None,
-            connectivity: None,
-        })
-    }
-
-    /// Counts a task that the scheduler stops because its checks fail.
-    pub(in crate::state) fn note_failed_checks(
-        &mut self,
-        task: &TaskId,
-        reason: &str,
-        at: Timestamp,
-    ) {
-        let Some(task) = self.tasks.get(task).cloned() else {
-            return;
-        };
-        let service = task.service_id().and_then(|id| self.services.get_mut(&id));
-        if let Some(service) = service {
-            let mut reasons = task
-                .containers
-                .iter()
-                .filter_map(|container| container.reason.as_deref());
-            let cause =
-                reasons.find_map(|reason| reason.strip_prefix(crate::wording::PORT_WARNING));
-            let reason =
-                cause.map_or_else(|| reason.to_owned(), |cause| format!("{reason}: {cause}"));
-            Arc::make_mut(service).note_failure(&task, true, reason, at);
-        }
-    }
-}
-
-impl ClusterState {
-    /// Returns whether a primary task has become healthy through elapsed time since the last failure.
-    pub(super) fn became_healthy_since_a_failure(&self, id: &ServiceId, now: Timestamp) -> bool {
-        let Some(service) = self.services.get(id) else {
-            return false;
-        };
-        let Some(failed_at) = service.primary().failed_at else {
-            return false;
-        };
-        self.live_tasks_of(id).any(|task| {
-            let healthy_at = healthy_by_time(self, service, task).max(service.ready_at(task));
-            service.is_primary(task)
-                && healthy_at.is_some_and(|at| failed_at < at && at <= now)
-                && self.is_healthy(task, now)
-        })
-    }
+    pub(crate) deployment: Option<DeploymentId>,
+    pub(crate) connectivity: Option<Arc<Connectivity>>,
 }
 
 impl Service {
     /// Records why a task stopped unexpectedly. Increments the failure count if `counts` is set.
-    pub(super) fn note_failure(
+    pub(crate) fn note_failure(
         &mut self,
         task: &Task,
         counts: bool,
@@ -241,7 +70,7 @@ impl Service {
 
     /// Handles a healthy primary task. Resets the backoff and, unless `reset_on_healthy_task` is false, the failure
     /// count.
-    pub(super) fn note_healthy(&mut self) {
+    pub(crate) fn note_healthy(&mut self) {
         self.forgive();
         let breaker = self.spec.deployment_configuration.circuit_breaker;
         let resets = breaker.and_then(|one| one.reset_on_healthy_task) != Some(false);
@@ -252,7 +81,7 @@ impl Service {
     }
 
     /// A rollback has no steps: it waits for no hook and no bake time.
-    fn begin_rollback(&mut self, id: DeploymentId, way_back: WayBack, at: Timestamp) {
+    pub(crate) fn begin_rollback(&mut self, id: DeploymentId, way_back: WayBack, at: Timestamp) {
         self.spec.task_definition = way_back.task_definition;
         if let Some(connectivity) = way_back.connectivity {
             self.spec.settings = connectivity.within(&self.spec.settings);

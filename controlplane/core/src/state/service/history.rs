@@ -5,11 +5,8 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-use super::{Counts, Deployment, RolloutState, Service, ServiceSpec};
-use crate::deployment::analysis::Comparison;
-use crate::id::{DeploymentId, ServiceId};
-use crate::state::ClusterState;
-use crate::{Event, Timestamp};
+use super::{Deployment, RolloutState, Service, ServiceSpec};
+use crate::Timestamp;
 
 /// As in ECS.
 const KEPT_FOR: Duration = Duration::from_hours(90 * 24);
@@ -26,7 +23,7 @@ pub struct PastDeployment {
     pub deployment: Deployment,
     pub spec: ServiceSpec,
     /// The leader has not yet added the load balancers' request counts.
-    awaits_receipt: bool,
+    pub(crate) awaits_receipt: bool,
 }
 
 impl Service {
@@ -61,7 +58,7 @@ impl Service {
     }
 
     /// Adds the primary deployment to the history, once it has ended or is about to be replaced.
-    pub(super) fn archive(&mut self, at: Timestamp) {
+    pub(crate) fn archive(&mut self, at: Timestamp) {
         if self.is_archived() {
             // Tasks may have failed since it completed, and a rollback must know that.
             let failed_tasks = self.primary().failed_tasks;
@@ -93,30 +90,5 @@ impl Service {
 impl PastDeployment {
     fn has_expired(&self, now: Timestamp) -> bool {
         now.since(self.deployment.updated_at) > KEPT_FOR
-    }
-}
-
-impl ClusterState {
-    /// Never rejected, so that a server started from a snapshot without history increments the state version like the
-    /// others.
-    pub(in crate::state) fn record_receipt(
-        &mut self,
-        id: &ServiceId,
-        deployment: DeploymentId,
-        counts: Counts,
-        comparison: Option<Comparison>,
-    ) -> Vec<Event> {
-        self.with_service(id, |service| {
-            let found = service
-                .history
-                .iter_mut()
-                .find(|one| one.deployment.id == deployment);
-            if let Some(past) = found.map(Arc::make_mut) {
-                past.awaits_receipt = false;
-                past.deployment.receipt.get_or_insert(counts);
-                past.deployment.comparison = past.deployment.comparison.or(comparison);
-            }
-        });
-        vec![Event::ServiceUpdated(id.clone())]
     }
 }

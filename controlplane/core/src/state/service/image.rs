@@ -4,7 +4,6 @@
 //! reports the digest, and later tasks use it even if the tag has moved.
 
 use std::collections::BTreeSet;
-use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
@@ -15,7 +14,7 @@ use crate::state::task_definition::ContainerDefinition;
 
 /// Agents with this attribute can find an image by digest even if it is in no registry.
 const BY_DIGEST: &str = "roadstead.capability.image-by-digest";
-const ARCHITECTURE: &str = "ecs.cpu-architecture";
+pub(crate) const ARCHITECTURE: &str = "ecs.cpu-architecture";
 
 /// The digest that a container's tag resolved to on one architecture.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -87,44 +86,6 @@ impl ClusterState {
                 format!("{}@{}", container.image, image.digest)
             }
             Some(_) | None => container.image.clone(),
-        }
-    }
-
-    /// Records resolved digests for later tasks. The first report wins.
-    pub(in crate::state) fn note_images(&mut self, task: &Task) {
-        let (Some(of), Some(id)) = (task.service.as_ref(), task.service_id()) else {
-            return;
-        };
-        let instance = self.container_instances.get(&task.container_instance);
-        let architecture = instance.and_then(|one| one.attribute(ARCHITECTURE));
-        let found = task.containers.iter().filter_map(|container| {
-            Some(ResolvedImage {
-                container: container.name.clone(),
-                architecture: architecture.map(str::to_owned),
-                digest: container.image_digest.clone()?,
-            })
-        });
-        let found: Vec<ResolvedImage> = found.collect();
-        if found.is_empty() {
-            return;
-        }
-        let Some(service) = self.services.get_mut(&id) else {
-            return;
-        };
-        let deployments = &service.deployments;
-        let Some(at) = deployments.iter().position(|one| one.id == of.deployment) else {
-            return;
-        };
-        let known = |new: &ResolvedImage| {
-            let mut images = deployments[at].images.iter();
-            images.any(|one| {
-                (&one.container, &one.architecture) == (&new.container, &new.architecture)
-            })
-        };
-        let new: Vec<ResolvedImage> = found.into_iter().filter(|image| !known(image)).collect();
-        // Most reports add nothing, and modifying the service would clone it.
-        if !new.is_empty() {
-            Arc::make_mut(service).deployments[at].images.extend(new);
         }
     }
 }

@@ -5,25 +5,13 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 
 use super::Service;
-use crate::registry::Reference;
-use crate::state::task::{LastStatus, Task};
-use crate::{ClusterState, Timestamp};
+use crate::Timestamp;
 
 /// The initial and maximum backoff.
 const FIRST_PAUSE: Duration = Duration::from_secs(1);
 const LONGEST_PAUSE: Duration = Duration::from_secs(15 * 60);
-/// A task that exits sooner than this counts as a failed start. ECS applies no backoff to tasks that reached RUNNING,
-/// but its restarts are slow enough not to need one.
-const SHORT_LIFE: Duration = Duration::from_secs(10);
 /// Consecutive failures after which the service reports that it cannot start tasks.
 const FAILURES_WORTH_TELLING: u32 = 3;
-
-/// Returns whether a stopped task failed to start, using the agent's timestamps. `before` is its previous status.
-pub(super) fn is_failed_start(task: &Task, before: LastStatus) -> bool {
-    let times = task.times.started.zip(task.times.stopped);
-    let lived = times.map(|(from, to)| to.since(from));
-    before < LastStatus::Running || lived.is_none_or(|lived| lived < SHORT_LIFE)
-}
 
 /// Backoff state for task starts.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
@@ -43,7 +31,7 @@ impl Attempts {
     }
 
     /// Records a failed start. Returns whether the reporting threshold has just been reached.
-    pub(super) fn note_failed(&mut self, at: Timestamp) -> bool {
+    pub(crate) fn note_failed(&mut self, at: Timestamp) -> bool {
         // Tasks that were started together and fail together are one attempt.
         if self.pause(at) {
             return false;
@@ -64,7 +52,7 @@ impl Service {
     }
 
     /// Records a failed start in the primary deployment. Returns whether the reporting threshold has just been reached.
-    pub(super) fn note_failed_start(&mut self, at: Timestamp) -> bool {
+    pub(crate) fn note_failed_start(&mut self, at: Timestamp) -> bool {
         let mut attempts = self.attempts();
         let worth_telling = attempts.note_failed(at);
         (self.failed_starts, self.retry_at) = (attempts.failed, attempts.retry_at);
@@ -72,42 +60,9 @@ impl Service {
     }
 
     /// Resets the backoff.
-    pub(super) fn forgive(&mut self) {
+    pub(crate) fn forgive(&mut self) {
         self.failed_starts = 0;
         self.retry_at = None;
-    }
-}
-
-impl ClusterState {
-    /// Ends the backoff of services whose image has just been pushed.
-    pub(in crate::state) fn retry_services_with_image(
-        &mut self,
-        repository: &str,
-        references: &[Reference],
-    ) {
-        // Logs from before format 13 must replay as they ran. Every release is an atomic write.
-        if !self.settings.has_atomic_writes {
-            return;
-        }
-        let uses_image = |service: &Service| {
-            let definition = self
-                .task_definitions
-                .get(&service.spec.task_definition)
-                .into_iter();
-            let containers = definition.flat_map(|definition| &definition.content.containers);
-            let mut images = containers
-                .filter_map(|container| self.registry.settings.own_image(&container.image));
-            images.any(|image| {
-                image.repository == repository && references.contains(&image.reference)
-            })
-        };
-        let waiting = self
-            .services
-            .values()
-            .filter(|service| service.retry_at.is_some() && uses_image(service));
-        for id in Vec::from_iter(waiting.map(|service| service.id.clone())) {
-            self.with_service(&id, Service::forgive);
-        }
     }
 }
 

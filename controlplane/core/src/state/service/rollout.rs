@@ -196,7 +196,7 @@ impl RolloutConfiguration {
         asked.or(for_alarms).or(for_analysis).unwrap_or(0)
     }
 
-    pub(super) fn updated(self, update: Self) -> Self {
+    pub(crate) fn updated(self, update: Self) -> Self {
         let (old, new) = (self.analysis, update.analysis);
         Self {
             strategy: update.strategy.or(self.strategy),
@@ -215,7 +215,7 @@ impl RolloutConfiguration {
         }
     }
 
-    pub(super) fn check(&self, minimum_healthy_percent: u32) -> Result<(), Rejection> {
+    pub(crate) fn check(&self, minimum_healthy_percent: u32) -> Result<(), Rejection> {
         let steps = [self.canary, self.linear].into_iter().flatten();
         let mut bakes = steps.map(|step| step.bake_seconds).chain(self.bake_seconds);
         require(
@@ -295,7 +295,7 @@ impl Hook {
     }
 }
 
-pub(super) fn require(holds: bool, message: &str) -> Result<(), Rejection> {
+pub(crate) fn require(holds: bool, message: &str) -> Result<(), Rejection> {
     if holds {
         Ok(())
     } else {

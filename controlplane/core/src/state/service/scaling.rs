@@ -4,19 +4,15 @@
 //! are derived from these activities, so they survive a leader change.
 
 use std::collections::VecDeque;
-use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
-pub use super::validate::MOST_TASKS;
-use super::{RolloutState, Service, ServiceStatus};
+pub use super::MOST_TASKS;
+use super::{Service, ServiceStatus};
+use crate::Timestamp;
 use crate::id::{ClusterName, ServiceId, ServiceName};
 use crate::state::ClusterState;
-use crate::state::document::{DocumentId, DocumentKind};
 use crate::state::task::{DesiredStatus, LastStatus, Task};
-use crate::{Event, Rejection, Timestamp};
-
-const MOST_ACTIVITIES: usize = 50;
 
 /// The activities of one service, newest first.
 pub type ScalingActivities = VecDeque<ScalingActivity>;
@@ -96,79 +92,8 @@ impl ClusterState {
         };
         reached.then_some(ActivityEnd::Successful)
     }
-
-    pub(in crate::state) fn scale_service(
-        &mut self,
-        id: ServiceId,
-        change: ScalingChange,
-    ) -> Result<Vec<Event>, Rejection> {
-        let ScalingChange { from, to, at, .. } = change;
-        let target = DocumentId {
-            kind: DocumentKind::ScalableTarget,
-            name: format!("service/{id}"),
-        };
-        let may_scale = |one: &&Arc<Service>| {
-            let deploys = one.primary().rollout_state == RolloutState::InProgress;
-            let must_wait = deploys && to < from && change.base.is_some();
-            one.is_scalable()
-                && one.spec.desired_count == from
-                && !must_wait
-                && self.documents.contains_key(&target)
-        };
-        let Some(service) = self.services.get(&id).filter(may_scale) else {
-            return Err(Rejection::stale(format!(
-                "service {id} cannot scale from {from} to {to} now"
-            )));
-        };
-        let mut service = Service::clone(service);
-        service.spec.desired_count = to;
-        super::validate::check_numbers(&service.spec)?;
-        service.steady = false;
-        if !self
-            .live_tasks_of(&id)
-            .any(|task| service.is_primary(task) && runs(task))
-        {
-            // Only an older revision can provide the added capacity.
-            let replaces = &mut service.deployments[0].replaces;
-            *replaces = (*replaces).max(Some(to));
-        }
-        self.services.insert(id.clone(), Arc::new(service));
-        self.tell(
-            &id,
-            &format!("is scaled from {from} to {to} tasks: {}.", change.cause),
-            at,
-        );
-        let activities = Arc::make_mut(self.scaling_activities.entry(id.clone()).or_default());
-        if let Some(last) = activities.front_mut() {
-            last.end.get_or_insert((ActivityEnd::Overridden, at));
-        }
-        activities.push_front(ScalingActivity {
-            id: self.version,
-            change,
-            end: None,
-        });
-        activities.truncate(MOST_ACTIVITIES);
-        Ok(vec![Event::ServiceScaled(id)])
-    }
-
-    pub(in crate::state) fn end_scaling_activity(
-        &mut self,
-        id: ServiceId,
-        at: Timestamp,
-    ) -> Result<Vec<Event>, Rejection> {
-        let Some((end, activities)) = self
-            .scaling_end(&id)
-            .zip(self.scaling_activities.get_mut(&id))
-        else {
-            return Err(Rejection::stale(format!(
-                "no scaling activity of service {id} ends now"
-            )));
-        };
-        Arc::make_mut(activities)[0].end = Some((end, at));
-        Ok(vec![Event::ScalingActivityEnded(id)])
-    }
 }
 
-fn runs(task: &Task) -> bool {
+pub(crate) fn runs(task: &Task) -> bool {
     task.desired_status == DesiredStatus::Running && task.last_status == LastStatus::Running
 }

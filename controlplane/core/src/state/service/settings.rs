@@ -119,7 +119,7 @@ impl ServiceSettings {
     }
 
     /// Returns the settings after an update.
-    pub(super) fn updated(mut self, update: SettingsUpdate) -> Self {
+    pub(crate) fn updated(mut self, update: SettingsUpdate) -> Self {
         if let Some(providers) = update.capacity_providers {
             self.capacity_providers = providers;
             self.launch_type = None;
@@ -142,7 +142,7 @@ impl ServiceSettings {
         self
     }
 
-    pub(super) fn check(&self) -> Result<(), Rejection> {
+    pub(crate) fn check(&self) -> Result<(), Rejection> {
         check_capacity(self.launch_type, &self.capacity_providers)?;
         tag::check(&self.tags)
     }

@@ -61,7 +61,7 @@ pub enum AwsChange {
 
 impl AwsSettings {
     /// Returns the changed settings. A setting that could not take effect is rejected.
-    pub(super) fn changed(mut self, change: AwsChange) -> Result<Self, Rejection> {
+    pub(crate) fn changed(mut self, change: AwsChange) -> Result<Self, Rejection> {
         match change {
             AwsChange::Accounts(accounts) => self.accounts = accounts,
             AwsChange::Region(region) => self.region = region,

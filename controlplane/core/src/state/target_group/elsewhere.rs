@@ -28,7 +28,7 @@ pub struct Elsewhere {
 }
 
 impl ClusterState {
-    pub(super) fn check_elsewhere(
+    pub(crate) fn check_elsewhere(
         &self,
         name: &TargetGroupName,
         spec: &TargetGroupSpec,
@@ -84,7 +84,7 @@ impl ClusterState {
         Ok(())
     }
 
-    pub(super) fn check_none_fails_over_to(&self, name: &TargetGroupName) -> Result<(), Rejection> {
+    pub(crate) fn check_none_fails_over_to(&self, name: &TargetGroupName) -> Result<(), Rejection> {
         let mut groups = self.target_groups.values();
         match groups.find(|one| one.spec.elsewhere.failover.as_ref() == Some(name)) {
             None => Ok(()),

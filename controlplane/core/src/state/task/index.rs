@@ -9,7 +9,7 @@ use crate::id::{ClusterName, ContainerInstanceId, ServiceId, TaskId};
 use crate::state::ClusterState;
 
 #[derive(Debug, Clone, Default, PartialEq)]
-pub(in crate::state) struct TaskIndex {
+pub(crate) struct TaskIndex {
     /// Invariant: the tasks that have not stopped, by the instance they are placed on.
     live_by_instance: OrdSet<(ContainerInstanceId, TaskId)>,
     /// Invariant: the service tasks that are placed and have not stopped, by their service.
@@ -19,12 +19,12 @@ pub(in crate::state) struct TaskIndex {
     /// Invariant: the tasks that have a client token, stopped ones too, by that token.
     by_token: OrdSet<((ClusterName, String), TaskId)>,
     /// Invariant: the tasks that have a `draining_until`.
-    pub(super) draining: OrdSet<TaskId>,
+    pub(crate) draining: OrdSet<TaskId>,
 }
 
 impl TaskIndex {
     /// Indexes a starting task.
-    pub(super) fn add(&mut self, task: &Task) {
+    pub(crate) fn add(&mut self, task: &Task) {
         self.live_by_instance.insert(by_instance(task));
         self.live_by_service.extend(by_service(task));
         self.live_by_group.extend(by_group(task));
@@ -32,7 +32,7 @@ impl TaskIndex {
     }
 
     /// Notes that a task has stopped.
-    pub(super) fn end(&mut self, task: &Task) {
+    pub(crate) fn end(&mut self, task: &Task) {
         self.live_by_instance.remove(&by_instance(task));
         remove(&mut self.live_by_service, by_service(task));
         remove(&mut self.live_by_group, by_group(task));
@@ -40,7 +40,7 @@ impl TaskIndex {
     }
 
     /// Removes a stopped task from the remaining index.
-    pub(in crate::state) fn forget(&mut self, task: &Task) {
+    pub(crate) fn forget(&mut self, task: &Task) {
         remove(&mut self.by_token, by_token(task));
     }
 }

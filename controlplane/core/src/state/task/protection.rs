@@ -1,38 +1,12 @@
 //! Task protection, which temporarily prevents a service from stopping busy tasks.
 
-use std::sync::Arc;
-
 use super::Task;
-use crate::id::TaskId;
-use crate::state::ClusterState;
-use crate::{Event, Rejection, Timestamp};
+use crate::Timestamp;
 
 impl Task {
     /// Returns when the task's protection expires, if it is protected.
     #[must_use]
     pub fn protection(&self, now: Timestamp) -> Option<Timestamp> {
         self.protected_until.filter(|until| now < *until)
-    }
-}
-
-impl ClusterState {
-    /// Sets when protection expires, or removes it if `until` is `None`. Skips stopped and standalone tasks.
-    pub(in crate::state) fn protect_tasks(
-        &mut self,
-        tasks: &[TaskId],
-        until: Option<Timestamp>,
-    ) -> Result<Vec<Event>, Rejection> {
-        let mut events = Vec::new();
-        for id in tasks {
-            let Some(task) = self.tasks.get_mut(id) else {
-                continue;
-            };
-            if task.stopped() || task.service.is_none() || task.protected_until == until {
-                continue;
-            }
-            Arc::make_mut(task).protected_until = until;
-            events.push(Event::TaskProtectionChanged(id.clone()));
-        }
-        Ok(events)
     }
 }

@@ -92,7 +92,7 @@ impl ClusterState {
     }
 
     /// Rejects a request that another server has already executed.
-    pub(super) fn check_token(&self, tasks: &[NewTask], at: Timestamp) -> Result<(), Rejection> {
+    pub(crate) fn check_token(&self, tasks: &[NewTask], at: Timestamp) -> Result<(), Rejection> {
         // A task that has waited for a host passed this check when it was created.
         let first = tasks
             .first()

@@ -9,7 +9,7 @@ const MOST: usize = 50;
 const LONGEST_KEY: usize = 128;
 const LONGEST_VALUE: usize = 256;
 
-pub(in crate::state) fn check(tags: &[(String, String)]) -> Result<(), Rejection> {
+pub(crate) fn check(tags: &[(String, String)]) -> Result<(), Rejection> {
     if tags.len() > MOST {
         return refuse("There may be at most 50 tags.");
     }

@@ -88,7 +88,7 @@ pub struct Policy {
 }
 
 impl Failure {
-    pub(super) fn record(slot: &mut Option<Self>, message: &str, at: Timestamp) {
+    pub(crate) fn record(slot: &mut Option<Self>, message: &str, at: Timestamp) {
         *slot = Some(Self {
             at,
             message: message.to_owned(),

@@ -1,10 +1,10 @@
 //! Removes ended resources, after a period in which they can still be described.
 
-use super::ClusterState;
-use super::container_instance::InstanceStatus;
-use super::service::ServiceStatus;
 use crate::Event;
 use crate::id::{ContainerInstanceId, ServiceId, TaskId};
+use crate::state::ClusterState;
+use crate::state::container_instance::InstanceStatus;
+use crate::state::service::ServiceStatus;
 
 impl ClusterState {
     /// Removes the listed resources that have ended, skipping any that have become active again.

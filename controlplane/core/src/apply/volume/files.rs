@@ -1,13 +1,11 @@
 //! Switches a volume to other files, and tells hosts which files to delete.
 
-use std::sync::Arc;
-
-use super::policy::Protection;
-use super::{Volume, VolumeFiles, unknown};
 use crate::id::{ContainerInstanceId, TaskId, VolumeId};
-use crate::state::container_instance::{ContainerInstance, InstanceStatus};
 use crate::state::task::{LastStatus, StopCode};
+use crate::state::volume::policy::Protection;
+use crate::state::volume::{Volume, VolumeFiles, unknown};
 use crate::{ClusterState, Event, Rejection, Timestamp};
+use std::sync::Arc;
 
 /// How long a deletion is remembered for a disconnected host.
 const REMOVED_FOR_MS: i64 = 30 * 24 * 3600 * 1000;
@@ -63,7 +61,7 @@ impl ClusterState {
         );
     }
 
-    pub(in crate::state) fn remove_volume(
+    pub(in crate::apply) fn remove_volume(
         &mut self,
         id: &VolumeId,
         at: Timestamp,
@@ -83,7 +81,7 @@ impl ClusterState {
     }
 
     /// Replaces a volume's files, and deletes the old ones.
-    pub(in crate::state) fn restore_volume(
+    pub(in crate::apply) fn restore_volume(
         &mut self,
         id: VolumeId,
         container_instance: ContainerInstanceId,
@@ -102,7 +100,7 @@ impl ClusterState {
     }
 
     /// Points a volume at another copy, and stops the tasks that are waiting for it so that their replacements get that copy.
-    pub(in crate::state) fn use_volume_copy(
+    pub(in crate::apply) fn use_volume_copy(
         &mut self,
         id: VolumeId,
         container_instance: ContainerInstanceId,
@@ -152,25 +150,8 @@ impl ClusterState {
         Ok(events)
     }
 
-    pub(super) fn check_volume_host(
-        &self,
-        id: &VolumeId,
-        host: &ContainerInstanceId,
-    ) -> Result<(), Rejection> {
-        let of_cluster = |one: &Arc<ContainerInstance>| {
-            self.may_use_hosts(&id.cluster, &one.cluster) && one.status != InstanceStatus::Inactive
-        };
-        if self.container_instances.get(host).is_some_and(of_cluster) {
-            return Ok(());
-        }
-        Err(Rejection::client(format!(
-            "Container instance {host} has left cluster {}.",
-            id.cluster
-        )))
-    }
-
     /// Discards files, unless a volume, a deleted volume or a job has them.
-    pub(in crate::state) fn discard_files(
+    pub(in crate::apply) fn discard_files(
         &mut self,
         files: VolumeFiles,
         at: Timestamp,
@@ -191,7 +172,7 @@ impl ClusterState {
     }
 
     /// Marks files for deletion by their host.
-    pub(in crate::state) fn discard(&mut self, volume: VolumeFiles, at: Timestamp) {
+    pub(in crate::apply) fn discard(&mut self, volume: VolumeFiles, at: Timestamp) {
         self.forget_removed_volumes(|_, removed| removed.0 + REMOVED_FOR_MS < at.0);
         if let Some(instance) = self.container_instances.get_mut(&volume.container_instance) {
             Arc::make_mut(instance).desired_version = self.version;
@@ -201,7 +182,7 @@ impl ClusterState {
     }
 
     /// Forgets the pending deletions that match `is_over`.
-    pub(in crate::state) fn forget_removed_volumes(
+    pub(in crate::apply) fn forget_removed_volumes(
         &mut self,
         is_over: impl Fn(&VolumeFiles, Timestamp) -> bool,
     ) {

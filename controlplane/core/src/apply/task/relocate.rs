@@ -2,13 +2,13 @@
 
 use std::sync::Arc;
 
-use super::{DesiredStatus, LastStatus, NewTask, Task, TaskSettings};
 use crate::id::{ContainerInstanceId, TaskId};
+use crate::state::task::{DesiredStatus, LastStatus, NewTask, Task, TaskSettings};
 use crate::state::task_definition::TaskDefinition;
 use crate::{ClusterState, Event, Rejection, Timestamp};
 
 impl ClusterState {
-    pub(in crate::state) fn avoid_architecture(
+    pub(in crate::apply) fn avoid_architecture(
         &mut self,
         id: &TaskId,
         container: &str,

@@ -12,7 +12,7 @@ const LONGEST_PAUSE: Duration = Duration::from_secs(600);
 
 impl ClusterState {
     /// Pauses a service until the given time, when it resumes automatically. `None` resumes it now.
-    pub(in crate::state) fn pause_service(
+    pub(in crate::apply) fn pause_service(
         &mut self,
         id: &ServiceId,
         until: Option<Timestamp>,

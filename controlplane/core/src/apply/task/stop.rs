@@ -1,16 +1,15 @@
 //! Stopping tasks.
 
-use std::sync::Arc;
-
-use super::{DesiredStatus, LastStatus, StopCode, Task};
 use crate::deployment::{Fitness, fitness};
 use crate::id::{ContainerInstanceId, TaskId};
 use crate::network::names;
 use crate::state::ClusterState;
+use crate::state::task::{DesiredStatus, LastStatus, StopCode};
 use crate::{Event, Rejection, Timestamp};
+use std::sync::Arc;
 
 impl ClusterState {
-    pub(in crate::state) fn stop_tasks(
+    pub(in crate::apply) fn stop_tasks(
         &mut self,
         tasks: &[TaskId],
         code: StopCode,
@@ -101,15 +100,8 @@ impl ClusterState {
         true
     }
 
-    /// Returns `false` if the task has been told to stop but its agent is disconnected and cannot report the stop.
-    pub(crate) fn will_tell(&self, task: &Task) -> bool {
-        let instance = self.container_instances.get(&task.container_instance);
-        task.instruction() == DesiredStatus::Running
-            || instance.is_some_and(|instance| instance.agent_connected)
-    }
-
     /// Marks the instance's desired state as changed.
-    pub(in crate::state) fn touch_instance(&mut self, id: &ContainerInstanceId) {
+    pub(in crate::apply) fn touch_instance(&mut self, id: &ContainerInstanceId) {
         let version = self.version;
         if let Some(instance) = self.container_instances.get_mut(id) {
             Arc::make_mut(instance).desired_version = version;

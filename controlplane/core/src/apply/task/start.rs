@@ -1,27 +1,19 @@
 //! Starts a batch of placed tasks atomically.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use super::{NewTask, Task};
 use crate::deployment::incumbent;
-use crate::id::{ContainerInstanceId, ServiceId, VolumeId};
+use crate::id::{ContainerInstanceId, VolumeId};
 use crate::resources::{Lack, Resources};
 use crate::scheduler::Kind;
 use crate::state::ClusterState;
 use crate::state::service::Service;
+use crate::state::task::{NewTask, Task};
 use crate::state::task_definition::TaskDefinition;
 use crate::volumes::writers;
 use crate::{Event, Rejection, Timestamp};
-
-impl NewTask {
-    fn service_id(&self) -> Option<ServiceId> {
-        Some(ServiceId {
-            cluster: self.cluster.clone(),
-            service: self.service.as_ref()?.name.clone(),
-        })
-    }
-}
 
 impl ClusterState {
     pub(super) fn start_placed_tasks(

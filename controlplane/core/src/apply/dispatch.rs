@@ -1,7 +1,7 @@
 //! Dispatches each command to its handler.
 
-use super::ClusterState;
-use super::load_balancer::{ListenerChange, RuleChange};
+use crate::state::ClusterState;
+use crate::state::load_balancer::{ListenerChange, RuleChange};
 use crate::{Command, Event, Rejection};
 
 impl ClusterState {

@@ -1,17 +1,14 @@
 //! Service validation.
 
-use std::collections::BTreeSet;
-
-use super::rollout::require;
-use super::{ServiceSpec, ThresholdType};
 use crate::Rejection;
 use crate::id::ServiceId;
 use crate::resources::Protocol;
 use crate::state::ClusterState;
+use crate::state::service::rollout::require;
+use crate::state::service::{MOST_TASKS, ServiceSpec, ThresholdType};
 use crate::state::task_definition::extensions::NetworkAccess;
+use std::collections::BTreeSet;
 
-/// 5000 tasks per service is ECS's quota.
-pub const MOST_TASKS: u32 = 5000;
 const MOST_TARGET_GROUPS: usize = 5;
 /// For a task definition with Roadstead's extensions.
 const MAX_EXTENDED_TARGET_GROUPS: usize = 50;

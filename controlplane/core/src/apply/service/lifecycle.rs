@@ -1,18 +1,20 @@
 //! Service creation, update and deletion.
 
-use std::collections::{BTreeSet, VecDeque};
+use std::collections::BTreeSet;
+use std::collections::VecDeque;
 use std::sync::Arc;
 
 use imbl::Vector;
 
-use super::{
-    Attempts, Connectivity, Counts, Deployment, DeploymentConfiguration, RolloutState, Service,
-    ServiceSettings, ServiceSpec, ServiceStatus, ServiceUpdate, validate,
-};
+use super::validate;
 use crate::deployment::incumbent_of_next;
 use crate::id::{DeploymentId, ServiceId};
 use crate::scheduler::default_strategy;
 use crate::state::ClusterState;
+use crate::state::service::{
+    Attempts, Connectivity, Counts, Deployment, DeploymentConfiguration, RolloutState, Service,
+    ServiceSettings, ServiceSpec, ServiceStatus, ServiceUpdate,
+};
 use crate::state::task::{DesiredStatus, LastStatus, Task};
 use crate::state::task_definition::validate::is_name;
 use crate::{Event, Exception, Rejection, Timestamp};
@@ -21,16 +23,6 @@ use crate::{Event, Exception, Rejection, Timestamp};
 const COMPLETED_TO_KEEP: usize = 3;
 
 impl ClusterState {
-    /// Returns the service.
-    ///
-    /// # Errors
-    /// `ClusterNotFoundException`, `ServiceNotFoundException`.
-    pub fn service(&self, id: &ServiceId) -> Result<&Arc<Service>, Rejection> {
-        self.active_cluster(&id.cluster)?;
-        let missing = || Rejection::new(Exception::ServiceNotFoundException, "Service not found.");
-        self.services.get(id).ok_or_else(missing)
-    }
-
     /// Returns the service if it is active.
     ///
     /// # Errors
@@ -46,7 +38,7 @@ impl ClusterState {
         ))
     }
 
-    pub(in crate::state) fn create_service(
+    pub(in crate::apply) fn create_service(
         &mut self,
         id: ServiceId,
         spec: ServiceSpec,
@@ -105,7 +97,7 @@ impl ClusterState {
             completed: Vec::new(),
             paused_until: None,
             older_starts: Attempts::default(),
-            dormancy: super::Dormancy::default(),
+            dormancy: crate::state::service::Dormancy::default(),
             pinned_to,
         };
         self.services.insert(id.clone(), Arc::new(service));
@@ -143,7 +135,7 @@ impl ClusterState {
         }
     }
 
-    pub(in crate::state) fn update_service(
+    pub(in crate::apply) fn update_service(
         &mut self,
         id: &ServiceId,
         update: ServiceUpdate,
@@ -152,7 +144,10 @@ impl ClusterState {
     ) -> Result<Vec<Event>, Rejection> {
         let service = self.active_service(id)?;
         let before = &service.spec;
-        super::check_desired_count(&before.settings.scheduling, update.desired_count)?;
+        crate::state::service::check_desired_count(
+            &before.settings.scheduling,
+            update.desired_count,
+        )?;
         let configuration = self.configuration_for(before, &update);
         if let Some(from) = update.from.filter(|from| *from != before.task_definition) {
             return Err(Rejection::new(
@@ -253,7 +248,7 @@ impl ClusterState {
             .expect("the service was found above");
         let before = std::mem::replace(&mut service.spec, spec);
         if ends_dormancy {
-            service.dormancy = super::Dormancy::default();
+            service.dormancy = crate::state::service::Dormancy::default();
         }
         // Raft logs that predate the task network must replay identically.
         if Connectivity::of(&service.spec.settings) != connectivity
@@ -304,7 +299,7 @@ impl ClusterState {
         Ok(events)
     }
 
-    pub(in crate::state) fn delete_service(
+    pub(in crate::apply) fn delete_service(
         &mut self,
         id: &ServiceId,
         force: bool,
@@ -336,7 +331,7 @@ impl ClusterState {
         Ok(vec![Event::ServiceDeleted(id.clone())])
     }
 
-    pub(in crate::state) fn finish_service_deletion(
+    pub(in crate::apply) fn finish_service_deletion(
         &mut self,
         id: &ServiceId,
         at: Timestamp,
@@ -362,7 +357,7 @@ impl ClusterState {
         }
     }
 
-    pub(in crate::state) fn complete_deployment(
+    pub(in crate::apply) fn complete_deployment(
         &mut self,
         id: &ServiceId,
         deployment: DeploymentId,

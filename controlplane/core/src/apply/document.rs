@@ -1,0 +1,96 @@
+//! Writes and deletes documents, provided that the writer saw the current text.
+
+use crate::state::ClusterState;
+use crate::state::document::{DocumentId, DocumentKind, LONGEST};
+use crate::state::service::scaling::service_of;
+use crate::{Event, Exception, Rejection};
+use std::sync::Arc;
+
+/// Maximum number of documents of each kind.
+const MOST: usize = 5_000;
+
+impl ClusterState {
+    /// Clears history, so that an alarm or scalable target recreated with the same name starts fresh.
+    fn forget_history_of(&mut self, id: &DocumentId) {
+        if id.kind == DocumentKind::MetricAlarm {
+            self.alarms.remove(&id.name);
+        } else if id.kind == DocumentKind::ScalableTarget
+            && let Some(service) = service_of(&id.name)
+        {
+            self.scaling_activities.remove(&service);
+        }
+    }
+
+    /// Replaces `before` with `after`. `None` means that the document does not exist.
+    pub(super) fn change_document(
+        &mut self,
+        id: DocumentId,
+        before: Option<&str>,
+        after: Option<String>,
+    ) -> Result<Vec<Event>, Rejection> {
+        let now = self.documents.get(&id).map(AsRef::as_ref);
+        if now != before {
+            return Err(Rejection::stale(format!(
+                "{} has changed meanwhile; look again, and try again",
+                id.name
+            )));
+        }
+        if now == after.as_deref() {
+            return Ok(Vec::new());
+        }
+        let Some(after) = after else {
+            self.documents.remove(&id);
+            self.forget_history_of(&id);
+            return Ok(self.document_changed(id));
+        };
+        if now.is_none() && id.kind == DocumentKind::Project {
+            self.enforce_project_limit(&after)?;
+        }
+        if now.is_none() && self.documents_of(id.kind).count() >= MOST {
+            return Err(Rejection::new(
+                Exception::LimitExceeded,
+                format!(
+                    "Cannot create {}: the control plane has reached its limit of {MOST} resources of type {:?}. Delete one first.",
+                    id.name, id.kind
+                ),
+            ));
+        }
+        if after.len() > LONGEST {
+            return Err(Rejection::new(
+                Exception::LimitExceeded,
+                format!(
+                    "Cannot store {:?} {}: it has {} bytes, and the limit is {LONGEST} bytes.",
+                    id.kind,
+                    id.name,
+                    after.len()
+                ),
+            ));
+        }
+        self.documents.insert(id.clone(), Arc::from(after));
+        Ok(self.document_changed(id))
+    }
+
+    fn document_changed(&mut self, id: DocumentId) -> Vec<Event> {
+        // Routing tables hold the challenges of orders, the zones and the web ACLs.
+        if [
+            DocumentKind::IpSet,
+            DocumentKind::WebAcl,
+            DocumentKind::CertificateOrder,
+            DocumentKind::HostedZone,
+        ]
+        .contains(&id.kind)
+        {
+            self.routing_version = self.version;
+        }
+        if [
+            DocumentKind::SecurityGroup,
+            DocumentKind::Subnet,
+            DocumentKind::NetworkAcl,
+        ]
+        .contains(&id.kind)
+        {
+            self.security_groups_changed();
+        }
+        vec![Event::DocumentChanged(id)]
+    }
+}

@@ -1,0 +1,54 @@
+//! Stores and deletes environment files.
+
+use crate::state::ClusterState;
+use crate::state::environment_file::EnvironmentFile;
+use crate::state::sealed::Sealed;
+use crate::{Event, Exception, Rejection, Timestamp};
+use std::sync::Arc;
+
+const MOST_FILES: usize = 1_000;
+/// A bucket's name, a slash and a key.
+const LONGEST_OBJECT: usize = 63 + 1 + 1024;
+
+impl ClusterState {
+    pub(crate) fn put_environment_file(
+        &mut self,
+        object: String,
+        content: Sealed,
+        at: Timestamp,
+    ) -> Result<Vec<Event>, Rejection> {
+        if object.len() > LONGEST_OBJECT {
+            return Err(Rejection::invalid(format!(
+                "The name of an environment file may have at most {LONGEST_OBJECT} bytes."
+            )));
+        }
+        let before = self.environment_files.get(&object);
+        self.check_room_for(&content, before.map(|before| &before.content))?;
+        if self.environment_files.len() >= MOST_FILES
+            && !self.environment_files.contains_key(&object)
+        {
+            return Err(Rejection::new(
+                Exception::LimitExceeded,
+                format!(
+                    "There are {MOST_FILES} environment files, which is the most; delete some."
+                ),
+            ));
+        }
+        let file = EnvironmentFile {
+            content,
+            changed_at: at,
+        };
+        self.environment_files
+            .insert(object.clone(), Arc::new(file));
+        Ok(vec![Event::EnvironmentFileChanged(object)])
+    }
+
+    pub(super) fn delete_environment_file(
+        &mut self,
+        object: String,
+    ) -> Result<Vec<Event>, Rejection> {
+        self.environment_file(&object)?;
+        self.environment_files.remove(&object);
+        Ok(vec![Event::EnvironmentFileChanged(object)])
+    }
+}

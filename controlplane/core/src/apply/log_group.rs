@@ -1,0 +1,131 @@
+//! Creates and deletes log groups, and sets their retention.
+
+use crate::state::ClusterState;
+use crate::state::document::{DocumentId, DocumentKind};
+use crate::state::log_group::LogGroup;
+use crate::state::task_definition::tag;
+use crate::{Event, Exception, Rejection, Timestamp};
+
+/// The retention periods that CloudWatch accepts, in days.
+const RETENTIONS: [u32; 22] = [
+    1, 3, 5, 7, 14, 30, 60, 90, 120, 150, 180, 365, 400, 545, 731, 1096, 1827, 2192, 2557, 2922,
+    3288, 3653,
+];
+const LONGEST_NAME: usize = 512;
+/// Higher than any manually managed setup needs.
+const MOST_GROUPS: usize = 10_000;
+/// How long a deleted group's tombstone is kept. A server that is offline for longer keeps the group's logs.
+const REMEMBERED_MS: i64 = 30 * 24 * 3600 * 1000;
+
+impl ClusterState {
+    /// Sets a group's retention period. With `None`, logs are kept for as long as there is space.
+    pub(super) fn put_retention_policy(
+        &mut self,
+        group: String,
+        retention_in_days: Option<u32>,
+    ) -> Result<Vec<Event>, Rejection> {
+        check_name(&group)?;
+        let mut changed = self.log_groups.get(&group).cloned().unwrap_or_default();
+        if changed.retention_in_days == retention_in_days {
+            return Ok(Vec::new());
+        }
+        changed.retention_in_days = retention_in_days;
+        let Some(retention_in_days) = retention_in_days else {
+            if changed == LogGroup::default() {
+                self.log_groups.remove(&group);
+            } else {
+                self.log_groups.insert(group.clone(), changed);
+            }
+            return Ok(vec![Event::LogGroupChanged(group)]);
+        };
+        if !RETENTIONS.contains(&retention_in_days) {
+            let valid = RETENTIONS.map(|days| days.to_string()).join(", ");
+            return Err(Rejection::invalid(format!(
+                "retentionInDays may be one of {valid}, and not {retention_in_days}."
+            )));
+        }
+        self.check_room_for_log_group(&group)?;
+        self.log_groups.insert(group.clone(), changed);
+        Ok(vec![Event::LogGroupChanged(group)])
+    }
+
+    fn check_room_for_log_group(&self, group: &str) -> Result<(), Rejection> {
+        let said = self.log_groups.values().filter(|one| !one.says_nothing());
+        if said.count() < MOST_GROUPS || self.log_groups.contains_key(group) {
+            return Ok(());
+        }
+        let message = format!("There are {MOST_GROUPS} log groups already; delete some.");
+        Err(Rejection::new(Exception::LimitExceeded, message))
+    }
+
+    pub(super) fn create_log_group(
+        &mut self,
+        group: String,
+        tags: Vec<(String, String)>,
+        at: Timestamp,
+    ) -> Result<Vec<Event>, Rejection> {
+        check_name(&group)?;
+        tag::check(&tags)?;
+        self.check_room_for_log_group(&group)?;
+        let mut created = self.log_groups.get(&group).cloned().unwrap_or_default();
+        if created.created_at.is_some() {
+            return Err(Rejection::new(
+                Exception::ResourceAlreadyExistsException,
+                "The specified log group already exists",
+            ));
+        }
+        created.created_at = Some(at);
+        created.tags = tags;
+        self.log_groups.insert(group.clone(), created);
+        Ok(vec![Event::LogGroupChanged(group)])
+    }
+
+    /// Deletes a group and marks its logs for removal. Containers can keep writing to it.
+    pub(super) fn delete_log_group(
+        &mut self,
+        group: String,
+        at: Timestamp,
+    ) -> Result<Vec<Event>, Rejection> {
+        if !self.named_log_groups().contains_key(&group) {
+            return Err(Rejection::new(
+                Exception::ResourceNotFoundException,
+                "The specified log group does not exist.",
+            ));
+        }
+        // Prune old tombstones, which every holder of the logs should have seen by now.
+        let over = self.log_groups.iter().filter(|(_, one)| {
+            one.says_nothing()
+                && one
+                    .deleted_at
+                    .is_some_and(|one| one.0 + REMEMBERED_MS < at.0)
+        });
+        let over: Vec<String> = over.map(|(name, _)| name.clone()).collect();
+        for name in over {
+            self.log_groups.remove(&name);
+        }
+        for kind in [DocumentKind::LogStream, DocumentKind::MetricFilter] {
+            for name in Vec::from_iter(
+                self.documents_in(kind, &group)
+                    .map(|(name, _)| name.to_owned()),
+            ) {
+                self.documents.remove(&DocumentId { kind, name });
+            }
+        }
+        let deleted = LogGroup {
+            deleted_at: Some(at),
+            ..LogGroup::default()
+        };
+        self.log_groups.insert(group.clone(), deleted);
+        Ok(vec![Event::LogGroupChanged(group)])
+    }
+}
+
+fn check_name(group: &str) -> Result<(), Rejection> {
+    let letters = |byte: u8| byte.is_ascii_alphanumeric() || b"_-/.#".contains(&byte);
+    if (1..=LONGEST_NAME).contains(&group.len()) && group.bytes().all(letters) {
+        return Ok(());
+    }
+    Err(Rejection::invalid(format!(
+        "logGroupName must have 1 to {LONGEST_NAME} letters, digits or any of _-/.# and not be {group:?}."
+    )))
+}

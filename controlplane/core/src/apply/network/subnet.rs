@@ -1,0 +1,46 @@
+//! Assigns subnets to hosts.
+
+use std::net::Ipv4Addr;
+use std::sync::Arc;
+
+use ipnet::{IpAdd as _, IpSub as _};
+
+use crate::ClusterState;
+
+impl ClusterState {
+    /// Assigns a subnet to each host that lacks one, until subnets run out.
+    pub(in crate::apply) fn assign_subnets(&mut self) {
+        let waiting = self
+            .network
+            .hosts
+            .iter()
+            .filter(|(_, host)| host.subnet.is_none() && host.facts.is_some());
+        let waiting: Vec<_> = waiting.map(|(id, _)| id.clone()).collect();
+        for id in waiting {
+            let Some(subnet) = self.network.free_subnet(self.host_addresses()) else {
+                return;
+            };
+            Arc::make_mut(&mut self.network.hosts[&id]).subnet = Some(subnet);
+        }
+    }
+
+    /// Returns the addresses of all hosts of any role. A host may reach them by its default route, which it does not report.
+    fn host_addresses(&self) -> impl Iterator<Item = Ipv4Addr> {
+        let servers = self
+            .servers
+            .values()
+            .flat_map(|one| one.endpoint.split(['/', ':']));
+        let instances = self
+            .container_instances
+            .values()
+            .map(|one| one.address.as_str());
+        let nodes = self
+            .load_balancer_nodes
+            .values()
+            .flat_map(|one| one.location.addresses.iter().copied());
+        servers
+            .chain(instances)
+            .filter_map(|text| text.parse().ok())
+            .chain(nodes)
+    }
+}

@@ -1,0 +1,75 @@
+//! Applies changes to the image registry.
+
+use crate::registry::Reference;
+use crate::state::ClusterState;
+use crate::state::registry::scan::Advisories;
+use crate::state::registry::{Edit, RegistryChange, RepositoryChange, document};
+use crate::{Event, Rejection, Timestamp};
+
+impl ClusterState {
+    pub(super) fn change_registry(
+        &mut self,
+        change: RegistryChange,
+        at: Timestamp,
+    ) -> Result<Vec<Event>, Rejection> {
+        // The copy is cheap, and a rejection drops it.
+        let mut registry = self.registry.clone();
+        let mut pushed = None;
+        match change {
+            RegistryChange::Configure { before, after } => {
+                self.check_addresses_stay(&after)?;
+                registry.configure(&before, after)?;
+            }
+            RegistryChange::ReserveBlob { digest, size } => registry.reserve(digest, size, at),
+            RegistryChange::AddCopies { blob, locations } => {
+                registry.add_copies(&blob, locations, at)?;
+            }
+            RegistryChange::RemoveCopy { blob, location } => {
+                registry.remove_copy(&blob, location)?;
+            }
+            RegistryChange::CollectBlobs(digests) => registry.collect(&digests, at),
+            RegistryChange::PutAdvisories {
+                release,
+                digest,
+                count,
+            } => {
+                registry.put_advisories(
+                    release,
+                    Advisories {
+                        digest,
+                        count,
+                        imported_at: at,
+                    },
+                )?;
+            }
+            RegistryChange::Repository(name, change) => {
+                if let RepositoryChange::PutImage { digest, tag, .. } = &change {
+                    let references = tag
+                        .iter()
+                        .cloned()
+                        .map(Reference::Tag)
+                        .chain([Reference::Digest(digest.clone())]);
+                    pushed = Some((name.clone(), Vec::from_iter(references)));
+                }
+                let edit = Edit {
+                    state: self,
+                    registry: &mut registry,
+                    name: &name,
+                    contents: self.repository(&name)?,
+                    at,
+                };
+                if let Some(contents) = edit.apply(change)? {
+                    registry.repositories.insert(name, contents);
+                } else {
+                    registry.repositories.remove(&name);
+                    self.documents.remove(&document(&name));
+                }
+            }
+        }
+        self.registry = registry;
+        if let Some((repository, references)) = pushed {
+            self.retry_services_with_image(&repository, &references);
+        }
+        Ok(vec![Event::RegistryChanged])
+    }
+}

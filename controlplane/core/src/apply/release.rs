@@ -1,0 +1,262 @@
+//! Starts, advances, ends and deletes releases.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use crate::id::{Family, TaskId};
+use crate::state::release::change::{Progress, ReleaseChange};
+use crate::state::release::{Cause, Failure, Job, Kind, Release, ReleaseId, Status, Verb};
+use crate::state::service::RolloutState;
+use crate::{ClusterState, Event, Exception, Rejection, Timestamp};
+
+/// For each project.
+const MAX_FINISHED: usize = 20;
+/// The same, including releases that are running or that a running one may have to undo.
+const MAX_STORED: usize = 100;
+const MAX_LISTED_ATTEMPTS: usize = 10;
+
+impl ClusterState {
+    pub(super) fn change_releases(
+        &mut self,
+        change: ReleaseChange,
+        at: Timestamp,
+    ) -> Result<Vec<Event>, Rejection> {
+        match change {
+            ReleaseChange::StartRelease { release, after } => {
+                self.start_release(*release, after, at)
+            }
+            ReleaseChange::AdvanceRelease {
+                id,
+                version,
+                progress,
+            } => {
+                let stored = self.releases.get(&id);
+                let current = stored
+                    .filter(|release| release.status.is_active() && release.version == version);
+                let mut release = Release::clone(
+                    current.ok_or_else(|| Rejection::stale(format!("{id} has changed")))?,
+                );
+                self.advance_release(&mut release, *progress, at);
+                release.version += 1;
+                self.releases.insert(id.clone(), Arc::new(release));
+                Ok(vec![Event::ReleaseChanged(id)])
+            }
+            ReleaseChange::DeleteReleases { cluster, project } => {
+                Ok(self.delete_releases(|id| id.cluster == cluster && id.project == project))
+            }
+        }
+    }
+
+    pub(super) fn delete_releases(&mut self, is_meant: impl Fn(&ReleaseId) -> bool) -> Vec<Event> {
+        let ids = Vec::from_iter(self.releases.keys().filter(|id| is_meant(id)).cloned());
+        for id in &ids {
+            self.releases.remove(id);
+        }
+        ids.into_iter().map(Event::ReleaseChanged).collect()
+    }
+
+    /// A restore must not repeat a migration that ran after the backup. Releases without a remaining job continue.
+    pub(super) fn fail_releases_with_jobs(&mut self, at: Timestamp) {
+        for release in self
+            .releases
+            .clone()
+            .values()
+            .filter(|release| release.status.is_active())
+        {
+            let first = release
+                .job
+                .as_ref()
+                .and_then(|job| job.step)
+                .unwrap_or(release.next);
+            let Some(job) = release
+                .steps
+                .iter()
+                .skip(first)
+                .find(|step| step.kind == Kind::Job)
+            else {
+                continue;
+            };
+            let mut failed = Release::clone(release);
+            failed.failures.push(Failure {
+                cause: Cause::Job,
+                kind: Kind::Job,
+                name: job.name.clone(),
+                reason: "the control plane was restored from a backup, so its result is unknown"
+                    .to_owned(),
+                task: None,
+            });
+            failed.finish(Status::Failed, at);
+            self.releases.insert(failed.id.clone(), Arc::new(failed));
+        }
+    }
+
+    fn start_release(
+        &mut self,
+        mut release: Release,
+        after: Option<u32>,
+        at: Timestamp,
+    ) -> Result<Vec<Event>, Rejection> {
+        let id = release.id.clone();
+        self.active_cluster(&id.cluster)?;
+        let earlier = self.releases_of(&id.cluster, &id.project);
+        let newest = earlier.last().filter(|_| !id.project.is_empty());
+        if earlier.last().map_or(1, |last| last.id.number + 1) != id.number
+            || newest.is_some_and(|newest| Some(newest.version) != after)
+        {
+            return Err(Rejection::stale(
+                "another release has changed the project; try again",
+            ));
+        }
+        if earlier
+            .iter()
+            .filter(|other| other.status.is_active())
+            .count()
+            >= MAX_STORED
+        {
+            let message = format!(
+                "{MAX_STORED} files are already being applied to this cluster. Wait until one has finished."
+            );
+            return Err(Rejection::new(Exception::LimitExceeded, message));
+        }
+        let expired = expired(&earlier);
+        if let Some(unfinished) = self.unfinished_release(&id.cluster, &id.project) {
+            if unfinished.status.is_active() || unfinished.baseline.is_none() {
+                release.baseline.clone_from(&unfinished.baseline);
+            }
+            // A service with a step of its own is judged only after that step, which may repair it.
+            let steps = release
+                .steps
+                .iter()
+                .filter(|step| step.kind == Kind::Service);
+            let changed = BTreeSet::from_iter(steps.map(|step| step.name.clone()));
+            for (name, member) in &unfinished.services {
+                if member.deployment.is_some()
+                    && release.services.contains_key(name)
+                    && !changed.contains(name)
+                {
+                    self.watch_deployment(&mut release, name);
+                }
+            }
+        }
+        if let Some(running) = newest.filter(|newest| newest.status.is_active()) {
+            let mut running = Release::clone(running);
+            release.job = running.job.take().map(|job| Job { step: None, ..job });
+            running.finish(Status::Superseded, at);
+            self.releases.insert(running.id.clone(), Arc::new(running));
+        }
+        for id in expired {
+            self.releases.remove(&id);
+        }
+        self.releases.insert(id.clone(), Arc::new(release));
+        Ok(vec![Event::ReleaseChanged(id)])
+    }
+
+    fn advance_release(&self, release: &mut Release, progress: Progress, at: Timestamp) {
+        match progress {
+            Progress::Applied(count) => (0..count).for_each(|_| self.note_applied(release, None)),
+            Progress::Skipped(count, failure) => {
+                release.next += count;
+                release.failures.push(failure);
+            }
+            Progress::JobStarted(task) => self.note_applied(release, Some(task)),
+            Progress::JobEnded => release.job = None,
+            Progress::RetryJob => {
+                release.next = release
+                    .job
+                    .take()
+                    .and_then(|job| job.step)
+                    .unwrap_or(release.next);
+            }
+            Progress::RollBack {
+                failure,
+                steps,
+                services,
+                exemptions,
+            } => {
+                for member in release.services.values_mut() {
+                    member.deployment = None;
+                }
+                services
+                    .iter()
+                    .for_each(|name| self.watch_deployment(release, name));
+                (release.status, release.job, release.exemptions) =
+                    (Status::RollingBack, None, exemptions);
+                release.next = release.steps.len();
+                release.rollback_start = Some(release.next);
+                release.steps.extend(steps);
+                release.failures.push(failure);
+            }
+            Progress::End(failures) => {
+                release.failures.extend(failures);
+                let status = match (release.rollback_start, release.failures.len()) {
+                    (None, 0) => Status::Succeeded,
+                    (Some(_), 1) => Status::RolledBack,
+                    _ => Status::Failed,
+                };
+                release.finish(status, at);
+            }
+        }
+    }
+
+    fn watch_deployment(&self, release: &mut Release, name: &str) {
+        let service = self.services.get(&release.id.service(name));
+        release
+            .services
+            .entry(name.to_owned())
+            .or_default()
+            .deployment = service.map(|service| service.primary().id);
+    }
+
+    /// Reads the next step's outcome from the state, which the step has changed in the same write.
+    fn note_applied(&self, release: &mut Release, task: Option<TaskId>) {
+        let index = release.next;
+        let Some(step) = release.steps.get_mut(index).map(Arc::make_mut) else {
+            return;
+        };
+        release.next += 1;
+        let outcome = step.outcome.get_or_insert_default();
+        if let Some(task) = task {
+            outcome.revision = self
+                .tasks
+                .get(&task)
+                .map(|task| task.task_definition.clone());
+            outcome.attempts += 1;
+            outcome.tasks.push(task.clone());
+            if outcome.tasks.len() > MAX_LISTED_ATTEMPTS {
+                outcome.tasks.remove(0);
+            }
+            release.job = Some(Job {
+                task,
+                step: Some(index),
+            });
+        } else if step.kind == Kind::TaskDefinition {
+            let family = Family::new(&step.name);
+            outcome.revision = self
+                .revisions(&family)
+                .next_back()
+                .map(|newest| newest.id.clone());
+        } else if step.kind == Kind::Service
+            && step.verb != Verb::Delete
+            && let Some(service) = self.services.get(&release.id.service(&step.name))
+        {
+            let primary = service.primary();
+            outcome.revision = Some(primary.task_definition.clone());
+            outcome.deployment =
+                (primary.rollout_state != RolloutState::Completed).then_some(primary.id);
+            self.watch_deployment(release, service.id.service.as_str());
+        }
+    }
+}
+
+/// Returns the releases that make room for a new one.
+fn expired(releases: &[&Release]) -> Vec<ReleaseId> {
+    let is_open =
+        |release: &&&Release| release.status.is_active() || release.status == Status::Superseded;
+    let open = releases.iter().rev().take_while(is_open).count();
+    let kept = (open + 1).clamp(MAX_FINISHED, MAX_STORED);
+    let older = releases.iter().rev().skip(kept - 1);
+    older
+        .filter(|release| !release.status.is_active())
+        .map(|release| release.id.clone())
+        .collect()
+}

@@ -1,0 +1,17 @@
+//! Commands that change services and their deployments.
+
+mod architecture;
+mod change;
+mod daemon;
+mod dormancy;
+mod events;
+mod failure;
+mod history;
+mod host_path;
+mod image;
+mod lifecycle;
+mod pause;
+mod prefetch;
+mod retry;
+mod scaling;
+mod validate;

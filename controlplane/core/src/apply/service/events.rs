@@ -1,0 +1,292 @@
+//! Records a service's events, in ECS's wording.
+
+use super::retry;
+use crate::id::{ClusterName, DeploymentId, ServiceId, TargetGroupName, TaskId};
+use crate::state::ClusterState;
+use crate::state::service::events::{SEE_TROUBLESHOOTING, ServiceEvent, event_id};
+use crate::state::service::{Attempts, Service, ServiceStatus};
+use crate::state::task::{DesiredStatus, LastStatus, StopCode, TargetHealth, Task, TaskService};
+use crate::{Event, Rejection, Timestamp};
+use std::sync::Arc;
+
+/// ECS keeps the newest hundred.
+const MOST_EVENTS: usize = 100;
+
+impl ClusterState {
+    pub(in crate::apply) fn note_started(
+        &mut self,
+        cluster: &ClusterName,
+        started: &[(Option<TaskService>, TaskId)],
+        at: Timestamp,
+    ) {
+        let Some((Some(of), _)) = started.first() else {
+            return;
+        };
+        let id = ServiceId {
+            cluster: cluster.clone(),
+            service: of.name.clone(),
+        };
+        let tasks: Vec<TaskId> = started.iter().map(|(_, task)| task.clone()).collect();
+        let message = format!("has started {} tasks: {}.", tasks.len(), listed(&tasks));
+        self.tell(&id, &message, at);
+        self.with_service(&id, |service| {
+            service.steady = false;
+            service.problem = None;
+        });
+        self.update_pin(&id);
+    }
+
+    pub(in crate::apply) fn note_stopped(&mut self, stopped: &[TaskId], at: Timestamp) {
+        let first = stopped.first().and_then(|id| self.tasks.get(id));
+        let Some(first) = first.cloned() else { return };
+        let Some(id) = first.service_id() else { return };
+        let message = format!(
+            "has stopped {} running tasks: {}.",
+            stopped.len(),
+            listed(stopped)
+        );
+        self.tell(&id, &message, at);
+        let draining = stopped
+            .iter()
+            .filter(|task| {
+                self.tasks
+                    .get(*task)
+                    .is_some_and(|task| task.draining_until.is_some())
+            })
+            .count();
+        if draining > 0 {
+            self.tell_of_targets(&first, &format!("deregistered {draining} targets"), at);
+            self.tell_of_drain(&id, draining, at);
+        }
+        self.with_service(&id, |service| service.steady = false);
+    }
+
+    /// Records target registration events for a task that has become RUNNING.
+    pub(in crate::apply) fn note_running(&mut self, task: &Task, at: Timestamp) {
+        if task.desired_status == DesiredStatus::Running {
+            self.tell_of_targets(task, "registered 1 targets", at);
+        }
+    }
+
+    /// Handles a passing container or load balancer health check. The task becomes healthy once all its checks pass.
+    pub(in crate::apply) fn note_checked(&mut self, task: &Task, at: Timestamp) {
+        let Some(id) = task.service_id() else { return };
+        if !self.is_healthy(task, at) {
+            return;
+        }
+        let must_wait = self
+            .service_of(task)
+            .is_some_and(|one| one.min_ready().is_some());
+        if let Some(task) = self.tasks.get_mut(&task.id).map(Arc::make_mut) {
+            task.was_healthy = true;
+            task.healthy_since = task.healthy_since.or(must_wait.then_some(at));
+        }
+        self.with_service(&id, |service| {
+            // A task that listens and then crashes passes a check first, and must not reset the circuit breaker.
+            if service.is_primary(task) && !must_wait {
+                service.note_healthy();
+            }
+        });
+    }
+
+    /// The container health checks of a task have failed: it will be replaced.
+    pub(in crate::apply) fn note_unhealthy(&mut self, task: &Task, at: Timestamp) {
+        if let Some(id) = task.service_id() {
+            self.tell(
+                &id,
+                &format!("(task {}) failed container health checks.", task.id),
+                at,
+            );
+        }
+    }
+
+    /// Handles a stopped task. A failed start delays the next attempt.
+    pub(in crate::apply) fn note_ended(&mut self, task: &Task, before: LastStatus, at: Timestamp) {
+        let Some(id) = task.service_id() else { return };
+        if self.apply_exit_policy(&id, task, at) {
+            return;
+        }
+        let asked = matches!(
+            task.stop_code,
+            Some(StopCode::UserInitiated | StopCode::ServiceSchedulerInitiated)
+        );
+        let failed = !asked && retry::is_failed_start(task, before);
+        let others_are_healthy = !asked && self.became_healthy_since_a_failure(&id, at);
+        let mut worth_telling = false;
+        self.with_service(&id, |service| {
+            service.steady = false;
+            // An old revision's failures must not count against the revision being deployed.
+            let newest = service.is_primary(task);
+            if !asked {
+                if others_are_healthy {
+                    service.note_healthy();
+                }
+                let ended_early = service.ready_at(task).is_some_and(|ready| at < ready);
+                let counts = failed || !task.was_healthy || ended_early;
+                service.note_failure(task, counts, task.why_it_ended(), at);
+            }
+            if !failed {
+                if !newest && !asked {
+                    service.older_starts = Attempts::default();
+                }
+                return;
+            }
+            worth_telling = if newest {
+                service.note_failed_start(at)
+            } else {
+                service.older_starts.note_failed(at)
+            };
+        });
+        if worth_telling {
+            let message =
+                format!("is unable to consistently start tasks successfully.{SEE_TROUBLESHOOTING}");
+            self.tell(&id, &message, at);
+        }
+    }
+
+    pub(in crate::apply) fn note_target_health(
+        &mut self,
+        task: &Task,
+        group: &TargetGroupName,
+        health: &TargetHealth,
+        at: Timestamp,
+    ) {
+        let Some(id) = task.service_id() else { return };
+        match health {
+            TargetHealth::Initial { .. } => {}
+            TargetHealth::Healthy => self.note_checked(task, at),
+            TargetHealth::Unhealthy { description, .. } => {
+                let arn = self.arns().target_group(group);
+                let port = task
+                    .containers
+                    .iter()
+                    .flat_map(|one| &one.port_bindings)
+                    .next();
+                let port = port.map_or(0, |binding| binding.host_port);
+                let message = format!(
+                    "(task {}) (instance {}) (port {port}) is unhealthy in (target-group {arn}) due to (reason {description})",
+                    task.id, task.container_instance
+                );
+                self.tell(&id, &message, at);
+            }
+        }
+    }
+
+    pub(in crate::apply) fn note_completed(
+        &mut self,
+        id: &ServiceId,
+        deployment: DeploymentId,
+        at: Timestamp,
+    ) {
+        self.tell(
+            id,
+            &format!("(deployment {deployment}) deployment completed."),
+            at,
+        );
+    }
+
+    pub(in crate::apply) fn report_steady_state(
+        &mut self,
+        id: &ServiceId,
+        at: Timestamp,
+    ) -> Result<Vec<Event>, Rejection> {
+        let restless =
+            |service: &&Arc<Service>| service.status == ServiceStatus::Active && !service.steady;
+        if self.services.get(id).filter(restless).is_none() {
+            return Err(Rejection::stale(format!("service {id} is steady already")));
+        }
+        self.tell(id, "has reached a steady state.", at);
+        self.with_service(id, |service| {
+            service.steady = true;
+            service.problem = None;
+            service.forgive();
+        });
+        Ok(vec![Event::ServiceUpdated(id.clone())])
+    }
+
+    pub(in crate::apply) fn report_problem(
+        &mut self,
+        id: &ServiceId,
+        message: &str,
+        at: Timestamp,
+    ) -> Result<Vec<Event>, Rejection> {
+        let known = self
+            .services
+            .get(id)
+            .map(|service| service.problem.as_deref() == Some(message));
+        match known {
+            None => Err(Rejection::stale(format!("service {id} is gone"))),
+            Some(true) => Ok(Vec::new()),
+            Some(false) => {
+                self.tell(id, message, at);
+                self.with_service(id, |service| service.problem = Some(message.to_owned()));
+                Ok(vec![Event::ServiceUpdated(id.clone())])
+            }
+        }
+    }
+
+    /// Records a target change event for each of a task's target groups.
+    fn tell_of_targets(&mut self, task: &Task, change: &str, at: Timestamp) {
+        let Some(id) = task.service_id() else { return };
+        let arns = self.arns();
+        let groups = self.target_groups_of(task);
+        let groups: Vec<String> = groups.map(|group| arns.target_group(group)).collect();
+        for arn in groups {
+            self.tell(&id, &format!("{change} in (target-group {arn})"), at);
+        }
+    }
+
+    /// Records a drain event. As in ECS, its subject includes the deployment as a task set.
+    fn tell_of_drain(&mut self, id: &ServiceId, count: usize, at: Timestamp) {
+        let Some(primary) = self.services.get(id).map(|service| service.primary().id) else {
+            return;
+        };
+        let subject = format!("(service {}, taskSet {primary})", id.service);
+        self.tell_as(
+            id,
+            &subject,
+            &format!("has begun draining connections on {count} tasks."),
+            at,
+        );
+    }
+
+    pub(in crate::apply) fn tell(&mut self, id: &ServiceId, message: &str, at: Timestamp) {
+        self.tell_as(id, &format!("(service {})", id.service), message, at);
+    }
+
+    fn tell_as(&mut self, id: &ServiceId, subject: &str, message: &str, at: Timestamp) {
+        let version = self.version;
+        self.with_service(id, |service| {
+            let ordinal = service
+                .events
+                .front()
+                .map_or(0, |event| ordinal_of(event) + 1);
+            let event = ServiceEvent {
+                id: event_id(version, ordinal),
+                at,
+                message: format!("{subject} {message}"),
+            };
+            service.events.push_front(Arc::new(event));
+            service.events.truncate(MOST_EVENTS);
+        });
+    }
+
+    pub(super) fn with_service(&mut self, id: &ServiceId, change: impl FnOnce(&mut Service)) {
+        if let Some(service) = self.services.get_mut(id) {
+            change(Arc::make_mut(service));
+        }
+    }
+}
+
+fn listed(tasks: &[TaskId]) -> String {
+    let each: Vec<String> = tasks.iter().map(|task| format!("(task {task})")).collect();
+    each.join(" ")
+}
+
+fn ordinal_of(event: &ServiceEvent) -> u16 {
+    event
+        .id
+        .get(9..13)
+        .and_then(|digits| u16::from_str_radix(digits, 16).ok())
+        .map_or(0, |ordinal| ordinal & 0x7fff)
+}

@@ -1,0 +1,33 @@
+//! Records the receipt of a deployment.
+
+use crate::Event;
+use crate::deployment::analysis::Comparison;
+use crate::id::{DeploymentId, ServiceId};
+use crate::state::ClusterState;
+use crate::state::service::Counts;
+use std::sync::Arc;
+
+impl ClusterState {
+    /// Never rejected, so that a server started from a snapshot without history increments the state version like the
+    /// others.
+    pub(in crate::apply) fn record_receipt(
+        &mut self,
+        id: &ServiceId,
+        deployment: DeploymentId,
+        counts: Counts,
+        comparison: Option<Comparison>,
+    ) -> Vec<Event> {
+        self.with_service(id, |service| {
+            let found = service
+                .history
+                .iter_mut()
+                .find(|one| one.deployment.id == deployment);
+            if let Some(past) = found.map(Arc::make_mut) {
+                past.awaits_receipt = false;
+                past.deployment.receipt.get_or_insert(counts);
+                past.deployment.comparison = past.deployment.comparison.or(comparison);
+            }
+        });
+        vec![Event::ServiceUpdated(id.clone())]
+    }
+}

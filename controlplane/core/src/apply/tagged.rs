@@ -1,0 +1,60 @@
+//! Adds and removes tags.
+
+use crate::state::ClusterState;
+use crate::state::tagged::{Tagged, Tags};
+use crate::state::task_definition::tag;
+use crate::{Event, Rejection};
+use std::sync::Arc;
+
+impl ClusterState {
+    fn tags_to_change(&mut self, resource: &Tagged) -> Option<&mut Tags> {
+        Some(match resource {
+            Tagged::Cluster(name) => &mut Arc::make_mut(self.clusters.get_mut(name)?).tags,
+            Tagged::Service(id) => {
+                let service = Arc::make_mut(self.services.get_mut(id)?);
+                &mut service.spec.settings.tags
+            }
+            Tagged::TaskDefinition(id) => {
+                let definition = Arc::make_mut(self.task_definitions.get_mut(id)?);
+                &mut definition.content.tags
+            }
+            Tagged::LogGroup(name) => &mut self.log_groups.get_mut(name)?.tags,
+            Tagged::LoadBalancer(name) => {
+                &mut Arc::make_mut(self.load_balancers.get_mut(name)?).tags
+            }
+            Tagged::TargetGroup(name) => &mut Arc::make_mut(self.target_groups.get_mut(name)?).tags,
+            Tagged::Listener(id) => &mut Arc::make_mut(self.listeners.get_mut(id)?).tags,
+            Tagged::Rule(listener, id) => {
+                let listener = Arc::make_mut(self.listeners.get_mut(listener)?);
+                let mut rules = listener.rules.iter_mut();
+                &mut rules.find(|(other, _)| other == id)?.1.tags
+            }
+            Tagged::Secret(name) => &mut Arc::make_mut(self.secrets.get_mut(name)?).tags,
+            Tagged::Parameter(name) => &mut Arc::make_mut(self.parameters.get_mut(name)?).tags,
+            Tagged::Certificate(id) => &mut Arc::make_mut(self.certificates.get_mut(id)?).tags,
+        })
+    }
+
+    /// Adds and removes tags. Added tags overwrite those with the same key.
+    pub(super) fn tag(
+        &mut self,
+        resource: Tagged,
+        added: Tags,
+        removed: &[String],
+    ) -> Result<Vec<Event>, Rejection> {
+        let before = self.tags(&resource)?;
+        let stays = |(key, _): &&(String, String)| {
+            !removed.contains(key) && added.iter().all(|(other, _)| other != key)
+        };
+        let mut tags: Vec<_> = before.iter().filter(stays).cloned().collect();
+        tags.extend(added);
+        tag::check(&tags)?;
+        if tags == before {
+            return Ok(Vec::new());
+        }
+        if let Some(changed) = self.tags_to_change(&resource) {
+            *changed = tags;
+        }
+        Ok(vec![Event::TagsChanged(resource)])
+    }
+}

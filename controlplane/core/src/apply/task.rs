@@ -1,0 +1,8 @@
+//! Commands that start, update and stop tasks.
+
+mod protection;
+mod provisioning;
+mod relocate;
+mod start;
+mod status;
+mod stop;

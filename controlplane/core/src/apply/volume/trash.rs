@@ -1,0 +1,103 @@
+//! Deletes, recovers and purges volumes.
+
+use crate::id::VolumeId;
+use crate::state::limits::MAX_VOLUMES;
+use crate::state::volume::VolumeFiles;
+use crate::state::volume::trash::DeletedVolume;
+use crate::{ClusterState, Event, Exception, Rejection, Timestamp};
+use std::sync::Arc;
+
+impl ClusterState {
+    pub(super) fn delete_volume(
+        &mut self,
+        id: VolumeId,
+        at: Timestamp,
+    ) -> Result<Vec<Event>, Rejection> {
+        self.unused(&id)?;
+        let volume = self.volume(&id)?.clone();
+        // Recovering the deleted copy would choose the older data, without a word about the newer.
+        let has_newer_copy = self
+            .disputed_copies()
+            .any(|(files, other)| *other == id && files.generation != volume.generation);
+        if let Some(obstacle) = self
+            .restore_obstacle(&id)
+            .filter(|_| has_newer_copy || self.awaits_copies())
+        {
+            return Err(Rejection::client(obstacle));
+        }
+        if self.storage.deleted.len() >= MAX_VOLUMES {
+            return Err(Rejection::new(
+                Exception::LimitExceeded,
+                format!(
+                    "The control plane keeps at most {MAX_VOLUMES} deleted volumes. Remove some with `ctl volume delete NAME --purge`."
+                ),
+            ));
+        }
+        let repositories = self
+            .repositories_of(&id)
+            .map(|repository| repository.id.clone())
+            .collect();
+        self.change_repositories(&id, |repository| {
+            (repository.is_deleted, repository.is_recoverable) = (true, true);
+        });
+        self.end_dispute_of(&volume.clone().removed(&id));
+        self.volumes.remove(&id);
+        self.touch_instance(&volume.container_instance);
+        let deleted = DeletedVolume {
+            id: id.clone(),
+            volume,
+            deleted_at: at,
+            repositories,
+        };
+        Arc::make_mut(&mut self.storage)
+            .deleted
+            .insert(deleted.files(), deleted.into());
+        Ok(vec![Event::VolumeRemoved(id)])
+    }
+
+    pub(super) fn purge_volume(
+        &mut self,
+        id: VolumeId,
+        files: &VolumeFiles,
+        at: Timestamp,
+    ) -> Result<Vec<Event>, Rejection> {
+        let Some(deleted) = self.take_deleted(&id, files) else {
+            return Err(Rejection::client(format!(
+                "Volume {} has no deleted copy {}. See `ctl volume list`.",
+                id.name, files.generation
+            )));
+        };
+        for files in deleted.all_files() {
+            self.discard_files(files, at);
+        }
+        for repository in &deleted.repositories {
+            if let Some(repository) = self.repository_mut(repository) {
+                (repository.is_recoverable, repository.needs_prune) = (false, true);
+            }
+        }
+        Ok(vec![Event::VolumePurged(id)])
+    }
+
+    /// Gives a deleted volume's snapshots and kept copies back to its name, and the volume itself unless the name has a new one.
+    pub(super) fn recover_volume(&mut self, id: &VolumeId, files: &VolumeFiles) {
+        let Some(deleted) = self.take_deleted(id, files) else {
+            return;
+        };
+        for repository in &deleted.repositories {
+            if let Some(repository) = self.repository_mut(repository) {
+                (repository.is_deleted, repository.is_recoverable) = (false, false);
+            }
+        }
+        let kept = deleted.volume.protection.kept_copies.clone();
+        self.change_protection(id, |protection| protection.kept_copies.extend(kept));
+        self.volumes
+            .entry(id.clone())
+            .or_insert_with(|| deleted.volume.clone());
+        self.touch_instance(&files.container_instance);
+    }
+
+    fn take_deleted(&mut self, id: &VolumeId, files: &VolumeFiles) -> Option<Arc<DeletedVolume>> {
+        self.is_recoverable(id, files)
+            .then(|| Arc::make_mut(&mut self.storage).deleted.remove(files))?
+    }
+}
