@@ -4,7 +4,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use roadstead_core::volumes::CAPABILITY;
+use roadstead_core::state::volume::CAPABILITY;
 use roadstead_proto::agent::agent_instruction::Instruction;
 use roadstead_proto::agent::agent_message::Message;
 use roadstead_proto::agent::{AgentMessage, Heartbeat, Register};

@@ -11,8 +11,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use roadstead_core::id::{ClusterName, ServiceId, ServiceName, TaskDefinitionId};
-use roadstead_core::scheduler::{Demand, Kind, Scratch, default_strategy};
+use roadstead_core::scheduler::{Demand, Kind, Scratch};
 use roadstead_core::state::container_instance::InstanceStatus;
+use roadstead_core::state::placement::default_strategy;
 use roadstead_core::state::service::{ServiceSpec, ServiceStatus, ServiceUpdate};
 use roadstead_core::state::task::{NewTask, StopCode, TaskSettings};
 use roadstead_core::{ClusterState, Command, Rejection};

@@ -113,7 +113,7 @@ pub(super) async fn run(connection: &Connection, mut logs: Logs) -> Result<(), E
     if let Err(Error::UnknownName { .. }) = outcome
         && let Ok(Some((connection, project))) = folder()
     {
-        use roadstead_core::document::project::slug;
+        use roadstead_core::state::document::project::slug;
         logs.names = logs
             .names
             .iter()

@@ -7,7 +7,7 @@ use roadstead_client::proto::console::{
     ChannelRequest, DescribeNotificationsRequest, PutChannelRequest, PutSilenceRequest,
     notifications_rpc,
 };
-use roadstead_core::document::notification::ChannelKind;
+use roadstead_core::state::document::notification::ChannelKind;
 
 use crate::connection::Connection;
 use crate::error::Error;

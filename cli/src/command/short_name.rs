@@ -6,7 +6,7 @@ use std::io::IsTerminal as _;
 use roadstead_client::proto::console::{
     GetProjectRequest, GetScheduleRequest, projects_rpc, schedules_rpc,
 };
-use roadstead_core::document::project::slug;
+use roadstead_core::state::document::project::slug;
 
 use super::apply::inspect::Selection;
 use super::{Command, schedule, service};

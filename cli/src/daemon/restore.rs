@@ -133,7 +133,7 @@ fn unknown_tasks(directory: &Path, contents: &Contents) -> Result<String, Error>
         data_dir: Some(dev::agent_dir(directory)),
         ..config::read_file(&record)?
     };
-    let tasks = roadstead_agent::host::tasks(&settings.resolve()?)
+    let tasks = roadstead_agent::diagnostics::tasks(&settings.resolve()?)
         .map_err(|error| anyhow::anyhow!(error))?;
     let unknown = tasks
         .iter()

@@ -3,7 +3,7 @@
 use roadstead_client::proto::console::{
     DescribeNotificationsResponse, Incident, NotificationChannel, PutChannelResponse,
 };
-use roadstead_core::document::notification::ChannelKind;
+use roadstead_core::state::document::notification::ChannelKind;
 
 use super::grid::{grid, text, time};
 

@@ -5,21 +5,24 @@
 //! influence decisions. Only a command's name is logged, because its fields may contain secrets.
 
 mod document;
-mod instance;
+pub(crate) mod host_group;
+pub(crate) mod instance;
 mod placement;
 mod service;
 mod task;
 mod trigger;
 pub mod why;
 
-use std::fmt::{self, Debug, Write as _};
+use std::fmt::{Debug, Write as _};
 use std::sync::Arc;
 
 use imbl::OrdMap;
 use imbl::ordmap::DiffItem;
 use serde::{Deserialize, Serialize};
 
+use crate::display::short;
 use crate::id::{ClusterName, ContainerInstanceId, DeploymentId, ServiceName, TaskId};
+use crate::wording::name_of;
 use crate::{ClusterState, Event, Timestamp};
 
 /// Maximum message length in bytes. A service event may list thousands of tasks.
@@ -91,9 +94,7 @@ pub fn of(
 ) -> Vec<Action> {
     let triggered = |event| trigger::changed(origin, before, after, event);
     let mut actions: Vec<Action> = events.iter().filter_map(triggered).collect();
-    actions.extend(crate::host_scaling::report::actions(
-        origin, before, after, events,
-    ));
+    actions.extend(host_group::actions(origin, before, after, events));
     for (old, new) in changes(&before.container_instances, &after.container_instances) {
         actions.extend(instance::changed(origin, old, new));
     }
@@ -140,22 +141,6 @@ fn changes<'a, K: Ord, V: PartialEq>(
     })
 }
 
-/// Returns the name of an enum's variant, such as `UpdateService`, without formatting its fields.
-#[must_use]
-pub fn name_of(variant: &impl Debug) -> String {
-    struct FirstPiece(String);
-    impl fmt::Write for FirstPiece {
-        fn write_str(&mut self, piece: &str) -> fmt::Result {
-            self.0.push_str(piece);
-            Err(fmt::Error)
-        }
-    }
-    let mut name = FirstPiece(String::new());
-    // The error is deliberate: it stops formatting after the name.
-    let _ended = write!(name, "{variant:?}");
-    name.0
-}
-
 /// Turns the variant `SecretChanged` into `Secret changed`.
 fn split_name(variant: &impl Debug) -> String {
     let mut words = String::new();
@@ -185,11 +170,6 @@ fn in_words(event: &Event) -> String {
     } else {
         format!("{words}: {}.", names.join(" "))
     }
-}
-
-/// Abbreviates an ID to a prefix that commands also accept.
-fn short(id: &str) -> &str {
-    id.get(..8).unwrap_or(id)
 }
 
 /// Formats a status as the API spells it.

@@ -3,70 +3,24 @@
 //! Each has an [author](crate::state::author), whose permissions the server checks whenever it acts. One that a version before 0.4.0
 //! stored has no author, and runs unchecked.
 
-use std::fmt;
-
-use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 use crate::alarm::Action;
-use crate::document::alarm::Alarm;
-use crate::document::code_deploy::DeploymentGroup;
-use crate::document::event_rule::{EventRule, Target};
-use crate::document::project::Project;
-use crate::document::scalable_target::ScalableTarget;
-use crate::document::{self, Document};
 use crate::id::{ClusterName, ServiceId, VolumeId};
-use crate::state::document::{DocumentId, DocumentKind};
+use crate::scaling::alarm_rule;
+use crate::state::author::Automation;
+use crate::state::document::alarm::Alarm;
+use crate::state::document::code_deploy::DeploymentGroup;
+use crate::state::document::event_rule::{EventRule, Target};
+use crate::state::document::project::Project;
+use crate::state::document::scalable_target::ScalableTarget;
+use crate::state::document::{self, Document, DocumentId, DocumentKind};
 use crate::state::schedule::ScheduleId;
 use crate::state::service::scaling::service_of;
 use crate::state::service::{DeploymentChange, Failure, RolloutConfiguration, ServiceStatus};
 use crate::state::volume::policy::is_command;
 use crate::state::volume::{JobKind, VolumeChange};
 use crate::{ClusterState, Command};
-
-/// A key of the stored state.
-#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-pub enum Automation {
-    /// Also stands for a Scheduler schedule, and for the target of a rule that runs at set times.
-    Schedule(ScheduleId),
-    RuleTarget {
-        rule: String,
-        target: String,
-    },
-    /// The lifecycle hooks that call a URL.
-    Hooks(ServiceId),
-    /// By its key.
-    DeploymentGroup(String),
-    /// A scalable target with its policies and scheduled actions.
-    Scaling(ServiceId),
-    /// The actions of an alarm that scale or roll back a service.
-    AlarmActions(String),
-    /// A setting from `ctl volume configure`. A command in a volume's labels is part of its task definition.
-    SnapshotCommand(VolumeId, String),
-    /// By the key of the project.
-    PreviewExpiry(String),
-}
-
-impl fmt::Display for Automation {
-    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::Schedule(id) => write!(formatter, "schedule {}/{}", id.cluster, id.name),
-            Self::RuleTarget { rule, target } => {
-                write!(formatter, "target {target} of event rule {rule}")
-            }
-            Self::Hooks(service) => write!(formatter, "deployment hooks of service {service}"),
-            Self::DeploymentGroup(key) => write!(formatter, "deployment group {key}"),
-            Self::Scaling(service) => write!(formatter, "auto scaling of service {service}"),
-            Self::AlarmActions(alarm) => write!(formatter, "service actions of alarm {alarm}"),
-            Self::SnapshotCommand(id, setting) => {
-                write!(formatter, "{setting} of volume {}/{}", id.cluster, id.name)
-            }
-            Self::PreviewExpiry(key) => {
-                write!(formatter, "expiry of preview {}", key.replacen(':', "/", 1))
-            }
-        }
-    }
-}
 
 impl Automation {
     /// Returns every automation that can act, including paused ones.
@@ -284,7 +238,7 @@ pub fn services_changed_by(alarm: &Alarm) -> Vec<ServiceId> {
         .into_iter()
         .flat_map(|(_, texts)| texts);
     texts
-        .filter_map(|text| match document::alarm::action(text) {
+        .filter_map(|text| match alarm_rule::action(text) {
             Action::RollBack(service) | Action::Scale { service, .. } => Some(service),
             Action::Call(_) => None,
         })

@@ -4,9 +4,8 @@
 use std::fmt::Display;
 
 use crate::Command;
-use crate::action::name_of;
-use crate::automation::Automation;
 use crate::id::{ClusterName, ListenerRef, VolumeId};
+use crate::state::author::Automation;
 use crate::state::document::{DocumentId, DocumentKind};
 use crate::state::registry::RegistryChange;
 use crate::state::release::{ReleaseChange, ReleaseId};
@@ -15,6 +14,7 @@ use crate::state::tagged::Tagged;
 use crate::state::task::NewTask;
 use crate::state::trust::TrustChange;
 use crate::state::volume::VolumeChange;
+use crate::wording::name_of;
 
 /// The resource of a change that concerns everything.
 pub const CONTROL_PLANE: &str = "control-plane";

@@ -7,19 +7,18 @@ pub mod routes;
 
 use std::collections::BTreeSet;
 
-use crate::document::acme::Order;
-use crate::document::project::{self, Project, ResourceKind as Kind};
-use crate::document::repository::Repository;
 use crate::id::{CertificateId, ClusterName, Family, LoadBalancerName, TargetGroupName};
-use crate::state::document::DocumentKind;
+use crate::state::document::acme::Order;
+use crate::state::document::project::{self, Project, ResourceKind as Kind};
+use crate::state::document::repository::Repository;
+use crate::state::document::{self, DocumentKind};
 use crate::state::service::ServiceStatus;
 use crate::state::tagged::Tagged;
-use crate::{ClusterState, Command, Rejection, document};
+use crate::state::task_definition::host_access::{HOST_FOLDER, host_path_owner};
+use crate::{ClusterState, Command, Rejection};
 
 /// Its value is the name of a cluster.
 pub const TAG: &str = "roadstead:cluster";
-/// Hosts keep the writable bind mounts of delegated projects here, as `CLUSTER/PROJECT/NAME`.
-pub const HOST_FOLDER: &str = "/var/lib/roadstead-projects";
 
 /// Returns the cluster that these tags name, if they name exactly one.
 #[must_use]
@@ -37,24 +36,6 @@ pub fn owner(state: &ClusterState, resource: &Tagged) -> Option<ClusterName> {
 #[must_use]
 pub fn host_folder(cluster: &str, project: &str) -> String {
     format!("{HOST_FOLDER}/{cluster}/{}", project::slug(project))
-}
-
-/// Returns the cluster of a path directly inside a project's host folder. No container can replace such a path with a symbolic link,
-/// because none mounts its parent.
-#[must_use]
-pub fn host_path_owner(path: &str) -> Option<ClusterName> {
-    let parts = Vec::from_iter(
-        path.strip_prefix(HOST_FOLDER)?
-            .strip_prefix('/')?
-            .split('/'),
-    );
-    let is_plain = |part: &&str| {
-        !part.is_empty()
-            && part
-                .bytes()
-                .all(|byte| byte.is_ascii_alphanumeric() || b"-_".contains(&byte))
-    };
-    (parts.len() == 3 && parts.iter().all(is_plain)).then(|| ClusterName::new(parts[0]))
 }
 
 /// Returns whether the resource with this ARN is delegated to a cluster.

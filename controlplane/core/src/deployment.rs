@@ -16,9 +16,7 @@
 //! aborts failing deployments.
 
 pub mod analysis;
-pub mod circuit_breaker;
 mod daemon;
-mod health;
 mod incumbent;
 mod monitor;
 mod pass;
@@ -36,14 +34,13 @@ use std::sync::Arc;
 
 use crate::id::{ContainerInstanceId, DeploymentId, ServiceId, TaskId};
 use crate::scheduler::{Demand, Scratch};
-use crate::state::service::{Counts, Deployment, DeploymentConfiguration, Service, ServiceStatus};
+use crate::state::service::{
+    Counts, Deployment, DeploymentConfiguration, Service, ServiceStatus, circuit_breaker,
+};
 use crate::state::task::{DesiredStatus, NewTask, StopCode, TaskService};
 use crate::state::task_definition::TaskDefinition;
 use crate::volumes::writers;
 use crate::{ClusterState, Command, Rejection, Timestamp};
-
-pub use health::{Fitness, fitness, passes_checks};
-pub(crate) use health::{PROBATION, healthy_by_time};
 use incumbent::Start;
 pub use incumbent::source_activation;
 pub(crate) use incumbent::{incumbent, incumbent_of_next};

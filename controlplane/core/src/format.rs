@@ -6,21 +6,20 @@
 mod format_13;
 
 use crate::Command;
-use crate::action::name_of;
-use crate::document::acme::Order;
-use crate::document::login_provider;
-use crate::document::user::User;
-use crate::document::zone::Zone;
-use crate::scheduler::Constraint;
-use crate::state::document::DocumentKind;
+use crate::state::document::acme::Order;
+use crate::state::document::user::User;
+use crate::state::document::zone::Zone;
+use crate::state::document::{DocumentKind, login_provider};
 use crate::state::join::Role;
 use crate::state::load_balancer::{Action, Condition, ListenerAttribute, ListenerProtocol};
+use crate::state::placement::Constraint;
 use crate::state::role::RoleChange;
 use crate::state::service::{
     CircuitBreaker, RolloutConfiguration, Scheduling, ServiceSpec, ServiceUpdate,
 };
 use crate::state::target_group::Elsewhere;
 use crate::state::task_definition::NewTaskDefinition;
+use crate::wording::name_of;
 
 /// The format that this version writes.
 pub const FORMAT: u32 = 13;

@@ -15,17 +15,17 @@ mod volume;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use crate::automation::Automation;
-use crate::id::{ClusterName, ContainerInstanceId, ServiceId, TaskId};
-use crate::state::document::DocumentId;
-use crate::{ClusterState, Timestamp};
 use serde::Serialize;
 
+use crate::id::{ClusterName, ContainerInstanceId, ServiceId, TaskId};
+use crate::state::author::Automation;
+use crate::state::document::DocumentId;
+use crate::{ClusterState, Timestamp};
 pub use instance::without_room;
 pub use service::running_tasks;
 
-pub(crate) use jobs::{BACKUPS, has_failed_job, run_report};
-pub use jobs::{RunReport, RunStatus, add_unacknowledged_runs, essential_containers, run_reports};
+pub(crate) use jobs::BACKUPS;
+pub use jobs::add_unacknowledged_runs;
 pub use task::{row as task, unready_cause};
 pub use volume::row as volume;
 
@@ -258,7 +258,7 @@ pub fn rows(state: &ClusterState, observed: &Observed, now: Timestamp) -> Rows {
         row.failed_task = failure.map(|(_, task)| (*task).clone());
         let mut tags = one.spec.settings.tags.iter();
         row.project = tags
-            .find(|(key, _)| key == crate::document::project::TAG)
+            .find(|(key, _)| key == crate::state::document::project::TAG)
             .map(|(_, name)| name.clone());
         Some(row)
     }));

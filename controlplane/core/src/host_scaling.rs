@@ -12,13 +12,13 @@ mod shrink;
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use crate::document::capacity_provider::{
-    AutoScalingGroupProvider, CapacityProvider, ManagedScaling,
-};
-use crate::document::host_group::{HostGroup, Phase};
 use crate::id::ClusterName;
-use crate::scheduler::{Demand, Kind};
-use crate::{ClusterState, Command, Timestamp, document};
+use crate::scheduler::Demand;
+use crate::scheduler::capacity::{group_settings, managed_scaling, scales_for};
+use crate::state::document;
+use crate::state::document::capacity_provider::ManagedScaling;
+use crate::state::document::host_group::{HostGroup, Phase};
+use crate::{ClusterState, Command, Timestamp};
 
 /// These limits keep the record within the size of a document.
 pub const MAX_HOSTS: usize = 200;
@@ -190,57 +190,9 @@ pub fn retire_groups(state: &ClusterState, policies: &[Policy], now: Timestamp) 
     groups.into_iter().filter_map(retire).collect()
 }
 
-/// Returns whether a task that does not fit should wait for a new host.
-#[must_use]
-pub fn can_wait(state: &ClusterState, demand: &Demand<'_>) -> bool {
-    let is_pinned = match demand.kind {
-        Kind::Deployment(id, _) => state
-            .services
-            .get(id)
-            .is_some_and(|service| service.pinned_to.is_some()),
-        Kind::Group(_) => demand.instance.is_some(),
-    };
-    let has_data = demand
-        .volumes
-        .iter()
-        .any(|id| state.volumes.contains_key(id));
-    let cluster = state.host_cluster(demand.cluster);
-    !is_pinned
-        && !has_data
-        && state.check_volume_limit(&demand.volumes).is_ok()
-        && HostGroup::providers(state, cluster).any(|provider| scales_for(state, provider, demand))
-}
-
-fn scales_for(state: &ClusterState, provider: &str, demand: &Demand<'_>) -> bool {
-    let is_allowed =
-        demand.capacity.is_empty() || demand.capacity.iter().any(|item| item.name == provider);
-    is_allowed && managed_scaling(state, provider).is_enabled()
-}
-
 impl HostGroup {
     fn serves(&self, state: &ClusterState, demand: &Demand<'_>) -> bool {
         *state.host_cluster(demand.cluster) == self.cluster
             && scales_for(state, &self.provider, demand)
-    }
-}
-
-fn managed_scaling(state: &ClusterState, provider: &str) -> ManagedScaling {
-    group_settings(state, provider)
-        .managed_scaling
-        .unwrap_or_default()
-}
-
-/// A provider that was not created through the API has the defaults. An unreadable one neither adds nor removes hosts.
-fn group_settings(state: &ClusterState, provider: &str) -> AutoScalingGroupProvider {
-    match document::find::<CapacityProvider>(state, provider) {
-        Ok(provider) => provider.map(|provider| provider.group).unwrap_or_default(),
-        Err(_) => AutoScalingGroupProvider {
-            managed_scaling: Some(ManagedScaling {
-                status: Some("DISABLED".to_owned()),
-                ..ManagedScaling::default()
-            }),
-            managed_termination_protection: Some("ENABLED".to_owned()),
-            ..AutoScalingGroupProvider::default()
-        },
     }
 }

@@ -1,6 +1,7 @@
 //! Newtypes for names and IDs.
 
 mod inline;
+pub mod subject;
 
 use std::fmt;
 use std::num::NonZeroU32;

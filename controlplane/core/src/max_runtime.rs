@@ -3,10 +3,8 @@
 use std::collections::BTreeMap;
 
 use crate::state::task::{DesiredStatus, StopCode, Task};
+use crate::wording::EXCEEDED;
 use crate::{ClusterState, Command, Timestamp};
-
-/// The start of such a task's stopped reason.
-pub const EXCEEDED: &str = "Task exceeded its maximum run time";
 
 #[must_use]
 pub fn stop_overdue(state: &ClusterState, now: Timestamp) -> Vec<Command> {

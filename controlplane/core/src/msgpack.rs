@@ -10,7 +10,6 @@ use std::fmt::Display;
 
 use serde::{Deserialize, Serialize};
 
-use crate::{ClusterState, Command};
 use tokens::Reader;
 
 pub type EncodeError = rmp_serde::encode::Error;
@@ -49,40 +48,6 @@ pub(crate) fn decode_prefix<'a, T: Deserialize<'a>>(
     let mut reader = Reader::new(input);
     let value = T::deserialize(&mut reader)?;
     Ok((value, input.len() - reader.remaining()))
-}
-
-// The stored types have functions that are not generic, so that their code is generated in this crate only.
-
-/// Encodes a snapshot of the state.
-///
-/// # Errors
-/// As [`encode`].
-pub fn encode_state(state: &ClusterState) -> Result<Vec<u8>, EncodeError> {
-    encode(state)
-}
-
-/// Decodes a snapshot of the state. Its indices are empty until they are rebuilt.
-///
-/// # Errors
-/// As [`decode`].
-pub fn decode_state(input: &[u8]) -> Result<ClusterState, DecodeError> {
-    decode(input)
-}
-
-/// Encodes the commands of one write.
-///
-/// # Errors
-/// As [`encode`].
-pub fn encode_commands(commands: &[Command]) -> Result<Vec<u8>, EncodeError> {
-    encode(commands)
-}
-
-/// Decodes the commands of one write.
-///
-/// # Errors
-/// As [`decode`].
-pub fn decode_commands(input: &[u8]) -> Result<Vec<Command>, DecodeError> {
-    decode(input)
 }
 
 #[cfg(test)]

@@ -4,24 +4,24 @@ mod listeners;
 
 use crate::ClusterState;
 use crate::alarm::Action;
-use crate::document::acme::{KEY_ALGORITHM, Order};
-use crate::document::capacity_provider::{CapacityProvider, ManagedScaling};
-use crate::document::code_deploy::DeploymentGroup;
-use crate::document::event_rule::{EventRule, EventSchedule, Target};
-use crate::document::file_system::{FileSystem, Storage};
-use crate::document::host_group::HostGroup;
-use crate::document::monitoring::ExecLogging;
-use crate::document::repository::Repository;
-use crate::document::security_group::{Peer, SecurityGroup};
-use crate::document::sns::{Topic, topic_name};
-use crate::document::vpc::{Subnet, Vpc};
-use crate::document::waf::WebAcl;
-use crate::document::zone::Zone;
-use crate::document::{kms, readable};
 use crate::event_bus::Pattern;
 use crate::network::vpc::SubnetPlacement;
+use crate::scaling::alarm_rule;
 use crate::state::container_instance::InstanceStatus;
-use crate::state::document::DocumentKind;
+use crate::state::document::acme::{KEY_ALGORITHM, Order};
+use crate::state::document::capacity_provider::{CapacityProvider, ManagedScaling};
+use crate::state::document::code_deploy::DeploymentGroup;
+use crate::state::document::event_rule::{EventRule, EventSchedule, Target};
+use crate::state::document::file_system::{FileSystem, Storage};
+use crate::state::document::host_group::HostGroup;
+use crate::state::document::monitoring::ExecLogging;
+use crate::state::document::repository::Repository;
+use crate::state::document::security_group::{Peer, SecurityGroup};
+use crate::state::document::sns::{Topic, topic_name};
+use crate::state::document::vpc::{Subnet, Vpc};
+use crate::state::document::waf::WebAcl;
+use crate::state::document::zone::Zone;
+use crate::state::document::{DocumentKind, kms, readable};
 use crate::state::service::{Service, ServiceStatus};
 use crate::state::settings::efs::Assumption;
 
@@ -115,7 +115,7 @@ fn notifications(state: &ClusterState) -> [Note; 6] {
             .iter()
             .any(|topic| topic_name(arn) == Some(&topic.name) && !topic.subscriptions.is_empty())
     };
-    let alarms = crate::document::alarm::rules(state).into_iter().flatten();
+    let alarms = alarm_rule::rules(state).into_iter().flatten();
     let broken = alarms.clone().filter(|alarm| alarm.condition.is_err());
     let unheard = alarms.filter(|alarm| alarm.actions.iter().any(|(_, action)| matches!(action, Action::Call(arn) if arn.starts_with("arn:") && !is_heard(arn))));
     let foreign = rules.iter().filter(|rule| {

@@ -9,10 +9,11 @@ mod wording;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use crate::document::notification::{Alert, Channel, ChannelKind, Incident, Phase, Silence};
 use crate::health::{BACKUPS, Kind, Row, Server};
 use crate::id::ClusterName;
-use crate::{ClusterState, Command, Timestamp, arn, document, wildcard};
+use crate::state::document;
+use crate::state::document::notification::{Alert, Channel, ChannelKind, Incident, Phase, Silence};
+use crate::{ClusterState, Command, Timestamp, arn, wildcard};
 
 /// A restart of an agent or a server is shorter.
 pub const OPEN_AFTER: Duration = Duration::from_secs(20);

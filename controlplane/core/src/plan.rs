@@ -3,14 +3,15 @@
 //! `plan/hosts.rs` simulates agents and load balancers: tasks start, pass their checks and stop instantly, and every
 //! hook succeeds. When no work is left, the clock jumps to the next wake-up time.
 
+pub mod architecture;
 mod hosts;
 mod volumes;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use crate::action::why::plain_problem;
 use crate::deployment::{self, Outside, Rest, Resting};
+use crate::display::plain_problem;
 use crate::id::{ClusterName, ContainerInstanceId, DeploymentId, ServiceId, TaskId};
 use crate::scheduler::Scratch;
 use crate::state::container_instance::InstanceStatus;

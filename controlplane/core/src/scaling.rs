@@ -8,8 +8,10 @@
 //! Only the latest evaluations are kept in memory. A new leader recomputes them, and reads everything else from the
 //! state.
 
+pub mod alarm_rule;
 pub mod idle;
 mod policy;
+pub mod policy_rule;
 mod scheduled;
 mod target;
 mod twins;

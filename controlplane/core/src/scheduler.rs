@@ -10,11 +10,9 @@
 
 pub mod architecture;
 pub mod capacity;
-mod constraint;
 pub(crate) mod daemon;
 mod filter;
 mod places;
-mod query;
 pub(crate) mod surplus;
 mod zone;
 
@@ -23,76 +21,19 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::sync::Arc;
 
-use serde::{Deserialize, Serialize};
-
 use crate::id::{ClusterName, ContainerInstanceId, DeploymentId, ServiceId, VolumeId};
 use crate::resources::Resources;
 use crate::state::ClusterState;
 use crate::state::container_instance::ContainerInstance;
-use crate::state::service::{CapacityProvider, SEE_TROUBLESHOOTING, Service};
+use crate::state::placement::constraint::Constraint;
+use crate::state::placement::{SpreadField, Strategy};
+use crate::state::service::{CapacityProvider, Service};
 use crate::state::task::{DesiredStatus, Task};
 use crate::state::task_definition::{Requirement, TaskDefinition};
-
-pub use constraint::{Constraint, check_constraints};
+use crate::wording::SEE_TROUBLESHOOTING;
 pub use filter::Unfit;
 pub(crate) use filter::lacks_subnet;
 pub use places::Places;
-pub use query::{Query, QueryError};
-
-/// How eligible instances are ranked. See "Amazon ECS task placement strategies".
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Strategy {
-    /// Spreads tasks evenly over the values of a field.
-    Spread(SpreadField),
-    /// Prefers the instance with the least of a resource remaining.
-    Binpack(BinpackField),
-    /// Uses a pseudorandom order that changes with each state version.
-    Random,
-}
-
-/// The field that `spread` groups instances by.
-#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-pub enum SpreadField {
-    Instance,
-    Attribute(String),
-}
-
-impl SpreadField {
-    /// Returns an instance's value for this field. Instances without the attribute form one more group.
-    pub(crate) fn of<'a>(&self, instance: &'a ContainerInstance) -> Option<&'a str> {
-        match self {
-            Self::Instance => Some(instance.id.as_str()),
-            Self::Attribute(name) => instance.attribute(name),
-        }
-    }
-}
-
-/// The resource that `binpack` packs by.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub enum BinpackField {
-    Cpu,
-    Memory,
-}
-
-impl BinpackField {
-    /// Returns how much of the resource remains on an instance after `reserved`.
-    fn left(self, instance: &ContainerInstance, reserved: &Resources) -> usize {
-        let amount = |of: &Resources| match self {
-            Self::Cpu => of.cpu_units,
-            Self::Memory => of.memory_mib,
-        };
-        amount(&instance.registered).saturating_sub(amount(reserved)) as usize
-    }
-}
-
-/// Returns ECS's default: evenly over the zones, then over the instances.
-#[must_use]
-pub fn default_strategy() -> Vec<Strategy> {
-    vec![
-        Strategy::Spread(SpreadField::Attribute("ecs.availability-zone".to_owned())),
-        Strategy::Spread(SpreadField::Instance),
-    ]
-}
 
 /// The tasks that a task is spread against.
 #[derive(Debug, Clone, Copy)]
@@ -385,4 +326,4 @@ impl<'a> Scratch<'a> {
 }
 
 #[cfg(test)]
-mod tests;
+pub(crate) mod tests;

@@ -7,8 +7,9 @@ use std::fmt;
 use std::sync::Arc;
 
 use crate::ClusterState;
-use crate::document::alarm::{Alarm, OWN};
+use crate::scaling::alarm_rule::OWN;
 use crate::state::document::DocumentKind;
+use crate::state::document::alarm::Alarm;
 use crate::state::sealed::Sealed;
 use crate::state::service::{Deployment, Hook, ServiceSpec};
 

@@ -1,4 +1,4 @@
-//! The control plane's replicated state, and the only way to change it.
+//! The control plane's replicated state: the stored types, the commands, and queries. Only `apply` changes it.
 //!
 //! The maps are persistent (`imbl`), so a clone is a cheap, consistent snapshot. Indices and totals are maintained by
 //! the functions that change their source data, and are rebuilt after loading.
@@ -9,9 +9,12 @@ mod atomic;
 pub mod author;
 pub mod certificate;
 pub mod cluster;
+pub mod command;
 pub mod container_instance;
 pub mod document;
+pub mod encoding;
 pub mod environment_file;
+pub mod event;
 mod host_pool;
 pub mod join;
 pub mod limits;
@@ -20,6 +23,8 @@ pub mod log_group;
 pub mod network;
 pub mod node;
 pub mod parameter;
+pub mod placement;
+pub mod principal;
 mod region;
 pub mod registry;
 pub mod release;
@@ -44,9 +49,9 @@ use std::sync::Arc;
 use imbl::OrdMap;
 use serde::{Deserialize, Serialize};
 
+use self::author::Automation;
 use crate::Timestamp;
 use crate::arn::Arns;
-use crate::automation::Automation;
 use crate::id::{
     AccessKeyId, CertificateId, ClusterName, ContainerInstanceId, Family, JoinTokenId, ListenerRef,
     LoadBalancerName, NodeId, ParameterName, RoleName, SecretName, ServiceId, TargetGroupName,

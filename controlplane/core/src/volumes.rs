@@ -15,7 +15,7 @@ use std::time::Duration;
 use crate::id::VolumeId;
 use crate::{ClusterState, Timestamp};
 pub use group::{User, users};
-pub use placement::{CAPABILITY, off_host_store};
+pub use placement::off_host_store;
 pub use plan::{Planner, find_snapshot};
 pub use schedule::{Conditions, advance_jobs, interval, start_due_jobs};
 pub(crate) use schedule::{evacuation, failover_obstacle, is_outdated, will_move};

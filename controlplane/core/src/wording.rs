@@ -2,8 +2,14 @@
 //!
 //! The state stores ECS's wording, and the AWS API and `ctl -o json` return it, because tools match on it.
 
-use crate::scheduler::Unfit;
-use crate::state::service::SEE_TROUBLESHOOTING;
+use std::fmt::Write as _;
+use std::fmt::{self, Debug};
+
+/// The start of such a task's stopped reason.
+pub const EXCEEDED: &str = "Task exceeded its maximum run time";
+/// The suffix that ECS appends to events that report a problem.
+pub(crate) const SEE_TROUBLESHOOTING: &str =
+    " For more information, see the Troubleshooting section of the Amazon ECS Developer Guide.";
 
 /// Starts the reason of a running container whose mapped ports accept no connections.
 pub(crate) const PORT_WARNING: &str = "PortWarning: ";
@@ -14,6 +20,7 @@ pub(crate) const SCALING_ACTIVITY: &str = "Scaling activity initiated by (deploy
 pub(crate) const WARNING: &str = "warning: ";
 /// Replaces ECS's "AGENT" error.
 pub(crate) const NO_AGENT: &str = "has no connected agent";
+pub(crate) const AGENT_ERROR: &str = "encountered error \"AGENT\"";
 const UNABLE_TO_START: &str = "is unable to consistently start tasks successfully.";
 const SEE_PLACEMENT: &str = " See docs/guides/troubleshooting.md#a-task-cannot-be-placed.";
 const SEE_STOPS: &str = " See docs/guides/troubleshooting.md#a-task-keeps-stopping.";
@@ -27,7 +34,7 @@ pub fn event(message: &str) -> String {
         None => message.to_owned(),
     };
     shorten_target_groups(&text)
-        .replace(&Unfit::AgentDisconnected.to_string(), NO_AGENT)
+        .replace(AGENT_ERROR, NO_AGENT)
         .replace(
             "No Container Instances were found in your cluster.",
             "The cluster has no container instances. Add a host with `ctl agent join`, or borrow hosts with `ctl cluster update --borrow-hosts true`.",
@@ -85,11 +92,27 @@ fn shorten_target_groups(text: &str) -> String {
     shortened + rest
 }
 
+/// Returns the name of an enum's variant, such as `UpdateService`, without formatting its fields.
+#[must_use]
+pub fn name_of(variant: &impl Debug) -> String {
+    struct FirstPiece(String);
+    impl fmt::Write for FirstPiece {
+        fn write_str(&mut self, piece: &str) -> fmt::Result {
+            self.0.push_str(piece);
+            Err(fmt::Error)
+        }
+    }
+    let mut name = FirstPiece(String::new());
+    // The error is deliberate: it stops formatting after the name.
+    let _ended = write!(name, "{variant:?}");
+    name.0
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
     use crate::id::ContainerInstanceId;
-    use crate::scheduler::Nowhere;
+    use crate::scheduler::{Nowhere, Unfit};
 
     #[test]
     fn a_scheduler_stop_says_whether_a_deployment_replaced_the_task() {

@@ -10,7 +10,7 @@ mod service;
 
 use std::collections::BTreeSet;
 
-use roadstead_core::document::project::files_prefix;
+use roadstead_core::state::document::project::files_prefix;
 use roadstead_core::state::release::{Difference, Kind};
 use roadstead_proto::ecs::RegisterTaskDefinitionRequest;
 use serde::Serialize;

@@ -1,6 +1,6 @@
 //! Updates a project's record, which lists the resources that `ctl down` deletes.
 
-use roadstead_core::document::project::{Project, Resource, ResourceKind};
+use roadstead_core::state::document::project::{Project, Resource, ResourceKind};
 use roadstead_core::state::release::{Kind, Verb};
 use roadstead_core::state::volume::policy::is_per_replica;
 

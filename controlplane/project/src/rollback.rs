@@ -7,8 +7,8 @@ use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
 
 use roadstead_core::Rejection;
-use roadstead_core::document::project::Project;
 use roadstead_core::release::rollback::Undo;
+use roadstead_core::state::document::project::Project;
 use roadstead_core::state::release::{Kind, Step, Verb};
 use roadstead_proto::console::PutScheduleRequest;
 use roadstead_proto::ecs::{CreateServiceRequest, Service};

@@ -1,12 +1,12 @@
 //! The `scaling` section of a project file: capacity limits, policies with their alarms, and scheduled actions.
 
 use roadstead_core::Rejection;
-use roadstead_core::document::alarm::PutMetricAlarmRequest;
-use roadstead_core::document::scalable_target::SuspendedState;
-use roadstead_core::document::scaling_policy::{
+use roadstead_core::state::document::alarm::PutMetricAlarmRequest;
+use roadstead_core::state::document::scalable_target::SuspendedState;
+use roadstead_core::state::document::scaling_policy::{
     StepScalingPolicyConfiguration, TargetTrackingScalingPolicyConfiguration,
 };
-use roadstead_core::document::scheduled_action::ScalableTargetAction;
+use roadstead_core::state::document::scheduled_action::ScalableTargetAction;
 use roadstead_core::state::release::Kind;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value as Json, json};

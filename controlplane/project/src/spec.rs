@@ -5,7 +5,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use roadstead_core::Rejection;
-use roadstead_core::document::project::Project;
+use roadstead_core::state::document::project::Project;
 use roadstead_core::state::release::Kind;
 use roadstead_proto::acm::RequestCertificateRequest;
 use roadstead_proto::console::{self as wire, PutScheduleRequest};

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
-use roadstead_core::document::project::Writers;
+use roadstead_core::state::document::project::Writers;
 use roadstead_core::state::task_definition::may_hold_data;
 use roadstead_core::volumes::writers::are_exclusive;
 use roadstead_proto::ecs::RegisterTaskDefinitionRequest as Definition;

@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use futures_util::{StreamExt as _, stream};
 use rcgen::{CertificateParams, DistinguishedName, KeyPair};
-use roadstead_core::document::acme::{Account, Challenge, Method, Order, PrivateAuthority};
+use roadstead_core::state::document::acme::{Account, Challenge, Method, Order, PrivateAuthority};
 use roadstead_core::state::join::Authority;
 use roadstead_core::{ClusterState, Command, Timestamp};
 use rustls::crypto::ring::default_provider;
@@ -23,8 +23,7 @@ use tracing::{info, warn};
 use crate::error::Refusal;
 use crate::leader::{Reign, Reigns};
 use crate::sealing::{self, Sealing};
-use crate::store::Store;
-use crate::store::document;
+use crate::store::{Store, document};
 use crate::{certificate, clock, pki};
 use client::{Client, RequestError, encode, list, member};
 

@@ -27,11 +27,10 @@ use std::sync::Arc;
 use futures_util::stream::TryStreamExt as _;
 use prost::Message as _;
 use roadstead_core::format::FORMAT;
-use roadstead_core::id::ClusterName;
-use roadstead_core::id::VolumeId;
-use roadstead_core::msgpack;
+use roadstead_core::id::{ClusterName, VolumeId};
+use roadstead_core::state::encoding;
 use roadstead_core::state::registry::Location;
-use roadstead_core::{ClusterState, Timestamp};
+use roadstead_core::{ClusterState, Timestamp, msgpack};
 use roadstead_logs::store::EVERY_NAME;
 use roadstead_proto::console::{BackupGaps, BackupPart, CreateBackupRequest};
 use roadstead_proto::raft::LogCopy;
@@ -40,15 +39,13 @@ use tokio::sync::mpsc;
 use tonic::Status;
 use tracing::warn;
 
-use crate::Config;
-use crate::clock;
 use crate::container_logs::ContainerLogs;
 use crate::error::Refusal;
 use crate::leader::Reigns;
-use crate::registry::Registry;
-use crate::registry::blocking;
+use crate::registry::{Registry, blocking};
 use crate::sealing::Sealing;
 use crate::store::Store;
+use crate::{Config, clock};
 pub use images::{NamedImage, named_images};
 pub use recover::Recovery;
 pub use restore::{Contents, Restored, inspect, restore, verify};
@@ -173,7 +170,7 @@ async fn send_all(
     )
     .await?;
     let whole = Arc::clone(&state);
-    let encoded = blocking(move || msgpack::encode_state(&whole)).await?;
+    let encoded = blocking(move || encoding::encode_state(&whole)).await?;
     to.send("state", &encoded.map_err(|error| failed(&error))?)
         .await?;
     if let Some(fingerprint) = &state.sealing_key {

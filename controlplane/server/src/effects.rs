@@ -8,13 +8,13 @@ pub(crate) mod automation;
 mod delegation;
 mod traffic;
 
-use roadstead_core::automation::{Automation, services_changed_by};
-use roadstead_core::document::event_rule::EventRule;
-use roadstead_core::document::user::OperatorRole::Operator;
-use roadstead_core::document::{self, Document as _};
+use roadstead_core::automation::services_changed_by;
 use roadstead_core::id::{ClusterName, ServiceId, TaskDefinitionId};
 use roadstead_core::policy::Context;
-use roadstead_core::state::author::Author;
+use roadstead_core::state::author::{Author, Automation};
+use roadstead_core::state::document::event_rule::EventRule;
+use roadstead_core::state::document::user::OperatorRole::Operator;
+use roadstead_core::state::document::{self, Document as _};
 use roadstead_core::state::service::{Service, ServiceSpec};
 use roadstead_core::state::task_definition::NewTaskDefinition;
 use roadstead_core::{ClusterState, Command};
@@ -156,7 +156,7 @@ fn check(state: &ClusterState, caller: Actor<'_>, command: &Command) -> Result<(
                 .collect()
         }
         Command::SetAlarmState { name, .. } => {
-            let alarms = document::alarm::all(state)?;
+            let alarms = roadstead_core::scaling::alarm_rule::all(state)?;
             let set = alarms.iter().filter(|alarm| alarm.said.alarm_name == *name);
             set.flat_map(services_changed_by)
                 .map(|service| to_update(state, &service))

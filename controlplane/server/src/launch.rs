@@ -5,14 +5,11 @@ pub(crate) mod scheduled;
 pub(crate) mod target;
 
 use prost::Message;
-use roadstead_core::document::host_group::HostGroup;
-use roadstead_core::host_scaling;
-use roadstead_core::id::TaskDefinitionId;
-use roadstead_core::id::{ClusterName, ContainerInstanceId, ServiceId};
-use roadstead_core::scheduler::{
-    Constraint, Demand, Kind, Nowhere, Scratch, Strategy, architecture, capacity,
-};
+use roadstead_core::id::{ClusterName, ContainerInstanceId, ServiceId, TaskDefinitionId};
+use roadstead_core::scheduler::{Demand, Kind, Nowhere, Scratch, architecture, capacity};
 use roadstead_core::state::container_instance::InstanceStatus;
+use roadstead_core::state::document::host_group::HostGroup;
+use roadstead_core::state::placement::{Constraint, Strategy};
 use roadstead_core::state::service::{
     CapacityProvider, LaunchType, PropagateTags, check_capacity, check_tags,
 };
@@ -20,7 +17,7 @@ use roadstead_core::state::task::{
     ClientToken, ContainerOverride, MAX_PROVISIONING, NewTask, Placement, TaskSettings,
 };
 use roadstead_core::state::task_definition::TaskDefinition;
-use roadstead_core::{ClusterState, Exception, Rejection};
+use roadstead_core::{ClusterState, Exception, Rejection, host_scaling};
 use roadstead_proto::ecs::{Failure, RunTaskRequest, RunTaskResponse};
 use sha2::{Digest as _, Sha256};
 
@@ -220,7 +217,7 @@ impl Wanted {
                         architecture::fallbacks(state, &demand, &task.container_instance);
                     tasks.push(task);
                 }
-                Err(_) if host_scaling::can_wait(state, &demand) => {
+                Err(_) if roadstead_core::scheduler::capacity::can_wait(state, &demand) => {
                     if state.provisioning_tasks().len() + tasks.len() >= MAX_PROVISIONING {
                         let detail = format!(
                             "at most {MAX_PROVISIONING} tasks can wait for a host; try again later"

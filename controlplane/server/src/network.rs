@@ -18,7 +18,7 @@ mod view;
 use std::collections::BTreeSet;
 
 use roadstead_core::ClusterState;
-use roadstead_core::action::why::Subject;
+use roadstead_core::id::subject::Subject;
 use roadstead_core::id::{ClusterName, ServiceId};
 use roadstead_core::network::problems;
 use roadstead_core::state::service::Service;

@@ -12,8 +12,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use parking_lot::Mutex;
-use roadstead_core::deployment::analysis::Comparison;
 use roadstead_core::id::{ContainerInstanceId, DeploymentId, NodeId};
+use roadstead_core::state::service::comparison::Comparison;
 use roadstead_core::state::service::{Counts, Deployment, TrafficAnalysis};
 use roadstead_core::verdict::{NodeView, TargetView};
 use roadstead_proto::agent::AgentInstruction;

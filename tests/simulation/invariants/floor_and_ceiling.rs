@@ -6,7 +6,7 @@
 
 use std::collections::BTreeSet;
 
-use roadstead_core::deployment::{Fitness, fitness};
+use roadstead_core::fitness::{Fitness, fitness};
 use roadstead_core::id::ServiceId;
 use roadstead_core::state::task::{DesiredStatus, LastStatus, TargetHealth, Task};
 use roadstead_core::{ClusterState, Command, Timestamp};

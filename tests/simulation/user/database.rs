@@ -2,13 +2,14 @@
 
 use std::sync::Arc;
 
-use roadstead_core::document::project::{self, Project, Writers};
+use roadstead_core::Command;
 use roadstead_core::state::container_instance::InstanceStatus;
+use roadstead_core::state::document;
+use roadstead_core::state::document::project::{self, Project, Writers};
 use roadstead_core::state::service::{ServiceSpec, ServiceUpdate};
 use roadstead_core::state::task_definition::{DockerVolume, MountPoint, Volume, VolumeSource};
 use roadstead_core::state::volume::{Cause, Outcome, VolumeChange};
 use roadstead_core::volumes::{Planner, writers};
-use roadstead_core::{Command, document};
 use roadstead_server::simulation::{Log, deployment_id};
 use tokio::time::sleep;
 

@@ -6,8 +6,8 @@ use roadstead_core::id::{
     Family, ListenerId, ListenerRef, LoadBalancerName, TargetGroupName, TaskDefinitionId,
 };
 use roadstead_core::resources::Protocol;
-use roadstead_core::scheduler::{Constraint, default_strategy};
 use roadstead_core::state::load_balancer::{Action, ListenerProtocol};
+use roadstead_core::state::placement::{Constraint, default_strategy};
 use roadstead_core::state::service::{
     AdvancedConfiguration, CircuitBreaker, DeploymentConfiguration, DeploymentStrategy,
     RolloutConfiguration, ServiceLoadBalancer, ServiceSettings, ServiceSpec, TrafficStep,

@@ -13,7 +13,7 @@ use roadstead_client::proto::console::{
     GetRegistryLoginRequest, ListImagesRequest, ListRepositoriesRequest, PutRepositoryRequest,
     image_registry_rpc,
 };
-use roadstead_core::document::project::WEB_PORTS;
+use roadstead_core::state::document::project::WEB_PORTS;
 
 pub(super) use self::builder::Builder;
 use super::colocation;

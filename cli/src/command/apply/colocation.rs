@@ -189,7 +189,7 @@ pub(super) async fn pin(
         definition.placement_constraints.extend(
             chosen
                 .get(definition.family())
-                .map(|host| constraint(&roadstead_core::document::project::host_pin(host))),
+                .map(|host| constraint(&roadstead_core::state::document::project::host_pin(host))),
         );
     }
     // The explicit host replaces the automatic pin, which would keep a service from following its group.

@@ -24,7 +24,7 @@ mod workload;
 use std::collections::BTreeSet;
 use std::path::PathBuf;
 
-use roadstead_core::document::project::slug;
+use roadstead_core::state::document::project::slug;
 use serde_json::Value;
 
 use self::fields::Fields;

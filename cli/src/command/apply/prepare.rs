@@ -4,8 +4,9 @@ use std::collections::BTreeSet;
 use std::path::PathBuf;
 
 use roadstead_client::proto::console::ProjectSite;
-use roadstead_core::delegation::{self, HOST_FOLDER};
-use roadstead_core::document::project::slug;
+use roadstead_core::delegation;
+use roadstead_core::state::document::project::slug;
+use roadstead_core::state::task_definition::host_access::HOST_FOLDER;
 
 use super::compose::load::Sources;
 use super::compose::{self, Context};

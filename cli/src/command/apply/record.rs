@@ -105,7 +105,8 @@ impl Record {
 
     /// Returns the names of the stored secret variables.
     pub(super) fn variables(&self) -> impl Iterator<Item = &str> {
-        let prefix = roadstead_core::document::project::variables_prefix(self.project.name());
+        let prefix =
+            roadstead_core::state::document::project::variables_prefix(self.project.name());
         self.secrets
             .iter()
             .filter_map(move |name| name.strip_prefix(&prefix))

@@ -6,7 +6,7 @@ use roadstead_client::proto::elb::{
     Action, Certificate, CreateListenerRequest, CreateRuleRequest, FixedResponseActionConfig,
     RedirectActionConfig, RuleCondition,
 };
-use roadstead_core::document::project::{WEB_PORTS, slug};
+use roadstead_core::state::document::project::{WEB_PORTS, slug};
 
 use super::compose::ports;
 use super::prepare::Settings;

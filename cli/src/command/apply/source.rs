@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use roadstead_core::document::project::slug;
+use roadstead_core::state::document::project::slug;
 use serde_json::json;
 
 use super::compose::load::{self, Boundary, Options, Sources};

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use roadstead_client::proto::console::PutScheduleRequest;
 use roadstead_client::proto::ecs::CreateServiceRequest;
-use roadstead_core::document::project::slug;
+use roadstead_core::state::document::project::slug;
 
 use super::project::Project;
 use crate::error::Error;

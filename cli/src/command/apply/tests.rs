@@ -46,7 +46,7 @@ pub(super) fn spec(project: &Project, prune: bool) -> Spec {
         .as_deref()
         .unwrap_or(project.record.project.name())
         .to_owned();
-    let record = roadstead_core::document::project::Project {
+    let record = roadstead_core::state::document::project::Project {
         name,
         ..Default::default()
     };

@@ -3,7 +3,7 @@
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
 use roadstead_client::proto::console::{ProjectSite, ReleaseRequest, ReleaseRollback};
-use roadstead_core::document::project::slug;
+use roadstead_core::state::document::project::slug;
 
 use super::build::{self, Builder};
 use super::prepare::{self, Settings};

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use roadstead_core::document::project::variables_prefix;
+use roadstead_core::state::document::project::variables_prefix;
 use roadstead_core::state::task_definition::extensions::TEMPLATE_SECRET;
 
 use super::compose::load::{Model, Sources};

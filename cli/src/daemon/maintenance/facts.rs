@@ -83,11 +83,12 @@ impl Maintenance {
         };
         let mut facts = AgentFacts::default();
         if !inspect.servers.is_empty() {
-            facts = Box::pin(roadstead_agent::host::inspect(config)).await;
+            facts = Box::pin(roadstead_agent::diagnostics::inspect(config)).await;
         }
         let config = config.clone();
         let tasks =
-            roadstead_client::spawn_blocking(move || roadstead_agent::host::tasks(&config)).await?;
+            roadstead_client::spawn_blocking(move || roadstead_agent::diagnostics::tasks(&config))
+                .await?;
         Ok(Some(AgentFacts {
             tasks: tasks.map_err(|error| anyhow!(error))?,
             ..facts

@@ -61,7 +61,7 @@ impl Maintenance {
             }
             Done::CutNetwork(time) => {
                 warn!(?time, "a drill cuts this host off");
-                if let Err(error) = roadstead_agent::host::cut_network(time).await {
+                if let Err(error) = roadstead_agent::diagnostics::cut_network(time).await {
                     error!(
                         error = roadstead_client::with_causes(&*error),
                         "the drill cannot change the firewall"
@@ -121,7 +121,7 @@ impl Maintenance {
                 }
                 Kind::KillTask(kill) => {
                     warn!(task = kill.task_id, "a drill kills a task");
-                    Box::pin(roadstead_agent::host::kill_task(
+                    Box::pin(roadstead_agent::diagnostics::kill_task(
                         self.agent()?,
                         &kill.task_id,
                     ))

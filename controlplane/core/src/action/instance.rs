@@ -1,8 +1,7 @@
 //! Action log entries for container instances.
 
-use super::{Action, Kind, short};
-use crate::ClusterState;
-use crate::id::ContainerInstanceId;
+use super::{Action, Kind};
+use crate::display::instance_name;
 use crate::state::container_instance::{ContainerInstance, InstanceStatus};
 
 pub(super) fn changed(
@@ -51,14 +50,8 @@ pub(super) fn changed(
         instance: Some(new.id.clone()),
         ..origin.clone()
     };
-    Some(about.saying(Kind::Instance, format!("Instance {} {change}.", name(new))))
-}
-
-pub(super) fn name(instance: &ContainerInstance) -> String {
-    format!("{} ({})", instance.host_name, short(instance.id.as_str()))
-}
-
-pub(super) fn name_in(state: &ClusterState, id: &ContainerInstanceId) -> String {
-    let instance = state.container_instances.get(id);
-    instance.map_or_else(|| id.to_string(), |instance| name(instance))
+    Some(about.saying(
+        Kind::Instance,
+        format!("Instance {} {change}.", instance_name(new)),
+    ))
 }

@@ -5,14 +5,14 @@
 
 use std::collections::BTreeMap;
 
-use super::{instance, short};
-use crate::ClusterState;
-use crate::deployment::{Fitness, fitness};
+use crate::display::{self, short};
+use crate::fitness::{Fitness, fitness};
 use crate::id::TaskDefinitionId;
 use crate::scheduler::{Demand, Nowhere, Scratch, Unfit};
 use crate::state::container_instance::InstanceStatus;
 use crate::state::service::Service;
 use crate::state::task::{DesiredStatus, Task};
+use crate::{ClusterState, wording};
 
 /// Explains the placements of one command.
 pub(super) struct Placements<'a> {
@@ -56,7 +56,7 @@ impl<'a> Placements<'a> {
             let sentences: Vec<String> = need.into_iter().chain(choice(state, task)).collect();
             sentences.join(" ")
         });
-        let on = instance::name_in(state, &task.container_instance);
+        let on = display::instance_name_by_id(state, &task.container_instance);
         let replaces = task.settings.replaces.as_ref();
         let purpose = replaces.map_or_else(String::new, |old| {
             format!(" to rebalance, in place of task {}", short(old.as_str()))
@@ -140,11 +140,14 @@ fn choice(state: &ClusterState, task: &Task) -> Option<String> {
     for (reason, (first, more)) in by_reason {
         // ECS has only a code for this reason, and no message.
         let reason = if *reason == Unfit::AgentDisconnected {
-            crate::wording::NO_AGENT.to_owned()
+            wording::NO_AGENT.to_owned()
         } else {
             reason.to_string()
         };
-        text.push_str(&format!("; {} {reason}", instance::name_in(state, first)));
+        text.push_str(&format!(
+            "; {} {reason}",
+            display::instance_name_by_id(state, first)
+        ));
         if more > 0 {
             text.push_str(&format!(", like {more} more"));
         }

@@ -1,107 +1,20 @@
 //! Logic for `ctl why`: resolves a name, summarizes the resource's state, and selects the actions that explain it.
 
 use std::collections::BTreeSet;
-use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
 use super::{Action, Kind, instance, status, task};
-use crate::deployment::{PROBATION, healthy_by_time};
+use crate::display::{self, plain_problem};
+use crate::fitness::{PROBATION, healthy_by_time};
 use crate::health::{running_tasks, unready_cause};
-use crate::id::{ClusterName, ContainerInstanceId, DeploymentId, ServiceId, ServiceName, TaskId};
+use crate::id::subject::Subject;
+use crate::id::{ClusterName, DeploymentId, ServiceId};
 use crate::state::service::Service;
 use crate::{ClusterState, Timestamp, arn, wording};
 
 /// Minimum length of an ID prefix.
 const SHORTEST_ID: usize = 4;
-
-/// A resource that `ctl why` can explain.
-#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-pub enum Subject {
-    Service(ServiceName),
-    Task(TaskId),
-    Instance(ContainerInstanceId),
-}
-
-impl fmt::Display for Subject {
-    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(formatter, "{}/{}", self.resource(), self.id())
-    }
-}
-
-impl Subject {
-    fn resource(&self) -> &'static str {
-        match self {
-            Self::Service(_) => "service",
-            Self::Task(_) => "task",
-            Self::Instance(_) => "instance",
-        }
-    }
-
-    fn id(&self) -> &str {
-        match self {
-            Self::Service(name) => name.as_str(),
-            Self::Task(id) => id.as_str(),
-            Self::Instance(id) => id.as_str(),
-        }
-    }
-
-    /// Summarizes the resource's current state.
-    #[must_use]
-    pub fn summary(&self, state: &ClusterState, cluster: &ClusterName) -> String {
-        let known = match self {
-            Self::Task(id) => state.tasks.get(id).map(|task| {
-                let on = instance::name_in(state, &task.container_instance);
-                let why = match unready_cause(state, task) {
-                    Some(cause) => format!(", but not ready{}", task::because(Some(&cause))),
-                    None => task::because_stopped(task),
-                };
-                if task.container_instance.is_unplaced() {
-                    let status = if task.stopped() {
-                        "STOPPED"
-                    } else {
-                        "PROVISIONING"
-                    };
-                    return format!(
-                        "Task {id} of {} is {status} without a host{why}",
-                        task.task_definition
-                    );
-                }
-                format!(
-                    "Task {id} of {} is {} on {on}{why}",
-                    task.task_definition,
-                    status(&task.last_status)
-                )
-            }),
-            Self::Service(name) => service_summary(
-                state,
-                &ServiceId {
-                    cluster: cluster.clone(),
-                    service: name.clone(),
-                },
-            ),
-            Self::Instance(id) => state.container_instances.get(id).map(|one| {
-                let agent = if one.agent_connected {
-                    "connected"
-                } else {
-                    "not connected"
-                };
-                let (name, tasks) = (instance::name(one), state.live_tasks_on(id).count());
-                format!(
-                    "Instance {name} is {}, and its agent is {agent}. Tasks on it: {tasks}.",
-                    status(&one.status)
-                )
-            }),
-        };
-        known.unwrap_or_else(|| {
-            format!(
-                "The {} {} is gone; only the action log knows it.",
-                self.resource(),
-                self.id()
-            )
-        })
-    }
-}
 
 fn service_summary(state: &ClusterState, id: &ServiceId) -> Option<String> {
     let service = state.services.get(id)?;
@@ -160,19 +73,6 @@ fn is_unchecked(state: &ClusterState, service: &Service) -> bool {
             .is_some_and(|of| of.deployment == primary)
             && healthy_by_time(state, service, task).is_some()
     })
-}
-
-/// Rewords a service's problem for display. The stored text is ECS's event message, which scripts match on.
-pub(crate) fn plain_problem(state: &ClusterState, problem: &str) -> String {
-    let text = wording::event(problem);
-    let named = text
-        .split_once("(container-instance ")
-        .and_then(|(before, rest)| {
-            let (id, after) = rest.split_once(')')?;
-            let name = instance::name_in(state, &ContainerInstanceId::new(id));
-            Some(format!("{before}instance {name}{after}"))
-        });
-    named.unwrap_or(text)
 }
 
 /// A user-supplied resource reference: a name, an ID or ID prefix, `task/ID`, or an ARN.
@@ -362,5 +262,63 @@ pub fn causes(
             }
             queries
         }
+    }
+}
+
+impl Subject {
+    /// Summarizes the resource's current state.
+    #[must_use]
+    pub fn summary(&self, state: &ClusterState, cluster: &ClusterName) -> String {
+        let known = match self {
+            Self::Task(id) => state.tasks.get(id).map(|task| {
+                let on = display::instance_name_by_id(state, &task.container_instance);
+                let why = match unready_cause(state, task) {
+                    Some(cause) => format!(", but not ready{}", task::because(Some(&cause))),
+                    None => task::because_stopped(task),
+                };
+                if task.container_instance.is_unplaced() {
+                    let status = if task.stopped() {
+                        "STOPPED"
+                    } else {
+                        "PROVISIONING"
+                    };
+                    return format!(
+                        "Task {id} of {} is {status} without a host{why}",
+                        task.task_definition
+                    );
+                }
+                format!(
+                    "Task {id} of {} is {} on {on}{why}",
+                    task.task_definition,
+                    status(&task.last_status)
+                )
+            }),
+            Self::Service(name) => service_summary(
+                state,
+                &ServiceId {
+                    cluster: cluster.clone(),
+                    service: name.clone(),
+                },
+            ),
+            Self::Instance(id) => state.container_instances.get(id).map(|one| {
+                let agent = if one.agent_connected {
+                    "connected"
+                } else {
+                    "not connected"
+                };
+                let (name, tasks) = (display::instance_name(one), state.live_tasks_on(id).count());
+                format!(
+                    "Instance {name} is {}, and its agent is {agent}. Tasks on it: {tasks}.",
+                    status(&one.status)
+                )
+            }),
+        };
+        known.unwrap_or_else(|| {
+            format!(
+                "The {} {} is gone; only the action log knows it.",
+                self.resource(),
+                self.id()
+            )
+        })
     }
 }

@@ -1,10 +1,10 @@
 //! Records the author of an automation.
 
-use crate::automation::Automation;
-use crate::state::ClusterState;
-use crate::state::author::Author;
-use crate::{Command, Event, Rejection};
 use std::sync::Arc;
+
+use crate::state::ClusterState;
+use crate::state::author::{Author, Automation};
+use crate::{Command, Event, Rejection};
 
 impl ClusterState {
     /// Applies a command and records its author, or does neither.

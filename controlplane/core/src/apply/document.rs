@@ -1,13 +1,15 @@
 //! Writes and deletes documents, provided that the writer saw the current text.
 
 use crate::state::ClusterState;
-use crate::state::document::{DocumentId, DocumentKind, LONGEST};
+use std::sync::Arc;
+
+use crate::state::document::{DocumentId, DocumentKind};
 use crate::state::service::scaling::service_of;
 use crate::{Event, Exception, Rejection};
-use std::sync::Arc;
 
 /// Maximum number of documents of each kind.
 const MOST: usize = 5_000;
+const LONGEST: usize = 64 * 1024;
 
 impl ClusterState {
     /// Clears history, so that an alarm or scalable target recreated with the same name starts fresh.
@@ -92,5 +94,36 @@ impl ClusterState {
             self.security_groups_changed();
         }
         vec![Event::DocumentChanged(id)]
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::Command;
+
+    #[test]
+    fn a_document_changes_only_from_what_its_writer_has_seen() {
+        let mut state = ClusterState::default();
+        let id = |name: &str| DocumentId {
+            kind: DocumentKind::Repository,
+            name: name.to_owned(),
+        };
+        let mut change = |name: &str, before: Option<&str>, after: Option<&str>| {
+            state.apply(Command::ChangeDocument {
+                id: id(name),
+                before: before.map(str::to_owned),
+                after: after.map(str::to_owned),
+            })
+        };
+        assert_eq!(change("web", None, Some("1")).unwrap().len(), 1);
+        let late = change("web", None, Some("2")).unwrap_err();
+        assert_eq!(late.exception, Exception::Stale);
+        assert!(change("web", Some("1"), Some("1")).unwrap().is_empty());
+        let long = "x".repeat(LONGEST + 1);
+        let refused = change("api", None, Some(&long)).unwrap_err();
+        assert_eq!(refused.exception, Exception::LimitExceeded);
+        change("web", Some("1"), None).unwrap();
+        assert!(state.documents.is_empty());
     }
 }

@@ -1,7 +1,7 @@
 //! Applies changes to the image registry.
 
-use crate::registry::Reference;
 use crate::state::ClusterState;
+use crate::state::registry::Reference;
 use crate::state::registry::scan::Advisories;
 use crate::state::registry::{Edit, RegistryChange, RepositoryChange, document};
 use crate::{Event, Rejection, Timestamp};

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use crate::id::ClusterName;
 use crate::state::ClusterState;
-use crate::state::schedule::{FailedRun, Run, Schedule, ScheduleId, ScheduledRun};
+use crate::state::schedule::{FailedRun, Run, Schedule, ScheduleId, ScheduledRun, outcome};
 use crate::state::task::Task;
 use crate::state::task_definition::validate::is_name;
 use crate::{Event, Exception, Rejection};
@@ -71,7 +71,7 @@ impl ClusterState {
             failed: None,
         });
         if let Some(oldest) = schedule.runs.get(MOST_RUNS) {
-            let report = crate::health::run_report(self, &schedule, oldest);
+            let report = outcome::run_report(self, &schedule, oldest);
             if report.needs_attention() {
                 schedule.older_failure = Some(Box::new(FailedRun {
                     due: report.due,
@@ -90,7 +90,7 @@ impl ClusterState {
     /// Records the outcome of a task that is being removed from the state, so it stays in the run history.
     pub(super) fn keep_scheduled_end(&mut self, task: &Task) {
         let Some(id) = task.schedule_id() else { return };
-        let has_failed = crate::health::has_failed_job(self, task);
+        let has_failed = outcome::has_failed_job(self, task);
         let Some(schedule) = self.schedules.get_mut(&id).map(Arc::make_mut) else {
             return;
         };

@@ -8,13 +8,13 @@ mod outcome;
 mod repository;
 mod trash;
 
-use crate::document::file_system::FileSystem;
 use crate::id::{ContainerInstanceId, VolumeId};
-use crate::state::ClusterState;
+use crate::state::document::file_system::FileSystem;
 use crate::state::task::NewTask;
 use crate::state::task_definition::TaskDefinition;
 use crate::state::volume::policy;
-use crate::{Rejection, Timestamp, document};
+use crate::state::{ClusterState, document};
+use crate::{Rejection, Timestamp};
 
 impl ClusterState {
     /// Names the volumes that would leave the cluster with a host, and says how to keep them.

@@ -4,7 +4,7 @@ use serde_json::{Value, json};
 
 use super::*;
 use crate::id::ServiceName;
-use crate::scheduler::Constraint;
+use crate::state::placement::Constraint;
 use crate::state::service::{Scheduling, ServiceSettings};
 
 fn apply(state: &mut ClusterState, command: Value) {

@@ -4,13 +4,11 @@
 //! are measured over the same period, so a shared cause such as a slow database counts against neither.
 
 use std::collections::{BTreeMap, VecDeque};
-use std::fmt;
 use std::time::Duration;
-
-use serde::{Deserialize, Serialize};
 
 use crate::Timestamp;
 use crate::state::service::TrafficAnalysis;
+use crate::state::service::comparison::{Comparison, Summary, Verdict};
 
 const SLOT: Duration = Duration::from_secs(15);
 /// Five minutes.
@@ -46,39 +44,6 @@ pub struct Window {
     /// Newest first, each with the time of its first report.
     slots: VecDeque<(Timestamp, Answers)>,
     newest: Timestamp,
-}
-
-/// Summary of one revision's responses.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Summary {
-    pub requests: u64,
-    pub errors: u64,
-    pub p95_microseconds: u64,
-}
-
-/// The outcome of a comparison.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Verdict {
-    TooFewRequests,
-    NotWorse,
-    MoreErrors,
-    Slower,
-}
-
-impl Verdict {
-    /// Returns whether the new revision is a regression.
-    #[must_use]
-    pub fn is_worse(self) -> bool {
-        matches!(self, Self::MoreErrors | Self::Slower)
-    }
-}
-
-/// A comparison of the new and old revisions.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Comparison {
-    pub new: Summary,
-    pub old: Summary,
-    pub verdict: Verdict,
 }
 
 impl Window {
@@ -211,29 +176,6 @@ impl Rate {
         counts
             .map(|count| count as f64 * Self { count, ..self }.share().ln())
             .sum()
-    }
-}
-
-/// Completes a sentence whose subject is the new revision.
-impl fmt::Display for Comparison {
-    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Self { new, old, verdict } = self;
-        let milliseconds = |one: &Summary| one.p95_microseconds as f64 / 1000.0;
-        match verdict {
-            Verdict::TooFewRequests => formatter.write_str("has too few requests to be compared"),
-            Verdict::NotWorse => formatter.write_str("answers no worse than the old one"),
-            Verdict::MoreErrors => write!(
-                formatter,
-                "failed {} of {} requests, and the old one {} of {}",
-                new.errors, new.requests, old.errors, old.requests
-            ),
-            Verdict::Slower => write!(
-                formatter,
-                "has a p95 of {:.1} ms, and the old one of {:.1} ms",
-                milliseconds(new),
-                milliseconds(old)
-            ),
-        }
     }
 }
 

@@ -11,7 +11,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use super::pass::{Member, Pass};
-use super::{Fitness, Outside, Rest, Step, conclude, new_task, steps};
+use super::{Outside, Rest, Step, conclude, new_task, steps};
+use crate::fitness::Fitness;
 use crate::id::{ContainerInstanceId, TaskId};
 use crate::scheduler::daemon::Reach;
 use crate::scheduler::{Kind, Scratch, Unfit};

@@ -7,9 +7,9 @@
 
 use std::collections::BTreeSet;
 
-use super::health::Fitness;
 use super::pass::{Member, Pass};
 use crate::Command;
+use crate::fitness::Fitness;
 use crate::id::TaskId;
 use crate::state::ClusterState;
 use crate::state::service::{Deployment, RolloutState, Service, ServiceStatus};

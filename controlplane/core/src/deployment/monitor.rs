@@ -1,9 +1,9 @@
 //! Monitors deployments using alarms and load balancer reports: fails them, reports regressions, confirms traffic
 //! weights and records receipts.
 
-use super::analysis::Comparison;
 use super::{Outside, steps};
 use crate::id::DeploymentId;
+use crate::state::service::comparison::Comparison;
 use crate::state::service::{
     Activity, Deployment, DeploymentChange, Failure, Service, TrafficAnalysis,
 };

@@ -5,10 +5,10 @@ mod stops;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use super::health::{Fitness, judge};
 use super::incumbent::incumbent;
 use super::{Rest, floor_and_ceiling, sides};
 use crate::Timestamp;
+use crate::fitness::{Fitness, judge};
 use crate::id::TaskId;
 use crate::scheduler::daemon::Reach;
 use crate::scheduler::{Demand, Scratch};

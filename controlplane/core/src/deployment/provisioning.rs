@@ -3,8 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::{Outside, Pass, new_task, sides, stop};
-use crate::host_scaling::can_wait;
 use crate::id::{ContainerInstanceId, DeploymentId, ServiceId};
+use crate::scheduler::capacity::can_wait;
 use crate::scheduler::{Demand, Scratch};
 use crate::state::service::{Deployment, Service, ServiceStatus};
 use crate::state::task::{MAX_PROVISIONING, NewTask, Task};

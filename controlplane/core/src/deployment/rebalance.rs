@@ -8,10 +8,12 @@ use std::time::Duration;
 
 use super::pass::{Member, Pass};
 use super::resting::next_sweep;
-use super::{Fitness, Outside, Rest, Step, new_task};
+use super::{Outside, Rest, Step, new_task};
 use crate::Command;
+use crate::fitness::Fitness;
 use crate::id::ContainerInstanceId;
-use crate::scheduler::{Demand, Scratch, SpreadField, Strategy};
+use crate::scheduler::{Demand, Scratch};
+use crate::state::placement::{SpreadField, Strategy};
 use crate::state::service::RolloutState;
 use crate::state::task_definition::TaskDefinition;
 

@@ -6,8 +6,9 @@
 use std::collections::BTreeSet;
 
 use super::pass::{Member, Pass};
-use super::{Fitness, Outside, new_task, stop};
+use super::{Outside, new_task, stop};
 use crate::Command;
+use crate::fitness::Fitness;
 use crate::scheduler::{Demand, Scratch};
 use crate::state::service::Deployment;
 use crate::volumes::writers;

@@ -3,7 +3,7 @@
 
 use serde_json::Value;
 
-use crate::document::event_rule::{InputTransformer, Target};
+use crate::state::document::event_rule::{InputTransformer, Target};
 
 impl Target {
     #[must_use]

@@ -1,9 +1,9 @@
 //! The commands and fields that format 13 adds.
 
 use crate::Command;
-use crate::action::name_of;
 use crate::state::settings::SettingChange;
 use crate::state::volume::VolumeChange;
+use crate::wording::name_of;
 
 /// Names the part of a command that a server of format 12 would misread.
 pub(super) fn unknown_before(command: &Command) -> Option<String> {

@@ -1,13 +1,14 @@
 //! Health of shared resources: servers, load balancers, certificates, alarms, the task network and the registry.
 
-use crate::document::{self, acme::Order, host_group::HostGroup};
+use super::{Health, Kind, Observed, Row, sentence};
 use crate::host_scaling::report;
 use crate::network::nodes;
 use crate::state::alarm::AlarmState;
 use crate::state::certificate::Certificate;
+use crate::state::document;
+use crate::state::document::acme::Order;
+use crate::state::document::host_group::HostGroup;
 use crate::{ClusterState, Timestamp};
-
-use super::{Health, Kind, Observed, Row, sentence};
 
 /// Days before expiry at which a certificate is reported. ACME renews a month early, so it has then been failing for
 /// two weeks.

@@ -2,12 +2,11 @@
 
 use std::collections::BTreeMap;
 
-use crate::action::why::Subject;
+use super::{Health, Kind, Observed, Row};
 use crate::id::ContainerInstanceId;
+use crate::id::subject::Subject;
 use crate::state::container_instance::{ContainerInstance, InstanceStatus};
 use crate::{ClusterState, Timestamp, cost};
-
-use super::{Health, Kind, Observed, Row};
 
 /// Returns `None` for an instance that is deregistered.
 pub(super) fn row(

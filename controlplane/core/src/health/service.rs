@@ -3,15 +3,13 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use crate::action::why::Subject;
-use crate::deployment::passes_checks;
+use super::{Health, Kind, RECENT, Row, Traffic, sentence, task};
+use crate::fitness::passes_checks;
+use crate::id::subject::Subject;
 use crate::state::service::{Failure, Service, ServiceStatus};
 use crate::state::task::LastStatus;
 use crate::state::volume::Phase;
-use crate::wording;
-use crate::{ClusterState, Timestamp};
-
-use super::{Health, Kind, RECENT, Row, Traffic, sentence, task};
+use crate::{ClusterState, Timestamp, wording};
 
 /// Fewer errors in a minute are noise.
 const FEWEST_ERRORS: f64 = 5.0;

@@ -1,10 +1,10 @@
 //! The health of a task.
 
-use crate::deployment::{Fitness, fitness, passes_checks};
-use crate::state::task::{DesiredStatus, HealthStatus, LastStatus, StopCode, TargetHealth, Task};
-use crate::{ClusterState, Timestamp};
-
 use super::{Health, Kind, Row, sentence};
+use crate::fitness::{Fitness, fitness, passes_checks};
+use crate::state::task::{DesiredStatus, HealthStatus, LastStatus, StopCode, TargetHealth, Task};
+use crate::wording;
+use crate::{ClusterState, Timestamp};
 
 /// Evaluates a task, which may be stopped.
 #[must_use]
@@ -114,7 +114,7 @@ pub fn unready_cause(state: &ClusterState, task: &Task) -> Option<String> {
             .map(|output| format!("the health check fails: {output}"));
         let cause = check
             .as_deref()
-            .or(reason.strip_prefix(crate::wording::PORT_WARNING))?;
+            .or(reason.strip_prefix(wording::PORT_WARNING))?;
         Some(format!("container {}: {cause}", container.name))
     })
 }

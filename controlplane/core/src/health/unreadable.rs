@@ -10,14 +10,13 @@ use imbl::OrdMap;
 
 use super::{Health, Kind, Row};
 use crate::ClusterState;
-use crate::document::{
-    Document, account_setting, acme, alarm, backup_schedule, capacity_provider, cloud_map,
-    code_deploy, compute, console_session, drill, ec2_join, event_rule, file_system, host_group,
-    identity_provider, kms, login_provider, logs, managed_policy, monitoring, notification,
-    project, repository, role_failure, scalable_target, scaling_policy, scheduled_action,
-    security_group, sns, user, vpc, waf, zone,
+use crate::state::document::{
+    Document, DocumentId, DocumentKind, account_setting, acme, alarm, backup_schedule,
+    capacity_provider, cloud_map, code_deploy, compute, console_session, drill, ec2_join,
+    event_rule, file_system, host_group, identity_provider, kms, login_provider, logs,
+    managed_policy, monitoring, notification, project, repository, role_failure, scalable_target,
+    scaling_policy, scheduled_action, security_group, sns, user, vpc, waf, zone,
 };
-use crate::state::document::{DocumentId, DocumentKind};
 
 const UNAVAILABLE: &str = "Requests for it fail, and lists omit it.";
 const SCALING: &str = "It does not scale its service.";

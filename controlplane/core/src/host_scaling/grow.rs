@@ -11,12 +11,13 @@ use std::time::Duration;
 use super::Pass;
 use super::machines::ID_ATTRIBUTES;
 use super::shrink::is_daemon;
-use crate::document::host_group::{HostGroup, Machine, Phase};
+use crate::ClusterState;
 use crate::id::ContainerInstanceId;
 use crate::resources::Resources;
 use crate::scheduler::{Demand, Scratch, capacity};
 use crate::state::container_instance::{ContainerInstance, InstanceStatus};
-use crate::{ClusterState, document};
+use crate::state::document;
+use crate::state::document::host_group::{HostGroup, Machine, Phase};
 
 const FIRST_BACKOFF: Duration = Duration::from_secs(30);
 const MAX_BACKOFF: Duration = Duration::from_mins(10);

@@ -4,9 +4,9 @@ use std::time::Duration;
 
 use super::{Decision, ListedHost, Pass, shrink};
 use crate::Command;
-use crate::document::host_group::{Machine, Phase};
 use crate::scheduler::capacity;
 use crate::state::container_instance::{ContainerInstance, InstanceStatus};
+use crate::state::document::host_group::{Machine, Phase};
 
 const EC2_ID: &str = "ec2.instance-id";
 /// The agent's attributes that identify its machine. Attributes set through the API do not count.

@@ -1,13 +1,15 @@
 //! Explains host scaling in `ctl status`, `ctl why` and the action log.
 
-use super::{managed_scaling, shrink};
-use crate::action::why::Subject;
-use crate::action::{Action, Kind};
-use crate::document::host_group::{GroupEvent, HostGroup, Phase};
+use super::shrink;
+use crate::action::Action;
+use crate::action::host_group::action;
 use crate::id::ClusterName;
+use crate::id::subject::Subject;
 use crate::scheduler::Demand;
-use crate::state::document::DocumentKind;
-use crate::{ClusterState, Event, Timestamp, document};
+use crate::scheduler::capacity::managed_scaling;
+use crate::state::document;
+use crate::state::document::host_group::{HostGroup, Phase};
+use crate::{ClusterState, Timestamp};
 
 /// Returns the provider's current problems as sentences.
 #[must_use]
@@ -128,33 +130,4 @@ pub fn context(
         .into_iter()
         .chain(serving.map(|group| summary(state, group)))
         .collect()
-}
-
-/// Returns the events that a command has added to a provider's record.
-pub(crate) fn actions(
-    origin: &Action,
-    before: &ClusterState,
-    after: &ClusterState,
-    events: &[Event],
-) -> Vec<Action> {
-    let [Event::DocumentChanged(id)] = events else {
-        return Vec::new();
-    };
-    let read = |state: &ClusterState| document::find::<HostGroup>(state, &id.name).ok().flatten();
-    let Some(group) = read(after).filter(|_| id.kind == DocumentKind::HostGroup) else {
-        return Vec::new();
-    };
-    let known = read(before).map_or_else(Vec::new, |group| group.events);
-    let new = group.events.iter().filter(|event| !known.contains(event));
-    new.map(|event| action(origin, &group, event)).collect()
-}
-
-fn action(origin: &Action, group: &HostGroup, event: &GroupEvent) -> Action {
-    Action {
-        kind: Kind::Instance,
-        cluster: Some(group.cluster.clone()),
-        instance: event.instance.clone(),
-        message: event.message.clone(),
-        ..origin.clone()
-    }
 }

@@ -1,10 +1,10 @@
 //! Chooses a host that the cluster can do without. A provider drains one host at a time.
 
 use super::Pass;
-use crate::document::host_group::Phase;
 use crate::id::ContainerInstanceId;
 use crate::plan::{self, Change};
 use crate::state::container_instance::{ContainerInstance, InstanceStatus};
+use crate::state::document::host_group::Phase;
 use crate::state::service::ServiceStatus;
 use crate::state::task::Task;
 use crate::{ClusterState, cost};
@@ -156,7 +156,7 @@ pub(super) fn stored_data(state: &ClusterState, host: &ContainerInstanceId) -> O
     if state.check_snapshots_are_expendable(host).is_err() {
         return Some("it has volume snapshots that do not expire".to_owned());
     }
-    if let Some(project) = crate::document::project::with_data_on(state, host) {
+    if let Some(project) = crate::state::document::project::with_data_on(state, host) {
         return Some(format!("it has files of project {project}"));
     }
     let mut services = state.services.values();

@@ -6,10 +6,10 @@ use ipnet::Ipv4Net;
 
 use super::vpc::Subnets;
 use crate::ClusterState;
-use crate::document::file_system::{FileSystem, MountTarget};
-use crate::document::security_group::{self, ALL_PROTOCOLS, Peer, Rule};
-use crate::document::vpc::derived_id;
 use crate::state::document::DocumentKind;
+use crate::state::document::file_system::{FileSystem, MountTarget};
+use crate::state::document::security_group::{self, ALL_PROTOCOLS, Peer, Rule};
+use crate::state::document::vpc::derived_id;
 use crate::state::task::Task;
 use crate::state::task_definition::NetworkMode;
 

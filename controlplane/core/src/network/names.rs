@@ -3,21 +3,14 @@
 use std::net::Ipv4Addr;
 use std::time::Duration;
 
-use crate::deployment::passes_checks;
+use crate::fitness::passes_checks;
 use crate::state::service::{ALL_TRAFFIC, Service, ServiceRegistry};
 use crate::state::task::Task;
 use crate::{ClusterState, Command, Timestamp, weights};
 
 /// How long clients may cache a DNS answer.
 pub const TTL: Duration = Duration::from_secs(1);
-/// The zone of internal load balancers.
-pub const OF_LOAD_BALANCERS: &str = "elb.internal";
 
-/// Returns the name by which containers reach a load balancer.
-#[must_use]
-pub fn of_load_balancer(name: &crate::id::LoadBalancerName) -> String {
-    format!("{name}.{OF_LOAD_BALANCERS}").to_ascii_lowercase()
-}
 /// Extra time for an in-flight DNS answer and the request that follows it.
 const MARGIN: Duration = Duration::from_millis(500);
 /// The longest that a host can delay a task's stop by failing to apply DNS updates.

@@ -98,3 +98,43 @@ fn between(state: &ClusterState, one: &Member, other: &Member) -> Option<String>
 fn name(instance: &ContainerInstance) -> String {
     format!("{} ({})", instance.host_name, instance.address)
 }
+
+impl ClusterState {
+    /// Reports conflicts, and internet-facing load balancers that no public name selects.
+    #[must_use]
+    pub fn shared_port_problems(&self) -> Vec<String> {
+        let mut problems = crate::network::zones::ambiguous_names(self);
+        let aliases = crate::network::zones::names_pointing_to_balancers(self);
+        for (name, balancer) in &self.load_balancers {
+            problems.extend(self.port_conflicts(name));
+            let hidden = self
+                .listeners_of(name)
+                .find(|one| !self.is_default_on_port(one));
+            let Some(listener) = hidden.filter(|_| !balancer.settings.internal) else {
+                continue;
+            };
+            let claims = self.claims(balancer);
+            let older = self
+                .sharing_port_with(listener)
+                .filter(|one| one.port_rank < listener.port_rank);
+            let older = older.filter_map(|one| self.load_balancers.get(&one.id.load_balancer));
+            let older = Vec::from_iter(older.map(|one| self.claims(one)));
+            let is_taken = |name: &String| {
+                older
+                    .iter()
+                    .any(|one| one.hosts.contains(name) || one.certificates.contains_key(name))
+            };
+            if claims.hosts.len() == 1
+                && claims.certificates.keys().all(is_taken)
+                && !aliases.values().any(|target| target == name)
+            {
+                problems.insert(format!(
+                    "Load balancer {name} shares port {} with an older one and has no public host name of its own, so clients outside the cluster \
+                     reach the older one. Run `ctl setting set load-balancer-domain DOMAIN`, or add a host rule.",
+                    listener.port
+                ));
+            }
+        }
+        problems.into_iter().collect()
+    }
+}

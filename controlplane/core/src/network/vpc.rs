@@ -8,11 +8,10 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use ipnet::Ipv4Net;
 
-use crate::document::vpc::{NetworkAcl, Subnet, default_vpc_id};
-use crate::document::{self, security_group};
 use crate::id::ClusterName;
 use crate::state::container_instance::{ContainerInstance, InstanceStatus};
-use crate::state::document::DocumentKind;
+use crate::state::document::vpc::{NetworkAcl, Subnet, default_vpc_id};
+use crate::state::document::{self, DocumentKind, security_group};
 use crate::state::task::Task;
 use crate::state::task_definition::NetworkMode;
 use crate::{ClusterState, Rejection};

@@ -4,9 +4,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 
 use super::{names, nodes};
-use crate::document;
-use crate::document::zone::{Record, Zone};
 use crate::id::LoadBalancerName;
+use crate::state::document;
+use crate::state::document::zone::{Record, Zone};
 use crate::state::load_balancer::LoadBalancer;
 use crate::{ClusterState, Rejection};
 
@@ -149,7 +149,7 @@ pub fn balancer_names(state: &ClusterState) -> BTreeMap<String, &LoadBalancerNam
         let own = state
             .public_name(balancer)
             .into_iter()
-            .chain([names::of_load_balancer(name)]);
+            .chain([crate::state::load_balancer::of_load_balancer(name)]);
         own.map(move |dns_name| (dns_name, name))
     });
     all.collect()

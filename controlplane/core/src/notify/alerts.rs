@@ -4,10 +4,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use super::wording;
-use crate::document::notification::{Alert, HostImpact, Incident, Phase};
 use crate::health::{Kind, RECENT, Row, Server};
 use crate::id::{ContainerInstanceId, ServiceId, ServiceName, VolumeId};
 use crate::state::container_instance::InstanceStatus;
+use crate::state::document::notification::{Alert, HostImpact, Incident, Phase};
 use crate::state::task::{LastStatus, StopCode, Task};
 use crate::{ClusterState, Timestamp};
 

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use crate::document::notification::{Alert, Channel, Incident, Phase};
+use crate::state::document::notification::{Alert, Channel, Incident, Phase};
 use crate::{Timestamp, arn};
 
 const MAX_LISTED: usize = 10;

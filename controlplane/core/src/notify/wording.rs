@@ -1,8 +1,8 @@
 //! The title, the cause and the next step of each kind of alert.
 
 use crate::ClusterState;
-use crate::document::notification::{Alert, HostImpact, Phase};
 use crate::health::{Health, Kind, Row, Topic};
+use crate::state::document::notification::{Alert, HostImpact, Phase};
 
 const MAX_LISTED: usize = 10;
 

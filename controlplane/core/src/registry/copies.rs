@@ -3,8 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher};
 
-use super::Digest;
-use crate::state::registry::{Blob, BlobId, Location, Registry, RegistryChange};
+use crate::state::registry::{Blob, BlobId, Digest, Location, Registry, RegistryChange};
 
 /// Number of servers that store each blob.
 pub const COPIES: usize = 2;

@@ -4,8 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use super::lifecycle::LifecyclePolicy;
-use super::{Digest, Users};
-use crate::state::registry::{Contents, RegistryChange, RepositoryChange};
+use crate::state::registry::{Contents, Digest, RegistryChange, RepositoryChange, Users};
 use crate::{ClusterState, Timestamp};
 
 /// How long an untagged cached image is kept after it is fetched.

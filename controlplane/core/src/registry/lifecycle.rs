@@ -6,8 +6,7 @@ use std::time::Duration;
 
 use serde::Deserialize;
 
-use super::Digest;
-use crate::state::registry::Contents;
+use crate::state::registry::{Contents, Digest};
 use crate::{Timestamp, wildcard};
 
 /// ECR's limit.

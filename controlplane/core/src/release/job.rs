@@ -3,12 +3,12 @@
 use std::time::Duration;
 
 use super::{Next, Wait, after_failure};
-use crate::document::project::JOB_STARTED_BY;
-use crate::health::essential_containers;
 use crate::id::{ClusterName, TaskId};
+use crate::state::document::project::JOB_STARTED_BY;
 use crate::state::release::{Cause, Failure, Job, Kind, Progress, Release};
+use crate::state::schedule::outcome::essential_containers;
 use crate::state::task::{StopCode, Task};
-use crate::{ClusterState, Timestamp, max_runtime};
+use crate::{ClusterState, Timestamp, wording};
 
 /// Multiplied by the number of attempts, up to ten.
 const RETRY_PAUSE: Duration = Duration::from_secs(1);
@@ -69,7 +69,7 @@ fn end(state: &ClusterState, task: &Task) -> End {
     let reason = task.stopped_reason.as_deref().unwrap_or("it stopped");
     // A job that was told to stop has not finished, even if it exits with code 0.
     let was_stopped = task.stop_code != Some(StopCode::EssentialContainerExited)
-        || reason.starts_with(max_runtime::EXCEEDED);
+        || reason.starts_with(wording::EXCEEDED);
     let containers = essential_containers(state, task);
     if was_stopped
         || containers.is_empty()

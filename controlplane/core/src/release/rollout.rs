@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use crate::deployment::passes_checks;
+use crate::fitness::passes_checks;
 use crate::id::{DeploymentId, TaskId};
 use crate::state::release::{Cause, Failure, Kind, Release};
 use crate::state::service::{Activity, Deployment, RolloutState, Service, ServiceStatus};

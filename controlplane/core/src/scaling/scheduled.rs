@@ -1,8 +1,12 @@
 //! Scheduled scaling: new bounds for a service at certain times.
 
+use std::time::Duration;
+
 use super::Bounds;
 use crate::Timestamp;
 use crate::calendar::{Calendar, LATEST};
+use crate::state::document::scalable_target::check_bounds;
+use crate::state::document::scheduled_action;
 
 /// Sets the minimum, the maximum or both on a schedule.
 #[derive(Debug, Clone)]
@@ -46,6 +50,31 @@ impl Bounds {
         }
         Some((self, &due.last()?.name))
     }
+}
+
+impl scheduled_action::ScheduledAction {
+    pub fn rule(&self) -> Result<ScheduledAction, String> {
+        let (least, most) = (self.action.min_capacity, self.action.max_capacity);
+        least
+            .or(most)
+            .ok_or("ScalableTargetAction needs MinCapacity, MaxCapacity or both")?;
+        check_bounds(least.unwrap_or(0), most.unwrap_or(i32::MAX))?;
+        let changed_at = self.changed_at.unwrap_or(self.created_at);
+        let start = self.start.map_or(Ok(changed_at), time)?;
+        Ok(ScheduledAction {
+            name: self.name.clone(),
+            calendar: Calendar::parse(&self.schedule, self.timezone.as_deref(), start)?,
+            after: changed_at.max(Timestamp(start.0 - 1)),
+            end: self.end.map_or(Ok(Timestamp(i64::MAX)), time)?,
+            least: least.map(i32::unsigned_abs),
+            most: most.map(i32::unsigned_abs),
+        })
+    }
+}
+
+fn time(seconds: f64) -> Result<Timestamp, &'static str> {
+    let since = Duration::try_from_secs_f64(seconds);
+    Ok(Timestamp(0).after(since.map_err(|_| "StartTime and EndTime must be times from 1970 on")?))
 }
 
 #[cfg(test)]

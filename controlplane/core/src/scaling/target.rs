@@ -7,6 +7,7 @@ use std::collections::BTreeMap;
 
 use super::policy::{Policy, Signal};
 use crate::id::ServiceId;
+use crate::state::document::scalable_target::ScalableTarget;
 use crate::state::service::RolloutState;
 use crate::state::service::scaling::{MOST_TASKS, ScalingActivity, ScalingChange};
 use crate::{ClusterState, Command, Timestamp};
@@ -242,4 +243,13 @@ impl<'a> Situation<'a> {
 
 fn is_lower_alarm(policy: &Policy, signal: &Signal<'_>) -> bool {
     matches!(policy, Policy::Tracking(_)) && !signal.is_upward()
+}
+
+impl ScalableTarget {
+    pub fn bounds(&self) -> Bounds {
+        Bounds {
+            least: self.least.unsigned_abs(),
+            most: self.most.unsigned_abs(),
+        }
+    }
 }

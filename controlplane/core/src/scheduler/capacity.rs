@@ -1,9 +1,12 @@
 //! Capacity providers, which are named groups of hosts. Each host declares its group in an attribute.
 
-use crate::document::host_group::HostGroup;
 use crate::id::ClusterName;
+use crate::scheduler::{Demand, Kind};
 use crate::state::ClusterState;
 use crate::state::container_instance::{ContainerInstance, InstanceStatus};
+use crate::state::document;
+use crate::state::document::capacity_provider::{self, AutoScalingGroupProvider, ManagedScaling};
+use crate::state::document::host_group::HostGroup;
 use crate::state::service::{CapacityProvider, LaunchType};
 
 /// The attribute that names a host's group.
@@ -70,4 +73,52 @@ pub(super) fn turn(provider: &CapacityProvider, tasks: usize) -> usize {
     let next = (2 * beyond_base + 1).saturating_mul(PRECISION);
     next.checked_div(provider.weight.unwrap_or(0) as usize)
         .unwrap_or(usize::MAX)
+}
+
+/// Returns whether a task that does not fit should wait for a new host.
+#[must_use]
+pub fn can_wait(state: &ClusterState, demand: &Demand<'_>) -> bool {
+    let is_pinned = match demand.kind {
+        Kind::Deployment(id, _) => state
+            .services
+            .get(id)
+            .is_some_and(|service| service.pinned_to.is_some()),
+        Kind::Group(_) => demand.instance.is_some(),
+    };
+    let has_data = demand
+        .volumes
+        .iter()
+        .any(|id| state.volumes.contains_key(id));
+    let cluster = state.host_cluster(demand.cluster);
+    !is_pinned
+        && !has_data
+        && state.check_volume_limit(&demand.volumes).is_ok()
+        && HostGroup::providers(state, cluster).any(|provider| scales_for(state, provider, demand))
+}
+
+pub(crate) fn scales_for(state: &ClusterState, provider: &str, demand: &Demand<'_>) -> bool {
+    let is_allowed =
+        demand.capacity.is_empty() || demand.capacity.iter().any(|item| item.name == provider);
+    is_allowed && managed_scaling(state, provider).is_enabled()
+}
+
+pub(crate) fn managed_scaling(state: &ClusterState, provider: &str) -> ManagedScaling {
+    group_settings(state, provider)
+        .managed_scaling
+        .unwrap_or_default()
+}
+
+/// A provider that was not created through the API has the defaults. An unreadable one neither adds nor removes hosts.
+pub(crate) fn group_settings(state: &ClusterState, provider: &str) -> AutoScalingGroupProvider {
+    match document::find::<capacity_provider::CapacityProvider>(state, provider) {
+        Ok(provider) => provider.map(|provider| provider.group).unwrap_or_default(),
+        Err(_) => AutoScalingGroupProvider {
+            managed_scaling: Some(ManagedScaling {
+                status: Some("DISABLED".to_owned()),
+                ..ManagedScaling::default()
+            }),
+            managed_termination_protection: Some("ENABLED".to_owned()),
+            ..AutoScalingGroupProvider::default()
+        },
+    }
 }

@@ -2,11 +2,12 @@
 
 use std::collections::BTreeSet;
 
-use super::query::groups_on;
-use super::{Constraint, capacity};
+use super::capacity;
 use crate::id::{ContainerInstanceId, ServiceId};
 use crate::state::ClusterState;
 use crate::state::container_instance::ContainerInstance;
+use crate::state::placement::Constraint;
+use crate::state::placement::query::groups_on;
 use crate::state::service::{Service, ServiceSpec, ServiceStatus};
 use crate::state::task::{DesiredStatus, HealthStatus, LastStatus, Task};
 use crate::state::task_definition::Requirement;

@@ -7,6 +7,7 @@ use crate::state::ClusterState;
 use crate::state::container_instance::{ContainerInstance, InstanceStatus};
 use crate::state::limits::MAX_VOLUMES;
 use crate::state::task_definition::Requirement;
+use crate::wording::AGENT_ERROR;
 
 /// Why an instance does not fit. Ordered by how close it came to fitting, closest last.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -122,7 +123,7 @@ impl fmt::Display for Unfit {
                 "already has a task that the distinctInstance placement constraint keeps apart"
             }
             Self::AwaitsDaemon => "is waiting for a critical daemon to run",
-            Self::AgentDisconnected => "encountered error \"AGENT\"",
+            Self::AgentDisconnected => AGENT_ERROR,
             Self::MissingAttribute(_) => "is missing an attribute required by your task",
             Self::Lacks(Lack::Gpu) => "has insufficient GPU resource available",
             Self::Lacks(Lack::Cpu) => "has insufficient CPU units available",

@@ -11,14 +11,13 @@ use std::collections::{BTreeMap, BTreeSet, BinaryHeap};
 use std::hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher};
 use std::sync::Arc;
 
-use super::query::groups_on;
 use super::zone::{Tally, Zone};
-use super::{
-    Constraint, Demand, Kind, Nowhere, Scratch, SpreadField, Strategy, Unfit, capacity, filter,
-};
+use super::{Demand, Kind, Nowhere, Scratch, Unfit, capacity, filter};
 use crate::id::ContainerInstanceId;
 use crate::network::vpc::SubnetPlacement;
 use crate::state::container_instance::{ContainerInstance, InstanceStatus};
+use crate::state::placement::query::groups_on;
+use crate::state::placement::{Constraint, SpreadField, Strategy};
 use crate::state::task_definition::Requirement;
 
 /// The agent isolates the service names and volumes of tasks from different clusters.
@@ -250,7 +249,7 @@ impl<'p, 'a> Places<'p, 'a> {
             .filter_map(|id| self.scratch.state.volumes.get(id));
         volumes
             .flat_map(|volume| &volume.protection.former_hosts)
-            .any(|host| expression == crate::document::project::host_pin(host.as_str()))
+            .any(|host| expression == crate::state::document::project::host_pin(host.as_str()))
     }
 
     fn breaks(&self, constraint: &Constraint, instance: &ContainerInstance) -> Option<Unfit> {

@@ -4,11 +4,12 @@
 use std::collections::{BTreeMap, BinaryHeap};
 
 use super::zone::{Tally, Zone};
-use super::{Demand, SpreadField, Strategy, capacity};
+use super::{Demand, capacity};
 use crate::Timestamp;
 use crate::id::{ContainerInstanceId, TaskId};
 use crate::state::ClusterState;
 use crate::state::container_instance::ContainerInstance;
+use crate::state::placement::{SpreadField, Strategy};
 use crate::state::service::Service;
 use crate::state::task::Task;
 

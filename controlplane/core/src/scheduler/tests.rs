@@ -6,11 +6,12 @@ use crate::Timestamp;
 use crate::id::VolumeId;
 use crate::resources::{Lack, Protocol};
 use crate::state::container_instance::{ContainerInstance, InstanceStatus};
+use crate::state::placement::{BinpackField, default_strategy};
 use crate::state::service::CapacityProvider;
 use crate::state::volume::Volume;
 
 /// An instance with `cpu` units and `memory` MiB in availability zone `zone`.
-pub(super) fn instance(id: &str, zone: &str, cpu: u32, memory: u32) -> ContainerInstance {
+pub(crate) fn instance(id: &str, zone: &str, cpu: u32, memory: u32) -> ContainerInstance {
     ContainerInstance {
         id: ContainerInstanceId::new(id),
         cluster: ClusterName::new("default"),

@@ -4,8 +4,9 @@
 
 use std::collections::BTreeMap;
 
-use super::{Demand, SpreadField, Strategy, capacity};
+use super::{Demand, capacity};
 use crate::state::container_instance::ContainerInstance;
+use crate::state::placement::{SpreadField, Strategy};
 
 /// The properties shared by a zone's instances.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]

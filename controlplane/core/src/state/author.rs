@@ -1,13 +1,18 @@
 //! Records the user for whom each [`Automation`] acts.
 
+use std::fmt;
 use std::net::IpAddr;
 
 use serde::{Deserialize, Serialize};
 
 use super::ClusterState;
 use super::join::Role;
-use crate::document::user;
-use crate::principal::Principal;
+use crate::id::{ServiceId, VolumeId};
+use crate::state::document::code_deploy::DeploymentGroup;
+use crate::state::document::user;
+use crate::state::principal::Principal;
+use crate::state::schedule::ScheduleId;
+use crate::wording;
 
 /// The user who last defined an automation.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -31,7 +36,7 @@ impl Author {
         match &self.principal {
             Principal::Operator(_) => {
                 let name = crate::arn::short_name(&self.name);
-                crate::wording::caller(
+                wording::caller(
                     name.strip_suffix(&Role::Operator.holder(""))
                         .unwrap_or(name),
                 )
@@ -52,6 +57,50 @@ impl Author {
             Principal::Operator(_) => false,
             Principal::User(name) => user::unique_id(state, name) != self.user_id,
             Principal::Session(_) => self.principal.role(state).is_none(),
+        }
+    }
+}
+
+/// A key of the stored state.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub enum Automation {
+    /// Also stands for a Scheduler schedule, and for the target of a rule that runs at set times.
+    Schedule(ScheduleId),
+    RuleTarget {
+        rule: String,
+        target: String,
+    },
+    /// The lifecycle hooks that call a URL.
+    Hooks(ServiceId),
+    /// By its key.
+    DeploymentGroup(String),
+    /// A scalable target with its policies and scheduled actions.
+    Scaling(ServiceId),
+    /// The actions of an alarm that scale or roll back a service.
+    AlarmActions(String),
+    /// A setting from `ctl volume configure`. A command in a volume's labels is part of its task definition.
+    SnapshotCommand(VolumeId, String),
+    /// By the key of the project.
+    PreviewExpiry(String),
+}
+
+impl fmt::Display for Automation {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Schedule(id) => write!(formatter, "schedule {}/{}", id.cluster, id.name),
+            Self::RuleTarget { rule, target } => {
+                write!(formatter, "target {target} of event rule {rule}")
+            }
+            Self::Hooks(service) => write!(formatter, "deployment hooks of service {service}"),
+            Self::DeploymentGroup(key) => write!(formatter, "deployment group {key}"),
+            Self::Scaling(service) => write!(formatter, "auto scaling of service {service}"),
+            Self::AlarmActions(alarm) => write!(formatter, "service actions of alarm {alarm}"),
+            Self::SnapshotCommand(id, setting) => {
+                write!(formatter, "{setting} of volume {}/{}", id.cluster, id.name)
+            }
+            Self::PreviewExpiry(key) => {
+                write!(formatter, "expiry of preview {}", key.replacen(':', "/", 1))
+            }
         }
     }
 }

@@ -1,142 +1,128 @@
-//! AWS API objects that are opaque to `apply`, such as security groups, repositories, scaling policies and users. Each
-//! is stored as text serialized by its service. The exception is `limits`, which reads whether a project is a preview.
+//! The objects that the state stores as JSON text, one module for each kind.
+//!
+//! `ClusterState::apply` does not parse a document: it only checks that the writer saw the current text. These types are a disk
+//! format. Add fields with defaults, never rename one, and add an example to `tests/documents` for every change.
 
+pub mod account_setting;
+pub mod acme;
+pub mod alarm;
+pub mod backup_schedule;
+pub mod capacity_provider;
+pub mod cloud_map;
+pub mod code_deploy;
+pub mod compute;
+pub mod console_session;
+pub mod drill;
+pub mod ec2_join;
+pub mod event_rule;
+pub mod file_system;
+pub mod host_group;
+pub mod identity_provider;
+mod kind;
+pub mod kms;
+pub mod login_provider;
+pub mod logs;
+pub mod managed_policy;
+pub mod monitoring;
+pub mod notification;
+pub mod project;
+pub mod repository;
+pub mod role_failure;
+pub mod scalable_target;
+pub mod scaling_policy;
+pub mod scheduled_action;
+pub mod security_group;
+pub mod sns;
+pub mod user;
+pub mod vpc;
+pub mod waf;
+pub mod zone;
+
+use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
-use super::ClusterState;
-use crate::Exception;
+use crate::{ClusterState, Command, Rejection};
+pub use kind::{DocumentId, DocumentKind};
 
-pub(crate) const LONGEST: usize = 64 * 1024;
-
-/// The type of object that a document stores.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-pub enum DocumentKind {
-    SecurityGroup,
-    Repository,
-    ScalableTarget,
-    ScalingPolicy,
-    MetricAlarm,
-    User,
-    ManagedPolicy,
-    IdentityProvider,
-    CapacityProvider,
-    AccountSetting,
-    ScheduledAction,
-    /// A Cloud Map namespace or service.
-    CloudMap,
-    AcmeAccount,
-    CertificateOrder,
-    HostedZone,
-    ConsoleSession,
-    LoginProvider,
-    BackupSchedule,
-    DrillReceipt,
-    // Since format 12. `format` relies on this order.
-    Vpc,
-    Subnet,
-    RouteTable,
-    NetworkAcl,
-    InternetGateway,
-    EgressOnlyGateway,
-    NatGateway,
-    ElasticIp,
-    VpcEndpoint,
-    KeyPair,
-    LaunchTemplate,
-    LaunchConfiguration,
-    AutoScalingGroup,
-    InstanceProfile,
-    LogStream,
-    Dashboard,
-    ExecLogging,
-    CodeDeployApplication,
-    DeploymentGroup,
-    IpSet,
-    WebAcl,
-    KmsKey,
-    KmsAlias,
-    PrivateAuthority,
-    FlowLog,
-    HostGroup,
-    Ec2Join,
-    RoleFailure,
-    MetricFilter,
-    LogArchive,
-    LogDestination,
-    NotificationChannel,
-    Silence,
-    Incident,
-    Topic,
-    TopicMessage,
-    EventRule,
-    EventSchedule,
-    ScheduleGroup,
-    QueryDefinition,
-    LogPolicy,
-    Project,
-    FileSystem,
+/// A tag in the form that every AWS service except ECS uses.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "PascalCase", default)]
+pub struct Tag {
+    pub key: String,
+    pub value: String,
 }
 
-/// Identifies a document by kind and name.
-#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-pub struct DocumentId {
-    pub kind: DocumentKind,
-    pub name: String,
+/// Keys and values.
+pub type Tags = Vec<(String, String)>;
+
+/// A type that is stored as a document.
+pub trait Document: Serialize + DeserializeOwned {
+    const KIND: DocumentKind;
 }
 
-impl ClusterState {
-    /// Returns the names and the texts of all documents of this kind.
-    pub fn documents_of(&self, kind: DocumentKind) -> impl Iterator<Item = (&str, &str)> {
-        let name = String::new();
-        let all = self.documents.range(DocumentId { kind, name }..);
-        all.take_while(move |(id, _)| id.kind == kind)
-            .map(|(id, text)| (id.name.as_str(), text.as_ref()))
-    }
+/// Looks up a document by name.
+pub fn find<T: Document>(state: &ClusterState, name: &str) -> Result<Option<T>, Rejection> {
+    let text = state.documents.get(&id::<T>(name));
+    text.map(|text| read(name, text)).transpose()
+}
 
-    /// Returns the names and texts of the documents that are stored as `OWNER:NAME`.
-    pub fn documents_in(
-        &self,
-        kind: DocumentKind,
-        owner: &str,
-    ) -> impl Iterator<Item = (&str, &str)> + use<'_> {
-        // The semicolon follows the colon in ASCII.
-        let id = |separator| DocumentId {
-            kind,
-            name: format!("{owner}{separator}"),
-        };
-        self.documents
-            .range(id(':')..id(';'))
-            .map(|(id, text)| (id.name.as_str(), text.as_ref()))
+/// Returns whether a document with this name exists.
+pub fn is_there<T: Document>(state: &ClusterState, name: &str) -> bool {
+    state.documents.contains_key(&id::<T>(name))
+}
+
+/// Returns a command that writes a document, provided it has not changed since `state`.
+pub fn replacement<T: Document>(
+    state: &ClusterState,
+    name: &str,
+    after: &T,
+) -> Result<Command, Rejection> {
+    let id = id::<T>(name);
+    let before = state.documents.get(&id).map(ToString::to_string);
+    let after = Some(serde_json::to_string(after).map_err(|error| unfit(name, &error))?);
+    Ok(Command::ChangeDocument { id, before, after })
+}
+
+/// Returns a command that deletes a document, provided it has not changed since `state`.
+pub fn removal<T: Document>(state: &ClusterState, name: &str) -> Command {
+    let id = id::<T>(name);
+    let before = state.documents.get(&id).map(ToString::to_string);
+    Command::ChangeDocument {
+        id,
+        before,
+        after: None,
     }
 }
 
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::Command;
+/// Returns the name of every document of a kind, with `None` if the document is unreadable.
+pub fn each<T: Document>(state: &ClusterState) -> impl Iterator<Item = (&str, Option<T>)> {
+    let documents = state.documents_of(T::KIND);
+    documents.map(|(name, text)| (name, serde_json::from_str(text).ok()))
+}
 
-    #[test]
-    fn a_document_changes_only_from_what_its_writer_has_seen() {
-        let mut state = ClusterState::default();
-        let id = |name: &str| DocumentId {
-            kind: DocumentKind::Repository,
-            name: name.to_owned(),
-        };
-        let mut change = |name: &str, before: Option<&str>, after: Option<&str>| {
-            state.apply(Command::ChangeDocument {
-                id: id(name),
-                before: before.map(str::to_owned),
-                after: after.map(str::to_owned),
-            })
-        };
-        assert_eq!(change("web", None, Some("1")).unwrap().len(), 1);
-        let late = change("web", None, Some("2")).unwrap_err();
-        assert_eq!(late.exception, Exception::Stale);
-        assert!(change("web", Some("1"), Some("1")).unwrap().is_empty());
-        let long = "x".repeat(LONGEST + 1);
-        let refused = change("api", None, Some(&long)).unwrap_err();
-        assert_eq!(refused.exception, Exception::LimitExceeded);
-        change("web", Some("1"), None).unwrap();
-        assert!(state.documents.is_empty());
+fn id<T: Document>(name: &str) -> DocumentId {
+    DocumentId {
+        kind: T::KIND,
+        name: name.to_owned(),
     }
+}
+
+fn read<T: Document>(name: &str, text: &str) -> Result<T, Rejection> {
+    serde_json::from_str(text).map_err(|error| unfit(name, &error))
+}
+
+/// Builds the error for an unreadable document, which a newer version may have written.
+fn unfit(name: &str, error: &serde_json::Error) -> Rejection {
+    Rejection::client(format!(
+        "{name} cannot be read: {error}. Run `ctl doctor` for the next step."
+    ))
+}
+
+/// Returns the readable documents of a kind, ordered by name. `health::unreadable` reports the others.
+///
+/// Use [`each`] or [`find`] wherever a missing document would allow more than the stored one.
+pub fn readable<T: Document>(state: &ClusterState) -> Vec<T> {
+    each::<T>(state)
+        .filter_map(|(_, document)| document)
+        .collect()
 }

@@ -5,8 +5,8 @@
 
 use super::ClusterState;
 use super::container_instance::InstanceStatus;
-use crate::document::host_group::HostGroup;
 use crate::id::ClusterName;
+use crate::state::document::host_group::HostGroup;
 
 impl ClusterState {
     /// Returns the cluster whose hosts `cluster` is allowed to borrow, even while it has hosts of its own.

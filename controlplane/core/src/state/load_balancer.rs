@@ -32,6 +32,9 @@ pub use sharing::Claims;
 pub use tls_policy::TlsPolicy;
 pub use transform::{Transform, TransformKind, check_regex};
 
+/// The zone of internal load balancers.
+pub const OF_LOAD_BALANCERS: &str = "elb.internal";
+
 /// A named set of listeners.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LoadBalancer {
@@ -119,4 +122,10 @@ impl Listener {
         let mut forwards = rules.chain([&self.default]).flat_map(Action::forwards);
         forwards.any(|one| one.target_group == *group)
     }
+}
+
+/// Returns the name by which containers reach a load balancer.
+#[must_use]
+pub fn of_load_balancer(name: &crate::id::LoadBalancerName) -> String {
+    format!("{name}.{OF_LOAD_BALANCERS}").to_ascii_lowercase()
 }

@@ -9,8 +9,10 @@
 
 mod blob;
 mod image;
+pub(crate) mod name;
 pub(crate) mod scan;
 mod settings;
+pub(crate) mod users;
 
 use std::sync::Arc;
 
@@ -19,12 +21,14 @@ use serde::{Deserialize, Serialize};
 
 use super::ClusterState;
 use super::document::{DocumentId, DocumentKind};
-use crate::registry::{Digest, Reference};
 use crate::{Exception, Rejection, Timestamp};
 pub use blob::{Blob, BlobId, Link, Location};
 pub use image::{Child, Image};
+pub(crate) use name::usual_address;
+pub use name::{Digest, ImageName, Reference, check_address, check_repository_name, is_at_ecr};
 pub use scan::{Advisories, Scan, Severity};
 pub use settings::{Bucket, CacheRule, RegistrySettings};
+pub use users::{User, Users};
 
 /// All images of a control plane.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]

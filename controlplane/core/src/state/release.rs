@@ -13,9 +13,8 @@ use serde::{Deserialize, Serialize};
 use super::ClusterState;
 use super::author::Author;
 use crate::Timestamp;
-use crate::document::project::{Site, Writers};
 use crate::id::{ClusterName, DeploymentId, ServiceId, ServiceName, TaskId};
-
+use crate::state::document::project::{Site, Writers};
 pub use change::{Progress, ReleaseChange};
 pub use step::{Difference, Kind, Outcome, Payload, Step, Verb};
 

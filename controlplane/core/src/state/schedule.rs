@@ -3,6 +3,8 @@
 //! A single command starts the tasks and advances the schedule, conditional on the schedule's version. Each occurrence
 //! therefore starts its tasks only once, even if several leaders try.
 
+pub mod outcome;
+
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 use std::time::Duration;
@@ -222,7 +224,7 @@ impl Schedule {
     /// Acknowledges the failed runs with these due times.
     pub fn acknowledge(&mut self, state: &ClusterState, seen: &[Timestamp]) {
         self.older_failure.take_if(|run| seen.contains(&run.due));
-        self.acknowledged = crate::health::run_reports(state, self)
+        self.acknowledged = outcome::run_reports(state, self)
             .into_iter()
             .filter(|run| run.acknowledged || (run.needs_attention() && seen.contains(&run.due)))
             .map(|run| run.due)

@@ -3,6 +3,8 @@
 mod architecture;
 mod balancer;
 pub(crate) mod change;
+pub mod circuit_breaker;
+pub mod comparison;
 mod daemon;
 mod discovery;
 mod dormancy;
@@ -25,19 +27,19 @@ use std::time::Duration;
 use imbl::Vector;
 use serde::{Deserialize, Serialize};
 
+use self::comparison::Comparison;
 use super::task::Task;
 use super::task_definition::TaskDefinition;
-use crate::deployment::analysis::Comparison;
 use crate::id::{ContainerInstanceId, DeploymentId, ServiceId, TargetGroupName, TaskDefinitionId};
-use crate::scheduler::Strategy;
 use crate::state::ClusterState;
+use crate::state::placement::Strategy;
 use crate::{Exception, Rejection, Timestamp};
 pub use balancer::{AdvancedConfiguration, RuleRef, ServiceLoadBalancer};
 pub use change::DeploymentChange;
 pub use daemon::{ManagedDaemon, Scheduling, check_desired_count};
 pub use discovery::{ClientAlias, Connectivity, ServiceConnect, ServiceRegistry, is_dns_name};
 pub use dormancy::Dormancy;
-pub(crate) use events::SEE_TROUBLESHOOTING;
+
 pub use events::ServiceEvent;
 pub use failure::Failure;
 pub use history::PastDeployment;
@@ -53,6 +55,9 @@ pub use settings::{
     CapacityProvider, LaunchType, NetworkConfiguration, PropagateTags, ServiceSettings,
     SettingsUpdate, check_capacity, check_tags,
 };
+
+/// 5000 tasks per service is ECS's quota.
+pub const MOST_TASKS: u32 = 5000;
 
 /// Whether a service keeps tasks running.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
@@ -439,6 +444,3 @@ impl ClusterState {
         self.services.get(id).ok_or_else(missing)
     }
 }
-
-/// 5000 tasks per service is ECS's quota.
-pub const MOST_TASKS: u32 = 5000;

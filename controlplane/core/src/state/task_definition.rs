@@ -6,7 +6,7 @@ mod efs;
 pub mod extensions;
 mod fargate;
 mod firelens;
-mod host_access;
+pub mod host_access;
 mod linux_parameters;
 mod log_configuration;
 mod order;
@@ -25,7 +25,7 @@ use serde::{Deserialize, Serialize};
 use super::ClusterState;
 use crate::id::{ClusterName, Family, TaskDefinitionId};
 use crate::resources::{Protocol, Resources};
-use crate::scheduler::Constraint;
+use crate::state::placement::Constraint;
 use crate::{Rejection, Timestamp};
 pub use advanced::{
     AdvancedParameters, ContainerCondition, ContainerDependency, HostEntry, RestartPolicy, Secret,

@@ -28,6 +28,9 @@ use policy::Protection;
 pub use repository::{Repository, RepositoryId, Snapshot, Store};
 pub use trash::DeletedVolume;
 
+/// The attribute of an agent that runs volume jobs. Its value is [`PEER`] if it has a certificate, with which it can reach other agents.
+pub const CAPABILITY: &str = "roadstead.capability.volume-snapshots";
+
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Volume {
     pub container_instance: ContainerInstanceId,

@@ -7,11 +7,9 @@ use super::group::Group;
 use crate::id::{ContainerInstanceId, VolumeId};
 use crate::scheduler::{Demand, Scratch};
 use crate::state::container_instance::{ContainerInstance, InstanceStatus};
-use crate::state::volume::Store;
+use crate::state::volume::{CAPABILITY, Store};
 use crate::{ClusterState, Rejection};
 
-/// The attribute of an agent that runs volume jobs. Its value is [`PEER`] if it has a certificate, with which it can reach other agents.
-pub const CAPABILITY: &str = "roadstead.capability.volume-snapshots";
 const PEER: &str = "peer";
 const ZONE: &str = "ecs.availability-zone";
 /// After this many failed snapshots, other hosts are tried in turn.

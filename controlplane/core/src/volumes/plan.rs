@@ -6,9 +6,11 @@ mod restore;
 use std::time::Duration;
 
 use super::group::Group;
-use super::placement::{self, CAPABILITY};
+use super::placement;
 use crate::id::{ContainerInstanceId, VolumeId};
-use crate::state::volume::{Job, JobKind, Part, Phase, Repository, RepositoryId, Snapshot, Store};
+use crate::state::volume::{
+    CAPABILITY, Job, JobKind, Part, Phase, Repository, RepositoryId, Snapshot, Store,
+};
 use crate::{ClusterState, Rejection, Timestamp};
 pub use restore::find_snapshot;
 

@@ -6,9 +6,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::ClusterState;
-use crate::document;
-use crate::document::project::{self, Project, Writers};
 use crate::id::{ClusterName, ContainerInstanceId};
+use crate::state::document;
+use crate::state::document::project::{self, Project, Writers};
 use crate::state::service::{Service, ServiceStatus};
 use crate::state::task::{DesiredStatus, Task};
 use crate::state::task_definition::TaskDefinition;

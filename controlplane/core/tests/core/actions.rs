@@ -1,9 +1,10 @@
 //! Tests for the action log.
 
 use roadstead_core::ClusterState;
-use roadstead_core::action::why::{Name, Subject};
+use roadstead_core::action::why::Name;
 use roadstead_core::action::{self, Action, Kind};
 use roadstead_core::id::ServiceName;
+use roadstead_core::id::subject::Subject;
 
 use crate::world::{Step, World, cluster};
 

@@ -6,9 +6,8 @@
 use std::fs;
 use std::path::Path;
 
-use roadstead_core::document::{self, Document};
 use roadstead_core::format::FORMAT;
-use roadstead_core::state::document::DocumentKind;
+use roadstead_core::state::document::{self, Document, DocumentKind};
 use serde_json::Value;
 
 /// Returns whether `new` has everything that `old` has. Added fields are allowed.

@@ -7,13 +7,13 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
+use roadstead_core::state::document::DocumentKind;
+use roadstead_core::state::service::comparison::Verdict;
+use roadstead_core::state::service::{CircuitBreaker, DeploymentStrategy};
+use roadstead_core::{ClusterState, Command, msgpack};
+
 use crate::strategies::by;
 use crate::world::{Step, World};
-use roadstead_core::deployment::analysis::Verdict;
-use roadstead_core::msgpack;
-use roadstead_core::state::document::DocumentKind;
-use roadstead_core::state::service::{CircuitBreaker, DeploymentStrategy};
-use roadstead_core::{ClusterState, Command};
 
 const NEWEST: u32 = 14;
 

@@ -2,7 +2,8 @@
 
 use std::collections::BTreeSet;
 
-use roadstead_core::deployment::{Fitness, fitness, floor_and_ceiling};
+use roadstead_core::deployment::floor_and_ceiling;
+use roadstead_core::fitness::{Fitness, fitness};
 use roadstead_core::resources::Resources;
 use roadstead_core::state::container_instance::InstanceStatus;
 use roadstead_core::state::service::ServiceStatus;

@@ -3,11 +3,11 @@
 use std::time::Duration;
 
 use roadstead_core::Timestamp;
-use roadstead_core::document::notification::{Alert, Channel, Incident, Phase, Silence};
-use roadstead_core::document::{self, Document};
 use roadstead_core::health::{self, Observed};
 use roadstead_core::notify::rate::{self, Limit, Usage};
 use roadstead_core::notify::{self, Tracker};
+use roadstead_core::state::document::notification::{Alert, Channel, Incident, Phase, Silence};
+use roadstead_core::state::document::{self, Document};
 
 use crate::world::{Step, World};
 

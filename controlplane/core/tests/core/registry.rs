@@ -5,8 +5,10 @@ use std::time::Duration;
 
 use proptest::prelude::*;
 use roadstead_core::registry::lifecycle::LifecyclePolicy;
-use roadstead_core::registry::{Digest, Reference, copies, garbage};
-use roadstead_core::state::registry::{Location, Registry, RegistryChange, RepositoryChange, Scan};
+use roadstead_core::registry::{copies, garbage};
+use roadstead_core::state::registry::{
+    Digest, Location, Reference, Registry, RegistryChange, RepositoryChange, Scan,
+};
 use serde_json::{Value, json};
 
 use crate::world::World;

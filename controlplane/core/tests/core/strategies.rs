@@ -1,6 +1,6 @@
 //! Tests for staged deployments: weights, hooks, pauses and rollbacks.
 
-use roadstead_core::deployment::analysis::Verdict;
+use roadstead_core::state::service::comparison::Verdict;
 use roadstead_core::state::service::{
     CircuitBreaker, DeploymentChange, DeploymentStrategy, EarlySuccess, Failure, Hook, HookStatus,
     RolloutConfiguration, RolloutState, Stage, ThresholdType, TrafficStep,

@@ -3,7 +3,7 @@
 use roadstead_core::Command;
 use roadstead_core::host_scaling::queue;
 use roadstead_core::id::{ContainerInstanceId, TaskId};
-use roadstead_core::scheduler::architecture::correction;
+use roadstead_core::plan::architecture::correction;
 use roadstead_core::state::service::{ManagedDaemon, Scheduling, ServiceUpdate};
 use roadstead_core::state::task::{NewTask, TaskSettings, TaskStateChange};
 use roadstead_core::state::task_definition::{DockerVolume, MountPoint, Volume, VolumeSource};

@@ -1,7 +1,7 @@
 //! A wait that began while the leader's clock was ahead does not last until the corrected clock has caught up.
 
 use roadstead_core::Timestamp;
-use roadstead_core::deployment::{Fitness, fitness};
+use roadstead_core::fitness::{Fitness, fitness};
 use roadstead_core::health::{self, Kind, Observed};
 use roadstead_core::state::schedule::{Run, Schedule};
 use roadstead_core::state::service::ServiceUpdate;

@@ -3,12 +3,12 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use roadstead_core::document;
-use roadstead_core::document::host_group::HostGroup;
 use roadstead_core::host_scaling::{self, ListedHost, Observation, Policy, queue, report};
 use roadstead_core::id::ContainerInstanceId;
 use roadstead_core::plan::Change;
 use roadstead_core::state::container_instance::InstanceStatus;
+use roadstead_core::state::document;
+use roadstead_core::state::document::host_group::HostGroup;
 
 use crate::fleet::{Fleet, cluster};
 

@@ -2,11 +2,10 @@
 
 use std::collections::BTreeSet;
 
-use roadstead_core::msgpack;
-use roadstead_core::scheduler::{Constraint, Strategy};
 use roadstead_core::state::document::{DocumentId, DocumentKind};
+use roadstead_core::state::placement::{Constraint, Strategy};
 use roadstead_core::state::service::CapacityProvider;
-use roadstead_core::{ClusterState, Command, Exception};
+use roadstead_core::{ClusterState, Command, Exception, msgpack};
 
 use crate::fleet::{Fleet, cluster, member_of};
 

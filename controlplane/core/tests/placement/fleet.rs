@@ -9,8 +9,9 @@ use roadstead_core::id::{
 };
 use roadstead_core::plan::{self, Change, Plan};
 use roadstead_core::resources::Resources;
-use roadstead_core::scheduler::{Constraint, Scratch, default_strategy};
+use roadstead_core::scheduler::Scratch;
 use roadstead_core::state::container_instance::InstanceRegistration;
+use roadstead_core::state::placement::{Constraint, default_strategy};
 use roadstead_core::state::service::{
     Counts, DeploymentConfiguration, ServiceSettings, ServiceSpec,
 };

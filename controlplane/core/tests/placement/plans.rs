@@ -1,7 +1,7 @@
 //! Tests that a plan terminates and reports its final state.
 
 use roadstead_core::plan::{Change, foresee};
-use roadstead_core::scheduler::Constraint;
+use roadstead_core::state::placement::Constraint;
 use roadstead_core::state::service::{DeploymentStrategy, Hook, Stage};
 
 use crate::fleet::{Fleet, cluster, service};

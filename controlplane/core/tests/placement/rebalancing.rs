@@ -1,7 +1,7 @@
 //! Tasks move to hosts that join, without a moment below the desired count.
 
 use proptest::prelude::*;
-use roadstead_core::scheduler::{BinpackField, Strategy};
+use roadstead_core::state::placement::{BinpackField, Strategy};
 use roadstead_core::state::service::ServiceSpec;
 use roadstead_core::state::task::{HealthStatus, LastStatus};
 

@@ -1,10 +1,10 @@
 //! Tasks wait in PROVISIONING, and capacity providers add hosts for them.
 
-use roadstead_core::document::capacity_provider::CapacityProvider;
 use roadstead_core::id::{ContainerInstanceId, TaskId};
 use roadstead_core::plan::Change;
-use roadstead_core::scheduler::Constraint;
 use roadstead_core::state::container_instance::InstanceCondition;
+use roadstead_core::state::document::capacity_provider::CapacityProvider;
+use roadstead_core::state::placement::Constraint;
 use roadstead_core::state::restore::Restore;
 use roadstead_core::state::service::ServiceUpdate;
 use roadstead_core::state::task::{LastStatus, NewTask, Placement, StopCode, TaskSettings};

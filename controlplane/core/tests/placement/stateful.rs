@@ -3,8 +3,8 @@
 use roadstead_core::Command;
 use roadstead_core::health::{self, Health, Observed};
 use roadstead_core::id::ContainerInstanceId;
-use roadstead_core::scheduler::Constraint;
 use roadstead_core::state::container_instance::{InstanceCondition, RejectedClone};
+use roadstead_core::state::placement::Constraint;
 use roadstead_core::state::service::{ServiceSpec, ServiceUpdate, SettingsUpdate};
 use roadstead_core::state::task_definition::{MountPoint, Volume, VolumeSource};
 use roadstead_core::wording;

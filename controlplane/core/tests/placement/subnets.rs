@@ -2,8 +2,9 @@
 
 use std::collections::BTreeSet;
 
-use roadstead_core::document::{self, vpc::Subnet};
 use roadstead_core::no_effect;
+use roadstead_core::state::document;
+use roadstead_core::state::document::vpc::Subnet;
 use roadstead_core::state::service::NetworkConfiguration;
 use roadstead_core::state::task_definition::NetworkMode;
 

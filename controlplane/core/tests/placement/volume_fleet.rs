@@ -9,9 +9,9 @@ use roadstead_core::state::container_instance::{InstanceRegistration, InstanceSt
 use roadstead_core::state::service::ServiceSpec;
 use roadstead_core::state::task_definition::{DockerVolume, MountPoint, Volume, VolumeSource};
 use roadstead_core::state::volume::{
-    Cause, Job, JobKind, Listing, Outcome, Phase, Snapshot, VolumeChange,
+    CAPABILITY, Cause, Job, JobKind, Listing, Outcome, Phase, Snapshot, VolumeChange,
 };
-use roadstead_core::volumes::{self, CAPABILITY, Planner};
+use roadstead_core::volumes::{self, Planner};
 use roadstead_core::{Command, Rejection};
 
 use crate::fleet::{Fleet, MEMORY_MIB, cluster};

@@ -1,12 +1,12 @@
 //! Moves, drains and failovers of volumes.
 
 use roadstead_core::Command;
-use roadstead_core::document::project::host_pin;
 use roadstead_core::health::{self, Health};
 use roadstead_core::id::ContainerInstanceId;
 use roadstead_core::notify;
-use roadstead_core::scheduler::Constraint;
 use roadstead_core::state::container_instance::InstanceStatus;
+use roadstead_core::state::document::project::host_pin;
+use roadstead_core::state::placement::Constraint;
 use roadstead_core::state::volume::VolumeChange::{AdvanceJob, StartJob};
 use roadstead_core::state::volume::{Cause, Phase};
 

@@ -1,9 +1,10 @@
 //! Services of a project write to one volume only if a file has declared them together.
 
-use roadstead_core::document::project::{self, Project, Writers};
+use roadstead_core::Command;
+use roadstead_core::state::document;
+use roadstead_core::state::document::project::{self, Project, Writers};
 use roadstead_core::state::task::{HealthStatus, LastStatus};
 use roadstead_core::volumes::writers;
-use roadstead_core::{Command, document};
 
 use crate::fleet::{Fleet, cluster, service};
 use crate::volume_fleet::assert_rejected;

@@ -1,6 +1,6 @@
 //! One-shot jobs and schedules.
 
-use roadstead_core::document::project::ResourceKind;
+use roadstead_core::state::document::project::ResourceKind;
 use roadstead_core::state::release::Kind;
 use roadstead_proto::console::PutScheduleRequest;
 use roadstead_proto::ecs::RunTaskRequest;

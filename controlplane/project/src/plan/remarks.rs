@@ -3,9 +3,9 @@
 use std::collections::BTreeSet;
 use std::path::Path;
 
-use roadstead_core::delegation::host_path_owner;
-use roadstead_core::document::project::ResourceKind;
+use roadstead_core::state::document::project::ResourceKind;
 use roadstead_core::state::release::Kind;
+use roadstead_core::state::task_definition::host_access::host_path_owner;
 use roadstead_proto::elb;
 
 use super::prune;

@@ -16,7 +16,7 @@ use crate::difference::{self, Scope};
 use crate::spec::Spec;
 
 /// The tag that marks the services of a project.
-pub(super) const PROJECT: &str = roadstead_core::document::project::TAG;
+pub(super) const PROJECT: &str = roadstead_core::state::document::project::TAG;
 /// The default of Compose's `update_config.monitor`.
 const UP_MIN_READY_SECONDS: i32 = 5;
 const PLACEMENT_LISTS: [&str; 3] = [

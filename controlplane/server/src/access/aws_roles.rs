@@ -8,8 +8,8 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 use roadstead_aws::{Cache, Client, Credentials, Error, Expiring, Proof};
-use roadstead_core::document::role_failure::RoleFailure;
 use roadstead_core::id::TaskId;
+use roadstead_core::state::document::role_failure::RoleFailure;
 use roadstead_core::state::task::{LastStatus, Task};
 use roadstead_core::{ClusterState, Timestamp};
 use tracing::warn;

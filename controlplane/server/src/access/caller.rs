@@ -5,10 +5,10 @@
 //! admit every call.
 
 use roadstead_core::ClusterState;
-use roadstead_core::document::user;
-use roadstead_core::principal::Principal;
 use roadstead_core::state::container_instance::InstanceRegistration;
+use roadstead_core::state::document::user;
 use roadstead_core::state::join::Role;
+use roadstead_core::state::principal::Principal;
 use tonic::transport::server::{TcpConnectInfo, TlsConnectInfo, UdsConnectInfo};
 use tonic::{Extensions, Request, Status};
 

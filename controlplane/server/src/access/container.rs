@@ -2,17 +2,17 @@
 //!
 //! Direct calls, writes and automations all use these functions, so no path can need less than another.
 
-use roadstead_core::document::file_system::{FileSystem, Storage};
-use roadstead_core::document::kms::key_arn;
-use roadstead_core::document::user::OperatorRole::{Admin, Operator};
 use roadstead_core::id::{RoleName, SecretName};
-use roadstead_core::principal::Session;
-use roadstead_core::state::document::DocumentKind;
+use roadstead_core::state::document::file_system::{FileSystem, Storage};
+use roadstead_core::state::document::kms::key_arn;
+use roadstead_core::state::document::user::OperatorRole::{Admin, Operator};
+use roadstead_core::state::document::{self, DocumentKind};
+use roadstead_core::state::principal::Session;
 use roadstead_core::state::sealed::Sealed;
 use roadstead_core::state::secret::{Missing, Source};
 use roadstead_core::state::task::{Task, TaskSettings};
 use roadstead_core::state::task_definition::{ContainerDefinition, NewTaskDefinition, Reach};
-use roadstead_core::{ClusterState, Rejection, arn, document};
+use roadstead_core::{ClusterState, Rejection, arn};
 use roadstead_proto::ecs::TaskOverride;
 use roadstead_wire::protocol::Service;
 

@@ -1,9 +1,9 @@
 //! Authorizes a task's access to an EFS file system.
 
 use roadstead_core::ClusterState;
-use roadstead_core::document::file_system::{FileSystem, arn};
 use roadstead_core::policy::{Context, Decision, Request, Taker, evaluate};
-use roadstead_core::principal::Principal;
+use roadstead_core::state::document::file_system::{FileSystem, arn};
+use roadstead_core::state::principal::Principal;
 use roadstead_core::state::task_definition::EfsVolume;
 
 use super::{permission, policies, resource_policy};

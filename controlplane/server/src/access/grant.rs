@@ -1,6 +1,6 @@
 //! The built-in roles (viewer, operator, admin), and where a grant of one applies.
 
-use roadstead_core::document::user::{Grant, OperatorRole};
+use roadstead_core::state::document::user::{Grant, OperatorRole};
 use roadstead_core::{ClusterState, delegation};
 
 use super::permission::Permission;

@@ -8,11 +8,11 @@ use std::net::SocketAddr;
 
 use http::StatusCode;
 use roadstead_core::ClusterState;
-use roadstead_core::document::user;
 use roadstead_core::id::ClusterName;
 use roadstead_core::policy::{self, Context, Decision, Policy, Request, Taker};
-use roadstead_core::principal::{Principal, Session};
 use roadstead_core::state::author::Author;
+use roadstead_core::state::document::user;
+use roadstead_core::state::principal::{Principal, Session};
 use roadstead_wire::Fault;
 use roadstead_wire::protocol::{Protocol, Service};
 

@@ -2,14 +2,15 @@
 
 pub(crate) mod of_aws;
 
-use roadstead_core::document::login_provider::group_grants;
-use roadstead_core::document::managed_policy::{ManagedPolicy, arn_of, short};
-use roadstead_core::document::user::{Grant, User};
 use roadstead_core::id::RoleName;
 use roadstead_core::policy::Policy;
-use roadstead_core::principal::Principal;
+use roadstead_core::state::document;
+use roadstead_core::state::document::login_provider::group_grants;
+use roadstead_core::state::document::managed_policy::{ManagedPolicy, arn_of, short};
+use roadstead_core::state::document::user::{Grant, User};
+use roadstead_core::state::principal::Principal;
 use roadstead_core::state::role::Role;
-use roadstead_core::{ClusterState, Timestamp, arn, document};
+use roadstead_core::{ClusterState, Timestamp, arn};
 
 use crate::clock;
 

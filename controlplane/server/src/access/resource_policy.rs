@@ -1,12 +1,12 @@
 //! Applies the policies of repositories, secrets, file systems and KMS keys.
 
 use roadstead_core::ClusterState;
-use roadstead_core::document::file_system::FileSystem;
-use roadstead_core::document::kms::KmsKey;
-use roadstead_core::document::repository::Repository;
-use roadstead_core::document::{self, Document};
 use roadstead_core::policy::{Decision, Policy, Request, Taker};
-use roadstead_core::principal::Principal;
+use roadstead_core::state::document::file_system::FileSystem;
+use roadstead_core::state::document::kms::KmsKey;
+use roadstead_core::state::document::repository::Repository;
+use roadstead_core::state::document::{self, Document};
+use roadstead_core::state::principal::Principal;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Verdict {

@@ -4,8 +4,8 @@
 use std::sync::Arc;
 
 use parking_lot::Mutex;
-use roadstead_core::automation::Automation;
 use roadstead_core::change::{self, Change};
+use roadstead_core::state::author::Automation;
 use roadstead_core::state::service::{DeploymentChange, HookStatus};
 use roadstead_core::state::volume::{self, VolumeChange};
 use roadstead_core::{ClusterState, Command};

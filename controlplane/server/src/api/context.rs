@@ -2,8 +2,8 @@
 
 use std::sync::Arc;
 
-use roadstead_core::principal::Principal;
 use roadstead_core::state::author::Author;
+use roadstead_core::state::principal::Principal;
 use roadstead_core::{ClusterState, Command};
 
 use crate::access::permission::{self, Actor, Origin};

@@ -31,7 +31,7 @@ pub(crate) use spec::Spec;
 
 /// The names that entries use.
 pub(crate) mod prelude {
-    pub(crate) use roadstead_core::document::user::OperatorRole::{Admin, Operator, Viewer};
+    pub(crate) use roadstead_core::state::document::user::OperatorRole::{Admin, Operator, Viewer};
 
     pub(crate) use super::spec::{by_request, read, read_secret, same_as, write};
     pub(crate) use super::{alias, needs, on};

@@ -4,8 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use roadstead_core::ClusterState;
 use roadstead_core::id::VolumeId;
-use roadstead_core::registry::Digest;
-use roadstead_core::state::registry::Blob;
+use roadstead_core::state::registry::{Blob, Digest};
 use roadstead_core::state::service::ServiceStatus;
 use roadstead_core::state::task_definition::may_hold_data;
 use roadstead_proto::console::{BackupGaps, OffHostSnapshot, UncoveredHostPath, UncoveredVolume};

@@ -3,8 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 
-use roadstead_core::registry::Digest;
-use roadstead_core::state::registry::{Contents, Image, Registry};
+use roadstead_core::state::registry::{Contents, Digest, Image, Registry};
 
 /// A tag, or an untagged image that is not part of another image.
 #[derive(Debug)]

@@ -9,10 +9,10 @@ use std::time::Duration;
 use prost::Message as _;
 use roadstead_client::Endpoint;
 use roadstead_core::format::FORMAT;
-use roadstead_core::msgpack;
+use roadstead_core::state::encoding;
 use roadstead_core::state::join::Server;
 use roadstead_core::state::registry::BlobId;
-use roadstead_core::{ClusterState, Command};
+use roadstead_core::{ClusterState, Command, msgpack};
 use roadstead_logs::{LogStore, Part};
 use roadstead_proto::console::BackupGaps;
 use roadstead_proto::raft::LogCopy;
@@ -263,7 +263,7 @@ impl Unpacking<'_> {
                 self.manifest = Some(manifest);
             }
             Some("state") => {
-                let state = msgpack::decode_state(&data).map_err(io::Error::other)?;
+                let state = encoding::decode_state(&data).map_err(io::Error::other)?;
                 self.state.insert(state).rebuild_indices();
             }
             Some("sealing") => {

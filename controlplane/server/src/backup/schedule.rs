@@ -7,8 +7,8 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use roadstead_client::{durable, with_causes};
-use roadstead_core::document::backup_schedule::{Destination, Schedule, ScheduleKey};
 use roadstead_core::id::VolumeId;
+use roadstead_core::state::document::backup_schedule::{Destination, Schedule, ScheduleKey};
 use roadstead_core::{ClusterState, bucket_url};
 use roadstead_proto::console as wire;
 use roadstead_store::backup::{Key, Writer};
@@ -16,12 +16,11 @@ use roadstead_store::blobs::Bucket;
 use tokio::time::sleep;
 use tracing::{info, warn};
 
-use super::Sources;
-use super::volumes;
+use super::{Sources, volumes};
 use crate::convert::seconds;
 use crate::error::Refusal;
 use crate::raft::log::Leadership;
-use crate::store::document::{self};
+use crate::store::document;
 use crate::{clock, disk};
 
 /// Document name of the only schedule.

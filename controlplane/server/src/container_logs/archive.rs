@@ -5,10 +5,8 @@ use std::ops::Range;
 
 use parking_lot::Mutex;
 use roadstead_client::with_causes;
-use roadstead_core::document::{
-    self,
-    logs::{ArchiveBucket, LogArchive},
-};
+use roadstead_core::state::document;
+use roadstead_core::state::document::logs::{ArchiveBucket, LogArchive};
 use roadstead_logs::LogStore;
 use roadstead_logs::store::Object;
 use roadstead_store::blobs::{AccessKey, Bucket};

@@ -1,12 +1,14 @@
 //! Control messages between the leader and the agents: flushes, forwarding destinations and forwarding problems.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
+use std::sync::atomic::AtomicU64;
+use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 
 use roadstead_core::ClusterState;
-use roadstead_core::document::{self, logs::LogDestination};
 use roadstead_core::id::ContainerInstanceId;
+use roadstead_core::state::document;
+use roadstead_core::state::document::logs::LogDestination;
 use roadstead_proto::agent::agent_instruction::Instruction;
 use roadstead_proto::agent::{AgentInstruction, ForwardingTarget, ForwardingTargets};
 use tokio::sync::watch;

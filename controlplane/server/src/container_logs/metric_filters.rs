@@ -5,8 +5,8 @@ use std::sync::Arc;
 
 use parking_lot::Mutex;
 use roadstead_core::ClusterState;
-use roadstead_core::document::logs::{MetricFilter, MetricTransformation};
 use roadstead_core::state::document::DocumentKind;
+use roadstead_core::state::document::logs::{MetricFilter, MetricTransformation};
 use roadstead_logs::{Block, LogStream, Pattern};
 use roadstead_store::metrics::{Point, Tier};
 use tonic::Status;

@@ -3,8 +3,8 @@
 use std::cmp::Reverse;
 
 use roadstead_core::ClusterState;
-use roadstead_core::document::{self, monitoring};
 use roadstead_core::id::{ClusterName, TaskId};
+use roadstead_core::state::document::{self, monitoring};
 use roadstead_core::state::task::Task;
 use roadstead_core::state::task_definition::{ContainerDefinition, TaskDefinition};
 use roadstead_logs::{LogStream, multiline};

@@ -5,8 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::{BoxFuture, join_all};
-use roadstead_core::document::{self, monitoring};
-use roadstead_core::state::document::DocumentKind;
+use roadstead_core::state::document::{self, DocumentKind, monitoring};
 use roadstead_core::{ClusterState, Timestamp};
 use roadstead_logs::LogStream;
 use roadstead_logs::store::{EVERY_NAME, GroupUsage, Selector};

@@ -1,8 +1,8 @@
 //! Certificate descriptions. They omit private keys, which the control plane sends only to load balancers.
 
-use roadstead_core::document;
-use roadstead_core::document::acme::{KEY_ALGORITHM, Order};
 use roadstead_core::state::certificate::Certificate;
+use roadstead_core::state::document;
+use roadstead_core::state::document::acme::{KEY_ALGORITHM, Order};
 use roadstead_core::{ClusterState, Rejection, Timestamp};
 use roadstead_proto::acm;
 

@@ -6,7 +6,7 @@ use hickory_proto::rr::rdata::{CNAME, NS, TXT};
 use hickory_proto::rr::{Name, RData};
 use hickory_proto::serialize::binary::BinEncodable as _;
 use roadstead_core::Rejection;
-use roadstead_core::document::zone::{Record, Zone};
+use roadstead_core::state::document::zone::{Record, Zone};
 use roadstead_proto::console as wire;
 
 /// Returns a name in lower case, without its final dot.

@@ -1,7 +1,7 @@
 //! Placement constraints, placement strategies and scheduling strategies.
 
 use roadstead_core::id::ServiceId;
-use roadstead_core::scheduler::{
+use roadstead_core::state::placement::{
     BinpackField, Constraint, Query, SpreadField, Strategy, default_strategy,
 };
 use roadstead_core::state::service::{

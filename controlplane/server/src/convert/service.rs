@@ -11,7 +11,7 @@ mod view;
 
 use roadstead_core::ClusterState;
 use roadstead_core::id::DeploymentId;
-use roadstead_core::scheduler::{Strategy, default_strategy};
+use roadstead_core::state::placement::{Strategy, default_strategy};
 use roadstead_core::state::service::{
     Deployment, Failure, RolloutState, Service, ServiceEvent, ServiceSpec, ServiceStatus,
 };
@@ -20,7 +20,6 @@ use roadstead_proto::ecs;
 
 use super::placement::strategy_to_proto;
 use super::{count, seconds};
-
 pub(crate) use request::{spec_from_request, update_from_request};
 pub(crate) use url::urls;
 pub(crate) use view::view;

@@ -1,6 +1,6 @@
 //! The tag format of AWS services other than Amazon ECS.
 
-pub(crate) use roadstead_core::document::Tag;
+pub(crate) use roadstead_core::state::document::Tag;
 
 /// Converts wire tags to key-value pairs.
 pub(crate) fn pairs(tags: Vec<Tag>) -> Vec<(String, String)> {

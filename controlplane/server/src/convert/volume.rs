@@ -54,7 +54,7 @@ pub(crate) fn description(
 pub(crate) fn protection(state: &ClusterState, id: &VolumeId, volume: &Volume) -> VolumeProtection {
     let row = health::volume(state, id, volume, clock::now());
     VolumeProtection {
-        health: Some(action::name_of(&row.health).to_lowercase()),
+        health: Some(roadstead_core::wording::name_of(&row.health).to_lowercase()),
         reason: row.reason.or(row.risk),
         newest_off_host_snapshot: state
             .newest_off_host_snapshot(id)

@@ -3,9 +3,11 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use base64::prelude::{BASE64_STANDARD, Engine as _};
-use roadstead_core::document::waf::{IpSet, WebAcl};
-use roadstead_core::{ClusterState, arn, document};
-use roadstead_proto::lb::{self, statement::Kind};
+use roadstead_core::state::document;
+use roadstead_core::state::document::waf::{IpSet, WebAcl};
+use roadstead_core::{ClusterState, arn};
+use roadstead_proto::lb;
+use roadstead_proto::lb::statement::Kind;
 use serde_json::Value;
 
 const MAX_RULES: usize = 100;

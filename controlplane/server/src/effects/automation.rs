@@ -2,15 +2,16 @@
 
 use std::sync::Arc;
 
-use roadstead_core::automation::{Automation, services_changed_by};
-use roadstead_core::document::alarm::Alarm;
-use roadstead_core::document::code_deploy::DeploymentGroup;
-use roadstead_core::document::event_rule::{EventRule, Target};
-use roadstead_core::document::user::OperatorRole::Operator;
+use roadstead_core::ClusterState;
+use roadstead_core::automation::services_changed_by;
 use roadstead_core::id::{ServiceId, TaskId, VolumeId};
 use roadstead_core::policy::Context;
-use roadstead_core::state::author::Author;
-use roadstead_core::{ClusterState, document};
+use roadstead_core::state::author::{Author, Automation};
+use roadstead_core::state::document;
+use roadstead_core::state::document::alarm::Alarm;
+use roadstead_core::state::document::code_deploy::DeploymentGroup;
+use roadstead_core::state::document::event_rule::{EventRule, Target};
+use roadstead_core::state::document::user::OperatorRole::Operator;
 use roadstead_proto::ecs::RunTaskRequest;
 use serde_json::Value;
 

@@ -3,14 +3,15 @@
 use std::path::Path;
 
 use roadstead_core::delegation::routes::{self, Change, Overreach};
-use roadstead_core::delegation::{self, HOST_FOLDER, TAG};
-use roadstead_core::document::user::OperatorRole::Operator;
+use roadstead_core::delegation::{self, TAG};
 use roadstead_core::id::{LoadBalancerName, ServiceId, TargetGroupName};
 use roadstead_core::network::zones::names_pointing_to_balancers;
 use roadstead_core::policy::Context;
+use roadstead_core::state::document::user::OperatorRole::Operator;
 use roadstead_core::state::service::{ServiceLoadBalancer, ServiceStatus};
 use roadstead_core::state::tagged::Tagged;
 use roadstead_core::state::target_group::TargetGroupSpec;
+use roadstead_core::state::task_definition::host_access::HOST_FOLDER;
 use roadstead_core::state::task_definition::{NewTaskDefinition, VolumeSource};
 use roadstead_core::{ClusterState, Command, Rejection};
 

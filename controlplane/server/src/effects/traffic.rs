@@ -3,14 +3,15 @@
 //! A service receives traffic through target groups, a Cloud Map service, and aliases in Service Connect or a named network.
 //! Joining one that is in use needs permission to update the services that use it, or to register targets there directly.
 
-use roadstead_core::document::code_deploy::DeploymentGroup;
-use roadstead_core::document::user::OperatorRole::Operator;
 use roadstead_core::id::{ClusterName, ServiceId, TargetGroupName, TaskDefinitionId};
 use roadstead_core::policy::Context;
+use roadstead_core::state::document;
+use roadstead_core::state::document::code_deploy::DeploymentGroup;
+use roadstead_core::state::document::user::OperatorRole::Operator;
 use roadstead_core::state::service::{
     ServiceConnect, ServiceLoadBalancer, ServiceRegistry, ServiceSpec, ServiceStatus, ServiceUpdate,
 };
-use roadstead_core::{ClusterState, arn, document};
+use roadstead_core::{ClusterState, arn};
 
 use super::to_update;
 use crate::access::grant::MinimumRole::Owner;

@@ -9,7 +9,7 @@ use http::header::AUTHORIZATION;
 use http::request::Parts;
 use roadstead_core::ClusterState;
 use roadstead_core::id::AccessKeyId;
-use roadstead_core::principal::Principal;
+use roadstead_core::state::principal::Principal;
 use roadstead_wire::Fault;
 use roadstead_wire::protocol::{Protocol, Service};
 use roadstead_wire::signature::{Signature, SignatureError};

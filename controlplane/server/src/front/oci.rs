@@ -22,7 +22,7 @@ use http_body_util::combinators::UnsyncBoxBody;
 use http_body_util::{BodyExt as _, Full};
 use hyper::body::Incoming;
 use roadstead_core::ClusterState;
-use roadstead_core::principal::Principal;
+use roadstead_core::state::principal::Principal;
 use roadstead_wire::Fault;
 use roadstead_wire::protocol::{Protocol, Service};
 use tokio::time::timeout;

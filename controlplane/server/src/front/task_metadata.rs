@@ -8,7 +8,7 @@ use std::time::Duration;
 use http::request::Parts;
 use http::{Method, Response, StatusCode};
 use roadstead_core::id::{ContainerInstanceId, TaskId};
-use roadstead_core::principal::Session;
+use roadstead_core::state::principal::Session;
 use roadstead_core::state::task::{HealthStatus, LastStatus, Task};
 use roadstead_core::state::task_definition::{ContainerDefinition, TaskDefinition};
 use roadstead_core::{ClusterState, Command, Timestamp};
@@ -19,9 +19,8 @@ use crate::access::permission::Origin;
 use crate::access::task_role::{WHOLE_TASK, aws_role_of, endpoint_id, key, role_of};
 use crate::api::Api;
 use crate::api::aws::sts;
-use crate::clock;
-use crate::convert;
 use crate::front::aws::respond;
+use crate::{clock, convert};
 
 /// Credential lifetime in seconds, long enough to survive a control plane outage of several hours.
 const CREDENTIALS_VALID: u64 = 6 * 60 * 60;

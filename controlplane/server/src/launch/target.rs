@@ -1,7 +1,7 @@
 //! Reads the target of an event rule or of a Scheduler schedule.
 
 use roadstead_core::Rejection;
-use roadstead_core::document::event_rule::Target;
+use roadstead_core::state::document::event_rule::Target;
 use roadstead_proto::ecs::RunTaskRequest;
 use serde_json::Value;
 

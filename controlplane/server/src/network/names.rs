@@ -3,12 +3,11 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::{IpAddr, Ipv4Addr};
 
-use roadstead_core::document::cloud_map::{self, DnsName};
 use roadstead_core::id::ClusterName;
 use roadstead_core::network::Member;
-use roadstead_core::network::names::{
-    OF_LOAD_BALANCERS, TTL, address, named_tasks, of_load_balancer, registered_port,
-};
+use roadstead_core::network::names::{TTL, address, named_tasks, registered_port};
+use roadstead_core::state::document::cloud_map::{self, DnsName};
+use roadstead_core::state::load_balancer::{OF_LOAD_BALANCERS, of_load_balancer};
 use roadstead_core::state::service::{Service, ServiceStatus};
 use roadstead_core::state::task::Task;
 use roadstead_core::{ClusterState, Rejection};

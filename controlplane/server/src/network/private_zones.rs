@@ -1,10 +1,11 @@
 //! Route 53's private zones, as the hosts' resolvers receive them.
 
 use hickory_proto::rr::RecordType;
-use roadstead_core::document::zone::{Record, Zone};
+use roadstead_core::ClusterState;
 use roadstead_core::network::vpc::Subnets;
 use roadstead_core::network::{names, zones};
-use roadstead_core::{ClusterState, document};
+use roadstead_core::state::document;
+use roadstead_core::state::document::zone::{Record, Zone};
 use roadstead_proto::agent::{PrivateRecord, PrivateZone};
 
 use crate::convert::dns::encode;
@@ -40,7 +41,8 @@ pub(super) fn from_state(state: &ClusterState) -> Vec<PrivateZone> {
 
 /// Tasks reach load balancers only over IPv4, so an AAAA alias has no record.
 fn to_proto(record: &Record) -> Option<PrivateRecord> {
-    let alias = zones::target_balancer(record).map(names::of_load_balancer);
+    let alias =
+        zones::target_balancer(record).map(roadstead_core::state::load_balancer::of_load_balancer);
     let (kind, data) = match alias {
         Some(_) => (record.r#type == "A").then(|| (RecordType::A.into(), Vec::new()))?,
         None => encode(record).ok()?,

@@ -14,11 +14,11 @@ use std::net::Ipv4Addr;
 use std::sync::Arc;
 
 use roadstead_core::ClusterState;
-use roadstead_core::document::vpc::derived_id;
 use roadstead_core::network::vpc::Subnets;
 use roadstead_core::network::{Member, nodes};
 use roadstead_core::resources::Protocol;
 use roadstead_core::state::container_instance::InstanceStatus;
+use roadstead_core::state::document::vpc::derived_id;
 use roadstead_core::state::service::{Service, ServiceLoadBalancer, ServiceStatus};
 use roadstead_core::state::task_definition::NetworkMode;
 use roadstead_proto::agent::security_group_rule::Peer;

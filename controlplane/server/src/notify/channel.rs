@@ -3,8 +3,8 @@
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use ring::hmac;
-use roadstead_core::document::notification::{Alert, Channel, ChannelKind, Incident, Phase};
 use roadstead_core::notify::rate::Limit;
+use roadstead_core::state::document::notification::{Alert, Channel, ChannelKind, Incident, Phase};
 use roadstead_core::{ClusterState, Exception, Rejection};
 
 use super::Notifier;

@@ -11,9 +11,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use roadstead_core::ClusterState;
-use roadstead_core::document::event_rule::EventRule;
 use roadstead_core::event_bus::{self, Pattern};
 use roadstead_core::state::document::DocumentKind;
+use roadstead_core::state::document::event_rule::EventRule;
 use serde_json::Value;
 use tokio::time::sleep;
 use tracing::warn;

@@ -3,10 +3,11 @@
 use std::time::Duration;
 
 use futures_util::future::join_all;
-use roadstead_core::document::notification::{Alert, Channel, ChannelKind, Incident, Phase};
 use roadstead_core::notify::rate::{self, Batch, Limit};
 use roadstead_core::notify::{self, Tracker};
 use roadstead_core::state::document::DocumentKind;
+use roadstead_core::state::document::notification::{Alert, Channel, ChannelKind, Incident, Phase};
+use roadstead_core::state::schedule::outcome;
 use roadstead_core::{ClusterState, health};
 use roadstead_logs::Matcher;
 use roadstead_logs::search::{Direction, PageRequest};
@@ -207,7 +208,7 @@ impl Notifier {
         // The lines of sidecars that were stopped afterwards would hide those of the container that failed.
         let failed = task
             .iter()
-            .flat_map(|task| health::essential_containers(&self.store.newest(), task))
+            .flat_map(|task| outcome::essential_containers(&self.store.newest(), task))
             .filter(|container| !matches!(container.exit_code, None | Some(0 | 143)))
             .min_by_key(|container| container.exit_code);
         let since = if alert.failed_task.is_some() {

@@ -12,7 +12,7 @@ use lettre::transport::smtp::extension::ClientId;
 use lettre::{Address, AsyncSmtpTransport, AsyncTransport as _, Message, Tokio1Executor};
 use parking_lot::Mutex;
 use reqwest::Url;
-use roadstead_core::document::notification::Channel;
+use roadstead_core::state::document::notification::Channel;
 use tokio::time::{Instant, timeout};
 
 use super::message::one_line;

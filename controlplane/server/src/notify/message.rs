@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use roadstead_core::document::notification::{Incident, Phase};
+use roadstead_core::state::document::notification::{Incident, Phase};
 use serde_json::{Value, json};
 
 use crate::convert::date;
@@ -142,7 +142,7 @@ fn escape(text: &str) -> String {
 #[cfg(test)]
 mod tests {
     use roadstead_core::Timestamp;
-    use roadstead_core::document::notification::Alert;
+    use roadstead_core::state::document::notification::Alert;
 
     use super::*;
 

@@ -3,9 +3,9 @@
 use std::time::Duration;
 
 use futures_util::future::join_all;
-use roadstead_core::document::notification::{Alert, Channel, Incident, Phase, Silence};
 use roadstead_core::health::Kind;
 use roadstead_core::notify::OPEN_AFTER;
+use roadstead_core::state::document::notification::{Alert, Channel, Incident, Phase, Silence};
 use tokio::time::{Instant, sleep, timeout};
 use tracing::warn;
 

@@ -7,11 +7,11 @@ use std::collections::BTreeSet;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
-use roadstead_core::document::kms::{self, KmsKey};
-use roadstead_core::document::sns::{Subscription, Topic, TopicMessage, topic_name};
 use roadstead_core::event_bus::Pattern;
 use roadstead_core::policy::{Context, Decision, Policy, Request, Taker};
 use roadstead_core::state::document::DocumentKind;
+use roadstead_core::state::document::kms::{self, KmsKey};
+use roadstead_core::state::document::sns::{Subscription, Topic, TopicMessage, topic_name};
 use roadstead_core::{ClusterState, Rejection, arn};
 use serde_json::Value;
 

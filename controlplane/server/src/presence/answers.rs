@@ -5,8 +5,9 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use roadstead_core::Timestamp;
-use roadstead_core::deployment::analysis::{self, Answers, Comparison, Window};
+use roadstead_core::deployment::analysis::{self, Answers, Window};
 use roadstead_core::id::DeploymentId;
+use roadstead_core::state::service::comparison::Comparison;
 use roadstead_core::state::service::{Deployment, TrafficAnalysis};
 use roadstead_proto::lb::{NodeReport, Traffic};
 

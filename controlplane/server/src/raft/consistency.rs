@@ -10,6 +10,7 @@ use std::time::{Duration, Instant, UNIX_EPOCH};
 use futures_util::future::join_all;
 use openraft::{BasicNode, RaftMetrics};
 use parking_lot::Mutex;
+use roadstead_core::state::encoding;
 use roadstead_core::{ClusterState, msgpack};
 use roadstead_proto::raft::StateHash;
 use sha2::{Digest as _, Sha256};
@@ -107,7 +108,7 @@ impl Consistency {
     }
 
     async fn add_hash(&self, index: u64, state: Arc<ClusterState>) {
-        let Ok(sha256) = blocking(move || msgpack::encode_state(&state).map(Sha256::digest)).await
+        let Ok(sha256) = blocking(move || encoding::encode_state(&state).map(Sha256::digest)).await
         else {
             return;
         };

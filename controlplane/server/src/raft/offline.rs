@@ -7,7 +7,7 @@ use openraft::{
     BasicNode, CommittedLeaderId, EntryPayload, LogId, Membership, SnapshotMeta, StoredMembership,
 };
 use roadstead_client::Endpoint;
-use roadstead_core::msgpack::{decode_state, encode_state};
+use roadstead_core::state::encoding::{decode_state, encode_state};
 use roadstead_core::{ClusterState, Timestamp};
 
 use super::error::log_error;

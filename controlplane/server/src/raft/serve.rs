@@ -1,7 +1,8 @@
 //! Handles the raft messages that other members send to this one.
 
 use openraft::raft::{AppendEntriesRequest, AppendEntriesResponse};
-use roadstead_core::msgpack::{DecodeError, decode_commands};
+use roadstead_core::msgpack::DecodeError;
+use roadstead_core::state::encoding::decode_commands;
 use roadstead_proto::raft::Payload;
 use serde::Serialize;
 use serde::de::DeserializeOwned;

@@ -12,9 +12,9 @@ use openraft::{
 use parking_lot::Mutex;
 use roadstead_client::faults;
 use roadstead_core::action::{self, Action};
-use roadstead_core::msgpack;
+use roadstead_core::state::encoding;
 use roadstead_core::state::trust::Trust;
-use roadstead_core::{ClusterState, Command, Event};
+use roadstead_core::{ClusterState, Command, Event, msgpack};
 use tokio::sync::watch;
 use tracing::{debug, info};
 
@@ -150,7 +150,7 @@ fn apply_proposal(
 }
 
 fn decode_state(stored: &StoredSnapshot) -> Result<ClusterState, SnapshotError> {
-    let mut state = msgpack::decode_state(&stored.state)?;
+    let mut state = encoding::decode_state(&stored.state)?;
     state.rebuild_indices();
     Ok(state)
 }
@@ -281,7 +281,7 @@ impl RaftSnapshotBuilder<TypeConfig> for SnapshotBuilder {
         let built = blocking(move || {
             let stored = StoredSnapshot {
                 meta,
-                state: msgpack::encode_state(&state)?,
+                state: encoding::encode_state(&state)?,
             };
             store_newest(&directory, &newest, &stored)?;
             Ok::<_, SnapshotError>(stored)

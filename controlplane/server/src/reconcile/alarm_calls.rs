@@ -9,8 +9,8 @@ use std::time::{Duration, UNIX_EPOCH};
 
 use futures_util::StreamExt as _;
 use futures_util::stream::FuturesUnordered;
-use roadstead_core::document;
 use roadstead_core::state::alarm::AlarmCall;
+use roadstead_core::state::document;
 use roadstead_core::{Command, Timestamp};
 use serde_json::{Value, json};
 use tokio::time::sleep;

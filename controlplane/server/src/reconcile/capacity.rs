@@ -11,12 +11,13 @@ use std::time::Duration;
 use futures_util::future::join_all;
 use roadstead_client::Endpoint;
 use roadstead_client::join::Token;
-use roadstead_core::document::host_group::Phase;
+use roadstead_core::Command;
 use roadstead_core::host_scaling::{
     self, Decision, ListedHost, MAX_HOSTS, MAX_ID_LENGTH, Observation, Policy,
 };
+use roadstead_core::state::document;
+use roadstead_core::state::document::host_group::Phase;
 use roadstead_core::state::join::{JoinToken, Role};
-use roadstead_core::{Command, document};
 use roadstead_proto::maintenance::Inspect;
 use roadstead_proto::maintenance::order::Kind;
 use serde_json::json;

@@ -6,8 +6,8 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
-use roadstead_core::automation::Automation;
 use roadstead_core::id::DeploymentId;
+use roadstead_core::state::author::Automation;
 use roadstead_core::state::service::{ALL_TRAFFIC, DeploymentChange, Hook, HookStatus, Service};
 use roadstead_core::{ClusterState, Command, weights};
 use serde::Deserialize;

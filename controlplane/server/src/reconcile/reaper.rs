@@ -36,7 +36,7 @@ impl Reaper {
         {
             self.looked_at_tasks = Some(Instant::now());
             tasks = long_stopped(state, now, retention);
-            uploads = roadstead_core::document::project::unused_uploads(state, expiry);
+            uploads = roadstead_core::state::document::project::unused_uploads(state, expiry);
         }
         let silent = |id: &ContainerInstanceId| reign.presence.agent_silence(id) > retention;
         let mut commands = forget(state, tasks, now, retention, silent);
@@ -58,7 +58,9 @@ fn destroy_expired(state: &ClusterState, now: Timestamp) -> Vec<Command> {
             due: secret.delete_at,
         })
         .collect();
-    commands.extend(roadstead_core::document::kms::due_deletions(state, now));
+    commands.extend(roadstead_core::state::document::kms::due_deletions(
+        state, now,
+    ));
     commands.extend(state.purge_expired_volumes(now));
     commands
 }

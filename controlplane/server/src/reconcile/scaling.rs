@@ -8,9 +8,9 @@ mod timetable;
 use std::sync::Arc;
 
 use roadstead_core::alarm::{Action, Metric, Series, Window};
-use roadstead_core::automation::Automation;
-use roadstead_core::document;
-use roadstead_core::scaling::{Autoscaler, Rules};
+use roadstead_core::scaling::{Autoscaler, Rules, alarm_rule};
+use roadstead_core::state::author::Automation;
+use roadstead_core::state::document;
 use roadstead_core::{ClusterState, Command, Rejection, Timestamp};
 use tokio::time::{MissedTickBehavior, interval};
 use tracing::warn;
@@ -87,7 +87,7 @@ impl Passes {
             && self.seen.roles.ptr_eq(&state.roles);
         if !is_current {
             let may_act = |automation| authorize(state, &automation).is_ok();
-            let (mut alarms, mut targets) = (document::alarm::rules(state)?, targets(state)?);
+            let (mut alarms, mut targets) = (alarm_rule::rules(state)?, targets(state)?);
             for alarm in &mut alarms {
                 if !may_act(Automation::AlarmActions(alarm.name.clone())) {
                     alarm
@@ -208,9 +208,6 @@ mod tests {
             service,
             policy: "cpu".to_owned(),
         };
-        assert_eq!(
-            document::alarm::rules(&state).unwrap()[1].actions[0].1,
-            scale
-        );
+        assert_eq!(alarm_rule::rules(&state).unwrap()[1].actions[0].1, scale);
     }
 }

@@ -1,6 +1,6 @@
 //! Starts the tasks of schedules that are due.
 
-use roadstead_core::automation::Automation;
+use roadstead_core::state::author::Automation;
 use roadstead_core::{ClusterState, Command};
 use tracing::warn;
 

@@ -4,11 +4,11 @@
 //! Changes are found by diffing two snapshots that share unchanged data, so a report does not cause a scan of 50,000
 //! idle tasks.
 
-use roadstead_core::deployment::analysis::Comparison;
 use roadstead_core::deployment::{self, Outside, Reported, Rest, Resting, Turns};
 use roadstead_core::host_scaling::{self, Policy};
 use roadstead_core::id::{DeploymentId, TaskId};
 use roadstead_core::scheduler::Scratch;
+use roadstead_core::state::service::comparison::Comparison;
 use roadstead_core::state::service::{Counts, Deployment, TrafficAnalysis};
 use roadstead_core::{ClusterState, Command, Timestamp};
 

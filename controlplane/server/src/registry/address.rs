@@ -3,8 +3,8 @@
 
 use std::net::{Ipv4Addr, SocketAddr};
 
-use roadstead_core::principal::Principal;
-use roadstead_core::registry::check_address;
+use roadstead_core::state::principal::Principal;
+use roadstead_core::state::registry::check_address;
 use roadstead_core::{ClusterState, Rejection};
 
 use super::Registry;

@@ -7,14 +7,14 @@ use std::sync::Arc;
 use futures_util::stream::{self, BoxStream};
 use futures_util::{StreamExt as _, TryStreamExt as _};
 use roadstead_core::deployment::prefetch;
-use roadstead_core::document::repository::Repository;
 use roadstead_core::id::{ContainerInstanceId, DeploymentId};
-use roadstead_core::registry::{Digest, ImageName, is_at_ecr};
 use roadstead_core::state::container_instance::ContainerInstance;
+use roadstead_core::state::document;
+use roadstead_core::state::document::repository::Repository;
 use roadstead_core::state::join::Role;
-use roadstead_core::state::registry::{Blob, Location};
+use roadstead_core::state::registry::{Blob, Digest, ImageName, Location, is_at_ecr};
 use roadstead_core::state::service::{DeploymentChange, PrefetchChange};
-use roadstead_core::{ClusterState, Command, Exception, Rejection, document};
+use roadstead_core::{ClusterState, Command, Exception, Rejection};
 use roadstead_proto::agent::blobs_server::Blobs;
 use roadstead_proto::agent::image_sources_server::ImageSources;
 use roadstead_proto::agent::{

@@ -6,9 +6,8 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use roadstead_core::document::repository::Repository;
-use roadstead_core::registry::{Digest, Users};
-use roadstead_core::state::registry::Scan;
+use roadstead_core::state::document::repository::Repository;
+use roadstead_core::state::registry::{Digest, Scan, Users};
 use roadstead_core::{ClusterState, Exception, Rejection};
 use tokio::time::{sleep, timeout};
 

@@ -3,9 +3,10 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use roadstead_core::document::repository::Repository;
-use roadstead_core::registry::{Digest, Reference};
-use roadstead_core::state::registry::{Blob, Contents, Location, RepositoryChange, Scan};
+use roadstead_core::state::document::repository::Repository;
+use roadstead_core::state::registry::{
+    Blob, Contents, Digest, Location, Reference, RepositoryChange, Scan,
+};
 use roadstead_core::{ClusterState, Exception, Rejection};
 
 use super::Registry;

@@ -8,8 +8,7 @@ use oci_client::manifest::{
     IMAGE_MANIFEST_MEDIA_TYPE, OCI_IMAGE_INDEX_MEDIA_TYPE, OCI_IMAGE_MEDIA_TYPE,
 };
 use roadstead_core::Rejection;
-use roadstead_core::registry::Digest;
-use roadstead_core::state::registry::{Child, Image};
+use roadstead_core::state::registry::{Child, Digest, Image};
 use roadstead_store::blobs::{sha256, sha512};
 use serde::Deserialize;
 

@@ -10,8 +10,8 @@ use futures_util::stream::BoxStream;
 use futures_util::{StreamExt as _, TryStreamExt as _};
 use parking_lot::Mutex;
 use roadstead_core::Rejection;
-use roadstead_core::registry::{Digest, copies};
-use roadstead_core::state::registry::{Blob, BlobId, Location};
+use roadstead_core::registry::copies;
+use roadstead_core::state::registry::{Blob, BlobId, Digest, Location};
 use roadstead_proto::raft::blob_copies_client::BlobCopiesClient;
 use roadstead_proto::raft::blob_copies_server::BlobCopies;
 use roadstead_proto::raft::{

@@ -3,8 +3,7 @@
 use std::sync::Arc;
 
 use roadstead_core::ClusterState;
-use roadstead_core::registry::Digest;
-use roadstead_core::state::registry::Contents;
+use roadstead_core::state::registry::{Contents, Digest};
 use serde::Serialize;
 
 use super::Registry;

@@ -7,9 +7,8 @@ use std::time::Duration;
 
 use futures_util::TryStreamExt as _;
 use roadstead_client::with_causes;
-use roadstead_core::registry::Digest;
 use roadstead_core::state::registry::{
-    self as state, Image, RegistryChange, RepositoryChange, Scan, Severity,
+    self as state, Digest, Image, RegistryChange, RepositoryChange, Scan, Severity,
 };
 use roadstead_core::{ClusterState, Rejection};
 use roadstead_scan::{Advisories, Finding, Inventory, Layers, ScanError};

@@ -9,7 +9,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use parking_lot::Mutex;
-use roadstead_core::registry::Digest;
+use roadstead_core::state::registry::Digest;
 use tokio::time::{Instant, sleep};
 
 const READERS_OF_A_HOST: usize = 2;

@@ -7,8 +7,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use parking_lot::Mutex;
-use roadstead_core::document::repository::Repository;
 use roadstead_core::registry::{copies, garbage};
+use roadstead_core::state::document::repository::Repository;
 use roadstead_core::state::registry::{
     BlobId, Location, RegistryChange, RegistrySettings, RepositoryChange,
 };

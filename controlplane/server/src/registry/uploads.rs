@@ -3,8 +3,7 @@
 
 use std::io;
 
-use roadstead_core::registry::Digest;
-use roadstead_core::state::registry::RepositoryChange;
+use roadstead_core::state::registry::{Digest, RepositoryChange};
 use roadstead_core::{ClusterState, Exception, Rejection};
 use roadstead_proto::raft::continue_upload_request::Step;
 use roadstead_proto::raft::{ContinueUploadRequest, UploadChunk};

@@ -1,6 +1,6 @@
 //! Encrypts values with KMS keys. Every reader goes through here, so disabling or deleting a key stops all of them.
 
-use roadstead_core::document::kms::{KeyMaterial, KeyState, KmsKey};
+use roadstead_core::state::document::kms::{KeyMaterial, KeyState, KmsKey};
 use roadstead_core::state::sealed::Sealed;
 
 use super::{CipherError, Key, Sealing, SealingError};

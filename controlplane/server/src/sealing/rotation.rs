@@ -6,10 +6,11 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use roadstead_client::Backoff;
-use roadstead_core::document::kms::KmsKey;
+use roadstead_core::state::document;
+use roadstead_core::state::document::kms::KmsKey;
 use roadstead_core::state::sealed::Sealed;
 use roadstead_core::state::sealed::rotation::{Replacement, RotationStep};
-use roadstead_core::{ClusterState, Command, Exception, Rejection, document};
+use roadstead_core::{ClusterState, Command, Exception, Rejection};
 use tokio::time::{sleep, timeout};
 use tracing::{info, warn};
 

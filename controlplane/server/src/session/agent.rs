@@ -160,7 +160,7 @@ impl<L: Log> Agents<L> {
         let withholds_features = self.log.has_member_before_format(12) && {
             let has_snapshots = register
                 .attributes
-                .remove(roadstead_core::volumes::CAPABILITY)
+                .remove(roadstead_core::state::volume::CAPABILITY)
                 .is_some();
             !std::mem::take(&mut register.gpu_ids).is_empty() || has_snapshots
         };

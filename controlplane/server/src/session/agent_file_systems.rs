@@ -1,13 +1,14 @@
 //! Tells an agent how to mount the EFS volumes of a task, or why the task may not mount them.
 
-use roadstead_core::document::file_system::{FileSystem, Storage};
+use roadstead_core::ClusterState;
 use roadstead_core::id::VolumeId;
 use roadstead_core::network::mount_targets;
-use roadstead_core::principal::{Principal, Session};
+use roadstead_core::state::document;
+use roadstead_core::state::document::file_system::{FileSystem, Storage};
+use roadstead_core::state::principal::{Principal, Session};
 use roadstead_core::state::settings::efs::Assumption;
 use roadstead_core::state::task::{LastStatus, Task};
 use roadstead_core::state::task_definition::{EfsVolume, TaskDefinition};
-use roadstead_core::{ClusterState, document};
 use roadstead_proto::ecs::FileSystemMount;
 
 use crate::access::{file_system, task_role};

@@ -3,11 +3,11 @@
 use std::collections::BTreeMap;
 
 use base64::prelude::{BASE64_URL_SAFE_NO_PAD, Engine as _};
-use roadstead_core::arn::Arns;
-use roadstead_core::document::acme::{Challenge, Method, Order};
-use roadstead_core::document::zone::Zone;
+use roadstead_core::arn::{self, Arns};
 use roadstead_core::id::{DeploymentId, NodeId, TargetGroupName, TaskId};
 use roadstead_core::network::zones;
+use roadstead_core::state::document::acme::{Challenge, Method, Order};
+use roadstead_core::state::document::zone::Zone;
 use roadstead_core::state::load_balancer::{Listener, ListenerProtocol};
 use roadstead_core::state::service::Counts;
 use roadstead_core::state::target_group::{Stickiness, TargetHealthCheck};
@@ -15,7 +15,7 @@ use roadstead_core::state::task::TargetHealth;
 use roadstead_core::targets::{self, GroupTargets};
 use roadstead_core::verdict::{NodeView, TargetView};
 use roadstead_core::weights::Weights;
-use roadstead_core::{ClusterState, Rejection, arn};
+use roadstead_core::{ClusterState, Rejection};
 use roadstead_proto::console::DnsRecord;
 use roadstead_proto::lb;
 use sha2::{Digest as _, Sha256};

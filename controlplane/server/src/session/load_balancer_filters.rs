@@ -3,8 +3,9 @@
 use std::collections::BTreeMap;
 
 use prost::Message as _;
+use roadstead_core::ClusterState;
+use roadstead_core::state::document;
 use roadstead_core::state::load_balancer::Login;
-use roadstead_core::{ClusterState, document};
 use roadstead_proto::lb;
 use tonic::Status;
 use tracing::error;

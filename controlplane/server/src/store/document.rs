@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use roadstead_core::ClusterState;
-pub(crate) use roadstead_core::document::{
+pub(crate) use roadstead_core::state::document::{
     Document, find, is_there, readable, removal, replacement,
 };
 

@@ -9,7 +9,7 @@ use flate2::Compression;
 use flate2::write::GzEncoder;
 use ring::hmac;
 use roadstead_client::proto::ecs::{FileArchive, Secret};
-use roadstead_core::document::project::files_prefix;
+use roadstead_core::state::document::project::files_prefix;
 use tar::{Builder, EntryType, Header};
 
 use super::Scope;

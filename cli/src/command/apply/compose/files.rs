@@ -4,7 +4,7 @@ use std::io;
 use std::path::Path;
 
 use roadstead_client::proto::ecs::{FileArchive, Secret};
-use roadstead_core::document::project::files_prefix;
+use roadstead_core::state::document::project::files_prefix;
 
 use super::archive::{self, Archive, Attributes};
 use super::fields::Fields;

@@ -8,7 +8,7 @@ use std::path::Path;
 use roadstead_client::proto::ecs::{
     ContainerDefinition, CreateServiceRequest, FileArchive, MountPoint, Tmpfs, Volume,
 };
-use roadstead_core::document::project::slug;
+use roadstead_core::state::document::project::slug;
 use roadstead_core::state::task_definition::may_hold_data;
 
 use super::storage::{anonymous_name, shared};

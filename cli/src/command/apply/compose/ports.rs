@@ -7,7 +7,7 @@ use roadstead_client::proto::elb::{
     Action, CreateListenerRequest, CreateTargetGroupRequest, ListenerAttribute,
     TargetGroupAttribute,
 };
-use roadstead_core::document::project::WEB_PORTS;
+use roadstead_core::state::document::project::WEB_PORTS;
 
 use super::fields::Fields;
 use super::workload::{Kind, Workload};

@@ -6,7 +6,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use roadstead_client::proto::ecs::{KeyValuePair, Secret};
-use roadstead_core::document::project::variables_prefix;
+use roadstead_core::state::document::project::variables_prefix;
 use roadstead_core::state::task_definition::extensions::TEMPLATE_SECRET;
 
 use super::fields::Fields;

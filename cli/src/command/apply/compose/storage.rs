@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use std::path::Path;
 
 use roadstead_client::proto::ecs::{DockerVolumeConfiguration, MountPoint, Tmpfs, Volume};
-use roadstead_core::document::project::slug;
+use roadstead_core::state::document::project::slug;
 use serde_json::Value;
 
 use super::fields::Fields;

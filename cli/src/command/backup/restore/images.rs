@@ -8,8 +8,8 @@ use roadstead_client::proto::console::{
     ListImagesRequest, ListRepositoriesRequest, PutRepositoryRequest, image_registry_rpc,
 };
 use roadstead_core::ClusterState;
-use roadstead_core::document::repository::Repository;
-use roadstead_core::registry::Digest;
+use roadstead_core::state::document::repository::Repository;
+use roadstead_core::state::registry::Digest;
 use roadstead_server::backup::{self, NamedImage};
 use serde::Serialize;
 

@@ -120,7 +120,7 @@ fn unknown(kind: &str, name: &str, available: &BTreeSet<String>) -> Error {
 mod tests {
     use std::sync::Arc;
 
-    use roadstead_core::registry::Digest;
+    use roadstead_core::state::registry::Digest;
 
     use super::*;
 

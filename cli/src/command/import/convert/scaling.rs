@@ -4,8 +4,8 @@ use std::mem::take;
 
 use anyhow::Result;
 use roadstead_core::Timestamp;
-use roadstead_core::document::alarm::PutMetricAlarmRequest;
-use roadstead_core::document::scaling_policy::ScalingPolicy;
+use roadstead_core::state::document::alarm::PutMetricAlarmRequest;
+use roadstead_core::state::document::scaling_policy::ScalingPolicy;
 use roadstead_project::scaling::{CLUSTER, Policy, Scaling, ScheduledAction};
 use serde_json::Value as Json;
 

@@ -1,14 +1,15 @@
 //! Validates daemons, sets their desired count, and drains hosts whose critical daemon has failed.
 
 use crate::id::{ContainerInstanceId, ServiceId};
+use std::sync::Arc;
+
 use crate::scheduler::daemon::Reach;
-use crate::scheduler::{Constraint, check_constraints};
 use crate::state::ClusterState;
 use crate::state::container_instance::InstanceStatus;
+use crate::state::placement::{Constraint, check_constraints};
 use crate::state::service::{LaunchType, Service, ServiceSpec, ServiceStatus};
 use crate::state::task::{HealthStatus, StopCode, Task};
 use crate::{Event, Rejection, Timestamp};
-use std::sync::Arc;
 
 impl ClusterState {
     /// Sets a new daemon's desired count to the number of eligible instances.

@@ -1,7 +1,7 @@
 //! Puts services to sleep, wakes them, and applies their exit policy.
 
-use crate::health::essential_containers;
 use crate::id::ServiceId;
+use crate::state::schedule::outcome::essential_containers;
 use crate::state::service::ServiceSpec;
 use crate::state::task::Task;
 use crate::{ClusterState, Event, Rejection, Timestamp};

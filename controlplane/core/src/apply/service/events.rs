@@ -1,13 +1,15 @@
 //! Records a service's events, in ECS's wording.
 
 use super::retry;
+use std::sync::Arc;
+
 use crate::id::{ClusterName, DeploymentId, ServiceId, TargetGroupName, TaskId};
 use crate::state::ClusterState;
-use crate::state::service::events::{SEE_TROUBLESHOOTING, ServiceEvent, event_id};
+use crate::state::service::events::{ServiceEvent, event_id};
 use crate::state::service::{Attempts, Service, ServiceStatus};
 use crate::state::task::{DesiredStatus, LastStatus, StopCode, TargetHealth, Task, TaskService};
+use crate::wording::SEE_TROUBLESHOOTING;
 use crate::{Event, Rejection, Timestamp};
-use std::sync::Arc;
 
 /// ECS keeps the newest hundred.
 const MOST_EVENTS: usize = 100;

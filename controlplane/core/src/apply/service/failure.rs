@@ -1,13 +1,16 @@
 //! Fails a deployment, and rolls it back if the service is configured to.
 
-use crate::deployment::{circuit_breaker, healthy_by_time, incumbent};
+use crate::wording;
+use std::sync::Arc;
+
+use crate::deployment::incumbent;
+use crate::fitness::healthy_by_time;
 use crate::id::{DeploymentId, ServiceId, TaskId};
 use crate::state::ClusterState;
 use crate::state::service::failure::{Failure, WayBack};
-use crate::state::service::{RolloutState, Service};
+use crate::state::service::{RolloutState, Service, circuit_breaker};
 use crate::state::task::{DesiredStatus, Task};
 use crate::{Event, Rejection, Timestamp};
-use std::sync::Arc;
 
 impl ClusterState {
     /// Fails a deployment whose circuit breaker is open, and starts `rollback` if the service enables rollbacks.
@@ -152,8 +155,7 @@ impl ClusterState {
                 .containers
                 .iter()
                 .filter_map(|container| container.reason.as_deref());
-            let cause =
-                reasons.find_map(|reason| reason.strip_prefix(crate::wording::PORT_WARNING));
+            let cause = reasons.find_map(|reason| reason.strip_prefix(wording::PORT_WARNING));
             let reason =
                 cause.map_or_else(|| reason.to_owned(), |cause| format!("{reason}: {cause}"));
             Arc::make_mut(service).note_failure(&task, true, reason, at);

@@ -1,11 +1,12 @@
 //! Records the receipt of a deployment.
 
+use std::sync::Arc;
+
 use crate::Event;
-use crate::deployment::analysis::Comparison;
 use crate::id::{DeploymentId, ServiceId};
 use crate::state::ClusterState;
 use crate::state::service::Counts;
-use std::sync::Arc;
+use crate::state::service::comparison::Comparison;
 
 impl ClusterState {
     /// Never rejected, so that a server started from a snapshot without history increments the state version like the

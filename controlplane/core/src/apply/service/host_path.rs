@@ -3,8 +3,8 @@
 use crate::Timestamp;
 use crate::deployment::floor_and_ceiling;
 use crate::id::ServiceId;
-use crate::scheduler::Constraint;
 use crate::state::ClusterState;
+use crate::state::placement::Constraint;
 use crate::wording::WARNING;
 
 impl ClusterState {

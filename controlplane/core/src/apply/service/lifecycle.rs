@@ -9,8 +9,8 @@ use imbl::Vector;
 use super::validate;
 use crate::deployment::incumbent_of_next;
 use crate::id::{DeploymentId, ServiceId};
-use crate::scheduler::default_strategy;
 use crate::state::ClusterState;
+use crate::state::placement::default_strategy;
 use crate::state::service::{
     Attempts, Connectivity, Counts, Deployment, DeploymentConfiguration, RolloutState, Service,
     ServiceSettings, ServiceSpec, ServiceStatus, ServiceUpdate,

@@ -1,10 +1,11 @@
 //! Retries the services that are waiting for an image.
 
 use crate::ClusterState;
-use crate::registry::Reference;
+use std::time::Duration;
+
+use crate::state::registry::Reference;
 use crate::state::service::Service;
 use crate::state::task::{LastStatus, Task};
-use std::time::Duration;
 
 /// A task that exits sooner than this counts as a failed start. ECS applies no backoff to tasks that reached RUNNING,
 /// but its restarts are slow enough not to need one.

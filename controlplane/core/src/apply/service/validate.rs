@@ -45,7 +45,7 @@ impl ClusterState {
                 || !spec
                     .settings
                     .placement_constraints
-                    .contains(&crate::scheduler::Constraint::SameInstance),
+                    .contains(&crate::state::placement::Constraint::SameInstance),
             "A service with per-replica volumes cannot use the sameInstance constraint, because each replica follows its own volume.",
         )?;
         let has_closed_network = definition

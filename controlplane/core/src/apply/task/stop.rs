@@ -1,12 +1,13 @@
 //! Stopping tasks.
 
-use crate::deployment::{Fitness, fitness};
+use crate::fitness::{Fitness, fitness};
+use std::sync::Arc;
+
 use crate::id::{ContainerInstanceId, TaskId};
 use crate::network::names;
 use crate::state::ClusterState;
 use crate::state::task::{DesiredStatus, LastStatus, StopCode};
 use crate::{Event, Rejection, Timestamp};
-use std::sync::Arc;
 
 impl ClusterState {
     pub(in crate::apply) fn stop_tasks(

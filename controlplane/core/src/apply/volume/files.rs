@@ -1,11 +1,12 @@
 //! Switches a volume to other files, and tells hosts which files to delete.
 
+use std::sync::Arc;
+
 use crate::id::{ContainerInstanceId, TaskId, VolumeId};
 use crate::state::task::{LastStatus, StopCode};
 use crate::state::volume::policy::Protection;
 use crate::state::volume::{Volume, VolumeFiles, unknown};
 use crate::{ClusterState, Event, Rejection, Timestamp};
-use std::sync::Arc;
 
 /// How long a deletion is remembered for a disconnected host.
 const REMOVED_FOR_MS: i64 = 30 * 24 * 3600 * 1000;
@@ -22,7 +23,7 @@ impl ClusterState {
         let is_capable = self
             .container_instances
             .get(&host)
-            .is_some_and(|host| host.attribute(crate::volumes::CAPABILITY).is_some());
+            .is_some_and(|host| host.attribute(crate::state::volume::CAPABILITY).is_some());
         let old = self.volumes.remove(id);
         let mut protection = old.as_ref().map_or_else(
             || Protection {

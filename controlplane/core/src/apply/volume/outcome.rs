@@ -1,4 +1,6 @@
-//! Records the result of a volume job.
+//! The end of a volume job. This is the only place where a job changes a volume's files, and it does so only when no task can use them.
+
+use std::sync::Arc;
 
 use crate::id::{ContainerInstanceId, TaskId, VolumeId};
 use crate::state::task::StopCode;
@@ -8,7 +10,6 @@ use crate::state::volume::outcome::{Cause, Fence, Listing, Outcome};
 use crate::state::volume::policy::{Failure, Loss};
 use crate::state::volume::repository::Snapshot;
 use crate::{ClusterState, Event, Rejection, Timestamp};
-use std::sync::Arc;
 
 /// Clients poll for the result of the job that they started.
 const KEPT_RESULTS: usize = 100;
@@ -280,7 +281,7 @@ impl ClusterState {
     pub(in crate::apply) fn fence_lost_writers(&mut self, host: &ContainerInstanceId) {
         // Without the capability, an older server may be applying this command, and must reach the same state.
         let is_lost = self.container_instances.get(host).is_some_and(|host| {
-            !host.agent_connected && host.attribute(crate::volumes::CAPABILITY).is_some()
+            !host.agent_connected && host.attribute(crate::state::volume::CAPABILITY).is_some()
         });
         let writers = self
             .live_tasks_on(host)

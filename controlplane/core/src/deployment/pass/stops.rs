@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use super::{Member, Pass};
-use crate::deployment::Fitness;
+use crate::fitness::Fitness;
 use crate::id::TaskId;
 use crate::scheduler::surplus;
 use crate::state::task::Task;

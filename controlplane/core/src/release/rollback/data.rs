@@ -4,8 +4,8 @@ use std::collections::BTreeSet;
 
 use super::images;
 use crate::ClusterState;
-use crate::document::project::WEB_PORTS;
 use crate::id::TaskDefinitionId;
+use crate::state::document::project::WEB_PORTS;
 use crate::state::release::{Kind, Release};
 use crate::state::service::Service;
 use crate::state::task::StopCode;

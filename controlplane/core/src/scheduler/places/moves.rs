@@ -7,9 +7,10 @@ use std::cmp::Ordering;
 
 use super::Places;
 use crate::id::ContainerInstanceId;
+use crate::scheduler::capacity;
 use crate::scheduler::zone::Zone;
-use crate::scheduler::{SpreadField, Strategy, capacity};
 use crate::state::container_instance::ContainerInstance;
+use crate::state::placement::{SpreadField, Strategy};
 
 impl<'a> Places<'_, 'a> {
     /// Leaves out the instances that are not `wanted`.

@@ -7,7 +7,6 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::{Condition, Listener, LoadBalancer};
 use crate::Rejection;
 use crate::id::{CertificateId, LoadBalancerName};
-use crate::network::names;
 use crate::state::ClusterState;
 
 /// The host names that select a load balancer, in lower case. They may contain wildcards.
@@ -64,7 +63,7 @@ impl ClusterState {
     }
 
     fn host_for(&self, balancer: &LoadBalancer, needs_name: bool) -> Option<String> {
-        let internal_name = names::of_load_balancer(&balancer.name);
+        let internal_name = crate::state::load_balancer::of_load_balancer(&balancer.name);
         if balancer.settings.internal {
             return Some(internal_name);
         }
@@ -119,7 +118,11 @@ impl ClusterState {
     #[must_use]
     pub fn claims<'a>(&'a self, balancer: &'a LoadBalancer) -> Claims<'a> {
         let mut claims = Claims::default();
-        claims.hosts.insert(names::of_load_balancer(&balancer.name));
+        claims
+            .hosts
+            .insert(crate::state::load_balancer::of_load_balancer(
+                &balancer.name,
+            ));
         claims.hosts.extend(self.public_name(balancer));
         for listener in self.listeners_of(&balancer.name) {
             for condition in listener.rules.iter().flat_map(|(_, rule)| &rule.conditions) {
@@ -161,46 +164,8 @@ impl ClusterState {
         })
     }
 
-    /// Reports conflicts, and internet-facing load balancers that no public name selects.
-    #[must_use]
-    pub fn shared_port_problems(&self) -> Vec<String> {
-        let mut problems = crate::network::zones::ambiguous_names(self);
-        let aliases = crate::network::zones::names_pointing_to_balancers(self);
-        for (name, balancer) in &self.load_balancers {
-            problems.extend(self.port_conflicts(name));
-            let hidden = self
-                .listeners_of(name)
-                .find(|one| !self.is_default_on_port(one));
-            let Some(listener) = hidden.filter(|_| !balancer.settings.internal) else {
-                continue;
-            };
-            let claims = self.claims(balancer);
-            let older = self
-                .sharing_port_with(listener)
-                .filter(|one| one.port_rank < listener.port_rank);
-            let older = older.filter_map(|one| self.load_balancers.get(&one.id.load_balancer));
-            let older = Vec::from_iter(older.map(|one| self.claims(one)));
-            let is_taken = |name: &String| {
-                older
-                    .iter()
-                    .any(|one| one.hosts.contains(name) || one.certificates.contains_key(name))
-            };
-            if claims.hosts.len() == 1
-                && claims.certificates.keys().all(is_taken)
-                && !aliases.values().any(|target| target == name)
-            {
-                problems.insert(format!(
-                    "Load balancer {name} shares port {} with an older one and has no public host name of its own, so clients outside the cluster \
-                     reach the older one. Run `ctl setting set load-balancer-domain DOMAIN`, or add a host rule.",
-                    listener.port
-                ));
-            }
-        }
-        problems.into_iter().collect()
-    }
-
     /// Describes everything that keeps a load balancer from sharing its ports cleanly.
-    fn port_conflicts(&self, name: &LoadBalancerName) -> BTreeSet<String> {
+    pub(crate) fn port_conflicts(&self, name: &LoadBalancerName) -> BTreeSet<String> {
         let (mut conflicts, mut neighbours) = (BTreeSet::new(), BTreeSet::new());
         for listener in self.listeners_of(name) {
             for other in self.sharing_port_with(listener) {

@@ -6,7 +6,7 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 
 use super::{Contents, Edit, Registry};
-use crate::registry::Digest;
+use crate::state::registry::Digest;
 use crate::{Exception, Rejection, Timestamp};
 
 /// Minimum time allowed for writing a blob's first copies.

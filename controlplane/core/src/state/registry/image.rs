@@ -6,7 +6,7 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 
 use super::{Contents, Edit, Scan};
-use crate::registry::{Digest, Reference, Users};
+use crate::state::registry::{Digest, Reference, Users};
 use crate::{Exception, Rejection, Timestamp};
 
 /// Per-repository limit on images and, separately, on tags.

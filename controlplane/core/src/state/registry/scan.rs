@@ -6,7 +6,7 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 
 use super::{Edit, Registry};
-use crate::registry::Digest;
+use crate::state::registry::Digest;
 use crate::{Exception, Rejection, Timestamp};
 
 const MOST_RELEASES: usize = 1_000;

@@ -7,7 +7,7 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 
 use super::{Location, Registry, Severity};
-use crate::registry::{check_address, check_repository_name, is_at_ecr};
+use crate::state::registry::{check_address, check_repository_name, is_at_ecr};
 use crate::state::service::ServiceStatus;
 use crate::{ClusterState, Rejection, Timestamp, bucket_url};
 
@@ -82,7 +82,7 @@ impl CacheRule {
     pub fn address(&self) -> &str {
         let url = self.upstream.trim_end_matches('/');
         let address = url.strip_prefix("https://").or(url.strip_prefix("http://"));
-        crate::registry::usual_address(address.unwrap_or(url))
+        crate::state::registry::usual_address(address.unwrap_or(url))
     }
 }
 

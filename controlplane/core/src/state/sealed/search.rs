@@ -9,9 +9,10 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 
 use super::Sealed;
-use crate::document::sns::TopicMessage;
 use crate::state::certificate::Certificate;
 use crate::state::document::DocumentKind;
+use crate::state::document::sns::TopicMessage;
+use crate::state::encoding;
 use crate::{ClusterState, Rejection, msgpack};
 
 /// Returns the replacement of a value, or `None` to leave it unchanged.
@@ -85,10 +86,10 @@ impl ClusterState {
         &self,
         replace: &mut Replace<'_>,
     ) -> Result<Self, Rejection> {
-        let encoded = msgpack::encode_state(self).map_err(|error| unreadable(&error))?;
+        let encoded = encoding::encode_state(self).map_err(|error| unreadable(&error))?;
         let mut state = self.clone();
         if let Some(changed) = Encoding::MessagePack.replace_all(&encoded, replace) {
-            state = msgpack::decode_state(&changed).map_err(|error| unreadable(&error))?;
+            state = encoding::decode_state(&changed).map_err(|error| unreadable(&error))?;
             state.rebuild_indices();
         }
         for (id, text) in &self.documents {

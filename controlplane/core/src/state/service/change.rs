@@ -3,8 +3,8 @@
 use serde::{Deserialize, Serialize};
 
 use super::{Deployment, Failure, HookStatus, PrefetchChange};
-use crate::deployment::analysis::Comparison;
 use crate::id::DeploymentId;
+use crate::state::service::comparison::Comparison;
 use crate::{Exception, Rejection, Timestamp};
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]

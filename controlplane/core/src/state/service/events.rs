@@ -3,13 +3,6 @@
 use serde::{Deserialize, Serialize};
 
 use crate::Timestamp;
-use crate::deployment::{Fitness, fitness};
-use crate::state::ClusterState;
-use crate::state::task::Task;
-
-/// The suffix that ECS appends to events that report a problem.
-pub(crate) const SEE_TROUBLESHOOTING: &str =
-    " For more information, see the Troubleshooting section of the Amazon ECS Developer Guide.";
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ServiceEvent {

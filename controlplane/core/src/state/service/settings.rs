@@ -5,7 +5,7 @@ use serde::{Deserialize, Serialize};
 use super::{ManagedDaemon, Scheduling, ServiceConnect, ServiceRegistry};
 use crate::Rejection;
 use crate::id::ServiceId;
-use crate::scheduler::Constraint;
+use crate::state::placement::Constraint;
 use crate::state::task::TaskSettings;
 use crate::state::task_definition::{TaskDefinition, tag};
 

@@ -7,8 +7,8 @@ use serde::{Deserialize, Serialize};
 
 use super::Task;
 use crate::id::ContainerInstanceId;
-use crate::scheduler::{Constraint, Strategy};
 use crate::state::ClusterState;
+use crate::state::placement::{Constraint, Strategy};
 use crate::state::service::CapacityProvider;
 
 /// For the whole control plane.

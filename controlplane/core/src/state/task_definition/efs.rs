@@ -5,7 +5,7 @@ use serde::{Deserialize, Serialize};
 use super::validate::refuse;
 use super::volume::is_path;
 use super::{NewTaskDefinition, VolumeSource};
-use crate::document::file_system::{FileSystem, Storage};
+use crate::state::document::file_system::{FileSystem, Storage};
 use crate::{ClusterState, Rejection};
 
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -100,7 +100,7 @@ impl NewTaskDefinition {
     /// Records which file systems are shared volumes. Call it before registering the definition.
     pub fn resolve_file_systems(&mut self, state: &ClusterState) -> Result<(), Rejection> {
         let is_local = |id: &str| {
-            let stored = crate::document::find::<FileSystem>(state, id);
+            let stored = crate::state::document::find::<FileSystem>(state, id);
             stored.map(|system| system.is_some_and(|system| system.storage == Storage::Local))
         };
         for volume in &mut self.volumes {

@@ -10,8 +10,10 @@ use super::{
     AdvancedParameters, ContainerDefinition, DockerVolume, IpcMode, LinuxParameters, NetworkMode,
     NewTaskDefinition, PidMode, VolumeSource,
 };
-use crate::delegation::host_path_owner;
 use crate::id::ClusterName;
+
+/// Hosts keep the writable bind mounts of delegated projects here, as `CLUSTER/PROJECT/NAME`.
+pub(crate) const HOST_FOLDER: &str = "/var/lib/roadstead-projects";
 
 /// Mount options that affect only the new mount. `bind`, `remount` and `shared` are among those that are missing.
 const MOUNT_OPTIONS: &str = "defaults ro rw suid nosuid dev nodev exec noexec sync async dirsync mand nomand atime noatime diratime \
@@ -275,6 +277,24 @@ fn first<const N: usize>(fields: [(bool, &'static str); N]) -> Option<&'static s
     fields
         .into_iter()
         .find_map(|(is_set, name)| is_set.then_some(name))
+}
+
+/// Returns the cluster of a path directly inside a project's host folder. No container can replace such a path with a symbolic link,
+/// because none mounts its parent.
+#[must_use]
+pub(crate) fn host_path_owner(path: &str) -> Option<ClusterName> {
+    let parts = Vec::from_iter(
+        path.strip_prefix(HOST_FOLDER)?
+            .strip_prefix('/')?
+            .split('/'),
+    );
+    let is_plain = |part: &&str| {
+        !part.is_empty()
+            && part
+                .bytes()
+                .all(|byte| byte.is_ascii_alphanumeric() || b"-_".contains(&byte))
+    };
+    (parts.len() == 3 && parts.iter().all(is_plain)).then(|| ClusterName::new(parts[0]))
 }
 
 #[cfg(test)]

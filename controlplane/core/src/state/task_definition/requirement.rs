@@ -123,7 +123,7 @@ impl TaskDefinition {
             .chain(
                 content
                     .has_volume_settings()
-                    .then(|| capability(crate::volumes::CAPABILITY)),
+                    .then(|| capability(crate::state::volume::CAPABILITY)),
             )
             .chain(architecture)
             .chain(system)

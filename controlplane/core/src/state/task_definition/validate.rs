@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use super::{ContainerDefinition, ContainerHealthCheck, NetworkMode, NewTaskDefinition, tag};
 use crate::Rejection;
-use crate::scheduler::{Constraint, check_constraints};
+use crate::state::placement::{Constraint, check_constraints};
 
 const MAX_STORAGE_GIB: u32 = 65_536;
 const MOST_CONTAINERS: usize = 10;

@@ -2,8 +2,7 @@
 
 use super::{Planner, reject};
 use crate::id::{ContainerInstanceId, VolumeId};
-use crate::state::volume::{Job, JobKind, Repository, Snapshot};
-use crate::volumes::CAPABILITY;
+use crate::state::volume::{CAPABILITY, Job, JobKind, Repository, Snapshot};
 use crate::volumes::group::Group;
 use crate::{ClusterState, Rejection};
 

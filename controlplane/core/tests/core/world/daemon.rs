@@ -2,7 +2,7 @@
 
 use roadstead_core::Command;
 use roadstead_core::id::{ServiceId, ServiceName};
-use roadstead_core::scheduler::default_strategy;
+use roadstead_core::state::placement::default_strategy;
 use roadstead_core::state::service::{
     DeploymentConfiguration, ManagedDaemon, RolloutConfiguration, Scheduling, ServiceSettings,
     ServiceSpec, ServiceStatus, ServiceUpdate,

@@ -2,8 +2,8 @@
 
 use roadstead_core::Command;
 use roadstead_core::id::{ClusterName, ContainerInstanceId, TaskId, VolumeId};
-use roadstead_core::scheduler::Constraint;
 use roadstead_core::state::container_instance::{InstanceCondition, RejectedClone};
+use roadstead_core::state::placement::Constraint;
 use roadstead_core::state::service::{CircuitBreaker, ServiceUpdate};
 use roadstead_core::state::settings::SettingChange;
 use roadstead_core::state::task::{NewTask, TaskSettings};

@@ -3,12 +3,11 @@
 use std::time::Duration;
 
 use roadstead_core::Command;
-use roadstead_core::automation::Automation;
 use roadstead_core::id::{JoinTokenId, VolumeId};
-use roadstead_core::principal::Principal;
-use roadstead_core::state::author::Author;
+use roadstead_core::state::author::{Author, Automation};
 use roadstead_core::state::document::{DocumentId, DocumentKind};
 use roadstead_core::state::join::{JoinToken, Role};
+use roadstead_core::state::principal::Principal;
 use roadstead_core::state::schedule::{Schedule, ScheduleId};
 use roadstead_core::state::sealed::Sealed;
 use roadstead_core::state::sealed::rotation::RotationStep;

@@ -4,11 +4,11 @@ use std::net::Ipv4Addr;
 
 use roadstead_core::Command;
 use roadstead_core::id::{NodeId, ServiceId, ServiceName};
-use roadstead_core::scheduler::Constraint;
 use roadstead_core::state::network::{
     HostFacts, Link, Mode, NetworkChange, NetworkSettings, Transport,
 };
 use roadstead_core::state::node::Location;
+use roadstead_core::state::placement::Constraint;
 use roadstead_core::state::service::{
     ClientAlias, NetworkConfiguration, ServiceConnect, ServiceRegistry,
 };

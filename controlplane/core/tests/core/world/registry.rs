@@ -2,11 +2,10 @@
 
 use std::sync::Arc;
 
-use roadstead_core::registry::Digest;
 use roadstead_core::state::document::{DocumentId, DocumentKind};
 use roadstead_core::state::registry::{
-    Bucket, CacheRule, Child, Image, Location, RegistryChange, RegistrySettings, RepositoryChange,
-    Scan, Severity,
+    Bucket, CacheRule, Child, Digest, Image, Location, RegistryChange, RegistrySettings,
+    RepositoryChange, Scan, Severity,
 };
 use roadstead_core::{Command, Rejection};
 

@@ -11,13 +11,13 @@ use roadstead_core::id::{
     TaskDefinitionId, TaskId,
 };
 use roadstead_core::resources::{Protocol, Resources};
-use roadstead_core::scheduler::default_strategy;
 use roadstead_core::state::Identity;
 use roadstead_core::state::container_instance::InstanceRegistration;
 use roadstead_core::state::document::{DocumentId, DocumentKind};
 use roadstead_core::state::join::{Authority, JoinToken, Role, Server};
 use roadstead_core::state::load_balancer::{Action, Condition, ListenerProtocol, Redirect, Rule};
 use roadstead_core::state::parameter::{self, NewParameter, ParameterKind};
+use roadstead_core::state::placement::default_strategy;
 use roadstead_core::state::sealed::Sealed;
 use roadstead_core::state::secret::SecretVersion;
 use roadstead_core::state::service::{

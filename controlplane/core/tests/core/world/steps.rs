@@ -268,7 +268,8 @@ impl World {
                 service.id, primary, service.retry_at
             );
             for task in self.state.live_tasks_of(&service.id) {
-                let fitness = deployment::fitness(&self.state, service, task, self.now);
+                let fitness =
+                    roadstead_core::fitness::fitness(&self.state, service, task, self.now);
                 text += &format!(
                     "\n  {} of {:?} on {}: {:?} to {:?}, {fitness:?}",
                     task.id,

@@ -1,8 +1,8 @@
 //! Gives `web` two target groups, and simulates user actions and load balancer reports during its deployments.
 
-use roadstead_core::deployment::analysis::{Comparison, Summary, Verdict};
 use roadstead_core::deployment::{Outside, Reported, monitor};
 use roadstead_core::id::{DeploymentId, TargetGroupName, TaskId};
+use roadstead_core::state::service::comparison::{Comparison, Summary, Verdict};
 use roadstead_core::state::service::{
     AdvancedConfiguration, Counts, Deployment, DeploymentChange, Failure, RolloutConfiguration,
     ServiceUpdate, TrafficAnalysis,

@@ -4,7 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use roadstead_core::Command;
-use roadstead_core::deployment::{Fitness, fitness, floor_and_ceiling};
+use roadstead_core::deployment::floor_and_ceiling;
+use roadstead_core::fitness::{Fitness, fitness};
 use roadstead_core::id::{DeploymentId, TaskId};
 use roadstead_core::state::service::{
     CircuitBreaker, RolloutState, Service, ServiceStatus, ServiceUpdate,

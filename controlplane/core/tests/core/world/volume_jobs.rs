@@ -123,9 +123,10 @@ impl World {
             attributes: host.attributes.clone(),
             network_namespace: String::new(),
         };
-        instance
-            .attributes
-            .insert(volumes::CAPABILITY.to_owned(), "peer".to_owned());
+        instance.attributes.insert(
+            roadstead_core::state::volume::CAPABILITY.to_owned(),
+            "peer".to_owned(),
+        );
         self.must(&Command::RegisterContainerInstance {
             instance,
             at: self.now,

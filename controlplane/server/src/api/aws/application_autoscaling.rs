@@ -8,7 +8,7 @@ mod scheduled_action;
 use std::collections::BTreeMap;
 
 use roadstead_core::arn::name_id;
-use roadstead_core::document::scalable_target::{
+use roadstead_core::state::document::scalable_target::{
     NAMESPACE, ScalableTarget, SuspendedState, check_bounds,
 };
 use roadstead_core::state::service::ServiceStatus;
@@ -23,7 +23,7 @@ use crate::api::{Api, operations};
 use crate::clock;
 use crate::convert::seconds;
 use crate::error::Refusal;
-use crate::store::document::{self};
+use crate::store::document;
 
 operations! {
     [aws(ApplicationAutoScaling)] {

@@ -5,7 +5,7 @@ mod launch_configuration;
 
 use roadstead_core::ClusterState;
 use roadstead_core::arn::name_id;
-use roadstead_core::document::compute::Settings;
+use roadstead_core::state::document::compute::Settings;
 use serde_json::Value;
 
 use super::ec2::launch_template::check_field_names;

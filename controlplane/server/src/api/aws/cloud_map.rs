@@ -4,18 +4,17 @@ pub(crate) mod namespace;
 pub(crate) mod service;
 
 use roadstead_core::ClusterState;
-use roadstead_core::document::cloud_map::{Kind, Resource, find, id_of};
+use roadstead_core::state::document::cloud_map::{Kind, Resource, find, id_of};
 use roadstead_core::state::service::{Service, ServiceStatus, check_tags, is_dns_name};
 use roadstead_wire::Fault;
 use serde::{Deserialize, Serialize};
 
-use crate::api::Api;
 use crate::api::aws::tags::{self, Pairs, Tagged};
-use crate::api::operations;
+use crate::api::{Api, operations};
 use crate::convert::seconds;
 use crate::convert::tag::{self, Tag};
 use crate::error::Refusal;
-use crate::store::document::{self};
+use crate::store::document;
 use crate::{clock, id};
 
 operations! {

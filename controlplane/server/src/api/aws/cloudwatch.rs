@@ -4,8 +4,9 @@ mod call_url;
 mod state;
 mod validation;
 
-use roadstead_core::document::alarm::{Alarm, PutMetricAlarmRequest, all, arn};
-use roadstead_core::document::scaling_policy::{TRACKING_PREFIX, tracking_alarms};
+use roadstead_core::scaling::alarm_rule::all;
+use roadstead_core::scaling::policy_rule::{TRACKING_PREFIX, tracking_alarms};
+use roadstead_core::state::document::alarm::{Alarm, PutMetricAlarmRequest, arn};
 use roadstead_core::{ClusterState, Rejection};
 use roadstead_wire::Fault;
 use serde::{Deserialize, Serialize};
@@ -14,11 +15,10 @@ use crate::api::aws::Nothing;
 use crate::api::aws::tags::{self, Pairs, Tagged};
 use crate::api::{Api, operations};
 use crate::clock;
-use crate::convert::seconds;
 use crate::convert::tag::{Tag, pairs, told};
-use crate::convert::within;
+use crate::convert::{seconds, within};
 use crate::error::Refusal;
-use crate::store::document::{self};
+use crate::store::document;
 
 /// Per-request limit.
 const MOST_NAMES: usize = 100;

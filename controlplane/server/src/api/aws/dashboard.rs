@@ -1,7 +1,7 @@
 //! CloudWatch dashboards. They are stored, and the console does not draw them.
 
 use roadstead_core::ClusterState;
-use roadstead_core::document::monitoring::Dashboard;
+use roadstead_core::state::document::monitoring::Dashboard;
 use serde::Deserialize;
 use serde_json::{Value, json};
 

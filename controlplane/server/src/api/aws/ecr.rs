@@ -13,8 +13,8 @@ pub(crate) mod token;
 use std::collections::BTreeMap;
 
 use roadstead_core::ClusterState;
-use roadstead_core::document::repository::{Encryption, Exclusion, Repository, Scanning};
 use roadstead_core::state::document::DocumentKind;
+use roadstead_core::state::document::repository::{Encryption, Exclusion, Repository, Scanning};
 use roadstead_core::state::registry::{RepositoryChange, unknown_repository};
 use roadstead_wire::Fault;
 use serde::{Deserialize, Serialize};
@@ -25,9 +25,8 @@ use crate::api::aws::Nothing;
 use crate::api::page::{Wanted, page};
 use crate::api::{Api, operations};
 use crate::clock;
-use crate::convert::given;
-use crate::convert::seconds;
 use crate::convert::tag::{Tag, pairs};
+use crate::convert::{given, seconds};
 use crate::error::Refusal;
 use crate::store::document;
 

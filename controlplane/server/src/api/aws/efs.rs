@@ -11,7 +11,7 @@ use std::collections::BTreeMap;
 use http::StatusCode;
 use roadstead_core::ClusterState;
 use roadstead_core::arn::short_name;
-use roadstead_core::document::file_system::FileSystem;
+use roadstead_core::state::document::file_system::FileSystem;
 use roadstead_core::state::settings::efs::Assumption;
 use roadstead_wire::Fault;
 use serde_json::{Value, json};

@@ -3,10 +3,10 @@
 mod target;
 pub(super) mod timed_task;
 
-use roadstead_core::automation::Automation;
 use roadstead_core::calendar::Calendar;
-use roadstead_core::document::event_rule::{EventRule, Target};
 use roadstead_core::event_bus::Pattern;
+use roadstead_core::state::author::Automation;
+use roadstead_core::state::document::event_rule::{EventRule, Target};
 use roadstead_core::{ClusterState, Rejection};
 use serde::Deserialize;
 use serde_json::{Value, json};

@@ -3,7 +3,7 @@
 mod alias;
 mod key;
 
-use roadstead_core::document::kms::{KmsKey, is_aws_managed};
+use roadstead_core::state::document::kms::{KmsKey, is_aws_managed};
 use roadstead_core::state::sealed::Sealed;
 use roadstead_core::{ClusterState, Rejection};
 use serde_json::{Value, json};

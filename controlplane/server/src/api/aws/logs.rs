@@ -10,8 +10,7 @@ mod stream;
 
 use std::collections::BTreeMap;
 
-use roadstead_core::document::Document;
-use roadstead_core::state::document::DocumentKind;
+use roadstead_core::state::document::{Document, DocumentKind};
 use roadstead_core::state::log_group::LogGroup as Kept;
 use roadstead_core::state::tagged::Tagged;
 use roadstead_core::{ClusterState, Command, Exception, Rejection};

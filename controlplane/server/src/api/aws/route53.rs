@@ -5,7 +5,7 @@ mod text;
 mod zone;
 
 use roadstead_core::ClusterState;
-use roadstead_core::document::zone::Zone;
+use roadstead_core::state::document::zone::Zone;
 use serde::Deserialize;
 use serde_json::{Value, json};
 

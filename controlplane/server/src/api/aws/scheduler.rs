@@ -4,7 +4,9 @@ mod group;
 
 use std::time::Duration;
 
-use roadstead_core::document::event_rule::{EventSchedule, ScheduleDefinition, ScheduleGroup};
+use roadstead_core::state::document::event_rule::{
+    EventSchedule, ScheduleDefinition, ScheduleGroup,
+};
 use roadstead_core::{ClusterState, Command, Rejection, Timestamp};
 use serde::Deserialize;
 use serde_json::{Value, json};

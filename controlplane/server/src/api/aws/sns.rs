@@ -5,7 +5,7 @@ mod subscription;
 
 use std::collections::BTreeMap;
 
-use roadstead_core::document::sns::Topic;
+use roadstead_core::state::document::sns::Topic;
 use roadstead_core::{ClusterState, Rejection};
 use serde::Deserialize;
 use serde_json::{Value, json};

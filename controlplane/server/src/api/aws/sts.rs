@@ -4,7 +4,7 @@ mod session;
 
 use roadstead_core::ClusterState;
 use roadstead_core::policy::{Context, Decision, Taker};
-use roadstead_core::principal::{Principal, Session};
+use roadstead_core::state::principal::{Principal, Session};
 use roadstead_core::state::role::Role;
 use roadstead_wire::Fault;
 use serde::{Deserialize, Serialize};

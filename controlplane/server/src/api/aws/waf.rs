@@ -6,8 +6,8 @@ mod resource;
 mod web_acl;
 
 use roadstead_core::ClusterState;
-use roadstead_core::document::Tag;
-use roadstead_core::document::waf::{Addresses, Rules};
+use roadstead_core::state::document::Tag;
+use roadstead_core::state::document::waf::{Addresses, Rules};
 use serde::Deserialize;
 use serde_json::{Value, json};
 

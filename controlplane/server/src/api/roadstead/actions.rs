@@ -6,11 +6,13 @@
 use std::time::Duration;
 
 use futures_util::future::join_all;
-use roadstead_core::action::why::{self, Name, Query, Subject};
-use roadstead_core::action::{Action, name_of};
+use roadstead_core::action::Action;
+use roadstead_core::action::why::{self, Name, Query};
 use roadstead_core::host_scaling::report;
 use roadstead_core::id::ClusterName;
+use roadstead_core::id::subject::Subject;
 use roadstead_core::msgpack::{decode, encode};
+use roadstead_core::wording::name_of;
 use roadstead_core::{Rejection, Timestamp, arn};
 use roadstead_proto::console::actions_client::ActionsClient;
 use roadstead_proto::console::{
@@ -23,9 +25,8 @@ use tracing::debug;
 
 use crate::actions::Found;
 use crate::api::{Api, operations};
-use crate::network;
 use crate::raft::Node;
-use crate::{clock, convert, error};
+use crate::{clock, convert, error, network};
 
 operations! {
     [grpc(console::actions_rpc), servers] {

@@ -2,10 +2,9 @@
 
 use std::collections::BTreeSet;
 
-use roadstead_core::automation::Automation;
-use roadstead_core::document::user;
-use roadstead_core::principal::Principal;
-use roadstead_core::state::author::Author;
+use roadstead_core::state::author::{Author, Automation};
+use roadstead_core::state::document::user;
+use roadstead_core::state::principal::Principal;
 use roadstead_core::{ClusterState, Command, Rejection};
 use roadstead_proto::console as wire;
 

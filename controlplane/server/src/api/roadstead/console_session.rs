@@ -8,10 +8,10 @@ use std::time::Duration;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
-use roadstead_core::document::console_session::ConsoleSession;
-use roadstead_core::document::user;
 use roadstead_core::id::AccessKeyId;
-use roadstead_core::principal::Principal;
+use roadstead_core::state::document::console_session::ConsoleSession;
+use roadstead_core::state::document::user;
+use roadstead_core::state::principal::Principal;
 use roadstead_core::{ClusterState, Command, Rejection};
 use roadstead_proto::console as wire;
 use roadstead_wire::Fault;
@@ -23,7 +23,7 @@ use crate::api::table::{Check, Request, Requirement};
 use crate::api::{Api, operations};
 use crate::convert::{count, seconds};
 use crate::error::Refusal;
-use crate::store::document::{self};
+use crate::store::document;
 use crate::{actions, clock, id};
 
 operations! {

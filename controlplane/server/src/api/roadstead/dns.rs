@@ -2,7 +2,7 @@
 
 mod record;
 
-use roadstead_core::document::zone::{MAX_ZONES, Zone, is_in};
+use roadstead_core::state::document::zone::{MAX_ZONES, Zone, is_in};
 use roadstead_core::{ClusterState, Rejection};
 use roadstead_proto::console as wire;
 

@@ -1,7 +1,7 @@
 //! Stores the latest drill receipt for each fault. `ctl drill` runs the drill itself, because a drill must survive the
 //! loss of the leader.
 
-use roadstead_core::document::drill::Receipt;
+use roadstead_core::state::document::drill::Receipt;
 use roadstead_core::{ClusterState, Rejection};
 use roadstead_proto::console as wire;
 
@@ -9,7 +9,7 @@ use crate::api::{Api, operations};
 use crate::clock;
 use crate::convert::seconds;
 use crate::error::Refusal;
-use crate::store::document::{self};
+use crate::store::document;
 
 operations! {
     [grpc(console::drills_rpc)] {

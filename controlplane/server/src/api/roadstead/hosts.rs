@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use prost::Message as _;
-use roadstead_core::action::name_of;
+use roadstead_core::wording::name_of;
 use roadstead_proto::console::{InspectHostsRequest, InspectHostsResponse};
 use roadstead_proto::maintenance::order::Kind;
 use roadstead_proto::maintenance::{Answer, Order};

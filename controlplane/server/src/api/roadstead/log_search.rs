@@ -4,8 +4,8 @@ use std::collections::BTreeSet;
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 
-use roadstead_core::document::project::{self, Project, ResourceKind};
 use roadstead_core::id::{ClusterName, TaskId};
+use roadstead_core::state::document::project::{self, Project, ResourceKind};
 use roadstead_core::{ClusterState, Exception, Rejection, arn};
 use roadstead_logs::insights::Query;
 use roadstead_logs::search::{Direction, Line, MAX_SCAN_TIME, Match, PageRequest};
@@ -23,7 +23,8 @@ use tonic::Status;
 
 use crate::api::Api;
 use crate::clock;
-use crate::container_logs::{OpenSearch, stream::named};
+use crate::container_logs::OpenSearch;
+use crate::container_logs::stream::named;
 use crate::convert::{name, within};
 use crate::error::Refusal;
 
@@ -55,7 +56,7 @@ pub(super) fn names(
         });
         names.extend(services.map(|service| service.id.service.to_string()));
         let record: Option<Project> =
-            roadstead_core::document::find(state, &project::key(cluster, project))?;
+            roadstead_core::state::document::find(state, &project::key(cluster, project))?;
         for family in record
             .iter()
             .flat_map(|record| record.names(ResourceKind::TaskDefinition))

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use reqwest::Url;
-use roadstead_core::document::logs::{ArchiveBucket, LogArchive, LogDestination};
+use roadstead_core::state::document::logs::{ArchiveBucket, LogArchive, LogDestination};
 use roadstead_core::{Exception, Rejection, Timestamp, bucket_url};
 use roadstead_proto::console as wire;
 use serde_json::json;

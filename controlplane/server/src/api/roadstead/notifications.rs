@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use futures_util::future::join_all;
-use roadstead_core::document::notification::{Channel, ChannelKind, Silence};
+use roadstead_core::state::document::notification::{Channel, ChannelKind, Silence};
 use roadstead_core::{ClusterState, Exception, Rejection, health, notify};
 use roadstead_proto::console as wire;
 use serde_json::json;

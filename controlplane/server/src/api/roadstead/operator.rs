@@ -4,9 +4,9 @@
 mod group;
 pub(in crate::api) mod login;
 
-use roadstead_core::document::login_provider::group_grants;
-use roadstead_core::document::user::{Grant, OperatorRole};
 use roadstead_core::id::ClusterName;
+use roadstead_core::state::document::login_provider::group_grants;
+use roadstead_core::state::document::user::{Grant, OperatorRole};
 use roadstead_core::state::join::Role;
 use roadstead_core::state::trust::TrustChange;
 use roadstead_core::{ClusterState, Command, Rejection};
@@ -16,8 +16,7 @@ use crate::api::aws::iam::user::{self, User};
 use crate::api::roadstead::{authority, automation, membership};
 use crate::api::{Api, operations};
 use crate::clock;
-use crate::convert::count;
-use crate::convert::given;
+use crate::convert::{count, given};
 use crate::error::Refusal;
 use crate::pki::{self, Holder};
 use crate::store::document;

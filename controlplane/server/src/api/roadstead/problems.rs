@@ -6,8 +6,9 @@ use futures_util::future::join_all;
 use roadstead_core::alarm::Action;
 use roadstead_core::health::{self, Health, Observed, Row, Server, unreadable};
 use roadstead_core::id::{ClusterName, ServiceId, ServiceName};
-use roadstead_core::state::document::DocumentId;
-use roadstead_core::{ClusterState, Command, Rejection, document};
+use roadstead_core::scaling::alarm_rule;
+use roadstead_core::state::document::{self, DocumentId};
+use roadstead_core::{ClusterState, Command, Rejection};
 use roadstead_proto::console::{
     DeleteUnreadableRecordRequest, DeleteUnreadableRecordResponse, DescribeControlPlaneRequest,
     ListProblemsRequest, ListProblemsResponse, Problem, QueryMetricsRequest,
@@ -218,7 +219,7 @@ async fn observe_traffic(api: &Api, observed: &mut Observed) -> Result<(), Refus
 
 async fn observe_alarms(api: &Api, observed: &mut Observed) -> Result<(), Refusal> {
     let state = api.newest();
-    let alarms = blocking(move || document::alarm::rules(&state)).await?;
+    let alarms = blocking(move || alarm_rule::rules(&state)).await?;
     let for_people = alarms.into_iter().filter(|alarm| {
         let mut actions = alarm.actions.iter();
         !actions.any(|(_, action)| matches!(action, Action::Scale { .. }))

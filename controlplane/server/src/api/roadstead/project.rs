@@ -12,9 +12,9 @@ mod status;
 use std::collections::{BTreeMap, BTreeSet};
 
 use roadstead_core::delegation::{in_tags, repositories, retag};
-use roadstead_core::document::project::{self, Project, Resource, ResourceKind};
 use roadstead_core::id::{ClusterName, VolumeId};
 use roadstead_core::state::document::DocumentKind;
+use roadstead_core::state::document::project::{self, Project, Resource, ResourceKind};
 use roadstead_core::state::service::ServiceStatus;
 use roadstead_core::state::task_definition::ContainerDefinition;
 use roadstead_core::volumes::writers;

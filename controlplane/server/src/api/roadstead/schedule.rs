@@ -1,7 +1,8 @@
 //! Schedules of tasks, for `ctl schedule` and the console.
 
-use roadstead_core::automation::Automation;
 use roadstead_core::id::TaskId;
+use roadstead_core::state::author::Automation;
+use roadstead_core::state::schedule::outcome;
 use roadstead_core::state::schedule::{Run, STARTED_BY, Schedule, ScheduleId};
 use roadstead_core::{ClusterState, Command, Rejection, Timestamp, health};
 use roadstead_proto::console as wire;
@@ -11,8 +12,7 @@ use serde::Deserialize;
 use crate::api::table::prelude::{InCluster, Operator, on, write};
 use crate::api::table::{Check, Request, Requirement, Spec, fields};
 use crate::api::{Api, operations};
-use crate::convert::given;
-use crate::convert::{name, seconds};
+use crate::convert::{given, name, seconds};
 use crate::error::Refusal;
 use crate::launch::scheduled;
 use crate::{clock, effects};
@@ -154,10 +154,10 @@ async fn get(api: &Api, request: wire::GetScheduleRequest) -> Result<wire::Sched
 async fn list_runs(
     api: &Api,
     request: wire::GetScheduleRequest,
-) -> Result<Vec<health::RunReport>, Refusal> {
+) -> Result<Vec<outcome::RunReport>, Refusal> {
     let id = id(request.cluster.as_deref(), request.name.as_deref())?;
     let state = api.read().await?;
-    Ok(health::run_reports(&state, state.schedule(&id)?))
+    Ok(outcome::run_reports(&state, state.schedule(&id)?))
 }
 
 #[derive(Debug, Default, Deserialize)]

@@ -2,7 +2,7 @@
 
 use roadstead_core::ClusterState;
 use roadstead_core::policy::Context;
-use roadstead_core::principal::Principal;
+use roadstead_core::state::principal::Principal;
 use roadstead_wire::json::{self, Value};
 use roadstead_wire::protocol::Service;
 

@@ -4,9 +4,9 @@
 
 pub(crate) mod kms;
 
-use roadstead_core::document::file_system::EXPORT_TAG;
-use roadstead_core::document::user::OperatorRole::Operator;
 use roadstead_core::id::TaskId;
+use roadstead_core::state::document::file_system::EXPORT_TAG;
+use roadstead_core::state::document::user::OperatorRole::Operator;
 use roadstead_core::state::task_definition::NewTaskDefinition;
 use roadstead_core::{Rejection, arn};
 use roadstead_proto::ecs::TaskOverride;

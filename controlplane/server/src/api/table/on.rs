@@ -8,10 +8,10 @@ pub(crate) mod elb;
 pub(crate) mod iam;
 pub(crate) mod owner;
 
-use roadstead_core::document::file_system::{self, FileSystem};
-use roadstead_core::document::kms::{KmsKey, key_arn};
 use roadstead_core::id::{SecretName, TaskId};
-use roadstead_core::principal::Principal;
+use roadstead_core::state::document::file_system::{self, FileSystem};
+use roadstead_core::state::document::kms::{KmsKey, key_arn};
+use roadstead_core::state::principal::Principal;
 use roadstead_core::{ClusterState, arn};
 use roadstead_wire::json::Value;
 use roadstead_wire::request;
@@ -222,7 +222,7 @@ pub(crate) fn topic(subject: &Subject<'_>) -> Vec<String> {
         |text| {
             Some(subject.state.arns().of(
                 "sns",
-                roadstead_core::document::sns::topic_name(text).unwrap_or(text),
+                roadstead_core::state::document::sns::topic_name(text).unwrap_or(text),
             ))
         },
     )

@@ -1,7 +1,7 @@
 //! The part of a table entry that declares permissions, auditing and routing.
 
-use roadstead_core::document::user::OperatorRole;
 use roadstead_core::id::ClusterName;
+use roadstead_core::state::document::user::OperatorRole;
 use roadstead_wire::json::Value;
 
 use super::check::{Check, Request, Requirement};

@@ -1,9 +1,8 @@
-use roadstead_core::principal::Principal;
 use roadstead_core::state::document::{DocumentId, DocumentKind};
+use roadstead_core::state::principal::Principal;
 use roadstead_core::{ClusterState, Command};
-use roadstead_wire::Fault;
-use roadstead_wire::json;
 use roadstead_wire::protocol::Protocol;
+use roadstead_wire::{Fault, json};
 
 use super::*;
 use crate::access::permission::Origin;

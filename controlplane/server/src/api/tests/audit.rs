@@ -1,6 +1,6 @@
 //! Every audit event names its action and its resources.
 
-use roadstead_core::principal::Principal;
+use roadstead_core::state::principal::Principal;
 use roadstead_proto::console::{AuditEvent, ReadAuditRequest};
 use roadstead_wire::protocol::Protocol;
 use serde_json::json;

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use roadstead_core::document::backup_schedule::{Destination, Schedule, ScheduleKey};
+use roadstead_core::state::document::backup_schedule::{Destination, Schedule, ScheduleKey};
 use roadstead_core::state::registry::Bucket;
 use roadstead_core::state::volume::{Store, VolumeChange};
 use roadstead_proto::console::backups_rpc::PutBackupSchedule;

@@ -13,7 +13,7 @@ use std::collections::BTreeSet;
 use std::panic::AssertUnwindSafe;
 
 use futures_util::{FutureExt as _, StreamExt as _, stream};
-use roadstead_core::principal::Principal;
+use roadstead_core::state::principal::Principal;
 use roadstead_core::wildcard;
 use roadstead_wire::json::Value;
 

@@ -2,9 +2,10 @@
 
 use std::time::Duration;
 
-use roadstead_core::document::kms::KmsKey;
 use roadstead_core::id::AccessKeyId;
-use roadstead_core::principal::Session;
+use roadstead_core::state::document::kms::KmsKey;
+use roadstead_core::state::encoding;
+use roadstead_core::state::principal::Session;
 use roadstead_core::{ClusterState, Command};
 use roadstead_proto::console::{
     DescribeAuthorityRequest, RotateSealingKeyRequest, SealingKeyRotation, authority_rpc as rpc,
@@ -44,8 +45,7 @@ async fn rotate(server: &Server) -> SealingKeyRotation {
 fn mentions(state: &ClusterState, fingerprint: &str) -> bool {
     let mut state = state.clone();
     state.key_rotation = None;
-    String::from_utf8_lossy(&roadstead_core::msgpack::encode_state(&state).unwrap())
-        .contains(fingerprint)
+    String::from_utf8_lossy(&encoding::encode_state(&state).unwrap()).contains(fingerprint)
 }
 
 async fn secret(server: &Server, name: &str) -> String {

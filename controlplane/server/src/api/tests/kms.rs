@@ -1,6 +1,6 @@
 //! KMS keys, and the secrets and parameter versions that they encrypt.
 
-use roadstead_core::document::kms::{KmsKey, due_deletions};
+use roadstead_core::state::document::kms::{KmsKey, due_deletions};
 use roadstead_core::{Timestamp, no_effect};
 use serde_json::json;
 

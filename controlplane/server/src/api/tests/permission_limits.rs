@@ -1,7 +1,7 @@
 //! Permissions boundaries, session policies and the resource policies of secrets.
 
 use roadstead_core::id::AccessKeyId;
-use roadstead_core::principal::Principal;
+use roadstead_core::state::principal::Principal;
 use serde_json::{Value, json};
 
 use super::permissions::user;

@@ -2,7 +2,7 @@
 
 use prost::Message as _;
 use prost::encoding::bytes;
-use roadstead_core::principal::Principal;
+use roadstead_core::state::principal::Principal;
 use roadstead_proto::console::console_sessions_rpc::CreateConsoleLink;
 use roadstead_proto::console::operators_rpc::PutOperator;
 use roadstead_proto::console::{CreateConsoleLinkRequest, PutOperatorRequest, ReadAuditRequest};

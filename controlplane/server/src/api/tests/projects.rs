@@ -1,8 +1,8 @@
 //! Dry runs, previews, and Roadstead's extensions as AWS clients see them.
 
 use roadstead_core::Command;
-use roadstead_core::document::project::unused_uploads;
-use roadstead_core::principal::Principal;
+use roadstead_core::state::document::project::unused_uploads;
+use roadstead_core::state::principal::Principal;
 use roadstead_proto::console::projects_rpc::{CheckChanges, DeleteProject, GetProject, PutProject};
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};

@@ -1,8 +1,9 @@
 //! Standalone tasks that wait for a capacity provider.
 
-use roadstead_core::document::{self, host_group::HostGroup};
 use roadstead_core::id::ClusterName;
 use roadstead_core::no_effect;
+use roadstead_core::state::document;
+use roadstead_core::state::document::host_group::HostGroup;
 use serde_json::json;
 
 use super::server::Server;

@@ -1,7 +1,7 @@
 //! Clients in other regions than the control plane's own.
 
 use roadstead_core::Command;
-use roadstead_core::principal::Principal;
+use roadstead_core::state::principal::Principal;
 use roadstead_core::state::settings::SettingChange;
 use roadstead_wire::protocol::Protocol;
 use serde_json::{Value, json};

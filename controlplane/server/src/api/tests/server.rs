@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use futures_util::{StreamExt as _, stream};
 use prost::Message;
-use roadstead_core::principal::Principal;
+use roadstead_core::state::principal::Principal;
 use roadstead_proto::rpc::{Incoming, Method};
 use roadstead_wire::protocol::Protocol;
 use roadstead_wire::{Fault, json};

@@ -1,6 +1,6 @@
 //! A service's ARN in place of a task definition.
 
-use roadstead_core::principal::Principal;
+use roadstead_core::state::principal::Principal;
 use serde_json::json;
 
 use super::server::Server;

@@ -5,11 +5,10 @@ use std::path::Path;
 use std::time::Duration;
 
 use roadstead_core::id::{ClusterName, ServiceId, ServiceName};
-use roadstead_core::msgpack;
-use roadstead_core::principal::Principal;
+use roadstead_core::state::principal::Principal;
 use roadstead_core::state::sealed::Sealed;
 use roadstead_core::state::service::{ServiceSpec, ServiceUpdate};
-use roadstead_core::{ClusterState, Command};
+use roadstead_core::{ClusterState, Command, msgpack};
 use roadstead_proto::console::projects_rpc::CheckChanges;
 use roadstead_wire::protocol::Protocol;
 use serde_json::{Value, json};

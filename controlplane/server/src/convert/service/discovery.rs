@@ -1,8 +1,8 @@
 //! `serviceRegistries` and `serviceConnectConfiguration`. Both refer to Cloud Map resources, so parsing them needs the
 //! state.
 
-use roadstead_core::document::cloud_map;
 use roadstead_core::id::ClusterName;
+use roadstead_core::state::document::cloud_map;
 use roadstead_core::state::service::{
     ClientAlias, ServiceConnect, ServiceRegistry, ServiceSettings,
 };

@@ -2,12 +2,11 @@
 //!
 //! A deployment and its target revision share a number, which clients use to match them.
 
-use roadstead_core::deployment::analysis::{Comparison, Summary, Verdict};
-use roadstead_core::deployment::circuit_breaker;
 use roadstead_core::id::DeploymentId;
+use roadstead_core::state::service::comparison::{Comparison, Summary, Verdict};
 use roadstead_core::state::service::{
     ALL_TRAFFIC, Activity, Counts, Deployment, Failure, HookStatus, RolloutState, Service,
-    ServiceSpec, Stage,
+    ServiceSpec, Stage, circuit_breaker,
 };
 use roadstead_core::{ClusterState, Timestamp, weights};
 use roadstead_proto::ecs;

@@ -1,7 +1,7 @@
 //! The URLs at which load balancers serve a service.
 
 use roadstead_core::ClusterState;
-use roadstead_core::document::project;
+use roadstead_core::state::document::project;
 use roadstead_core::state::load_balancer::{Action, Condition};
 use roadstead_core::state::service::{Service, ServiceLoadBalancer};
 

@@ -1,6 +1,6 @@
 //! The live view of a service.
 
-use roadstead_core::deployment::{Fitness, fitness};
+use roadstead_core::fitness::{Fitness, fitness};
 use roadstead_core::id::ServiceId;
 use roadstead_core::state::service::rollback::Rollback;
 use roadstead_core::state::service::{Deployment, RolloutState, Service};

@@ -4,7 +4,7 @@
 
 use std::collections::BTreeSet;
 
-use roadstead_core::registry::is_at_ecr;
+use roadstead_core::state::registry::is_at_ecr;
 use roadstead_core::state::task_definition::{
     ContainerDefinition, LogConfiguration, LogDriver, NetworkMode, NewTaskDefinition,
 };

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use roadstead_core::Rejection;
-use roadstead_core::document::console_session::ConsoleSession;
+use roadstead_core::state::document::console_session::ConsoleSession;
 use roadstead_wire::protocol::{Protocol, Service};
 use roadstead_wire::{json, request};
 use serde::Serialize;
@@ -14,11 +14,10 @@ use tokio::sync::mpsc;
 use super::monitor::Monitor;
 use super::redact;
 use crate::access::permission::Origin;
-use crate::api::Api;
 use crate::api::roadstead::console_session;
 use crate::api::table::handler::console_problems;
 use crate::api::table::{self, Check, Operation};
-use crate::api::{Dialect, RequestContext};
+use crate::api::{Api, Dialect, RequestContext};
 use crate::error::Refusal;
 use crate::front::json_call::{JsonCall, Via};
 

@@ -12,8 +12,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::{SinkExt as _, StreamExt as _};
-use roadstead_core::document::console_session::ConsoleSession;
 use roadstead_core::id::AccessKeyId;
+use roadstead_core::state::document::console_session::ConsoleSession;
 use roadstead_wire::Fault;
 use serde::Deserialize;
 use serde::de::DeserializeOwned;

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use roadstead_core::health::{Kind, Row, changes};
 use roadstead_core::id::ClusterName;
-use roadstead_core::principal::Principal;
+use roadstead_core::state::principal::Principal;
 use serde::Serialize;
 use serde_json::json;
 

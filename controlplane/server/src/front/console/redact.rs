@@ -1,7 +1,7 @@
 //! Removes credentials from the few responses that contain any, so that they never reach a page.
 
 use roadstead_core::alarm::Action;
-use roadstead_core::document::alarm::action;
+use roadstead_core::scaling::alarm_rule::action;
 use serde_json::Value;
 
 use crate::webhook;

@@ -1,11 +1,10 @@
 //! Gets the authorization decisions of the AWS and gRPC front ends for a request, without running it.
 
 use roadstead_core::ClusterState;
+use roadstead_core::state::principal::Principal;
 use roadstead_wire::json;
 use roadstead_wire::protocol::Service;
 use roadstead_wire::shape::Shape;
-
-use roadstead_core::principal::Principal;
 
 use crate::access::permission::Origin;
 use crate::api::table::{self, Check, Operation};

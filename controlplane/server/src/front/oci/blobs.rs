@@ -9,8 +9,7 @@ use http::header::{
 };
 use http_body_util::{BodyExt as _, StreamBody};
 use hyper::body::{Body as _, Frame, Incoming};
-use roadstead_core::registry::Digest;
-use roadstead_core::state::registry::RepositoryChange;
+use roadstead_core::state::registry::{Digest, RepositoryChange};
 use roadstead_wire::Fault;
 use tokio::time::timeout;
 

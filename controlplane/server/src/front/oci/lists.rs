@@ -3,8 +3,8 @@
 use http::StatusCode;
 use http::header::{CONTENT_TYPE, HeaderName, LINK};
 use oci_client::manifest::OCI_IMAGE_INDEX_MEDIA_TYPE;
-use roadstead_core::registry::Digest;
 use roadstead_core::state::document::DocumentKind;
+use roadstead_core::state::registry::Digest;
 use roadstead_wire::{Fault, encoded};
 use serde_json::{Value, json};
 

@@ -5,8 +5,7 @@ use std::sync::Arc;
 use http::header::{CONTENT_LENGTH, CONTENT_TYPE, HeaderName, LOCATION};
 use http::{Method, StatusCode};
 use hyper::body::Incoming;
-use roadstead_core::registry::{ImageName, Reference};
-use roadstead_core::state::registry::RepositoryChange;
+use roadstead_core::state::registry::{ImageName, Reference, RepositoryChange};
 use roadstead_core::{Exception, Rejection};
 use roadstead_wire::Fault;
 

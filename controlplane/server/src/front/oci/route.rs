@@ -2,7 +2,7 @@
 
 use http::StatusCode;
 use roadstead_core::Rejection;
-use roadstead_core::registry::{Digest, check_repository_name};
+use roadstead_core::state::registry::{Digest, check_repository_name};
 use roadstead_wire::Fault;
 
 pub(super) struct Route<'a> {

@@ -4,11 +4,11 @@ use std::collections::BTreeMap;
 
 use ipnet::Ipv4Net;
 use roadstead_core::ClusterState;
-use roadstead_core::document::security_group::{
-    ALL_PROTOCOLS, NETWORK, Peer, Rule, SecurityGroup, unchanged_defaults,
-};
 use roadstead_core::network::vpc::Subnets;
 use roadstead_core::state::document::DocumentKind;
+use roadstead_core::state::document::security_group::{
+    ALL_PROTOCOLS, NETWORK, Peer, Rule, SecurityGroup, unchanged_defaults,
+};
 use roadstead_proto::agent::{SecurityGroupRule, security_group_rule};
 use tracing::warn;
 

@@ -5,12 +5,12 @@ use std::net::Ipv4Addr;
 
 use ipnet::{IpNet, Ipv4Net};
 use roadstead_core::ClusterState;
-use roadstead_core::document::security_group::{
-    ALL_PROTOCOLS, Peer, Rule, SecurityGroup, unchanged_defaults,
-};
 use roadstead_core::network::Member;
 use roadstead_core::network::vpc::{self, Subnets};
 use roadstead_core::resources::Protocol;
+use roadstead_core::state::document::security_group::{
+    ALL_PROTOCOLS, Peer, Rule, SecurityGroup, unchanged_defaults,
+};
 use roadstead_core::state::load_balancer::{Listener, LoadBalancer};
 use roadstead_proto::lb;
 

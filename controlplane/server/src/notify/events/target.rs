@@ -1,10 +1,10 @@
 //! Delivers an event to the target of a rule: SNS topics, log groups and ECS tasks.
 
-use roadstead_core::automation::Automation;
 use roadstead_core::change::Change;
-use roadstead_core::document::event_rule::Target;
-use roadstead_core::document::monitoring::LogStream;
 use roadstead_core::state::author::Author;
+use roadstead_core::state::author::Automation;
+use roadstead_core::state::document::event_rule::Target;
+use roadstead_core::state::document::monitoring::LogStream;
 use roadstead_core::{Command, Rejection};
 use roadstead_proto::ecs::RunTaskRequest;
 use serde_json::{Value, json};

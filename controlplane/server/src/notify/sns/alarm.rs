@@ -1,8 +1,8 @@
 //! Publishes an alarm's change of state, in CloudWatch's message format.
 
-use roadstead_core::document::alarm::{self, Alarm, PutMetricAlarmRequest};
-use roadstead_core::document::sns::Topic;
 use roadstead_core::state::alarm::AlarmCall;
+use roadstead_core::state::document::alarm::{self, Alarm, PutMetricAlarmRequest};
+use roadstead_core::state::document::sns::Topic;
 use roadstead_core::{ClusterState, Command};
 use serde_json::{Value, json};
 

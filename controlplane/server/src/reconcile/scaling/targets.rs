@@ -2,12 +2,13 @@
 
 use std::collections::BTreeMap;
 
-use roadstead_core::document::scalable_target::ScalableTarget;
-use roadstead_core::document::scaling_policy::ScalingPolicy;
 use roadstead_core::id::ServiceId;
 use roadstead_core::scaling::{Policy, Target};
+use roadstead_core::state::document;
+use roadstead_core::state::document::scalable_target::ScalableTarget;
+use roadstead_core::state::document::scaling_policy::ScalingPolicy;
 use roadstead_core::state::service::scaling::service_of;
-use roadstead_core::{ClusterState, Rejection, document};
+use roadstead_core::{ClusterState, Rejection};
 use tracing::warn;
 
 /// Returns the services that scale, with their policies.

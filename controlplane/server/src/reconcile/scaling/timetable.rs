@@ -3,9 +3,9 @@
 
 use std::collections::BTreeMap;
 
-use roadstead_core::document::scalable_target::ScalableTarget;
-use roadstead_core::document::scheduled_action::ScheduledAction;
 use roadstead_core::id::ServiceId;
+use roadstead_core::state::document::scalable_target::ScalableTarget;
+use roadstead_core::state::document::scheduled_action::ScheduledAction;
 use roadstead_core::state::service::scaling::service_of;
 use roadstead_core::{ClusterState, Command, Rejection, Timestamp, scaling};
 use tracing::warn;

@@ -198,7 +198,11 @@ impl<L: Log> Session<L> {
 
     /// Sends a task to another host if its image does not support the CPU architecture of this one.
     async fn correct_architecture(&self, change: &TaskStateChange) {
-        let command = architecture::correction(&self.log.newest(), change, clock::now());
+        let command = roadstead_core::plan::architecture::correction(
+            &self.log.newest(),
+            change,
+            clock::now(),
+        );
         if let Some(command) = command {
             // If the write is rejected, as it is while an older server is a member, the task fails with the agent's reason.
             drop(self.write(command).await);
@@ -239,7 +243,11 @@ impl<L: Log> Session<L> {
         let mut changes = Vec::new();
         for observed in report.tasks {
             let change = agent_convert::task_state_change(&self.id, observed)?;
-            if change.containers.iter().any(architecture::is_mismatch) {
+            if change
+                .containers
+                .iter()
+                .any(roadstead_core::plan::architecture::is_mismatch)
+            {
                 Box::pin(self.correct_architecture(&change)).await;
             }
             changes.push(change);

@@ -3,7 +3,7 @@
 use std::path::{Path, PathBuf};
 
 use roadstead_client::proto::ecs::{FileArchive, HostVolumeProperties, Volume};
-use roadstead_core::delegation::HOST_FOLDER;
+use roadstead_core::state::task_definition::host_access::HOST_FOLDER;
 use roadstead_core::state::task_definition::may_hold_data;
 
 use super::{Mount, attach, path_name, shared};

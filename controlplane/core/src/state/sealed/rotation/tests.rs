@@ -1,9 +1,9 @@
 use super::*;
-use crate::document::sns::TopicMessage;
 use crate::id::CertificateId;
 use crate::state::certificate::Certificate;
-use crate::state::document::{DocumentId, DocumentKind};
-use crate::{Command, Exception, document, format};
+use crate::state::document::sns::TopicMessage;
+use crate::state::document::{self, DocumentId, DocumentKind};
+use crate::{Command, Exception, format};
 
 const OLD: &str = "old-key";
 const NEW: &str = "new-key";

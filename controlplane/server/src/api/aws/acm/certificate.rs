@@ -4,8 +4,8 @@ pub(in crate::api) mod tag;
 
 use std::collections::BTreeMap;
 
-use roadstead_core::document::acme::Order;
 use roadstead_core::state::certificate::{MOST_CHAIN_BYTES, MOST_KEY_BYTES};
+use roadstead_core::state::document::acme::Order;
 use roadstead_core::state::tagged::Tagged;
 use roadstead_core::{Command, Rejection};
 use roadstead_proto::acm::{

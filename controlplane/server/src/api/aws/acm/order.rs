@@ -4,8 +4,8 @@ use std::collections::BTreeSet;
 use std::fmt::Display;
 
 use rcgen::KeyPair;
-use roadstead_core::document::acme::{Account, DnsOrder, Order};
-use roadstead_core::document::zone::is_in;
+use roadstead_core::state::document::acme::{Account, DnsOrder, Order};
+use roadstead_core::state::document::zone::is_in;
 use roadstead_core::state::tagged::Tagged;
 use roadstead_core::{Command, Rejection};
 use roadstead_proto::acm::{
@@ -18,8 +18,7 @@ use serde_json::json;
 use crate::acme::client::Client;
 use crate::api::Api;
 use crate::convert::dns::{require, wildcard_name};
-use crate::convert::name;
-use crate::convert::{given, within};
+use crate::convert::{given, name, within};
 use crate::error::Refusal;
 use crate::store::document;
 use crate::{certificate, clock, id, sealing};

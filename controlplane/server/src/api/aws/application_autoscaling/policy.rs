@@ -2,10 +2,12 @@
 
 use roadstead_core::ClusterState;
 use roadstead_core::alarm::Alarm;
-use roadstead_core::document::alarm::{self, rules};
-use roadstead_core::document::scaling_policy::{
+use roadstead_core::scaling::alarm_rule::rules;
+use roadstead_core::scaling::policy_rule::policy_of;
+use roadstead_core::state::document::alarm;
+use roadstead_core::state::document::scaling_policy::{
     ScalingPolicy, StepScalingPolicyConfiguration, TargetTrackingScalingPolicyConfiguration, arn,
-    key, policy_of,
+    key,
 };
 use roadstead_wire::Fault;
 use serde::{Deserialize, Serialize};
@@ -15,7 +17,7 @@ use crate::api::Api;
 use crate::clock;
 use crate::convert::seconds;
 use crate::error::Refusal;
-use crate::store::document::{self};
+use crate::store::document;
 
 #[derive(Debug, Serialize)]
 struct AlarmName {

@@ -2,7 +2,7 @@
 
 use roadstead_core::ClusterState;
 use roadstead_core::arn::name_id;
-use roadstead_core::document::scheduled_action::{ScalableTargetAction, ScheduledAction};
+use roadstead_core::state::document::scheduled_action::{ScalableTargetAction, ScheduledAction};
 use roadstead_wire::Fault;
 use serde::{Deserialize, Serialize};
 
@@ -11,7 +11,7 @@ use crate::api::Api;
 use crate::clock;
 use crate::convert::seconds;
 use crate::error::Refusal;
-use crate::store::document::{self};
+use crate::store::document;
 
 /// Action names are scoped to their target. The separator is safe because resource IDs contain no spaces.
 fn key(resource: &str, name: &str) -> String {

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use roadstead_core::document::compute::{AutoScalingGroup, GroupTag};
+use roadstead_core::state::document::compute::{AutoScalingGroup, GroupTag};
 use roadstead_core::{ClusterState, Rejection};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};

@@ -1,7 +1,7 @@
 //! Launch configurations, which older projects use instead of launch templates.
 
 use roadstead_core::Rejection;
-use roadstead_core::document::compute::LaunchConfiguration;
+use roadstead_core::state::document::compute::LaunchConfiguration;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 

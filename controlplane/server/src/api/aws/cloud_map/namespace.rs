@@ -1,6 +1,6 @@
 //! Cloud Map namespaces. A DNS namespace is a resolver zone. Service Connect accepts both DNS and HTTP namespaces.
 
-use roadstead_core::document::cloud_map::namespace_named;
+use roadstead_core::state::document::cloud_map::namespace_named;
 use roadstead_core::{ClusterState, Command};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};

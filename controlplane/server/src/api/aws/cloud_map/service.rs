@@ -2,8 +2,8 @@
 //! registered with them.
 
 use roadstead_core::ClusterState;
-use roadstead_core::document::cloud_map::{DnsConfig, HealthCheckCustomConfig, Settings};
 use roadstead_core::network::names::{address, named_tasks, registered_port};
+use roadstead_core::state::document::cloud_map::{DnsConfig, HealthCheckCustomConfig, Settings};
 use roadstead_core::state::service::{Service, ServiceRegistry};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};

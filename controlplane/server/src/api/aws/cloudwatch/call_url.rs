@@ -1,7 +1,8 @@
 //! The URLs among an alarm's actions. Only callers who may change the alarm get the full URLs.
 
 use roadstead_core::alarm::Action;
-use roadstead_core::document::alarm::{PutMetricAlarmRequest, action};
+use roadstead_core::scaling::alarm_rule::action;
+use roadstead_core::state::document::alarm::PutMetricAlarmRequest;
 use serde_json::json;
 
 use crate::api::{Api, webhook_url};

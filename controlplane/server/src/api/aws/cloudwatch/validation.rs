@@ -2,8 +2,9 @@
 
 use roadstead_core::Rejection;
 use roadstead_core::alarm::{Action, Statistic};
-use roadstead_core::document::alarm::{OWN, PutMetricAlarmRequest, action};
+use roadstead_core::scaling::alarm_rule::{OWN, action};
 use roadstead_core::state::alarm::AlarmState;
+use roadstead_core::state::document::alarm::PutMetricAlarmRequest;
 
 use crate::convert::within;
 use crate::webhook;

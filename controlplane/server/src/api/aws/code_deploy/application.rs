@@ -2,7 +2,7 @@
 
 use roadstead_core::ClusterState;
 use roadstead_core::arn::name_id;
-use roadstead_core::document::code_deploy::{CodeDeployApplication, DeploymentGroup};
+use roadstead_core::state::document::code_deploy::{CodeDeployApplication, DeploymentGroup};
 use serde::Deserialize;
 use serde_json::{Value, json};
 

@@ -1,8 +1,8 @@
 //! Deployments. The ID `d-N` names the service deployment `ecs-svc/N`.
 
 use roadstead_core::ClusterState;
-use roadstead_core::automation::Automation;
-use roadstead_core::document::code_deploy::DeploymentGroup;
+use roadstead_core::state::author::Automation;
+use roadstead_core::state::document::code_deploy::DeploymentGroup;
 use roadstead_core::state::service::Failure;
 use roadstead_proto::ecs;
 use serde::Deserialize;

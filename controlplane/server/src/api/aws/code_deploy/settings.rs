@@ -1,7 +1,7 @@
 //! The settings of a deployment group, and the service settings that they translate to.
 
-use roadstead_core::document::compute::Settings;
 use roadstead_core::id::ServiceId;
+use roadstead_core::state::document::compute::Settings;
 use roadstead_core::state::service::Service;
 use roadstead_proto::ecs;
 use serde::{Deserialize, Serialize};

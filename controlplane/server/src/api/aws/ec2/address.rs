@@ -2,7 +2,7 @@
 
 use std::net::Ipv4Addr;
 
-use roadstead_core::document::vpc::{ElasticIp, NatGateway};
+use roadstead_core::state::document::vpc::{ElasticIp, NatGateway};
 use serde::Deserialize;
 use serde_json::{Value, json};
 

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use roadstead_core::arn::name_id;
-use roadstead_core::document::vpc::{RouteTable, Subnet, Vpc, VpcEndpoint};
+use roadstead_core::state::document::vpc::{RouteTable, Subnet, Vpc, VpcEndpoint};
 use serde::Deserialize;
 use serde_json::{Value, json};
 

@@ -1,6 +1,6 @@
 //! VPC flow logs. They are stored, and record nothing.
 
-use roadstead_core::document::vpc::{FlowLog, Subnet, Vpc};
+use roadstead_core::state::document::vpc::{FlowLog, Subnet, Vpc};
 use serde::Deserialize;
 use serde_json::{Value, json};
 

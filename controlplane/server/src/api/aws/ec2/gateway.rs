@@ -1,6 +1,6 @@
 //! Internet, egress-only and NAT gateways. They are stored, and tasks reach the internet through their host.
 
-use roadstead_core::document::vpc::{
+use roadstead_core::state::document::vpc::{
     EgressOnlyGateway, ElasticIp, InternetGateway, NatGateway, Subnet, Vpc,
 };
 use serde::Deserialize;

@@ -1,7 +1,7 @@
 //! SSH public keys. They are stored, and never installed on a host.
 
 use base64::prelude::{BASE64_STANDARD, Engine as _};
-use roadstead_core::document::compute::KeyPair;
+use roadstead_core::state::document::compute::KeyPair;
 use serde::Deserialize;
 use serde_json::{Value, json};
 use sha2::{Digest as _, Sha256};

@@ -1,7 +1,7 @@
 //! Launch templates. Their data is stored and returned without being interpreted.
 
 use roadstead_core::ClusterState;
-use roadstead_core::document::compute::{LaunchTemplate, Settings, TemplateVersion};
+use roadstead_core::state::document::compute::{LaunchTemplate, Settings, TemplateVersion};
 use serde::Deserialize;
 use serde_json::{Value, json};
 

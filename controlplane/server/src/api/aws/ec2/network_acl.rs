@@ -1,7 +1,7 @@
 //! Network ACLs. An ACL allows or blocks all traffic; an entry that would filter part of it is rejected.
 
 use roadstead_core::ClusterState;
-use roadstead_core::document::vpc::{
+use roadstead_core::state::document::vpc::{
     AclEntry, NetworkAcl, Subnet, Vpc, default_vpc_id, derived_id,
 };
 use serde::Deserialize;

@@ -5,7 +5,7 @@ use std::str::FromStr;
 
 use roadstead_core::ClusterState;
 use roadstead_core::arn::name_id;
-use roadstead_core::document::Tags;
+use roadstead_core::state::document::Tags;
 use serde::Deserialize;
 use serde_json::{Value, json};
 
@@ -37,7 +37,7 @@ pub(in crate::api) trait Identified {
 /// The state, and lookups that the descriptions in one response share.
 pub(in crate::api) struct Context<'a> {
     pub(super) state: &'a ClusterState,
-    pub(super) subnets: Vec<roadstead_core::document::vpc::Subnet>,
+    pub(super) subnets: Vec<roadstead_core::state::document::vpc::Subnet>,
     pub(super) zones: Vec<super::zone::Zone>,
 }
 

@@ -2,7 +2,7 @@
 
 use ipnet::IpNet;
 use roadstead_core::ClusterState;
-use roadstead_core::document::vpc::{
+use roadstead_core::state::document::vpc::{
     EgressOnlyGateway, InternetGateway, NatGateway, RouteTable, Subnet, Vpc, derived_id,
 };
 use serde::Deserialize;

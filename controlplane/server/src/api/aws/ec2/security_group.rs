@@ -4,11 +4,11 @@ mod permission;
 pub(super) mod rule;
 
 use roadstead_core::ClusterState;
-use roadstead_core::document::file_system::mount_target_using;
-use roadstead_core::document::security_group::{
+use roadstead_core::state::document::file_system::mount_target_using;
+use roadstead_core::state::document::security_group::{
     DEFAULT, Rule, SecurityGroup, find, unchanged_defaults,
 };
-use roadstead_core::document::vpc::{Vpc, default_vpc_id};
+use roadstead_core::state::document::vpc::{Vpc, default_vpc_id};
 use roadstead_core::state::service::ServiceStatus;
 use roadstead_wire::Fault;
 use serde::{Deserialize, Serialize};
@@ -20,7 +20,7 @@ use crate::api::Api;
 use crate::convert::tag;
 use crate::error::Refusal;
 use crate::id;
-use crate::store::document::{self};
+use crate::store::document;
 use permission::permissions;
 
 fn groups(state: &ClusterState) -> Result<Vec<SecurityGroup>, Refusal> {

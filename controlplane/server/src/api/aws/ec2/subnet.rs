@@ -1,8 +1,8 @@
 //! Subnets.
 
 use roadstead_core::ClusterState;
-use roadstead_core::document::file_system::mount_target_using;
-use roadstead_core::document::vpc::{
+use roadstead_core::state::document::file_system::mount_target_using;
+use roadstead_core::state::document::vpc::{
     LaunchOptions, NatGateway, Subnet, Vpc, VpcEndpoint, default_vpc_id,
 };
 use roadstead_core::state::service::ServiceStatus;

@@ -1,8 +1,8 @@
 //! Tags of EC2 resources.
 
-use roadstead_core::document::Tags;
-use roadstead_core::document::compute::{KeyPair, LaunchTemplate};
-use roadstead_core::document::vpc::{
+use roadstead_core::state::document::Tags;
+use roadstead_core::state::document::compute::{KeyPair, LaunchTemplate};
+use roadstead_core::state::document::vpc::{
     EgressOnlyGateway, ElasticIp, FlowLog, InternetGateway, NatGateway, NetworkAcl, RouteTable,
     Subnet, Vpc, VpcEndpoint,
 };

@@ -4,8 +4,8 @@ use std::net::Ipv6Addr;
 
 use ipnet::{Ipv4Net, Ipv6Net};
 use roadstead_core::ClusterState;
-use roadstead_core::document::security_group::{NETWORK, SecurityGroup};
-use roadstead_core::document::vpc::{
+use roadstead_core::state::document::security_group::{NETWORK, SecurityGroup};
+use roadstead_core::state::document::vpc::{
     EgressOnlyGateway, InternetGateway, NetworkAcl, RouteTable, Subnet, Vpc, VpcEndpoint,
     default_vpc_id, derived_id,
 };

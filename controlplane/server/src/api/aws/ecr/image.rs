@@ -1,7 +1,7 @@
 //! ECR image operations.
 
-use roadstead_core::registry::{Digest, Reference};
 use roadstead_core::state::registry::{Contents, RepositoryChange};
+use roadstead_core::state::registry::{Digest, Reference};
 use roadstead_core::{ClusterState, Exception, Rejection};
 use roadstead_wire::Fault;
 use serde::{Deserialize, Serialize};
@@ -9,8 +9,7 @@ use serde_json::{Value, json};
 
 use super::{about, page_of, scan, without_nulls};
 use crate::api::Api;
-use crate::convert::seconds;
-use crate::convert::within;
+use crate::convert::{seconds, within};
 use crate::error::Refusal;
 use crate::registry::manifest::Manifest;
 use crate::registry::{self, Referrers};

@@ -2,7 +2,7 @@
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
-use roadstead_core::registry::Digest;
+use roadstead_core::state::registry::Digest;
 use roadstead_core::{Exception, Rejection};
 use serde::Deserialize;
 use serde_json::{Value, json};

@@ -2,8 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use roadstead_core::registry::Digest;
-use roadstead_core::state::registry::{Contents, Scan};
+use roadstead_core::state::registry::{Contents, Digest, Scan};
 use roadstead_scan::Finding;
 use roadstead_wire::{Fault, encoded};
 use serde::Deserialize;

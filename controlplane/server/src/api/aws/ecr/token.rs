@@ -5,9 +5,8 @@ use std::time::Duration;
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use roadstead_core::id::AccessKeyId;
-use roadstead_core::msgpack;
-use roadstead_core::principal::Principal;
-use roadstead_core::{ClusterState, Timestamp};
+use roadstead_core::state::principal::Principal;
+use roadstead_core::{ClusterState, Timestamp, msgpack};
 use serde::{Deserialize, Serialize};
 
 use crate::api::Api;

@@ -2,13 +2,13 @@
 //! These operations have no gRPC clients, so their messages are defined here.
 
 use roadstead_core::Rejection;
-use roadstead_core::document::account_setting::Setting;
+use roadstead_core::state::document::account_setting::Setting;
 use serde::{Deserialize, Serialize};
 
 use crate::api::{Api, operations};
 use crate::convert::given;
 use crate::error::Refusal;
-use crate::store::document::{self};
+use crate::store::document;
 
 operations! {
     [aws(Ecs)] {

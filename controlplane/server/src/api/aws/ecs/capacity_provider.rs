@@ -1,7 +1,9 @@
 //! Capacity providers: groups of hosts with the same `capacity-provider` attribute. The ECS operations have no gRPC
 //! clients, so their messages are defined here.
 
-use roadstead_core::document::capacity_provider::{AutoScalingGroupProvider, CapacityProvider};
+use roadstead_core::state::document::capacity_provider::{
+    AutoScalingGroupProvider, CapacityProvider,
+};
 use roadstead_core::state::service::check_capacity;
 use roadstead_core::{ClusterState, Command};
 use roadstead_proto::ecs::{self, CapacityProviderStrategyItem, Failure};
@@ -10,11 +12,10 @@ use serde::{Deserialize, Serialize};
 
 use super::cluster;
 use crate::api::{Api, missing, operations};
-use crate::convert::given;
 use crate::convert::service::settings as convert;
-use crate::convert::{name, tag};
+use crate::convert::{given, name, tag};
 use crate::error::Refusal;
-use crate::store::document::{self};
+use crate::store::document;
 
 operations! {
     [aws(Ecs)] {

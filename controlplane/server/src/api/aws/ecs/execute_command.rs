@@ -4,10 +4,9 @@ use std::time::Duration;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
-use roadstead_core::document::user;
-use roadstead_core::msgpack;
-use roadstead_core::principal::Principal;
-use roadstead_core::{ClusterState, Rejection, Timestamp};
+use roadstead_core::state::document::user;
+use roadstead_core::state::principal::Principal;
+use roadstead_core::{ClusterState, Rejection, Timestamp, msgpack};
 use serde::{Deserialize, Serialize};
 
 use super::task;

@@ -2,7 +2,7 @@
 
 pub(in crate::api) mod chosen;
 
-use roadstead_core::scheduler::check_constraints;
+use roadstead_core::state::placement::check_constraints;
 use roadstead_core::{Command, Exception, Rejection};
 use roadstead_proto::ecs::{RunTaskRequest, RunTaskResponse};
 

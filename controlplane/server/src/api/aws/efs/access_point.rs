@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use roadstead_core::ClusterState;
 use roadstead_core::arn::short_name;
-use roadstead_core::document::file_system::{AccessPoint, PosixUser, RootDirectory, arn};
+use roadstead_core::state::document::file_system::{AccessPoint, PosixUser, RootDirectory, arn};
 use serde::Deserialize;
 use serde_json::{Value, json};
 

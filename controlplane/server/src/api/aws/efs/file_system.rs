@@ -1,9 +1,9 @@
 //! Creates, describes and deletes file systems.
 
 use roadstead_core::ClusterState;
-use roadstead_core::document::file_system::{EXPORT_TAG, FileSystem, Storage, arn};
-use roadstead_core::document::kms::is_aws_managed;
 use roadstead_core::state::document::DocumentKind;
+use roadstead_core::state::document::file_system::{EXPORT_TAG, FileSystem, Storage, arn};
+use roadstead_core::state::document::kms::is_aws_managed;
 use roadstead_core::state::settings::efs::{Assumption, check_export};
 use serde::Deserialize;
 use serde_json::{Value, json};

@@ -4,9 +4,9 @@ use std::net::Ipv4Addr;
 
 use roadstead_core::ClusterState;
 use roadstead_core::arn::short_name;
-use roadstead_core::document::file_system::MountTarget;
-use roadstead_core::document::security_group;
-use roadstead_core::document::vpc::{Subnet, derived_id};
+use roadstead_core::state::document::file_system::MountTarget;
+use roadstead_core::state::document::security_group;
+use roadstead_core::state::document::vpc::{Subnet, derived_id};
 use serde::Deserialize;
 use serde_json::{Value, json};
 

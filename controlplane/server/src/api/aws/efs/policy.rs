@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use roadstead_core::document::file_system::FileSystem;
+use roadstead_core::state::document::file_system::FileSystem;
 use roadstead_core::state::settings::efs::Assumption;
 use serde::Deserialize;
 use serde_json::{Value, json};

@@ -1,8 +1,8 @@
 //! Tags of file systems and access points.
 
 use roadstead_core::arn::short_name;
-use roadstead_core::document::Tags;
-use roadstead_core::document::file_system::{EXPORT_TAG, FileSystem};
+use roadstead_core::state::document::Tags;
+use roadstead_core::state::document::file_system::{EXPORT_TAG, FileSystem};
 use serde::Deserialize;
 use serde_json::{Value, json};
 

@@ -6,10 +6,10 @@ mod network;
 use std::collections::BTreeSet;
 use std::net::IpAddr;
 
-use roadstead_core::document::vpc::Subnet;
-use roadstead_core::document::zone::load_balancer_zone_id;
 use roadstead_core::id::LoadBalancerName;
 use roadstead_core::network::vpc::{Subnets, check_one_vpc};
+use roadstead_core::state::document::vpc::Subnet;
+use roadstead_core::state::document::zone::load_balancer_zone_id;
 use roadstead_core::state::load_balancer::LoadBalancerSettings;
 use roadstead_core::state::tagged::Tagged;
 use roadstead_core::{ClusterState, Command, Exception, Rejection};
@@ -24,8 +24,7 @@ use crate::api::aws::elb::tags;
 use crate::api::{Api, operations, unless_gone};
 use crate::clock;
 use crate::convert::listener::load_balancer_to_proto;
-use crate::convert::name;
-use crate::convert::within;
+use crate::convert::{name, within};
 use crate::error::Refusal;
 
 operations! {

@@ -1,7 +1,7 @@
 //! The targets of a rule.
 
 use roadstead_core::Rejection;
-use roadstead_core::document::event_rule::Target;
+use roadstead_core::state::document::event_rule::Target;
 use serde::Deserialize;
 use serde_json::{Value, json};
 

@@ -1,8 +1,8 @@
 //! Keeps a schedule for each task that a rule or a Scheduler schedule runs, so that `ctl schedule` and the problem list cover it.
 
-use roadstead_core::automation::Automation;
-use roadstead_core::document::event_rule::Target;
 use roadstead_core::state::author::Author;
+use roadstead_core::state::author::Automation;
+use roadstead_core::state::document::event_rule::Target;
 use roadstead_core::state::schedule::{STARTED_BY, Schedule, ScheduleId};
 use roadstead_core::{ClusterState, Command, Exception, Rejection, Timestamp};
 use serde_json::{Value, json};

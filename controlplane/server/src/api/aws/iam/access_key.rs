@@ -1,13 +1,12 @@
 //! Operations on access keys. A key's secret is returned only at creation.
 
 use roadstead_core::id::AccessKeyId;
-use roadstead_core::principal::Principal;
+use roadstead_core::state::principal::Principal;
 use roadstead_core::{Command, Exception, Rejection};
 use roadstead_proto::iam::{
     AccessKey, AccessKeyMetadata, CreateAccessKeyRequest, CreateAccessKeyResponse,
     DeleteAccessKeyRequest, DeleteAccessKeyResponse, ListAccessKeysRequest, ListAccessKeysResponse,
 };
-
 use serde::Deserialize;
 
 use crate::api::Api;

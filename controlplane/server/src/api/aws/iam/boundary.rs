@@ -1,7 +1,8 @@
 //! Permissions boundaries of roles and users.
 
 use roadstead_core::ClusterState;
-use roadstead_core::document::{self, user::User};
+use roadstead_core::state::document;
+use roadstead_core::state::document::user::User;
 use roadstead_core::state::role::RoleChange;
 use serde::Deserialize;
 use serde_json::{Value, json};

@@ -1,9 +1,9 @@
 //! Trusted OpenID Connect providers, such as GitHub Actions. These operations have no gRPC clients, so their messages
 //! are defined here.
 
-use roadstead_core::document::identity_provider::Provider;
 use roadstead_core::policy::Context;
 use roadstead_core::state::document::DocumentKind;
+use roadstead_core::state::document::identity_provider::Provider;
 use roadstead_core::{ClusterState, Exception, Rejection};
 use roadstead_wire::Fault;
 use serde::{Deserialize, Serialize};
@@ -11,12 +11,11 @@ use serde::{Deserialize, Serialize};
 use crate::api::aws::Nothing;
 use crate::api::{Api, operations};
 use crate::clock;
-use crate::convert::date;
-use crate::convert::given;
 use crate::convert::tag::{self, Tag, pairs};
+use crate::convert::{date, given};
 use crate::error::Refusal;
 use crate::issuer::{self, Claims, TokenError};
-use crate::store::document::{self};
+use crate::store::document;
 
 operations! {
     [aws(Iam)] {

@@ -2,8 +2,8 @@
 
 use roadstead_core::ClusterState;
 use roadstead_core::arn::name_id;
-use roadstead_core::document::compute::InstanceProfile;
 use roadstead_core::id::RoleName;
+use roadstead_core::state::document::compute::InstanceProfile;
 use serde::Deserialize;
 use serde_json::{Value, json};
 

@@ -5,22 +5,19 @@ mod version;
 
 use std::collections::BTreeSet;
 
-use roadstead_core::document::managed_policy::ManagedPolicy;
-use roadstead_core::document::managed_policy::{arn_of, short};
+use roadstead_core::state::document::managed_policy::{ManagedPolicy, arn_of, short};
 use roadstead_core::{ClusterState, Exception, Rejection, Timestamp};
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 
-use super::policy_document;
-use super::user;
+use super::{policy_document, user};
 use crate::access::policies::{self, of_aws};
 use crate::api::aws::Nothing;
 use crate::api::{Api, operations};
-use crate::convert::date;
-use crate::convert::given;
 use crate::convert::tag::{self, Tag, pairs};
+use crate::convert::{date, given};
 use crate::error::Refusal;
-use crate::store::document::{self};
+use crate::store::document;
 use crate::{clock, id};
 
 operations! {

@@ -6,7 +6,7 @@ mod policy;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-pub(in crate::api) use roadstead_core::document::user::{User, arn};
+pub(in crate::api) use roadstead_core::state::document::user::{User, arn};
 use roadstead_core::{ClusterState, Exception, Rejection, Timestamp};
 use serde::{Deserialize, Serialize};
 

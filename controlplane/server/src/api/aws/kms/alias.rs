@@ -1,6 +1,6 @@
 //! Operations on aliases.
 
-use roadstead_core::document::kms::{KmsAlias, is_aws_managed};
+use roadstead_core::state::document::kms::{KmsAlias, is_aws_managed};
 use serde::Deserialize;
 use serde_json::{Value, json};
 

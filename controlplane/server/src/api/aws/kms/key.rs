@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use roadstead_core::ClusterState;
-use roadstead_core::document::Tags;
-use roadstead_core::document::kms::{self, KeyState, KmsKey, key_arn};
+use roadstead_core::state::document::Tags;
+use roadstead_core::state::document::kms::{self, KeyState, KmsKey, key_arn};
 use serde::Deserialize;
 use serde_json::{Value, json};
 

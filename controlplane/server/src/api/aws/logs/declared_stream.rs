@@ -1,7 +1,7 @@
 //! Log streams that clients create, and the events that they put into them.
 
 use roadstead_core::Rejection;
-use roadstead_core::document::monitoring::LogStream;
+use roadstead_core::state::document::monitoring::LogStream;
 use roadstead_logs::multiline::MAX_EVENT_BYTES;
 use serde::Deserialize;
 use serde_json::{Value, json};

@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 
 use roadstead_core::Rejection;
 use roadstead_core::alarm::builtin;
-use roadstead_core::document::logs::{MetricFilter, MetricTransformation};
 use roadstead_core::state::document::DocumentKind;
+use roadstead_core::state::document::logs::{MetricFilter, MetricTransformation};
 use roadstead_logs::Pattern;
 use serde::Deserialize;
 use serde_json::{Value, json};

@@ -1,7 +1,7 @@
 //! Resource policies. They are stored but not evaluated, so a denial is rejected, and `ctl doctor` lists the others.
 
 use roadstead_core::Rejection;
-use roadstead_core::document::logs::LogPolicy;
+use roadstead_core::state::document::logs::LogPolicy;
 use serde::Deserialize;
 use serde_json::{Value, json};
 

@@ -1,6 +1,6 @@
 //! Saved Insights queries. As in CloudWatch, a query is parsed only when it runs.
 
-use roadstead_core::document::logs::QueryDefinition;
+use roadstead_core::state::document::logs::QueryDefinition;
 use serde::Deserialize;
 use serde_json::{Value, json};
 

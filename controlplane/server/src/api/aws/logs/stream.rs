@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use roadstead_core::document::monitoring::LogStream;
+use roadstead_core::state::document::monitoring::LogStream;
 use roadstead_core::{ClusterState, Rejection};
 use roadstead_logs::store::{Selector, Span};
 use serde::Deserialize;

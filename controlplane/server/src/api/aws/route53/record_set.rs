@@ -3,7 +3,7 @@
 mod change;
 mod list;
 
-use roadstead_core::document::zone::Record;
+use roadstead_core::state::document::zone::Record;
 use serde::{Deserialize, Serialize};
 
 use super::text;

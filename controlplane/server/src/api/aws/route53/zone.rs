@@ -1,9 +1,9 @@
 //! Hosted zones, their VPCs and their tags.
 
 use roadstead_core::ClusterState;
-use roadstead_core::document::vpc::Vpc;
-use roadstead_core::document::zone::{MAX_ZONES, Route53Settings, Zone, is_in};
 use roadstead_core::network::zones::default_name_server;
+use roadstead_core::state::document::vpc::Vpc;
+use roadstead_core::state::document::zone::{MAX_ZONES, Route53Settings, Zone, is_in};
 use serde::Deserialize;
 use serde_json::{Value, json};
 

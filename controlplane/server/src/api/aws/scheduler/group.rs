@@ -1,6 +1,6 @@
 //! Schedule groups. The group `default` always exists.
 
-use roadstead_core::document::event_rule::{EventSchedule, ScheduleGroup};
+use roadstead_core::state::document::event_rule::{EventSchedule, ScheduleGroup};
 use roadstead_core::{ClusterState, Rejection};
 use serde::Deserialize;
 use serde_json::{Value, json};

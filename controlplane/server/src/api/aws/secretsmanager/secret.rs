@@ -7,8 +7,8 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use roadstead_core::document::kms::KmsKey;
 use roadstead_core::id::SecretName;
+use roadstead_core::state::document::kms::KmsKey;
 use roadstead_core::state::sealed::MOST_VALUE_BYTES;
 use roadstead_core::state::secret::{CURRENT, Secret, SecretProtection, SecretVersion};
 use roadstead_core::state::tagged::Tagged;
@@ -24,8 +24,7 @@ use roadstead_proto::secretsmanager::{
 use crate::api::Api;
 use crate::api::aws::kms;
 use crate::api::page::{Wanted, page};
-use crate::convert::given;
-use crate::convert::{seconds, secret as convert};
+use crate::convert::{given, seconds, secret as convert};
 use crate::error::Refusal;
 use crate::{clock, id, sealing};
 

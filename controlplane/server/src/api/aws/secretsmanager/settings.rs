@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use base64::prelude::{BASE64_STANDARD, Engine as _};
-use roadstead_core::document::kms::KmsKey;
+use roadstead_core::state::document::kms::KmsKey;
 use roadstead_core::state::secret::{Secret, SecretProtection};
 use roadstead_core::state::tagged::Tagged;
 use roadstead_core::{Command, Rejection};
@@ -11,8 +11,7 @@ use roadstead_proto::secretsmanager::PutSecretValueRequest;
 use serde::{Deserialize, Serialize};
 
 use super::secret;
-use crate::api::aws::Nothing;
-use crate::api::aws::kms;
+use crate::api::aws::{Nothing, kms};
 use crate::api::{Api, operations};
 use crate::convert::tag::{Tag, pairs};
 use crate::error::Refusal;

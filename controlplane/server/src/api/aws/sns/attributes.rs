@@ -2,9 +2,9 @@
 
 use std::collections::BTreeMap;
 
-use roadstead_core::document::sns::{Subscription, Topic};
 use roadstead_core::event_bus::Pattern;
 use roadstead_core::policy::Policy;
+use roadstead_core::state::document::sns::{Subscription, Topic};
 use roadstead_core::{ClusterState, Rejection};
 use serde_json::{Value, json};
 

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use roadstead_core::Rejection;
-use roadstead_core::document::sns::{Subscription, Topic};
+use roadstead_core::state::document::sns::{Subscription, Topic};
 use serde::Deserialize;
 use serde_json::{Value, json};
 

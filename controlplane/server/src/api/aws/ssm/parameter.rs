@@ -5,8 +5,8 @@ mod public;
 pub(in crate::api) mod tag;
 
 use base64::prelude::{BASE64_STANDARD, Engine as _};
-use roadstead_core::document::kms::KmsKey;
 use roadstead_core::id::ParameterName;
+use roadstead_core::state::document::kms::KmsKey;
 use roadstead_core::state::parameter::{
     Declared, NewParameter, Parameter, ParameterKind, ParameterVersion,
 };
@@ -24,8 +24,7 @@ use crate::api::Api;
 use crate::api::aws::kms;
 use crate::api::aws::secretsmanager::secret::check_value;
 use crate::api::page::{Wanted, page};
-use crate::convert::parameter as convert;
-use crate::convert::within;
+use crate::convert::{parameter as convert, within};
 use crate::error::Refusal;
 use crate::{clock, sealing};
 

@@ -5,10 +5,9 @@ use std::time::Duration;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
-use roadstead_core::Timestamp;
 use roadstead_core::id::AccessKeyId;
-use roadstead_core::msgpack;
-use roadstead_core::principal::Session;
+use roadstead_core::state::principal::Session;
+use roadstead_core::{Timestamp, msgpack};
 use serde::{Deserialize, Serialize};
 
 use crate::api::Api;

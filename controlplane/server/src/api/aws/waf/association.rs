@@ -1,7 +1,7 @@
 //! Attaches web ACLs to load balancers.
 
-use roadstead_core::document::waf::WebAcl;
 use roadstead_core::id::LoadBalancerName;
+use roadstead_core::state::document::waf::WebAcl;
 use roadstead_core::state::load_balancer::{LoadBalancer, LoadBalancerSettings};
 use roadstead_core::{ClusterState, Command};
 use serde::Deserialize;

@@ -1,8 +1,8 @@
 //! IP sets.
 
 use ipnet::IpNet;
-use roadstead_core::document::waf::{Addresses, IpSet, WebAcl};
-use roadstead_core::document::{self, Tag};
+use roadstead_core::state::document::waf::{Addresses, IpSet, WebAcl};
+use roadstead_core::state::document::{self, Tag};
 use serde::Deserialize;
 use serde_json::{Value, json};
 

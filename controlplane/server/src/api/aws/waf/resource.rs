@@ -2,8 +2,8 @@
 
 use roadstead_core::ClusterState;
 use roadstead_core::arn::short_name;
-use roadstead_core::document::waf::{Addresses, Rules, WafResource};
-use roadstead_core::document::{Document, Tag};
+use roadstead_core::state::document::waf::{Addresses, Rules, WafResource};
+use roadstead_core::state::document::{Document, Tag};
 use serde::Deserialize;
 use serde_json::{Value, json};
 

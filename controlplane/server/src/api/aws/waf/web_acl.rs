@@ -1,8 +1,8 @@
 //! Web ACLs.
 
 use roadstead_core::ClusterState;
-use roadstead_core::document::Tag;
-use roadstead_core::document::waf::{Rules, WebAcl};
+use roadstead_core::state::document::Tag;
+use roadstead_core::state::document::waf::{Rules, WebAcl};
 use serde::Deserialize;
 use serde_json::{Value, json};
 

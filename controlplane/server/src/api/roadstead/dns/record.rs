@@ -5,7 +5,7 @@ use std::net::IpAddr;
 use ipnet::IpNet;
 use reqwest::Url;
 use roadstead_core::Rejection;
-use roadstead_core::document::zone::{MAX_RECORDS, Record, Zone};
+use roadstead_core::state::document::zone::{MAX_RECORDS, Record, Zone};
 use roadstead_proto::console::DnsRecord;
 
 use crate::convert::dns::{host_name, require, wildcard_name};

@@ -2,15 +2,15 @@
 
 use std::collections::BTreeSet;
 
-use roadstead_core::automation::Automation;
-use roadstead_core::document::user::User;
-use roadstead_core::principal::{Principal, Session};
-use roadstead_core::state::author::Author;
+use roadstead_core::state::author::{Author, Automation};
+use roadstead_core::state::document;
+use roadstead_core::state::document::user::User;
 use roadstead_core::state::join::Role;
+use roadstead_core::state::principal::{Principal, Session};
 use roadstead_core::state::service::{Service, ServiceStatus};
 use roadstead_core::state::task::DesiredStatus;
 use roadstead_core::state::task_definition::Reach;
-use roadstead_core::{ClusterState, Timestamp, document};
+use roadstead_core::{ClusterState, Timestamp};
 
 use super::findings::{Finding, Severity};
 use super::shortened;

@@ -5,8 +5,8 @@ use std::time::Duration;
 
 use roadstead_aws::api::AUTO_SCALING;
 use roadstead_aws::{IdentityCertificates, InstanceIdentity, SignedIdentity};
-use roadstead_core::document::ec2_join::{Ec2Join, JOIN_WINDOW};
 use roadstead_core::id::ContainerInstanceId;
+use roadstead_core::state::document::ec2_join::{Ec2Join, JOIN_WINDOW};
 use roadstead_core::state::join::Role;
 use roadstead_core::state::settings::aws::{AwsSettings, JoinGroup};
 use roadstead_core::{ClusterState, Rejection};

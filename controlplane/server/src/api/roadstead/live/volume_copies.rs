@@ -4,8 +4,8 @@ use std::collections::BTreeSet;
 
 use futures_util::future::join_all;
 use roadstead_core::id::{ClusterName, ContainerInstanceId, VolumeId};
-use roadstead_core::principal::Principal;
 use roadstead_core::state::container_instance::{ContainerInstance, InstanceStatus};
+use roadstead_core::state::principal::Principal;
 use roadstead_core::state::volume::{VolumeChange, VolumeFiles};
 use roadstead_core::{ClusterState, Command, Rejection};
 use roadstead_proto::console::{

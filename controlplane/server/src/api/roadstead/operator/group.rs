@@ -1,6 +1,6 @@
 //! Roles for the groups of the login provider.
 
-use roadstead_core::document::login_provider::{Membership, NAME, Provider};
+use roadstead_core::state::document::login_provider::{Membership, NAME, Provider};
 use roadstead_core::{ClusterState, Rejection};
 use roadstead_proto::console as wire;
 

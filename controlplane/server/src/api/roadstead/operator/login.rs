@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use roadstead_client::join::written_digest;
-use roadstead_core::document::login_provider::{NAME, Provider, group_grants};
+use roadstead_core::state::document::login_provider::{NAME, Provider, group_grants};
 use roadstead_core::{ClusterState, Rejection};
 use roadstead_proto::console as wire;
 use roadstead_proto::join::BeginLoginResponse;
@@ -19,12 +19,12 @@ use tracing::warn;
 use super::group;
 use crate::api::Api;
 use crate::api::aws::iam::user::User;
+use crate::clock;
 use crate::convert::given;
 use crate::error::Refusal;
-use crate::issuer::Claims;
+use crate::issuer::{self, Claims};
 use crate::pki::{self, Holder};
-use crate::store::document::{self};
-use crate::{clock, issuer};
+use crate::store::document;
 
 /// Lifetime of a login certificate.
 pub(in crate::api) const LIFETIME: Duration = Duration::from_hours(12);

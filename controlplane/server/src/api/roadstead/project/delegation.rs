@@ -2,10 +2,10 @@
 
 use std::path::Path;
 
-use roadstead_core::document::project::{Project, ResourceKind, variables_prefix};
-use roadstead_core::document::user::OperatorRole::Operator;
 use roadstead_core::id::ClusterName;
 use roadstead_core::policy::Context;
+use roadstead_core::state::document::project::{Project, ResourceKind, variables_prefix};
+use roadstead_core::state::document::user::OperatorRole::Operator;
 use roadstead_core::{ClusterState, Rejection, delegation};
 use serde_json::json;
 
@@ -76,7 +76,10 @@ pub(super) fn check_host_folder(cluster: &ClusterName, project: &Project) -> Res
     let own = delegation::host_folder(cluster.as_str(), &project.name);
     match &project.host_folder {
         Some(folder)
-            if *folder != own && Path::new(folder).starts_with(delegation::HOST_FOLDER) =>
+            if *folder != own
+                && Path::new(folder).starts_with(
+                    roadstead_core::state::task_definition::host_access::HOST_FOLDER,
+                ) =>
         {
             Err(Rejection::invalid(format!("hostFolder must be {own}.")))
         }

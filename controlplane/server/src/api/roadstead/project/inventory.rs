@@ -3,11 +3,10 @@
 use std::collections::BTreeSet;
 
 use roadstead_core::ClusterState;
-use roadstead_core::document::acme::Order;
-use roadstead_core::document::project::{self, Project, Resource, ResourceKind as Kind};
-use roadstead_core::document::readable;
 use roadstead_core::id::{ClusterName, Family, LoadBalancerName, TargetGroupName, VolumeId};
-use roadstead_core::state::document::{DocumentId, DocumentKind};
+use roadstead_core::state::document::acme::Order;
+use roadstead_core::state::document::project::{self, Project, Resource, ResourceKind as Kind};
+use roadstead_core::state::document::{DocumentId, DocumentKind, readable};
 use roadstead_core::state::load_balancer::Listener;
 use roadstead_core::state::schedule::ScheduleId;
 use roadstead_core::state::service::ServiceStatus;

@@ -4,10 +4,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use roadstead_core::automation::Automation;
-use roadstead_core::document::project::{self, Project, Resource, ResourceKind as Kind};
 use roadstead_core::id::ClusterName;
+use roadstead_core::state::author::Automation;
 use roadstead_core::state::document::DocumentKind;
+use roadstead_core::state::document::project::{self, Project, Resource, ResourceKind as Kind};
 use roadstead_core::state::release::ReleaseChange;
 use roadstead_core::{ClusterState, Command};
 use roadstead_proto::console::{DeleteProjectRequest, DeleteProjectResponse, ProjectResource};

@@ -3,12 +3,12 @@
 use std::collections::BTreeSet;
 
 use roadstead_core::ClusterState;
-use roadstead_core::deployment::passes_checks;
-use roadstead_core::document::project::{self, Project, ResourceKind};
-use roadstead_core::health::{RECENT, RunStatus, run_reports, running_tasks};
+use roadstead_core::fitness::passes_checks;
+use roadstead_core::health::{RECENT, running_tasks};
 use roadstead_core::id::ClusterName;
-use roadstead_core::state::schedule::Schedule;
-use roadstead_core::state::schedule::ScheduleId;
+use roadstead_core::state::document::project::{self, Project, ResourceKind};
+use roadstead_core::state::schedule::outcome::{RunStatus, run_reports};
+use roadstead_core::state::schedule::{Schedule, ScheduleId};
 use roadstead_core::state::service::{RolloutState, Service, ServiceStatus};
 use roadstead_core::state::task::Task;
 use roadstead_proto::console::ProjectWorkload;

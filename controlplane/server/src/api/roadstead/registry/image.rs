@@ -2,8 +2,7 @@
 
 use std::cmp::Reverse;
 
-use roadstead_core::registry::{ImageName, Users};
-use roadstead_core::state::registry::{Child, RepositoryChange, Scan};
+use roadstead_core::state::registry::{Child, ImageName, RepositoryChange, Scan, Users};
 use roadstead_core::{ClusterState, Rejection};
 use roadstead_proto::console as wire;
 

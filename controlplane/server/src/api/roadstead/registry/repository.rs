@@ -1,6 +1,6 @@
 //! Repositories for `ctl`.
 
-use roadstead_core::document::repository::{Exclusion, Repository};
+use roadstead_core::state::document::repository::{Exclusion, Repository};
 use roadstead_core::state::registry::RepositoryChange;
 use roadstead_core::{ClusterState, Rejection, delegation};
 use roadstead_proto::console as wire;

@@ -1,7 +1,7 @@
 //! The permissions on a KMS key that reading or writing a secret or parameter needs.
 
 use roadstead_core::ClusterState;
-use roadstead_core::document::kms::KmsKey;
+use roadstead_core::state::document::kms::KmsKey;
 use roadstead_core::state::parameter::Parameter;
 use roadstead_core::state::secret::{CURRENT, Secret};
 use roadstead_wire::protocol::Service;

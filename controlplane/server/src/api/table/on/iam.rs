@@ -1,7 +1,8 @@
 //! The resources of IAM requests.
 
-use roadstead_core::document::{self, compute::InstanceProfile, user};
 use roadstead_core::id::RoleName;
+use roadstead_core::state::document::compute::InstanceProfile;
+use roadstead_core::state::document::{self, user};
 
 use super::Subject;
 

@@ -2,13 +2,13 @@
 
 use std::time::Duration;
 
-use roadstead_core::automation::Automation;
-use roadstead_core::document::event_rule::EventRule;
 use roadstead_core::id::{ClusterName, RoleName, ServiceId, ServiceName, VolumeId};
-use roadstead_core::principal::{Principal, Session};
-use roadstead_core::state::document::DocumentKind;
+use roadstead_core::state::author::Automation;
+use roadstead_core::state::document::event_rule::EventRule;
+use roadstead_core::state::document::{self, DocumentKind};
+use roadstead_core::state::principal::{Principal, Session};
 use roadstead_core::state::schedule::Schedule;
-use roadstead_core::{ClusterState, Command, document};
+use roadstead_core::{ClusterState, Command};
 use roadstead_proto::console::{
     AuditEvent, ReadAuditRequest, hosts_rpc, projects_rpc, schedules_rpc, volumes_rpc,
 };

@@ -4,9 +4,9 @@ use std::time::Duration;
 
 use prost::Message;
 use roadstead_core::id::{ClusterName, ContainerInstanceId};
-use roadstead_core::principal::Principal;
 use roadstead_core::resources::Resources;
 use roadstead_core::state::container_instance::InstanceRegistration;
+use roadstead_core::state::principal::Principal;
 use roadstead_core::{ClusterState, Command, volumes};
 use roadstead_proto::console::{self, console_rpc, operators_rpc};
 use roadstead_proto::rpc::Method;
@@ -216,7 +216,7 @@ impl Fixture {
             .flat_map(|definition| definition.requirements());
         let attributes = required
             .map(|requirement| requirement.attribute.to_owned())
-            .chain([volumes::CAPABILITY.to_owned()]);
+            .chain([roadstead_core::state::volume::CAPABILITY.to_owned()]);
         let instance = InstanceRegistration {
             id: ContainerInstanceId::new(HOST),
             cluster: ClusterName::new("default"),
@@ -250,7 +250,7 @@ impl Fixture {
     }
 
     pub(super) async fn user_with(&self, name: &str, statements: &Value) -> Principal {
-        if !roadstead_core::document::user::exists(&self.server.api.newest(), name) {
+        if !roadstead_core::state::document::user::exists(&self.server.api.newest(), name) {
             self.server
                 .ok("iam:CreateUser", json!({"UserName": name}))
                 .await;

@@ -1,8 +1,8 @@
 //! Host access, the execution role's denials, and the setting `strict-permissions`.
 
 use roadstead_core::id::TaskId;
-use roadstead_core::principal::Principal;
 use roadstead_core::state::document::{DocumentId, DocumentKind};
+use roadstead_core::state::principal::Principal;
 use roadstead_core::{Command, arn};
 use roadstead_proto::console::{hosts_rpc, image_registry_rpc, membership_rpc, settings_rpc};
 use serde_json::{Value, json};

@@ -2,6 +2,7 @@
 
 use prost::Message as _;
 use roadstead_core::msgpack;
+use roadstead_core::state::encoding;
 use roadstead_proto::console::{GetReleaseRequest, releases_rpc};
 use serde_json::json;
 
@@ -129,7 +130,7 @@ async fn a_waiting_step_has_no_secret_in_plain_text() {
         );
     let plan = fixture.submit(file).await.unwrap();
     fixture.until_a_slow_task_runs().await;
-    let stored = msgpack::encode_state(&fixture.server.api.newest()).unwrap();
+    let stored = encoding::encode_state(&fixture.server.api.newest()).unwrap();
     assert!(!String::from_utf8_lossy(&stored).contains("hunter2"));
 
     fixture.holds_slow_tasks.set(false);

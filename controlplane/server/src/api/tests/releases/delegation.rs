@@ -3,9 +3,9 @@
 mod routes;
 
 use prost::Message as _;
-use roadstead_core::document::user::{Grant, OperatorRole, User};
 use roadstead_core::id::{ClusterName, LoadBalancerName, TargetGroupName};
-use roadstead_core::principal::Principal;
+use roadstead_core::state::document::user::{Grant, OperatorRole, User};
+use roadstead_core::state::principal::Principal;
 use roadstead_proto::console::{PutRepositoryRequest, image_registry_rpc, projects_rpc};
 use serde_json::{Value, json};
 

@@ -12,9 +12,9 @@ use std::time::Duration;
 
 use prost::Message as _;
 use roadstead_core::id::{ClusterName, ContainerInstanceId};
-use roadstead_core::principal::Principal;
 use roadstead_core::resources::{Protocol, Resources};
 use roadstead_core::state::container_instance::InstanceRegistration;
+use roadstead_core::state::principal::Principal;
 use roadstead_core::state::service::ServiceStatus;
 use roadstead_core::state::task::{
     Container, DesiredStatus, HealthStatus, LastStatus, PortBinding, StopCode, TargetHealth, Task,

@@ -4,7 +4,7 @@
 use std::net::IpAddr;
 
 use roadstead_core::ClusterState;
-use roadstead_core::document::security_group::{ALL_PROTOCOLS, Peer, Rule};
+use roadstead_core::state::document::security_group::{ALL_PROTOCOLS, Peer, Rule};
 use roadstead_wire::Fault;
 use serde::{Deserialize, Serialize};
 

@@ -2,7 +2,7 @@
 //! use.
 
 use roadstead_core::ClusterState;
-use roadstead_core::document::security_group::Rule;
+use roadstead_core::state::document::security_group::Rule;
 use roadstead_wire::Fault;
 use serde::{Deserialize, Serialize};
 

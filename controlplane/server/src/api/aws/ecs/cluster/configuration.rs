@@ -1,7 +1,8 @@
 //! A cluster's `configuration`, which is stored as a document.
 
-use roadstead_core::document::{self, monitoring::ExecLogging};
 use roadstead_core::id::ClusterName;
+use roadstead_core::state::document;
+use roadstead_core::state::document::monitoring::ExecLogging;
 use roadstead_core::{ClusterState, Command, Rejection};
 use roadstead_proto::ecs::{
     ClusterConfiguration, ExecuteCommandConfiguration, ExecuteCommandLogConfiguration,

@@ -1,8 +1,8 @@
 //! Subnets and security groups of a load balancer. Subnets select its VPC, but every node serves every listener.
 
-use roadstead_core::document::security_group;
-use roadstead_core::document::vpc::Subnet;
 use roadstead_core::network::vpc::check_one_vpc;
+use roadstead_core::state::document::security_group;
+use roadstead_core::state::document::vpc::Subnet;
 use roadstead_core::state::load_balancer::LoadBalancerSettings;
 use roadstead_core::{ClusterState, Rejection};
 use roadstead_proto::elb::{AvailabilityZone, SetSecurityGroupsRequest, SetSecurityGroupsResponse};

@@ -1,9 +1,9 @@
 //! Validates and applies a batch of changes to record sets.
 
-use roadstead_core::document::zone::{
+use roadstead_core::network::zones::{balancer_names, is_local_alias};
+use roadstead_core::state::document::zone::{
     Alias, MAX_RECORDS, Record, Zone, is_in, load_balancer_zone_id,
 };
-use roadstead_core::network::zones::{balancer_names, is_local_alias};
 use roadstead_core::{ClusterState, Rejection};
 use serde::Deserialize;
 use serde_json::Value;

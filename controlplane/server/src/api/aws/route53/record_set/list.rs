@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use roadstead_core::document::zone::{Record, Zone};
+use roadstead_core::state::document::zone::{Record, Zone};
 use serde::Deserialize;
 use serde_json::{Value, json};
 

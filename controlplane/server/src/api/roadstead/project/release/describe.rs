@@ -3,9 +3,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use roadstead_core::ClusterState;
-use roadstead_core::document::project;
 use roadstead_core::id::TaskDefinitionId;
 use roadstead_core::release::{self, Next};
+use roadstead_core::state::document::project;
 use roadstead_core::state::release::{Cause, Difference, Failure, Kind, Release, Status, Step};
 use roadstead_core::state::service::ServiceStatus;
 use roadstead_core::state::task::LastStatus;

@@ -2,8 +2,8 @@
 
 use bytes::Bytes;
 use roadstead_core::ClusterState;
-use roadstead_core::document::project::JOB_STARTED_BY;
 use roadstead_core::id::{LoadBalancerName, ServiceId, ServiceName, TargetGroupName};
+use roadstead_core::state::document::project::JOB_STARTED_BY;
 use roadstead_project::Action;
 use roadstead_proto::acm::acm_rpc;
 use roadstead_proto::console::{DeleteScheduleRequest, projects_rpc, schedules_rpc};

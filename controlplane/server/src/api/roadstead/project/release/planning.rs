@@ -2,8 +2,8 @@
 
 use std::sync::Arc;
 
-use roadstead_core::document::project::{self, Project};
 use roadstead_core::id::ClusterName;
+use roadstead_core::state::document::project::{self, Project};
 use roadstead_core::state::release::{Payload, Step};
 use roadstead_core::volumes::writers;
 use roadstead_core::{ClusterState, Rejection};

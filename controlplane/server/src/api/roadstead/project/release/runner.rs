@@ -7,9 +7,9 @@ use std::time::Duration;
 use futures_util::StreamExt as _;
 use futures_util::stream::FuturesUnordered;
 use roadstead_core::ClusterState;
-use roadstead_core::document::project::{self, Project};
 use roadstead_core::id::TaskId;
 use roadstead_core::release::{self, Next, Stalls, rollback};
+use roadstead_core::state::document::project::{self, Project};
 use roadstead_core::state::release::{
     Cause, Failure, Kind, Progress, Release, ReleaseId, Step, Verb,
 };

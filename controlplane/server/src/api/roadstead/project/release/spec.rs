@@ -1,8 +1,8 @@
 //! Checks a submitted specification, and completes it from the project's record.
 
-use roadstead_core::document::project::Project;
 use roadstead_core::id::ClusterName;
 use roadstead_core::release::unfinished_services;
+use roadstead_core::state::document::project::Project;
 use roadstead_core::{ClusterState, Rejection};
 use roadstead_project::Spec;
 use roadstead_proto::console as wire;

@@ -3,9 +3,9 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use roadstead_core::document::project;
 use roadstead_core::id::ClusterName;
 use roadstead_core::release::rollback;
+use roadstead_core::state::document::project;
 use roadstead_core::state::release::{
     Baseline, Exemption, Kind, Member, Release, ReleaseChange, ReleaseId, Verb,
 };

@@ -5,9 +5,9 @@
 use std::collections::BTreeSet;
 
 use roadstead_core::ClusterState;
-use roadstead_core::document::project::{self, ResourceKind};
-use roadstead_core::document::scalable_target::ScalableTarget;
 use roadstead_core::id::{Family, TargetGroupName};
+use roadstead_core::state::document::project::{self, ResourceKind};
+use roadstead_core::state::document::scalable_target::ScalableTarget;
 use roadstead_core::state::release::Kind;
 use roadstead_core::state::service::{Service, ServiceStatus};
 use roadstead_project::{Current, Revision, Spec};

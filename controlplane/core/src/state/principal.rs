@@ -3,9 +3,9 @@
 use serde::{Deserialize, Serialize};
 
 use crate::ClusterState;
-use crate::document::user;
 use crate::id::{AccessKeyId, RoleName};
 use crate::state::access_key::AccessKey;
+use crate::state::document::user;
 use crate::state::role::Role;
 
 /// The caller of a request.

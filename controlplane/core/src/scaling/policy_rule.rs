@@ -2,14 +2,14 @@
 
 use std::time::Duration;
 
-use super::{
+use crate::alarm::{Action, Metric, Statistic};
+use crate::arn::name_id;
+use crate::scaling::{Adjustment, Policy, Step, Steps, Tracking};
+use crate::state::document;
+use crate::state::document::scaling_policy::{
     CustomizedMetricSpecification, PredefinedMetricSpecification, ScalingPolicy,
     StepScalingPolicyConfiguration, TargetTrackingScalingPolicyConfiguration, arn,
 };
-use crate::alarm::{Action, Metric, Statistic};
-use crate::arn::name_id;
-use crate::document;
-use crate::scaling::{Adjustment, Policy, Step, Steps, Tracking};
 use crate::state::service::scaling::service_of;
 use crate::{ClusterState, Rejection, Timestamp};
 

@@ -5,11 +5,11 @@
 
 use std::collections::BTreeMap;
 
-use super::{Alarm, Dimension, PutMetricAlarmRequest};
 use crate::alarm::{self, Action, Comparison, Condition, Expression, Metric, MissingData};
-use crate::document::scaling_policy::{TrackingAlarm, policy_of};
 use crate::rejection::named;
+use crate::scaling::policy_rule::{TrackingAlarm, policy_of, tracking_alarms};
 use crate::state::alarm::AlarmState;
+use crate::state::document::alarm::{Alarm, Dimension, PutMetricAlarmRequest};
 use crate::state::service::scaling::service_of;
 use crate::{ClusterState, Rejection};
 
@@ -20,10 +20,7 @@ const LONGEST_WINDOW: u32 = 7 * 24 * 60 * 60;
 
 /// Returns every alarm.
 pub fn rules(state: &ClusterState) -> Result<Vec<alarm::Alarm>, Rejection> {
-    Ok(super::all(state)?
-        .iter()
-        .map(|one| one.said.rule())
-        .collect())
+    Ok(all(state)?.iter().map(|one| one.said.rule()).collect())
 }
 
 impl PutMetricAlarmRequest {
@@ -225,4 +222,11 @@ impl From<TrackingAlarm> for Alarm {
             tags: Vec::new(),
         }
     }
+}
+
+/// Returns user-defined alarms and those of target tracking policies.
+pub fn all(state: &ClusterState) -> Result<Vec<Alarm>, Rejection> {
+    let mut alarms = crate::state::document::readable::<Alarm>(state);
+    alarms.extend(tracking_alarms(state)?.into_iter().map(Alarm::from));
+    Ok(alarms)
 }

@@ -20,7 +20,7 @@ pub enum Constraint {
 }
 
 impl Constraint {
-    pub(super) fn query(&self) -> Option<&Query> {
+    pub(crate) fn query(&self) -> Option<&Query> {
         match self {
             Self::DistinctInstance | Self::SameInstance => None,
             Self::MemberOf(query) => Some(query),

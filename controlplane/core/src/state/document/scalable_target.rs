@@ -4,7 +4,6 @@ use serde::{Deserialize, Serialize};
 
 use super::{Document, DocumentKind};
 use crate::Timestamp;
-use crate::scaling::Bounds;
 use crate::state::service::scaling::MOST_TASKS;
 
 pub const NAMESPACE: &str = "ecs";
@@ -35,15 +34,6 @@ pub struct ScalableTarget {
 
 impl Document for ScalableTarget {
     const KIND: DocumentKind = DocumentKind::ScalableTarget;
-}
-
-impl ScalableTarget {
-    pub fn bounds(&self) -> Bounds {
-        Bounds {
-            least: self.least.unsigned_abs(),
-            most: self.most.unsigned_abs(),
-        }
-    }
 }
 
 pub fn check_bounds(least: i32, most: i32) -> Result<(), String> {

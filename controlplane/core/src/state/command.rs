@@ -7,9 +7,6 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-use crate::Timestamp;
-use crate::automation::Automation;
-use crate::deployment::analysis::Comparison;
 use crate::id::{
     AccessKeyId, CertificateId, ClusterName, ContainerInstanceId, DeploymentId, JoinTokenId,
     ListenerRef, LoadBalancerName, NodeId, ParameterName, RoleName, RuleId, SecretName, ServiceId,
@@ -17,7 +14,7 @@ use crate::id::{
 };
 use crate::state::Identity;
 use crate::state::alarm::AlarmChange;
-use crate::state::author::Author;
+use crate::state::author::{Author, Automation};
 use crate::state::certificate::Certificate;
 use crate::state::container_instance::{InstanceCondition, InstanceRegistration, InstanceStatus};
 use crate::state::document::{DocumentId, DocumentKind};
@@ -35,6 +32,7 @@ use crate::state::schedule::{Schedule, ScheduleId, ScheduledRun};
 use crate::state::sealed::Sealed;
 use crate::state::sealed::rotation::RotationStep;
 use crate::state::secret::{SecretProtection, SecretVersion};
+use crate::state::service::comparison::Comparison;
 use crate::state::service::scaling::ScalingChange;
 use crate::state::service::{
     CapacityProvider, Counts, DeploymentChange, ServiceSpec, ServiceUpdate,
@@ -42,12 +40,12 @@ use crate::state::service::{
 use crate::state::settings::SettingChange;
 use crate::state::tagged::Tagged;
 use crate::state::target_group::TargetGroupSpec;
+pub use crate::state::task::TaskStateChange;
 use crate::state::task::{NewTask, StopCode, TargetHealth};
 use crate::state::task_definition::NewTaskDefinition;
 use crate::state::trust::TrustChange;
 use crate::state::volume::{VolumeChange, VolumeFiles};
-
-pub use crate::state::task::TaskStateChange;
+use crate::{Timestamp, wording};
 
 /// A write to the cluster state.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
@@ -687,6 +685,6 @@ impl Command {
         if matches!(self, Self::RegisterForClusters { .. }) {
             return "RegisterTaskDefinition".to_owned();
         }
-        crate::action::name_of(self.unwrapped())
+        wording::name_of(self.unwrapped())
     }
 }

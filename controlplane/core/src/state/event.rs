@@ -82,6 +82,6 @@ pub enum Event {
     ScalingActivityEnded(ServiceId),
     ScheduleChanged(ScheduleId),
     LoadBalancerChanged(LoadBalancerName),
-    AuthorChanged(crate::automation::Automation),
+    AuthorChanged(crate::state::author::Automation),
     ReleaseChanged(crate::state::release::ReleaseId),
 }

@@ -1,6 +1,4 @@
-//! Scaling policies, as clients write them. `rule` converts one into the form used for evaluation.
-
-mod rule;
+//! Scaling policies, as clients write them.
 
 use serde::{Deserialize, Serialize};
 
@@ -8,7 +6,6 @@ use super::scalable_target::NAMESPACE;
 use super::{Document, DocumentKind};
 use crate::arn::name_id;
 use crate::{ClusterState, Timestamp};
-pub use rule::{TRACKING_PREFIX, TrackingAlarm, policy_of, tracking_alarms};
 
 /// Declares a struct whose fields are all optional, and omitted when absent.
 macro_rules! members {

@@ -1,13 +1,9 @@
-//! CloudWatch alarms, as clients write them. `rule` turns one into the alarm that the leader evaluates.
-
-mod rule;
+//! CloudWatch alarms, as clients write them.
 
 use serde::{Deserialize, Serialize};
 
-use super::scaling_policy::tracking_alarms;
 use super::{Document, DocumentKind, Tag};
-use crate::{ClusterState, Rejection, Timestamp};
-pub use rule::{OWN, action, rules};
+use crate::{ClusterState, Timestamp};
 
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 #[serde(rename_all = "PascalCase", default)]
@@ -113,13 +109,6 @@ pub struct Alarm {
 
 impl Document for Alarm {
     const KIND: DocumentKind = DocumentKind::MetricAlarm;
-}
-
-/// Returns user-defined alarms and those of target tracking policies.
-pub fn all(state: &ClusterState) -> Result<Vec<Alarm>, Rejection> {
-    let mut alarms = super::readable::<Alarm>(state);
-    alarms.extend(tracking_alarms(state)?.into_iter().map(Alarm::from));
-    Ok(alarms)
 }
 
 pub fn arn(state: &ClusterState, name: &str) -> String {

@@ -13,7 +13,6 @@ use serde::{Deserialize, Serialize};
 use crate::state::ClusterState;
 use crate::state::container_instance::ContainerInstance;
 use crate::state::task::DesiredStatus;
-
 pub use parse::QueryError;
 
 /// A parsed expression with its source text.

@@ -3,8 +3,7 @@
 use serde::{Deserialize, Serialize};
 
 use super::{Document, DocumentKind};
-use crate::registry::check_repository_name;
-use crate::state::registry::unknown_repository;
+use crate::state::registry::{check_repository_name, unknown_repository};
 use crate::{ClusterState, Rejection, Timestamp, wildcard};
 
 const MUTABILITIES: [&str; 4] = [

@@ -5,7 +5,7 @@ use serde::{Deserialize, Serialize};
 use super::{Document, DocumentKind};
 use crate::Timestamp;
 use crate::id::AccessKeyId;
-use crate::principal::Principal;
+use crate::state::principal::Principal;
 
 /// A session, or a login link that starts one.
 #[derive(Debug, Clone, Serialize, Deserialize)]

@@ -58,7 +58,7 @@ pub(crate) fn healthy_by_time(
 }
 
 /// Evaluates a task. Also returns when the result expires if the state does not change, or `None` if it never does.
-pub(super) fn judge(
+pub(crate) fn judge(
     state: &ClusterState,
     service: &Service,
     task: &Task,

@@ -1,0 +1,70 @@
+//! Corrects a placement after an agent has reported that the image does not support its CPU architecture.
+
+use crate::resources::Resources;
+use crate::scheduler::{Demand, Scratch, Unfit};
+use crate::state::task::{Container, Task, TaskStateChange};
+use crate::{ClusterState, Command, Timestamp};
+
+/// Agents of every release report a mismatch with these two phrases.
+const PULL_ERROR: &str = "CannotPullContainerError";
+
+const MISMATCH: &str = "image has no manifest for linux/";
+
+/// Returns the command to write ahead of an agent's report, if the report shows a mismatch that another host can resolve.
+#[must_use]
+pub fn correction(
+    state: &ClusterState,
+    change: &TaskStateChange,
+    at: Timestamp,
+) -> Option<Command> {
+    let task = state.tasks.get(&change.task)?;
+    if task.container_instance != change.container_instance {
+        return None;
+    }
+    let definition = state.task_definitions.get(&task.task_definition)?;
+    let container = change
+        .containers
+        .iter()
+        .filter(|container| is_mismatch(container))
+        .filter_map(|container| definition.container(&container.name))
+        .find(|container| container.essential)?;
+    let attempt = |move_to| {
+        let command = Command::AvoidArchitecture {
+            task: task.id.clone(),
+            container: container.name.clone(),
+            move_to,
+            at,
+        };
+        let mut after = state.clone();
+        after.apply(command.clone()).ok()?;
+        (task.service.is_none() || has_candidate(&after, task)).then_some(command)
+    };
+    if task.service.is_some() {
+        return attempt(None);
+    }
+    let mut hosts = task.settings.fallback_instances.clone();
+    hosts.sort_by_cached_key(|host| state.count_live_tasks_on(host));
+    hosts.into_iter().map(Some).find_map(attempt)
+}
+
+/// Returns whether a container failed because its image does not support the host's architecture.
+#[must_use]
+pub fn is_mismatch(container: &Container) -> bool {
+    let reason = container.reason.as_deref();
+    reason.is_some_and(|reason| reason.starts_with(PULL_ERROR) && reason.contains(MISMATCH))
+}
+
+/// Returns whether some host could run the replacement of a task, now or once it has room.
+fn has_candidate(state: &ClusterState, task: &Task) -> bool {
+    let Some(demand) = Demand::of_task(state, task) else {
+        return false;
+    };
+    match Scratch::new(state).places(&demand).take() {
+        Ok(_) => true,
+        Err(nowhere) => nowhere.0.iter().any(|(host, unfit)| {
+            let total = &state.container_instances[host].registered;
+            *unfit >= Unfit::DistinctInstance
+                && Resources::default().lack(total, &demand.needed).is_none()
+        }),
+    }
+}

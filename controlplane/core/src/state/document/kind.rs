@@ -1,0 +1,108 @@
+//! The kinds of documents, and the key under which the state stores one.
+
+use serde::{Deserialize, Serialize};
+
+use crate::Exception;
+use crate::state::ClusterState;
+
+/// The type of object that a document stores.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+pub enum DocumentKind {
+    SecurityGroup,
+    Repository,
+    ScalableTarget,
+    ScalingPolicy,
+    MetricAlarm,
+    User,
+    ManagedPolicy,
+    IdentityProvider,
+    CapacityProvider,
+    AccountSetting,
+    ScheduledAction,
+    /// A Cloud Map namespace or service.
+    CloudMap,
+    AcmeAccount,
+    CertificateOrder,
+    HostedZone,
+    ConsoleSession,
+    LoginProvider,
+    BackupSchedule,
+    DrillReceipt,
+    // Since format 12. `format` relies on this order.
+    Vpc,
+    Subnet,
+    RouteTable,
+    NetworkAcl,
+    InternetGateway,
+    EgressOnlyGateway,
+    NatGateway,
+    ElasticIp,
+    VpcEndpoint,
+    KeyPair,
+    LaunchTemplate,
+    LaunchConfiguration,
+    AutoScalingGroup,
+    InstanceProfile,
+    LogStream,
+    Dashboard,
+    ExecLogging,
+    CodeDeployApplication,
+    DeploymentGroup,
+    IpSet,
+    WebAcl,
+    KmsKey,
+    KmsAlias,
+    PrivateAuthority,
+    FlowLog,
+    HostGroup,
+    Ec2Join,
+    RoleFailure,
+    MetricFilter,
+    LogArchive,
+    LogDestination,
+    NotificationChannel,
+    Silence,
+    Incident,
+    Topic,
+    TopicMessage,
+    EventRule,
+    EventSchedule,
+    ScheduleGroup,
+    QueryDefinition,
+    LogPolicy,
+    Project,
+    FileSystem,
+}
+
+/// Identifies a document by kind and name.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+pub struct DocumentId {
+    pub kind: DocumentKind,
+    pub name: String,
+}
+
+impl ClusterState {
+    /// Returns the names and the texts of all documents of this kind.
+    pub fn documents_of(&self, kind: DocumentKind) -> impl Iterator<Item = (&str, &str)> {
+        let name = String::new();
+        let all = self.documents.range(DocumentId { kind, name }..);
+        all.take_while(move |(id, _)| id.kind == kind)
+            .map(|(id, text)| (id.name.as_str(), text.as_ref()))
+    }
+
+    /// Returns the names and texts of the documents that are stored as `OWNER:NAME`.
+    pub fn documents_in(
+        &self,
+        kind: DocumentKind,
+        owner: &str,
+    ) -> impl Iterator<Item = (&str, &str)> + use<'_> {
+        // The semicolon follows the colon in ASCII.
+        let id = |separator| DocumentId {
+            kind,
+            name: format!("{owner}{separator}"),
+        };
+        self.documents
+            .range(id(':')..id(';'))
+            .map(|(id, text)| (id.name.as_str(), text.as_ref()))
+    }
+}
