@@ -1,37 +1,12 @@
 //! Serializes responses and errors in the request's protocol.
 
+use http::Response;
 use http::header::{CONTENT_TYPE, HeaderName, HeaderValue};
-use http::{Response, StatusCode};
 use serde_json::{Value, json};
 
+use crate::fault::Fault;
 use crate::protocol::{Protocol, Service};
 use crate::{cbor, xml};
-
-/// An AWS API error.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Fault {
-    /// The code in the JSON protocol. The Query protocol omits the `Exception` suffix.
-    pub code: String,
-    pub message: String,
-    pub status: StatusCode,
-}
-
-impl Fault {
-    /// Creates a client error, which clients do not retry.
-    pub fn new(code: impl Into<String>, message: impl Into<String>) -> Self {
-        Self {
-            code: code.into(),
-            message: message.into(),
-            status: StatusCode::BAD_REQUEST,
-        }
-    }
-
-    /// Overrides the HTTP status.
-    #[must_use]
-    pub fn with_status(self, status: StatusCode) -> Self {
-        Self { status, ..self }
-    }
-}
 
 /// A response before serialization.
 #[derive(Debug)]

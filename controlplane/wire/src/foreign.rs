@@ -8,25 +8,15 @@ use http::{Response, StatusCode};
 use serde_json::json;
 
 use crate::protocol::{self, Protocol};
-use crate::xml;
+use crate::unsupported::message;
+use crate::{signature, xml};
 
 const CODE: &str = "UnsupportedOperation";
-
-pub(crate) fn message(service: &str) -> String {
-    let variable = match service {
-        "states" => "SFN".to_owned(),
-        other => other.to_ascii_uppercase().replace(['-', ' '], "_"),
-    };
-    format!(
-        "Roadstead does not serve {service}. Send these requests to AWS: use a second Terraform provider, or set \
-         AWS_ENDPOINT_URL_{variable} and AWS's credentials. See docs/guides/terraform.md."
-    )
-}
 
 /// Returns `None` for a service that Roadstead implements, and for one that shares a protocol with those.
 #[must_use]
 pub fn rejection(request: &Parts) -> Option<Response<Vec<u8>>> {
-    let service = protocol::scope(request).filter(|service| !protocol::is_served(service))?;
+    let service = signature::scope(request).filter(|service| !protocol::is_served(service))?;
     if protocol::of(request) != Protocol::Query || (request.uri.path() == "/" && service != "s3") {
         return None;
     }

@@ -10,8 +10,8 @@ mod answer;
 mod cbor;
 pub mod data_channel;
 mod description;
-mod efs;
 mod encoding;
+mod fault;
 pub mod foreign;
 mod form;
 #[cfg(test)]
@@ -21,14 +21,14 @@ pub mod protocol;
 pub mod request;
 mod rest_json;
 mod route53;
-mod scheduler;
 pub mod shape;
 pub mod signature;
 mod unsupported;
 mod xml;
 pub mod yaml;
 
-pub use answer::{Answer, Fault};
+pub use answer::Answer;
+pub use fault::Fault;
 
 /// Returns a text as it stands in a URL.
 #[must_use]

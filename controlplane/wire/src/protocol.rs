@@ -3,7 +3,9 @@
 use http::request::Parts;
 
 use crate::json::{self, Value};
-use crate::{Fault, cbor, efs, foreign, form, rest_json, route53, scheduler};
+use crate::rest_json::{self, efs, scheduler};
+use crate::signature::scope;
+use crate::{Fault, cbor, form, route53, unsupported};
 
 /// The encoding of a service's requests and responses.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -270,7 +272,7 @@ pub fn read(request: &Parts, body: &[u8]) -> Result<Call, Fault> {
     let service = SERVICES.iter().find(known).map(|(service, _, _)| *service);
     let service = service.ok_or_else(|| {
         let name = scope(request).unwrap_or_else(|| mark.clone());
-        unserved(protocol, foreign::message(&name))
+        unserved(protocol, unsupported::message(&name))
     })?;
     Ok(Call {
         service,
@@ -296,14 +298,6 @@ fn unserved(protocol: Protocol, text: String) -> Fault {
 
 pub(crate) fn is_served(scope: &str) -> bool {
     SERVICES.iter().any(|(service, ..)| service.name() == scope)
-}
-
-/// Returns the service for which a request is signed.
-pub(crate) fn scope(request: &Parts) -> Option<String> {
-    let header = request.headers.get(http::header::AUTHORIZATION);
-    let text = header?.to_str().ok()?;
-    let (before, _) = text.split_once("/aws4_request")?;
-    before.rsplit('/').next().map(str::to_owned)
 }
 
 fn malformed(protocol: Protocol, what: &str) -> Fault {

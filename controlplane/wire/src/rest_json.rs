@@ -1,18 +1,21 @@
 //! The REST-JSON protocol: the method and path name the operation, and the body is JSON.
 
+pub(crate) mod efs;
+pub(crate) mod scheduler;
+
 use http::request::Parts;
 
 use crate::encoding::decoded;
 use crate::json::{self, Value};
 use crate::route53::path_fields;
-use crate::{efs, protocol, scheduler};
+use crate::signature;
 
 /// A method, a path and an operation. A capitalised path segment is a field of the request.
 pub(crate) type Route = (&'static str, &'static str, &'static str);
 
 /// Returns the scope and routes of the request's service, if that uses this protocol.
 pub(crate) fn service(request: &Parts) -> Option<(&'static str, &'static [Route])> {
-    match protocol::scope(request)?.as_str() {
+    match signature::scope(request)?.as_str() {
         efs::SCOPE => Some((efs::SCOPE, efs::ROUTES)),
         scheduler::SCOPE => Some((scheduler::SCOPE, scheduler::ROUTES)),
         _ => None,

@@ -301,6 +301,14 @@ fn seconds(time: &str) -> Option<u64> {
     Some(((days - 719_468) * 24 + hour) * 3600 + minute * 60 + second)
 }
 
+/// Returns the service for which a request is signed.
+pub(crate) fn scope(request: &Parts) -> Option<String> {
+    let header = request.headers.get(http::header::AUTHORIZATION);
+    let text = header?.to_str().ok()?;
+    let (before, _) = text.split_once("/aws4_request")?;
+    before.rsplit('/').next().map(str::to_owned)
+}
+
 #[cfg(test)]
 mod tests {
     use http::Request;

@@ -138,3 +138,14 @@ pub(crate) fn why(message: &str, member: &str) -> Option<&'static str> {
     let found = members.find(|(name, _)| name.eq_ignore_ascii_case(member));
     found.map(|(_, why)| *why)
 }
+
+pub(crate) fn message(service: &str) -> String {
+    let variable = match service {
+        "states" => "SFN".to_owned(),
+        other => other.to_ascii_uppercase().replace(['-', ' '], "_"),
+    };
+    format!(
+        "Roadstead does not serve {service}. Send these requests to AWS: use a second Terraform provider, or set \
+         AWS_ENDPOINT_URL_{variable} and AWS's credentials. See docs/guides/terraform.md."
+    )
+}
