@@ -94,7 +94,7 @@ impl Credentials {
         ClientTlsConfig::new()
             .domain_name(SERVER_NAME)
             .ca_certificate(Certificate::from_pem(&self.authority))
-            .timeout(crate::endpoint::HANDSHAKE_TIMEOUT)
+            .timeout(crate::timeouts::HANDSHAKE_TIMEOUT)
     }
 
     /// Returns the certificate with its key.

@@ -6,26 +6,18 @@
 use std::fmt;
 use std::path::{Path, PathBuf};
 use std::str::FromStr;
-use std::time::Duration;
 
 use hyper_util::rt::TokioIo;
 use tokio::net::UnixStream;
 use tonic::transport::{self, Channel, Uri};
 
 use crate::Credentials;
+use crate::timeouts::{CONNECT_DEADLINE, KEEPALIVE, KEEPALIVE_TIMEOUT};
 
 /// The longest path that fits in `sockaddr_un`, leaving room for the terminating NUL (unix(7)).
 const LONGEST_SOCKET_PATH: usize = 107;
 /// The default server port.
 pub const DEFAULT_PORT: u16 = 7443;
-pub(crate) const CONNECT_DEADLINE: Duration = Duration::from_secs(2);
-/// Idle time before a ping. A server that does not reply within `KEEPALIVE_TIMEOUT` is considered down. This leaves a
-/// client time to find the next leader before that leader considers the client lost.
-const KEEPALIVE: Duration = Duration::from_secs(2);
-const KEEPALIVE_TIMEOUT: Duration = Duration::from_secs(3);
-/// tonic's connect timeout covers only TCP, and pings start after the TLS handshake. A server may be silent during the handshake
-/// for as long as on an established connection.
-pub(crate) const HANDSHAKE_TIMEOUT: Duration = KEEPALIVE.saturating_add(KEEPALIVE_TIMEOUT);
 
 /// Where a server listens, written `unix:/path/to/socket` or `https://host:port`.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -201,6 +193,7 @@ impl fmt::Display for Endpoint {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::timeouts::HANDSHAKE_TIMEOUT;
 
     #[test]
     fn an_endpoint_reads_back_as_it_is_written() {

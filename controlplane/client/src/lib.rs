@@ -26,6 +26,7 @@ pub mod oauth;
 pub mod registry;
 pub mod renewal;
 mod spawn;
+mod timeouts;
 
 pub use backoff::Backoff;
 pub use causes::with_causes;

@@ -1,19 +1,19 @@
 //! A condition on the text of an event, and the shortcuts that it allows.
 
+pub(crate) mod pattern;
+
 use std::ops::Range;
 
 use memchr::memmem::Finder;
-use regex::bytes::{Regex, RegexBuilder};
+use regex::bytes::Regex;
 use regex_syntax::ParserBuilder;
 use regex_syntax::hir::{Class, Hir, HirKind};
 
+use self::pattern::Structured;
 use crate::Prefilter;
 use crate::block::{Block, Event};
-use crate::pattern::Structured;
+use crate::expression::compile;
 use crate::scanner::{Parsed, SyntaxError};
-
-const MAX_REGEX_BYTES: usize = 4 << 20;
-const MAX_REGEX_DEPTH: u32 = 40;
 
 #[derive(Debug, Clone)]
 pub struct Matcher(Node);
@@ -170,32 +170,6 @@ impl Matcher {
             Node::Regex { .. } | Node::Structured(_) | Node::Not(_) | Node::Any(_) => None,
         }
     }
-}
-
-pub(crate) fn compile(expression: &str) -> Parsed<Regex> {
-    let build = |max_bytes| {
-        RegexBuilder::new(expression)
-            .multi_line(true)
-            .size_limit(max_bytes)
-            .nest_limit(MAX_REGEX_DEPTH)
-            .build()
-    };
-    // Matching needs memory for each group in each state.
-    let regex = build(MAX_REGEX_BYTES).and_then(|regex| match regex.captures_len().div_ceil(8) {
-        1 => Ok(regex),
-        factor => build(MAX_REGEX_BYTES / factor),
-    });
-    regex.map_err(|error| {
-        let error = error.to_string();
-        let reason = error
-            .rsplit("error: ")
-            .next()
-            .unwrap_or(&error)
-            .trim_end_matches('.');
-        SyntaxError(format!(
-            "the regular expression '{expression:.100}' is not valid: {reason}"
-        ))
-    })
 }
 
 fn required_text(hir: &Hir) -> Prefilter {

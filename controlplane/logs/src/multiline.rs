@@ -6,7 +6,7 @@ use parking_lot::Mutex;
 use regex::bytes::Regex;
 
 use crate::line::{Kind, Line};
-use crate::{SyntaxError, dialect, matcher};
+use crate::{SyntaxError, dialect};
 
 /// CloudWatch's classic limit. A longer event is split.
 pub const MAX_EVENT_BYTES: usize = 256 << 10;
@@ -73,7 +73,7 @@ pub fn check(expression: &str) -> Result<(), SyntaxError> {
 }
 
 fn compile(expression: &str) -> Result<Regex, SyntaxError> {
-    matcher::compile(&dialect::translate(expression))
+    crate::expression::compile(&dialect::translate(expression))
 }
 
 #[derive(Debug)]

@@ -5,19 +5,20 @@ mod order;
 mod prune;
 mod remarks;
 mod routing;
+pub(crate) mod scaling;
 mod selection;
 mod service;
 
 use std::collections::BTreeSet;
 
-use roadstead_core::state::document::project::files_prefix;
+use roadstead_core::state::document::project::{Resource, ResourceKind, files_prefix};
 use roadstead_core::state::release::{Difference, Kind};
 use roadstead_proto::ecs::RegisterTaskDefinitionRequest;
 use serde::Serialize;
 use serde_json::Value as Json;
 
 use crate::difference::{self, Scope};
-use crate::{Action, Current, Revision, Spec, scaling};
+use crate::{Action, Current, Revision, Spec};
 pub use prune::belongs_to;
 pub use remarks::remarks;
 pub(crate) use routing::plain_condition;
@@ -198,4 +199,32 @@ fn content(revision: &Revision) -> Json {
 /// Messages of the API always have a JSON form.
 pub(crate) fn json<T: Serialize>(message: &T) -> Json {
     serde_json::to_value(message).unwrap_or_default()
+}
+
+/// Returns the entry of a resource, if its kind is recorded.
+#[must_use]
+pub fn resource(kind: Kind, name: &str) -> Option<Resource> {
+    let (kind, name) = match kind {
+        Kind::Schedule => (ResourceKind::Schedule, name),
+        Kind::ScalingAlarm => (ResourceKind::ScalingAlarm, name.splitn(3, '/').last()?),
+        Kind::Rule => (ResourceKind::Rule, name),
+        Kind::Listener => (ResourceKind::Listener, name),
+        Kind::LoadBalancer => (ResourceKind::LoadBalancer, name),
+        Kind::TargetGroup => (ResourceKind::TargetGroup, name),
+        Kind::Certificate => (ResourceKind::Certificate, name),
+        Kind::TaskDefinition => (ResourceKind::TaskDefinition, name),
+        Kind::Secret => (ResourceKind::Secret, name),
+        Kind::Project
+        | Kind::Cluster
+        | Kind::Files
+        | Kind::Service
+        | Kind::Job
+        | Kind::ScalableTarget
+        | Kind::ScalingPolicy
+        | Kind::ScheduledAction => return None,
+    };
+    Some(Resource {
+        kind,
+        name: name.to_owned(),
+    })
 }

@@ -1,41 +1,14 @@
 //! Updates a project's record, which lists the resources that `ctl down` deletes.
 
 use roadstead_core::state::document::project::{Project, Resource, ResourceKind};
-use roadstead_core::state::release::{Kind, Verb};
+use roadstead_core::state::release::Verb;
 use roadstead_core::state::volume::policy::is_per_replica;
 
+use crate::plan::resource;
 use crate::{Change, Spec};
 
 /// The desired counts are not validated yet. A record with this many resources is too large to store in any case.
 const MAX_RESOURCES: usize = 10_000;
-
-/// Returns the entry of a resource, if its kind is recorded.
-#[must_use]
-pub fn resource(kind: Kind, name: &str) -> Option<Resource> {
-    let (kind, name) = match kind {
-        Kind::Schedule => (ResourceKind::Schedule, name),
-        Kind::ScalingAlarm => (ResourceKind::ScalingAlarm, name.splitn(3, '/').last()?),
-        Kind::Rule => (ResourceKind::Rule, name),
-        Kind::Listener => (ResourceKind::Listener, name),
-        Kind::LoadBalancer => (ResourceKind::LoadBalancer, name),
-        Kind::TargetGroup => (ResourceKind::TargetGroup, name),
-        Kind::Certificate => (ResourceKind::Certificate, name),
-        Kind::TaskDefinition => (ResourceKind::TaskDefinition, name),
-        Kind::Secret => (ResourceKind::Secret, name),
-        Kind::Project
-        | Kind::Cluster
-        | Kind::Files
-        | Kind::Service
-        | Kind::Job
-        | Kind::ScalableTarget
-        | Kind::ScalingPolicy
-        | Kind::ScheduledAction => return None,
-    };
-    Some(Resource {
-        kind,
-        name: name.to_owned(),
-    })
-}
 
 /// Returns the record with the resources that a plan creates, and the volumes that no longer belong to the project.
 #[must_use]

@@ -11,9 +11,6 @@ use roadstead_core::state::release::Kind;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value as Json, json};
 
-use crate::difference::{self, Scope};
-use crate::{Action, Change, Current};
-
 /// A dimension value that is replaced with the cluster to which the file is applied.
 pub const CLUSTER: &str = "${cluster}";
 
@@ -58,10 +55,10 @@ pub struct Put {
     pub kind: Kind,
     /// `SERVICE`, `SERVICE/NAME`, or `SERVICE/POLICY/NAME` for an alarm.
     pub name: String,
-    resource: String,
+    pub(crate) resource: String,
     /// The policy that an alarm invokes.
-    policy: Option<String>,
-    input: Json,
+    pub(crate) policy: Option<String>,
+    pub(crate) input: Json,
 }
 
 /// An IAM action with its request.
@@ -123,49 +120,6 @@ pub(crate) fn read(entries: &[String], cluster: &str) -> Result<Vec<Put>, Reject
         }
     }
     Ok(puts)
-}
-
-/// Each alarm must follow its policy.
-pub(crate) fn plan(puts: &[Put], current: &Current) -> Vec<Change> {
-    let (mut changes, mut policy) = (Vec::new(), &Json::Null);
-    for mut put in puts.iter().cloned() {
-        let mut existing = current
-            .scaling
-            .get(&(put.kind, put.name.clone()))
-            .unwrap_or(&Json::Null);
-        if put.kind == Kind::ScalingPolicy {
-            policy = existing;
-        } else if put.kind == Kind::ScalingAlarm {
-            put.invoke(policy, existing);
-            if policy.is_null() {
-                existing = policy;
-            }
-        }
-        changes.push(change(existing, put));
-    }
-    changes
-}
-
-/// Compares the fields that the request sets. `current` is null if the resource does not exist.
-fn change(current: &Json, mut put: Put) -> Change {
-    let mut compared = json!({});
-    if let Some(fields) = put.input.as_object_mut() {
-        fields.retain(|_, value| !(value.is_null() || value.as_array().is_some_and(Vec::is_empty)));
-        for field in fields.keys() {
-            compared[field] = current[field].clone();
-        }
-    }
-    let (kind, name) = (put.kind, put.name.clone());
-    if current.is_null() {
-        return Change::of(kind, &name, Action::CreateScaling(Box::new(put)));
-    }
-    let differences = difference::between(&compared, &put.input, Scope::Everything);
-    Change::unless_equal(
-        kind,
-        &name,
-        differences,
-        Action::ModifyScaling(Box::new(put)),
-    )
 }
 
 impl Put {
@@ -266,30 +220,6 @@ fn take_list(value: &mut Json) -> Vec<Json> {
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn only_fields_in_the_file_are_compared() {
-        let action = |current: Json| {
-            let input = json!({"MinCapacity": null, "MaxCapacity": 3});
-            let put = Put {
-                resource: String::new(),
-                kind: Kind::ScalableTarget,
-                name: String::new(),
-                policy: None,
-                input,
-            };
-            change(&current, put).action
-        };
-        assert_eq!(
-            action(json!({"MinCapacity": 1, "MaxCapacity": 3})),
-            Action::Keep
-        );
-        assert!(matches!(
-            action(json!({"MaxCapacity": 2})),
-            Action::ModifyScaling(_)
-        ));
-        assert!(matches!(action(Json::Null), Action::CreateScaling(_)));
-    }
 
     #[test]
     fn an_alarm_keeps_its_other_actions() {

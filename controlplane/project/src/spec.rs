@@ -2,6 +2,8 @@
 //!
 //! Each resource is the request that creates it. The requests name target groups and load balancers, because most have no ARN yet.
 
+pub(crate) mod writers;
+
 use std::collections::{BTreeMap, BTreeSet};
 
 use roadstead_core::Rejection;
@@ -133,7 +135,7 @@ impl Spec {
             rollback: None,
         };
         converted.check_size()?;
-        converted.record.writers = crate::storage::declared_writers(&converted);
+        converted.record.writers = writers::declared_writers(&converted);
         Ok(converted)
     }
 

@@ -1,14 +1,9 @@
 //! Finds the data that a project's services write to, and the services that share it on purpose. See [`roadstead_core::volumes::writers`].
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
-use roadstead_core::state::document::project::Writers;
 use roadstead_core::state::task_definition::may_hold_data;
-use roadstead_core::volumes::writers::are_exclusive;
 use roadstead_proto::ecs::RegisterTaskDefinitionRequest as Definition;
-
-use crate::Spec;
 
 /// Returns the names of the volumes that outlive a task and are stored on its host.
 pub fn shared_volumes(definition: &Definition) -> impl Iterator<Item = &str> {
@@ -52,7 +47,7 @@ pub fn written_host_paths(definition: &Definition) -> impl Iterator<Item = &Path
 }
 
 /// Returns the names of the volumes and the host paths that a task writes to.
-fn written_data(definition: &Definition) -> impl Iterator<Item = &str> {
+pub(crate) fn written_data(definition: &Definition) -> impl Iterator<Item = &str> {
     let is_written = |volume: &&str| {
         let containers = definition.container_definitions.iter();
         let mut points = containers.flat_map(|container| &container.mount_points);
@@ -60,42 +55,4 @@ fn written_data(definition: &Definition) -> impl Iterator<Item = &str> {
     };
     let paths = written_host_paths(definition).filter_map(Path::to_str);
     shared_volumes(definition).filter(is_written).chain(paths)
-}
-
-pub(crate) fn declared_writers(project: &Spec) -> BTreeSet<Writers> {
-    let mut groups = BTreeMap::<&str, BTreeSet<String>>::new();
-    for service in &project.services {
-        for data in project
-            .definition_of(service)
-            .into_iter()
-            .flat_map(written_data)
-        {
-            groups
-                .entry(data)
-                .or_default()
-                .insert(service.service_name().to_owned());
-        }
-    }
-    let group = |(data, services): (&str, _)| Writers {
-        data: data.to_owned(),
-        services,
-    };
-    groups.into_iter().map(group).collect()
-}
-
-/// Returns the services of the file that cannot start until this service, which the file no longer has, has stopped.
-pub(crate) fn successors(project: &Spec, removed: &str) -> BTreeSet<String> {
-    let groups = Vec::from_iter(
-        project
-            .record
-            .writers
-            .iter()
-            .chain(&project.record.known_writers),
-    );
-    let mut successors = BTreeSet::new();
-    for Writers { data, services } in &project.record.writers {
-        let waits = |service: &&String| are_exclusive(&groups, data, [service, removed]);
-        successors.extend(services.iter().filter(waits).cloned());
-    }
-    successors
 }

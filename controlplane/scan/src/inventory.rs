@@ -11,11 +11,9 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 
-use crate::{
-    ScanError,
-    layers::tree::{self, Tree},
-    release::{Format, Release},
-};
+use crate::ScanError;
+use crate::release::{Format, Release};
+use crate::tree::{self, Tree};
 
 const MAX_PACKAGES: usize = 20_000;
 /// Each version is matched against all advisories of its source package, which may be thousands.

@@ -4,21 +4,16 @@
 //! therefore collected separately and overlaid once the layer has been read.
 
 mod decompress;
-pub(crate) mod tree;
 
-use std::{
-    cell::Cell,
-    io::{self, Read},
-    sync::Arc,
-};
+use std::cell::Cell;
+use std::io::{self, Read};
+use std::sync::Arc;
 
 use tar::{Archive, Entry, EntryType};
 
-use crate::{
-    Inventory, ScanError,
-    inventory::{self, paths},
-};
-use tree::{Node, Tree};
+use crate::inventory::{self, paths};
+use crate::tree::{self, Node, Tree};
+use crate::{Inventory, ScanError};
 
 const MAX_UNPACKED_BYTES: u64 = 64 << 30;
 const MAX_FILE_BYTES: u64 = 256 << 20;

@@ -20,6 +20,7 @@ mod layers;
 mod release;
 #[cfg(test)]
 mod tests;
+mod tree;
 mod version;
 
 pub use advisories::Advisories;

@@ -18,7 +18,8 @@ use tokio_rustls::TlsConnector;
 use tonic::transport::{self, Channel, Uri};
 
 use crate::SERVER_NAME;
-use crate::endpoint::{CONNECT_DEADLINE, settings};
+use crate::endpoint::settings;
+use crate::timeouts::CONNECT_DEADLINE;
 
 /// The server is unreachable or failed verification.
 #[derive(Debug, thiserror::Error)]

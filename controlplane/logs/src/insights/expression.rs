@@ -6,7 +6,7 @@ use super::function::{self, Function};
 use super::row::{MESSAGE, Row, TIMESTAMP, Value};
 use super::stats::Aggregate;
 use crate::Matcher;
-use crate::pattern::Comparison;
+use crate::matcher::pattern::Comparison;
 use crate::scanner::{Parsed, Scanner, invalid, number};
 
 type Operator = fn(f64, f64) -> f64;

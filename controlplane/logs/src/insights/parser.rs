@@ -7,7 +7,7 @@ use super::expression::{Expression, ExpressionParser, field_name};
 use super::row::{MESSAGE, TIMESTAMP};
 use super::stats::Stats;
 use super::{MAX_ROWS, Query, Step};
-use crate::matcher;
+use crate::expression;
 use crate::scanner::{Parsed, Scanner, invalid};
 
 /// CloudWatch's limit.
@@ -239,13 +239,13 @@ impl Parser {
                 let parts = Vec::from_iter(glob.split('*').map(regex::escape));
                 let end = if glob.ends_with('*') { r"\z" } else { "" };
                 (
-                    matcher::compile(&format!("(?s){}{end}", parts.join("(.*?)")))?,
+                    expression::compile(&format!("(?s){}{end}", parts.join("(.*?)")))?,
                     (1..).zip(names).collect(),
                 )
             } else if let Some(expression) = scanner.regex()? {
                 // Names such as @user are common in queries, but the regex crate does not allow them.
                 const AT: &str = "__at_";
-                let regex = matcher::compile(&expression.replace("(?<@", &format!("(?<{AT}")))?;
+                let regex = expression::compile(&expression.replace("(?<@", &format!("(?<{AT}")))?;
                 let fields = regex
                     .capture_names()
                     .enumerate()

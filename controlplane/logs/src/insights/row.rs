@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use serde_json::Value as Json;
 
-use crate::pattern::json;
+use crate::matcher::pattern::json;
 use crate::{LogStream, scanner};
 
 pub(super) const TIMESTAMP: &str = "@timestamp";

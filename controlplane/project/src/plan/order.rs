@@ -6,7 +6,7 @@ use roadstead_core::state::release::Kind;
 use roadstead_proto::ecs::{CreateServiceRequest, DeploymentConfiguration};
 
 use super::prune::{abandoned_groups, groups_of};
-use crate::storage::successors;
+use crate::spec::writers::successors;
 use crate::{Action, Change, Current, Spec};
 
 #[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]

@@ -213,7 +213,7 @@ fn is_named(project: &Spec, service: &str) -> bool {
 /// leads to a service outside the file stays open.
 pub(super) fn removed_routes(project: &Spec, current: &Current, planned: &[Change]) -> Vec<Change> {
     let is_removed = |kind: Kind, name: &str| {
-        crate::record::resource(kind, name)
+        crate::plan::resource(kind, name)
             .is_some_and(|resource| project.record.resources.contains(&resource))
             && !planned
                 .iter()

@@ -1,6 +1,6 @@
 //! Where images keep their release and their package databases.
 
-use crate::layers::tree::split;
+use crate::tree::split;
 
 pub(super) const OS_RELEASE: &[&str] = &["etc/os-release", "usr/lib/os-release"];
 pub(super) const DPKG: &[&str] = &["var/lib/dpkg/status"];

@@ -4,7 +4,8 @@ use std::cmp::Ordering;
 
 use regex::bytes::Regex;
 
-use crate::matcher::{self, Matcher};
+use crate::expression;
+use crate::matcher::Matcher;
 use crate::scanner::{Parsed, Scanner, invalid, number};
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -73,7 +74,7 @@ impl Test {
         }
         let comparison = Comparison::parse(scanner)?;
         if let Some(expression) = scanner.delimited("%")? {
-            return Self::Regex(matcher::compile(&expression)?).under(comparison);
+            return Self::Regex(expression::compile(&expression)?).under(comparison);
         }
         if let Some(text) = scanner.delimited("\"'")? {
             return Self::Text(text).under(comparison);

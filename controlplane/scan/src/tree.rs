@@ -1,6 +1,7 @@
 //! A few files and symbolic links in memory. Paths have no leading slash, and directories are implied.
 
-use std::{collections::BTreeMap, sync::Arc};
+use std::collections::BTreeMap;
+use std::sync::Arc;
 
 const MAX_LINKS: usize = 8;
 
@@ -13,7 +14,7 @@ pub(crate) enum Node {
 }
 
 impl Node {
-    pub(super) fn bytes(&self) -> u64 {
+    pub(crate) fn bytes(&self) -> u64 {
         match self {
             Self::File(content) => content.len() as u64,
             Self::Link(_) | Self::Unknown => 0,
@@ -29,11 +30,11 @@ pub(crate) struct Tree {
 }
 
 impl Tree {
-    pub(super) fn len(&self) -> usize {
+    pub(crate) fn len(&self) -> usize {
         self.nodes.len()
     }
 
-    pub(super) fn bytes(&self) -> u64 {
+    pub(crate) fn bytes(&self) -> u64 {
         self.bytes
     }
 
@@ -86,29 +87,29 @@ impl Tree {
         None
     }
 
-    pub(super) fn insert(&mut self, path: String, node: Node) {
+    pub(crate) fn insert(&mut self, path: String, node: Node) {
         self.remove(&path);
         self.bytes += node.bytes();
         self.nodes.insert(path, node);
     }
 
-    pub(super) fn remove(&mut self, path: &str) {
+    pub(crate) fn remove(&mut self, path: &str) {
         self.bytes -= self.nodes.remove(path).map_or(0, |node| node.bytes());
     }
 
-    pub(super) fn remove_below(&mut self, directory: &str) {
+    pub(crate) fn remove_below(&mut self, directory: &str) {
         for path in self.below(directory) {
             self.remove(&path);
         }
     }
 
-    pub(super) fn remove_all(&mut self, path: &str) {
+    pub(crate) fn remove_all(&mut self, path: &str) {
         self.remove(path);
         self.remove_below(path);
     }
 
     /// Adds the nodes of a higher layer, which may write through links to directories.
-    pub(super) fn overlay(&mut self, upper: Self) {
+    pub(crate) fn overlay(&mut self, upper: Self) {
         for (path, node) in upper.nodes {
             let (directory, name) = split(&path);
             let resolved = self
@@ -119,7 +120,7 @@ impl Tree {
     }
 }
 
-pub(super) fn normalize(path: &str) -> String {
+pub(crate) fn normalize(path: &str) -> String {
     let mut names = Vec::new();
     for name in path.split('/') {
         match name {
@@ -137,7 +138,7 @@ pub(crate) fn split(path: &str) -> (&str, &str) {
     path.rsplit_once('/').unwrap_or(("", path))
 }
 
-pub(super) fn join(directory: &str, name: &str) -> String {
+pub(crate) fn join(directory: &str, name: &str) -> String {
     match directory {
         "" => name.to_owned(),
         _ => format!("{directory}/{name}"),
