@@ -2,12 +2,11 @@
 
 mod host_parts;
 
-use std::fs;
-use std::io;
 use std::net::Ipv4Addr;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
+use std::{fs, io};
 
 use nix::mount::{MntFlags, umount2};
 use roadstead_client::proto::agent::TaskReport;
@@ -17,32 +16,27 @@ use tokio::time::sleep;
 use tokio_util::sync::CancellationToken;
 use tracing::{info, warn};
 
-use crate::allocation::Pool;
-use crate::cluster_registry::{ClusterRegistry, prefetch};
 use crate::config::{self, Config, ConfigError};
-use crate::disk;
-use crate::end_notice;
-use crate::engine::{Engine, EngineError};
-use crate::forwarding::Forwarding;
-use crate::identity::{Identity, IdentityError, lock};
-use crate::image_retention::ImageRetention;
-use crate::machine;
-use crate::name::{self, NameError};
-use crate::network::{Network, NetworkError, TaskNetwork};
-use crate::peers;
-use crate::plan;
+use crate::engine::allocation::Pool;
+use crate::engine::{Engine, EngineError, disk, plan};
+use crate::host::identity::{Identity, IdentityError, lock};
+use crate::host::name::{self, NameError};
+use crate::host::shutdown::Ending;
+use crate::host::{end_notice, machine};
+use crate::logs::forwarding::Forwarding;
+use crate::network::{Network, NetworkError, TaskNetwork, peers};
 use crate::records::{RecordError, Records};
+use crate::runtime::cluster_registry::{ClusterRegistry, prefetch};
 use crate::runtime::containerd::{
     Containerd, ContainerdError, ImageError, Images, Own, OwnError, StoredImage, images,
 };
+use crate::runtime::image_retention::ImageRetention;
+use crate::runtime::secrets::Secrets;
 use crate::runtime::{Runtime, RuntimeError};
-use crate::secrets::Secrets;
-use crate::session::Session;
-use crate::shutdown::Ending;
-use crate::streams::Streams;
+use crate::session::streams::Streams;
+use crate::session::task_endpoint::{Stats, TaskEndpoint};
+use crate::session::{Session, usage};
 use crate::subnet::{SubnetTaken, settle};
-use crate::task_endpoint::{Stats, TaskEndpoint};
-use crate::usage;
 use crate::volumes::{EFS_MOUNTS, Volumes, remove_if_empty};
 use host_parts::HostParts;
 
@@ -107,7 +101,7 @@ pub async fn run(
 ) -> Result<(), AgentError> {
     config.check()?;
     let mut config = config;
-    crate::ec2::add_attributes(&mut config).await?;
+    crate::host::ec2::add_attributes(&mut config).await?;
     let identity = Identity::load(&config.data_dir)?;
     name::claim(&config)?;
     config.subnet = Some(settle(config.subnet, &config.bridge(), &config.data_dir)?);
@@ -279,7 +273,7 @@ async fn serve<R: Runtime>(
     let mut session = Session {
         volume_jobs: crate::volume_jobs::Channels::default(),
         forwarding,
-        gpus: crate::gpu::Monitor::new(config.cdi_spec_dirs.clone()),
+        gpus: crate::runtime::gpu::Monitor::new(config.cdi_spec_dirs.clone()),
         control_plane,
         register,
         identity,

@@ -4,14 +4,17 @@
 //! `remove` can tell their resources apart.
 
 use std::collections::BTreeMap;
-use std::net::{IpAddr, Ipv4Addr};
+use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::ops::RangeInclusive;
 use std::path::PathBuf;
+use std::str::FromStr;
 use std::time::Duration;
 
-use crate::end_notice::EndNotice;
-use crate::runtime::containerd::is_registry;
+use crate::image_name::is_registry;
 use crate::subnet::Subnet;
+
+/// The desired set of a large instance can exceed tonic's 4 MiB default, because each task definition can be 64 KiB.
+pub(crate) const LARGEST_MESSAGE: usize = 256 << 20;
 
 /// The kernel limits interface names to 15 bytes, and the bridge name appends one digit.
 const LONGEST_NAME: usize = 14;
@@ -189,6 +192,41 @@ impl Config {
     pub(crate) fn tasks_dir(&self) -> PathBuf {
         self.data_dir.join("tasks")
     }
+}
+
+/// The tasks that may reach the metadata service, and so use the host's IAM role.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum MetadataAccess {
+    /// The firewall cannot tell a task in the host's network from the agent, so such a task does not start.
+    None,
+    HostNetwork,
+    All,
+}
+
+impl FromStr for MetadataAccess {
+    type Err = std::io::Error;
+
+    fn from_str(text: &str) -> Result<Self, Self::Err> {
+        match text.to_ascii_lowercase().as_str() {
+            "none" => Ok(Self::None),
+            "host" => Ok(Self::HostNetwork),
+            "all" => Ok(Self::All),
+            _ => Err(std::io::Error::other("expected none, host or all")),
+        }
+    }
+}
+
+/// A source of host termination notices.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum EndNotice {
+    /// The notice is active while this file exists.
+    File(PathBuf),
+    /// The notice is active while this command succeeds and prints output.
+    Command(PathBuf),
+    /// The EC2 metadata service at this address announces a spot interruption or an Auto Scaling termination.
+    Spot(SocketAddr),
+    /// The same service recommends rebalancing. The instance may keep running indefinitely.
+    Rebalance(SocketAddr),
 }
 
 #[cfg(test)]

@@ -7,9 +7,14 @@
 //! A restarted agent adopts containers whose task has a record (`engine/restore.rs`). Containers without one are left
 //! over from an interrupted removal and are removed (`plan/strays.rs`).
 
+pub(crate) mod allocation;
+pub(crate) mod disk;
 mod effect;
 mod names;
 mod outcome;
+pub(crate) mod plan;
+pub(crate) mod reason;
+pub(crate) mod report;
 mod restore;
 mod waits;
 
@@ -24,22 +29,18 @@ use tokio::task::JoinSet;
 use tokio::time::Instant;
 use tracing::{info, warn};
 
-use crate::allocation::Pool;
-use crate::disk::Eviction;
-use crate::plan::{self, Action, plan};
+use self::allocation::Pool;
+use self::disk::Eviction;
+use self::plan::{Action, plan};
+use crate::host::shutdown::Ending;
 use crate::records::{Kept, RecordError, Records, Unreadable};
-use crate::report;
-use crate::runtime::{ContainerId, Runtime, RuntimeError};
-use crate::shutdown::Ending;
-use crate::task::{Now, Task, TaskId, Wanted};
+use crate::runtime::{Runtime, RuntimeError};
+use crate::task::{ContainerId, Desired, Now, Task, TaskId, Wanted};
 use crate::volumes::Volumes;
 use effect::{Limits, Outcome};
 
 const FIRST_PAUSE: Duration = Duration::from_millis(100);
 const LONGEST_PAUSE: Duration = Duration::from_secs(10);
-
-/// The complete set of tasks assigned to this instance. `None` until the control plane has sent it.
-pub(crate) type Desired = Option<Arc<Vec<DesiredTask>>>;
 
 /// An error restoring the state of the previous agent process.
 #[derive(Debug, thiserror::Error)]

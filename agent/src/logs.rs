@@ -1,9 +1,12 @@
-//! Reads container logs.
+//! Reads container logs. `logger` writes them, and `forwarding` and `firelens` send them to other systems.
 //!
 //! Files are read in batches, so memory use is bounded even with a large log or a slow client. Followers poll a few
 //! times per second, and finish reading a rotated file before moving to the new one.
 
+pub(crate) mod firelens;
+pub(crate) mod forwarding;
 pub(crate) mod line;
+pub(crate) mod logger;
 pub(crate) mod spool;
 pub(crate) mod unsent;
 pub(crate) mod writer;
@@ -12,6 +15,7 @@ use std::fs::{self, File};
 use std::io::{self, BufRead, BufReader, Read as _, Seek as _, SeekFrom, Take};
 use std::os::unix::fs::{FileExt as _, MetadataExt};
 use std::path::{Path, PathBuf};
+use std::time::{SystemTime, UNIX_EPOCH};
 
 pub(crate) use line::Line;
 use spool::Header;
@@ -135,7 +139,7 @@ impl Reader {
             "[roadstead] skipped {skipped} bytes to keep up with the container; `ctl logs` without --follow shows them"
         );
         Some(Line {
-            timestamp: crate::logger::now(),
+            timestamp: now(),
             stream: line::Stream::Stderr,
             text,
         })
@@ -192,6 +196,11 @@ fn open(path: &Path) -> io::Result<Option<File>> {
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
         Err(error) => Err(error),
     }
+}
+
+pub(crate) fn now() -> i64 {
+    let since = SystemTime::now().duration_since(UNIX_EPOCH);
+    since.map_or(0, |since| i64::try_from(since.as_millis()).unwrap_or(0))
 }
 
 #[cfg(test)]

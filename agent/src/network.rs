@@ -11,8 +11,12 @@ mod firewall;
 mod flows;
 mod link;
 mod mtu;
+pub(crate) mod name_servers;
+pub(crate) mod names;
 pub(crate) mod namespace;
+pub(crate) mod peers;
 pub(crate) mod program;
+pub(crate) mod resolver;
 mod task_network;
 
 use std::collections::BTreeMap;
@@ -25,15 +29,17 @@ use roadstead_client::with_causes;
 use tracing::warn;
 
 use crate::config::Config;
-use crate::name_servers;
-use crate::resolver;
-use crate::runtime::ContainerId;
 use crate::subnet::Subnet;
-use crate::task::{Attachment, Protocol};
+use crate::task::{Attachment, ContainerId, Protocol};
 use firewall::Firewall;
 use link::Links;
 pub(crate) use task_network::TaskNetwork;
 use task_network::{Interfaces, Views};
+
+/// The address of Amazon ECS's task metadata endpoint.
+pub(crate) const TASK_ENDPOINT: Ipv4Addr = Ipv4Addr::new(169, 254, 170, 2);
+/// The same port that Amazon ECS listens on. Containers connect to port 80.
+pub(crate) const TASK_ENDPOINT_PORT: u16 = 51679;
 
 /// An error configuring the network.
 #[derive(Debug, thiserror::Error)]

@@ -3,12 +3,19 @@
 //! A runtime executes operations and makes no decisions about tasks. Every operation must be safe to retry, because an
 //! agent that is killed mid-operation repeats it.
 
+pub(crate) mod archives;
+pub(crate) mod cluster_registry;
 pub mod containerd;
 pub mod fake;
+pub(crate) mod gpu;
+pub(crate) mod image_retention;
+pub(crate) mod init;
+pub(crate) mod oci_runtime;
+pub(crate) mod secrets;
+pub mod stream;
 
 use std::collections::BTreeMap;
 use std::error::Error;
-use std::fmt;
 use std::future::Future;
 use std::path::PathBuf;
 use std::time::{Duration, Instant};
@@ -17,52 +24,12 @@ use roadstead_client::proto::ecs::{ContainerDefinition, HostEntry};
 use roadstead_client::proto::stream::{End, Execute};
 use tokio_util::sync::CancellationToken;
 
-use crate::health::{Probe, ProbeResult};
-use crate::streams::{Incoming, Outgoing};
-use crate::task::{Attachment, Container, Definition, Image, NetworkMode, TaskId};
-use crate::usage::Usage;
+use self::stream::{Incoming, Outgoing};
+use crate::task::health::{Probe, ProbeResult};
+use crate::task::{
+    Attachment, Container, ContainerId, Definition, Exit, Found, Image, NetworkMode, TaskId,
+};
 use crate::volumes::VolumeMount;
-
-/// Identifies a container by its task ID and its index in the task definition.
-#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub struct ContainerId {
-    task: TaskId,
-    index: usize,
-}
-
-impl ContainerId {
-    #[must_use]
-    pub fn new(task: &TaskId, index: usize) -> Self {
-        let task = task.clone();
-        Self { task, index }
-    }
-
-    /// Parses the `Display` form, `TASK-INDEX`.
-    #[must_use]
-    pub fn parse(text: &str) -> Option<Self> {
-        let (task, index) = text.split_once('-')?;
-        let task = TaskId::parse(task)?;
-        let index = index.parse().ok()?;
-        Some(Self { task, index })
-    }
-
-    #[must_use]
-    pub fn task(&self) -> &TaskId {
-        &self.task
-    }
-
-    /// Returns the container's index in the task's definition.
-    #[must_use]
-    pub fn index(&self) -> usize {
-        self.index
-    }
-}
-
-impl fmt::Display for ContainerId {
-    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(formatter, "{}-{}", self.task, self.index)
-    }
-}
 
 /// Everything that is needed to launch a container.
 #[derive(Debug, Clone)]
@@ -90,26 +57,6 @@ pub struct Launch {
     pub cpu_shares: u64,
     /// The container whose PID or IPC namespace to join, if the task shares them. `None` for the first container.
     pub shares_with: Option<ContainerId>,
-}
-
-/// A container's runtime state after an agent restart.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Found {
-    /// Created, but never started.
-    Prepared,
-    /// Running, or exited with a status that has not been collected.
-    Begun,
-}
-
-/// How a container's process ended.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Exit {
-    Code {
-        code: i32,
-        out_of_memory: bool,
-    },
-    /// The exit status is no longer available.
-    Vanished,
 }
 
 /// An underlying runtime error.
@@ -256,6 +203,18 @@ pub trait Runtime: Send + Sync + 'static {
         task: &TaskId,
         containers: usize,
     ) -> impl Future<Output = Result<(), RuntimeError>> + Send;
+}
+
+/// A container's resource usage and memory limit.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Usage {
+    pub cpu_microseconds: u64,
+    pub memory_bytes: u64,
+    /// `None` without a limit.
+    pub memory_limit_bytes: Option<u64>,
+    pub processes: Vec<i32>,
+    /// Bytes read from disks and written to them; `None` where the kernel does not count them.
+    pub disk_bytes: Option<(u64, u64)>,
 }
 
 #[cfg(test)]

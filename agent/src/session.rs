@@ -6,6 +6,9 @@
 
 mod push;
 mod ship;
+pub(crate) mod streams;
+pub(crate) mod task_endpoint;
+pub(crate) mod usage;
 mod window;
 
 use std::sync::Arc;
@@ -26,15 +29,15 @@ use tonic::transport::Channel;
 use tonic::{Code, Status};
 use tracing::{debug, error, info, warn};
 
-use crate::cluster_registry::ClusterRegistry;
-use crate::engine::Desired;
-use crate::forwarding::Forwarding;
-use crate::gpu;
-use crate::identity::{Identity, IdentityError};
+use crate::config::LARGEST_MESSAGE;
+use crate::host::identity::{Identity, IdentityError};
+use crate::logs::forwarding::Forwarding;
 use crate::network::Network;
 use crate::records::Records;
-use crate::secrets::Secrets;
-use crate::usage;
+use crate::runtime::cluster_registry::ClusterRegistry;
+use crate::runtime::gpu;
+use crate::runtime::secrets::Secrets;
+use crate::task::Desired;
 use crate::volumes::Volumes;
 use window::{Window, Windows};
 
@@ -42,8 +45,6 @@ const HEARTBEAT: Duration = Duration::from_millis(500);
 /// The timeout for opening a session or sending a message.
 const DEADLINE: Duration = Duration::from_secs(5);
 const QUEUE: usize = 8;
-/// The desired set of a large instance can exceed tonic's 4 MiB default, because each task definition can be 64 KiB.
-pub(crate) const LARGEST_MESSAGE: usize = 256 << 20;
 /// The maximum number of concurrent log readers. A user may read the logs of all tasks on a large host.
 const LOGS: usize = 512;
 

@@ -10,24 +10,27 @@
 //!                └── the task ends before it began ───┴──►   its log stays for a while)
 //! ```
 
+mod container;
 mod definition;
 #[cfg(test)]
 pub(crate) mod fixture;
+pub(crate) mod health;
 mod network;
 mod order;
 mod restart;
 mod transition;
 
 use std::net::Ipv4Addr;
+use std::sync::Arc;
 use std::time::Instant;
 
+use roadstead_client::proto::agent::DesiredTask;
 use roadstead_client::proto::ecs::ContainerDefinition;
 use serde::{Deserialize, Serialize};
 
-use crate::health::Health;
-use crate::health::ports::PortCheck;
-use crate::runtime::ContainerId;
-
+use self::health::Health;
+use self::health::ports::PortCheck;
+pub(crate) use container::{ContainerId, Exit, Found};
 pub(crate) use definition::{Definition, LOG_DRIVERS, NetworkMode, Sharing, TaskId};
 pub(crate) use transition::Now;
 
@@ -118,7 +121,7 @@ pub struct Image {
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub volumes: Vec<String>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub health_check: Option<crate::health::ImageCheck>,
+    pub health_check: Option<health::ImageCheck>,
 }
 
 /// The progress of stopping a container. Not persisted, so a restarted agent starts over.
@@ -271,3 +274,6 @@ impl Task {
             .all(|c| c.image.is_some() || c.phase >= Phase::Stopped)
     }
 }
+
+/// The complete set of tasks assigned to this instance. `None` until the control plane has sent it.
+pub(crate) type Desired = Option<Arc<Vec<DesiredTask>>>;

@@ -3,6 +3,7 @@
 //! `snapshot`, `relocate` and `restore` are the kinds of job, and `job` is their common state. `repository` opens snapshots on a disk,
 //! in a bucket or through `peer_client`. `peer_server` serves the jobs of other hosts.
 
+pub(crate) mod fencing;
 mod hooks;
 mod job;
 mod peer_client;
@@ -27,9 +28,9 @@ use roadstead_client::{ControlPlane, durable, with_causes};
 use tokio::sync::{Notify, watch};
 use tokio::time::{sleep, timeout};
 
-use crate::engine::Desired;
-use crate::peers;
+use crate::network::peers;
 use crate::runtime::containerd::Containerd;
+use crate::task::Desired;
 use crate::volumes::{self, Volumes};
 use job::Job;
 use peer_server::PeerServer;

@@ -14,9 +14,8 @@ mod copies;
 mod roles;
 
 use std::collections::BTreeSet;
-use std::fs;
-use std::io;
 use std::path::{Path, PathBuf};
+use std::{fs, io};
 
 use roadstead_client::proto::agent::{CopyRecord, VolumeGeneration};
 use roadstead_client::proto::ecs::{DockerVolumeConfiguration, Volume};
@@ -24,8 +23,7 @@ use roadstead_client::with_causes;
 use tokio::sync::watch;
 use tracing::{info, warn};
 
-use crate::runtime::ContainerId;
-use crate::task::{Definition, Task, TaskId};
+use crate::task::{ContainerId, Definition, Task, TaskId};
 
 /// A volume mounted in a container.
 #[derive(Debug, Clone, PartialEq, Eq)]

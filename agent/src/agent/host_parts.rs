@@ -7,12 +7,12 @@ use tokio_util::sync::CancellationToken;
 use tonic::service::Routes;
 use tonic::service::interceptor::InterceptedService;
 
-use crate::cluster_registry::ClusterRegistry;
-use crate::fencing::Fencing;
-use crate::network::Network;
+use crate::network::{Network, peers};
+use crate::runtime::cluster_registry::ClusterRegistry;
 use crate::runtime::containerd::Containerd;
 use crate::session::Session;
-use crate::{Config, peers, volume_jobs};
+use crate::volume_jobs::fencing::Fencing;
+use crate::{Config, volume_jobs};
 
 pub(super) struct HostParts {
     pub containerd: Arc<Containerd>,

@@ -15,15 +15,15 @@ use tokio::sync::{Semaphore, SemaphorePermit};
 use tracing::warn;
 
 use super::{Engine, now, waits};
-use crate::allocation::{AllocationError, Taken};
-use crate::firelens;
-use crate::health::{ProbeResult, ports};
-use crate::names::{self, Names};
+use crate::engine::allocation::{AllocationError, Taken};
+use crate::engine::plan::Action;
+use crate::logs::firelens;
 use crate::network::is_free;
-use crate::plan::Action;
+use crate::network::names::{self, Names};
 use crate::records::RecordError;
-use crate::runtime::{Exit, Launch, Runtime, RuntimeError};
-use crate::task::{Image, NetworkMode, Now, Task};
+use crate::runtime::{Launch, Runtime, RuntimeError};
+use crate::task::health::{ProbeResult, ports};
+use crate::task::{Exit, Image, NetworkMode, Now, Task};
 
 /// The result of an action.
 #[derive(Debug)]

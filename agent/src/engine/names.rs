@@ -6,9 +6,9 @@ use roadstead_client::with_causes;
 use tracing::warn;
 
 use super::Engine;
-use crate::names::{self, Names};
-use crate::runtime::{ContainerId, Runtime};
-use crate::task::Phase;
+use crate::network::names::{self, Names};
+use crate::runtime::Runtime;
+use crate::task::{ContainerId, Phase};
 
 /// The current names, and the containers whose hosts files are up to date.
 #[derive(Debug, Default)]

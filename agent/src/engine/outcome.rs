@@ -6,12 +6,12 @@ use tracing::{info, warn};
 
 use super::effect::Outcome;
 use super::{Engine, FIRST_PAUSE, LONGEST_PAUSE, now};
-use crate::health::ProbeResult;
-use crate::plan::Action;
-use crate::reason;
+use crate::engine::plan::Action;
+use crate::engine::reason;
 use crate::records::RecordError;
-use crate::runtime::{Exit, Runtime, RuntimeError};
-use crate::task::{Image, TaskId};
+use crate::runtime::{Runtime, RuntimeError};
+use crate::task::health::ProbeResult;
+use crate::task::{Exit, Image, TaskId};
 
 impl<R: Runtime> Engine<R> {
     pub(super) fn take_in(&mut self, action: Action, outcome: Outcome) {

@@ -6,10 +6,10 @@ use roadstead_client::{Backoff, with_causes};
 use tracing::{error, warn};
 
 use super::{EngineError, FIRST_PAUSE, LONGEST_PAUSE};
-use crate::plan::strays;
+use crate::engine::plan::strays;
 use crate::records::{Kept, Unreadable};
-use crate::runtime::{ContainerId, Found, Runtime, RuntimeError};
-use crate::task::{Attachment, Phase, TaskId};
+use crate::runtime::{Runtime, RuntimeError};
+use crate::task::{Attachment, ContainerId, Found, Phase, TaskId};
 
 /// Returns each container's runtime state, and removes containers that have no record.
 pub(super) async fn restore<R: Runtime>(

@@ -1,12 +1,13 @@
 //! Engine tests, using the fake runtime and a paused clock.
 
 use super::*;
-use crate::runtime::Exit;
-use crate::runtime::fake::{Behaviour, Fake};
-use crate::task::fixture::desired;
-use crate::volumes::Volumes;
 use roadstead_client::proto::agent::ObservedTask;
 use tokio::task::JoinHandle;
+
+use crate::runtime::fake::{Behaviour, Fake};
+use crate::task::Exit;
+use crate::task::fixture::desired;
+use crate::volumes::Volumes;
 
 struct Bench {
     fake: Fake,

@@ -29,7 +29,7 @@ use tracing::{info, warn};
 use super::flows::{self, Routes};
 use super::{Interfaces, NetworkError, program};
 use crate::config::Config;
-use crate::name_servers;
+use crate::network::name_servers;
 use crate::subnet::Subnet;
 use crate::task::{Attachment, Binding, Protocol};
 use changes::Changes;
@@ -87,7 +87,7 @@ impl Firewall {
         let table = format!("{}-agent", config.name);
         let (bridge, tasks) = (config.bridge(), Interfaces::of(&config.name).of_tasks());
         Self {
-            metadata_rules: crate::ec2::firewall_rules(config, &table, [&bridge, &tasks]),
+            metadata_rules: crate::host::ec2::firewall_rules(config, &table, [&bridge, &tasks]),
             table,
             bridge,
             published: config.publish_addresses.clone(),

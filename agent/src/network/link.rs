@@ -15,11 +15,10 @@ use rtnetlink::{
 };
 use sha2::{Digest, Sha256};
 
-use super::NetworkError;
-use super::mtu;
 use super::namespace::{self, Namespace};
-use crate::runtime::ContainerId;
+use super::{NetworkError, mtu};
 use crate::subnet::Subnet;
+use crate::task::ContainerId;
 
 /// The interface name inside a container.
 const CONTAINER_END: &str = "eth0";

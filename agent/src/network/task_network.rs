@@ -37,8 +37,8 @@ use tracing::{info, warn};
 
 use super::{Network, NetworkError, link, mtu, namespace};
 use crate::config::Config;
-use crate::name_servers::Resolver;
-use crate::resolver;
+use crate::network::name_servers::Resolver;
+use crate::network::resolver;
 pub(super) use interfaces::Interfaces;
 use probes::Probes;
 use routes::Routes;

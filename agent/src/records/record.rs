@@ -11,7 +11,7 @@ use serde::{Deserialize, Serialize};
 
 use super::advanced::{FileSystemMount, Volume};
 use super::definition::ContainerDefinition;
-use crate::health::Health;
+use crate::task::health::Health;
 use crate::task::{
     self, Attachment, Image, NetworkMode, Phase, Sharing, Stop, StopCause, Task, TaskId, Times,
     Wanted,

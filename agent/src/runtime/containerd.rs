@@ -13,7 +13,7 @@ mod efs;
 mod exec;
 mod files;
 mod freezer;
-mod image;
+pub(crate) mod image;
 mod launch;
 mod lease;
 mod own;
@@ -40,22 +40,21 @@ use roadstead_client::proto::stream::{End, Execute};
 use tokio_util::sync::CancellationToken;
 use tracing::warn;
 
-use crate::cluster_registry::ClusterRegistry;
 use crate::config::{self, Config};
-use crate::health::{Probe, ProbeResult};
 use crate::network::Network;
-use crate::runtime::{ContainerId, Found, Launch, Runtime, RuntimeError};
-use crate::secrets::Secrets;
-use crate::streams::{Incoming, Outgoing};
-use crate::task::{Attachment, Image, TaskId};
-use crate::usage::Usage;
+use crate::runtime::cluster_registry::ClusterRegistry;
+use crate::runtime::secrets::Secrets;
+use crate::runtime::stream::{Incoming, Outgoing};
+use crate::runtime::{Launch, Runtime, RuntimeError, Usage};
+use crate::task::health::{Probe, ProbeResult};
+use crate::task::{Attachment, ContainerId, Found, Image, TaskId};
 use cgroup::Cgroups;
 pub use client::ContainerdError;
 use client::{Client, answer};
 pub(crate) use freezer::Freezer;
 use image::Registries;
+pub(crate) use image::complete_name;
 pub use image::{ImageError, Images, StoredImage};
-pub(crate) use image::{complete_name, is_registry};
 pub use own::{Own, OwnError};
 use shims::Shims;
 
@@ -301,7 +300,7 @@ impl Runtime for Containerd {
         launched
     }
 
-    async fn wait(&self, id: &ContainerId) -> crate::runtime::Exit {
+    async fn wait(&self, id: &ContainerId) -> crate::task::Exit {
         self.wait_for_exit(id).await
     }
 

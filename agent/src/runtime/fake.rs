@@ -13,11 +13,11 @@ use roadstead_client::proto::stream::{End, Execute};
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 
-use super::{ContainerId, Exit, Found, Launch, Runtime, RuntimeError};
-use crate::health::{Probe, ProbeResult};
-use crate::streams::{Incoming, Outgoing, failed};
-use crate::task::{Attachment, Image, TaskId};
-use crate::usage::Usage;
+use super::{Launch, Runtime, RuntimeError};
+use crate::runtime::Usage;
+use crate::runtime::stream::{Incoming, Outgoing, failed};
+use crate::task::health::{Probe, ProbeResult};
+use crate::task::{Attachment, ContainerId, Exit, Found, Image, TaskId};
 
 const SIGTERM: i32 = 15;
 const SIGKILL: i32 = 9;

@@ -17,7 +17,7 @@ use tokio::time::{sleep, timeout};
 use tonic::{Code, Status};
 use tracing::{debug, warn};
 
-use crate::forwarding::Forwarding;
+use crate::logs::forwarding::Forwarding;
 use crate::logs::unsent::SERVERS;
 use crate::logs::{Position, blocking};
 use crate::records::Records;

@@ -8,7 +8,7 @@ use std::net::Ipv4Addr;
 use roadstead_client::proto::ecs::HostEntry;
 
 use super::{Attachment, NetworkMode, Phase, Task};
-use crate::runtime::ContainerId;
+use crate::task::ContainerId;
 
 impl Task {
     /// Returns a container's network mode: the task's, unless the container disables networking.

@@ -3,7 +3,7 @@
 use std::time::{Duration, Instant};
 
 use super::{Now, Phase, Task};
-use crate::health;
+use crate::task::health;
 
 /// The state that a dependency must reach before its dependent container starts.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -187,7 +187,7 @@ impl Task {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::runtime::Exit;
+    use crate::task::Exit;
     use crate::task::fixture::{desired, now};
     use crate::task::{Attachment, Image};
     use roadstead_client::proto::ecs::{ContainerDependency, HealthCheck};

@@ -24,7 +24,7 @@ impl Container {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::runtime::Exit;
+    use crate::task::Exit;
     use crate::task::fixture::{full, now};
     use crate::task::{Phase, Task};
     use roadstead_client::proto::ecs::ContainerRestartPolicy;

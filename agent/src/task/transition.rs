@@ -7,10 +7,10 @@ use roadstead_client::proto::agent::DesiredTask;
 use super::{
     Attachment, Container, Definition, Image, Phase, Stop, StopCause, StopCode, Task, Times, Wanted,
 };
-use crate::health::ports::PortCheck;
-use crate::health::{Check, Health, ProbeResult};
-use crate::runtime::{Exit, Found};
 use crate::task::definition::DefinitionError;
+use crate::task::health::ports::PortCheck;
+use crate::task::health::{Check, Health, ProbeResult};
+use crate::task::{Exit, Found};
 
 const ESSENTIAL_EXITED: &str = "Essential container in task exited";
 const OUT_OF_MEMORY: &str = "OutOfMemoryError: Container killed due to memory usage";

@@ -12,7 +12,8 @@ use tracing::warn;
 
 use super::Host;
 use super::snapshot::{tasks_with, writing_containers};
-use crate::runtime::{ContainerId, Runtime as _};
+use crate::runtime::Runtime as _;
+use crate::task::ContainerId;
 
 const TIMEOUT: Duration = Duration::from_mins(5);
 const PENDING: &str = "pending-hooks";

@@ -17,7 +17,7 @@ use roadstead_snapshots::{Backend, Batch, FileKind, Id, RepositoryFile, Sink};
 use super::MAX_MESSAGE_BYTES;
 use super::job::Job;
 use super::peer_server::ERROR_CODES;
-use crate::peers;
+use crate::network::peers;
 
 /// The peer opens its port when it learns of the job.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);

@@ -17,8 +17,8 @@ use tokio::sync::OnceCell;
 use tonic::{Code, Request, Response, Status};
 
 use super::{Host, repository};
-use crate::runtime::{ContainerId, Runtime as _};
-use crate::task::TaskId;
+use crate::runtime::Runtime as _;
+use crate::task::{ContainerId, TaskId};
 
 /// The kinds of error that the caller tells apart.
 pub(super) const ERROR_CODES: [(io::ErrorKind, Code); 3] = [

@@ -10,7 +10,7 @@ use std::time::{Duration, Instant};
 use roadstead_client::proto::console::VolumeCopy;
 
 use super::Volumes;
-use crate::disk::directory_size;
+use crate::host::size::directory_size;
 use crate::task::Task;
 
 /// The leader waits three seconds for the answer.

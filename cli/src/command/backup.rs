@@ -10,9 +10,9 @@ use std::path::{Path, PathBuf};
 
 use anyhow::Context as _;
 use clap::Subcommand;
+use roadstead_backup::{Key, Writer};
 use roadstead_client::proto::console::backup_files_client::BackupFilesClient;
 use roadstead_client::proto::console::{BackupGaps, CreateBackupRequest};
-use roadstead_store::backup::{Key, Writer};
 use serde_json::json;
 use tempfile::NamedTempFile;
 

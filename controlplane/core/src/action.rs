@@ -13,7 +13,7 @@ mod task;
 mod trigger;
 pub mod why;
 
-use std::fmt::{Debug, Write as _};
+use std::fmt::Debug;
 use std::sync::Arc;
 
 use imbl::OrdMap;

@@ -14,7 +14,7 @@ use crate::state::document::repository::Repository;
 use crate::state::document::{self, DocumentKind};
 use crate::state::service::ServiceStatus;
 use crate::state::tagged::Tagged;
-use crate::state::task_definition::host_access::{HOST_FOLDER, host_path_owner};
+use crate::state::task_definition::host_access::HOST_FOLDER;
 use crate::{ClusterState, Command, Rejection};
 
 /// Its value is the name of a cluster.
@@ -230,6 +230,7 @@ fn tagged_resources(state: &ClusterState, cluster: &ClusterName, project: &Proje
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::state::task_definition::host_access::host_path_owner;
 
     #[test]
     fn only_a_path_directly_inside_a_project_folder_has_an_owner() {

@@ -30,7 +30,7 @@ use roadstead_core::format::FORMAT;
 use roadstead_core::id::{ClusterName, VolumeId};
 use roadstead_core::state::encoding;
 use roadstead_core::state::registry::Location;
-use roadstead_core::{ClusterState, Timestamp, msgpack};
+use roadstead_core::{ClusterState, Timestamp};
 use roadstead_logs::store::EVERY_NAME;
 use roadstead_proto::console::{BackupGaps, BackupPart, CreateBackupRequest};
 use roadstead_proto::raft::LogCopy;

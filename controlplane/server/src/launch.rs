@@ -17,7 +17,7 @@ use roadstead_core::state::task::{
     ClientToken, ContainerOverride, MAX_PROVISIONING, NewTask, Placement, TaskSettings,
 };
 use roadstead_core::state::task_definition::TaskDefinition;
-use roadstead_core::{ClusterState, Exception, Rejection, host_scaling};
+use roadstead_core::{ClusterState, Exception, Rejection};
 use roadstead_proto::ecs::{Failure, RunTaskRequest, RunTaskResponse};
 use sha2::{Digest as _, Sha256};
 

@@ -4,7 +4,6 @@
 //! orchestrator's rules.
 
 pub mod actions;
-pub mod backup;
 pub mod blobs;
 pub mod metrics;
 pub mod promql;

@@ -6,8 +6,7 @@ use tracing::{info, warn};
 use super::ruleset::{self, Chain, Seen};
 use super::script::{deletion, guard, passage};
 use super::{Firewall, State, firewalld, input};
-use crate::network::{NetworkError, program};
-use crate::task_endpoint::PORT;
+use crate::network::{NetworkError, TASK_ENDPOINT_PORT, program};
 
 impl Firewall {
     /// Opens each chain in its own transaction. Returns a message for each chain that stays closed.
@@ -102,7 +101,7 @@ impl Firewall {
                     warn!(
                         chain,
                         error = with_causes(&error),
-                        "cannot open the task endpoint; in this chain, accept TCP {PORT} from the interfaces {} and {}",
+                        "cannot open the task endpoint; in this chain, accept TCP {TASK_ENDPOINT_PORT} from the interfaces {} and {}",
                         self.bridge,
                         self.tasks
                     );

@@ -7,7 +7,6 @@ use std::net::Ipv4Addr;
 use super::ruleset::InputChain;
 use super::script::deletion;
 use crate::network::{NetworkError, program};
-use crate::task_endpoint;
 
 const IPTABLES: &str = "iptables-nft";
 
@@ -32,7 +31,8 @@ pub(super) fn openings(
         protocol,
         port,
     };
-    let endpoint = [bridge, tasks].map(|name| opening(name, gateway, "tcp", task_endpoint::PORT));
+    let endpoint = [bridge, tasks]
+        .map(|name| opening(name, gateway, "tcp", crate::network::TASK_ENDPOINT_PORT));
     let mut openings = Vec::from(endpoint);
     if let Some(address) = name_server {
         openings.extend(["udp", "tcp"].map(|protocol| opening(bridge, address, protocol, 53)));

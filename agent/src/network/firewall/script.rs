@@ -5,9 +5,9 @@ use std::fmt::Write as _;
 use std::net::Ipv4Addr;
 
 use super::ruleset::{Chain, Rule, WAYS};
+use crate::network::{TASK_ENDPOINT, TASK_ENDPOINT_PORT};
 use crate::subnet::Subnet;
 use crate::task::{Binding, Protocol};
-use crate::task_endpoint::{ADDRESS as TASK_ENDPOINT, PORT};
 
 /// Maps each host port to a container address and port.
 pub(super) type Ports = BTreeMap<(Protocol, u16), (Ipv4Addr, u16)>;
@@ -53,7 +53,8 @@ pub(super) fn rules(
         {here} dnat ip to udp dport map @udp_ports"
     );
     // The task endpoint, which tasks in host network mode also use.
-    let endpoint = format!("ip daddr {TASK_ENDPOINT} tcp dport 80 dnat to {gateway}:{PORT}");
+    let endpoint =
+        format!("ip daddr {TASK_ENDPOINT} tcp dport 80 dnat to {gateway}:{TASK_ENDPOINT_PORT}");
     format!(
         "add table ip {table}
 add map ip {table} tcp_ports {{ type inet_service : ipv4_addr . inet_service; }}

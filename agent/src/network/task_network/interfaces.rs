@@ -3,7 +3,7 @@
 use roadstead_client::proto::agent::Transport;
 use sha2::{Digest as _, Sha256};
 
-use crate::runtime::ContainerId;
+use crate::task::ContainerId;
 
 /// Names the interfaces of one agent.
 #[derive(Debug, Clone, Copy)]

@@ -9,7 +9,6 @@ use super::topology::{Host, Topology, network};
 use super::{Interfaces, host_ports, probes, security_groups, vxlan};
 use crate::network::firewall::Table;
 use crate::subnet::Subnet;
-use crate::task_endpoint;
 
 pub(super) fn table(
     view: &NetworkView,
@@ -115,7 +114,7 @@ fn filter(table: &mut Table, topology: &Topology, tasks: &str, bridge: &str) {
         "type filter hook forward priority filter - 2;",
         &forwarded,
     );
-    let endpoint = task_endpoint::ADDRESS;
+    let endpoint = crate::network::TASK_ENDPOINT;
     let to_host = format!(
         r#"iifname != "{tasks}" accept
         ct original ip daddr != {endpoint} goto security_groups
@@ -167,9 +166,9 @@ fn translate(
     let translations = "dnat ip to ip daddr . tcp dport map @tcp_translations
         dnat ip to ip daddr . udp dport map @udp_translations";
     let (endpoint, agent, port) = (
-        task_endpoint::ADDRESS,
+        crate::network::TASK_ENDPOINT,
         bridge_subnet.gateway(),
-        task_endpoint::PORT,
+        crate::network::TASK_ENDPOINT_PORT,
     );
     let of_containers = format!(
         r#"iifname != "{tasks}" iifname != "{bridge}" accept

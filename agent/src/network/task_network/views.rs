@@ -8,8 +8,8 @@ use roadstead_client::proto::agent::{NetworkReport, NetworkView};
 use tokio::sync::watch;
 use tokio::time::timeout;
 
-use crate::name_servers::Resolver;
 use crate::network::NetworkError;
+use crate::network::name_servers::Resolver;
 
 /// How long a launch waits for a view. The view arrives right after placement, except during a leader election.
 const DEADLINE: Duration = Duration::from_secs(30);

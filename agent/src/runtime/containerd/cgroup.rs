@@ -3,12 +3,10 @@
 
 mod usage;
 
-use std::fs;
-use std::io;
 use std::path::{Path, PathBuf};
+use std::{fs, io};
 
-use crate::runtime::ContainerId;
-use crate::task::{Definition, TaskId};
+use crate::task::{ContainerId, Definition, TaskId};
 
 const ROOT: &str = "/sys/fs/cgroup";
 /// The period of the CPU quota in microseconds (ecs-agent: 100 ms).

@@ -15,7 +15,7 @@ use tonic::Code;
 
 use super::client::{Client, ContainerdError, Lease, answer};
 use super::image::{ImageError, size};
-use crate::cluster_registry::Chunks;
+use crate::runtime::cluster_registry::Chunks;
 
 /// The overall timeout of a pull (ecs-agent: image pull timeout).
 const WRITE_DEADLINE: Duration = Duration::from_secs(2 * 3600);

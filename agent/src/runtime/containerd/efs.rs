@@ -21,7 +21,8 @@ use tracing::warn;
 
 use super::user::User;
 use super::volume::{apart, failed};
-use crate::runtime::{Cause, ContainerId, Launch, RuntimeError};
+use crate::runtime::{Cause, Launch, RuntimeError};
+use crate::task::ContainerId;
 use crate::volumes::{Source, mount_points};
 
 const MOUNT_TIMEOUT: Duration = Duration::from_secs(60);

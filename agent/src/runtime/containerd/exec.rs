@@ -28,8 +28,9 @@ use super::client::{ContainerdError, answer};
 use super::launch::operation;
 use super::probe::{self, PROCESS_TYPE};
 use super::user::{self, User};
-use crate::runtime::{ContainerId, RuntimeError};
-use crate::streams::{Incoming, Outgoing, failed};
+use crate::runtime::RuntimeError;
+use crate::runtime::stream::{Incoming, Outgoing, failed};
+use crate::task::ContainerId;
 use pipes::{Pipes, copy};
 
 /// The timeout for the shim to start a process.

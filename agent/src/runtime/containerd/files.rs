@@ -1,16 +1,15 @@
 //! Generates a container's `hostname`, `hosts` and `resolv.conf` files.
 
-use std::fs;
-use std::io;
 use std::net::Ipv4Addr;
 use std::path::{Path, PathBuf};
+use std::{fs, io};
 
 use nix::errno::Errno;
 use nix::sys::stat::Mode;
 use nix::unistd::mkfifo;
 use roadstead_client::proto::ecs::HostEntry;
 
-use crate::name_servers::{self, Resolver};
+use crate::network::name_servers::{self, Resolver};
 
 /// An error writing a generated file.
 #[derive(Debug, thiserror::Error)]

@@ -12,7 +12,6 @@ mod fetch;
 mod inspect;
 mod manifest;
 mod manifest_cache;
-mod name;
 mod registry;
 mod signal;
 mod stock;
@@ -32,12 +31,11 @@ use tonic::{Code, Status};
 use tracing::{info, warn};
 
 use super::client::{Client, ContainerdError};
-use crate::cluster_registry::ClusterRegistry;
-use crate::secrets::Login;
+pub(super) use crate::image_name::{ImageName, NameError};
+use crate::runtime::cluster_registry::ClusterRegistry;
+use crate::runtime::secrets::Login;
 use attempts::patiently;
 pub(super) use manifest::{size, to_containerd, wrong_platform};
-pub(crate) use name::is_registry;
-pub(super) use name::{ImageName, NameError};
 pub(super) use registry::Registries;
 pub(super) use signal::stop_signal;
 pub use stock::StoredImage;
@@ -154,7 +152,7 @@ pub(super) struct Ready {
     /// The snapshot that containers are based on; empty for an image without layers.
     pub(super) chain_id: String,
     pub(super) config: ImageConfiguration,
-    pub(super) health_check: Option<crate::health::ImageCheck>,
+    pub(super) health_check: Option<crate::task::health::ImageCheck>,
     /// Why the pull failed, if this is a cached image that may be out of date.
     pub(super) pull_error: Option<String>,
 }

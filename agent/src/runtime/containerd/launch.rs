@@ -22,21 +22,16 @@ use prost_types::{Any, FieldMask};
 use roadstead_client::proto::ecs::ContainerDefinition;
 use tonic::Code;
 
-use super::Containerd;
-use super::capability;
 use super::client::{ContainerdError, Tolerate, answer};
-use super::device;
-use super::efs;
 use super::files::{self, Names};
 use super::image::Ready;
 use super::snapshot::{SNAPSHOTTER, layers};
 use super::spec::{Ingredients, Network, Shared, spec};
 use super::tmpfs::{self, Underlay};
 use super::user::{self, User};
-use super::volume;
-use crate::gpu;
-use crate::runtime::{Cause, ContainerId, Found, Launch, RuntimeError};
-use crate::task::{NetworkMode, Sharing};
+use super::{Containerd, capability, device, efs, volume};
+use crate::runtime::{Cause, Launch, RuntimeError, gpu};
+use crate::task::{ContainerId, Found, NetworkMode, Sharing};
 use attempt::{Attempt, Step};
 
 /// ecs-agent: container create timeout 4 minutes, start timeout 3 minutes.
@@ -65,7 +60,9 @@ impl Containerd {
         let path = self.network.path(&launch.namespace);
         let network = match launch.network_mode {
             NetworkMode::Host if self.denies_host_network => {
-                return Err(at(Step::Network)(crate::ec2::HOST_NETWORK_DENIED.into()));
+                return Err(at(Step::Network)(
+                    crate::host::ec2::HOST_NETWORK_DENIED.into(),
+                ));
             }
             NetworkMode::Host => Network::Host,
             NetworkMode::None => Network::None,
@@ -108,7 +105,7 @@ impl Containerd {
             (Sharing::Task, Some(pid)) => Shared::With(pid),
             (Sharing::Own, _) | (Sharing::Task, None) => Shared::Own,
         };
-        crate::archives::unpack_all(&self.secrets, launch)
+        crate::runtime::archives::unpack_all(&self.secrets, launch)
             .await
             .map_err(|error| at(Step::Create)(error.into()))?;
         let underlays = self.underlays(launch).await.map_err(at(Step::Create))?;

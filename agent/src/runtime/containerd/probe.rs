@@ -26,8 +26,9 @@ use super::Containerd;
 use super::client::{ContainerdError, Tolerate, answer};
 use super::launch::operation;
 use super::process::SIGKILL;
-use crate::health::{Probe, ProbeResult};
-use crate::runtime::{ContainerId, RuntimeError};
+use crate::runtime::RuntimeError;
+use crate::task::ContainerId;
+use crate::task::health::{Probe, ProbeResult};
 use output::Output;
 pub(super) use output::forget;
 

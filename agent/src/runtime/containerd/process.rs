@@ -12,7 +12,8 @@ use tracing::debug;
 use super::Containerd;
 use super::client::{ContainerdError, Tolerate, answer};
 use super::launch::operation;
-use crate::runtime::{Cause, ContainerId, Exit, Found, RuntimeError};
+use crate::runtime::{Cause, RuntimeError};
+use crate::task::{ContainerId, Exit, Found};
 
 pub(super) const SIGKILL: u32 = 9;
 const KILLED: i32 = 137;

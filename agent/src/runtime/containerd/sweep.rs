@@ -11,7 +11,8 @@ use tonic::Code;
 
 use super::client::{Client, ContainerdError, Tolerate, answer};
 use super::{Containerd, probe};
-use crate::runtime::{ContainerId, RuntimeError};
+use crate::runtime::RuntimeError;
+use crate::task::ContainerId;
 
 /// Collecting a large image's files takes a while.
 pub(super) const COLLECT_DEADLINE: Duration = Duration::from_secs(120);

@@ -2,7 +2,7 @@ use roadstead_client::proto::ecs::ContainerDefinition;
 
 use super::super::fixture::{desired, now, task};
 use super::*;
-use crate::report::last_status;
+use crate::engine::report::last_status;
 
 const EXITED: Exit = Exit::Code {
     code: 3,

@@ -4,7 +4,7 @@ use std::fs;
 use std::io::{self, Write};
 use std::path::{Path, PathBuf};
 
-use roadstead_agent::streams::archive::{ArchiveKind, Packer, Warnings};
+use roadstead_archive::{ArchiveKind, Packer, Warnings};
 
 use crate::error::Error;
 use crate::stream::CHUNK;

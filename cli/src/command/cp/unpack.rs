@@ -6,7 +6,7 @@ use std::io::{self, Read};
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 
-use roadstead_agent::streams::archive::{
+use roadstead_archive::{
     Limits, Warning, Warnings, extract_content, extracted_path, set_file_mtime, set_mtime,
 };
 

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use serde::{Deserialize, Serialize};
 
-use super::{Action, Kind, instance, status, task};
+use super::{Action, Kind, status, task};
 use crate::display::{self, plain_problem};
 use crate::fitness::{PROBATION, healthy_by_time};
 use crate::health::{running_tasks, unready_cause};

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 
-use super::{names, nodes};
+use super::nodes;
 use crate::id::LoadBalancerName;
 use crate::state::document;
 use crate::state::document::zone::{Record, Zone};

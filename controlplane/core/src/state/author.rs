@@ -8,7 +8,6 @@ use serde::{Deserialize, Serialize};
 use super::ClusterState;
 use super::join::Role;
 use crate::id::{ServiceId, VolumeId};
-use crate::state::document::code_deploy::DeploymentGroup;
 use crate::state::document::user;
 use crate::state::principal::Principal;
 use crate::state::schedule::ScheduleId;

@@ -5,7 +5,6 @@ use serde::{Deserialize, Serialize};
 use super::ClusterState;
 use super::load_balancer::rule_not_found;
 use super::target_group::group_not_found;
-use super::task_definition::tag;
 use crate::id::{
     CertificateId, ClusterName, ListenerRef, LoadBalancerName, ParameterName, RuleId, SecretName,
     ServiceId, TargetGroupName, TaskDefinitionId,

@@ -7,16 +7,16 @@ use std::path::Path;
 use std::time::Duration;
 
 use prost::Message as _;
+use roadstead_backup::Key;
 use roadstead_client::Endpoint;
 use roadstead_core::format::FORMAT;
 use roadstead_core::state::encoding;
 use roadstead_core::state::join::Server;
 use roadstead_core::state::registry::BlobId;
-use roadstead_core::{ClusterState, Command, msgpack};
+use roadstead_core::{ClusterState, Command};
 use roadstead_logs::{LogStore, Part};
 use roadstead_proto::console::BackupGaps;
 use roadstead_proto::raft::LogCopy;
-use roadstead_store::backup::{self, Key};
 use roadstead_store::blobs::Disk;
 use serde::Serialize;
 
@@ -128,7 +128,7 @@ fn unpack(file: impl Read, key: &Key, data_dir: Option<&Path>) -> io::Result<(Co
             .transpose()?,
         ..Unpacking::default()
     };
-    backup::read(file, key, |name, data| unpacking.take(name, data))?;
+    roadstead_backup::read(file, key, |name, data| unpacking.take(name, data))?;
     unpacking.end_entry()?;
     let Unpacking {
         manifest,

@@ -6,12 +6,12 @@ use std::io;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use roadstead_backup::{Key, Writer};
 use roadstead_client::{durable, with_causes};
 use roadstead_core::id::VolumeId;
 use roadstead_core::state::document::backup_schedule::{Destination, Schedule, ScheduleKey};
 use roadstead_core::{ClusterState, bucket_url};
 use roadstead_proto::console as wire;
-use roadstead_store::backup::{Key, Writer};
 use roadstead_store::blobs::Bucket;
 use tokio::time::sleep;
 use tracing::{info, warn};

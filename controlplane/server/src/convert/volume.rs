@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use roadstead_core::id::VolumeId;
 use roadstead_core::state::volume::{Job, JobKind, Phase, Repository, Snapshot, Volume};
-use roadstead_core::{ClusterState, Rejection, action, health, volumes};
+use roadstead_core::{ClusterState, Rejection, health, volumes};
 use roadstead_proto::console::{VolumeDescription, VolumeJob, VolumeProtection, VolumeSnapshot};
 
 use super::seconds;

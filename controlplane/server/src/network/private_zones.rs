@@ -3,7 +3,7 @@
 use hickory_proto::rr::RecordType;
 use roadstead_core::ClusterState;
 use roadstead_core::network::vpc::Subnets;
-use roadstead_core::network::{names, zones};
+use roadstead_core::network::zones;
 use roadstead_core::state::document;
 use roadstead_core::state::document::zone::{Record, Zone};
 use roadstead_proto::agent::{PrivateRecord, PrivateZone};

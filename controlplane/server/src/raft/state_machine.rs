@@ -14,7 +14,7 @@ use roadstead_client::faults;
 use roadstead_core::action::{self, Action};
 use roadstead_core::state::encoding;
 use roadstead_core::state::trust::Trust;
-use roadstead_core::{ClusterState, Command, Event, msgpack};
+use roadstead_core::{ClusterState, Command, Event};
 use tokio::sync::watch;
 use tracing::{debug, info};
 

@@ -10,7 +10,6 @@ use std::sync::Arc;
 use roadstead_core::alarm::{Action, Metric, Series, Window};
 use roadstead_core::scaling::{Autoscaler, Rules, alarm_rule};
 use roadstead_core::state::author::Automation;
-use roadstead_core::state::document;
 use roadstead_core::{ClusterState, Command, Rejection, Timestamp};
 use tokio::time::{MissedTickBehavior, interval};
 use tracing::warn;

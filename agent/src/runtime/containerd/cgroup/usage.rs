@@ -4,8 +4,8 @@ use std::fs;
 use std::path::Path;
 
 use super::Cgroups;
-use crate::runtime::ContainerId;
-use crate::usage::Usage;
+use crate::runtime::Usage;
+use crate::task::ContainerId;
 
 /// cgroup v1 represents "no limit" as a huge number.
 const NO_LIMIT: u64 = 1 << 60;

@@ -2,10 +2,9 @@
 //! kill leftover commands.
 
 use std::collections::BTreeSet;
-use std::fs;
-use std::io;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
+use std::{fs, io};
 
 use nix::errno::Errno;
 use nix::sys::stat::Mode;
@@ -16,8 +15,8 @@ use tokio::net::unix::pipe;
 use tokio::time::sleep;
 use tokio_util::sync::CancellationToken;
 
-use crate::runtime::ContainerId;
-use crate::streams::{CHUNK, Outgoing};
+use crate::runtime::stream::{CHUNK, Outgoing};
+use crate::task::ContainerId;
 
 /// How long to keep reading output after a command exits. Its background processes may hold the pipe open indefinitely.
 const REST: Duration = Duration::from_millis(500);

@@ -8,7 +8,7 @@ use tokio::time::Instant;
 use tracing::warn;
 
 use super::{ImageError, ImageName};
-use crate::cluster_registry;
+use crate::runtime::cluster_registry;
 
 /// The attempt limit (ecs-agent: `maximumPullRetries`) and the backoff between attempts.
 const MOST: u32 = 5;

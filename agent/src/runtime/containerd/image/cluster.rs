@@ -14,7 +14,7 @@ use super::super::content::LARGEST_DOCUMENT;
 use super::fetch::{CONCURRENT_LAYERS, Documents};
 use super::manifest::{self, Document};
 use super::{ImageError, ImageName, Images, Ready};
-use crate::cluster_registry::ClusterRegistry;
+use crate::runtime::cluster_registry::ClusterRegistry;
 
 impl Images {
     /// Fetches an image from the cluster. Returns `None` if it must be pulled from its origin registry.

@@ -21,7 +21,7 @@ use super::manifest::{
 };
 use super::registry::{Registry, failure};
 use super::{ImageError, ImageName, Images, Ready};
-use crate::secrets::Login;
+use crate::runtime::secrets::Login;
 
 /// Labels images imported from an archive, which are never pulled.
 pub(super) const IMPORTED: &str = "roadstead/imported";
@@ -339,7 +339,7 @@ async fn document(
 }
 
 fn ready(digest: &str, manifest: &ImageManifest, config: &[u8]) -> Result<Ready, ImageError> {
-    let health_check = crate::health::ImageCheck::from_config(config);
+    let health_check = crate::task::health::ImageCheck::from_config(config);
     let config: ImageConfiguration =
         serde_json::from_slice(config).map_err(|cause| ImageError::Document {
             document: manifest.config().digest().to_string(),

@@ -15,9 +15,8 @@ use oci_spec::image::Descriptor;
 use roadstead_client::http::lacks_authorities;
 use roadstead_client::registry::{PullError, RemoteRepository, Transport};
 
-use super::credentials;
-use super::{ImageError, ImageName};
-use crate::secrets::Login;
+use super::{ImageError, ImageName, credentials};
+use crate::runtime::secrets::Login;
 
 /// Manifests and tokens are small (ecs-agent: manifest pull timeout).
 const MANIFEST_DEADLINE: Duration = Duration::from_secs(60);

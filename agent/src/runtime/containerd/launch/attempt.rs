@@ -7,7 +7,8 @@ use std::time::Instant;
 
 use super::super::client::ContainerdError;
 use super::super::image::ImageError;
-use crate::runtime::{Cause, ContainerId, RuntimeError};
+use crate::runtime::{Cause, RuntimeError};
+use crate::task::ContainerId;
 
 /// The launch step that failed.
 #[derive(Debug, Clone, Copy)]

@@ -16,7 +16,7 @@ use nix::sched::{CloneFlags, setns};
 use prost::Message as _;
 use tokio::sync::oneshot;
 
-use crate::health::Probe;
+use crate::task::health::Probe;
 
 const USER_AGENT: &str = "Roadstead-HealthCheck";
 /// The maximum response size in bytes.

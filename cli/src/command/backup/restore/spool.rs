@@ -36,7 +36,7 @@ impl Spool {
             let mut file = tempfile::tempfile_in(&directory).map_err(explain)?;
             let mut entries: BTreeMap<String, Range<u64>> = BTreeMap::new();
             let mut length = 0;
-            roadstead_store::backup::read(source, key, |name, data| {
+            roadstead_backup::read(source, key, |name, data| {
                 if is_wanted(name) {
                     file.write_all(data).map_err(explain)?;
                     let range = entries.entry(name.to_owned()).or_insert(length..length);

@@ -3,8 +3,6 @@
 use std::net::Ipv4Addr;
 use std::sync::Arc;
 
-use ipnet::{IpAdd as _, IpSub as _};
-
 use crate::ClusterState;
 
 impl ClusterState {

@@ -2,7 +2,6 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::Exception;
 use crate::state::ClusterState;
 
 /// The type of object that a document stores.

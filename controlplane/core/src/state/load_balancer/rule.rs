@@ -3,10 +3,9 @@
 use serde::{Deserialize, Serialize};
 
 use super::action::{self, Action};
-use super::condition::{self, Condition};
+use super::condition::Condition;
 use super::{Listener, Transform};
 use crate::id::{ListenerRef, RuleId};
-use crate::state::ClusterState;
 use crate::{Exception, Rejection};
 
 /// An action for requests that match all of the conditions.
@@ -111,6 +110,7 @@ mod tests {
     use super::super::{Forward, ListenerProtocol};
     use super::*;
     use crate::id::{ListenerId, LoadBalancerName, TargetGroupName};
+    use crate::state::ClusterState;
     use crate::state::target_group::{
         Algorithm, Capacity, Declared, HealthCheckProtocol, ProtocolVersion, ProxyProtocol,
         Stickiness, TargetGroupSpec, TargetHealthCheck, TargetProtocol,

@@ -8,7 +8,6 @@ use serde::{Deserialize, Serialize};
 use super::{Attempts, Connectivity, Deployment, ResolvedImage, RolloutState, Service, Stage};
 use crate::Timestamp;
 use crate::id::{DeploymentId, TaskDefinitionId};
-use crate::state::service::circuit_breaker;
 use crate::state::service::comparison::Comparison;
 use crate::state::task::Task;
 

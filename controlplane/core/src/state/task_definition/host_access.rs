@@ -13,7 +13,7 @@ use super::{
 use crate::id::ClusterName;
 
 /// Hosts keep the writable bind mounts of delegated projects here, as `CLUSTER/PROJECT/NAME`.
-pub(crate) const HOST_FOLDER: &str = "/var/lib/roadstead-projects";
+pub const HOST_FOLDER: &str = "/var/lib/roadstead-projects";
 
 /// Mount options that affect only the new mount. `bind`, `remount` and `shared` are among those that are missing.
 const MOUNT_OPTIONS: &str = "defaults ro rw suid nosuid dev nodev exec noexec sync async dirsync mand nomand atime noatime diratime \
@@ -282,7 +282,7 @@ fn first<const N: usize>(fields: [(bool, &'static str); N]) -> Option<&'static s
 /// Returns the cluster of a path directly inside a project's host folder. No container can replace such a path with a symbolic link,
 /// because none mounts its parent.
 #[must_use]
-pub(crate) fn host_path_owner(path: &str) -> Option<ClusterName> {
+pub fn host_path_owner(path: &str) -> Option<ClusterName> {
     let parts = Vec::from_iter(
         path.strip_prefix(HOST_FOLDER)?
             .strip_prefix('/')?

@@ -3,11 +3,11 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use roadstead_core::Command;
 use roadstead_core::id::NodeId;
 use roadstead_core::state::container_instance::InstanceStatus;
 use roadstead_core::state::service::{RolloutState, ServiceStatus, ServiceUpdate};
 use roadstead_core::state::task::{LastStatus, StopCode, TargetHealth, Task};
-use roadstead_core::{Command, deployment};
 
 use super::agents::unhealthy;
 use super::{SERVICES, World, revision, service_id};

@@ -1,5 +1,6 @@
 //! Every volume command, kind of job, phase and cause of failure, for the fixture of format 12.
 
+use roadstead_core::Command;
 use roadstead_core::id::{ContainerInstanceId, TaskId, VolumeId};
 use roadstead_core::state::container_instance::InstanceRegistration;
 use roadstead_core::state::registry::Bucket;
@@ -9,7 +10,6 @@ use roadstead_core::state::volume::{
     Cause, HostCopy, Job, JobKind, Listing, Outcome, Part, Phase, RepositoryId, Snapshot, Store,
     VolumeChange,
 };
-use roadstead_core::{Command, volumes};
 
 use super::{World, cluster, revision, setup};
 

@@ -3,12 +3,12 @@
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use roadstead_backup::Key;
 use roadstead_client::with_causes;
 use roadstead_core::state::document::backup_schedule::{Destination, Schedule, ScheduleKey};
 use roadstead_core::{Command, Rejection};
 use roadstead_proto::console as wire;
 use roadstead_proto::rpc::Messages;
-use roadstead_store::backup::Key;
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::Status;
 

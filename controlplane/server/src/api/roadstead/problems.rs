@@ -7,7 +7,7 @@ use roadstead_core::alarm::Action;
 use roadstead_core::health::{self, Health, Observed, Row, Server, unreadable};
 use roadstead_core::id::{ClusterName, ServiceId, ServiceName};
 use roadstead_core::scaling::alarm_rule;
-use roadstead_core::state::document::{self, DocumentId};
+use roadstead_core::state::document::DocumentId;
 use roadstead_core::{ClusterState, Command, Rejection};
 use roadstead_proto::console::{
     DeleteUnreadableRecordRequest, DeleteUnreadableRecordResponse, DescribeControlPlaneRequest,

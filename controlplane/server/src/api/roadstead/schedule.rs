@@ -2,9 +2,8 @@
 
 use roadstead_core::id::TaskId;
 use roadstead_core::state::author::Automation;
-use roadstead_core::state::schedule::outcome;
-use roadstead_core::state::schedule::{Run, STARTED_BY, Schedule, ScheduleId};
-use roadstead_core::{ClusterState, Command, Rejection, Timestamp, health};
+use roadstead_core::state::schedule::{Run, STARTED_BY, Schedule, ScheduleId, outcome};
+use roadstead_core::{ClusterState, Command, Rejection, Timestamp};
 use roadstead_proto::console as wire;
 use roadstead_wire::json::Value;
 use serde::Deserialize;

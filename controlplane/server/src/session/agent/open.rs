@@ -4,7 +4,6 @@ use std::sync::Arc;
 
 use roadstead_core::Command;
 use roadstead_core::id::ContainerInstanceId;
-use roadstead_core::scheduler::architecture;
 use roadstead_core::state::container_instance::{InstanceCondition, InstanceStatus};
 use roadstead_core::state::registry::RegistrySettings;
 use roadstead_core::state::task::TaskStateChange;

@@ -5,8 +5,7 @@ use std::io::{self, BufReader, Read, Seek};
 use std::path::Path;
 
 use flate2::bufread::MultiGzDecoder;
-
-use crate::streams::archive::check_room;
+use roadstead_archive::check_room;
 
 const MAGIC: usize = 6;
 /// The free space is checked before each part of this size.

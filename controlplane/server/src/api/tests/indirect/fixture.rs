@@ -7,7 +7,7 @@ use roadstead_core::id::{ClusterName, ContainerInstanceId};
 use roadstead_core::resources::Resources;
 use roadstead_core::state::container_instance::InstanceRegistration;
 use roadstead_core::state::principal::Principal;
-use roadstead_core::{ClusterState, Command, volumes};
+use roadstead_core::{ClusterState, Command};
 use roadstead_proto::console::{self, console_rpc, operators_rpc};
 use roadstead_proto::rpc::Method;
 use roadstead_wire::protocol::Protocol;

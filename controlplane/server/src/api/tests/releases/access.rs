@@ -1,7 +1,6 @@
 //! A release has exactly the permissions of its submitter, and stores no secret in plain text.
 
 use prost::Message as _;
-use roadstead_core::msgpack;
 use roadstead_core::state::encoding;
 use roadstead_proto::console::{GetReleaseRequest, releases_rpc};
 use serde_json::json;

@@ -15,7 +15,7 @@ use roadstead_core::state::release::{
 };
 use roadstead_core::state::service::ServiceStatus;
 use roadstead_project::arn::last_part;
-use roadstead_project::{Action, plan, record};
+use roadstead_project::{Action, plan};
 use roadstead_proto::ecs::ecs_rpc;
 use tokio::time::{Instant, sleep, timeout};
 use tonic::Status;
@@ -236,8 +236,8 @@ impl Runner<'_> {
                 .as_ref()
                 .map(ToString::to_string)
         });
-        if let Some(deleted) =
-            record::resource(step.kind, &step.name).filter(|_| step.verb == Verb::Delete)
+        if let Some(deleted) = roadstead_project::plan::resource(step.kind, &step.name)
+            .filter(|_| step.verb == Verb::Delete)
         {
             // `ctl down` must spare a later resource with this name.
             self.edit_record(client, &|record| {

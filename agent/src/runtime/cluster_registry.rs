@@ -1,0 +1,234 @@
+//! Client for the cluster's built-in registry. Connects to the agent's known servers with the agent's certificate.
+//!
+//! Large blobs are fetched from another agent when possible (`neighbours`). `prefetch` pulls the images that
+//! deployments are waiting for.
+
+mod neighbours;
+pub(crate) mod prefetch;
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures_util::stream::{self, BoxStream, StreamExt as _};
+use roadstead_client::proto::agent::blobs_client::BlobsClient;
+use roadstead_client::proto::agent::image_sources_client::ImageSourcesClient;
+use roadstead_client::proto::agent::{
+    BlobSource, DesiredImages, LocateBlobRequest, OfferBlobRequest, ReadBlobRequest,
+    ResolveImageRequest,
+};
+use roadstead_client::{ControlPlane, Endpoint, with_causes};
+use tokio::sync::watch;
+use tokio::time::timeout;
+use tonic::transport::Channel;
+use tonic::{Code, Status, Streaming};
+use tracing::debug;
+
+use crate::network::peers;
+pub(crate) use neighbours::Content;
+
+/// How long a newly started agent waits to learn the registry's addresses.
+const FIRST_SET_DEADLINE: Duration = Duration::from_secs(10);
+/// Long, because a pull-through cache may have to fetch the image and a scan may have to run.
+const RESOLVE_DEADLINE: Duration = Duration::from_mins(30);
+/// Idle timeout for a blob source.
+const SILENCE_DEADLINE: Duration = Duration::from_secs(40);
+/// Smaller blobs are not worth fetching from another agent.
+const SMALLEST_SHARED: u64 = 1 << 20;
+
+/// The bytes of a blob.
+pub(crate) type Chunks = BoxStream<'static, Result<Vec<u8>, Status>>;
+
+#[derive(Debug)]
+pub(crate) struct ClusterRegistry {
+    control_plane: ControlPlane,
+    container_instance_id: String,
+    listener: Arc<peers::Listener>,
+    /// The latest value received by the session.
+    pub(crate) desired: watch::Sender<Option<DesiredImages>>,
+    pub(crate) neighbours: Arc<neighbours::Neighbours>,
+}
+
+/// This host's download slot at a blob source. Released on drop.
+#[derive(Debug, Default)]
+pub(crate) struct Turn {
+    pub(crate) source: BlobSource,
+    call: Option<Streaming<BlobSource>>,
+}
+
+impl ClusterRegistry {
+    pub(crate) fn new(
+        control_plane: ControlPlane,
+        container_instance_id: String,
+        listener: Arc<peers::Listener>,
+    ) -> Self {
+        Self {
+            control_plane,
+            container_instance_id,
+            listener,
+            desired: watch::Sender::default(),
+            neighbours: Arc::default(),
+        }
+    }
+
+    /// Returns whether `address` refers to this registry.
+    pub(crate) async fn has_address(&self, address: &str) -> bool {
+        let mut desired = self.desired.subscribe();
+        let known = timeout(FIRST_SET_DEADLINE, desired.wait_for(Option::is_some)).await;
+        known
+            .iter()
+            .flatten()
+            .flat_map(|known| &**known)
+            .flat_map(|known| &known.registry_addresses)
+            .any(|own| own.eq_ignore_ascii_case(address))
+    }
+
+    /// Returns whether this registry is a pull-through cache for the registry at `address`.
+    pub(crate) fn caches(&self, address: &str) -> bool {
+        self.desired
+            .borrow()
+            .iter()
+            .flat_map(|known| &known.cached_registries)
+            .any(|cached| cached == address)
+    }
+
+    /// Returns the digest of an image's manifest, or `None` if the image must be pulled from another registry.
+    pub(crate) async fn resolve(
+        &self,
+        name: String,
+        platform: String,
+    ) -> Result<Option<String>, Status> {
+        let mut sources = ImageSourcesClient::new(self.server().await?);
+        let resolved = within(
+            RESOLVE_DEADLINE,
+            sources.resolve_image(ResolveImageRequest { name, platform }),
+        )
+        .await;
+        Ok(resolved?.into_inner().digest)
+    }
+
+    /// Waits for a free source for a blob. Small blobs are read from any server without waiting.
+    pub(crate) async fn locate(
+        &self,
+        digest: &str,
+        size: u64,
+        failed: &[String],
+    ) -> Result<Turn, Status> {
+        if size < SMALLEST_SHARED || self.control_plane.credentials().is_none() {
+            return Ok(Turn::default());
+        }
+        let request = LocateBlobRequest {
+            container_instance_id: self.container_instance_id.clone(),
+            digest: digest.to_owned(),
+            failed: failed.to_vec(),
+        };
+        // The server applies a timeout based on the size of the blob.
+        let mut call = ImageSourcesClient::new(self.server().await?)
+            .locate_blob(request)
+            .await?
+            .into_inner();
+        Ok(Turn {
+            source: call.message().await?.unwrap_or_default(),
+            call: Some(call),
+        })
+    }
+
+    /// Streams a blob, up to the given number of bytes. containerd verifies the digest.
+    pub(crate) async fn read(
+        &self,
+        source: &BlobSource,
+        digest: &str,
+        most: u64,
+    ) -> Result<Chunks, Status> {
+        let opened = async {
+            BlobsClient::new(Box::pin(self.connect(source)).await?)
+                .read_blob(ReadBlobRequest {
+                    digest: digest.to_owned(),
+                })
+                .await
+        };
+        let chunks = within(SILENCE_DEADLINE, opened).await?.into_inner();
+        let chunks = stream::try_unfold((chunks, most), |(mut chunks, left)| async move {
+            let Some(chunk) = within(SILENCE_DEADLINE, chunks.message()).await? else {
+                return Ok(None);
+            };
+            let left = left
+                .checked_sub(chunk.data.len() as u64)
+                .ok_or_else(|| Status::data_loss("the blob is longer than it may be"))?;
+            Ok(Some((chunk.data, (chunks, left))))
+        });
+        Ok(chunks.boxed())
+    }
+
+    /// Offers a blob to other agents, then releases the download slot used to fetch it.
+    pub(crate) async fn offer(&self, turn: Turn, digest: &str, content: Content) {
+        if turn.call.is_none() || !self.listener.open() {
+            return;
+        }
+        self.neighbours.offer(digest, content);
+        let request = OfferBlobRequest {
+            container_instance_id: self.container_instance_id.clone(),
+            digest: digest.to_owned(),
+            port: peers::PORT.into(),
+        };
+        if let Err(status) = within(SILENCE_DEADLINE, async {
+            ImageSourcesClient::new(self.server().await?)
+                .offer_blob(request)
+                .await
+        })
+        .await
+        {
+            debug!(
+                digest,
+                reason = status.message(),
+                "neighbours do not hear of this blob"
+            );
+        }
+    }
+
+    async fn connect(&self, source: &BlobSource) -> Result<Channel, Status> {
+        let credentials = self.control_plane.credentials();
+        let credentials = credentials.as_deref();
+        if let Some((neighbour, credentials)) = source.neighbour.as_ref().zip(credentials) {
+            return peers::connect(neighbour, credentials)
+                .await
+                .map_err(|error| Status::unavailable(with_causes(&*error)));
+        }
+        for server in &source.servers {
+            if let Ok(endpoint) = server.parse::<Endpoint>()
+                && let Ok(channel) = endpoint.connect(credentials).await
+            {
+                return Ok(channel);
+            }
+        }
+        self.server().await
+    }
+
+    async fn server(&self) -> Result<Channel, Status> {
+        within(SILENCE_DEADLINE, async {
+            Box::pin(self.control_plane.connect())
+                .await
+                .map_err(|error| Status::unavailable(with_causes(&error)))
+        })
+        .await
+    }
+}
+
+/// Returns whether a retry would fail with the same error.
+pub(crate) fn is_final(status: &Status) -> bool {
+    matches!(
+        status.code(),
+        Code::NotFound | Code::PermissionDenied | Code::InvalidArgument | Code::FailedPrecondition
+    )
+}
+
+async fn within<T>(
+    deadline: Duration,
+    call: impl Future<Output = Result<T, Status>>,
+) -> Result<T, Status> {
+    timeout(deadline, call).await.map_err(|_| {
+        Status::deadline_exceeded(format!(
+            "no answer within {}",
+            humantime::format_duration(deadline)
+        ))
+    })?
+}

@@ -1,0 +1,256 @@
+//! Stores containers' secrets and registry credentials without writing them to disk.
+//!
+//! Secrets arrive with the desired tasks and are stored in a tmpfs, in one directory per container, until the container
+//! is released. They survive an agent restart. They are never sent to containerd, which persists container specs in its
+//! database. Instead, `oci_runtime` injects them when the container is created.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::ffi::OsStr;
+use std::fmt;
+use std::fs::{self, DirBuilder, OpenOptions};
+use std::io::{self, Write as _};
+use std::os::unix::fs::{DirBuilderExt as _, MetadataExt as _, OpenOptionsExt as _, symlink};
+use std::path::{Path, PathBuf};
+
+use nix::mount::{MsFlags, mount};
+use roadstead_client::proto::agent::{ContainerSecrets, DesiredTask};
+use roadstead_client::proto::ecs::ContainerDefinition;
+use tracing::warn;
+
+use crate::config::Config;
+use crate::task::{ContainerId, TaskId};
+
+/// When invoked under this name, the agent's binary acts as the OCI runtime wrapper.
+pub(crate) const STAND_IN: &str = "roadstead-oci-runtime";
+/// A symlink to the real OCI runtime, which the wrapper executes.
+pub(crate) const RUNTIME: &str = "oci-runtime";
+const DIRECTORY: &str = "secrets";
+/// Per-container file: NUL-terminated environment variables.
+const VARIABLES: &str = "variables";
+/// Per-container file: the NUL-terminated mount paths of the secret files. Each secret file is named after its index in
+/// this list.
+const PATHS: &str = "paths";
+/// Per-container file: the registry user name and password, separated by NUL.
+const LOGIN: &str = "login";
+
+/// Registry credentials.
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct Login {
+    pub(crate) username: String,
+    pub(crate) password: String,
+}
+
+impl fmt::Debug for Login {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        formatter.debug_struct("Login").finish_non_exhaustive()
+    }
+}
+
+/// The secrets of this container instance's tasks.
+#[derive(Debug, Clone)]
+pub(crate) struct Secrets {
+    run_dir: PathBuf,
+    program: PathBuf,
+    oci_runtime: Option<PathBuf>,
+}
+
+impl Secrets {
+    pub(crate) fn new(config: &Config) -> Self {
+        Self {
+            run_dir: config.run_dir(),
+            program: config.logger.clone(),
+            oci_runtime: config.oci_runtime.clone(),
+        }
+    }
+
+    /// Moves the secret values from a complete desired set into the store, and deletes the secrets of all other tasks.
+    pub(crate) fn take(&self, tasks: &mut [DesiredTask]) {
+        self.forget_others(tasks);
+        for task in tasks {
+            let secrets = std::mem::take(&mut task.secrets);
+            let Some(id) = TaskId::parse(&task.task_id) else {
+                continue;
+            };
+            for one in secrets {
+                let mut containers = task.containers.iter();
+                let index = containers.position(|c| c.name.as_ref() == Some(&one.container));
+                let Some(index) = index else { continue };
+                if let Err(error) = self.keep(&ContainerId::new(&id, index), &one) {
+                    task.secrets_error = format!(
+                        "ResourceInitializationError: the agent cannot keep secrets in memory: {error}"
+                    );
+                }
+            }
+            // Ignore a secrets error if all values were stored when the task was first sent.
+            let named = |(_, one): &(usize, &ContainerDefinition)| {
+                !one.secrets.is_empty() || !one.environment_files.is_empty()
+            };
+            let mut named = task.containers.iter().enumerate().filter(named).peekable();
+            if named.peek().is_some()
+                && named.all(|(index, _)| self.has(&ContainerId::new(&id, index)))
+            {
+                task.secrets_error.clear();
+            }
+        }
+    }
+
+    /// Returns whether a container's secrets are stored.
+    pub(crate) fn has(&self, container: &ContainerId) -> bool {
+        self.directory_of(container).join(VARIABLES).exists()
+    }
+
+    /// Returns the registry credentials for a container's image.
+    pub(crate) fn login(&self, container: &ContainerId) -> Option<Login> {
+        let text = fs::read_to_string(self.directory_of(container).join(LOGIN)).ok()?;
+        let (username, password) = text.split_once('\0')?;
+        Some(Login {
+            username: username.to_owned(),
+            password: password.to_owned(),
+        })
+    }
+
+    /// Deletes a container's secrets.
+    pub(crate) fn forget(&self, container: &ContainerId) {
+        remove(&self.directory_of(container));
+    }
+
+    /// Returns the path of the wrapper that containerd must run instead of the OCI runtime.
+    ///
+    /// # Errors
+    /// Fails if its symlinks cannot be created.
+    pub(crate) fn stand_in(&self) -> io::Result<PathBuf> {
+        let link = self.run_dir.join(STAND_IN);
+        lead(&link, &self.program)?;
+        if let Some(runtime) = &self.oci_runtime {
+            lead(&self.run_dir.join(RUNTIME), runtime)?;
+        }
+        Ok(link)
+    }
+
+    /// Stores a container's secrets. Never overwrites them, because the container may already have started with them.
+    fn keep(&self, container: &ContainerId, secrets: &ContainerSecrets) -> io::Result<()> {
+        if self.has(container) {
+            return Ok(());
+        }
+        self.prepare()?;
+        let directory = self.directory_of(container);
+        remove(&directory);
+        private().create(&directory)?;
+        let mut paths = String::new();
+        for (number, (path, content)) in secrets.files.iter().enumerate() {
+            // Readable by any container user. On the host, only root can enter the directory.
+            write(&directory.join(number.to_string()), content, 0o444)?;
+            paths.push_str(path);
+            paths.push('\0');
+        }
+        write(&directory.join(PATHS), paths.as_bytes(), 0o600)?;
+        if let Some(login) = &secrets.registry_credentials {
+            let login = format!("{}\0{}", login.username, login.password);
+            write(&directory.join(LOGIN), login.as_bytes(), 0o600)?;
+        }
+        // Written last, because its presence marks the directory as complete.
+        let variables = encode(&secrets.variables);
+        write(&directory.join(VARIABLES), variables.as_bytes(), 0o600)
+    }
+
+    /// Mounts a dedicated tmpfs, because `/run` may be on disk or swapped out.
+    fn prepare(&self) -> io::Result<()> {
+        let directory = self.run_dir.join(DIRECTORY);
+        private().recursive(true).create(&directory)?;
+        if fs::metadata(&directory)?.dev() != fs::metadata(&self.run_dir)?.dev() {
+            return Ok(());
+        }
+        let flags = MsFlags::MS_NOSUID | MsFlags::MS_NODEV | MsFlags::MS_NOEXEC;
+        let mount = |options: &str| {
+            let tmpfs = Some("tmpfs");
+            mount(tmpfs, &directory, tmpfs, flags, Some(options))
+        };
+        // `noswap` requires Linux 6.4.
+        mount("mode=0700,noswap").or_else(|_| mount("mode=0700"))?;
+        Ok(())
+    }
+
+    fn forget_others(&self, tasks: &[DesiredTask]) {
+        // The directory is created with the first secret.
+        let Ok(kept) = fs::read_dir(self.run_dir.join(DIRECTORY)) else {
+            return;
+        };
+        let desired: BTreeSet<&str> = tasks.iter().map(|task| task.task_id.as_str()).collect();
+        for entry in kept.flatten() {
+            let name = entry.file_name();
+            let container = name.to_str().and_then(ContainerId::parse);
+            if !container.is_some_and(|one| desired.contains(one.task().as_str())) {
+                remove(&entry.path());
+            }
+        }
+    }
+
+    pub(crate) fn directory_of(&self, container: &ContainerId) -> PathBuf {
+        directory_of(&self.run_dir, OsStr::new(&container.to_string()))
+    }
+}
+
+/// Returns the directory of a container's secrets.
+pub(crate) fn directory_of(run_dir: &Path, container: &OsStr) -> PathBuf {
+    run_dir.join(DIRECTORY).join(container)
+}
+
+/// Reads the variables of a container, as `NAME=VALUE`.
+pub(crate) fn variables(directory: &Path) -> io::Result<Vec<String>> {
+    texts(&directory.join(VARIABLES))
+}
+
+/// Returns a container's secret files as (host path, container path).
+pub(crate) fn files(directory: &Path) -> io::Result<Vec<(PathBuf, String)>> {
+    let paths = texts(&directory.join(PATHS))?.into_iter().enumerate();
+    Ok(paths
+        .map(|(number, path)| (directory.join(number.to_string()), path))
+        .collect())
+}
+
+fn texts(path: &Path) -> io::Result<Vec<String>> {
+    let text = fs::read_to_string(path)?;
+    let texts = text.split_terminator('\0');
+    Ok(texts.map(str::to_owned).collect())
+}
+
+fn encode(variables: &BTreeMap<String, String>) -> String {
+    let variables = variables.iter();
+    variables
+        .map(|(name, value)| format!("{name}={value}\0"))
+        .collect()
+}
+
+/// Writes a file, creating it with the permissions `mode`.
+pub(crate) fn write(path: &Path, content: &[u8], mode: u32) -> io::Result<()> {
+    let mut options = OpenOptions::new();
+    options.write(true).create(true).truncate(true).mode(mode);
+    options.open(path)?.write_all(content)
+}
+
+fn private() -> DirBuilder {
+    let mut builder = DirBuilder::new();
+    builder.mode(0o700);
+    builder
+}
+
+/// Creates a symlink, or atomically replaces one with a different target.
+pub(crate) fn lead(link: &Path, target: &Path) -> io::Result<()> {
+    if fs::read_link(link).is_ok_and(|there| there == target) {
+        return Ok(());
+    }
+    let new = link.with_extension("new");
+    let _ = fs::remove_file(&new);
+    symlink(target, &new)?;
+    fs::rename(&new, link)
+}
+
+fn remove(directory: &Path) {
+    match fs::remove_dir_all(directory) {
+        Err(error) if error.kind() != io::ErrorKind::NotFound => {
+            let error = &error as &dyn std::error::Error;
+            warn!(directory = %directory.display(), error, "secrets stay in memory");
+        }
+        Ok(()) | Err(_) => {}
+    }
+}

@@ -1,0 +1,248 @@
+//! Streams between clients and containers: exec, file copies, port forwarding and volume transfers.
+//!
+//! The session only delivers the request. Each stream opens its own connection to the control plane, so a slow client
+//! blocks neither the session nor other streams, and the stream survives a leader change.
+
+mod connect;
+mod files;
+mod image;
+mod volume;
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use roadstead_client::proto::agent::OpenStream;
+use roadstead_client::proto::agent::agent_session_client::AgentSessionClient;
+use roadstead_client::proto::stream::purpose::Purpose;
+use roadstead_client::proto::stream::{End, ToAgent, to_agent, to_client};
+use roadstead_client::{ControlPlane, with_causes};
+use tokio::sync::{Semaphore, mpsc};
+use tokio::time::{sleep, timeout};
+use tokio_stream::wrappers::ReceiverStream;
+use tokio_util::sync::CancellationToken;
+use tokio_util::task::TaskTracker;
+use tonic::Streaming;
+use tracing::{debug, info, warn};
+
+use crate::records::{RecordError, Records};
+use crate::runtime::Runtime;
+use crate::runtime::stream::{Incoming, Outgoing, failed};
+use crate::task::{ContainerId, TaskId};
+use crate::volumes::Volumes;
+
+/// The maximum number of concurrent streams on this host.
+const MOST: usize = 128;
+/// The number of messages queued for the client. Each has at most [`CHUNK`] bytes.
+const QUEUE: usize = 4;
+/// The timeout for joining a stream at the control plane.
+const DEADLINE: Duration = Duration::from_secs(10);
+/// Time allowed for final messages to be delivered when the agent stops.
+const LAST_WORDS: Duration = Duration::from_millis(500);
+/// How long a stopping agent waits for streams to finish.
+const LONGEST_STOP: Duration = Duration::from_secs(2);
+
+/// Opens streams when the control plane asks for them.
+#[derive(Debug)]
+pub(crate) struct Streams<R> {
+    pub(crate) runtime: Arc<R>,
+    pub(crate) records: Records,
+    pub(crate) volumes: Volumes,
+    pub(crate) control_plane: ControlPlane,
+}
+
+impl<R: Runtime> Streams<R> {
+    /// Serves streams until `stop` is cancelled, then waits for their commands to end.
+    pub(crate) async fn run(self, mut asked: mpsc::Receiver<OpenStream>, stop: &CancellationToken) {
+        let (streams, open) = (Arc::new(self), TaskTracker::new());
+        let room = Arc::new(Semaphore::new(MOST));
+        loop {
+            let request = tokio::select! {
+                () = stop.cancelled() => break,
+                request = asked.recv() => match request {
+                    Some(request) => request,
+                    None => break,
+                },
+            };
+            let (streams, stop) = (Arc::clone(&streams), stop.clone());
+            let permit = Arc::clone(&room).try_acquire_owned().ok();
+            open.spawn(async move {
+                let full = permit.is_none();
+                Box::pin(streams.open(request, full, &stop)).await;
+                drop(permit);
+            });
+        }
+        open.close();
+        open.wait().await;
+    }
+
+    /// Connects to the waiting client, serves its request and sends the result.
+    async fn open(&self, request: OpenStream, full: bool, stop: &CancellationToken) {
+        let (send, sent) = mpsc::channel(QUEUE);
+        let client = Outgoing(send);
+        let joined = timeout(DEADLINE, async {
+            // The queue is empty, so this cannot block.
+            let join = to_client::Message::Join(request.stream_id.clone());
+            let _ = client.send(join).await;
+            let channel = self.control_plane.connect().await;
+            let channel = channel.map_err(|error| with_causes(&error))?;
+            let mut session = AgentSessionClient::new(channel);
+            let joined = session.join_stream(ReceiverStream::new(sent)).await;
+            joined.map_err(|status| with_causes(&status))
+        });
+        let from_client = match joined.await {
+            Ok(Ok(joined)) => joined.into_inner(),
+            Ok(Err(error)) => return debug!(error, "a client does not wait any more"),
+            Err(_) => return warn!("the control plane does not take a stream that it asked for"),
+        };
+        let (pass_on, incoming) = mpsc::channel(QUEUE);
+        let served = async {
+            let end = if full {
+                failed(format!(
+                    "{MOST} commands, copies and forwarded connections are open on this host already; end some first"
+                ))
+            } else {
+                self.serve(request, Incoming(incoming), client.clone(), stop)
+                    .await
+            };
+            // Ignore a disconnected client.
+            let _ = client.send(to_client::Message::End(end)).await;
+            drop(client);
+        };
+        let mut received = std::pin::pin!(receive(from_client, pass_on));
+        let mut served = std::pin::pin!(served);
+        // A stalled client must not block the agent's exit, or the host would be considered lost.
+        let mut cut_off = std::pin::pin!(async {
+            stop.cancelled().await;
+            sleep(LONGEST_STOP).await;
+        });
+        tokio::select! {
+            () = &mut served => {}
+            () = &mut received => {
+                tokio::select! {
+                    () = served => {}
+                    () = cut_off => {}
+                }
+                return;
+            }
+            () = &mut cut_off => return,
+        }
+        let stopped = async {
+            stop.cancelled().await;
+            sleep(LAST_WORDS).await;
+        };
+        // Let the client close the stream. Closing it first would discard data that is still in flight.
+        tokio::select! {
+            () = received => {}
+            () = stopped => {}
+        }
+    }
+
+    async fn serve(
+        &self,
+        request: OpenStream,
+        incoming: Incoming,
+        client: Outgoing,
+        stop: &CancellationToken,
+    ) -> End {
+        let Some(purpose) = request.purpose.clone().and_then(|one| one.purpose) else {
+            return failed("the agent of this host is older than the server and cannot do that");
+        };
+        let (task, container, caller) = (&request.task_id, &request.container, &request.caller);
+        match purpose {
+            Purpose::ReadVolume(volume) => volume::read(&self.volumes, &volume, client, stop).await,
+            Purpose::WriteVolume(volume) => {
+                volume::write(&self.volumes, &volume, incoming, client, stop).await
+            }
+            Purpose::InspectImage(image) => {
+                image::inspect(&*self.runtime, &image.name, client).await
+            }
+            Purpose::Execute(execute) => {
+                let id = match self.find(&request).await {
+                    Ok(id) => id,
+                    Err(end) => return end,
+                };
+                info!(caller, task, container, command = ?execute.command, "a command is run");
+                let ended = self
+                    .runtime
+                    .exec(&id, &execute, incoming, client, stop)
+                    .await;
+                let end = ended.unwrap_or_else(|error| failed(with_causes(&error)));
+                info!(
+                    caller,
+                    task,
+                    container,
+                    exit_code = end.exit_code,
+                    "a command has ended"
+                );
+                end
+            }
+            Purpose::Connect(connect) => {
+                debug!(
+                    caller,
+                    task,
+                    container,
+                    port = connect.port,
+                    "a port is connected"
+                );
+                match self.process(&request).await {
+                    Ok(process) => connect::run(process, &connect, incoming, client, stop).await,
+                    Err(end) => end,
+                }
+            }
+            Purpose::ReadFiles(files) => {
+                info!(caller, task, container, path = files.path, "files are read");
+                match self.process(&request).await {
+                    Ok(process) => files::read(process, files, client, stop).await,
+                    Err(end) => end,
+                }
+            }
+            Purpose::WriteFiles(files) => {
+                info!(
+                    caller,
+                    task,
+                    container,
+                    path = files.path,
+                    "files are written"
+                );
+                match self.process(&request).await {
+                    Ok(process) => files::write(process, files, incoming, client, stop).await,
+                    Err(end) => end,
+                }
+            }
+        }
+    }
+
+    /// Returns the PID of a running container's main process.
+    async fn process(&self, request: &OpenStream) -> Result<u32, End> {
+        let id = self.find(request).await?;
+        match self.runtime.process_id(&id).await {
+            Ok(Some(process)) => Ok(process),
+            Ok(None) => Err(failed("the container does not run")),
+            Err(error) => Err(failed(with_causes(&error))),
+        }
+    }
+
+    async fn find(&self, request: &OpenStream) -> Result<ContainerId, End> {
+        let unknown = || failed("this container instance has no such container");
+        let task = TaskId::parse(&request.task_id).ok_or_else(unknown)?;
+        let (records, name) = (self.records.clone(), request.container.clone());
+        let found = roadstead_client::spawn_blocking(move || {
+            let found = records.find(&task)?;
+            let mut containers = found.iter().flat_map(|task| &task.containers);
+            let index = containers.position(|container| container.name() == name);
+            Ok::<_, RecordError>(index.map(|index| ContainerId::new(&task, index)))
+        });
+        let found = found.await.map_err(|error| failed(with_causes(&error)))?;
+        let found = found.map_err(|error| failed(with_causes(&error)))?;
+        found.ok_or_else(unknown)
+    }
+}
+
+/// Forwards a client's messages until it disconnects. Keeps draining them after the receiver is dropped.
+async fn receive(mut client: Streaming<ToAgent>, to: mpsc::Sender<to_agent::Message>) {
+    while let Ok(Some(message)) = client.message().await {
+        if let Some(message) = message.message {
+            let _ = to.send(message).await;
+        }
+    }
+}

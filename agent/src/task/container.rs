@@ -1,0 +1,66 @@
+//! The identity of a container, and the states in which a runtime can find it.
+
+use std::fmt;
+
+use crate::task::TaskId;
+
+/// Identifies a container by its task ID and its index in the task definition.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub struct ContainerId {
+    task: TaskId,
+    index: usize,
+}
+
+impl ContainerId {
+    #[must_use]
+    pub fn new(task: &TaskId, index: usize) -> Self {
+        let task = task.clone();
+        Self { task, index }
+    }
+
+    /// Parses the `Display` form, `TASK-INDEX`.
+    #[must_use]
+    pub fn parse(text: &str) -> Option<Self> {
+        let (task, index) = text.split_once('-')?;
+        let task = TaskId::parse(task)?;
+        let index = index.parse().ok()?;
+        Some(Self { task, index })
+    }
+
+    #[must_use]
+    pub fn task(&self) -> &TaskId {
+        &self.task
+    }
+
+    /// Returns the container's index in the task's definition.
+    #[must_use]
+    pub fn index(&self) -> usize {
+        self.index
+    }
+}
+
+impl fmt::Display for ContainerId {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(formatter, "{}-{}", self.task, self.index)
+    }
+}
+
+/// A container's runtime state after an agent restart.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Found {
+    /// Created, but never started.
+    Prepared,
+    /// Running, or exited with a status that has not been collected.
+    Begun,
+}
+
+/// How a container's process ended.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Exit {
+    Code {
+        code: i32,
+        out_of_memory: bool,
+    },
+    /// The exit status is no longer available.
+    Vanished,
+}

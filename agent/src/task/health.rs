@@ -1,0 +1,221 @@
+//! Container health checks as a state machine over probe results.
+//!
+//! As in ECS, a probe runs every `interval`. `retries` consecutive failures make a container UNHEALTHY, and one success
+//! makes it HEALTHY. Failures during the start period do not count, and a success ends that period.
+//!
+//! ECS waits a whole interval before the first probe. To detect readiness sooner, the agent probes frequently during
+//! the first interval until a probe succeeds. Failures of these early probes do not count.
+
+mod image;
+pub(crate) mod ports;
+mod probe;
+
+use std::time::{Duration, Instant};
+
+pub(crate) use image::ImageCheck;
+pub(crate) use probe::Probe;
+use roadstead_client::proto::ecs::HealthCheck;
+use serde::{Deserialize, Serialize};
+
+const FIRST_PROBE: Duration = Duration::from_secs(1);
+
+/// The result of one health check attempt.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum ProbeResult {
+    Passed,
+    /// Contains the cause of the failure and the tail of the check's output.
+    Failed(String),
+}
+
+/// A container's health status.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "UPPERCASE")]
+pub enum Status {
+    Healthy,
+    Unknown,
+    Unhealthy,
+}
+
+impl Status {
+    /// Returns the status as named in the ECS API.
+    #[must_use]
+    pub fn name(self) -> &'static str {
+        match self {
+            Self::Healthy => "HEALTHY",
+            Self::Unknown => "UNKNOWN",
+            Self::Unhealthy => "UNHEALTHY",
+        }
+    }
+}
+
+/// A health check with its defaults filled in (ECS: 30 s, 5 s, 3, none).
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Check {
+    pub probe: Probe,
+    pub interval: Duration,
+    pub timeout: Duration,
+    pub retries: u32,
+    pub start_period: Duration,
+    /// The longest pause between probes during the start period.
+    pub start_interval: Option<Duration>,
+}
+
+impl Check {
+    /// Builds the check from its definition. Returns `None` if it is disabled or empty.
+    #[must_use]
+    pub fn of(definition: &HealthCheck) -> Option<Self> {
+        let probe = Probe::of(&definition.command)?;
+        let seconds = |value: Option<i32>, default: u32| {
+            let seconds = value.and_then(|value| u32::try_from(value).ok());
+            Duration::from_secs(seconds.unwrap_or(default).into())
+        };
+        let retries = definition
+            .retries
+            .and_then(|value| u32::try_from(value).ok());
+        Some(Self {
+            probe,
+            interval: seconds(definition.interval, 30).max(Duration::from_secs(1)),
+            timeout: seconds(definition.timeout, 5).max(Duration::from_secs(1)),
+            retries: retries.unwrap_or(3).max(1),
+            start_period: seconds(definition.start_period, 0),
+            start_interval: None,
+        })
+    }
+}
+
+/// A container's probe schedule. Not persisted across agent restarts.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+struct Clock {
+    started: Instant,
+    due: Instant,
+    /// The delay after the next failure during the first interval.
+    early: Duration,
+}
+
+/// The health of one container.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Health {
+    pub status: Status,
+    /// Consecutive failures that count towards `retries`.
+    failures: u32,
+    /// A success ended the start period.
+    settled: bool,
+    /// Why the container is not healthy: the first failure after the first interval, later replaced by the failure that
+    /// made it UNHEALTHY. The latest failure is not used, because its text may contain a timestamp and the control
+    /// plane persists every change.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    failure: Option<String>,
+    #[serde(skip)]
+    clock: Option<Clock>,
+}
+
+impl Health {
+    /// Returns the health of a container that starts now.
+    #[must_use]
+    pub fn new(now: Instant) -> Self {
+        Self {
+            status: Status::Unknown,
+            failures: 0,
+            settled: false,
+            failure: None,
+            clock: Some(Clock {
+                started: now,
+                due: now + FIRST_PROBE,
+                early: FIRST_PROBE,
+            }),
+        }
+    }
+
+    /// Resumes checking an adopted container. `ago` is the time since it started.
+    pub fn resume(&mut self, now: Instant, ago: Duration) {
+        self.clock = Some(Clock {
+            started: now.checked_sub(ago).unwrap_or(now),
+            due: now,
+            early: FIRST_PROBE,
+        });
+    }
+
+    /// Returns when the next probe is due, or `None` before `resume`.
+    #[must_use]
+    pub fn due(&self) -> Option<Instant> {
+        self.clock.map(|clock| clock.due)
+    }
+
+    /// Returns why the container is not healthy; `None` when it is, or no check has failed yet.
+    #[must_use]
+    pub fn failure(&self) -> Option<&str> {
+        let failure = self.failure.as_deref();
+        failure.filter(|_| self.status != Status::Healthy)
+    }
+
+    /// Applies a probe result. Returns whether anything other than the schedule changed.
+    pub fn observe(&mut self, check: &Check, result: &ProbeResult, now: Instant) -> bool {
+        let known = |health: &Self| {
+            let failed = health.failure.is_some();
+            (health.status, health.failures, health.settled, failed)
+        };
+        let before = known(self);
+        let early = self.is_early(check, now);
+        self.judge(check, *result == ProbeResult::Passed, now);
+        let turned = before.0 != self.status;
+        match result {
+            ProbeResult::Passed => self.failure = None,
+            // Early failures are not recorded, because most containers are not ready immediately.
+            ProbeResult::Failed(why) if turned || (self.failure.is_none() && !early) => {
+                self.failure = Some(why.clone());
+            }
+            ProbeResult::Failed(_) => {}
+        }
+        before != known(self)
+    }
+
+    /// Returns whether the container started less than an interval ago and no check has passed yet.
+    fn is_early(&self, check: &Check, now: Instant) -> bool {
+        let young = |clock: Clock| now.duration_since(clock.started) < check.interval;
+        !self.settled && self.clock.is_some_and(young)
+    }
+
+    fn judge(&mut self, check: &Check, passed: bool, now: Instant) {
+        let early = self.is_early(check, now);
+        let Some(clock) = self.clock.as_mut() else {
+            return;
+        };
+        let age = now.duration_since(clock.started);
+        clock.due = now + check.interval;
+        if passed {
+            self.status = Status::Healthy;
+            self.failures = 0;
+            self.settled = true;
+            return;
+        }
+        if early {
+            clock.early = (clock.early * 2).min(check.interval);
+            clock.due = now + clock.early;
+        }
+        let is_starting = !self.settled && age < check.start_period;
+        if let Some(interval) = check.start_interval.filter(|_| is_starting) {
+            clock.due = clock.due.min(now + interval);
+        }
+        if early || is_starting {
+            return;
+        }
+        self.failures = self.failures.saturating_add(1);
+        if self.failures >= check.retries {
+            self.status = Status::Unhealthy;
+        }
+    }
+}
+
+/// Derives a task's health from `(essential, health)` of each container with a check. As in ECS, only essential
+/// containers count, and the result is UNKNOWN if there are none.
+#[must_use]
+pub(crate) fn of_task(checked: impl Iterator<Item = (bool, Status)>) -> Status {
+    checked
+        .filter(|(essential, _)| *essential)
+        .map(|(_, status)| status)
+        .max()
+        .unwrap_or(Status::Unknown)
+}
+
+#[cfg(test)]
+mod tests;
