@@ -12,21 +12,33 @@ mod reference;
 pub(crate) mod workloads;
 
 use std::ffi::OsString;
+use std::path::Path;
 use std::path::PathBuf;
 
 use clap::{CommandFactory as _, FromArgMatches as _, Parser, Subcommand};
 use clap_complete::Shell;
 
 use crate::command::{self, context};
-use crate::daemon::{agent, controlplane, dev, image, lb};
-use crate::demo;
-use crate::output::Format;
+use crate::top;
+use roadstead_base::context::Globals;
+use roadstead_base::error::Error;
+use roadstead_base::output::Format;
+#[cfg(feature = "roles")]
+use roadstead_roles::{agent, controlplane, demo, dev, image, lb, recover};
 
+#[cfg(feature = "roles")]
 const VERSION: &str = concat!(
     env!("CARGO_PKG_VERSION"),
     " (",
     env!("ROADSTEAD_COMMIT"),
     ")"
+);
+#[cfg(not(feature = "roles"))]
+const VERSION: &str = concat!(
+    env!("CARGO_PKG_VERSION"),
+    " (",
+    env!("ROADSTEAD_COMMIT"),
+    ", client only)"
 );
 
 const EXIT_CODES: &str = "\
@@ -48,37 +60,6 @@ pub(crate) struct Cli {
     pub(crate) globals: Globals,
     #[command(subcommand)]
     pub(crate) command: Command,
-}
-
-/// The flags that every command takes.
-#[derive(Debug, Default, Clone, clap::Args)]
-#[command(next_help_heading = "Global options")]
-pub(crate) struct Globals {
-    /// Output format.
-    #[arg(
-        short,
-        long,
-        global = true,
-        value_enum,
-        default_value_t,
-        value_name = "FORMAT"
-    )]
-    pub(crate) output: Format,
-    /// Control plane server to connect to [env: ROADSTEAD_ENDPOINT].
-    ///
-    /// Use unix:/path or https://host:port. Can be repeated. Defaults to the context's servers, or to `ctl dev`.
-    #[arg(long = "endpoint", global = true, value_name = "ENDPOINT")]
-    pub(crate) endpoints: Vec<String>,
-    /// Cluster to use [env: ROADSTEAD_CLUSTER].
-    ///
-    /// Defaults to the context's cluster, or to the cluster named `default`.
-    #[arg(long, global = true, value_name = "CLUSTER")]
-    pub(crate) cluster: Option<String>,
-    /// Region (control plane) to use.
-    ///
-    /// Add a region by passing this flag to `ctl join` or `ctl context set`. `ctl context list` shows the known regions.
-    #[arg(long, global = true, value_name = "REGION")]
-    pub(crate) region: Option<String>,
 }
 
 #[derive(Debug, Subcommand)]
@@ -107,6 +88,7 @@ Examples:
     ///
     /// `ctl upgrade` uses this command to check a new binary.
     #[command(hide = true)]
+    #[cfg(feature = "roles")]
     Format,
     /// Generate a shell completion script.
     #[command(after_help = "\
@@ -130,6 +112,7 @@ Examples:
 Examples:
   ctl demo
   ctl demo down")]
+    #[cfg(feature = "roles")]
     Demo(demo::Args),
 
     /// Run a single-host cluster for development.
@@ -141,26 +124,31 @@ Examples:
 Examples:
   ctl dev
   ctl dev down")]
+    #[cfg(feature = "roles")]
     Dev(dev::Args),
     /// Run, add or delete control plane servers.
     #[command(subcommand)]
     Server(Server),
     /// The earlier name of `ctl server run`.
     #[command(hide = true)]
+    #[cfg(feature = "roles")]
     Controlplane(Box<DefaultRun<Server, controlplane::Args>>),
     /// Run the agent, which runs containers on this host.
+    #[cfg(feature = "roles")]
     Agent(Box<DefaultRun<agent::Command, agent::Args>>),
     /// Manage load balancers, and run the nodes that serve them.
     #[command(subcommand)]
     LoadBalancer(LoadBalancer),
     /// The earlier name of `ctl load-balancer run`.
     #[command(hide = true)]
+    #[cfg(feature = "roles")]
     Lb(Box<DefaultRun<LoadBalancer, lb::Args>>),
     /// Manage this host's images, and scan images in the registry.
     #[command(subcommand)]
     Image(Image),
     /// Write one container's log (started by the containerd shim).
     #[command(hide = true)]
+    #[cfg(feature = "roles")]
     ContainerLogger {
         /// Directory to write the log to.
         directory: PathBuf,
@@ -170,6 +158,7 @@ Examples:
 /// A role whose `run` subcommand may be omitted, as released scripts and systemd units do.
 #[derive(Debug, clap::Args)]
 #[command(args_conflicts_with_subcommands = true)]
+#[cfg(feature = "roles")]
 pub(crate) struct DefaultRun<C: Subcommand, R: clap::Args> {
     #[command(subcommand)]
     command: Option<C>,
@@ -177,6 +166,7 @@ pub(crate) struct DefaultRun<C: Subcommand, R: clap::Args> {
     run: R,
 }
 
+#[cfg(feature = "roles")]
 impl<C: Subcommand, R: clap::Args> DefaultRun<C, R> {
     /// Returns the subcommand that was typed, or else the one that `run` makes of the flags.
     pub(crate) fn or_run(self, run: impl FnOnce(Box<R>) -> C) -> C {
@@ -192,11 +182,18 @@ impl<C: Subcommand, R: clap::Args> DefaultRun<C, R> {
 pub(crate) enum Server {
     /// Run a control plane server on this host.
     #[command(after_help = "Examples:\n  ctl server run --config /etc/roadstead/controlplane.toml")]
+    #[cfg(feature = "roles")]
     Run(Box<controlplane::Args>),
     #[command(flatten)]
+    #[cfg(feature = "roles")]
     SetUp(Box<controlplane::Command>),
     #[command(flatten)]
     Client(command::server::Command),
+    /// Recover the control plane after the permanent loss of its quorum.
+    ///
+    /// Makes this host's server the only member. The command lists what may be lost and asks for confirmation first.
+    #[cfg(feature = "roles")]
+    Recover(recover::Args),
 }
 
 #[derive(Debug, Subcommand)]
@@ -204,12 +201,22 @@ pub(crate) enum LoadBalancer {
     #[command(flatten)]
     Client(command::load_balancer::Command),
     #[command(flatten)]
+    #[cfg(feature = "roles")]
     Node(lb::Command),
+    /// Show live traffic on all load balancers.
+    ///
+    /// Shows requests, failures and response times by listener, target group and target.
+    #[command(after_help = "\
+Examples:
+  ctl load-balancer top
+  ctl load-balancer top --once")]
+    Top(top::Args),
 }
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum Image {
     #[command(flatten)]
+    #[cfg(feature = "roles")]
     OfHost(image::Command),
     /// List the known vulnerabilities of an image in the cluster's registry.
     #[command(after_help = "Examples:\n  ctl image scan my-app:1 --fail-on critical")]
@@ -225,8 +232,9 @@ pub(crate) fn parse(line: &[OsString]) -> Cli {
 
 /// Returns every command, including the hidden ones.
 fn tree() -> clap::Command {
-    let hide_flags = |agent: clap::Command| agent.mut_args(|flag| flag.hide(true));
-    let tree = Cli::command().mut_subcommand("agent", hide_flags);
+    let tree = Cli::command();
+    #[cfg(feature = "roles")]
+    let tree = tree.mut_subcommand("agent", |agent| agent.mut_args(|flag| flag.hide(true)));
     groups::with_headings(with_negative_numbers(tree))
 }
 
@@ -252,6 +260,28 @@ fn with_negative_numbers(command: clap::Command) -> clap::Command {
             argument.allow_negative_numbers(takes_value)
         })
         .mut_subcommands(with_negative_numbers)
+}
+
+/// Prints a shell's completion script.
+///
+/// # Errors
+/// Fails if standard output is closed.
+pub(crate) fn completions(shell: Shell) -> Result<(), Error> {
+    // Buffer the script, because the generator panics on write errors such as a closed pipe.
+    let mut script = Vec::new();
+    clap_complete::generate(shell, &mut visible_tree(), "ctl", &mut script);
+    roadstead_base::output::write_exact(&String::from_utf8_lossy(&script))
+}
+
+/// Writes a manual page for each command.
+///
+/// # Errors
+/// Fails when a file cannot be written.
+pub(crate) fn man_pages(directory: &Path) -> Result<(), Error> {
+    clap_mangen::generate_to(visible_tree(), directory).map_err(|error| {
+        let context = format!("cannot write manual pages to {}", directory.display());
+        Error::Daemon(anyhow::Error::from(error).context(context))
+    })
 }
 
 #[cfg(test)]

@@ -7,25 +7,23 @@ mod action;
 mod alarm;
 pub(crate) mod apply;
 mod audit;
-mod authority;
+pub(crate) mod authority;
 mod aws;
 pub(crate) mod backup;
 pub(crate) mod certificate;
 pub(crate) mod cluster;
 mod condition;
-pub(crate) mod confirm;
 mod console;
 pub(crate) mod context;
 mod cost;
 mod cp;
-mod crontab;
 mod daemon;
 mod dns;
 mod doctor;
 mod drill;
 pub(crate) mod environment_file;
 mod exec;
-mod host;
+pub(crate) mod host;
 mod hosts;
 pub(crate) mod import;
 pub(crate) mod instance;
@@ -51,15 +49,14 @@ mod repository;
 pub(crate) mod rule;
 mod scaling;
 pub(crate) mod scan;
-mod schedule;
+pub(crate) mod schedule;
 pub(crate) mod secret;
 pub(crate) mod server;
 pub(crate) mod service;
 mod setting;
 mod short_id;
-mod short_name;
 mod status;
-mod suggestion;
+pub(crate) mod suggestion;
 mod target;
 pub(crate) mod target_group;
 pub(crate) mod task;
@@ -70,20 +67,12 @@ mod unreadable;
 mod upgrade;
 mod volume;
 mod why;
-mod words;
-
-use std::path::Path;
 
 use clap::Subcommand;
-use clap_complete::Shell;
+use roadstead_base::connection::Connection;
+use roadstead_base::error::Error;
 use roadstead_client::proto::ecs::Failure;
 use serde::Serialize;
-
-use crate::args::{self, Globals};
-use crate::connection::Connection;
-use crate::context::Environment;
-use crate::error::Error;
-use crate::{logging, runtime};
 
 /// The commands that call the control plane.
 #[derive(Debug, Subcommand)]
@@ -301,6 +290,7 @@ Examples:
     /// Create, verify or schedule encrypted control plane backups.
     Backup(backup::Backup),
     /// Restore a server or `ctl dev` from a backup.
+    #[cfg(feature = "roles")]
     Restore(backup::restore::Restore),
     /// Upgrade all servers, load balancers and agents to a new binary.
     ///
@@ -329,56 +319,7 @@ Examples:
     Status,
 }
 
-/// Connects to the control plane and runs one command.
-///
-/// # Errors
-/// Returns the command's error.
-pub(crate) fn run(
-    command: Command,
-    globals: &Globals,
-    environment: &Environment,
-) -> Result<(), Error> {
-    logging::start(logging::Level::WARN)?;
-    if let Command::Apply(apply) = &command
-        && apply.has_regions()
-    {
-        return runtime::block_on(Box::pin(apply::regions::run(apply, globals, environment)));
-    }
-    if let Command::Cluster(cluster::Command::Bootstrap(args)) = &command {
-        return runtime::block_on(Box::pin(host::bootstrap::run(args, globals, environment)));
-    }
-    let alone = match &command {
-        Command::Compose(command) => Some(apply::inspect::compose(command)),
-        Command::Backup(backup) => backup::run_alone(backup, globals.output),
-        Command::Restore(restore) => backup::restore::run_alone(restore),
-        Command::Server(server::Command::Recover(args)) => Some(crate::daemon::recover::run(args)),
-        _ => None,
-    };
-    if let Some(outcome) = alone {
-        return outcome;
-    }
-    let context = crate::context::find(globals, environment)?;
-    let mut connection = Connection::new(context, globals.output);
-    if let Command::Operator(_) | Command::Token(_) = &command {
-        connection.cluster.clone_from(&globals.cluster);
-    }
-    // This client must stop using the old certificate authority before retiring it.
-    let retires = matches!(
-        command,
-        Command::Authority(authority::Command::Retire { .. })
-    );
-    runtime::block_on(async {
-        Box::pin(join::renew(&connection, environment, retires)).await;
-        let expanded = Box::pin(short_name::expand(&connection, &command)).await;
-        let (connection, command) = expanded.unwrap_or((connection, command));
-        match dispatch(command, &connection).await {
-            Err(error) => Err(Box::pin(suggestion::add(error, &connection)).await),
-            Ok(()) => Ok(()),
-        }
-    })
-}
-
-async fn dispatch(command: Command, connection: &Connection) -> Result<(), Error> {
+pub(crate) async fn dispatch(command: Command, connection: &Connection) -> Result<(), Error> {
     match command {
         Command::Apply(apply) => Box::pin(apply::run(connection, apply)).await,
         Command::Up(up) => Box::pin(apply::up::run(connection, up)).await,
@@ -438,6 +379,7 @@ async fn dispatch(command: Command, connection: &Connection) -> Result<(), Error
         Command::Audit(audit) => Box::pin(audit::run(connection, audit)).await,
         Command::Authority(command) => Box::pin(authority::run(command, connection)).await,
         Command::Backup(backup) => Box::pin(backup::run(connection, backup)).await,
+        #[cfg(feature = "roles")]
         Command::Restore(restore) => Box::pin(backup::restore::run(connection, restore)).await,
         Command::Upgrade(upgrade) => Box::pin(upgrade::run(connection, upgrade)).await,
         Command::Doctor(args) => match args.record {
@@ -447,28 +389,6 @@ async fn dispatch(command: Command, connection: &Connection) -> Result<(), Error
         Command::Drill(drill) => Box::pin(drill::run(connection, drill)).await,
         Command::Status => Box::pin(status::run(connection)).await,
     }
-}
-
-/// Prints a shell's completion script.
-///
-/// # Errors
-/// Fails if standard output is closed.
-pub(crate) fn completions(shell: Shell) -> Result<(), Error> {
-    // Buffer the script, because the generator panics on write errors such as a closed pipe.
-    let mut script = Vec::new();
-    clap_complete::generate(shell, &mut args::visible_tree(), "ctl", &mut script);
-    crate::output::write_exact(&String::from_utf8_lossy(&script))
-}
-
-/// Writes a manual page for each command.
-///
-/// # Errors
-/// Fails when a file cannot be written.
-pub(crate) fn man_pages(directory: &Path) -> Result<(), Error> {
-    clap_mangen::generate_to(args::visible_tree(), directory).map_err(|error| {
-        let context = format!("cannot write manual pages to {}", directory.display());
-        Error::Daemon(anyhow::Error::from(error).context(context))
-    })
 }
 
 /// Prints a response that may contain partial failures, and returns an error if it does.

@@ -9,69 +9,69 @@
 //! spelling                                             suggestions for misspelt names
 //! error                                                what is said, and the exit code, when it fails
 
-#![warn(clippy::print_stdout)]
+#![warn(clippy::print_stdout, clippy::print_stderr)]
 
-// Comes first, because its `eprint!` and `eprintln!` apply only to the modules after it.
+// Replaces `eprint!` and `eprintln!` with macros that escape control characters.
 #[macro_use]
-mod output;
+extern crate roadstead_base;
 
 mod args;
 #[cfg(target_env = "gnu")]
 mod c_heap;
+mod client;
 mod command;
-mod config;
-mod connection;
-mod context;
-mod daemon;
-mod demo;
-mod error;
-mod input;
-mod join;
-mod logging;
+#[cfg(test)]
+mod fake_server;
 mod rollout;
-mod runtime;
-mod spelling;
 mod stream;
 mod top;
+mod views;
 
 use std::ffi::OsString;
-use std::path::Path;
 use std::process::ExitCode;
 
-use crate::args::{Cli, Command, Globals, Image, LoadBalancer, Server};
-use crate::context::Environment;
-use crate::error::Error;
+use roadstead_base::context::{Environment, Globals};
+use roadstead_base::error::Error;
 
-/// docs/design/0016 tells why.
+use crate::args::{Cli, Command, Image, LoadBalancer, Server};
+
+#[cfg(feature = "roles")]
+use roadstead_roles as roles;
+
+/// Returns unused memory to the system, which glibc does not. See design note 0016.
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
 fn main() -> ExitCode {
-    // For each container: nothing heavier than the logger itself may come before it.
     let line: Vec<OsString> = std::env::args_os().collect();
-    if roadstead_agent::is_oci_runtime(&line) {
-        return finish(daemon::oci_runtime(&line));
-    }
-    if let [_, command, directory] = line.as_slice()
-        && command == "container-logger"
-    {
-        return finish(daemon::container_logger(Path::new(directory)));
-    }
-    // In the container, where nothing of the machine's is.
-    if let [_, init, separator, command @ ..] = line.as_slice()
-        && init == "container-init"
-        && separator == "--"
-    {
-        return daemon::container_init(command);
+    #[cfg(feature = "roles")]
+    if let Some(code) = container_helper(&line) {
+        return code;
     }
     #[cfg(target_env = "gnu")]
     c_heap::share_between_threads();
     finish(run(args::parse(&line)))
 }
 
+/// Runs a process that the agent starts for each container. These skip the parser of the command line, which is slow to build.
+#[cfg(feature = "roles")]
+fn container_helper(line: &[OsString]) -> Option<ExitCode> {
+    Some(match line {
+        _ if roles::is_oci_runtime(line) => finish(roles::oci_runtime(line)),
+        [_, command, directory] if command == "container-logger" => {
+            finish(roles::container_logger(directory.as_ref()))
+        }
+        [_, init, separator, command @ ..] if init == "container-init" && separator == "--" => {
+            roles::container_init(command)
+        }
+        _ => return None,
+    })
+}
+
 fn run(cli: Cli) -> Result<(), Error> {
     let Cli { globals, command } = cli;
     let environment = match &globals.region {
+        #[cfg(feature = "roles")]
         Some(_) if !takes_region(&command) => {
             let why = "this command takes no --region; a new control plane is named by `region` in its servers' configuration";
             return Err(Error::Unfit(why.to_owned()));
@@ -82,42 +82,54 @@ fn run(cli: Cli) -> Result<(), Error> {
         None => Environment::read(),
     };
     match command {
-        Command::Client(command) => command::run(*command, &globals, &environment),
+        Command::Client(command) => client::run(*command, &globals, &environment),
         Command::Import(command) => command::import::run(&command, &globals, &environment),
-        Command::Dev(args) => daemon::dev::run(args),
+        #[cfg(feature = "roles")]
+        Command::Dev(args) => roles::dev::run(args),
         Command::Server(command) => server(command, &globals, &environment),
+        #[cfg(feature = "roles")]
         Command::Controlplane(role) => server(role.or_run(Server::Run), &globals, &environment),
-        Command::Agent(role) => daemon::agent::run(
-            role.or_run(daemon::agent::Command::Run),
+        #[cfg(feature = "roles")]
+        Command::Agent(role) => roles::agent::run(
+            role.or_run(roles::agent::Command::Run),
             &globals,
             &environment,
         ),
         Command::LoadBalancer(command) => load_balancer(command, &globals, &environment),
+        #[cfg(feature = "roles")]
         Command::Lb(role) => {
-            let command = role.or_run(|args| LoadBalancer::Node(daemon::lb::Command::Run(args)));
+            let command = role.or_run(|args| LoadBalancer::Node(roles::lb::Command::Run(args)));
             load_balancer(command, &globals, &environment)
         }
         Command::Image(Image::Scan(scan)) => {
-            command::run(command::Command::Scan(scan), &globals, &environment)
+            client::run(command::Command::Scan(scan), &globals, &environment)
         }
-        Command::Image(Image::OfHost(command)) => daemon::image::run(command, globals.output),
-        Command::ContainerLogger { directory } => daemon::container_logger(&directory),
-        Command::Completions { shell } => command::completions(shell),
-        Command::ManPages { directory } => command::man_pages(&directory),
-        Command::Demo(args) => demo::run(&args),
+        #[cfg(feature = "roles")]
+        Command::Image(Image::OfHost(command)) => roles::image::run(command, globals.output),
+        #[cfg(feature = "roles")]
+        Command::ContainerLogger { directory } => roles::container_logger(&directory),
+        Command::Completions { shell } => args::completions(shell),
+        Command::ManPages { directory } => args::man_pages(&directory),
+        #[cfg(feature = "roles")]
+        Command::Demo(args) => roles::demo::run(&args),
         Command::Context(command) => command::context::run(&command, &globals, &environment),
         Command::Login(args) => command::join::login(&args, &environment),
-        Command::Format => output::write_line(&roadstead_server::FORMAT.to_string()),
+        #[cfg(feature = "roles")]
+        Command::Format => roadstead_base::output::write_line(&roles::FORMAT.to_string()),
         Command::Join(args) => command::join::run(&args, &environment),
     }
 }
 
 fn server(command: Server, globals: &Globals, environment: &Environment) -> Result<(), Error> {
     match command {
-        Server::Run(args) => daemon::controlplane::run(*args),
-        Server::SetUp(command) => daemon::controlplane::set_up(&command),
+        #[cfg(feature = "roles")]
+        Server::Run(args) => roles::controlplane::run(*args),
+        #[cfg(feature = "roles")]
+        Server::SetUp(command) => roles::controlplane::set_up(&command),
+        #[cfg(feature = "roles")]
+        Server::Recover(args) => roles::recover::run(&args),
         Server::Client(command) => {
-            command::run(command::Command::Server(command), globals, environment)
+            client::run(command::Command::Server(command), globals, environment)
         }
     }
 }
@@ -128,16 +140,19 @@ fn load_balancer(
     environment: &Environment,
 ) -> Result<(), Error> {
     match command {
-        LoadBalancer::Client(command) => command::run(
+        LoadBalancer::Client(command) => client::run(
             command::Command::LoadBalancer(command),
             globals,
             environment,
         ),
-        LoadBalancer::Node(command) => daemon::lb::run(command, globals, environment),
+        LoadBalancer::Top(args) => top::run(&args, globals, environment),
+        #[cfg(feature = "roles")]
+        LoadBalancer::Node(command) => roles::lb::run(command, globals, environment),
     }
 }
 
 /// A control plane cannot be renamed, so the flag must not seem to name one where it does not.
+#[cfg(feature = "roles")]
 fn takes_region(command: &Command) -> bool {
     match command {
         Command::Controlplane(role) => !matches!(role.subcommand(), Some(Server::SetUp(_))),
@@ -151,7 +166,7 @@ fn takes_region(command: &Command) -> bool {
     }
 }
 
-/// The edge: the error's chain is printed here, once.
+/// Prints an error with its causes, and returns the exit code.
 fn finish(outcome: Result<(), Error>) -> ExitCode {
     match outcome {
         Ok(()) => ExitCode::SUCCESS,

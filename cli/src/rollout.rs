@@ -14,12 +14,12 @@ use std::io::IsTerminal as _;
 use std::time::Duration;
 
 use futures_util::future::LocalBoxFuture;
+use roadstead_base::config::{self, ConfigError};
+use roadstead_base::connection::Connection;
+use roadstead_base::error::Error;
+use roadstead_base::output::{self, Format};
 use roadstead_client::proto::ecs::Service;
 
-use crate::config::{self, ConfigError};
-use crate::connection::Connection;
-use crate::error::Error;
-use crate::output::{self, Format};
 pub(crate) use crate::rollout::receipt::Receipt;
 use crate::rollout::watch::Display;
 

@@ -4,15 +4,14 @@ pub(crate) mod archive;
 
 use std::error::Error as _;
 
+use roadstead_base::connection::Connection;
+use roadstead_base::error::Error;
 use roadstead_client::proto::stream::purpose::Purpose as Wanted;
 use roadstead_client::proto::stream::to_client::Message;
 use roadstead_client::proto::stream::{End, Open, Purpose, ToAgent, ToClient, to_agent};
 use tokio::sync::mpsc;
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::{Status, Streaming};
-
-use crate::connection::Connection;
-use crate::error::Error;
 
 /// Bytes per read and per message.
 pub(crate) const CHUNK: usize = 32 << 10;

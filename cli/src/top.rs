@@ -9,17 +9,16 @@ mod rates;
 use std::io::IsTerminal as _;
 use std::time::{Duration, Instant};
 
+use roadstead_base::connection::Connection;
+use roadstead_base::context::{self, Environment, Globals};
+use roadstead_base::error::Error;
+use roadstead_base::output::{self, Format};
+use roadstead_base::{config, logging, runtime};
 use roadstead_client::proto::console::{
     DescribeTrafficRequest, DescribeTrafficResponse, console_rpc,
 };
 use tokio::time::sleep_until;
 
-use crate::args::Globals;
-use crate::connection::Connection;
-use crate::context::Environment;
-use crate::error::Error;
-use crate::output::{self, Format};
-use crate::{config, context, logging, runtime};
 use rates::{Look, Rates};
 
 /// Load balancers report once a second, so with a shorter interval two samples could see the same report.

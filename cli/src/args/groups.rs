@@ -97,8 +97,10 @@ pub(super) fn with_headings(root: clap::Command) -> clap::Command {
         let _infallible = writeln!(template, "{header}{heading}:{header:#}");
         for name in names {
             let command = root.find_subcommand(name);
-            let about = command.and_then(clap::Command::get_about);
-            let about = about.expect("a test checks that each listed command exists");
+            // A build without the roles lacks some commands.
+            let Some(about) = command.and_then(clap::Command::get_about) else {
+                continue;
+            };
             let _infallible = writeln!(template, "  {literal}{name:<16}{literal:#}  {about}");
         }
         template.push('\n');

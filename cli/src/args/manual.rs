@@ -11,7 +11,7 @@ use super::mistake::find_flag;
 
 const ROOT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/..");
 const SOURCES: [&str; 7] = [
-    "cli/src",
+    "cli",
     "agent/src",
     "lb/src",
     "controlplane/core/src",

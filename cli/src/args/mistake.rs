@@ -7,8 +7,7 @@ use std::process;
 
 use clap::error::{ContextKind, ContextValue, ErrorKind};
 use clap::{Arg, Command};
-
-use crate::spelling;
+use roadstead_base::spelling;
 
 /// Commands of Docker, Compose and Kubernetes, and their equivalents. They apply at the top level, and below `service` and `task`.
 const FOREIGN_COMMANDS: [(&[&str], &str); 12] = [

@@ -179,17 +179,17 @@ fn the_configuration_reference_is_current() {
         (
             "Server",
             "server",
-            toml::from_str::<crate::daemon::controlplane::Settings>(unknown).err(),
+            toml::from_str::<roadstead_roles::controlplane::Settings>(unknown).err(),
         ),
         (
             "Agent",
             "agent",
-            toml::from_str::<crate::daemon::agent::settings::Settings>(unknown).err(),
+            toml::from_str::<roadstead_roles::agent::settings::Settings>(unknown).err(),
         ),
         (
             "Load balancer",
             "load-balancer",
-            toml::from_str::<crate::daemon::lb::settings::Settings>(unknown).err(),
+            toml::from_str::<roadstead_roles::lb::settings::Settings>(unknown).err(),
         ),
     ] {
         let run = root

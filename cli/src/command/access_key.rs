@@ -1,14 +1,14 @@
 //! `ctl access-key`
 
 use clap::Subcommand;
+use roadstead_base::connection::{Connection, every_page};
+use roadstead_base::error::Error;
 use roadstead_client::proto::iam::{
     AccessKey, AccessKeyMetadata, CreateAccessKeyRequest, CreateAccessKeyResponse,
     DeleteAccessKeyRequest, ListAccessKeysRequest, ListAccessKeysResponse, iam_rpc,
 };
 
-use crate::connection::{Connection, every_page};
-use crate::error::Error;
-use crate::output;
+use crate::views;
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum Command {
@@ -40,7 +40,7 @@ pub(super) async fn run(command: Command, connection: &Connection) -> Result<(),
         Command::Create { user } => {
             let response = create(connection, user).await?;
             connection.show(&response, |response| {
-                output::access_key::created(&response.access_key.clone().unwrap_or_default())
+                views::access_key::created(&response.access_key.clone().unwrap_or_default())
             })
         }
         Command::List => {
@@ -49,7 +49,7 @@ pub(super) async fn run(command: Command, connection: &Connection) -> Result<(),
                 ..ListAccessKeysResponse::default()
             };
             connection.show(&all, |all| {
-                output::access_key::keys(&all.access_key_metadata)
+                views::access_key::keys(&all.access_key_metadata)
             })
         }
         Command::Delete { id } => {

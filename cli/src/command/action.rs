@@ -5,10 +5,11 @@ use roadstead_client::proto::elb::{
     TargetGroupStickinessConfig, TargetGroupTuple,
 };
 
+use roadstead_base::config;
+use roadstead_base::connection::Connection;
+use roadstead_base::error::Error;
+
 use super::name;
-use crate::config;
-use crate::connection::Connection;
-use crate::error::Error;
 
 /// One of: forward, redirect, fixed response.
 #[derive(Debug, Default, clap::Args)]

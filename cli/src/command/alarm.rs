@@ -4,11 +4,11 @@ pub(super) mod metric;
 pub(super) mod threshold;
 
 use clap::Subcommand;
+use roadstead_base::connection::Connection;
+use roadstead_base::error::Error;
 use serde_json::{Value, json};
 
-use crate::connection::Connection;
-use crate::error::Error;
-use crate::output;
+use crate::views;
 use threshold::{Reading, Threshold};
 
 const STATES: [&str; 3] = ["OK", "ALARM", "INSUFFICIENT_DATA"];
@@ -99,7 +99,7 @@ pub(super) async fn run(command: Command, connection: &Connection) -> Result<(),
             let alarms = connection
                 .alarms("DescribeAlarms", json!({"StateValue": state}))
                 .await?;
-            connection.show(&alarms, output::alarm::alarms)
+            connection.show(&alarms, views::alarm::alarms)
         }
         Command::Describe(Name { name }) => describe(connection, &name).await,
         Command::SetState {
@@ -159,7 +159,7 @@ async fn set(connection: &Connection, set: Set) -> Result<(), Error> {
     request["TreatMissingData"] = set.treat_missing_data.into();
     connection.alarms("PutMetricAlarm", request).await?;
     Box::pin(metric::warn_if_unpublished(connection, &set.when.metric)).await;
-    connection.show(&find(connection, &set.name).await?, output::alarm::alarms)
+    connection.show(&find(connection, &set.name).await?, views::alarm::alarms)
 }
 
 async fn describe(connection: &Connection, name: &str) -> Result<(), Error> {
@@ -168,7 +168,7 @@ async fn describe(connection: &Connection, name: &str) -> Result<(), Error> {
         .alarms("DescribeAlarmHistory", json!({"AlarmName": name}))
         .await?;
     response["AlarmHistoryItems"] = history["AlarmHistoryItems"].take();
-    connection.show(&response, output::alarm::alarm)
+    connection.show(&response, views::alarm::alarm)
 }
 
 async fn change(

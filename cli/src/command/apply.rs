@@ -8,41 +8,33 @@
 
 mod build;
 mod colocation;
-mod compose;
 mod deployed;
-mod dockerfile;
-mod document;
 pub(super) mod down;
 mod follow;
 mod images;
-pub(super) mod inspect;
+pub(crate) mod inspect;
 mod outcome;
 mod prepare;
 mod preview;
-mod project;
 mod record;
-pub(super) mod regions;
-mod short;
+pub(crate) mod regions;
 mod site;
-mod source;
 mod submit;
 mod subset;
 pub(super) mod up;
-mod variables;
 mod view;
 
+use roadstead_base::connection::Connection;
+use roadstead_base::error::Error;
+use roadstead_base::output::{self, Format};
 use roadstead_client::proto::console::{Release, ReleaseRequest, ReleaseStep};
+use roadstead_compose::project::{Project, Secret};
+use roadstead_compose::source::{Files, Source};
 use serde::Serialize;
 
 use crate::command::{name, secret};
-use crate::connection::Connection;
-use crate::error::Error;
-use crate::output::{self, Format};
 use crate::rollout::Follow;
-
 use follow::{Followed, Follower};
-use project::{Project, Secret};
-use source::{Files, Source};
 use view::View;
 
 /// The flags that `ctl apply` and `ctl up` share.
@@ -89,7 +81,7 @@ pub(crate) struct Apply {
 }
 
 impl Apply {
-    pub(super) fn has_regions(&self) -> bool {
+    pub(crate) fn has_regions(&self) -> bool {
         !self.regions.is_empty()
     }
 

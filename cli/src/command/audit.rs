@@ -2,11 +2,11 @@
 
 use std::time::{SystemTime, UNIX_EPOCH};
 
+use roadstead_base::connection::Connection;
+use roadstead_base::error::Error;
 use roadstead_client::proto::console::{ReadAuditRequest, audit_rpc};
 
-use crate::connection::Connection;
-use crate::error::Error;
-use crate::output;
+use crate::views;
 
 #[derive(Debug, clap::Args)]
 pub(crate) struct Audit {
@@ -61,5 +61,5 @@ pub(super) async fn run(connection: &Connection, audit: Audit) -> Result<(), Err
             "warning: showing only the newest {MOST} entries; use --until to see earlier ones"
         );
     }
-    connection.show(&read, |read| output::people::audit(&read.events))
+    connection.show(&read, |read| views::people::audit(&read.events))
 }

@@ -3,15 +3,16 @@
 use std::time::Duration;
 
 use clap::Subcommand;
+use roadstead_base::config;
+use roadstead_base::connection::Connection;
+use roadstead_base::error::Error;
 use roadstead_client::proto::console::{
     DescribeAuthorityRequest, InspectHostsRequest, ReadmitRequest, RetireAuthorityRequest,
     RevokeRequest, RotateAuthorityRequest, RotateSealingKeyRequest, authority_rpc,
 };
 
 use super::hosts;
-use crate::connection::Connection;
-use crate::error::Error;
-use crate::{config, output};
+use crate::views;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(250);
 const AFTER_KEY_ROTATION: &str = "\
@@ -104,7 +105,7 @@ pub(super) async fn run(command: Command, connection: &Connection) -> Result<(),
             return connection.show(&revoked, |revoked| format!("revoked {}", revoked.holder()));
         }
     };
-    connection.show(&described?, output::people::authority)
+    connection.show(&described?, views::people::authority)
 }
 
 async fn rotate_sealing_key(connection: &Connection) -> Result<(), Error> {
@@ -119,7 +120,7 @@ async fn rotate_sealing_key(connection: &Connection) -> Result<(), Error> {
                     .to_owned(),
             ));
         };
-        let status = output::people::key_rotation(rotation);
+        let status = views::people::key_rotation(rotation);
         if rotation.finished_at.is_some() {
             connection.show(rotation, |_| format!("sealing key {status}"))?;
             eprintln!("{AFTER_KEY_ROTATION}");

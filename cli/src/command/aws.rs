@@ -4,14 +4,14 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use clap::Subcommand;
+use roadstead_base::connection::Connection;
+use roadstead_base::context::{self, Environment};
+use roadstead_base::error::Error;
 use roadstead_client::durable;
 use roadstead_client::proto::console::{AwsEndpoint, DescribeControlPlaneRequest, console_rpc};
 use serde::{Deserialize, Serialize};
 
 use super::access_key;
-use crate::connection::Connection;
-use crate::context::{self, Environment};
-use crate::error::Error;
 
 /// Terraform rejects non-AWS region names. Any region reaches the same control plane.
 const REGION: &str = "us-east-1";

@@ -1,26 +1,26 @@
 //! `ctl backup`
 
+#[cfg(feature = "roles")]
 pub(crate) mod restore;
 mod schedule;
 
 use std::fs::File;
-use std::io::{self, Read, Seek as _, Write as _};
+use std::io::Write as _;
 use std::os::unix::fs::OpenOptionsExt as _;
 use std::path::{Path, PathBuf};
 
 use anyhow::Context as _;
 use clap::Subcommand;
 use roadstead_backup::{Key, Writer};
+use roadstead_base::connection::Connection;
+use roadstead_base::error::Error;
+use roadstead_base::input;
+use roadstead_base::output::progress::Progress;
+use roadstead_base::output::{self, Format};
 use roadstead_client::proto::console::backup_files_client::BackupFilesClient;
 use roadstead_client::proto::console::{BackupGaps, CreateBackupRequest};
 use serde_json::json;
 use tempfile::NamedTempFile;
-
-use crate::connection::Connection;
-use crate::error::Error;
-use crate::input;
-use crate::output::progress::Progress;
-use crate::output::{self, Format};
 
 const PASSPHRASE: &str = "ROADSTEAD_BACKUP_PASSPHRASE";
 
@@ -59,6 +59,7 @@ pub(crate) enum Command {
     ///
     /// Reads the whole file, and needs no control plane.
     #[command(after_help = "Examples:\n  ctl backup verify monday.backup --key-file backup.key")]
+    #[cfg(feature = "roles")]
     Verify {
         /// Backup file to verify.
         file: PathBuf,
@@ -158,59 +159,30 @@ fn passphrase(text: Option<&str>) -> Option<Key> {
         .map(Key::passphrase)
 }
 
-/// An open backup file and its key.
-#[derive(Debug)]
-pub(crate) struct Opened {
-    path: PathBuf,
-    file: File,
-    key: Key,
-}
-
-impl Opened {
-    fn new(path: &Path, key: &KeyArgs) -> Result<Self, Error> {
-        let file = File::open(path).with_context(|| format!("cannot open {}", path.display()))?;
-        Ok(Self {
-            path: path.to_owned(),
-            file,
-            key: key.read()?,
-        })
-    }
-
-    /// Rewinds the file and passes it to `read`.
-    ///
-    /// # Errors
-    /// Fails if `read` fails.
-    pub(crate) fn read<T>(
-        &self,
-        read: impl FnOnce(Box<dyn Read>, &Key) -> io::Result<T>,
-    ) -> Result<T, Error> {
-        let opened = self
-            .file
-            .try_clone()
-            .and_then(|mut file| file.rewind().map(|()| file));
-        let outcome = opened
-            .and_then(|file| read(Box::new(Progress::new("read").into_count(file)), &self.key));
-        Ok(outcome.with_context(|| format!("cannot use {}", self.path.display()))?)
-    }
-}
-
 /// Runs a subcommand that needs no control plane. Returns `None` for the others.
-pub(super) fn run_alone(backup: &Backup, format: Format) -> Option<Result<(), Error>> {
+#[cfg_attr(
+    not(feature = "roles"),
+    expect(unused_variables, reason = "only `verify` has a JSON form")
+)]
+pub(crate) fn run_alone(backup: &Backup, format: Format) -> Option<Result<(), Error>> {
     match backup.command.as_ref()? {
+        #[cfg(feature = "roles")]
         Command::Verify { file, key } => Some(verify(file, key, format)),
         Command::Key { file } => Some(make_key(file)),
         Command::Schedule(_) => None,
     }
 }
 
+#[cfg(feature = "roles")]
 fn verify(file: &Path, key: &KeyArgs, format: Format) -> Result<(), Error> {
-    let contents = Opened::new(file, key)?.read(roadstead_server::backup::verify)?;
+    let contents = roadstead_base::backup_file::Opened::new(file, || key.read())?
+        .read(roadstead_roles::backup::verify)?;
     match format {
         Format::Json => output::write_json(&contents),
         Format::Table => output::write_line(&format!(
             "{} is intact.\n\n{}",
             file.display(),
-            output::backup::contents(&contents)
+            roadstead_roles::backup::contents(&contents)
         )),
     }
 }
@@ -235,7 +207,7 @@ pub(super) async fn run(connection: &Connection, backup: Backup) -> Result<(), E
         return schedule::run(connection, args).await;
     }
     // Cancellation drops the future, which deletes the temporary file.
-    let stop = crate::daemon::stop::on_signal()?;
+    let stop = roadstead_base::stop::on_signal()?;
     let written = stop
         .run_until_cancelled(Box::pin(write(connection, &backup)))
         .await;
@@ -294,8 +266,8 @@ async fn write(connection: &Connection, backup: &Backup) -> Result<(), Error> {
         .len();
     let result = json!({"file": path, "bytes": bytes, "notCovered": gaps});
     connection.show(&result, |_| {
-        let size = output::registry::size(bytes);
+        let size = output::grid::size(bytes);
         let summary = format!("wrote the backup to {} ({size})", path.display());
-        output::backup::with_gaps(summary, gaps.as_ref())
+        roadstead_base::backup_file::with_gaps(summary, gaps.as_ref())
     })
 }

@@ -3,6 +3,9 @@
 pub(super) mod order;
 
 use clap::Subcommand;
+use roadstead_base::connection::{Connection, every_page};
+use roadstead_base::error::Error;
+use roadstead_base::input;
 use roadstead_client::proto::acm::{
     CertificateSummary, DeleteCertificateRequest, DescribeCertificateRequest,
     DescribeCertificateResponse, ImportCertificateRequest, ListCertificatesRequest,
@@ -10,9 +13,7 @@ use roadstead_client::proto::acm::{
 };
 
 use super::name;
-use crate::connection::{Connection, every_page};
-use crate::error::Error;
-use crate::{input, output};
+use crate::views;
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum Command {
@@ -96,14 +97,14 @@ pub(super) async fn run(command: Command, connection: &Connection) -> Result<(),
                 next_token: None,
             };
             connection.show(&all, |all| {
-                output::certificate::list(&all.certificate_summary_list)
+                views::certificate::list(&all.certificate_summary_list)
             })
         }
         Command::Describe { certificate } => {
             let arn = name::certificate(connection, &certificate).await?;
             let response = describe(connection, &arn).await?;
             connection.show(&response, |response| {
-                output::certificate::detail(response.certificate.as_ref())
+                views::certificate::detail(response.certificate.as_ref())
             })
         }
         Command::Delete { certificate } => {

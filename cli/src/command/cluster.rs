@@ -1,6 +1,9 @@
 //! `ctl cluster`
 
 use clap::Subcommand;
+use roadstead_base::connection::{Connection, every_page};
+use roadstead_base::error::Error;
+use roadstead_base::output::{self, Format};
 use roadstead_client::proto::ecs::{
     CapacityProviderStrategyItem, CreateClusterRequest, DeleteClusterRequest,
     DescribeClustersRequest, DescribeClustersResponse, ListClustersRequest, ListClustersResponse,
@@ -8,9 +11,7 @@ use roadstead_client::proto::ecs::{
 };
 
 use super::{host, placement, show_found};
-use crate::connection::{Connection, every_page};
-use crate::error::Error;
-use crate::output::{self, Format};
+use crate::views;
 
 /// The maximum number of clusters per DescribeClusters call (an ECS limit).
 const AT_ONCE: usize = 100;
@@ -87,7 +88,7 @@ pub(super) async fn run(command: Command, connection: &Connection) -> Result<(),
             };
             let response = connection.call(ecs_rpc::CreateCluster, &request).await?;
             connection.show(&response, |response| {
-                output::cluster::described(response.cluster.as_slice())
+                views::cluster::described(response.cluster.as_slice())
             })
         }
         Command::Update {
@@ -104,7 +105,7 @@ pub(super) async fn run(command: Command, connection: &Connection) -> Result<(),
                 .call(placement_rpc::SetDefaultStrategy, &request)
                 .await?;
             connection.show(&response, |response| {
-                output::cluster::described(response.cluster.as_slice())
+                views::cluster::described(response.cluster.as_slice())
             })
         }
         Command::List => list(connection).await,
@@ -117,7 +118,7 @@ pub(super) async fn run(command: Command, connection: &Connection) -> Result<(),
             let response = describe(connection, named).await?;
             let found = (response.clusters.len(), response.failures.as_slice());
             show_found(connection, &response, found, |response| {
-                output::cluster::described(&response.clusters)
+                views::cluster::described(&response.clusters)
             })
         }
         Command::Delete { name } => {
@@ -126,7 +127,7 @@ pub(super) async fn run(command: Command, connection: &Connection) -> Result<(),
             };
             let response = connection.call(ecs_rpc::DeleteCluster, &request).await?;
             connection.show(&response, |response| {
-                output::cluster::clusters(response.cluster.as_slice())
+                views::cluster::clusters(response.cluster.as_slice())
             })
         }
     }
@@ -145,7 +146,7 @@ async fn set_borrows_hosts(
         .call(placement_rpc::SetBorrowsHosts, &request)
         .await?;
     connection.show(&response, |response| {
-        output::cluster::described(response.cluster.as_slice())
+        views::cluster::described(response.cluster.as_slice())
     })
 }
 
@@ -174,7 +175,7 @@ async fn list(connection: &Connection) -> Result<(), Error> {
     for some in cluster_arns.chunks(AT_ONCE) {
         clusters.extend(describe(connection, some.to_vec()).await?.clusters);
     }
-    output::write_line(&output::cluster::clusters(&clusters))
+    output::write_line(&views::cluster::clusters(&clusters))
 }
 
 /// Describes the named clusters, or the default cluster if `clusters` is empty.

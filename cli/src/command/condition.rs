@@ -2,12 +2,11 @@
 
 use std::collections::BTreeMap;
 
+use roadstead_base::error::Error;
 use roadstead_client::proto::elb::{
     HttpHeaderConditionConfig, HttpRequestMethodConditionConfig, QueryStringConditionConfig,
     QueryStringKeyValuePair, RuleCondition, SourceIpConditionConfig,
 };
-
-use crate::error::Error;
 
 /// Conditions of different types must all match. Values of one type are alternatives. `*` and `?` are wildcards.
 #[derive(Debug, Default, clap::Args)]

@@ -1,15 +1,15 @@
 //! `ctl console`: prints a login link for the web console.
 
 use clap::Subcommand;
+use roadstead_base::connection::Connection;
+use roadstead_base::error::Error;
+use roadstead_base::output::Format;
 use roadstead_client::proto::console::{
     CreateConsoleLinkRequest, EndConsoleSessionsRequest, console_sessions_rpc,
 };
 use serde_json::json;
 
 use super::aws;
-use crate::connection::Connection;
-use crate::error::Error;
-use crate::output::Format;
 
 #[derive(Debug, clap::Args)]
 pub(crate) struct Console {

@@ -4,13 +4,11 @@ use std::collections::BTreeMap;
 use std::{fs, io};
 
 use clap::Subcommand;
+use roadstead_base::config::{self, ConfigError};
+use roadstead_base::context::{self, Environment, Globals};
+use roadstead_base::error::Error;
+use roadstead_base::output::{self, Format};
 use serde::Serialize;
-
-use crate::args::Globals;
-use crate::config::{self, ConfigError};
-use crate::context::{self, Environment};
-use crate::error::Error;
-use crate::output::{self, Format};
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum Command {

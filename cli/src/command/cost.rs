@@ -3,15 +3,15 @@
 mod page;
 
 use clap::Subcommand;
+use roadstead_base::config;
+use roadstead_base::connection::Connection;
+use roadstead_base::error::Error;
 use roadstead_client::proto::console::{
     DescribeCostRequest, DescribeCostResponse, PutPriceRequest, SizeProposal, metrics_rpc,
 };
 use roadstead_client::proto::ecs::{RegisterTaskDefinitionRequest, UpdateServiceRequest};
 
 use super::{service, task_definition};
-use crate::config;
-use crate::connection::Connection;
-use crate::error::Error;
 use crate::rollout::Follow;
 
 #[derive(Debug, clap::Args)]

@@ -5,12 +5,12 @@ mod unpack;
 
 use std::path::{Path, PathBuf};
 
+use roadstead_base::connection::Connection;
+use roadstead_base::error::Error;
 use roadstead_client::proto::stream::purpose::Purpose;
 use roadstead_client::proto::stream::{ReadFiles, WriteFiles};
 
 use super::target;
-use crate::connection::Connection;
-use crate::error::Error;
 use crate::stream::{self, Target, archive};
 use pack::Source;
 

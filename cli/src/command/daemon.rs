@@ -1,6 +1,8 @@
 //! `ctl daemon`: managed daemons. Each is also a service, so its rollouts are followed and described the same way.
 
 use clap::Subcommand;
+use roadstead_base::connection::{Connection, every_page};
+use roadstead_base::error::Error;
 use roadstead_client::proto::ecs::{
     CreateDaemonRequest, DaemonAlarmConfiguration, DaemonDeploymentConfiguration, DaemonDetail,
     DaemonRevision, DaemonSummary, DeleteDaemonRequest, DescribeDaemonRequest,
@@ -9,10 +11,9 @@ use roadstead_client::proto::ecs::{
 };
 
 use super::service;
-use crate::connection::{Connection, every_page};
-use crate::error::Error;
-use crate::output::{self, arn::last_part};
 use crate::rollout::{self, Follow};
+use crate::views;
+use crate::views::arn::last_part;
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum Command {
@@ -148,7 +149,7 @@ pub(super) async fn run(command: Command, connection: &Connection) -> Result<(),
                     daemon_summaries_list,
                     next_token: None,
                 },
-                |_| output::placement::daemons(&rows),
+                |_| views::placement::daemons(&rows),
             )
         }
         Command::Describe { daemon } => {
@@ -160,8 +161,8 @@ pub(super) async fn run(command: Command, connection: &Connection) -> Result<(),
                 },
                 |_| {
                     [
-                        output::placement::daemons(&[row]),
-                        output::service::service(&service),
+                        views::placement::daemons(&[row]),
+                        views::service::service(&service),
                     ]
                     .join("\n\n")
                 },
@@ -199,7 +200,7 @@ async fn update(
 
 async fn show(connection: &Connection, daemon: &DaemonSummary) -> Result<(), Error> {
     let row = describe(connection, daemon.daemon_arn()).await?;
-    connection.show(daemon, |_| output::placement::daemons(&[row]))
+    connection.show(daemon, |_| views::placement::daemons(&[row]))
 }
 
 async fn all(connection: &Connection) -> Result<Vec<DaemonSummary>, Error> {

@@ -1,14 +1,14 @@
 //! `ctl dns`
 
 use clap::Subcommand;
+use roadstead_base::connection::Connection;
+use roadstead_base::error::Error;
 use roadstead_client::proto::console::{
     DeleteRecordRequest, DeleteZoneRequest, DnsRecord, ListZonesRequest, PutRecordRequest,
     PutZoneRequest, dns_rpc,
 };
 
-use crate::connection::Connection;
-use crate::error::Error;
-use crate::output;
+use crate::views;
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum Command {
@@ -137,7 +137,7 @@ pub(super) async fn run(command: Command, connection: &Connection) -> Result<(),
             &connection
                 .call(dns_rpc::ListZones, &ListZonesRequest {})
                 .await?,
-            output::dns::zones,
+            views::dns::zones,
         ),
     }
 }

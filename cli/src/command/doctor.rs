@@ -1,12 +1,11 @@
 //! `ctl doctor`: shows the server's findings.
 
+use roadstead_base::connection::Connection;
+use roadstead_base::error::Error;
+use roadstead_base::output::grid::grid;
+use roadstead_base::output::terminal::plain;
 use roadstead_client::proto::console::{DiagnoseRequest, DiagnoseResponse, hosts_rpc};
 use serde_json::json;
-
-use crate::connection::Connection;
-use crate::error::Error;
-use crate::output::grid::grid;
-use crate::output::terminal::plain;
 
 pub(super) async fn run(connection: &Connection) -> Result<(), Error> {
     let report = match connection

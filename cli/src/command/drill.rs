@@ -8,6 +8,9 @@ mod restore;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use roadstead_base::connection::{Connection, every_page};
+use roadstead_base::error::Error;
+use roadstead_base::{config, confirm};
 use roadstead_client::proto::console::{
     DescribeTrafficRequest, DrillReceipt, InspectHostsRequest, RecordDrillRequest, RoleReport,
     console_rpc, drills_rpc,
@@ -18,11 +21,9 @@ use roadstead_client::proto::ecs::{
 use serde_json::json;
 use tokio::time::{Instant, sleep};
 
-use super::{cluster, confirm, hosts};
-use crate::config;
-use crate::connection::{Connection, every_page};
-use crate::error::Error;
-use crate::output::{self, arn::last_part};
+use super::{cluster, hosts};
+use crate::views;
+use crate::views::arn::last_part;
 use plan::{Fault, Step, Victim};
 
 /// How long the cluster must stay healthy. The load balancers report their counters during this time.
@@ -134,7 +135,7 @@ pub(super) async fn run(connection: &Connection, drill: Drill) -> Result<(), Err
         }
     }
     connection.show(&json!({"receipts": receipts}), |_| {
-        output::control_plane::drills(&receipts)
+        views::control_plane::drills(&receipts)
     })?;
     match receipts.iter().find(|receipt| !receipt.survived()) {
         Some(failed) => Err(Error::Unfit(format!(

@@ -1,14 +1,15 @@
 //! `ctl environment-file`
 
 use clap::Subcommand;
+use roadstead_base::connection::Connection;
+use roadstead_base::error::Error;
+use roadstead_base::input;
 use roadstead_client::proto::console::{
     DeleteEnvironmentFileRequest, ListEnvironmentFilesRequest, PutEnvironmentFileRequest,
     environment_files_rpc,
 };
 
-use crate::connection::Connection;
-use crate::error::Error;
-use crate::{input, output};
+use crate::views;
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum Command {
@@ -63,7 +64,7 @@ pub(super) async fn run(command: Command, connection: &Connection) -> Result<(),
                 )
                 .await?;
             connection.show(&response, |response| {
-                output::secret::environment_files(&response.environment_files)
+                views::secret::environment_files(&response.environment_files)
             })
         }
         Command::Delete { arn } => {

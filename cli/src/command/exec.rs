@@ -4,6 +4,8 @@ mod raw;
 
 use std::io::{self, IsTerminal as _, Read as _, Write};
 
+use roadstead_base::connection::Connection;
+use roadstead_base::error::Error;
 use roadstead_client::proto::stream::purpose::Purpose;
 use roadstead_client::proto::stream::to_agent::Message as ToThere;
 use roadstead_client::proto::stream::to_client::Message;
@@ -11,8 +13,6 @@ use roadstead_client::proto::stream::{EndOfData, Execute};
 use tokio::signal::unix::{SignalKind, signal};
 
 use super::target;
-use crate::connection::Connection;
-use crate::error::Error;
 use crate::stream::{self, CHUNK, Receiver, Sender, Stream, Target};
 use raw::Raw;
 

@@ -19,15 +19,16 @@ use std::collections::BTreeSet;
 use std::net::Ipv4Addr;
 use std::path::PathBuf;
 
+use roadstead_base::config;
+use roadstead_base::connection::Connection;
+use roadstead_base::error::Error;
+use roadstead_base::output::grid::grid;
+use roadstead_base::output::{self, Format};
 use roadstead_client::Endpoint;
 use serde_json::json;
 
 use self::facts::{Authorities, Facts};
 use self::ssh::Ssh;
-use crate::config;
-use crate::connection::Connection;
-use crate::error::Error;
-use crate::output::{self, Format, grid::grid};
 
 const DRY_RUN_PASSED: &str = "All requirements are met. No host was changed.";
 

@@ -2,13 +2,12 @@
 
 use std::time::Duration;
 
+use roadstead_base::connection::Connection;
+use roadstead_base::error::Error;
 use roadstead_client::proto::console::{InspectHostsRequest, RoleReport, hosts_rpc};
 use roadstead_client::proto::maintenance::order::Kind;
 use roadstead_client::proto::maintenance::{Order, orders_rpc};
 use tokio::time::{Instant, sleep};
-
-use crate::connection::Connection;
-use crate::error::Error;
 
 const BETWEEN_LOOKS: Duration = Duration::from_millis(250);
 

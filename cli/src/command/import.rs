@@ -14,16 +14,15 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{Context as _, anyhow, ensure};
 use roadstead_aws::{Client as Aws, Settings, camel_case};
+use roadstead_base::connection::Connection;
+use roadstead_base::context::{Environment, Globals};
+use roadstead_base::error::Error;
+use roadstead_base::output::terminal::plain;
+use roadstead_base::output::{self, Format};
+use roadstead_base::runtime;
 use serde_json::{Value as Json, json};
 
-use crate::args::Globals;
-use crate::connection::Connection;
-use crate::context::Environment;
-use crate::error::Error;
-use crate::output::arn::last_part;
-use crate::output::terminal::plain;
-use crate::output::{self, Format};
-use crate::runtime;
+use crate::views::arn::last_part;
 use convert::Project;
 
 /// The size limit of `ctl apply`.
@@ -132,8 +131,10 @@ pub(crate) fn run(
     runtime::block_on(Box::pin(async {
         let mut destination = None;
         if flags.copy_images || flags.copy_secrets {
-            let connection =
-                Connection::new(crate::context::find(globals, environment)?, globals.output);
+            let connection = Connection::new(
+                roadstead_base::context::find(globals, environment)?,
+                globals.output,
+            );
             // Fail once and early if the control plane is unreachable.
             Box::pin(super::cluster::describe(&connection, Vec::new())).await?;
             destination = Some(connection);

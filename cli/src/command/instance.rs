@@ -3,6 +3,9 @@
 use std::collections::BTreeMap;
 
 use clap::Subcommand;
+use roadstead_base::connection::{Connection, every_page};
+use roadstead_base::error::Error;
+use roadstead_base::output::{self, Format};
 use roadstead_client::proto::console::{DescribeNetworkRequest, network_rpc};
 use roadstead_client::proto::ecs::{
     Attribute, ChangeAttributesRequest, ContainerInstance, DeregisterContainerInstanceRequest,
@@ -12,9 +15,7 @@ use roadstead_client::proto::ecs::{
 };
 
 use super::{cluster, short_id, show_found};
-use crate::connection::{Connection, every_page};
-use crate::error::Error;
-use crate::output::{self, Format};
+use crate::views;
 
 /// The maximum number of instances per DescribeContainerInstances call (an ECS limit).
 const AT_ONCE: usize = 100;
@@ -126,7 +127,7 @@ pub(super) async fn run(command: Command, connection: &Connection) -> Result<(),
                 let views = response
                     .container_instances
                     .iter()
-                    .map(output::instance::instance);
+                    .map(views::instance::instance);
                 views.collect::<Vec<_>>().join("\n\n")
             })
         }
@@ -144,10 +145,7 @@ pub(super) async fn run(command: Command, connection: &Connection) -> Result<(),
                 .call(ecs_rpc::DeregisterContainerInstance, &request)
                 .await?;
             connection.show(&response, |response| {
-                output::instance::instances(
-                    response.container_instance.as_slice(),
-                    &BTreeMap::new(),
-                )
+                views::instance::instances(response.container_instance.as_slice(), &BTreeMap::new())
             })
         }
     }
@@ -226,7 +224,7 @@ async fn list(
         eprintln!("hint: this cluster borrows its hosts; run `ctl --cluster {pool} instance list`");
     }
     let instances = describe_all(connection, &container_instance_arns).await?;
-    output::write_line(&output::instance::instances(
+    output::write_line(&views::instance::instances(
         &instances,
         &addresses(connection).await,
     ))
@@ -304,7 +302,7 @@ async fn change_attributes(
         response
             .container_instance
             .iter()
-            .map(output::instance::instance)
+            .map(views::instance::instance)
             .collect()
     })
 }
@@ -332,6 +330,6 @@ async fn set_status(
     }
     let addresses = addresses(connection).await;
     show_found(connection, &response, found, |response| {
-        output::instance::instances(&response.container_instances, &addresses)
+        views::instance::instances(&response.container_instances, &addresses)
     })
 }

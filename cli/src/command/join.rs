@@ -3,15 +3,14 @@
 use std::path::Path;
 use std::time::{Duration, SystemTime};
 
+use roadstead_base::connection::Connection;
+use roadstead_base::context::{self, ContextFile, Environment};
+use roadstead_base::error::Error;
+use roadstead_base::{config, join, output, runtime};
 use roadstead_client::join::{Applicant, Joined, authority_digest, login as log_in, read_digest};
 use roadstead_client::renewal::{self, RenewalError};
 use roadstead_client::{Credentials, Endpoint, durable};
 use tracing::debug;
-
-use crate::connection::Connection;
-use crate::context::{self, ContextFile, Environment};
-use crate::error::Error;
-use crate::{config, join, output, runtime};
 
 /// The file, next to the certificate, that stores the time of the next renewal check.
 const NEXT_RENEWAL: &str = "next-renewal";
@@ -116,7 +115,7 @@ pub(super) fn keep(path: &Path, before: ContextFile, joined: &Joined) -> Result<
 
 /// Tries to renew the user's certificate if a check is due or `in_any_case` is set. A failure does not prevent the
 /// command from running.
-pub(super) async fn renew(connection: &Connection, environment: &Environment, in_any_case: bool) {
+pub(crate) async fn renew(connection: &Connection, environment: &Environment, in_any_case: bool) {
     let (Some(_), Ok((path, _))) = (
         connection.control_plane.credentials(),
         context::file_path(environment),

@@ -1,6 +1,8 @@
 //! `ctl listener`
 
 use clap::Subcommand;
+use roadstead_base::connection::Connection;
+use roadstead_base::error::Error;
 use roadstead_client::proto::elb::{
     AddListenerCertificatesRequest, CreateListenerRequest, DeleteListenerRequest,
     DescribeListenerCertificatesRequest, DescribeListenersResponse, ModifyListenerRequest,
@@ -8,9 +10,7 @@ use roadstead_client::proto::elb::{
 };
 
 use super::{action, limits, load_balancer, name, protocol};
-use crate::connection::Connection;
-use crate::error::Error;
-use crate::output;
+use crate::views;
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum Command {
@@ -128,7 +128,7 @@ pub(super) async fn run(command: Command, connection: &Connection) -> Result<(),
             };
             let response = connection.call(elb_rpc::CreateListener, &request).await?;
             connection.show(&response, |response| {
-                output::elb::listeners(&response.listeners)
+                views::elb::listeners(&response.listeners)
             })
         }
         Command::Update {
@@ -156,7 +156,7 @@ pub(super) async fn run(command: Command, connection: &Connection) -> Result<(),
             }
             let response = connection.call(elb_rpc::ModifyListener, &request).await?;
             connection.show(&response, |response| {
-                output::elb::listeners(&response.listeners)
+                views::elb::listeners(&response.listeners)
             })
         }
         Command::AddCertificate {
@@ -171,7 +171,7 @@ pub(super) async fn run(command: Command, connection: &Connection) -> Result<(),
                 .call(elb_rpc::AddListenerCertificates, &request)
                 .await?;
             connection.show(&response, |response| {
-                output::elb::certificates(&response.certificates)
+                views::elb::certificates(&response.certificates)
             })
         }
         Command::RemoveCertificate {
@@ -198,7 +198,7 @@ pub(super) async fn run(command: Command, connection: &Connection) -> Result<(),
                 .call(elb_rpc::DescribeListenerCertificates, &request)
                 .await?;
             connection.show(&response, |response| {
-                output::elb::certificates(&response.certificates)
+                views::elb::certificates(&response.certificates)
             })
         }
         Command::List { load_balancer } => {
@@ -212,7 +212,7 @@ pub(super) async fn run(command: Command, connection: &Connection) -> Result<(),
                 all.listeners
                     .extend(name::listeners(connection, arn).await?.listeners);
             }
-            connection.show(&all, |all| output::elb::listeners(&all.listeners))
+            connection.show(&all, |all| views::elb::listeners(&all.listeners))
         }
         Command::Delete { listener } => {
             let listener_arn = name::listener(connection, &listener).await?;

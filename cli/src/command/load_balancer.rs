@@ -3,6 +3,8 @@
 use std::net::IpAddr;
 
 use clap::Subcommand;
+use roadstead_base::connection::Connection;
+use roadstead_base::error::Error;
 use roadstead_client::proto::elb::{
     CreateLoadBalancerRequest, DeleteLoadBalancerRequest, DescribeLoadBalancersRequest,
     DescribeLoadBalancersResponse, SetLoadBalancerAddressesRequest, SetSecurityGroupsRequest,
@@ -10,9 +12,7 @@ use roadstead_client::proto::elb::{
 };
 
 use super::name;
-use crate::connection::Connection;
-use crate::error::Error;
-use crate::output;
+use crate::views;
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum Command {
@@ -95,7 +95,7 @@ pub(super) async fn run(command: Command, connection: &Connection) -> Result<(),
                 .call(elb_rpc::CreateLoadBalancer, &request)
                 .await?;
             connection.show(&response, |response| {
-                output::elb::load_balancers(&response.load_balancers)
+                views::elb::load_balancers(&response.load_balancers)
             })
         }
         Command::Update {
@@ -118,7 +118,7 @@ pub(super) async fn run(command: Command, connection: &Connection) -> Result<(),
         Command::List { names } => {
             let response = list(connection, names).await?;
             connection.show(&response, |response| {
-                output::elb::load_balancers(&response.load_balancers)
+                views::elb::load_balancers(&response.load_balancers)
             })
         }
         Command::Delete { load_balancer } => {

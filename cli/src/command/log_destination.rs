@@ -1,15 +1,14 @@
 //! `ctl log-destination`
 
 use clap::Subcommand;
+use roadstead_base::connection::Connection;
+use roadstead_base::error::Error;
+use roadstead_base::input::secret_argument;
+use roadstead_base::output::grid::grid;
 use roadstead_client::proto::console::{
     DeleteLogDestinationRequest, ListLogDestinationsRequest, LogDestination,
     PutLogDestinationRequest, logs_rpc,
 };
-
-use crate::connection::Connection;
-use crate::error::Error;
-use crate::input::secret_argument;
-use crate::output::grid::grid;
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum Command {

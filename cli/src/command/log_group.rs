@@ -1,13 +1,13 @@
 //! `ctl log-group`
 
 use clap::Subcommand;
+use roadstead_base::connection::Connection;
+use roadstead_base::error::Error;
 use roadstead_client::proto::console::{
     ListLogGroupsRequest, LogArchive, PutRetentionPolicyRequest, console_rpc, logs_rpc,
 };
 
-use crate::connection::Connection;
-use crate::error::Error;
-use crate::output;
+use crate::views;
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum Command {
@@ -75,8 +75,8 @@ pub(super) async fn run(command: Command, connection: &Connection) -> Result<(),
                 let archive = response
                     .archive
                     .as_ref()
-                    .map(|archive| format!("\n\n{}", output::log_group::archive(archive)));
-                output::log_group::log_groups(&response.log_groups)
+                    .map(|archive| format!("\n\n{}", views::log_group::archive(archive)));
+                views::log_group::log_groups(&response.log_groups)
                     + archive.as_deref().unwrap_or("")
             })
         }
@@ -94,7 +94,7 @@ pub(super) async fn run(command: Command, connection: &Connection) -> Result<(),
                 after_seconds: Some(after.as_secs()),
             };
             let archive = connection.call(logs_rpc::PutLogArchive, &request).await?;
-            connection.show(&archive, output::log_group::archive)
+            connection.show(&archive, views::log_group::archive)
         }
         Command::SetRetention { group, retention } => {
             let request = PutRetentionPolicyRequest {
@@ -105,7 +105,7 @@ pub(super) async fn run(command: Command, connection: &Connection) -> Result<(),
                 .call(console_rpc::PutRetentionPolicy, &request)
                 .await?;
             connection.show(&response, |_| {
-                let kept = output::log_group::retention(retention.days);
+                let kept = views::log_group::retention(retention.days);
                 format!("logs of {group} are kept {kept}")
             })
         }

@@ -15,6 +15,9 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use futures_util::stream::FuturesUnordered;
 use futures_util::{FutureExt as _, StreamExt as _};
+use roadstead_base::connection::Connection;
+use roadstead_base::error::Error;
+use roadstead_base::output::{self, Format};
 use roadstead_client::proto::console::{
     ListLogStreamsRequest, ListLogStreamsResponse, LogChunk, LogStream, TaskLogsRequest,
     console_rpc,
@@ -28,9 +31,6 @@ use tonic::Streaming;
 pub(crate) use self::args::Logs;
 use self::merge::Merge;
 use self::printed::Printed;
-use crate::connection::Connection;
-use crate::error::Error;
-use crate::output::{self, Format};
 
 /// How often `--follow` checks for new tasks and disconnected streams.
 const LOOK: Duration = Duration::from_secs(2);

@@ -3,17 +3,17 @@
 mod page;
 
 use clap::Subcommand;
+use roadstead_base::config;
+use roadstead_base::connection::Connection;
+use roadstead_base::error::Error;
+use roadstead_base::output::grid::grid;
+use roadstead_base::spelling::closest;
 use roadstead_client::proto::console::{
     ListMetricNamesRequest, ListMetricNamesResponse, MetricName, QueryMetricsRequest, metrics_rpc,
 };
 
 use super::service;
-use crate::config;
-use crate::connection::Connection;
-use crate::error::Error;
-use crate::output::arn::last_part;
-use crate::output::grid::grid;
-use crate::spelling::closest;
+use crate::views::arn::last_part;
 use page::Curves;
 
 const DAY: u64 = 86_400;

@@ -1,5 +1,7 @@
 //! Resolves resource names to the ARNs that the ELB API requires. ARNs are passed through unchanged.
 
+use roadstead_base::connection::Connection;
+use roadstead_base::error::Error;
 use roadstead_client::proto::acm::CertificateSummary;
 use roadstead_client::proto::elb::{
     DescribeListenersRequest, DescribeListenersResponse, DescribeLoadBalancersRequest,
@@ -7,8 +9,6 @@ use roadstead_client::proto::elb::{
 };
 
 use super::certificate;
-use crate::connection::Connection;
-use crate::error::Error;
 
 fn is_arn(text: &str) -> bool {
     text.starts_with("arn:")

@@ -1,11 +1,11 @@
 //! `ctl network`
 
 use clap::Subcommand;
+use roadstead_base::connection::Connection;
+use roadstead_base::error::Error;
 use roadstead_client::proto::console::{DescribeNetworkRequest, NetworkSettings, network_rpc};
 
-use crate::connection::Connection;
-use crate::error::Error;
-use crate::output;
+use crate::views;
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum Command {
@@ -69,5 +69,5 @@ pub(super) async fn run(command: Command, connection: &Connection) -> Result<(),
                 .await?
         }
     };
-    connection.show(&response, output::network::describe)
+    connection.show(&response, views::network::describe)
 }

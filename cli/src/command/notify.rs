@@ -3,17 +3,17 @@
 use std::time::Duration;
 
 use clap::Subcommand;
+use roadstead_base::connection::Connection;
+use roadstead_base::error::Error;
+use roadstead_base::input::secret_argument;
+use roadstead_base::output::grid::time;
 use roadstead_client::proto::console::{
     ChannelRequest, DescribeNotificationsRequest, PutChannelRequest, PutSilenceRequest,
     notifications_rpc,
 };
 use roadstead_core::state::document::notification::ChannelKind;
 
-use crate::connection::Connection;
-use crate::error::Error;
-use crate::input::secret_argument;
-use crate::output::grid::time;
-use crate::output::notify as output;
+use crate::views::notify as output;
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum Command {

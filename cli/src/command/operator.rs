@@ -1,14 +1,15 @@
 //! `ctl operator`
 
 use clap::Subcommand;
+use roadstead_base::connection::Connection;
+use roadstead_base::error::Error;
+use roadstead_base::{config, input};
 use roadstead_client::proto::console::{
     DeleteOperatorRequest, DescribeLoginProviderRequest, ListOperatorsRequest,
     PutLoginProviderRequest, PutOperatorRequest, TakeOverRequest, operators_rpc,
 };
 
-use crate::connection::Connection;
-use crate::error::Error;
-use crate::{config, input, output};
+use crate::views;
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum Command {
@@ -161,7 +162,7 @@ pub(super) async fn run(command: Command, connection: &Connection) -> Result<(),
                 .call(operators_rpc::ListOperators, &ListOperatorsRequest {})
                 .await?;
             connection.show(&listed, |listed| {
-                output::people::operators(&listed.operators)
+                views::people::operators(&listed.operators)
             })
         }
         Command::Delete { name } => {
@@ -211,7 +212,7 @@ async fn take_over(connection: &Connection, args: TakeOver) -> Result<(), Error>
     };
     let response = connection.call(operators_rpc::TakeOver, &request).await?;
     connection.show(&response, |response| {
-        output::people::automations(&response.automations)
+        views::people::automations(&response.automations)
     })
 }
 
@@ -231,7 +232,7 @@ async fn put(connection: &Connection, request: PutOperatorRequest) -> Result<(),
     connection.show(&put, |put| {
         put.token
             .clone()
-            .unwrap_or_else(|| output::people::operators(put.operator.as_slice()))
+            .unwrap_or_else(|| views::people::operators(put.operator.as_slice()))
     })
 }
 
@@ -261,5 +262,5 @@ async fn name_provider(connection: &Connection, provider: Provider) -> Result<()
             .call(operators_rpc::PutLoginProvider, &request)
             .await
     };
-    connection.show(&described?, output::people::provider)
+    connection.show(&described?, views::people::provider)
 }

@@ -1,14 +1,15 @@
 //! `ctl parameter`
 
 use clap::Subcommand;
+use roadstead_base::connection::{Connection, every_page};
+use roadstead_base::error::Error;
+use roadstead_base::input;
 use roadstead_client::proto::ssm::{
     DeleteParameterRequest, DescribeParametersRequest, DescribeParametersResponse,
     GetParameterRequest, PutParameterRequest, ssm_rpc,
 };
 
-use crate::connection::{Connection, every_page};
-use crate::error::Error;
-use crate::{input, output};
+use crate::views;
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum Command {
@@ -110,7 +111,7 @@ pub(super) async fn run(command: Command, connection: &Connection) -> Result<(),
                 parameters,
                 next_token: None,
             };
-            connection.show(&all, |all| output::secret::parameters(&all.parameters))
+            connection.show(&all, |all| views::secret::parameters(&all.parameters))
         }
         Command::Delete { parameter } => {
             let request = DeleteParameterRequest {

@@ -4,6 +4,7 @@ use roadstead_client::proto::ecs::{
     CapacityProviderStrategyItem, CreateServiceRequest, PlacementConstraint, PlacementStrategy,
     RunTaskRequest, UpdateServiceRequest,
 };
+use roadstead_compose::placement::{constraint, strategy};
 pub(super) use roadstead_project::defaults::DAEMON;
 use roadstead_project::defaults::first_count;
 
@@ -145,31 +146,6 @@ impl OfUpdate {
             &mut request.capacity_provider_strategy,
         );
         request
-    }
-}
-
-/// Parses `distinctInstance`, `sameInstance` or a `memberOf` expression.
-pub(super) fn constraint(text: &str) -> PlacementConstraint {
-    let (kind, expression) = match text {
-        "distinctInstance" | "sameInstance" => (text, None),
-        _ => ("memberOf", Some(text.to_owned())),
-    };
-    PlacementConstraint {
-        r#type: Some(kind.to_owned()),
-        expression,
-    }
-}
-
-/// Parses `TYPE[:FIELD]`.
-pub(super) fn strategy(text: &str) -> PlacementStrategy {
-    let (kind, field) = match text.split_once(':') {
-        Some((kind, "zone")) => (kind, Some("attribute:ecs.availability-zone")),
-        Some((kind, field)) => (kind, Some(field)),
-        None => (text, None),
-    };
-    PlacementStrategy {
-        r#type: Some(kind.to_owned()),
-        field: field.map(str::to_owned),
     }
 }
 

@@ -1,13 +1,13 @@
 //! `ctl plan`: previews a change. The exit code reports whether every service would reach a steady state.
 
 use clap::Subcommand;
+use roadstead_base::connection::Connection;
+use roadstead_base::error::Error;
 use roadstead_client::proto::ecs::{PlanRequest, placement_rpc};
 
 use super::service::update::{self, Change};
 use super::short_id;
-use crate::connection::Connection;
-use crate::error::Error;
-use crate::output;
+use crate::views;
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum Command {
@@ -54,6 +54,6 @@ pub(super) async fn run(command: Command, connection: &Connection) -> Result<(),
     }
     request.cluster.clone_from(&connection.cluster);
     let plan = connection.call(placement_rpc::Plan, &request).await?;
-    connection.show(&plan, output::placement::plan)?;
-    output::placement::unfinished(&plan).map_or(Ok(()), |why| Err(Error::Unfit(why)))
+    connection.show(&plan, views::placement::plan)?;
+    views::placement::unfinished(&plan).map_or(Ok(()), |why| Err(Error::Unfit(why)))
 }

@@ -7,6 +7,9 @@ use std::net::{IpAddr, Ipv4Addr};
 use futures_util::StreamExt as _;
 use futures_util::future::select_all;
 use futures_util::stream::FuturesUnordered;
+use roadstead_base::connection::Connection;
+use roadstead_base::error::Error;
+use roadstead_base::output;
 use roadstead_client::proto::stream::purpose::Purpose;
 use roadstead_client::proto::stream::to_agent::Message as ToThere;
 use roadstead_client::proto::stream::to_client::Message;
@@ -16,9 +19,6 @@ use tokio::net::tcp::{OwnedReadHalf, OwnedWriteHalf};
 use tokio::net::{TcpListener, TcpStream};
 
 use super::target;
-use crate::connection::Connection;
-use crate::error::Error;
-use crate::output;
 use crate::stream::{self, CHUNK, Receiver, Sender, Stream, Target};
 
 #[derive(Debug, clap::Args)]

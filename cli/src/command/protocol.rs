@@ -2,10 +2,11 @@
 
 use roadstead_client::proto::elb::{Certificate, MutualAuthenticationAttributes};
 
+use roadstead_base::connection::Connection;
+use roadstead_base::error::Error;
+use roadstead_base::input;
+
 use super::name;
-use crate::connection::Connection;
-use crate::error::Error;
-use crate::input;
 
 /// Listener protocol: HTTPS with a certificate, otherwise HTTP or TCP.
 #[derive(Debug, Default, clap::Args)]

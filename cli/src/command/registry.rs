@@ -7,14 +7,15 @@ pub(super) mod oci;
 use std::path::PathBuf;
 
 use clap::Subcommand;
+use roadstead_base::config;
+use roadstead_base::connection::Connection;
+use roadstead_base::error::Error;
 use roadstead_client::proto::console::{
     ConfigureRegistryRequest, DescribeRegistryRequest, RegistryBucket, RegistryCache,
     image_registry_rpc,
 };
 
-use crate::connection::Connection;
-use crate::error::Error;
-use crate::{config, output};
+use crate::views;
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum Command {
@@ -132,7 +133,7 @@ pub(super) async fn run(command: Command, connection: &Connection) -> Result<(),
                         &DescribeRegistryRequest {},
                     )
                     .await?,
-                output::registry::registry,
+                views::registry::registry,
             );
         }
         Command::Update(set) => ConfigureRegistryRequest {
@@ -170,6 +171,6 @@ pub(super) async fn run(command: Command, connection: &Connection) -> Result<(),
         &connection
             .call(image_registry_rpc::ConfigureRegistry, &request)
             .await?,
-        output::registry::registry,
+        views::registry::registry,
     )
 }

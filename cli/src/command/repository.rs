@@ -1,14 +1,15 @@
 //! `ctl repository`
 
 use clap::Subcommand;
+use roadstead_base::connection::Connection;
+use roadstead_base::error::Error;
+use roadstead_base::input;
 use roadstead_client::proto::console::{
     DeleteImageRequest, DeleteRepositoryRequest, ListImagesRequest, ListRepositoriesRequest,
     PutRepositoryRequest, image_registry_rpc,
 };
 
-use crate::connection::Connection;
-use crate::error::Error;
-use crate::{input, output};
+use crate::views;
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum Command {
@@ -97,7 +98,7 @@ pub(super) async fn run(command: Command, connection: &Connection) -> Result<(),
                     &ListRepositoriesRequest {},
                 )
                 .await?,
-            |listed| output::registry::repositories(&listed.repositories),
+            |listed| views::registry::repositories(&listed.repositories),
         ),
         Command::Images { repository } => {
             let request = ListImagesRequest {
@@ -107,7 +108,7 @@ pub(super) async fn run(command: Command, connection: &Connection) -> Result<(),
                 &connection
                     .call(image_registry_rpc::ListImages, &request)
                     .await?,
-                output::registry::images,
+                views::registry::images,
             )
         }
         Command::DeleteImage { image } => {
@@ -152,7 +153,7 @@ async fn put(settings: Settings, create: bool, connection: &Connection) -> Resul
         &connection
             .call(image_registry_rpc::PutRepository, &request)
             .await?,
-        |one| output::registry::repositories(std::slice::from_ref(one)),
+        |one| views::registry::repositories(std::slice::from_ref(one)),
     )
 }
 

@@ -1,15 +1,15 @@
 //! `ctl rule`
 
 use clap::Subcommand;
+use roadstead_base::connection::Connection;
+use roadstead_base::error::Error;
 use roadstead_client::proto::elb::{
     CreateRuleRequest, DeleteRuleRequest, ModifyRuleRequest, RulePriorityPair,
     SetRulePrioritiesRequest, elb_rpc,
 };
 
 use super::{action, condition, name};
-use crate::connection::Connection;
-use crate::error::Error;
-use crate::output;
+use crate::views;
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum Command {
@@ -89,7 +89,7 @@ pub(super) async fn run(command: Command, connection: &Connection) -> Result<(),
                 ..CreateRuleRequest::default()
             };
             let response = connection.call(elb_rpc::CreateRule, &request).await?;
-            connection.show(&response, |response| output::elb::rules(&response.rules))
+            connection.show(&response, |response| views::elb::rules(&response.rules))
         }
         Command::Update {
             rule,
@@ -109,7 +109,7 @@ pub(super) async fn run(command: Command, connection: &Connection) -> Result<(),
                 ));
             }
             let response = connection.call(elb_rpc::ModifyRule, &request).await?;
-            connection.show(&response, |response| output::elb::rules(&response.rules))
+            connection.show(&response, |response| views::elb::rules(&response.rules))
         }
         Command::SetPriorities { priorities } => {
             let mut request = SetRulePrioritiesRequest::default();
@@ -123,12 +123,12 @@ pub(super) async fn run(command: Command, connection: &Connection) -> Result<(),
             let response = connection
                 .call(elb_rpc::SetRulePriorities, &request)
                 .await?;
-            connection.show(&response, |response| output::elb::rules(&response.rules))
+            connection.show(&response, |response| views::elb::rules(&response.rules))
         }
         Command::List { listener } => {
             let listener_arn = name::listener(connection, &listener).await?;
             let response = name::rules(connection, listener_arn).await?;
-            connection.show(&response, |response| output::elb::rules(&response.rules))
+            connection.show(&response, |response| views::elb::rules(&response.rules))
         }
         Command::Delete { rule } => {
             let request = DeleteRuleRequest {

@@ -5,14 +5,14 @@ mod set;
 use std::time::Duration;
 
 use clap::Subcommand;
+use roadstead_base::connection::Connection;
+use roadstead_base::error::Error;
 use serde_json::{Value, json};
 
 use super::{short_id, show_found};
-use crate::connection::Connection;
-use crate::error::Error;
-use crate::output::alarm::items;
-use crate::output::arn::last_part;
-use crate::output::scaling as view;
+use crate::views::alarm::items;
+use crate::views::arn::last_part;
+use crate::views::scaling as view;
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum Command {
@@ -200,7 +200,7 @@ async fn schedule(connection: &Connection, schedule: Schedule) -> Result<(), Err
     let request = json!({
         "ResourceId": resource,
         "ScheduledActionName": schedule.name,
-        "Schedule": super::crontab::to_expression(&schedule.when)?,
+        "Schedule": roadstead_compose::crontab::to_expression(&schedule.when)?,
         "Timezone": schedule.timezone,
         "ScalableTargetAction": schedule.capacity.members(),
     });

@@ -2,12 +2,12 @@
 
 use std::time::Duration;
 
+use roadstead_base::connection::Connection;
+use roadstead_base::error::Error;
 use roadstead_client::proto::console::{ScanImageRequest, image_registry_rpc};
 use tokio::time::{Instant, sleep};
 
-use crate::connection::Connection;
-use crate::error::Error;
-use crate::output;
+use crate::views;
 
 const BETWEEN_LOOKS: Duration = Duration::from_millis(500);
 const DEADLINE: Duration = Duration::from_mins(15);
@@ -62,7 +62,7 @@ pub(super) async fn run(
             failed.description()
         )));
     }
-    connection.show(&response, output::registry::scans)?;
+    connection.show(&response, views::registry::scans)?;
     let rank = |severity: &str| {
         SEVERITIES
             .iter()

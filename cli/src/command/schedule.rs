@@ -1,18 +1,19 @@
 //! `ctl schedule`
 
 use clap::Subcommand;
+use roadstead_base::connection::Connection;
+use roadstead_base::error::Error;
+use roadstead_base::input;
 use roadstead_client::proto::console::{
     DeleteScheduleRequest, GetScheduleRequest, ListSchedulesRequest, PauseScheduleRequest,
     PutScheduleRequest, RunScheduleRequest, schedules_rpc,
 };
 use roadstead_client::proto::ecs::{ContainerOverride, RunTaskRequest};
+use roadstead_compose::crontab;
 
 use super::task::{self, run as task_run};
-use super::{crontab, service, task_definition};
-use crate::connection::Connection;
-use crate::error::Error;
-use crate::input;
-use crate::output::schedule as view;
+use super::{service, task_definition};
+use crate::views::schedule as view;
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum Command {

@@ -3,15 +3,17 @@
 mod redeploy;
 
 use clap::Subcommand;
+use roadstead_base::connection::{Connection, every_page};
+use roadstead_base::error::Error;
+use roadstead_base::{input, output};
 use roadstead_client::proto::secretsmanager::{
     CreateSecretRequest, DeleteSecretRequest, DescribeSecretRequest, GetSecretValueRequest,
     ListSecretsRequest, ListSecretsResponse, PutSecretValueRequest, PutSecretValueResponse,
     RestoreSecretRequest, UpdateSecretVersionStageRequest, secrets_manager_rpc,
 };
+use roadstead_compose::secret::{create_request, text_or_binary};
 
-use crate::connection::{Connection, every_page};
-use crate::error::Error;
-use crate::{input, output};
+use crate::views;
 
 const CURRENT: &str = "AWSCURRENT";
 const PREVIOUS: &str = "AWSPREVIOUS";
@@ -140,7 +142,7 @@ pub(super) async fn run(command: Command, connection: &Connection) -> Result<(),
                 secret_list,
                 next_token: None,
             };
-            connection.show(&all, |all| output::secret::secrets(&all.secret_list))
+            connection.show(&all, |all| views::secret::secrets(&all.secret_list))
         }
         Command::Describe { secret } => {
             let request = DescribeSecretRequest {
@@ -149,7 +151,7 @@ pub(super) async fn run(command: Command, connection: &Connection) -> Result<(),
             let response = connection
                 .call(secrets_manager_rpc::DescribeSecret, &request)
                 .await?;
-            connection.show(&response, output::secret::secret)
+            connection.show(&response, views::secret::secret)
         }
         Command::Rollback { secret } => rollback(connection, secret).await,
         Command::Delete { secret } => {
@@ -219,23 +221,6 @@ async fn set(
             create(connection, name, value, description).await
         }
         known => known,
-    }
-}
-
-pub(super) fn create_request(name: String, value: Vec<u8>) -> CreateSecretRequest {
-    let (secret_string, secret_binary) = text_or_binary(value);
-    CreateSecretRequest {
-        name: Some(name),
-        secret_string,
-        secret_binary,
-        ..Default::default()
-    }
-}
-
-fn text_or_binary(value: Vec<u8>) -> (Option<String>, Option<Vec<u8>>) {
-    match String::from_utf8(value) {
-        Ok(text) => (Some(text), None),
-        Err(error) => (None, Some(error.into_bytes())),
     }
 }
 

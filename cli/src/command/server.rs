@@ -1,10 +1,9 @@
 //! `ctl server`
 
 use clap::Subcommand;
+use roadstead_base::connection::Connection;
+use roadstead_base::error::Error;
 use roadstead_client::proto::console::{RemoveMemberRequest, membership_rpc};
-
-use crate::connection::Connection;
-use crate::error::Error;
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum Command {
@@ -18,16 +17,10 @@ pub(crate) enum Command {
         #[arg(value_name = "SERVER")]
         id: i64,
     },
-    /// Recover the control plane after the permanent loss of its quorum.
-    ///
-    /// Makes this host's server the only member. The command lists what may be lost and asks for confirmation first.
-    Recover(crate::daemon::recover::Args),
 }
 
 pub(super) async fn run(command: Command, connection: &Connection) -> Result<(), Error> {
-    let Command::Delete { id } = command else {
-        unreachable!("a recovery needs no connection");
-    };
+    let Command::Delete { id } = command;
     let request = RemoveMemberRequest { id: Some(id) };
     let response = connection
         .call(membership_rpc::RemoveMember, &request)

@@ -9,6 +9,10 @@ pub(super) mod safety;
 pub(super) mod update;
 
 use clap::Subcommand;
+use roadstead_base::config;
+use roadstead_base::connection::{Connection, every_page};
+use roadstead_base::error::Error;
+use roadstead_base::output::{self, Format};
 use roadstead_client::proto::console::{PauseServiceRequest, ResumeServiceRequest, console_rpc};
 use roadstead_client::proto::ecs::{
     DeleteServiceRequest, DescribeServicesRequest, DescribeServicesResponse, ListServicesRequest,
@@ -16,10 +20,7 @@ use roadstead_client::proto::ecs::{
 };
 
 use super::show_found;
-use crate::config;
-use crate::connection::{Connection, every_page};
-use crate::error::Error;
-use crate::output::{self, Format};
+use crate::views;
 
 /// The maximum number of services per DescribeServices call (an ECS limit).
 const AT_ONCE: usize = 10;
@@ -138,7 +139,7 @@ pub(super) async fn run(command: Command, connection: &Connection) -> Result<(),
             let response = describe(connection, &services).await?;
             let found = (response.services.len(), response.failures.as_slice());
             show_found(connection, &response, found, |response| {
-                let views = response.services.iter().map(output::service::service);
+                let views = response.services.iter().map(views::service::service);
                 views.collect::<Vec<_>>().join("\n\n")
             })
         }
@@ -154,7 +155,7 @@ pub(super) async fn run(command: Command, connection: &Connection) -> Result<(),
                 .await
                 .map_err(|error| error.about(&service))?;
             connection.show(&response, |response| {
-                output::service::services(response.service.as_slice())
+                views::service::services(response.service.as_slice())
             })
         }
         Command::Pause { service, pause } => {
@@ -180,7 +181,7 @@ pub(super) async fn run(command: Command, connection: &Connection) -> Result<(),
         }
         Command::Events { service } => {
             let service = find(connection, &service).await?;
-            connection.show(&service.events, |events| output::service::events(events))
+            connection.show(&service.events, |events| views::service::events(events))
         }
     }
 }
@@ -215,17 +216,18 @@ async fn list(connection: &Connection) -> Result<(), Error> {
         return output::write_json(&all);
     }
     if service_arns.is_empty() {
-        for cluster in super::suggestion::clusters_with_service(connection, |_| true).await {
+        for cluster in crate::command::suggestion::clusters_with_service(connection, |_| true).await
+        {
             eprintln!(
                 "hint: cluster {cluster} has services; run `ctl --cluster {cluster} service list`"
             );
         }
     }
     let services = describe(connection, &service_arns).await?.services;
-    output::write_line(&output::service::services(&services))
+    output::write_line(&views::service::services(&services))
 }
 
-pub(super) async fn describe(
+pub(crate) async fn describe(
     connection: &Connection,
     services: &[String],
 ) -> Result<DescribeServicesResponse, Error> {

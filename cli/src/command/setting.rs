@@ -1,13 +1,12 @@
 //! `ctl setting`
 
 use clap::Subcommand;
+use roadstead_base::connection::Connection;
+use roadstead_base::error::Error;
+use roadstead_base::output::grid::{grid, text};
 use roadstead_client::proto::console::{
     ListSettingsRequest, PutSettingRequest, Setting, settings_rpc,
 };
-
-use crate::connection::Connection;
-use crate::error::Error;
-use crate::output::grid::{grid, text};
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum Command {

@@ -1,10 +1,10 @@
 //! Resolves unique ID prefixes to full IDs.
 
-use crate::connection::Connection;
-use crate::error::Error;
-use crate::output::arn::last_part;
+use roadstead_base::connection::Connection;
+use roadstead_base::error::Error;
 
 use super::{instance, task};
+use crate::views::arn::last_part;
 
 /// The maximum number of matches listed in an ambiguity error.
 const MOST_CANDIDATES: usize = 10;

@@ -1,14 +1,14 @@
 //! `ctl status`
 
+use roadstead_base::connection::Connection;
+use roadstead_base::error::Error;
 use roadstead_client::proto::console::{
     DescribeControlPlaneRequest, DescribeControlPlaneResponse, ListProblemsRequest, Problem,
     console_rpc,
 };
 use serde::Serialize;
 
-use crate::connection::Connection;
-use crate::error::Error;
-use crate::output;
+use crate::views;
 
 #[derive(Serialize)]
 struct Status {
@@ -27,9 +27,9 @@ pub(super) async fn run(connection: &Connection) -> Result<(), Error> {
         )
         .await?;
     let problems = problems(connection).await;
-    let page = output::control_plane::status(&control_plane)
+    let page = views::control_plane::status(&control_plane)
         + &match &problems {
-            Ok(problems) => output::control_plane::problems(problems),
+            Ok(problems) => views::control_plane::problems(problems),
             Err(error) => format!("\n\nServices and hosts were not checked: {error}"),
         };
     let status = Status {

@@ -2,13 +2,13 @@
 
 use std::time::Duration;
 
+use roadstead_base::connection::Connection;
+use roadstead_base::error::{self, Error};
+use roadstead_base::spelling;
 use roadstead_client::proto::ecs::{ListClustersRequest, ecs_rpc};
 
-use super::{load_balancer, service, target_group, task_definition};
-use crate::connection::Connection;
-use crate::error::{self, Error};
-use crate::output::arn::last_part;
-use crate::spelling;
+use crate::command::{load_balancer, service, target_group, task_definition};
+use crate::views::arn::last_part;
 
 const MAX_CLUSTERS: usize = 3;
 const SEARCH_TIMEOUT: Duration = Duration::from_secs(3);
@@ -22,7 +22,7 @@ enum Kind {
 }
 
 /// Returns the error, with a suggestion if a similar name exists.
-pub(super) async fn add(error: Error, connection: &Connection) -> Error {
+pub(crate) async fn add(error: Error, connection: &Connection) -> Error {
     let Some((kind, typed)) = not_found(&error) else {
         return error;
     };
@@ -50,7 +50,7 @@ pub(super) async fn add(error: Error, connection: &Connection) -> Error {
 }
 
 /// Returns a few clusters that have a matching service. This is for a hint, so it skips clusters that it cannot read.
-pub(super) async fn clusters_with_service(
+pub(crate) async fn clusters_with_service(
     connection: &Connection,
     matches: impl Fn(&str) -> bool,
 ) -> Vec<String> {

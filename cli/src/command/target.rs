@@ -2,11 +2,12 @@
 
 use roadstead_client::proto::ecs::{ListTasksRequest, Task, ecs_rpc};
 
+use roadstead_base::connection::{Connection, every_page};
+use roadstead_base::error::Error;
+
 use super::short_id;
 use super::task::{AT_ONCE, describe};
-use crate::connection::{Connection, every_page};
-use crate::error::Error;
-use crate::output::task::replica_name;
+use crate::views::task::replica_name;
 
 /// Returns the ID of the task that `name` selects. A service takes precedence over a replica with the same name.
 ///

@@ -6,6 +6,8 @@ use std::collections::HashMap;
 use std::net::SocketAddr;
 
 use clap::Subcommand;
+use roadstead_base::connection::Connection;
+use roadstead_base::error::Error;
 use roadstead_client::proto::console::{
     DescribeTrafficRequest, DescribeTrafficResponse, console_rpc,
 };
@@ -15,10 +17,8 @@ use roadstead_client::proto::elb::{
 };
 
 use super::name;
-use crate::connection::Connection;
-use crate::error::Error;
-use crate::output;
-use crate::output::arn::last_part;
+use crate::views;
+use crate::views::arn::last_part;
 use settings::{Settings, create_request, modify_request};
 
 #[derive(Debug, Subcommand)]
@@ -105,7 +105,7 @@ pub(super) async fn run(command: Command, connection: &Connection) -> Result<(),
                 .call(elb_rpc::CreateTargetGroup, &request)
                 .await?;
             connection.show(&response, |response| {
-                output::elb::target_groups(&response.target_groups)
+                views::elb::target_groups(&response.target_groups)
             })
         }
         Command::Update {
@@ -118,7 +118,7 @@ pub(super) async fn run(command: Command, connection: &Connection) -> Result<(),
                 .call(elb_rpc::ModifyTargetGroup, &request)
                 .await?;
             connection.show(&response, |response| {
-                output::elb::target_groups(&response.target_groups)
+                views::elb::target_groups(&response.target_groups)
             })
         }
         Command::List { names } => list(connection, names).await,
@@ -136,7 +136,7 @@ pub(super) async fn run(command: Command, connection: &Connection) -> Result<(),
                 .await?;
             add_last_probes(&mut response.target_health_descriptions, &arn, traffic);
             connection.show(&response, |response| {
-                output::elb::target_health(&response.target_health_descriptions)
+                views::elb::target_health(&response.target_health_descriptions)
             })
         }
         Command::Delete { target_group } => {
@@ -206,6 +206,6 @@ async fn list(connection: &Connection, named: Vec<String>) -> Result<(), Error> 
         .call(elb_rpc::DescribeTargetGroups, &request)
         .await?;
     connection.show(&response, |response| {
-        output::elb::target_groups(&response.target_groups)
+        views::elb::target_groups(&response.target_groups)
     })
 }

@@ -5,15 +5,16 @@ pub(super) mod run;
 pub(super) mod wait;
 
 use clap::Subcommand;
+use roadstead_base::connection::{Connection, every_page};
+use roadstead_base::error::Error;
+use roadstead_base::output::{self, Format};
 use roadstead_client::proto::ecs::{
     DescribeTasksRequest, DescribeTasksResponse, ListTasksRequest, ListTasksResponse,
     StopTaskRequest, ecs_rpc,
 };
 
 use super::{short_id, show_found};
-use crate::connection::{Connection, every_page};
-use crate::error::Error;
-use crate::output::{self, Format};
+use crate::views;
 
 /// The maximum number of tasks per DescribeTasks call (an ECS limit).
 pub(super) const AT_ONCE: usize = 100;
@@ -97,7 +98,7 @@ pub(super) async fn run(command: Command, connection: &Connection) -> Result<(),
             };
             let response = connection.call(ecs_rpc::StopTask, &request).await?;
             connection.show(&response, |response| {
-                output::task::tasks(response.task.as_slice())
+                views::task::tasks(response.task.as_slice())
             })
         }
         Command::List(filters) => list(connection, filters).await,
@@ -106,7 +107,7 @@ pub(super) async fn run(command: Command, connection: &Connection) -> Result<(),
             let response = describe(connection, tasks).await?;
             let found = (response.tasks.len(), response.failures.as_slice());
             show_found(connection, &response, found, |response| {
-                let views = response.tasks.iter().map(output::task::task);
+                let views = response.tasks.iter().map(views::task::task);
                 views.collect::<Vec<_>>().join("\n\n")
             })
         }
@@ -170,9 +171,9 @@ async fn list(connection: &Connection, mut filters: List) -> Result<(), Error> {
     }
     let stopped = filters.desired_status.as_deref() == Some(STOPPED);
     output::write_line(&if stopped {
-        output::task::stopped(tasks)
+        views::task::stopped(tasks)
     } else {
-        output::task::tasks(&tasks)
+        views::task::tasks(&tasks)
     })
 }
 

@@ -4,6 +4,9 @@ pub(super) mod from_flags;
 pub(super) mod image;
 
 use clap::Subcommand;
+use roadstead_base::connection::{Connection, every_page};
+use roadstead_base::error::Error;
+use roadstead_base::input;
 use roadstead_client::proto::ecs::{
     DeregisterTaskDefinitionRequest, DescribeTaskDefinitionRequest, DescribeTaskDefinitionResponse,
     ListTaskDefinitionFamiliesRequest, ListTaskDefinitionFamiliesResponse,
@@ -11,9 +14,7 @@ use roadstead_client::proto::ecs::{
     RegisterTaskDefinitionResponse, Tag, TaskDefinition, ecs_rpc,
 };
 
-use crate::connection::{Connection, every_page};
-use crate::error::Error;
-use crate::{input, output};
+use crate::views;
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum Command {
@@ -102,7 +103,7 @@ pub(super) async fn run(command: Command, connection: &Connection) -> Result<(),
                 next_token: None,
             };
             connection.show(&all, |all| {
-                output::task_definition::revisions(&all.task_definition_arns)
+                views::task_definition::revisions(&all.task_definition_arns)
             })
         }
         Command::Families { prefix, status } => families(connection, prefix, status).await,
@@ -193,11 +194,11 @@ async fn families(
         families,
         next_token: None,
     };
-    connection.show(&all, |all| output::task_definition::families(&all.families))
+    connection.show(&all, |all| views::task_definition::families(&all.families))
 }
 
 fn view(definition: Option<&TaskDefinition>, tags: &[Tag]) -> String {
     definition
-        .map(|definition| output::task_definition::task_definition(definition, tags))
+        .map(|definition| views::task_definition::task_definition(definition, tags))
         .unwrap_or_default()
 }

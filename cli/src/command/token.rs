@@ -3,15 +3,15 @@
 use std::time::Duration;
 
 use clap::Subcommand;
+use roadstead_base::config::{self, ConfigError};
+use roadstead_base::connection::Connection;
+use roadstead_base::error::Error;
 use roadstead_client::proto::console::{
     CreateJoinTokenRequest, DeleteJoinTokenRequest, JoinToken, ListJoinTokensRequest,
     membership_rpc,
 };
 
-use crate::config::{self, ConfigError};
-use crate::connection::Connection;
-use crate::error::Error;
-use crate::output;
+use crate::views;
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum Command {
@@ -77,7 +77,7 @@ pub(super) async fn run(command: Command, connection: &Connection) -> Result<(),
                 .call(membership_rpc::ListJoinTokens, &ListJoinTokensRequest {})
                 .await?;
             connection.show(&response, |response| {
-                output::token::tokens(&response.join_tokens)
+                views::token::tokens(&response.join_tokens)
             })
         }
         Command::Delete { id } => {

@@ -10,13 +10,12 @@ use std::io::IsTerminal as _;
 use std::time::Duration;
 
 use clap::Subcommand;
+use roadstead_base::config;
+use roadstead_base::connection::Connection;
+use roadstead_base::error::Error;
+use roadstead_base::output::{self, Format};
 use roadstead_client::proto::console::{DescribeUsageRequest, InstanceUsage, console_rpc};
 use tokio::time::{Instant, sleep_until};
-
-use crate::config;
-use crate::connection::Connection;
-use crate::error::Error;
-use crate::output::{self, Format};
 
 /// CPU time has a resolution of a hundredth of a second.
 const SHORTEST_INTERVAL: Duration = Duration::from_secs(1);

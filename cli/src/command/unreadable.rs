@@ -2,9 +2,9 @@
 
 use roadstead_client::proto::console::{DeleteUnreadableRecordRequest, console_rpc};
 
-use super::confirm;
-use crate::connection::Connection;
-use crate::error::Error;
+use roadstead_base::confirm;
+use roadstead_base::connection::Connection;
+use roadstead_base::error::Error;
 
 #[derive(Debug, clap::Args)]
 pub(crate) struct Args {

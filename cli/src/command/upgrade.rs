@@ -12,6 +12,10 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use anyhow::Context as _;
+use roadstead_base::config;
+use roadstead_base::connection::Connection;
+use roadstead_base::error::Error;
+use roadstead_base::output::progress::Progress;
 use roadstead_client::proto::console::{InspectHostsRequest, RoleFacts, RoleReport};
 use roadstead_client::proto::maintenance::order::Kind;
 use roadstead_client::proto::maintenance::{KeepProgram, SendProgram, TryProgram, UndoProgram};
@@ -19,10 +23,6 @@ use serde_json::json;
 use tokio::time::{Instant, sleep};
 
 use super::hosts::{self, name};
-use crate::config;
-use crate::connection::Connection;
-use crate::error::Error;
-use crate::output::progress::Progress;
 use binaries::Binary;
 use order::{has, plan, why_it_stays};
 

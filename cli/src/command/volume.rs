@@ -13,13 +13,14 @@ pub(super) mod restore;
 mod snapshot;
 
 use clap::Subcommand;
+use roadstead_base::connection::Connection;
+use roadstead_base::error::Error;
+use roadstead_base::output;
 use roadstead_client::proto::console::{
     ListVolumesRequest, ListVolumesResponse, VolumeProtection, VolumeRequest, console_rpc,
 };
 
-use crate::connection::Connection;
-use crate::error::Error;
-use crate::output;
+use crate::views;
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum Command {
@@ -131,7 +132,7 @@ pub(super) async fn run(command: Command, connection: &Connection) -> Result<(),
         Command::List => {
             let response = list(connection).await?;
             connection.show(&response, |response| {
-                output::volume::volumes(&response.volumes)
+                views::volume::volumes(&response.volumes)
             })?;
             for volume in &response.volumes {
                 warn(connection, volume.name(), volume.protection.as_ref());

@@ -2,14 +2,15 @@
 
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
+use roadstead_base::connection::Connection;
+use roadstead_base::error::Error;
+use roadstead_base::output::{self, Format};
 use roadstead_client::proto::console::{
     ExplainRequest, ListActionsRequest, ListActionsResponse, actions_rpc,
 };
 use tracing::warn;
 
-use crate::connection::Connection;
-use crate::error::Error;
-use crate::output::{self, Format};
+use crate::views;
 
 /// The maximum number of actions per response.
 const PAGE: u32 = 1000;
@@ -57,7 +58,7 @@ pub(super) async fn why(connection: &Connection, why: Why) -> Result<(), Error> 
     };
     let response = connection.call(actions_rpc::Explain, &request).await?;
     warn_of(&response.unreachable_servers);
-    connection.show(&response, output::action::explanation)
+    connection.show(&response, views::action::explanation)
 }
 
 pub(super) async fn events(connection: &Connection, events: Events) -> Result<(), Error> {
@@ -136,7 +137,7 @@ fn is_full(page: &ListActionsResponse) -> bool {
 fn print(format: Format, page: &ListActionsResponse) -> Result<(), Error> {
     page.actions.iter().try_for_each(|action| match format {
         Format::Json => output::write_exact(&serde_json::to_string(action)?),
-        Format::Table => output::write_line(&output::action::line(action)),
+        Format::Table => output::write_line(&views::action::line(action)),
     })
 }
 

@@ -3,12 +3,13 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
+use roadstead_base::output::terminal::plain;
 use roadstead_client::proto::console::{ServiceView, TaskView};
 use roadstead_client::proto::ecs::Deployment;
 
 use super::progress;
-use crate::output::deployment::verdict;
-use crate::output::terminal::plain;
+use crate::views;
+use crate::views::deployment::verdict;
 
 /// Prints each step once.
 #[derive(Debug, Default)]
@@ -57,7 +58,8 @@ impl Lines {
             lines.push("draining and stopping the old tasks".to_owned());
         }
         lines.extend(
-            progress::newest_failure(ours).map(|failure| progress::told(failure, &service)),
+            views::deployment::newest_failure(ours)
+                .map(|failure| progress::told(failure, &service)),
         );
         lines.retain(|line| self.printed.insert(line.clone()));
 

@@ -5,12 +5,12 @@
 
 use std::time::Duration;
 
+use roadstead_base::output::terminal::{paragraphs, plain};
 use roadstead_client::proto::console::ServiceView;
 use roadstead_client::proto::ecs::{Deployment, Service};
 
 use super::{Rollout, progress};
-use crate::output;
-use crate::output::terminal::{paragraphs, plain};
+use crate::views;
 
 const BAR: usize = 24;
 const NEWEST_EVENTS: usize = 5;
@@ -95,11 +95,11 @@ pub(crate) fn frame(
     if let Some(comparison) = progress::comparison(view, &rollout.deployment) {
         frame.push_str(&format!(
             "\n{}\n",
-            output::deployment::comparison(comparison)
+            views::deployment::comparison(comparison)
         ));
     }
     let ours = progress::find(&service, &rollout.deployment);
-    if let Some(failure) = ours.and_then(progress::newest_failure) {
+    if let Some(failure) = ours.and_then(views::deployment::newest_failure) {
         frame.push_str(&format!(
             "\n  {}\n",
             plain(&progress::told(failure, &service))

@@ -9,7 +9,7 @@ use roadstead_client::proto::ecs::{
 };
 use roadstead_core::wording;
 
-use crate::output::arn::last_part;
+use crate::views::arn::last_part;
 
 #[derive(Debug, PartialEq)]
 pub(crate) enum RolloutState {
@@ -135,13 +135,6 @@ pub(crate) fn successor<'a>(service: &'a Service, deployment: &str) -> Option<&'
     newest.filter(|newest| newest.id.as_deref() != Some(deployment))
 }
 
-/// Extracts the latest task failure, if any, from a deployment's rollout state reason.
-pub(crate) fn newest_failure(deployment: &Deployment) -> Option<&str> {
-    let reason = deployment.rollout_state_reason.as_deref()?;
-    let (_, failure) = reason.split_once(" Newest failure: ")?;
-    Some(failure)
-}
-
 /// Explains why a deployment whose tasks are all running is still in progress, if it is only waiting for health checks
 /// that no load balancer reports. Waiting for old tasks to stop is already visible in the task states.
 pub(crate) fn waits_for_health(deployment: &Deployment, view: &ServiceView) -> Option<String> {
@@ -152,7 +145,7 @@ pub(crate) fn waits_for_health(deployment: &Deployment, view: &ServiceView) -> O
     if let Some(cause) = ours.find_map(|task| task.unready_cause.as_ref()) {
         return Some(format!(
             "waiting for {}",
-            crate::output::terminal::line(cause)
+            roadstead_base::output::terminal::line(cause)
         ));
     }
     let wanted = deployment.desired_count.unwrap_or(0);

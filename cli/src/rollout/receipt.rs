@@ -2,12 +2,13 @@
 
 use std::time::Duration;
 
+use roadstead_base::output;
 use roadstead_client::proto::console::ServiceView;
 use roadstead_client::proto::ecs::TrafficComparison;
 use serde::Serialize;
 
 use super::{Rollout, progress};
-use crate::output;
+use crate::views;
 
 /// The receipt, in the form that `-o json` prints.
 #[derive(Debug, Clone, PartialEq, Serialize)]
@@ -63,7 +64,8 @@ impl Receipt {
             rollout_state: deployment.and_then(|deployment| deployment.rollout_state.clone()),
             rollout_state_reason: deployment
                 .filter(|one| {
-                    one.rollout_state() == "FAILED" || progress::newest_failure(one).is_some()
+                    one.rollout_state() == "FAILED"
+                        || views::deployment::newest_failure(one).is_some()
                 })
                 .and_then(|deployment| deployment.rollout_state_reason.clone()),
             comparison: progress::comparison(view, &rollout.deployment).cloned(),
@@ -149,7 +151,7 @@ impl Receipt {
         let compared = self
             .comparison
             .as_ref()
-            .map(|one| format!("\n{}", output::deployment::comparison(one)))
+            .map(|one| format!("\n{}", views::deployment::comparison(one)))
             .unwrap_or_default();
         format!(
             "{end}\n  served {}{errors}   retried {}   failed {}   cut at the deadline {}{compared}",

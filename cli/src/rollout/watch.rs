@@ -3,6 +3,9 @@
 use std::io::Write as _;
 use std::time::{Duration, Instant};
 
+use roadstead_base::connection::{Connection, MOST_BYTES, is_final};
+use roadstead_base::error::Error;
+use roadstead_base::output;
 use roadstead_client::Backoff;
 use roadstead_client::proto::console::console_client::ConsoleClient;
 use roadstead_client::proto::console::{ServiceView, WatchServiceRequest};
@@ -16,9 +19,8 @@ use super::live::Screen;
 use super::progress::{self, RolloutState};
 use super::receipt::Receipt;
 use super::standstill::Standstill;
-use crate::connection::{Connection, MOST_BYTES, is_final};
-use crate::error::Error;
-use crate::output::{self, arn::target_group_name};
+use crate::views;
+use crate::views::arn::target_group_name;
 
 /// How long the control plane may be unreachable before the watch gives up. The rollout does not depend on the watch.
 const PATIENCE: Duration = Duration::from_secs(120);
@@ -218,7 +220,7 @@ impl Watched<'_> {
 
 fn stands_still(rollout: &Rollout, service: &Service, patience: Duration) -> Error {
     let ours = progress::find(service, &rollout.deployment);
-    let failure = ours.and_then(progress::newest_failure);
+    let failure = ours.and_then(views::deployment::newest_failure);
     let failure = failure.map(|failure| format!("; newest failure: {}", wording::event(failure)));
     let runs = ours.is_some_and(|ours| ours.running_count() > 0);
     let failure = failure.or_else(|| {

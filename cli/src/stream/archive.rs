@@ -2,13 +2,13 @@
 
 use std::io::{self, Read, Write};
 
+use roadstead_base::error::Error;
 use roadstead_client::proto::stream::EndOfData;
 use roadstead_client::proto::stream::to_agent::Message as ToThere;
 use roadstead_client::proto::stream::to_client::Message;
 use tokio::sync::{mpsc, oneshot};
 
 use super::{CHUNK, Sender, Stream, failure};
-use crate::error::Error;
 
 /// Maximum number of received chunks waiting to be written.
 const QUEUE: usize = 4;

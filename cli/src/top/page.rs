@@ -1,7 +1,7 @@
 //! Renders traffic rates as text.
 
 use super::rates::{Rates, Row};
-use crate::output::grid::grid;
+use roadstead_base::output::grid::grid;
 
 pub(super) fn page(rates: &Rates) -> String {
     let nodes = match rates.load_balancer_nodes {

@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 use roadstead_client::proto::lb::{NodeReport, TargetReport, Traffic};
 use serde::Serialize;
 
-use crate::output::arn::target_group_name;
+use crate::views::arn::target_group_name;
 
 /// A sample of every load balancer's counters.
 #[derive(Debug)]

@@ -1,6 +1,7 @@
 //! The defaults of services that a project or `ctl` creates. Services that are created through the AWS API keep ECS's defaults.
 
 use roadstead_proto::ecs::{CreateServiceRequest, DeploymentCircuitBreaker, Service};
+use roadstead_proto::elb::Matcher;
 
 pub const DAEMON: &str = "DAEMON";
 
@@ -37,4 +38,14 @@ pub fn first_count(file: &CreateServiceRequest) -> Option<i32> {
 pub fn exposed_group_name(service: &Service, port: i32) -> String {
     let cluster = crate::arn::last_part(service.cluster_arn());
     format!("{cluster}-{}-{port}", service.service_name())
+}
+
+/// Returns the matcher of a health check on `/` that the user did not ask for. An application may answer there with a redirect, a
+/// login page or 404, so only a server error counts as a failure.
+#[must_use]
+pub fn any_but_server_errors() -> Matcher {
+    Matcher {
+        http_code: Some("200-499".to_owned()),
+        ..Matcher::default()
+    }
 }

@@ -2,15 +2,15 @@
 
 use std::collections::BTreeSet;
 
+use roadstead_base::connection::Connection;
+use roadstead_base::error::Error;
+use roadstead_base::spelling::closest;
 use roadstead_client::proto::console::{QueryMetricsRequest, metrics_rpc};
 use roadstead_client::proto::ecs::Service;
 use roadstead_core::alarm::builtin::{self, ECS, ELB, SCOPES};
 
 use super::threshold::{resource, target_group};
-use crate::connection::Connection;
-use crate::error::Error;
-use crate::output::arn::{last_part, target_group_name};
-use crate::spelling::closest;
+use crate::views::arn::{last_part, target_group_name};
 
 /// The metrics of a service that have a short name: namespace, name and statistic.
 const SHORT: [(&str, [&str; 3]); 5] = [

@@ -3,13 +3,13 @@
 use std::str::FromStr;
 use std::time::Duration;
 
+use roadstead_base::connection::Connection;
+use roadstead_base::error::Error;
 use roadstead_client::proto::ecs::{DescribeServicesRequest, Service, ecs_rpc};
 use serde_json::{Value, json};
 
 use super::metric;
-use crate::connection::Connection;
-use crate::error::Error;
-use crate::output::alarm::COMPARISONS;
+use crate::views::alarm::COMPARISONS;
 
 const LONGEST_METRIC: usize = 128;
 /// The control plane's limits, checked here too so that a command of several calls does not fail halfway.

@@ -9,18 +9,19 @@ mod ignore;
 
 use std::collections::BTreeSet;
 
+use roadstead_base::connection::Connection;
+use roadstead_base::error::Error;
 use roadstead_client::proto::console::{
     GetRegistryLoginRequest, ListImagesRequest, ListRepositoriesRequest, PutRepositoryRequest,
     image_registry_rpc,
 };
+use roadstead_compose::convert::image_volumes::{self, DeclaredVolumes};
+use roadstead_compose::project::Project;
 use roadstead_core::state::document::project::WEB_PORTS;
 
 pub(super) use self::builder::Builder;
 use super::colocation;
-use super::compose::image_volumes::{self, DeclaredVolumes};
-use super::project::Project;
-use crate::connection::Connection;
-use crate::error::Error;
+use crate::command::apply::record;
 
 /// The images of a project, in the order of its builds.
 pub(super) struct Built {
@@ -106,12 +107,12 @@ pub(super) async fn push(
             project.record.add("repository", repository);
             // A project file's own cluster may not exist yet.
             if project.cluster.is_none() || project.record.project.delegated() {
-                project.record.save_repositories(connection).await?;
+                record::save_repositories(&project.record, connection).await?;
             }
             let request = PutRepositoryRequest {
                 name: Some(repository.clone()),
                 create: Some(true),
-                cluster: project.record.delegate(connection),
+                cluster: record::delegate(&project.record, connection),
                 ..Default::default()
             };
             connection

@@ -5,19 +5,19 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use roadstead_base::connection::Connection;
+use roadstead_base::error::Error;
 use roadstead_client::proto::console::{ListVolumesRequest, console_rpc};
 use roadstead_client::proto::ecs::{
     ContainerInstance, RegisterTaskDefinitionRequest as Definition,
 };
+use roadstead_compose::placement::constraint;
+use roadstead_compose::project::Project;
 use roadstead_project::storage::{host_paths, shared_volumes, written_host_paths};
 
-use super::project::Project;
 use super::record::{self, unless_unavailable};
 use crate::command::instance;
-use crate::command::placement::constraint;
-use crate::connection::Connection;
-use crate::error::Error;
-use crate::output::arn::last_part;
+use crate::views::arn::last_part;
 
 /// Returns the active hosts that can run the cluster's tasks, as far as the caller may list them.
 pub(super) async fn hosts(

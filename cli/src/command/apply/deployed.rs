@@ -2,14 +2,14 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use roadstead_base::connection::Connection;
+use roadstead_base::error::Error;
 use roadstead_client::proto::console::{ListSchedulesRequest, Schedule, schedules_rpc};
 use roadstead_client::proto::ecs::TaskDefinition;
+use roadstead_compose::project::record::Record;
 use roadstead_project::plan::belongs_to;
 
-use super::record::Record;
 use crate::command::{cluster, service, task_definition};
-use crate::connection::Connection;
-use crate::error::Error;
 
 async fn schedules(connection: &Connection) -> Result<BTreeMap<String, Schedule>, Error> {
     let request = ListSchedulesRequest {

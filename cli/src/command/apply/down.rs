@@ -3,14 +3,14 @@
 use std::io::IsTerminal as _;
 use std::time::{Duration, Instant};
 
+use roadstead_base::confirm;
+use roadstead_base::connection::Connection;
+use roadstead_base::error::Error;
+use roadstead_base::output::{self, Format, terminal};
 use roadstead_client::proto::console::{DeleteProjectRequest, DeleteProjectResponse, projects_rpc};
 
 use super::inspect::Selection;
 use super::record;
-use crate::command::confirm;
-use crate::connection::Connection;
-use crate::error::Error;
-use crate::output::{self, Format, terminal};
 
 const POLL_INTERVAL: Duration = Duration::from_millis(250);
 const TIMEOUT: Duration = Duration::from_mins(10);

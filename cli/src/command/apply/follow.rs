@@ -4,6 +4,9 @@ use std::collections::BTreeSet;
 use std::future::pending;
 use std::time::{Duration, Instant};
 
+use roadstead_base::connection::Connection;
+use roadstead_base::error::Error;
+use roadstead_base::output::{self, Format, terminal};
 use roadstead_client::proto::console::{GetReleaseRequest, Release, ReleaseStep, releases_rpc};
 use serde::Serialize;
 use tokio::time::sleep;
@@ -11,9 +14,6 @@ use tokio::time::sleep;
 use super::outcome;
 use crate::command::service::{self, safety};
 use crate::command::task;
-use crate::connection::Connection;
-use crate::error::Error;
-use crate::output::{self, Format, terminal};
 use crate::rollout::{self, Receipt, Rollout, Watch};
 
 const POLL_INTERVAL: Duration = Duration::from_millis(100);

@@ -3,19 +3,19 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use futures_util::{StreamExt as _, stream};
+use roadstead_base::connection::Connection;
+use roadstead_base::error::Error;
+use roadstead_base::output::terminal;
 use roadstead_client::proto::ecs::TaskDefinition;
 use roadstead_client::proto::stream::InspectImage;
 use roadstead_client::proto::stream::purpose::Purpose;
 use roadstead_client::proto::stream::to_client::Message;
+use roadstead_compose::convert::image_volumes::{self, DeclaredVolumes};
+use roadstead_compose::project::Project;
 
-use super::compose::image_volumes::{self, DeclaredVolumes};
-use super::project::Project;
 use super::record::{self, unless_unavailable};
 use super::{colocation, deployed, view};
-use crate::connection::Connection;
-use crate::error::Error;
-use crate::output::arn::last_part;
-use crate::output::terminal;
+use crate::views::arn::last_part;
 
 const MAX_HOSTS_PER_IMAGE: usize = 3;
 const CONCURRENT_IMAGES: usize = 16;
@@ -170,7 +170,7 @@ fn deployed_paths(
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::command::apply::compose::tests::convert;
+    use roadstead_compose::fixture::convert;
 
     #[test]
     fn only_a_family_without_a_deployed_revision_falls_back_to_its_newest() {

@@ -5,12 +5,13 @@ use roadstead_client::proto::console::{
     releases_rpc,
 };
 
+use roadstead_base::connection::Connection;
+use roadstead_base::error::Error;
+use roadstead_base::output::grid::{grid, time};
+use roadstead_base::output::{self, terminal};
+
 use super::prepare::preview_name;
 use super::{Files, Source, record, site, submit, view};
-use crate::connection::Connection;
-use crate::error::Error;
-use crate::output::grid::{grid, time};
-use crate::output::{self, terminal};
 
 /// Names a deployed project.
 #[derive(Debug, Default, clap::Args)]
@@ -37,7 +38,7 @@ impl Selection {
     }
 
     /// Returns the connection to the project's cluster and the project's name, unless the folder has no project.
-    pub(in crate::command) fn resolve(
+    pub(crate) fn resolve(
         &self,
         connection: &Connection,
     ) -> Result<Option<(Connection, String)>, Error> {
@@ -222,7 +223,7 @@ pub(crate) enum Compose {
     Config(Files),
 }
 
-pub(in crate::command) fn compose(Compose::Config(files): &Compose) -> Result<(), Error> {
+pub(crate) fn compose(Compose::Config(files): &Compose) -> Result<(), Error> {
     let Source::Compose(sources) = files.require()? else {
         return Err(Error::Unfit(
             "no Compose file was found; `ctl up --dry-run` shows what other projects deploy"

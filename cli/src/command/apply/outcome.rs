@@ -2,13 +2,13 @@
 
 use std::time::Duration;
 
+use roadstead_base::connection::Connection;
+use roadstead_base::error::Error;
+use roadstead_base::output::terminal;
 use roadstead_client::proto::console::{Release, ReleaseFailure, ReleaseService};
 
 use super::{submit, view};
 use crate::command::task;
-use crate::connection::Connection;
-use crate::error::Error;
-use crate::output::terminal;
 
 const LOG_LINES: i32 = 20;
 const LOG_TIMEOUT: Duration = Duration::from_secs(5);

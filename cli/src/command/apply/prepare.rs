@@ -3,21 +3,22 @@
 use std::collections::BTreeSet;
 use std::path::PathBuf;
 
+use roadstead_base::connection::Connection;
+use roadstead_base::error::Error;
+use roadstead_base::input::InputError;
 use roadstead_client::proto::console::ProjectSite;
+use roadstead_compose::convert::{self, Context};
+use roadstead_compose::load::Sources;
+use roadstead_compose::project::Project;
+use roadstead_compose::project::record::Record;
+use roadstead_compose::source::Source;
+use roadstead_compose::variables;
 use roadstead_core::delegation;
 use roadstead_core::state::document::project::slug;
 use roadstead_core::state::task_definition::host_access::HOST_FOLDER;
 
-use super::compose::load::Sources;
-use super::compose::{self, Context};
-use super::project::Project;
-use super::record::{self, Record};
-use super::source::Source;
-use super::{colocation, images, preview, site, variables, view};
+use super::{colocation, images, preview, record, site, view};
 use crate::command::secret;
-use crate::connection::Connection;
-use crate::error::Error;
-use crate::input::InputError;
 
 /// The settings that `ctl up` adds to `ctl apply`.
 #[derive(Debug, Default)]
@@ -56,15 +57,17 @@ pub(super) async fn project(
     } else {
         source.name()
     };
-    let mut record = Record::fetch(&connection, name.clone()).await?;
+    let mut record = crate::command::apply::record::fetch(&connection, name.clone()).await?;
     record::check_kind(record.stored(), None)?;
     let mut remembered = record.project.site.clone().unwrap_or_default();
     // The record of the project that a preview copies.
     let mut original = None;
     if let Some((name, preview)) = name.zip(settings.preview.as_ref()) {
-        // `Record::fetch` hides a denial, but a preview must know the project's secret variables.
+        // `crate::command::apply::record::fetch` hides a denial, but a preview must know the project's secret variables.
         record::get(&connection, &name).await?;
-        let own = Record::fetch(&connection, Some(preview_name(&name, preview))).await?;
+        let own =
+            crate::command::apply::record::fetch(&connection, Some(preview_name(&name, preview)))
+                .await?;
         original = Some(std::mem::replace(&mut record, own));
         record::check_kind(record.stored(), Some(&name))?;
         remembered =
@@ -156,7 +159,10 @@ async fn from_compose(
 ) -> Result<Project, Error> {
     let hosts = colocation::hosts(connection, None).await?;
     let own_name = nix::unistd::gethostname().unwrap_or_default();
-    let (prefix, delegate) = (slug(record.project.name()), record.delegate(connection));
+    let (prefix, delegate) = (
+        slug(record.project.name()),
+        crate::command::apply::record::delegate(&record, connection),
+    );
     let host_folder = match (&record.project.host_folder, &delegate) {
         (Some(stored), _) => PathBuf::from(stored),
         (None, Some(cluster)) => delegation::host_folder(cluster, &prefix).into(),
@@ -204,7 +210,7 @@ async fn from_compose(
     if original.is_none() && !new_secrets.is_empty() {
         preview::warn_about_plain_copies(connection, record.project.name()).await?;
     }
-    for name in compose::secret_names(&model.document, &context) {
+    for name in convert::secret_names(&model.document, &context) {
         let exists = match secret::exists(connection, &name).await {
             // The record lists the stored secrets that concern a delegated project.
             Err(error) if error.is_denial() && context.is_delegated => false,
@@ -215,9 +221,12 @@ async fn from_compose(
         }
     }
     for warning in &model.warnings {
-        eprintln!("warning: {}", crate::output::terminal::line(warning));
+        eprintln!(
+            "warning: {}",
+            roadstead_base::output::terminal::line(warning)
+        );
     }
-    let converted = compose::convert(&model.document, &context);
+    let converted = convert::convert(&model.document, &context);
     let (mut project, notes) = converted.map_err(|problems| InputError::Request {
         file: sources.files.join(", "),
         problems,

@@ -2,20 +2,20 @@
 
 use std::path::{Path, PathBuf};
 
+use roadstead_base::connection::Connection;
+use roadstead_base::error::Error;
 use roadstead_client::proto::console::{
     DescribeNetworkRequest, GetProjectResponse, ListProjectsRequest, network_rpc, projects_rpc,
 };
 use roadstead_client::proto::ecs::{ContainerInstance, TaskDefinition};
+use roadstead_compose::convert::{self, Context};
 use roadstead_core::state::task_definition::may_hold_data;
 use serde_json::Value;
 
-use super::compose::{self, Context};
-use super::record::{self, Record, unless_unavailable};
+use super::record::{self, unless_unavailable};
 use super::{colocation, deployed};
 use crate::command::cluster;
-use crate::connection::Connection;
-use crate::error::Error;
-use crate::output::arn::last_part;
+use crate::views::arn::last_part;
 
 /// The files on this machine to which the project of a preview writes.
 #[derive(Debug, Default)]
@@ -69,7 +69,8 @@ async fn add_from_cluster(
     if may_include_this_machine(&Vec::from_iter(
         hosts.iter().map(ContainerInstance::ec2_instance_id),
     )) {
-        let record = Record::fetch(connection, Some(project.to_owned())).await?;
+        let record =
+            crate::command::apply::record::fetch(connection, Some(project.to_owned())).await?;
         let definitions = Box::pin(deployed::definitions(connection, &record)).await?;
         live.paths.extend(written_host_paths(&definitions, folder));
         live.includes_own_mounts |= may_have_data_in(&response, folder);
@@ -128,7 +129,7 @@ fn written_host_paths(definitions: &[TaskDefinition], folder: &Path) -> Vec<Path
 
 /// Counts the file's own writable mounts as live, because a stopped project still has its data there.
 pub(super) fn protect_data_folders(document: &Value, context: &mut Context) {
-    let mut paths = compose::written_paths(document, context);
+    let mut paths = convert::written_paths(document, context);
     paths.retain(|path| is_data(path, &context.folder));
     context.boundary.add_live(&paths);
 }

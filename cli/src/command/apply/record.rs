@@ -1,22 +1,11 @@
 //! The control plane's record of a project, which lists the resources for `ctl down` to delete.
 
-use std::collections::BTreeSet;
-
+use roadstead_base::connection::Connection;
+use roadstead_base::error::Error;
 use roadstead_client::proto::console::{
-    self, GetProjectRequest, GetProjectResponse, ProjectResource, PutProjectRequest, projects_rpc,
+    self, GetProjectRequest, GetProjectResponse, PutProjectRequest, projects_rpc,
 };
-
-use crate::connection::Connection;
-use crate::error::Error;
-
-#[derive(Debug, Default, Clone, PartialEq)]
-pub(super) struct Record {
-    /// Without a name, nothing is recorded.
-    pub(super) project: console::Project,
-    stored: Option<console::Project>,
-    /// The names of the project's secret variables and uploaded files.
-    pub(super) secrets: BTreeSet<String>,
-}
+use roadstead_compose::project::record::Record;
 
 pub(super) async fn get(connection: &Connection, name: &str) -> Result<GetProjectResponse, Error> {
     let request = GetProjectRequest {
@@ -66,86 +55,56 @@ pub(super) fn random_hex() -> Result<String, Error> {
     Ok(format!("{:032x}", u128::from_le_bytes(random.expose())))
 }
 
-impl Record {
-    pub(super) async fn fetch(
-        connection: &Connection,
-        name: Option<String>,
-    ) -> Result<Self, Error> {
-        let Some(name) = name else {
-            return Ok(Self::default());
-        };
-        let response = unless_unavailable(get(connection, &name).await)?;
-        let mut project = console::Project {
-            name: Some(name),
-            delegated: response.delegated,
-            ..response.project.clone().unwrap_or_default()
-        };
-        if project.salt.is_none() {
-            project.salt = Some(random_hex()?);
-        }
-        Ok(Self {
-            project,
-            stored: response.project,
-            secrets: response.secrets.into_iter().collect(),
-        })
+pub(super) async fn fetch(connection: &Connection, name: Option<String>) -> Result<Record, Error> {
+    let Some(name) = name else {
+        return Ok(Record::default());
+    };
+    let response = unless_unavailable(get(connection, &name).await)?;
+    let mut project = console::Project {
+        name: Some(name),
+        delegated: response.delegated,
+        ..response.project.clone().unwrap_or_default()
+    };
+    if project.salt.is_none() {
+        project.salt = Some(random_hex()?);
     }
+    Ok(Record {
+        project,
+        stored: response.project,
+        secrets: response.secrets.into_iter().collect(),
+    })
+}
 
-    pub(super) fn stored(&self) -> Option<&console::Project> {
-        self.stored.as_ref()
-    }
+/// Returns the name of the cluster, if the project is delegated to it.
+pub(super) fn delegate(record: &Record, connection: &Connection) -> Option<String> {
+    let cluster = connection
+        .cluster
+        .as_deref()
+        .map_or("default", roadstead_core::arn::short_name);
+    record.project.delegated().then(|| cluster.to_owned())
+}
 
-    /// Returns the name of the cluster, if the project is delegated to it.
-    pub(super) fn delegate(&self, connection: &Connection) -> Option<String> {
-        let cluster = connection
-            .cluster
-            .as_deref()
-            .map_or("default", roadstead_core::arn::short_name);
-        self.project.delegated().then(|| cluster.to_owned())
-    }
-
-    /// Returns the names of the stored secret variables.
-    pub(super) fn variables(&self) -> impl Iterator<Item = &str> {
-        let prefix =
-            roadstead_core::state::document::project::variables_prefix(self.project.name());
-        self.secrets
-            .iter()
-            .filter_map(move |name| name.strip_prefix(&prefix))
-    }
-
-    pub(super) fn names(&self, kind: &'static str) -> impl Iterator<Item = &str> {
-        self.project
-            .resources
-            .iter()
-            .filter(move |resource| resource.kind() == kind)
-            .map(ProjectResource::name)
-    }
-
-    pub(super) fn add(&mut self, kind: &str, name: &str) {
-        self.project.resources.push(ProjectResource {
-            kind: Some(kind.to_owned()),
-            name: Some(name.to_owned()),
-        });
-    }
-
-    /// Stores the repositories before their images are pushed, so that `ctl down` finds them even if no release follows.
-    pub(super) async fn save_repositories(&self, connection: &Connection) -> Result<(), Error> {
-        let stored = get(connection, self.project.name()).await?.project;
-        let mut project = stored.unwrap_or_else(|| self.project.clone());
-        project.resources = self
-            .project
-            .resources
-            .iter()
-            .filter(|resource| resource.kind() == "repository")
-            .cloned()
-            .collect();
-        let request = PutProjectRequest {
-            cluster: connection.cluster.clone(),
-            project: Some(project),
-            released: Vec::new(),
-        };
-        connection
-            .call(projects_rpc::PutProject, &request)
-            .await
-            .map(drop)
-    }
+/// Stores the repositories before their images are pushed, so that `ctl down` finds them even if no release follows.
+pub(super) async fn save_repositories(
+    record: &Record,
+    connection: &Connection,
+) -> Result<(), Error> {
+    let stored = get(connection, record.project.name()).await?.project;
+    let mut project = stored.unwrap_or_else(|| record.project.clone());
+    project.resources = record
+        .project
+        .resources
+        .iter()
+        .filter(|resource| resource.kind() == "repository")
+        .cloned()
+        .collect();
+    let request = PutProjectRequest {
+        cluster: connection.cluster.clone(),
+        project: Some(project),
+        released: Vec::new(),
+    };
+    connection
+        .call(projects_rpc::PutProject, &request)
+        .await
+        .map(drop)
 }

@@ -3,19 +3,18 @@
 use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
 
+use roadstead_base::config;
+use roadstead_base::connection::Connection;
+use roadstead_base::context::{self, Environment, Globals};
+use roadstead_base::error::Error;
+use roadstead_compose::project::Project;
 use serde_json::json;
 
-use super::project::Project;
 use super::{Apply, apply_in, check, prepare};
-use crate::args::Globals;
-use crate::config;
-use crate::connection::Connection;
-use crate::context::{self, Environment};
-use crate::error::Error;
 
 const LOOK: Duration = Duration::from_secs(1);
 
-pub(in crate::command) async fn run(
+pub(crate) async fn run(
     apply: &Apply,
     globals: &Globals,
     environment: &Environment,

@@ -1,19 +1,19 @@
 //! Serves one of a project's ports over HTTPS under a host name.
 
+use roadstead_base::connection::Connection;
+use roadstead_base::error::Error;
 use roadstead_client::proto::acm::{DescribeAccountRequest, RequestCertificateRequest, acme_rpc};
 use roadstead_client::proto::console::ProjectSite;
 use roadstead_client::proto::elb::{
     Action, Certificate, CreateListenerRequest, CreateRuleRequest, FixedResponseActionConfig,
     RedirectActionConfig, RuleCondition,
 };
+use roadstead_compose::convert::ports;
+use roadstead_compose::project::{Listener, Project};
 use roadstead_core::state::document::project::{WEB_PORTS, slug};
 
-use super::compose::ports;
 use super::prepare::Settings;
-use super::project::{Listener, Project};
 use crate::command::certificate;
-use crate::connection::Connection;
-use crate::error::Error;
 
 /// Leaves room for the user's own rules before it.
 const RULE_PRIORITY: i32 = 40_000;

@@ -2,15 +2,15 @@
 
 use std::io::{self, IsTerminal as _, Write as _};
 
+use roadstead_base::connection::Connection;
+use roadstead_base::error::Error;
+use roadstead_base::output::{self, Format, terminal};
 use roadstead_client::proto::console::{
     ConfirmedDeletions, ProjectResource, Release, ReleaseFailure, ReleasePlan, ReleaseRequest,
     ReleaseStep, releases_rpc,
 };
 
 use super::{Flags, record, view};
-use crate::connection::Connection;
-use crate::error::Error;
-use crate::output::{self, Format, terminal};
 
 pub(super) async fn plan(
     connection: &Connection,

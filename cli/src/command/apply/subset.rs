@@ -2,12 +2,11 @@
 
 use std::collections::BTreeSet;
 
+use roadstead_base::error::Error;
 use roadstead_client::proto::console::PutScheduleRequest;
 use roadstead_client::proto::ecs::CreateServiceRequest;
+use roadstead_compose::project::Project;
 use roadstead_core::state::document::project::slug;
-
-use super::project::Project;
-use crate::error::Error;
 
 /// Selects the named workloads, their dependencies and the jobs that use their images. Other images are not built.
 pub(super) fn select(project: &mut Project, names: &[String]) -> Result<(), Error> {
@@ -86,8 +85,8 @@ fn images(project: &Project, workload: &str) -> BTreeSet<String> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::command::apply::compose::tests::convert;
     use crate::command::apply::tests::{lines, plan};
+    use roadstead_compose::fixture::convert;
 
     #[test]
     fn a_service_brings_its_dependencies_and_its_migration() {

@@ -1,9 +1,11 @@
 //! Tests of the plan for a project file. Planning is a pure function, so no control plane is needed.
 
+mod from_compose;
 mod remarks;
 mod revisions;
 
 use expect_test::expect;
+use roadstead_base::input;
 use roadstead_client::proto::console::{FieldDifference, ReleaseStep};
 use roadstead_client::proto::ecs::{
     ContainerDefinition, LoadBalancer, Service, Tag, TaskDefinition,
@@ -11,11 +13,11 @@ use roadstead_client::proto::ecs::{
 use roadstead_client::proto::elb::{
     Action as Target, Certificate, Listener, ListenerAttribute, Rule, TargetGroup,
 };
+use roadstead_compose::document;
+use roadstead_compose::project::Project;
 use roadstead_project::{Change, Current, Revision, Spec, plan};
 
-use super::project::Project;
-use super::{compose, document, view};
-use crate::input;
+use super::view;
 
 const SHOP: &str = "
 name: shop
@@ -293,7 +295,7 @@ fn a_service_with_another_name_takes_over_the_port() {
 /// Returns the planned change for a Compose port whose existing listener allows only the source IPs in `allowed`.
 fn change_of_port(port: &str, allowed: &str) -> String {
     let file = format!("services: {{web: {{image: 'web:1', ports: ['{port}']}}}}");
-    let (project, _) = compose::tests::convert(&file).unwrap();
+    let (project, _) = roadstead_compose::fixture::convert(&file).unwrap();
     let wanted = &project.load_balancers[0].listeners[0].request;
     let listener = Listener {
         port: wanted.port,

@@ -2,17 +2,17 @@
 
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
+use roadstead_base::connection::Connection;
+use roadstead_base::error::Error;
+use roadstead_base::output::{self, Format};
 use roadstead_client::proto::console::{ProjectSite, ReleaseRequest, ReleaseRollback};
+use roadstead_compose::project::Project;
 use roadstead_core::state::document::project::slug;
 
 use super::build::{self, Builder};
 use super::prepare::{self, Settings};
-use super::project::Project;
 use super::{Files, Flags, Source, apply_in, check, inspect, record, release, site, subset};
 use crate::command::certificate::order;
-use crate::connection::Connection;
-use crate::error::Error;
-use crate::output::{self, Format};
 
 const MAX_LIFETIME: Duration = Duration::from_hours(366 * 24);
 const MAIN_SERVICES: [&str; 6] = ["web", "app", "frontend", "site", "proxy", "nginx"];

@@ -2,13 +2,12 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use roadstead_base::input::Problem;
+use roadstead_base::output::terminal;
 use roadstead_client::proto::console::{Release, ReleaseStep};
+use roadstead_compose::project::Project;
 use roadstead_core::state::release::Difference;
 use serde::Serialize;
-
-use super::project::Project;
-use crate::input::Problem;
-use crate::output::terminal;
 
 const MAX_LISTED_PATHS: usize = 8;
 
@@ -121,7 +120,7 @@ pub(super) fn text(changes: &[ReleaseStep]) -> String {
     lines.join("\n")
 }
 
-pub(super) fn print_notes(all: &super::compose::Notes) {
+pub(super) fn print_notes(all: &roadstead_compose::convert::Notes) {
     eprint!(
         "{}{}",
         notes("left out", &all.left_out),

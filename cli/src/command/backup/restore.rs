@@ -7,12 +7,13 @@ mod volumes;
 
 use std::path::PathBuf;
 
+use roadstead_base::backup_file::Opened;
+use roadstead_base::connection::Connection;
+use roadstead_base::error::Error;
 use roadstead_client::proto::console::{FinishRestoreRequest, backups_rpc};
+use roadstead_roles::restore;
 
-use super::{KeyArgs, Opened};
-use crate::connection::Connection;
-use crate::daemon::restore;
-use crate::error::Error;
+use super::KeyArgs;
 
 #[derive(Debug, clap::Args)]
 #[command(after_help = "\
@@ -71,12 +72,12 @@ pub(crate) struct Restore {
 
 impl Restore {
     fn open(&self) -> Result<Opened, Error> {
-        Opened::new(&self.file.clone().unwrap_or_default(), &self.key)
+        Opened::new(&self.file.clone().unwrap_or_default(), || self.key.read())
     }
 }
 
 /// Runs a restore that needs no control plane. Returns `None` otherwise.
-pub(in crate::command) fn run_alone(args: &Restore) -> Option<Result<(), Error>> {
+pub(crate) fn run_alone(args: &Restore) -> Option<Result<(), Error>> {
     (!args.finish && !args.volumes && !args.images)
         .then(|| restore::run(&args.open()?, &args.target))
 }

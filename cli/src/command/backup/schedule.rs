@@ -2,10 +2,12 @@
 
 use roadstead_client::proto::console::{PutBackupScheduleRequest, backups_rpc};
 
+use roadstead_base::config;
+use roadstead_base::connection::Connection;
+use roadstead_base::error::Error;
+
 use super::{Content, KeyArgs};
-use crate::connection::Connection;
-use crate::error::Error;
-use crate::{config, output};
+use crate::views;
 
 #[derive(Debug, clap::Args)]
 #[command(after_help = "\
@@ -65,8 +67,8 @@ pub(super) async fn run(connection: &Connection, args: &Args) -> Result<(), Erro
         .call(backups_rpc::PutBackupSchedule, &request)
         .await?;
     connection.show(&schedule, |schedule| match schedule.destination {
-        Some(_) => output::backup::with_gaps(
-            output::backup::schedule(schedule),
+        Some(_) => roadstead_base::backup_file::with_gaps(
+            views::backup::schedule(schedule),
             schedule.not_covered.as_ref(),
         ),
         None => "no backups are scheduled".to_owned(),

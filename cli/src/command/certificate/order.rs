@@ -3,6 +3,9 @@
 use std::time::{Duration, Instant};
 
 use clap::Subcommand;
+use roadstead_base::connection::Connection;
+use roadstead_base::error::Error;
+use roadstead_base::input;
 use roadstead_client::proto::acm::{
     Account, DescribeAccountRequest, RegisterAccountRequest, RenewCertificateRequest,
     RequestCertificateRequest, acm_rpc, acme_rpc,
@@ -10,9 +13,7 @@ use roadstead_client::proto::acm::{
 
 use super::describe;
 use crate::command::name;
-use crate::connection::Connection;
-use crate::error::Error;
-use crate::{input, output};
+use crate::views;
 
 const LOOK: Duration = Duration::from_millis(200);
 const PATIENCE: Duration = Duration::from_secs(300);
@@ -187,7 +188,7 @@ fn hint(failure: &str) -> String {
 
 async fn show(connection: &Connection, arn: &str) -> Result<(), Error> {
     connection.show(&describe(connection, arn).await?, |response| {
-        output::certificate::detail(response.certificate.as_ref())
+        views::certificate::detail(response.certificate.as_ref())
     })
 }
 

@@ -2,7 +2,7 @@
 
 use roadstead_client::proto::console::{DescribeCostResponse, GroupCost, TaskSize};
 
-use crate::output::grid::grid;
+use roadstead_base::output::grid::grid;
 
 pub(super) fn bill(bill: &DescribeCostResponse, since: &str) -> String {
     let headings = [

@@ -5,8 +5,8 @@ use std::io::{self, Write};
 use std::path::{Path, PathBuf};
 
 use roadstead_archive::{ArchiveKind, Packer, Warnings};
+use roadstead_base::error::Error;
 
-use crate::error::Error;
 use crate::stream::CHUNK;
 
 /// The file or directory to copy.

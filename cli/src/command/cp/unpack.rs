@@ -9,8 +9,7 @@ use std::path::{Path, PathBuf};
 use roadstead_archive::{
     Limits, Warning, Warnings, extract_content, extracted_path, set_file_mtime, set_mtime,
 };
-
-use crate::error::Error;
+use roadstead_base::error::Error;
 
 /// Returns the path to copy `source` to, as `cp` does: inside `destination` if that is an existing directory, otherwise
 /// `destination` itself.

@@ -2,13 +2,13 @@
 
 use std::time::Instant;
 
+use roadstead_base::connection::Connection;
+use roadstead_base::error::Error;
 use roadstead_client::proto::console::DrillReceipt;
 use serde_json::json;
 
 use crate::command::volume::{self, job};
-use crate::connection::Connection;
-use crate::error::Error;
-use crate::output;
+use crate::views;
 
 pub(super) async fn run(
     connection: &Connection,
@@ -24,7 +24,7 @@ pub(super) async fn run(
         let mut request = job::request(connection, name, "drill");
         match job::plan(connection, &mut request)
             .await
-            .map(|planned| output::volume::plan(&planned))
+            .map(|planned| views::volume::plan(&planned))
         {
             Ok(plan) if dry_run => plans.push(plan),
             Ok(plan) => {
@@ -58,7 +58,7 @@ pub(super) async fn run(
     };
     let receipts = [super::record(connection, receipt).await];
     connection.show(&json!({"receipts": receipts}), |_| {
-        output::control_plane::drills(&receipts)
+        views::control_plane::drills(&receipts)
     })?;
     trouble.map_or(Ok(()), |trouble| Err(Error::Unfit(trouble)))
 }

@@ -1,5 +1,7 @@
 //! `ctl host add`
 
+use roadstead_base::connection::Connection;
+use roadstead_base::error::Error;
 use roadstead_client::Endpoint;
 use roadstead_client::proto::console::{
     DescribeControlPlaneRequest, InspectHostsRequest, console_rpc,
@@ -10,8 +12,6 @@ use super::install::Installer;
 use super::tokens::Issuer;
 use super::{Options, Role, Target, binary, requirements, show, survey};
 use crate::command::{cluster, hosts};
-use crate::connection::Connection;
-use crate::error::Error;
 
 #[derive(Debug, clap::Args)]
 pub(crate) struct Args {

@@ -21,7 +21,7 @@ pub(super) struct Binary {
 /// By architecture, as `uname -m` prints it.
 pub(super) type Binaries = BTreeMap<&'static str, Binary>;
 
-/// Reads the given files. The running binary serves its own architecture, if it is static and no file does.
+/// Reads the given files. The running binary serves its own architecture, if it is static, has the roles, and no file does.
 pub(super) fn load(paths: &[PathBuf]) -> anyhow::Result<Binaries> {
     let mut binaries = Binaries::new();
     for path in paths {
@@ -39,7 +39,8 @@ pub(super) fn load(paths: &[PathBuf]) -> anyhow::Result<Binaries> {
             "--binary names two files for {architecture}; pass one for each architecture"
         );
     }
-    if !binaries.contains_key(std::env::consts::ARCH)
+    if cfg!(feature = "roles")
+        && !binaries.contains_key(std::env::consts::ARCH)
         && let Ok((architecture, contents)) = read(Path::new("/proc/self/exe"))
     {
         let version = Some(env!("CARGO_PKG_VERSION"));

@@ -1,12 +1,12 @@
 //! `ctl cluster bootstrap`
 
 use super::install::Installer;
+use roadstead_base::context::{self, ContextFile, Environment, Globals};
+use roadstead_base::error::Error;
+
 use super::login::Login;
 use super::tokens::Issuer;
 use super::{Host, Options, Role, Target, binary, requirements, show, survey};
-use crate::args::Globals;
-use crate::context::{self, ContextFile, Environment};
-use crate::error::Error;
 
 #[derive(Debug, clap::Args)]
 pub(crate) struct Args {

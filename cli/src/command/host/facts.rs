@@ -5,11 +5,11 @@ use std::net::Ipv4Addr;
 use std::time::{SystemTime, UNIX_EPOCH};
 
 use anyhow::ensure;
+use roadstead_base::output::terminal::plain;
 use roadstead_client::Endpoint;
 
 use super::Role;
 use super::ssh::{Ssh, parse_report};
-use crate::output::terminal::plain;
 
 /// The certificate authorities that a role or user trusts. They identify a control plane.
 #[derive(Debug, Default, Clone)]

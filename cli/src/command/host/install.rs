@@ -1,12 +1,12 @@
 //! Uploads `vagrant/provision.sh`, the units and the binary to each host, and runs the script there.
 
 use ring::digest::{SHA256, digest};
+use roadstead_base::error::Error;
 use roadstead_client::join::Token;
 
 use super::binary::Binaries;
 use super::tokens::Issuer;
 use super::{Host, Role, Target};
-use crate::error::Error;
 
 /// The script is last, so a host that has the script also has the units.
 const FILES: [(&str, &[u8]); 4] = [

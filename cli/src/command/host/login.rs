@@ -4,6 +4,9 @@ use std::io::ErrorKind;
 use std::path::PathBuf;
 use std::time::Duration;
 
+use roadstead_base::config;
+use roadstead_base::context::{self, Environment};
+use roadstead_base::error::Error;
 use roadstead_client::join::{self, Applicant, JoinError, Joined, Token};
 use roadstead_client::{Credentials, Endpoint};
 use tokio::net::TcpStream;
@@ -12,9 +15,6 @@ use tokio::time::timeout;
 use super::facts::Authorities;
 use super::tokens::Issuer;
 use super::{Host, Target};
-use crate::config;
-use crate::context::{self, Environment};
-use crate::error::Error;
 
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 

@@ -10,13 +10,12 @@ use std::process::Stdio;
 use std::time::Duration;
 
 use anyhow::{Context as _, anyhow, bail};
+use roadstead_base::output::terminal::plain;
 use tokio::io::{
     AsyncBufReadExt as _, AsyncRead, AsyncReadExt as _, AsyncWriteExt as _, BufReader,
 };
 use tokio::process::Command;
 use tokio::time::timeout;
-
-use crate::output::terminal::plain;
 
 const SCRIPT: &str = include_str!("../../../../vagrant/remote.sh");
 const AS_ROOT: &str =

@@ -5,12 +5,12 @@ use std::net::Ipv4Addr;
 
 use anyhow::Context as _;
 use futures_util::{StreamExt as _, stream};
+use roadstead_base::error::Error;
 use roadstead_client::Endpoint;
 
 use super::facts::Facts;
 use super::ssh::Ssh;
 use super::{Host, Options, Role, Target};
-use crate::error::Error;
 
 const CONCURRENT_PROBES: usize = 5;
 

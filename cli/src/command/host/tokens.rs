@@ -1,14 +1,14 @@
 //! Creates a join token for one step of an installation, and deletes it afterwards.
 
 use anyhow::Context as _;
+use roadstead_base::connection::Connection;
+use roadstead_base::error::Error;
 use roadstead_client::join::Token;
 use roadstead_client::proto::console::{
     CreateJoinTokenRequest, DeleteJoinTokenRequest, membership_rpc,
 };
 
 use super::ssh::Ssh;
-use crate::connection::Connection;
-use crate::error::Error;
 
 /// Long enough for the host to install packages before it joins.
 const VALID_MINUTES: i32 = 30;

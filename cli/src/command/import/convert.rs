@@ -22,7 +22,7 @@ use serde::Serialize;
 
 use super::snapshot::Snapshot;
 use super::{Report, text};
-use crate::output::arn::last_part;
+use crate::views::arn::last_part;
 use definition::Definition;
 
 const NEVER_IMPORTED: &str = "standalone and scheduled tasks, managed daemons, cluster settings, IAM, VPCs and network ACLs, DNS records, \

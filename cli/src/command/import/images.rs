@@ -6,13 +6,13 @@ use anyhow::{Context as _, Result, anyhow, ensure};
 use reqwest::Method;
 use roadstead_aws::api::ECR;
 use roadstead_aws::{Client as Aws, http, sha256};
+use roadstead_base::connection::Connection;
 use roadstead_client::proto::console::{PutRepositoryRequest, image_registry_rpc};
 use serde_json::{Value as Json, json};
 
 use super::convert::Project;
 use super::{Report, created, items, progress, text};
 use crate::command::registry::oci::{self, BLOB_TIMEOUT, Manifest, Repository, send};
-use crate::connection::Connection;
 
 const MAX_INDEX_DEPTH: usize = 3;
 

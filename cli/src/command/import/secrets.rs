@@ -7,13 +7,13 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use roadstead_aws::Client as Aws;
 use roadstead_aws::api::{SECRETS, SSM};
+use roadstead_base::connection::Connection;
 use roadstead_client::proto::secretsmanager::{CreateSecretRequest, secrets_manager_rpc};
 use roadstead_client::proto::ssm::{PutParameterRequest, ssm_rpc};
 use serde_json::{Value as Json, json};
 
 use super::convert::Project;
 use super::{Report, created, progress};
-use crate::connection::Connection;
 
 /// The parts of a secret's ARN. A JSON key, a version stage and a version ID can follow.
 const ARN_PARTS: usize = 7;

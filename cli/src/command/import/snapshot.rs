@@ -8,7 +8,7 @@ use roadstead_aws::api::{ACM, CLOUDWATCH, EC2, ECS, ELB, SCALING, WAF};
 use serde_json::{Value as Json, json};
 
 use super::{items, progress, text};
-use crate::output::arn::last_part;
+use crate::views::arn::last_part;
 
 /// The limit of `DescribeServices`.
 const SERVICES_PER_REQUEST: usize = 10;

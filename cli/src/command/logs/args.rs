@@ -3,11 +3,11 @@
 use std::time::SystemTime;
 
 use clap::{ArgGroup, value_parser};
+use roadstead_base::error::Error;
 use roadstead_client::proto::console::SearchLogsRequest;
 use roadstead_logs::{Conditions, Matcher};
 
 use super::{microseconds, since};
-use crate::error::Error;
 
 const HISTOGRAM_ROWS: u32 = 30;
 

@@ -2,14 +2,14 @@
 
 use std::collections::BTreeMap;
 
+use roadstead_base::connection::{Connection, MOST_BYTES};
+use roadstead_base::error::Error;
+use roadstead_base::output::progress::Progress;
+use roadstead_base::output::{self, Format, grid};
 use roadstead_client::proto::console::logs_client::LogsClient;
 use roadstead_client::proto::console::{LogEvent, LogHistogram, LogMatch, LogTable};
 
 use super::{Event, Logs};
-use crate::connection::{Connection, MOST_BYTES};
-use crate::error::Error;
-use crate::output::progress::Progress;
-use crate::output::{self, Format, grid};
 
 const BAR_WIDTH: u64 = 50;
 

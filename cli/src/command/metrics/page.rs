@@ -1,9 +1,8 @@
 //! Renders time series as table rows with sparklines.
 
+use roadstead_base::output::grid::grid;
 use roadstead_client::proto::console::{MetricSeries, QueryMetricsResponse};
 use serde::Serialize;
-
-use crate::output::grid::grid;
 
 const WIDTH: u64 = 45;
 const BARS: [char; 8] = ['▁', '▂', '▃', '▄', '▅', '▆', '▇', '█'];

@@ -3,13 +3,13 @@
 
 use std::path::PathBuf;
 
+use roadstead_base::connection::Connection;
+use roadstead_base::error::Error;
 use roadstead_client::proto::console::{PutAdvisoriesRequest, image_registry_rpc};
 use roadstead_client::with_causes;
 use roadstead_scan::Import;
 
-use crate::connection::Connection;
-use crate::error::Error;
-use crate::output;
+use crate::views;
 
 /// The number of records between progress messages.
 const TOLD_AFTER: usize = 10_000;
@@ -40,5 +40,5 @@ pub(super) async fn import(files: &[PathBuf], connection: &Connection) -> Result
     if imported.is_empty() {
         return Err(Error::Unfit("the files contain no OSV record for a supported distribution, such as Debian, Ubuntu or Alpine".to_owned()));
     }
-    connection.show(&imported, |sets| output::registry::advisories(sets))
+    connection.show(&imported, |sets| views::registry::advisories(sets))
 }

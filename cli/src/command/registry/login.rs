@@ -5,13 +5,12 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 use std::{env, fs};
 
+use roadstead_base::connection::Connection;
+use roadstead_base::error::Error;
+use roadstead_base::output::Format;
 use roadstead_client::proto::console::{
     GetRegistryLoginRequest, RegistryLogin, image_registry_rpc,
 };
-
-use crate::connection::Connection;
-use crate::error::Error;
-use crate::output::Format;
 
 /// Tools in the same family share a credential store.
 const FAMILIES: [&[&str]; 2] = [&["docker"], &["skopeo", "buildah", "podman"]];

@@ -8,14 +8,13 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use reqwest::{Client, Method, RequestBuilder, Response, StatusCode, Url};
 use roadstead_aws::http;
+use roadstead_base::connection::Connection;
+use roadstead_base::error::Error;
 use roadstead_client::http::Trust;
 use roadstead_client::proto::console::{
     GetRegistryLoginRequest, RegistryLogin, image_registry_rpc,
 };
 use serde_json::Value as Json;
-
-use crate::connection::Connection;
-use crate::error::Error;
 
 pub(crate) const BLOB_TIMEOUT: Duration = Duration::from_secs(3600);
 const CHUNK_BYTES: u64 = 8 << 20;

@@ -2,6 +2,8 @@
 
 use std::time::Duration;
 
+use roadstead_base::connection::Connection;
+use roadstead_base::error::Error;
 use roadstead_client::proto::ecs::Service;
 use roadstead_client::proto::elb::{DescribeTargetGroupsRequest, elb_rpc};
 use serde_json::{Value, json};
@@ -9,8 +11,6 @@ use serde_json::{Value, json};
 use super::{Capacity, alarm_of, describe};
 use crate::command::alarm::metric::warn_if_unpublished;
 use crate::command::alarm::threshold::{self, Reading, Threshold};
-use crate::connection::Connection;
-use crate::error::Error;
 
 const TRACKED: [(&str, &str); 3] = [
     ("cpu", "ECSServiceAverageCPUUtilization"),

@@ -2,9 +2,10 @@
 
 use roadstead_client::proto::ecs::{ContainerDefinition, UpdateServiceRequest, ecs_rpc};
 
+use roadstead_base::connection::Connection;
+use roadstead_base::error::Error;
+
 use crate::command::{service, task_definition};
-use crate::connection::Connection;
-use crate::error::Error;
 use crate::rollout::{self, Watch};
 
 pub(super) async fn run(connection: &Connection, name: &str, arn: &str) -> Result<(), Error> {

@@ -6,10 +6,11 @@ use roadstead_client::proto::ecs::{
     ThresholdConfiguration, TrafficAnalysis,
 };
 
+use roadstead_base::config;
+use roadstead_base::connection::Connection;
+use roadstead_base::error::Error;
+
 use crate::command::name;
-use crate::config;
-use crate::connection::Connection;
-use crate::error::Error;
 
 /// Deployment settings of a service.
 #[derive(Debug, Default, Clone, clap::Args)]

@@ -4,16 +4,18 @@ use roadstead_client::proto::ecs::{
     CreateServiceRequest, CreateServiceResponse, LoadBalancer, ecs_rpc,
 };
 
+use roadstead_base::connection::Connection;
+use roadstead_base::error::Error;
+use roadstead_base::input;
+use roadstead_base::output::Format;
+
 use super::configuration::Rollout;
 use super::{find, safety};
 use crate::command::task::run::size::Size;
 use crate::command::task_definition::from_flags::{self, Edits};
 use crate::command::{name, placement};
-use crate::connection::Connection;
-use crate::error::Error;
-use crate::output::Format;
-use crate::rollout::Wait;
-use crate::{input, output, rollout};
+use crate::rollout::{self, Wait};
+use crate::views;
 
 #[derive(Debug, Default, clap::Args)]
 pub(crate) struct Create {
@@ -89,7 +91,7 @@ pub(super) async fn run(connection: &Connection, create: Create) -> Result<(), E
     safety::print_warnings(response.service.as_ref());
     let show = |response: &CreateServiceResponse| {
         connection.show(response, |response| {
-            output::service::services(response.service.as_slice())
+            views::service::services(response.service.as_slice())
         })
     };
     let (Some(service), Some(watch)) = (&response.service, watch) else {

@@ -1,6 +1,8 @@
 //! `ctl service deployments` lists past deployments, and `ctl service deployment` controls the current one.
 
 use clap::Subcommand;
+use roadstead_base::connection::{Connection, PATIENCE, every_page};
+use roadstead_base::error::Error;
 use roadstead_client::proto::console::{
     PauseDeploymentRequest, ServiceView, WatchServiceRequest, console_rpc,
 };
@@ -11,10 +13,8 @@ use roadstead_client::proto::ecs::{
 };
 
 use super::find;
-use crate::connection::{Connection, PATIENCE, every_page};
-use crate::error::Error;
-use crate::output;
 use crate::rollout::{self, Follow};
+use crate::views;
 
 /// The maximum number of deployments per DescribeServiceDeployments call (an ECS limit).
 const AT_ONCE: usize = 20;
@@ -146,7 +146,7 @@ pub(super) async fn list(connection: &Connection, service: &str) -> Result<(), E
         }
     }
     connection.show(&all, |all| {
-        output::deployment::deployments(&all.service_deployments)
+        views::deployment::deployments(&all.service_deployments)
     })
 }
 

@@ -3,14 +3,14 @@
 
 mod front;
 
+use roadstead_base::connection::Connection;
+use roadstead_base::error::Error;
 use roadstead_client::proto::ecs::{LoadBalancer, Service, UpdateServiceRequest, ecs_rpc};
 use roadstead_client::proto::elb::{CreateTargetGroupRequest, elb_rpc};
 use serde_json::json;
 
 use crate::command::certificate::{self, order};
 use crate::command::task_definition;
-use crate::connection::Connection;
-use crate::error::Error;
 use crate::rollout::{self, Follow};
 use front::Front;
 
@@ -157,7 +157,7 @@ async fn create_group(
         matcher: expose
             .health_check_path
             .is_none()
-            .then(super::safety::any_but_server_errors),
+            .then(roadstead_project::defaults::any_but_server_errors),
         health_check_path: expose.health_check_path.clone(),
         health_check_interval_seconds: Some(10),
         ..CreateTargetGroupRequest::default()

@@ -4,8 +4,9 @@ use roadstead_client::proto::ecs::{
     DescribeTaskDefinitionResponse, RegisterTaskDefinitionRequest, TaskDefinition,
 };
 
+use roadstead_base::error::Error;
+
 use crate::command::task_definition::image;
-use crate::error::Error;
 
 /// Returns the request for a copy of a revision with other images, each `[CONTAINER=]IMAGE`.
 ///

@@ -1,17 +1,7 @@
 //! The default health check of `ctl`, and the server's warnings about unsafe settings.
 
 use roadstead_client::proto::ecs::Service;
-use roadstead_client::proto::elb::Matcher;
 use roadstead_core::wording;
-
-/// Returns the matcher of a health check on `/` that the user did not ask for. An application may answer there with a redirect, a
-/// login page or 404, so only a server error counts as a failure.
-pub(in crate::command) fn any_but_server_errors() -> Matcher {
-    Matcher {
-        http_code: Some("200-499".to_owned()),
-        ..Matcher::default()
-    }
-}
 
 /// Prints the warnings that the server recorded when the service's newest deployment began.
 pub(in crate::command) fn print_warnings(service: Option<&Service>) {

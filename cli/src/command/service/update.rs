@@ -4,14 +4,16 @@ use roadstead_client::proto::ecs::{
     PlanRequest, Service, UpdateServiceRequest, UpdateServiceResponse, ecs_rpc,
 };
 
+use roadstead_base::connection::Connection;
+use roadstead_base::error::Error;
+use roadstead_base::output::{self, Format};
+
 use super::configuration::Rollout;
 use super::{deployment, find, safety};
 use crate::command::placement;
 use crate::command::task_definition::from_flags::{self, Edits};
-use crate::connection::Connection;
-use crate::error::Error;
-use crate::output::{self, Format};
 use crate::rollout::{self, Follow, Watch};
+use crate::views;
 
 /// The exception returned for an update that is based on a stale revision.
 const CONFLICT: &str = "ConflictException";
@@ -209,7 +211,7 @@ async fn show(
     match (&response.service, watch) {
         (Some(after), Some(watch)) => rollout::follow(connection, before, after, watch).await,
         _ => connection.show(response, |response| {
-            output::service::services(response.service.as_slice())
+            views::service::services(response.service.as_slice())
         }),
     }
 }
@@ -219,7 +221,7 @@ mod tests {
     use roadstead_client::proto::console::ServiceView;
 
     use super::*;
-    use crate::connection::fake::{Script, Server};
+    use crate::fake_server::{Script, Server};
 
     #[tokio::test]
     async fn a_rollback_goes_where_the_control_plane_says() {

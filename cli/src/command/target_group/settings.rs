@@ -1,12 +1,11 @@
 //! Command-line flags for a target group's health checks, balancing and draining.
 
 use clap::ValueEnum;
+use roadstead_base::config;
+use roadstead_base::error::Error;
 use roadstead_client::proto::elb::{
     CreateTargetGroupRequest, Matcher, ModifyTargetGroupRequest, TargetGroupAttribute,
 };
-
-use crate::config;
-use crate::error::Error;
 
 /// Target group settings; omitted ones keep ELB's default or their current value.
 #[derive(Debug, Default, clap::Args)]

@@ -2,14 +2,14 @@
 
 use std::error::Error as _;
 
+use roadstead_base::connection::{Connection, is_final};
+use roadstead_base::error::Error;
+use roadstead_base::output::{self, Format};
 use roadstead_client::proto::console::{LogChunk, TaskLogsRequest};
 use roadstead_client::proto::ecs::{Container, Task};
 use tonic::{Status, Streaming};
 
 use crate::command::short_id;
-use crate::connection::{Connection, is_final};
-use crate::error::Error;
-use crate::output::{self, Format};
 
 const LOST: &str = "the connection to the control plane was lost";
 
@@ -167,7 +167,7 @@ fn write(chunk: &LogChunk, format: Format) -> Result<(), Error> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::connection::fake::{Script, Server};
+    use crate::fake_server::{Script, Server};
 
     fn server(log: Vec<Result<LogChunk, Status>>) -> (tempfile::TempDir, Server, Connection) {
         let folder = tempfile::tempdir().unwrap();

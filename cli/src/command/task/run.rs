@@ -2,17 +2,20 @@
 
 pub(crate) mod size;
 
+use roadstead_base::connection::Connection;
+use roadstead_base::error::Error;
+use roadstead_base::input;
 use roadstead_client::proto::ecs::{
     ContainerDefinition, ContainerOverride, KeyValuePair, RunTaskRequest, ecs_rpc,
 };
+use roadstead_compose::words;
 
 use super::wait;
 use crate::command::placement::Placement;
+use crate::command::task_definition;
 use crate::command::task_definition::from_flags::{self, Edits};
-use crate::command::{service, show_found, task_definition, words};
-use crate::connection::Connection;
-use crate::error::Error;
-use crate::{input, output};
+use crate::command::{service, show_found};
+use crate::views;
 use size::Size;
 
 #[derive(Debug, Default, clap::Args)]
@@ -135,7 +138,7 @@ pub(super) async fn run(connection: &Connection, mut run: Run) -> Result<(), Err
     }
     let found = (response.tasks.len(), response.failures.as_slice());
     show_found(connection, &response, found, |response| {
-        output::task::tasks(&response.tasks)
+        views::task::tasks(&response.tasks)
     })
 }
 

@@ -2,14 +2,14 @@
 
 use std::time::Duration;
 
+use roadstead_base::connection::Connection;
+use roadstead_base::error::Error;
+use roadstead_base::output::{self, Format};
 use roadstead_client::proto::ecs::{Container, Task};
 
 use super::{describe, logs};
 use crate::command::task_definition;
-use crate::connection::Connection;
-use crate::error::Error;
-use crate::output::arn::last_part;
-use crate::output::{self, Format};
+use crate::views::arn::last_part;
 
 /// How often the control plane is asked for the state of the task.
 const PAUSE: Duration = Duration::from_millis(200);

@@ -1,5 +1,7 @@
 //! Task definitions from `--image`, `--env` and related flags, for commands that are not given a file.
 
+use roadstead_base::connection::Connection;
+use roadstead_base::error::Error;
 use roadstead_client::proto::console::console_rpc;
 use roadstead_client::proto::ecs::{
     ContainerDefinition, DescribeTaskDefinitionResponse, PortMapping,
@@ -9,8 +11,6 @@ use roadstead_client::proto::ecs::{
 use crate::command::service::revision;
 use crate::command::task::run::size::Size;
 use crate::command::task::run::{only_essential, variable};
-use crate::connection::Connection;
-use crate::error::Error;
 
 /// MiB. The same as for a Compose service without a memory setting.
 const MEMORY_RESERVATION: i32 = 64;

@@ -2,7 +2,7 @@
 
 use roadstead_client::proto::ecs::ContainerDefinition;
 
-use crate::error::Error;
+use roadstead_base::error::Error;
 
 /// Sets container images from `[CONTAINER=]IMAGE` arguments.
 ///

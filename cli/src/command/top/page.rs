@@ -1,7 +1,7 @@
 //! Renders resource usage as text.
 
 use super::rates::{ContainerRow, InstanceRow};
-use crate::output::grid::grid;
+use roadstead_base::output::grid::grid;
 
 const ABSENT: &str = "-";
 

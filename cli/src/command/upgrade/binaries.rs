@@ -4,11 +4,11 @@ use std::fs::File;
 use std::io::{self, Read as _};
 use std::path::{Path, PathBuf};
 
+use roadstead_base::checksum::digest_of;
 use roadstead_client::proto::console::RoleReport;
 
 use crate::command::host::binary::machine;
 use crate::command::hosts::name;
-use crate::daemon::program::digest_of;
 
 #[derive(Debug)]
 pub(super) struct Binary {

@@ -7,6 +7,9 @@ use std::path::{Path, PathBuf};
 
 use flate2::Compression;
 use flate2::write::GzEncoder;
+use roadstead_base::connection::Connection;
+use roadstead_base::error::Error;
+use roadstead_base::output::progress::Progress;
 use roadstead_client::proto::stream::ReadVolume;
 use roadstead_client::proto::stream::purpose::Purpose;
 use serde::Serialize;
@@ -14,9 +17,6 @@ use tempfile::NamedTempFile;
 use tokio::signal::unix::{SignalKind, signal};
 
 use super::free;
-use crate::connection::Connection;
-use crate::error::Error;
-use crate::output::progress::Progress;
 use crate::stream::{self, archive};
 
 #[derive(Debug, clap::Args)]

@@ -2,8 +2,8 @@
 
 use roadstead_client::proto::console::{GetSnapshotBucketRequest, SnapshotBucket, volumes_rpc};
 
-use crate::connection::Connection;
-use crate::error::Error;
+use roadstead_base::connection::Connection;
+use roadstead_base::error::Error;
 
 #[derive(Debug, clap::Args)]
 #[command(after_help = "\

@@ -2,10 +2,11 @@
 
 use roadstead_client::proto::console::{ConfigureVolumeRequest, volumes_rpc};
 
+use roadstead_base::connection::Connection;
+use roadstead_base::error::Error;
+use roadstead_base::output::grid::grid;
+
 use super::{Name, snapshot};
-use crate::connection::Connection;
-use crate::error::Error;
-use crate::output::grid::grid;
 
 #[derive(Debug, clap::Args)]
 #[command(after_help = "\

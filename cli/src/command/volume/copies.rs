@@ -2,9 +2,10 @@
 
 use roadstead_client::proto::console::{ListVolumeCopiesRequest, VolumeCopyRequest, console_rpc};
 
-use crate::connection::Connection;
-use crate::error::Error;
-use crate::output;
+use roadstead_base::connection::Connection;
+use roadstead_base::error::Error;
+
+use crate::views;
 
 pub(super) async fn list(connection: &Connection) -> Result<(), Error> {
     let request = ListVolumeCopiesRequest {
@@ -17,7 +18,7 @@ pub(super) async fn list(connection: &Connection) -> Result<(), Error> {
         eprintln!("warning: cannot list the copies on host {host}");
     }
     connection.show(&response, |response| {
-        output::volume::copies(&response.copies)
+        views::volume::copies(&response.copies)
     })
 }
 

@@ -4,10 +4,10 @@ use roadstead_client::proto::console::{
     DeletedVolume, RemoveVolumeRequest, RemoveVolumeResponse, console_rpc,
 };
 
-use crate::command::confirm;
-use crate::connection::Connection;
-use crate::error::Error;
-use crate::output::grid::time;
+use roadstead_base::confirm;
+use roadstead_base::connection::Connection;
+use roadstead_base::error::Error;
+use roadstead_base::output::grid::time;
 
 pub(super) fn describe(deleted: &DeletedVolume) -> String {
     let (name, copy) = (deleted.name(), deleted.copy());

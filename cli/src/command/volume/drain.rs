@@ -2,9 +2,10 @@
 
 use roadstead_client::proto::ecs::ContainerInstance;
 
+use roadstead_base::connection::Connection;
+use roadstead_base::output::grid::short;
+
 use super::{Name, snapshot};
-use crate::connection::Connection;
-use crate::output::grid::short;
 
 /// The drain has already started, and its caller may not be allowed to read volumes, so errors are ignored.
 pub(in crate::command) async fn explain(connection: &Connection, hosts: &[ContainerInstance]) {

@@ -2,11 +2,11 @@
 
 use std::time::{Duration, Instant};
 
+use roadstead_base::connection::Connection;
+use roadstead_base::error::Error;
 use roadstead_client::proto::ecs::{DescribeServicesRequest, DescribeTasksRequest, Task, ecs_rpc};
 
-use crate::connection::Connection;
-use crate::error::Error;
-use crate::output::arn::last_part;
+use crate::views::arn::last_part;
 
 const PAUSE: Duration = Duration::from_millis(500);
 

@@ -3,6 +3,10 @@
 use std::io::{self, IsTerminal as _};
 use std::time::{Duration, Instant};
 
+use roadstead_base::connection::Connection;
+use roadstead_base::error::Error;
+use roadstead_base::output::grid::size;
+use roadstead_base::output::terminal::write_status;
 use roadstead_client::proto::console::{
     DescribeVolumeJobRequest, StartVolumeJobRequest, VolumeJob, volumes_rpc,
 };
@@ -10,10 +14,6 @@ use roadstead_client::proto::ecs::Task;
 use tokio::time::sleep;
 
 use super::{Name, free};
-use crate::connection::Connection;
-use crate::error::Error;
-use crate::output::registry::size;
-use crate::output::terminal::write_status;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
 /// How often progress is printed when standard error is not a terminal.

@@ -4,11 +4,12 @@ use roadstead_client::proto::console::{
     ConfigureVolumeRequest, StartVolumeJobRequest, volumes_rpc,
 };
 
+use roadstead_base::confirm;
+use roadstead_base::connection::Connection;
+use roadstead_base::error::Error;
+
 use super::{Name, job};
-use crate::command::confirm;
-use crate::connection::Connection;
-use crate::error::Error;
-use crate::output::volume as output;
+use crate::views::volume as output;
 
 #[derive(Debug, clap::Args)]
 struct Destination {

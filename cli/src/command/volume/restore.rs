@@ -5,6 +5,9 @@ use std::io::{self, BufRead, BufReader, Read, Write as _};
 use std::path::Path;
 
 use flate2::bufread::MultiGzDecoder;
+use roadstead_base::connection::Connection;
+use roadstead_base::error::Error;
+use roadstead_base::output::progress::Progress;
 use roadstead_client::proto::console::StartVolumeJobRequest;
 use roadstead_client::proto::stream::WriteVolume;
 use roadstead_client::proto::stream::purpose::Purpose;
@@ -12,9 +15,6 @@ use serde::Serialize;
 
 use super::{free, job};
 use crate::command::short_id;
-use crate::connection::Connection;
-use crate::error::Error;
-use crate::output::progress::Progress;
 use crate::stream::{self, CHUNK, archive};
 
 #[derive(Debug, clap::Args)]

@@ -4,12 +4,13 @@ use roadstead_client::proto::console::{
     StartVolumeJobRequest, VolumeDescription, VolumeSnapshotRequest, volumes_rpc,
 };
 
+use roadstead_base::confirm;
+use roadstead_base::connection::Connection;
+use roadstead_base::error::Error;
+use roadstead_base::output::grid::grid;
+
 use super::{Name, job};
-use crate::command::confirm;
-use crate::connection::Connection;
-use crate::error::Error;
-use crate::output::grid::grid;
-use crate::output::volume as output;
+use crate::views::volume as output;
 
 pub(super) async fn describe(
     connection: &Connection,

@@ -8,12 +8,12 @@ use std::process::{Command, Stdio};
 use anyhow::{Context as _, Result, ensure};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
+use roadstead_base::error::Error;
 use roadstead_client::proto::console::RegistryLogin;
+use roadstead_compose::project::Build;
 
-use crate::command::apply::project::Build;
 use crate::command::apply::record;
 use crate::command::registry::login;
-use crate::error::Error;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum)]
 pub(in crate::command::apply) enum Builder {

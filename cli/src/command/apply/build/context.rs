@@ -5,11 +5,12 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
+use roadstead_base::input;
+use roadstead_compose::load::Boundary;
+use roadstead_compose::project::Build;
+
 use super::Builder;
 use super::ignore::Ignore;
-use crate::command::apply::compose::load::Boundary;
-use crate::command::apply::project::Build;
-use crate::input;
 
 const LIMIT: Size = Size {
     bytes: 16 << 30,

@@ -4,12 +4,12 @@ use std::fs;
 use std::io::Read as _;
 use std::os::unix::fs::symlink;
 
+use roadstead_compose::project::Project;
+use roadstead_compose::{load, variables};
 use serde_json::json;
 
 use super::*;
-use crate::command::apply::compose::load;
-use crate::command::apply::project::Project;
-use crate::command::apply::{variables, view};
+use crate::command::apply::view;
 
 /// The folder `shop` on a single local host, beside the folder `private`.
 struct Machine {
@@ -71,7 +71,7 @@ impl Machine {
         if self.is_preview {
             protect_data_folders(&model.document, &mut context);
         }
-        let (mut project, _) = compose::convert(&model.document, &context)
+        let (mut project, _) = convert::convert(&model.document, &context)
             .map_err(|problems| String::from_iter(problems.iter().map(ToString::to_string)))?;
         project.new_secrets.extend(secrets);
         project.is_up = true;

@@ -1,6 +1,7 @@
 //! The warnings before a running Compose service changes.
 
 use roadstead_client::proto::console::ProjectSite;
+use roadstead_compose::fixture;
 
 use super::*;
 use crate::command::apply::site;
@@ -8,8 +9,7 @@ use crate::command::apply::site;
 /// Plans a Compose file whose service already runs behind a listener, with ECS's defaults.
 fn replan(fields: &str) -> (Vec<Change>, Vec<String>) {
     let (project, _) =
-        super::compose::tests::convert(&format!("services: {{web: {{image: web, {fields}}}}}"))
-            .unwrap();
+        fixture::convert(&format!("services: {{web: {{image: web, {fields}}}}}")).unwrap();
     let mut found = found();
     found.services = [(
         "shop-web".to_owned(),
@@ -76,7 +76,7 @@ fn only_a_deployment_that_stops_first_warns_of_an_outage() {
 #[test]
 fn a_host_name_that_takes_over_a_published_port_gets_a_warning() {
     let file = "services: {web: {image: web, ports: ['80:80']}}";
-    let (mut project, _) = super::compose::tests::convert(file).unwrap();
+    let (mut project, _) = fixture::convert(file).unwrap();
     let mut found = found();
     found.services.clear();
     let warns = |project: &Project| {

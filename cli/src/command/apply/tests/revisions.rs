@@ -2,10 +2,10 @@
 
 use roadstead_client::proto::console::Schedule;
 use roadstead_client::proto::ecs::{KeyValuePair, RunTaskRequest, TaskDefinition};
+use roadstead_compose::fixture::convert;
 use roadstead_project::{Action, steps};
 
 use super::*;
-use crate::command::apply::compose::tests::convert;
 
 const REPORT: &str = "services: {report: {image: a, x-roadstead: {schedule: '0 3 * * *'}}}";
 

@@ -4,22 +4,22 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::io::{self, Read};
 
 use anyhow::Context as _;
+use roadstead_base::connection::Connection;
+use roadstead_base::error::Error;
+use roadstead_base::output::grid::name_list;
+use roadstead_base::output::progress::Progress;
 use roadstead_client::proto::console::{
     ListImagesRequest, ListRepositoriesRequest, PutRepositoryRequest, image_registry_rpc,
 };
 use roadstead_core::ClusterState;
 use roadstead_core::state::document::repository::Repository;
 use roadstead_core::state::registry::Digest;
-use roadstead_server::backup::{self, NamedImage};
+use roadstead_roles::backup::{self, NamedImage};
 use serde::Serialize;
 
 use super::spool::Spool;
 use super::{Restore, selection};
 use crate::command::registry::oci;
-use crate::connection::Connection;
-use crate::error::Error;
-use crate::output::backup::name_list;
-use crate::output::progress::Progress;
 
 #[derive(Debug, Default, Serialize)]
 #[serde(rename_all = "camelCase")]

@@ -2,10 +2,9 @@
 
 use std::collections::BTreeSet;
 
-use roadstead_server::backup::NamedImage;
-
-use crate::error::Error;
-use crate::output::backup::name_list;
+use roadstead_base::error::Error;
+use roadstead_base::output::grid::name_list;
+use roadstead_roles::backup::NamedImage;
 
 #[derive(Debug)]
 pub(super) struct VolumeTarget {

@@ -8,9 +8,8 @@ use std::ops::Range;
 use std::path::PathBuf;
 
 use anyhow::Context as _;
-
-use crate::command::backup::Opened;
-use crate::error::Error;
+use roadstead_base::backup_file::Opened;
+use roadstead_base::error::Error;
 
 pub(super) struct Spool {
     /// Has no name, so decrypted data does not outlive the process.

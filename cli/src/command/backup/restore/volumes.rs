@@ -2,11 +2,13 @@
 
 use std::collections::BTreeSet;
 
+use roadstead_base::confirm;
+use roadstead_base::connection::Connection;
+use roadstead_base::error::Error;
+
 use super::spool::Spool;
 use super::{Restore, selection};
-use crate::command::{confirm, volume};
-use crate::connection::Connection;
-use crate::error::Error;
+use crate::command::volume;
 
 pub(super) async fn run(connection: &Connection, args: &Restore) -> Result<(), Error> {
     let mut available = BTreeSet::new();

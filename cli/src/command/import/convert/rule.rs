@@ -10,7 +10,7 @@ use serde_json::Value as Json;
 
 use super::fields;
 use crate::command::import::{Report, items, text};
-use crate::output::arn::target_group_name;
+use crate::views::arn::target_group_name;
 
 pub(super) fn convert(
     source: &Json,

@@ -6,9 +6,10 @@ use roadstead_client::proto::elb::{
     RedirectActionConfig, Rule, RuleCondition, elb_rpc,
 };
 
+use roadstead_base::connection::Connection;
+use roadstead_base::error::Error;
+
 use crate::command::{load_balancer, name};
-use crate::connection::Connection;
-use crate::error::Error;
 
 pub(super) struct Front<'a> {
     pub(super) connection: &'a Connection,

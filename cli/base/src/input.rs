@@ -1,0 +1,164 @@
+//! Reads command input from a file or standard input. Requests use the AWS CLI's `--cli-input-json` format.
+//!
+//! bytes → `text` → JSON or YAML → a request, parsed by `roadstead_wire`
+//!
+//! Parsing is strict: a field that is neither supported nor known to have no effect is rejected with its path.
+
+mod text;
+mod value;
+
+use std::fs::File;
+use std::io::{self, Read};
+
+pub use roadstead_wire::json::Value;
+pub use roadstead_wire::request::Problem;
+use roadstead_wire::{json, request};
+use serde::de::DeserializeOwned;
+pub use value::{read_value, secret_argument};
+
+/// Larger than any request or chain of certificates.
+const LARGEST: u64 = 1 << 20;
+
+/// Why a request cannot be read.
+#[derive(Debug, thiserror::Error)]
+pub enum InputError {
+    #[error("cannot read {file}")]
+    Read {
+        file: String,
+        #[source]
+        cause: io::Error,
+    },
+    #[error("cannot read from the terminal")]
+    Typed(#[source] io::Error),
+    #[error("{file} is larger than the 1 MiB limit")]
+    Large { file: String },
+    #[error("{file} is not a readable text file: {what}")]
+    Text { file: String, what: String },
+    #[error("{file} is not valid JSON: {what}")]
+    Json { file: String, what: String },
+    #[error("{file} is not valid YAML: {what}")]
+    Yaml { file: String, what: String },
+    #[error("{file} is not valid:{}", lines(.problems))]
+    Request {
+        file: String,
+        problems: Vec<Problem>,
+    },
+}
+
+fn lines(problems: &[Problem]) -> String {
+    let lines = problems.iter().map(|problem| format!("\n  {problem}"));
+    lines.collect()
+}
+
+/// Reads one request. `-` is standard input.
+///
+/// # Errors
+/// Fails if the file cannot be read or is not JSON or YAML. Otherwise reports every invalid value.
+pub fn read<T: DeserializeOwned>(file: &str) -> Result<T, InputError> {
+    request::read(&read_document(file)?).map_err(|problems| InputError::Request {
+        file: file.to_owned(),
+        problems,
+    })
+}
+
+/// Parses a request nested at `path` in a document.
+///
+/// # Errors
+/// Returns every invalid value.
+pub fn read_part<T: DeserializeOwned>(value: &Value, path: &str) -> Result<T, Vec<Problem>> {
+    request::read(value).map_err(|problems| {
+        let within = |problem: Problem| problem.within(path);
+        problems.into_iter().map(within).collect()
+    })
+}
+
+/// Reads a single document. `-` is standard input. Text that starts with a brace or bracket is parsed as JSON, and
+/// other text as YAML.
+///
+/// # Errors
+/// Fails if the file cannot be read or parsed.
+pub fn read_document(file: &str) -> Result<Value, InputError> {
+    parse_document(file, &read_text(file)?)
+}
+
+/// Parses the text of a file that has been read already.
+pub fn parse_document(file: &str, text: &str) -> Result<Value, InputError> {
+    parse(text).map_err(|what| {
+        let file = file.to_owned();
+        if json::begins(text) {
+            InputError::Json { file, what }
+        } else {
+            InputError::Yaml { file, what }
+        }
+    })
+}
+
+/// Parses a single JSON or YAML document.
+///
+/// # Errors
+/// Returns the syntax error and its location.
+pub fn parse(text: &str) -> Result<Value, String> {
+    if json::begins(text) {
+        json::parse(text)
+    } else {
+        roadstead_wire::yaml::parse(text)
+    }
+}
+
+/// Reads a text file, such as PEM. `-` is standard input.
+///
+/// # Errors
+/// Fails if the file cannot be read, is too large, or is not text.
+pub fn read_text(file: &str) -> Result<String, InputError> {
+    let bytes = read_bytes(file)?;
+    text::decode(bytes).map_err(|what| InputError::Text {
+        file: file.to_owned(),
+        what,
+    })
+}
+
+fn read_bytes(file: &str) -> Result<Vec<u8>, InputError> {
+    let mut bytes = Vec::new();
+    let read = match file {
+        "-" => io::stdin().take(LARGEST + 1).read_to_end(&mut bytes),
+        path => File::open(path).and_then(|file| file.take(LARGEST + 1).read_to_end(&mut bytes)),
+    };
+    let file = file.to_owned();
+    match read {
+        Err(cause) => Err(InputError::Read { file, cause }),
+        Ok(length) if length as u64 > LARGEST => Err(InputError::Large { file }),
+        Ok(_) => Ok(bytes),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use roadstead_client::proto::ecs::RegisterTaskDefinitionRequest;
+
+    use super::*;
+
+    fn refusal(bytes: &[u8]) -> String {
+        let folder = tempfile::tempdir().unwrap();
+        let path = folder.path().join("web.json");
+        std::fs::write(&path, bytes).unwrap();
+        let path = path.to_str().unwrap();
+        let error = read::<RegisterTaskDefinitionRequest>(path).unwrap_err();
+        error.to_string().replace(path, "web.json")
+    }
+
+    #[test]
+    fn a_refusal_names_the_file_and_what_is_wrong_with_it() {
+        assert_eq!(
+            refusal(br#"{"family": "web", "enableFaultInjection": true, "famly": "web"}"#),
+            "web.json is not valid:\n  enableFaultInjection: not supported yet\n  \
+             famly: there is no such member here"
+        );
+        assert_eq!(
+            refusal(b"{family: web}\n"),
+            "web.json is not valid JSON: line 1, column 2: expected the name of a member in \"\", or }, found f"
+        );
+        assert!(refusal(b"\xe9").starts_with("web.json is not a readable text file: line 1"));
+        let large = vec![b' '; (1 << 20) + 1];
+        assert_eq!(refusal(&large), "web.json is larger than the 1 MiB limit");
+    }
+}

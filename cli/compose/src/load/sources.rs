@@ -1,0 +1,288 @@
+//! Finds a project's Compose files, variables and name.
+
+use std::path::{Path, PathBuf};
+
+use roadstead_base::error::Error;
+use roadstead_base::input::{InputError, Problem, Value as Yaml};
+use roadstead_wire::yaml::compose::untag;
+
+use super::environment::{self, EnvFile, Format};
+use super::paths::{self, Scope};
+use super::project::{self, File, Loader};
+use super::state::State;
+use super::{Boundary, Model, Options, Variables, invalid, merge, services, variables};
+
+/// In order of preference.
+const DEFAULT_FILES: [&str; 4] = [
+    "compose.yaml",
+    "compose.yml",
+    "docker-compose.yml",
+    "docker-compose.yaml",
+];
+const OVERRIDE_FILES: [&str; 4] = [
+    "compose.override.yml",
+    "compose.override.yaml",
+    "docker-compose.override.yml",
+    "docker-compose.override.yaml",
+];
+const PROJECT_NAME: &str = "COMPOSE_PROJECT_NAME";
+
+/// A project whose files are parsed, but not yet interpolated or validated.
+#[derive(Debug, Clone)]
+pub struct Sources {
+    /// From `-p`, the files or `COMPOSE_PROJECT_NAME`, in that order, as written.
+    pub name: Option<String>,
+    /// The canonical project directory.
+    pub folder: PathBuf,
+    /// The Compose files as messages show them.
+    pub files: Vec<String>,
+    /// The variables of the process, over those of `.env`.
+    pub environment: Variables,
+    options: Options,
+    /// Canonical, unlike the one in `options`.
+    working_dir: PathBuf,
+    parsed: Vec<File>,
+    /// Earlier groups override later ones.
+    env_files: Vec<Vec<EnvFile>>,
+    warnings: Vec<String>,
+}
+
+/// Distinguishes a Compose file from a project file, whose `services` is a list.
+pub fn is_compose(text: &str) -> bool {
+    let matches = |document: &Yaml| {
+        let services = document
+            .member("services")
+            .map(|services| untag(services).1);
+        matches!(services, Some(Yaml::Members(_))) || document.member("include").is_some()
+    };
+    project::parse_documents(text).is_ok_and(|documents| documents.iter().any(matches))
+}
+
+/// Returns `None` if no file is given and the working directory has none.
+///
+/// # Errors
+/// Fails if a Compose file or an env file cannot be read or parsed.
+pub fn find(options: &Options) -> Result<Option<Sources>, Error> {
+    let working_dir = canonical(&Path::new(".").join(&options.working_dir))?;
+    let mut state = State {
+        allow_missing: true,
+        ..State::default()
+    };
+    let mut environment = options.environment.clone();
+    let mut files = options.files.clone();
+    let mut env_files = Vec::new();
+    let mut warnings = Vec::new();
+    if files.is_empty() {
+        let group = read_env_files(options, &working_dir, &working_dir)?;
+        environment::add_defaults(&mut environment, &group, &mut state)?;
+        env_files.push(group);
+        files = default_files(&working_dir, &environment, &mut warnings);
+    }
+    let mut parsed = Vec::new();
+    for name in &files {
+        paths::require_local(name).map_err(Error::Unfit)?;
+        let path = working_dir.join(name);
+        parsed.push(match &options.stdin {
+            Some(text) if name == "-" => File::parse(name, &path, text)?,
+            _ => File::read(name, &path)?,
+        });
+    }
+    let Some(first) = parsed
+        .iter()
+        .find(|file| file.name != "-")
+        .or(parsed.first())
+    else {
+        return Ok(None);
+    };
+    let folder = canonical(paths::parent(&first.path))?;
+    if env_files.is_empty() || folder != working_dir {
+        let group = read_env_files(options, &working_dir, &folder)?;
+        environment::add_defaults(&mut environment, &group, &mut state)?;
+        env_files.push(group);
+    }
+    let name = match &options.project_name {
+        Some(name) => Some(name.clone()),
+        None => project_name(&parsed, &environment, &mut warnings)?,
+    };
+    Ok(Some(Sources {
+        name,
+        folder,
+        files,
+        environment,
+        options: options.clone(),
+        working_dir,
+        parsed,
+        env_files,
+        warnings,
+    }))
+}
+
+impl Sources {
+    /// Returns the limits on the files that the project can read.
+    ///
+    /// # Errors
+    /// Fails if a preview's own Compose files or env files are outside these limits.
+    pub fn boundary(&self, is_preview: bool) -> Result<Boundary, String> {
+        let mut boundary = Boundary::new(&self.folder, is_preview);
+        let files = Vec::from_iter(self.files.iter().map(|name| self.working_dir.join(name)));
+        let env_files = Vec::from_iter(self.env_files.iter().flatten().map(EnvFile::path));
+        if is_preview {
+            // A link, or COMPOSE_FILE in `.env`, can move the project's folder. The working directory is the user's choice.
+            let outer = Boundary::new(&self.working_dir, true);
+            let compose_files = files.iter().map(PathBuf::as_path);
+            for path in compose_files.chain(env_files.iter().copied()) {
+                outer.check_links(path)?;
+                boundary.check_links(path)?;
+            }
+            if self.options.files.is_empty()
+                && !self.options.environment.contains_key("COMPOSE_FILE")
+            {
+                for path in files.iter().chain([&self.folder]) {
+                    outer.check(path)?;
+                }
+            }
+        }
+        for path in env_files {
+            boundary.add_selected(path);
+        }
+        Ok(boundary)
+    }
+
+    /// Loads the project. `overrides` win over all other variables, also where an env file refers to them.
+    ///
+    /// # Errors
+    /// Returns the problems of the first invalid file, or those of the merged project.
+    pub fn load(&self, overrides: &Variables, boundary: &Boundary) -> Result<Model, Error> {
+        let mut loader = Loader::default();
+        loader.state.boundary.clone_from(boundary);
+        let mut variables = self.options.environment.clone();
+        variables.insert(PROJECT_NAME.to_owned(), self.normalized_name());
+        variables.extend(overrides.clone());
+        for group in &self.env_files {
+            environment::add_defaults(&mut variables, group, &mut loader.state)?;
+        }
+        let scope = Scope {
+            folder: &self.folder,
+            variables: &variables,
+        };
+        let mut document = loader.project(&self.parsed, scope)?;
+        merge::deduplicate(&mut document, &[]);
+        let profiles = flag_or_variable(&self.options.profiles, variables.get("COMPOSE_PROFILES"));
+        let problems = services::complete(&mut document, &profiles, &variables, &mut loader.state)?;
+        if !problems.is_empty() {
+            return Err(invalid(&self.files.join(" + "), problems));
+        }
+        let mut warnings = self.warnings.clone();
+        warnings.extend(loader.state.into_warnings());
+        Ok(Model { document, warnings })
+    }
+
+    /// Returns the value that Compose gives to `COMPOSE_PROJECT_NAME`.
+    fn normalized_name(&self) -> String {
+        let folder = self
+            .folder
+            .file_name()
+            .unwrap_or_default()
+            .to_string_lossy();
+        let mut name = self.name.as_deref().unwrap_or(&folder).to_lowercase();
+        name.retain(|next| next.is_ascii_alphanumeric() || "_-".contains(next));
+        name.trim_start_matches(['_', '-']).to_owned()
+    }
+}
+
+fn canonical(folder: &Path) -> Result<PathBuf, InputError> {
+    folder.canonicalize().map_err(|cause| InputError::Read {
+        file: folder.display().to_string(),
+        cause,
+    })
+}
+
+/// Returns the values of a repeated flag, or else those of a comma-separated variable.
+fn flag_or_variable<'a>(flag: &'a [String], variable: Option<&'a String>) -> Vec<&'a str> {
+    match variable {
+        Some(list) if flag.is_empty() => list
+            .split(',')
+            .map(str::trim)
+            .filter(|item| !item.is_empty())
+            .collect(),
+        _ => flag.iter().map(String::as_str).collect(),
+    }
+}
+
+fn read_env_files(
+    options: &Options,
+    working_dir: &Path,
+    folder: &Path,
+) -> Result<Vec<EnvFile>, Error> {
+    let names = flag_or_variable(
+        &options.env_files,
+        options.environment.get("COMPOSE_ENV_FILES"),
+    );
+    let disable = options.environment.get("COMPOSE_DISABLE_ENV_FILE");
+    let is_disabled =
+        disable.is_some_and(|value| value == "1" || value.eq_ignore_ascii_case("true"));
+    if names.is_empty() && !is_disabled {
+        return environment::default_files(folder);
+    }
+    names
+        .into_iter()
+        .map(|name| EnvFile::read(&working_dir.join(name), Format::Dotenv))
+        .collect()
+}
+
+fn default_files(
+    folder: &Path,
+    environment: &Variables,
+    warnings: &mut Vec<String>,
+) -> Vec<String> {
+    let variable = |name: &str| environment.get(name).filter(|value| !value.is_empty());
+    if let Some(list) = variable("COMPOSE_FILE") {
+        let separator = variable("COMPOSE_PATH_SEPARATOR").map_or(":", String::as_str);
+        return list
+            .split(separator)
+            .filter(|name| !name.is_empty())
+            .map(str::to_owned)
+            .collect();
+    }
+    let mut files = Vec::new();
+    for names in [DEFAULT_FILES, OVERRIDE_FILES] {
+        let mut existing = names.into_iter().filter(|name| folder.join(name).is_file());
+        let Some(first) = existing.next() else {
+            break;
+        };
+        warnings.extend(existing.map(|other| format!("using {first} and ignoring {other}")));
+        files.push(first.to_owned());
+    }
+    files
+}
+
+/// Compose prefers the variable to the files. Doing so here would rename projects that are already deployed.
+fn project_name(
+    files: &[File],
+    environment: &Variables,
+    warnings: &mut Vec<String>,
+) -> Result<Option<String>, Error> {
+    let variable = environment
+        .get(PROJECT_NAME)
+        .filter(|name| !name.is_empty());
+    let declared = files.iter().rev().find_map(|file| {
+        let name = file
+            .documents
+            .iter()
+            .rev()
+            .find_map(|document| document.member("name"))?;
+        Some((file, untag(name).1.text()?))
+    });
+    let Some((file, template)) = declared else {
+        return Ok(variable.cloned());
+    };
+    let name = variables::interpolate(template, &[environment], &mut State::default())
+        .map_err(|message| invalid(&file.name, vec![Problem::new("name", message)]))?;
+    if name.is_empty() {
+        return Ok(variable.cloned());
+    }
+    if let Some(other) = variable.filter(|other| **other != name) {
+        warnings.push(format!("using the project name {name} from {}, not {other} from {PROJECT_NAME}; choose one with -p", file.name));
+    }
+    Ok(Some(name))
+}

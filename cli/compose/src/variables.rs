@@ -1,0 +1,90 @@
+//! Turns variables into secrets: those of `--secret`, and in a preview those that are secrets in its project.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use roadstead_base::error::Error;
+use roadstead_core::state::document::project::variables_prefix;
+use roadstead_core::state::task_definition::extensions::TEMPLATE_SECRET;
+
+use super::project::SecretValue;
+use crate::convert::{Context, secret_variables};
+use crate::load::{Model, Sources};
+
+/// Loads the files with placeholders for the secret variables, and returns the secrets to create. A stored value is never replaced
+/// with a local one, and a preview never gets the stored value of its project.
+pub fn load(
+    sources: &Sources,
+    context: &mut Context,
+    requested: &[String],
+    inherited: &[&str],
+) -> Result<(Model, BTreeMap<String, SecretValue>), Error> {
+    let (mut secrets, mut unset) = (BTreeMap::new(), Vec::new());
+    let variables = requested.iter().map(String::as_str);
+    for variable in BTreeSet::from_iter(variables.chain(inherited.iter().copied())) {
+        let name = format!("{}{variable}", variables_prefix(&context.prefix));
+        let is_requested = requested.iter().any(|other| other == variable);
+        if context.secrets.contains(&name) {
+            if is_requested {
+                eprintln!(
+                    "note: {variable} is already stored; change it with `ctl secret set {name} --redeploy`"
+                );
+            }
+            continue;
+        }
+        let subject = if is_requested {
+            format!("--secret {variable}")
+        } else {
+            format!("{variable} is a secret in the project")
+        };
+        match local_values(sources, context, variable)?.as_slice() {
+            [value] if !value.contains(TEMPLATE_SECRET) => {
+                if !is_requested {
+                    eprintln!(
+                        "warning: {subject}, so your local value becomes the secret {name}; the preview's code can read it"
+                    );
+                }
+                secrets.insert(name, SecretValue(value.as_bytes().to_vec()));
+            }
+            [] if is_requested => {
+                return Err(Error::Unfit(format!(
+                    "{subject}: the variable is not set in your environment, in .env or in a service"
+                )));
+            }
+            [] => {
+                eprintln!(
+                    "warning: {subject}, and is empty in the preview; set it with `ctl secret set {name}`, and deploy the preview again"
+                );
+                unset.push((variable.to_owned(), String::new()));
+            }
+            _ => {
+                return Err(Error::Unfit(format!(
+                    "{subject}: the variable has several values, or contains another secret; store it with `ctl secret set {name}`"
+                )));
+            }
+        }
+    }
+    context.secrets.extend(secrets.keys().cloned());
+    let mut overrides = secret_variables::placeholders(context);
+    // The `.env` of an included project could otherwise put a value into a task definition.
+    overrides.extend(unset);
+    Ok((sources.load(&overrides, &context.boundary)?, secrets))
+}
+
+/// Returns the distinct values that a variable has in the environment and in the services.
+fn local_values(
+    sources: &Sources,
+    context: &Context,
+    variable: &str,
+) -> Result<Vec<String>, Error> {
+    let document = sources
+        .load(&secret_variables::placeholders(context), &context.boundary)?
+        .document;
+    let services = document["services"].as_object().into_iter().flatten();
+    let values = BTreeSet::from_iter(
+        services
+            .filter_map(|(_, service)| service["environment"][variable].as_str())
+            .chain(sources.environment.get(variable).map(String::as_str))
+            .filter(|value| !value.is_empty()),
+    );
+    Ok(values.into_iter().map(str::to_owned).collect())
+}

@@ -1,0 +1,514 @@
+//! The agent's raw settings, and their conversion to its configuration.
+
+use std::collections::BTreeMap;
+use std::net::{IpAddr, Ipv4Addr};
+use std::ops::RangeInclusive;
+use std::path::PathBuf;
+
+use roadstead_agent::{Config, Containerd, EndNotice, MetadataAccess};
+use roadstead_base::config::{self, ConfigError};
+use roadstead_base::context::ContextFile;
+use serde::{Deserialize, Serialize};
+
+use crate::absolute;
+
+pub(crate) const DEFAULT_DATA_DIR: &str = "/var/lib/roadstead/agent";
+/// The default name set by `Config::new`.
+pub(super) const DEFAULT_NAME: &str = "roadstead";
+const MEBIBYTE: u64 = 1 << 20;
+
+/// The settings, as written.
+#[derive(Debug, Default, Clone, PartialEq, clap::Args, Serialize, Deserialize)]
+#[serde(default, deny_unknown_fields)]
+pub struct Settings {
+    /// Servers of the control plane; on the command line --endpoint.
+    #[arg(skip)]
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub(crate) endpoints: Vec<String>,
+    /// Cluster that the container instance joins; on the command line --cluster.
+    #[arg(skip)]
+    pub(crate) cluster: Option<String>,
+    /// Name that distinguishes agents on the same host [default: roadstead].
+    #[arg(long, env = "ROADSTEAD_NAME")]
+    pub(crate) name: Option<String>,
+    /// Data directory [default: /var/lib/roadstead/agent].
+    ///
+    /// Holds the agent's identity, task records, logs and volumes, and the state of its own containerd.
+    #[arg(long, env = "ROADSTEAD_DATA_DIR")]
+    pub(crate) data_dir: Option<PathBuf>,
+    /// IP address at which other hosts reach this host's tasks [default: 127.0.0.1].
+    #[arg(long, env = "ROADSTEAD_ADDRESS")]
+    pub(crate) address: Option<String>,
+    /// Open host ports only on this address [default: all addresses].
+    ///
+    /// Can be repeated. Include the value of --address, because load balancers connect to it.
+    #[arg(
+        long = "publish-address",
+        env = "ROADSTEAD_PUBLISH_ADDRESSES",
+        value_delimiter = ',',
+        value_name = "ADDRESS"
+    )]
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub(crate) publish_addresses: Vec<String>,
+    /// Socket of an existing containerd to use.
+    ///
+    /// By default, the agent starts its own containerd.
+    #[arg(long, env = "ROADSTEAD_CONTAINERD", value_name = "SOCKET")]
+    pub(crate) containerd: Option<PathBuf>,
+    /// Subnet for containers in bridge network mode, such as 10.213.0.0/16.
+    ///
+    /// Defaults to a subnet to which this host has no route.
+    #[arg(long, env = "ROADSTEAD_SUBNET")]
+    pub(crate) subnet: Option<String>,
+    /// Range for dynamic host ports [default: 49153-65535].
+    #[arg(long, env = "ROADSTEAD_DYNAMIC_PORTS", value_name = "FIRST-LAST")]
+    pub(crate) dynamic_ports: Option<String>,
+    /// Docker config.json with registry credentials or credential helpers.
+    #[arg(long, env = "ROADSTEAD_REGISTRY_AUTH", value_name = "FILE")]
+    pub(crate) registry_auth: Option<PathBuf>,
+    /// Allow plain HTTP or an unverified certificate for this registry.
+    ///
+    /// Can be repeated. Registries on loopback are always allowed.
+    #[arg(
+        long = "insecure-registry",
+        env = "ROADSTEAD_INSECURE_REGISTRIES",
+        value_delimiter = ',',
+        value_name = "HOST[:PORT]"
+    )]
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub(crate) insecure_registries: Vec<String>,
+    /// CPU units to offer to tasks, at 1024 per core [default: all cores].
+    #[arg(long, env = "ROADSTEAD_CPU_UNITS")]
+    pub(crate) cpu_units: Option<u32>,
+    /// Memory to offer to tasks, such as 4GiB [default: all memory].
+    #[arg(long, env = "ROADSTEAD_MEMORY", value_name = "SIZE")]
+    pub(crate) memory: Option<String>,
+    /// Maximum number of processes and threads in each container [default: 16384].
+    ///
+    /// A container with a higher `nproc` ulimit gets that limit instead.
+    #[arg(long, env = "ROADSTEAD_PROCESS_LIMIT", value_name = "COUNT")]
+    pub(crate) process_limit: Option<u32>,
+    /// Host port that tasks cannot use [default: 22, 2375, 2376, 51678, 51679].
+    ///
+    /// Can be repeated. Your list replaces the default.
+    #[arg(
+        long = "reserved-port",
+        env = "ROADSTEAD_RESERVED_PORTS",
+        value_delimiter = ','
+    )]
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub(crate) reserved_ports: Vec<u16>,
+    /// Directory with CDI specifications of GPUs [default: /etc/cdi, /var/run/cdi].
+    ///
+    /// Can be repeated. Your list replaces the default, and a later directory overrides an earlier one.
+    #[arg(
+        long = "cdi-spec-dir",
+        env = "ROADSTEAD_CDI_SPEC_DIRS",
+        value_name = "DIR",
+        value_delimiter = ','
+    )]
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub(crate) cdi_spec_dirs: Vec<PathBuf>,
+    /// Attribute of the container instance, for placement constraints.
+    ///
+    /// Can be repeated.
+    #[arg(
+        long = "attribute",
+        env = "ROADSTEAD_ATTRIBUTES",
+        value_delimiter = ',',
+        value_name = "NAME=VALUE"
+    )]
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub(crate) attributes: Vec<String>,
+    /// Time between a container's stop signal and SIGKILL [default: 30s].
+    ///
+    /// A container's own `stopTimeout` overrides this setting.
+    #[arg(long, env = "ROADSTEAD_STOP_TIMEOUT", value_name = "DURATION")]
+    pub(crate) stop_timeout: Option<String>,
+    /// How long to keep the logs of stopped tasks [default: 1h].
+    ///
+    /// The agent keeps at most the newest 200 stopped tasks.
+    #[arg(
+        long,
+        env = "ROADSTEAD_STOPPED_TASK_RETENTION",
+        value_name = "DURATION"
+    )]
+    pub(crate) stopped_task_retention: Option<String>,
+    /// How long to keep unused images [default: 1d].
+    ///
+    /// Imported images stay until you run `ctl image delete`.
+    #[arg(long, env = "ROADSTEAD_IMAGE_RETENTION", value_name = "DURATION")]
+    pub(crate) image_retention: Option<String>,
+    /// Maximum share of the disk for images [default: 25%].
+    ///
+    /// Above this limit, unused images are deleted early. The limit counts the sizes that `ctl image list` shows.
+    #[arg(long, env = "ROADSTEAD_IMAGE_SHARE", value_name = "PERCENT")]
+    pub(crate) image_share: Option<String>,
+    /// Maximum share of the disk for the logs of stopped tasks [default: 20%].
+    #[arg(long, env = "ROADSTEAD_STOPPED_TASK_SHARE", value_name = "PERCENT")]
+    pub(crate) stopped_task_share: Option<String>,
+    /// Drain this host when this file exists.
+    ///
+    /// The file's first line is recorded as the reason.
+    #[arg(long, env = "ROADSTEAD_END_NOTICE_FILE", value_name = "FILE")]
+    pub(crate) end_notice_file: Option<PathBuf>,
+    /// Drain this host when this program prints a line and exits with code 0.
+    ///
+    /// The agent runs the program every 2 seconds, without arguments or a shell.
+    #[arg(long, env = "ROADSTEAD_END_NOTICE_COMMAND", value_name = "PROGRAM")]
+    pub(crate) end_notice_command: Option<PathBuf>,
+    /// Drain this host on a spot or Auto Scaling termination notice from this EC2 metadata service.
+    ///
+    /// On EC2, use 169.254.169.254:80. Off by default.
+    #[arg(long, env = "ROADSTEAD_END_NOTICE_EC2", value_name = "ADDRESS:PORT")]
+    pub(crate) end_notice_ec2: Option<String>,
+    /// EC2 metadata service of this host [default: none].
+    ///
+    /// On EC2, use 169.254.169.254:80. The agent then pulls from ECR with the instance role, reports its zone and instance type, and
+    /// drains the host before EC2 terminates it.
+    #[arg(long, env = "ROADSTEAD_EC2_METADATA", value_name = "ADDRESS:PORT")]
+    pub(crate) ec2_metadata: Option<String>,
+    /// Tasks that may reach the host's metadata service: none, host or all.
+    ///
+    /// They can use the host's IAM role. `host` allows tasks in the host network mode. The default is `none` with --ec2-metadata,
+    /// and otherwise `host`, or `all` for an agent that was set up before 0.3.0.
+    #[arg(long, env = "ROADSTEAD_METADATA_ACCESS", value_name = "TASKS")]
+    pub(crate) metadata_access: Option<String>,
+    /// OCI runtime to use instead of runc.
+    #[arg(long, env = "ROADSTEAD_OCI_RUNTIME", value_name = "BINARY")]
+    pub(crate) oci_runtime: Option<PathBuf>,
+}
+
+impl Settings {
+    /// Applies the endpoints and cluster from flags and environment variables.
+    pub(super) fn address_control_plane(&mut self, given: ContextFile) {
+        if !given.endpoints.is_empty() {
+            self.endpoints = given.endpoints;
+        }
+        self.cluster = given.cluster.or(self.cluster.take());
+    }
+
+    /// Validates the settings and builds the configuration.
+    ///
+    /// # Errors
+    /// Returns an error that names the invalid key.
+    pub(crate) fn resolve(&self) -> Result<Config, ConfigError> {
+        let data_dir = self
+            .data_dir
+            .clone()
+            .unwrap_or_else(|| DEFAULT_DATA_DIR.into());
+        let data_dir = absolute("data_dir", &data_dir)?;
+        let address = match &self.address {
+            Some(text) => config::parse("address", text)?,
+            None => IpAddr::V4(Ipv4Addr::LOCALHOST),
+        };
+        let cluster = self.cluster.clone().unwrap_or_else(|| "default".to_owned());
+        // The shim starts this very binary as the logger of each container.
+        let logger = std::env::current_exe().map_err(|cause| ConfigError::Value {
+            key: "logger",
+            value: "this binary".to_owned(),
+            cause: cause.into(),
+        })?;
+        let mut config = Config::new(cluster, data_dir, address, logger);
+        if let Some(name) = &self.name {
+            config.name.clone_from(name);
+        }
+        if let Some(socket) = &self.containerd {
+            config.containerd = Containerd::Socket(absolute("containerd", socket)?);
+        }
+        if let Some(text) = &self.subnet {
+            config.subnet = Some(config::parse("subnet", text)?);
+        }
+        if let Some(text) = &self.dynamic_ports {
+            config.dynamic_ports = port_range(text)?;
+        }
+        if let Some(text) = &self.memory {
+            config.memory_mib = Some(mebibytes(text)?);
+        }
+        if let Some(limit) = self.process_limit {
+            config.process_limit = limit;
+        }
+        if let Some(text) = &self.stop_timeout {
+            config.stop_timeout = config::duration("stop_timeout", text)?;
+        }
+        if let Some(text) = &self.image_retention {
+            config.image_retention = config::duration("image_retention", text)?;
+        }
+        if let Some(text) = &self.stopped_task_retention {
+            config.stopped_task_retention = config::duration("stopped_task_retention", text)?;
+        }
+        if let Some(text) = &self.image_share {
+            config.image_share = config::percent("image_share", text)?;
+        }
+        if let Some(text) = &self.stopped_task_share {
+            config.stopped_task_share = config::percent("stopped_task_share", text)?;
+        }
+        if !self.cdi_spec_dirs.is_empty() {
+            config.cdi_spec_dirs = self
+                .cdi_spec_dirs
+                .iter()
+                .map(|path| absolute("cdi_spec_dirs", path))
+                .collect::<Result<_, _>>()?;
+        }
+        if !self.reserved_ports.is_empty() {
+            config.reserved_ports.clone_from(&self.reserved_ports);
+        }
+        if let Some(file) = &self.registry_auth {
+            config.registry_auth = Some(absolute("registry_auth", file)?);
+        }
+        config
+            .insecure_registries
+            .clone_from(&self.insecure_registries);
+        config.oci_runtime.clone_from(&self.oci_runtime);
+        config.cpu_units = self.cpu_units;
+        let published = self
+            .publish_addresses
+            .iter()
+            .map(|text| config::parse("publish_addresses", text));
+        config.publish_addresses = published.collect::<Result<_, _>>()?;
+        config.aws = roadstead_aws::Settings::from_environment(config::ec2_metadata(
+            self.ec2_metadata.as_deref(),
+        )?);
+        config.metadata_access = match &self.metadata_access {
+            Some(text) => config::parse("metadata_access", text)?,
+            None if self.ec2_metadata.is_some() => MetadataAccess::None,
+            None if super::predates_metadata_block(&config.data_dir) => MetadataAccess::All,
+            None => MetadataAccess::HostNetwork,
+        };
+        config.end_notices = self.end_notices()?;
+        config.attributes = attributes(&self.attributes)?;
+        config
+            .check()
+            .map_err(|cause| ConfigError::Role(cause.into()))?;
+        Ok(config)
+    }
+
+    fn end_notices(&self) -> Result<Vec<EndNotice>, ConfigError> {
+        let mut sources = Vec::new();
+        if let Some(file) = &self.end_notice_file {
+            sources.push(EndNotice::File(absolute("end_notice_file", file)?));
+        }
+        if let Some(program) = &self.end_notice_command {
+            sources.push(EndNotice::Command(absolute("end_notice_command", program)?));
+        }
+        if let Some(text) = self.end_notice_ec2.as_ref().or(self.ec2_metadata.as_ref()) {
+            let refused = |_| {
+                wrong(
+                    "end_notice_ec2",
+                    text,
+                    "it must be an IP address and a port",
+                )
+            };
+            sources.push(EndNotice::Spot(text.parse().map_err(refused)?));
+        }
+        // `end_notice_ec2` selects only the notices that are certain to end the instance.
+        if self.end_notice_ec2.is_none() {
+            sources.extend(
+                config::ec2_metadata(self.ec2_metadata.as_deref())?
+                    .map(|metadata| EndNotice::Rebalance(metadata.0)),
+            );
+        }
+        Ok(sources)
+    }
+}
+
+fn port_range(text: &str) -> Result<RangeInclusive<u16>, ConfigError> {
+    let (first, last) = text.split_once('-').ok_or_else(|| {
+        wrong(
+            "dynamic_ports",
+            text,
+            "expected a range of the form FIRST-LAST",
+        )
+    })?;
+    let first = config::parse::<u16>("dynamic_ports", first.trim())?;
+    let last = config::parse::<u16>("dynamic_ports", last.trim())?;
+    if first == 0 || first > last {
+        return Err(wrong(
+            "dynamic_ports",
+            text,
+            "the first port must be at least 1, and no higher than the last",
+        ));
+    }
+    Ok(first..=last)
+}
+
+fn mebibytes(text: &str) -> Result<u32, ConfigError> {
+    let mebibytes = config::bytes("memory", text)? / MEBIBYTE;
+    match u32::try_from(mebibytes) {
+        Ok(mebibytes @ 1..) => Ok(mebibytes),
+        Ok(0) => Err(wrong("memory", text, "it must be at least 1MiB")),
+        Err(cause) => Err(wrong("memory", text, &cause.to_string())),
+    }
+}
+
+fn attributes(texts: &[String]) -> Result<BTreeMap<String, String>, ConfigError> {
+    let pairs = texts.iter().map(|text| {
+        let (name, value) = text
+            .split_once('=')
+            .ok_or_else(|| wrong("attributes", text, "expected NAME=VALUE"))?;
+        Ok((name.to_owned(), value.to_owned()))
+    });
+    pairs.collect()
+}
+
+fn wrong(key: &'static str, value: &str, cause: &str) -> ConfigError {
+    ConfigError::Value {
+        key,
+        value: value.to_owned(),
+        cause: cause.to_owned().into(),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::time::Duration;
+
+    use super::*;
+
+    #[test]
+    fn an_upgrade_does_not_take_the_hosts_role_from_tasks() {
+        use crate::agent::{record, record_path};
+
+        let (new, upgraded) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
+        std::fs::write(record_path(upgraded.path()), "").unwrap();
+        for (directory, default) in [
+            (&new, MetadataAccess::HostNetwork),
+            (&upgraded, MetadataAccess::All),
+        ] {
+            let mut settings = Settings {
+                data_dir: Some(directory.path().into()),
+                ..Settings::default()
+            };
+            for _start in 0..2 {
+                assert_eq!(settings.resolve().unwrap().metadata_access, default);
+                record(directory.path(), &settings).unwrap();
+            }
+            settings.ec2_metadata = Some("127.0.0.1:9".to_owned());
+            assert_eq!(
+                settings.resolve().unwrap().metadata_access,
+                MetadataAccess::None
+            );
+        }
+    }
+
+    #[test]
+    fn without_settings_the_agent_has_its_own_containerd_and_roadsteads_defaults() {
+        let config = Settings::default().resolve().unwrap();
+        assert_eq!(config.containerd, Containerd::Own);
+        assert_eq!(config.cluster, "default");
+        assert_eq!(config.dynamic_ports, 49153..=65535);
+        assert!(config.logger.is_absolute());
+        assert_eq!(config.end_notices, []);
+    }
+
+    #[test]
+    fn settings_are_resolved_to_types() {
+        let settings = Settings {
+            containerd: Some("/run/containerd/containerd.sock".into()),
+            dynamic_ports: Some("30000-32767".into()),
+            memory: Some("2GiB".into()),
+            process_limit: Some(50_000),
+            attributes: vec!["zone=a".into()],
+            stop_timeout: Some("5s".into()),
+            stopped_task_retention: Some("10m".into()),
+            ..Settings::default()
+        };
+        let config = settings.resolve().unwrap();
+        assert_eq!(
+            config.containerd,
+            Containerd::Socket("/run/containerd/containerd.sock".into())
+        );
+        assert_eq!(config.dynamic_ports, 30000..=32767);
+        assert_eq!(config.memory_mib, Some(2048));
+        assert_eq!(config.process_limit, 50_000);
+        assert_eq!(config.attributes["zone"], "a");
+        assert_eq!(config.stop_timeout, Duration::from_secs(5));
+        assert_eq!(config.stopped_task_retention, Duration::from_secs(600));
+    }
+
+    #[test]
+    fn a_wrong_setting_is_refused_by_its_key() {
+        let base = Settings::default;
+        let cases = [
+            (
+                Settings {
+                    address: Some("here".into()),
+                    ..base()
+                },
+                "address: `here` is not valid",
+            ),
+            (
+                Settings {
+                    subnet: Some("10".into()),
+                    ..base()
+                },
+                "subnet: `10` is not valid",
+            ),
+            (
+                Settings {
+                    dynamic_ports: Some("9-1".into()),
+                    ..base()
+                },
+                "dynamic_ports: `9-1` is not valid",
+            ),
+            (
+                Settings {
+                    memory: Some("1KiB".into()),
+                    ..base()
+                },
+                "memory: `1KiB` is not valid",
+            ),
+            (
+                Settings {
+                    process_limit: Some(0),
+                    ..base()
+                },
+                "process_limit: `0` must be between 1 and 4194304",
+            ),
+            (
+                Settings {
+                    attributes: vec!["zone".into()],
+                    ..base()
+                },
+                "attributes: `zone` is not valid",
+            ),
+            (
+                Settings {
+                    stop_timeout: Some("x".into()),
+                    ..base()
+                },
+                "stop_timeout: `x` is not valid",
+            ),
+            (
+                Settings {
+                    stopped_task_retention: Some("x".into()),
+                    ..base()
+                },
+                "stopped_task_retention: `x` is not valid",
+            ),
+            (
+                Settings {
+                    name: Some("a/b".into()),
+                    ..base()
+                },
+                "name `a/b` must begin with a letter and have at most 14 of a-z, 0-9 and `-`",
+            ),
+        ];
+        for (settings, message) in cases {
+            assert_eq!(settings.resolve().unwrap_err().to_string(), message);
+        }
+    }
+
+    #[test]
+    fn the_record_reads_back_as_the_settings_that_were_in_force() {
+        let folder = tempfile::tempdir().unwrap();
+        let settings = Settings {
+            name: Some("dev".into()),
+            reserved_ports: vec![22],
+            ..Settings::default()
+        };
+        super::super::record(folder.path(), &settings).unwrap();
+        let read: Settings = config::read_file(&super::super::record_path(folder.path())).unwrap();
+        assert_eq!(read, settings);
+    }
+}

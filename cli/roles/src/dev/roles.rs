@@ -1,0 +1,131 @@
+//! Runs each role on its own thread and runtime, so that one cannot block another.
+
+use std::thread;
+use std::time::Duration;
+
+use roadstead_base::error::Error;
+use roadstead_base::runtime;
+use tokio::sync::mpsc;
+use tokio_util::sync::CancellationToken;
+use tracing::info;
+
+/// One message from each role.
+const ROLES: usize = 3;
+/// Longer than a load balancer takes to finish its requests.
+const ENDING: Duration = Duration::from_secs(40);
+
+/// A role's exit result.
+struct End {
+    role: &'static str,
+    outcome: Result<(), Error>,
+}
+
+/// Starts roles. Dropped when the last one has been started.
+pub(super) struct Roles {
+    stop: CancellationToken,
+    report: mpsc::Sender<End>,
+}
+
+/// Receives the roles' exit results.
+pub(super) struct Ends(mpsc::Receiver<End>);
+
+impl Roles {
+    /// Returns a launcher for roles that run until `stop` is cancelled, and a receiver for their exit results.
+    pub(super) fn new(stop: CancellationToken) -> (Self, Ends) {
+        let (report, ends) = mpsc::channel(ROLES);
+        (Self { stop, report }, Ends(ends))
+    }
+
+    /// Starts a role.
+    ///
+    /// # Errors
+    /// Fails if the thread cannot be spawned.
+    pub(super) fn start<R>(&self, role: &'static str, run: R) -> Result<(), Error>
+    where
+        R: AsyncFnOnce(CancellationToken) -> anyhow::Result<()> + Send + 'static,
+    {
+        let (stop, report) = (self.stop.clone(), self.report.clone());
+        let body = move || {
+            let outcome = runtime::block_on(async { run(stop).await.map_err(Error::from) });
+            let lost = report.blocking_send(End { role, outcome });
+            if lost.is_err() {
+                info!(role, "has ended after the process stopped waiting for it");
+            }
+        };
+        let spawned = thread::Builder::new().name(role.to_owned()).spawn(body);
+        spawned.map_err(|error| {
+            Error::Daemon(anyhow::Error::from(error).context(format!("cannot start {role}")))
+        })?;
+        Ok(())
+    }
+}
+
+impl Ends {
+    /// Waits for a role to exit unexpectedly, and returns the cause.
+    pub(super) async fn next(&mut self) -> Error {
+        match self.0.recv().await {
+            Some(End {
+                role,
+                outcome: Err(error),
+            }) => named(role, error),
+            Some(End {
+                role,
+                outcome: Ok(()),
+            }) => Error::Daemon(anyhow::anyhow!("{role} exited unexpectedly")),
+            None => Error::Daemon(anyhow::anyhow!("every role exited unexpectedly")),
+        }
+    }
+
+    /// Waits for all roles to exit.
+    ///
+    /// # Errors
+    /// Returns the first error from a role, or fails if a role does not exit in time.
+    pub(super) async fn all(mut self) -> Result<(), Error> {
+        let mut first = Ok(());
+        let every = async {
+            while let Some(End { role, outcome }) = self.0.recv().await {
+                first = std::mem::replace(&mut first, Ok(()))
+                    .and(outcome.map_err(|error| named(role, error)));
+            }
+        };
+        match tokio::time::timeout(ENDING, every).await {
+            Ok(()) => first,
+            Err(_) => Err(Error::Daemon(anyhow::anyhow!("a role did not stop"))),
+        }
+    }
+}
+
+fn named(role: &str, error: Error) -> Error {
+    Error::Daemon(anyhow::Error::from(error).context(format!("{role} has failed")))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test]
+    async fn a_role_that_fails_is_named() {
+        let (roles, mut ends) = Roles::new(CancellationToken::new());
+        roles
+            .start("lb", async |_stop| Err(anyhow::anyhow!("port 80 is taken")))
+            .unwrap();
+        let report = ends.next().await.report().unwrap();
+        assert_eq!(report, "error: lb has failed: port 80 is taken");
+    }
+
+    #[tokio::test]
+    async fn every_role_ends_with_the_token() {
+        let stop = CancellationToken::new();
+        let (roles, ends) = Roles::new(stop.clone());
+        for role in ["server", "agent"] {
+            let until_stopped = async |stop: CancellationToken| {
+                stop.cancelled().await;
+                Ok(())
+            };
+            roles.start(role, until_stopped).unwrap();
+        }
+        drop(roles);
+        stop.cancel();
+        ends.all().await.unwrap();
+    }
+}

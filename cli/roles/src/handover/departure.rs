@@ -1,0 +1,129 @@
+//! The final phase of a predecessor. While its requests finish, it monitors the successor, which is still its child
+//! process, and reports its busy targets.
+
+use std::collections::BTreeSet;
+use std::io;
+use std::pin::pin;
+use std::process::ExitStatus;
+use std::time::Duration;
+
+use roadstead_lb::{Phase, Supervisor, TargetName};
+use tokio::signal::unix::Signal;
+use tokio::time::{Instant, sleep, timeout};
+use tracing::{error, info, warn};
+
+use super::busy::{Word, say};
+use super::either;
+use super::successor::Successor;
+
+/// Extra time after the limit for workers to exit and the access log to be flushed.
+const GRACE: Duration = Duration::from_secs(10);
+
+/// The timeout for writing a message to the successor.
+const PATIENCE: Duration = Duration::from_secs(1);
+
+/// The reason that a predecessor exits immediately, dropping its in-flight requests.
+#[derive(Debug, thiserror::Error)]
+enum DepartureError {
+    /// No process is accepting connections, and the service manager will not notice until this one exits.
+    #[error("the successor has ended with {0}")]
+    Alone(ExitStatus),
+    #[error("cannot wait for the successor's end")]
+    Wait(#[source] io::Error),
+    /// Drains of this process's targets cannot finish until it exits.
+    #[error("this process has not ended within {} s", .0.as_secs())]
+    Overdue(Duration),
+}
+
+/// Timeouts for in-flight requests to finish.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Limits {
+    /// After a handover.
+    pub(crate) handover: Duration,
+    /// After a stop signal.
+    pub(crate) stop: Duration,
+}
+
+/// A process that has handed over.
+pub(super) struct Departure {
+    pub(super) successor: Successor,
+    pub(super) handle: Supervisor,
+    /// The signal that requests another handover.
+    pub(super) asked: Signal,
+    /// The stop signals.
+    pub(super) ended: [Signal; 2],
+    pub(super) limits: Limits,
+}
+
+impl Departure {
+    /// Runs until the process exits, and forces an exit after the limit plus `GRACE`.
+    pub(super) async fn take(mut self) {
+        if let Err(reason) = self.mind().await {
+            error!(
+                error = &reason as &dyn std::error::Error,
+                "ending at once, so that the load balancer can be started again"
+            );
+            std::process::exit(1);
+        }
+    }
+
+    async fn mind(&mut self) -> Result<(), DepartureError> {
+        let mut limit = self.limits.handover + GRACE;
+        let mut overdue = pin!(sleep(limit));
+        let (mut runs, mut stops, mut told) = (true, false, None);
+        // Tell the successor that it is now systemd's main process. A successor that does not accept busy-target
+        // reports holds all drains open until this process exits.
+        self.tell(None, &mut told).await;
+        let mut must_hurry = !self.successor.hears();
+        loop {
+            if must_hurry && !stops {
+                stops = true;
+                limit = self.limits.stop + GRACE;
+                overdue.as_mut().reset(Instant::now() + limit);
+                self.handle.enter(Phase::Ending);
+            }
+            tokio::select! {
+                () = &mut overdue => return Err(DepartureError::Overdue(limit)),
+                () = either(&mut self.ended) => must_hurry = true,
+                Some(()) = self.asked.recv() => {
+                    info!(successor = self.successor.pid(), "told to hand over again: passed on to the successor");
+                    if let Err(error) = self.successor.ask() {
+                        warn!(error = &error as &dyn std::error::Error, "cannot pass it on");
+                    }
+                }
+                Some(progress) = self.handle.changed() => self.tell(progress.busy, &mut told).await,
+                ended = self.successor.ended(), if runs => {
+                    let status = ended.map_err(DepartureError::Wait)?;
+                    if !status.success() {
+                        return Err(DepartureError::Alone(status));
+                    }
+                    // The successor was told to stop, so stop this process too.
+                    runs = false;
+                    must_hurry = true;
+                }
+            }
+        }
+    }
+
+    /// Sends the busy targets to the successor if they have changed, with a short timeout.
+    async fn tell(&mut self, busy: Option<BTreeSet<TargetName>>, told: &mut Option<Word>) {
+        let word = Word { busy };
+        if !self.successor.hears() || told.as_ref() == Some(&word) {
+            return;
+        }
+        let said = match word.line() {
+            Ok(line) => timeout(PATIENCE, say(self.successor.link(), &line)).await == Ok(true),
+            Err(error) => {
+                let error = &error as &dyn std::error::Error;
+                warn!(error, "cannot say where there are requests");
+                false
+            }
+        };
+        if !said {
+            // The successor falls back to waiting for this process to exit.
+            warn!("the successor does not hear where there are requests");
+            self.successor.is_deaf();
+        }
+        *told = Some(word);
+    }
+}

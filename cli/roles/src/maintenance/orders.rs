@@ -1,0 +1,169 @@
+//! Executes a command from the leader.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use anyhow::{Context as _, anyhow, bail, ensure};
+use roadstead_client::proto::console::RoleFacts;
+use roadstead_client::proto::maintenance::order::Kind;
+use roadstead_client::proto::maintenance::{Answer, Order};
+use tokio::sync::mpsc;
+use tokio::time::sleep;
+use tracing::{error, info, warn};
+
+use super::{Maintenance, Role};
+use crate::program::{self, Programs};
+
+/// Time for the response to be sent before an action that breaks the connection.
+const HEAD_START: Duration = Duration::from_millis(200);
+const LONGEST_FAULT: Duration = Duration::from_mins(2);
+const LONGEST_TRIAL: Duration = Duration::from_hours(1);
+
+/// The outcome of a successful command.
+enum Done {
+    Nothing,
+    Facts(Box<RoleFacts>),
+    /// This action and the following ones run after the response is sent.
+    Restart,
+    Crash(Duration),
+    CutNetwork(Duration),
+}
+
+impl Maintenance {
+    pub(super) async fn carry_out(self: Arc<Self>, order: Order, answers: mpsc::Sender<Answer>) {
+        let mut answer = Answer {
+            request_id: order.request_id,
+            ..Answer::default()
+        };
+        let mut done = Box::pin(self.begin_order(order.kind))
+            .await
+            .unwrap_or_else(|refusal| {
+                answer.refusal = format!("{refusal:#}");
+                Done::Nothing
+            });
+        if let Done::Facts(facts) = &mut done {
+            answer.facts = Some(std::mem::take(facts));
+        }
+        // Ignore the error if the leader has disconnected.
+        drop(answers.send(answer).await);
+        drop(answers);
+        sleep(HEAD_START).await;
+        match done {
+            Done::Nothing | Done::Facts(_) => {}
+            Done::Restart => self.restart(),
+            Done::Crash(pause) => {
+                warn!(?pause, "a drill ends this process");
+                let Err(failure) = program::start_anew(pause);
+                error!(
+                    error = roadstead_client::with_causes(&failure),
+                    "the drill has not ended it"
+                );
+            }
+            Done::CutNetwork(time) => {
+                warn!(?time, "a drill cuts this host off");
+                if let Err(error) = roadstead_agent::diagnostics::cut_network(time).await {
+                    error!(
+                        error = roadstead_client::with_causes(&*error),
+                        "the drill cannot change the firewall"
+                    );
+                }
+            }
+        }
+    }
+
+    async fn begin_order(&self, kind: Option<Kind>) -> anyhow::Result<Done> {
+        let restart_if = |restarts| {
+            if restarts {
+                Done::Restart
+            } else {
+                Done::Nothing
+            }
+        };
+        Ok(
+            match kind.context("its version is too old to support this command")? {
+                Kind::Inspect(inspect) => Done::Facts(Box::new(self.facts(&inspect).await?)),
+                Kind::RenewCertificate(_) => {
+                    self.renew_now.notify_one();
+                    Done::Nothing
+                }
+                Kind::SendProgram(part) => {
+                    self.with_programs(move |programs| programs.receive(part.offset, &part.data))
+                        .await?;
+                    Done::Nothing
+                }
+                Kind::TryProgram(trial) => {
+                    let seconds = within(trial.seconds, LONGEST_TRIAL)?.as_secs();
+                    info!(digest = trial.digest, seconds, "trying another program");
+                    self.with_programs(move |programs| {
+                        programs.begin_trial(&trial.digest, seconds)
+                    })
+                    .await?;
+                    Done::Restart
+                }
+                Kind::KeepProgram(keep) => {
+                    let was_on_trial = self
+                        .with_programs(move |programs| programs.keep(&keep.digest))
+                        .await?;
+                    // Restart to replace the process that supervised the trial. A load balancer has no such process.
+                    restart_if(was_on_trial && !matches!(self.role, Role::LoadBalancer))
+                }
+                Kind::UndoProgram(undo) => restart_if(
+                    self.with_programs(move |programs| programs.undo(&undo.digest))
+                        .await?,
+                ),
+                Kind::Crash(crash) => {
+                    ensure!(self.programs()?.trial().is_none(), "it is being upgraded");
+                    ensure!(
+                        !matches!(self.role, Role::LoadBalancer),
+                        "load balancers do not take part in drills"
+                    );
+                    Done::Crash(within(crash.seconds, LONGEST_FAULT)?)
+                }
+                Kind::KillTask(kill) => {
+                    warn!(task = kill.task_id, "a drill kills a task");
+                    Box::pin(roadstead_agent::diagnostics::kill_task(
+                        self.agent()?,
+                        &kill.task_id,
+                    ))
+                    .await
+                    .map_err(|error| anyhow!(error))?;
+                    Done::Nothing
+                }
+                Kind::CutNetwork(cut) => {
+                    self.agent().and(self.programs())?;
+                    Done::CutNetwork(within(cut.seconds, LONGEST_FAULT)?)
+                }
+            },
+        )
+    }
+
+    fn programs(&self) -> anyhow::Result<&Programs> {
+        self.programs
+            .as_ref()
+            .context("it is part of `ctl dev`, which you must stop and start manually")
+    }
+
+    pub(super) async fn with_programs<T: Send + 'static>(
+        &self,
+        work: impl FnOnce(&Programs) -> anyhow::Result<T> + Send + 'static,
+    ) -> anyhow::Result<T> {
+        let programs = self.programs()?.clone();
+        roadstead_client::spawn_blocking(move || work(&programs)).await?
+    }
+
+    fn agent(&self) -> anyhow::Result<&roadstead_agent::Config> {
+        match &self.role {
+            Role::Agent(config) => Ok(config),
+            Role::Server | Role::LoadBalancer => bail!("it is not an agent"),
+        }
+    }
+}
+
+fn within(seconds: u64, longest: Duration) -> anyhow::Result<Duration> {
+    ensure!(
+        seconds <= longest.as_secs(),
+        "the duration must be at most {} s",
+        longest.as_secs()
+    );
+    Ok(Duration::from_secs(seconds))
+}

@@ -1,8 +1,0 @@
-//! Extracts resource names from ARNs.
-
-pub(crate) use roadstead_project::arn::{last_part, target_group_name};
-
-/// Returns NAME of `arn:…:loadbalancer/app/NAME/ID`.
-pub(super) fn load_balancer_name(arn: &str) -> &str {
-    arn.split('/').nth(2).unwrap_or(arn)
-}

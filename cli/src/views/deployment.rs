@@ -1,0 +1,103 @@
+//! Text output for deployments and their receipts.
+
+use roadstead_base::output::grid::{ABSENT, grid, number, short, text, time};
+use roadstead_client::proto::ecs::{
+    Deployment, RevisionTraffic, ServiceDeployment, TrafficComparison,
+};
+use roadstead_core::wording;
+
+/// Returns one row for each deployment, followed by the reasons for unsuccessful ones.
+pub(crate) fn deployments(deployments: &[ServiceDeployment]) -> String {
+    let rows = deployments.iter().map(|one| {
+        let report = one.report.clone().unwrap_or_default();
+        let took = one
+            .finished_at
+            .map(|end| format!("{:.1} s", end - one.created_at()));
+        let compared = |show: fn(RevisionTraffic) -> String| match &report.comparison {
+            Some(both) => [both.new_revision, both.old_revision]
+                .map(|one| show(one.unwrap_or_default()))
+                .join(" / "),
+            None => ABSENT.to_owned(),
+        };
+        [
+            time(one.created_at),
+            short(report.task_definition.as_ref()),
+            text(one.status.as_ref()),
+            text(took.as_ref()),
+            number(report.served),
+            number(report.failed),
+            compared(errors),
+            compared(p95),
+            text(report.deployment.as_ref()),
+        ]
+    });
+    let headings = [
+        "STARTED",
+        "TASK DEFINITION",
+        "STATUS",
+        "TOOK",
+        "SERVED",
+        "FAILED",
+        "ERRORS NEW / OLD",
+        "P95 NEW / OLD",
+        "DEPLOYMENT",
+    ];
+    let stopped = deployments.iter().filter(|one| one.stopped_at.is_some());
+    let reasons: String = stopped
+        .map(|one| {
+            format!(
+                "\n{}  {}",
+                time(one.created_at),
+                roadstead_base::output::terminal::plain(&wording::event(one.status_reason()))
+            )
+        })
+        .collect();
+    format!("{}\n{reasons}", grid(headings, rows))
+        .trim_end()
+        .to_owned()
+}
+
+/// Returns three lines: traffic statistics for each revision, and the verdict.
+pub(crate) fn comparison(comparison: &TrafficComparison) -> String {
+    let line = |name, one: Option<RevisionTraffic>| {
+        let one = one.unwrap_or_default();
+        format!(
+            "  {name:<7}  {} requests, {} errors, p95 {}\n",
+            one.requests(),
+            errors(one),
+            p95(one)
+        )
+    };
+    format!(
+        "{}{}  verdict  {}",
+        line("new", comparison.new_revision),
+        line("old", comparison.old_revision),
+        verdict(comparison)
+    )
+}
+
+/// Returns the verdict in lower case, such as `not worse`.
+pub(crate) fn verdict(comparison: &TrafficComparison) -> String {
+    comparison.verdict().to_lowercase().replace('_', " ")
+}
+
+fn errors(traffic: RevisionTraffic) -> String {
+    format!(
+        "{:.1} %",
+        100.0 * traffic.errors() as f64 / traffic.requests().max(1) as f64
+    )
+}
+
+fn p95(traffic: RevisionTraffic) -> String {
+    if traffic.requests() == 0 {
+        return ABSENT.to_owned();
+    }
+    format!("{:.1} ms", traffic.p95_milliseconds())
+}
+
+/// Extracts the latest task failure, if any, from a deployment's rollout state reason.
+pub(crate) fn newest_failure(deployment: &Deployment) -> Option<&str> {
+    let reason = deployment.rollout_state_reason.as_deref()?;
+    let (_, failure) = reason.split_once(" Newest failure: ")?;
+    Some(failure)
+}

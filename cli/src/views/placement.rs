@@ -1,0 +1,197 @@
+//! Text output for plans, daemons and task placement.
+
+use std::time::Duration;
+
+use roadstead_base::output::grid::{grid, number, short, text};
+use roadstead_client::proto::ecs::{
+    CapacityProviderStrategyItem, DaemonDetail, DaemonRevision, DaemonRevisionDetail, PlanResponse,
+    PlannedMove, Service,
+};
+
+/// Returns the placement fields of a service description, in the syntax of the command-line flags.
+pub(crate) fn of_service(service: &Service) -> impl Iterator<Item = (&'static str, String)> {
+    let constraints = service
+        .placement_constraints
+        .iter()
+        .map(|one| text(one.expression.as_ref().or(one.r#type.as_ref())));
+    let strategies = service
+        .placement_strategy
+        .iter()
+        .map(|one| match &one.field {
+            Some(field) => format!("{}:{field}", one.r#type()),
+            None => one.r#type().to_owned(),
+        });
+    let fields = [
+        ("Scheduling", service.scheduling_strategy().to_owned()),
+        ("Constraints", constraints.collect::<Vec<_>>().join("; ")),
+        ("Placement", strategies.collect::<Vec<_>>().join(", ")),
+        ("Capacity", capacity(&service.capacity_provider_strategy)),
+        (
+            "Rebalancing",
+            service.availability_zone_rebalancing().to_owned(),
+        ),
+    ];
+    fields.into_iter().filter(|(_, value)| !value.is_empty())
+}
+
+/// Returns a capacity provider strategy on one line.
+pub(crate) fn capacity(strategy: &[CapacityProviderStrategyItem]) -> String {
+    let items = strategy.iter().map(|one| {
+        format!(
+            "{} (weight {}, base {})",
+            one.capacity_provider(),
+            one.weight(),
+            one.base()
+        )
+    });
+    items.collect::<Vec<_>>().join(", ")
+}
+
+/// Returns one row for each daemon, with its newest revision.
+pub(crate) fn daemons(daemons: &[(DaemonDetail, DaemonRevision)]) -> String {
+    let rows = daemons.iter().map(|(daemon, revision)| {
+        let sum = |count: fn(&DaemonRevisionDetail) -> i32| {
+            daemon
+                .current_revisions
+                .iter()
+                .map(count)
+                .sum::<i32>()
+                .to_string()
+        };
+        let providers = daemon
+            .current_revisions
+            .iter()
+            .take(1)
+            .flat_map(|one| &one.capacity_providers);
+        let providers: Vec<_> = providers.map(|one| short(one.arn.as_ref())).collect();
+        [
+            short(daemon.daemon_arn.as_ref()),
+            text(daemon.status.as_ref()),
+            short(revision.daemon_task_definition_arn.as_ref()),
+            if revision.critical() { "yes" } else { "no" }.to_owned(),
+            if providers.is_empty() {
+                "all".to_owned()
+            } else {
+                providers.join(", ")
+            },
+            sum(DaemonRevisionDetail::total_running_count),
+            sum(DaemonRevisionDetail::total_without_daemon_count),
+        ]
+    });
+    grid(
+        [
+            "NAME",
+            "STATUS",
+            "TASK DEFINITION",
+            "CRITICAL",
+            "HOSTS",
+            "RUNNING",
+            "MISSING",
+        ],
+        rows,
+    )
+}
+
+/// Formats a plan's moves and their effect on each service.
+pub(crate) fn plan(plan: &PlanResponse) -> String {
+    let mut parts = vec![moves(plan)];
+    if plan.omitted_moves() > 0 {
+        parts.push(format!(
+            "{} more lines are not shown.",
+            plan.omitted_moves()
+        ));
+    }
+    if !plan.services.is_empty() {
+        let rows = plan.services.iter().map(|one| {
+            [
+                text(one.service.as_ref()),
+                number(one.desired_count),
+                number(one.running_before),
+                number(one.fewest_running),
+                number(one.most_running),
+                number(one.running_after),
+            ]
+        });
+        parts.push(grid(
+            [
+                "SERVICE",
+                "DESIRED",
+                "RUNNING NOW",
+                "FEWEST",
+                "MOST",
+                "AT THE END",
+            ],
+            rows,
+        ));
+    }
+    let down = plan.services.iter().filter(|one| {
+        one.fewest_running() == 0 && one.running_before() > 0 && one.running_after() > 0
+    });
+    parts.extend(down.map(|one| {
+        format!(
+            "Service {} would have no running task for a while.",
+            one.service()
+        )
+    }));
+    if !plan.standalone_tasks.is_empty() {
+        parts.push(format!(
+            "These tasks do not belong to a service, so they would not be moved or replaced: {}.",
+            plan.standalone_tasks.join(", ")
+        ));
+    }
+    if unfinished(plan).is_none() {
+        parts.push("This would finish, provided that new tasks are healthy and no hook or alarm blocks it. Nothing was changed.".to_owned());
+    }
+    parts.join("\n\n")
+}
+
+fn moves(plan: &PlanResponse) -> String {
+    if plan.moves.is_empty() {
+        return "No task would start or stop.".to_owned();
+    }
+    let rows = plan.moves.iter().map(|one| {
+        let after = Duration::from_secs(one.after_seconds().unsigned_abs().into());
+        [
+            number(one.step),
+            humantime::format_duration(after).to_string(),
+            text(one.service.as_ref()),
+            action(one),
+        ]
+    });
+    grid(["STEP", "AFTER", "SERVICE", "ACTION"], rows)
+}
+
+fn action(planned: &PlannedMove) -> String {
+    let revision = planned.task_definition();
+    let host = format!(
+        "{} ({:.8})",
+        planned.host_name(),
+        planned.container_instance()
+    );
+    match (planned.action(), &planned.task) {
+        ("START", _) => format!("starts a task of {revision} on {host}"),
+        ("STOP", Some(task)) => format!("stops task {task:.8} of {revision} on {host}"),
+        ("STOP", None) => format!("stops a new task of {revision} on {host}"),
+        (activity, _) => format!("the deployment {activity}"),
+    }
+}
+
+/// Explains why a plan does not bring every service to a steady state. Returns `None` if it does.
+pub(crate) fn unfinished(plan: &PlanResponse) -> Option<String> {
+    if plan.cut_short() {
+        return Some(
+            "the server ran out of time for this plan, so it shows only the beginning".to_owned(),
+        );
+    }
+    let lines = plan.services.iter().filter_map(|one| {
+        Some(format!(
+            "\n  service {} {}",
+            one.service(),
+            one.unfinished.as_ref()?
+        ))
+    });
+    let lines: String = lines.collect();
+    (!lines.is_empty()).then(|| {
+        format!("this would not finish by itself (nothing was changed). In the end:{lines}")
+    })
+}

@@ -1,0 +1,68 @@
+//! Text output for task schedules.
+
+use roadstead_base::output::grid::{ABSENT, fields, grid, joined, short, time};
+use roadstead_client::proto::console::Schedule;
+
+/// Returns one row for each schedule.
+pub(crate) fn schedules(schedules: &[Schedule]) -> String {
+    let rows = schedules.iter().map(|one| {
+        let last = one.runs.first().map_or(ABSENT, |run| run.outcome());
+        [
+            one.name().to_owned(),
+            when(one),
+            definition(one),
+            next(one),
+            last.to_owned(),
+        ]
+    });
+    grid(
+        [
+            "SCHEDULE",
+            "WHEN",
+            "TASK DEFINITION",
+            "NEXT RUN",
+            "LAST RUN",
+        ],
+        rows,
+    )
+}
+
+/// Returns a schedule with its runs.
+pub(crate) fn schedule(schedule: &Schedule) -> String {
+    let head = fields([
+        ("Schedule", schedule.name().to_owned()),
+        ("When", when(schedule)),
+        ("Task definition", definition(schedule)),
+        ("Next run", next(schedule)),
+    ]);
+    if schedule.runs.is_empty() {
+        return head;
+    }
+    let runs = schedule.runs.iter().map(|run| {
+        let tasks: Vec<_> = run.task_arns.iter().map(Some).map(short).collect();
+        [time(run.due_at), joined(&tasks), run.outcome().to_owned()]
+    });
+    format!("{head}\n\n{}", grid(["DUE", "TASKS", "OUTCOME"], runs))
+}
+
+fn when(schedule: &Schedule) -> String {
+    let timezone = schedule.timezone.as_deref().unwrap_or("UTC");
+    format!("{} {timezone}", schedule.schedule_expression())
+}
+
+fn definition(schedule: &Schedule) -> String {
+    short(
+        schedule
+            .run_task
+            .as_ref()
+            .and_then(|one| one.task_definition.as_ref()),
+    )
+}
+
+fn next(schedule: &Schedule) -> String {
+    if schedule.paused() {
+        "paused".to_owned()
+    } else {
+        time(schedule.next_run_at)
+    }
+}

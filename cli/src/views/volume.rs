@@ -1,0 +1,148 @@
+//! Text output for volumes.
+
+use roadstead_base::output::grid::{grid, short, size, text, time};
+use roadstead_base::output::terminal::plain;
+use roadstead_client::proto::console::{
+    Volume, VolumeCopy, VolumeJob, VolumeProtection, VolumeSnapshot,
+};
+
+/// Returns one row for each volume.
+pub(crate) fn volumes(volumes: &[Volume]) -> String {
+    let rows = volumes.iter().map(|volume| {
+        let host = volume.host_name.as_ref();
+        let host = host.map_or_else(|| "deregistered".to_owned(), |host| text(Some(host)));
+        let tasks = volume.task_arns.iter().map(|task| short(Some(task)));
+        let tasks = tasks.collect::<Vec<_>>().join(" ");
+        [
+            text(volume.name.as_ref()),
+            host,
+            short(volume.container_instance_arn.as_ref()),
+            time(volume.created_at),
+            if tasks.is_empty() {
+                "-".to_owned()
+            } else {
+                tasks
+            },
+            volume
+                .protection
+                .as_ref()
+                .map_or_else(|| "-".to_owned(), off_host_copy),
+        ]
+    });
+    grid(
+        [
+            "VOLUME",
+            "HOST",
+            "INSTANCE",
+            "CREATED",
+            "TASKS",
+            "OFF-HOST COPY",
+        ],
+        rows,
+    )
+}
+
+fn off_host_copy(protection: &VolumeProtection) -> String {
+    match (
+        &protection.newest_off_host_snapshot,
+        protection.snapshot_every_seconds,
+    ) {
+        (Some(snapshot), _) => format!("{} old, {}", age(snapshot), snapshot.location()),
+        (None, Some(_)) => "none yet".to_owned(),
+        (None, None) => "none".to_owned(),
+    }
+}
+
+fn age(snapshot: &VolumeSnapshot) -> String {
+    roadstead_core::volumes::age(std::time::Duration::from_secs(snapshot.age_seconds()))
+}
+
+pub(crate) fn snapshots(snapshots: &[VolumeSnapshot]) -> String {
+    let rows = snapshots.iter().map(|snapshot| {
+        [
+            format!("{:.8}", snapshot.id()),
+            snapshot.volume().to_owned(),
+            time(snapshot.taken_at),
+            size(snapshot.size_bytes()),
+            size(snapshot.added_bytes()),
+            text(
+                snapshot
+                    .pause_ms
+                    .map(|pause| format!("{pause} ms"))
+                    .as_ref(),
+            ),
+            format!(
+                "{}{}",
+                if snapshot.manual() {
+                    "manual"
+                } else {
+                    "scheduled"
+                },
+                if snapshot.damaged() { ", DAMAGED" } else { "" }
+            ),
+            snapshot.location().to_owned(),
+        ]
+    });
+    grid(
+        [
+            "SNAPSHOT", "VOLUME", "TAKEN", "SIZE", "ADDED", "PAUSE", "TYPE", "LOCATION",
+        ],
+        rows,
+    )
+}
+
+/// Describes what a job will do.
+pub(crate) fn plan(job: &VolumeJob) -> String {
+    let (volumes, from, to) = (job.volumes.join(", "), job.from_host(), job.to_host());
+    let mut lines = vec![match job.kind() {
+        "move" => format!("Move volume {volumes} from host {from} to host {to}."),
+        "failover" => format!(
+            "Fail volume {volumes} over from host {from} to host {to}. Make sure that {from} is off."
+        ),
+        "drill" => format!("Restore volume {volumes} to a temporary directory on host {to}."),
+        _ => format!("Restore volume {volumes} on host {to}."),
+    }];
+    lines.extend(job.snapshots.iter().map(|snapshot| {
+        format!(
+            "Snapshot {:.8} of {} is {} old ({}).",
+            snapshot.id(),
+            snapshot.volume(),
+            age(snapshot),
+            time(snapshot.taken_at)
+        )
+    }));
+    if job.kind() == "failover" {
+        lines.push(format!(
+            "Later writes will be missing. They stay on {from}, in case it returns."
+        ));
+    }
+    lines.extend(
+        job.services
+            .iter()
+            .map(|service| format!("Service {service} restarts.")),
+    );
+    Vec::from_iter(lines.iter().map(|line| plain(line))).join("\n")
+}
+
+/// Returns one row for each copy.
+pub(crate) fn copies(copies: &[VolumeCopy]) -> String {
+    let rows = copies.iter().map(|copy| {
+        let size = size(copy.size_bytes().unsigned_abs());
+        [
+            text(copy.name.as_ref()),
+            text(copy.copy.as_ref()),
+            text(copy.host_name.as_ref()),
+            if copy.partial() {
+                format!("at least {size}")
+            } else {
+                size
+            },
+            time(copy.modified_at.filter(|at| *at > 0.0)),
+            if copy.current() { "yes" } else { "no" }.to_owned(),
+        ]
+    });
+    grid(
+        ["VOLUME", "COPY", "HOST", "SIZE", "LAST CHANGED", "CURRENT"],
+        rows,
+    )
+}
