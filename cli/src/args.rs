@@ -1,7 +1,7 @@
-//! The command line: subcommands, global flags and exit codes.
+//! The command line: subcommands and exit codes.
 //!
-//! This module only parses flags. Values are interpreted and defaulted by `context` for client commands and by `daemon`
-//! for the roles.
+//! This module only parses flags. Values are interpreted and defaulted by `roadstead_base::context` for client
+//! commands, and by `roadstead_roles` for the roles.
 
 mod groups;
 #[cfg(test)]
@@ -12,17 +12,18 @@ mod reference;
 pub(crate) mod workloads;
 
 use std::ffi::OsString;
-use std::path::Path;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use clap::{CommandFactory as _, FromArgMatches as _, Parser, Subcommand};
 use clap_complete::Shell;
-
-use crate::command::{self, context};
-use crate::top;
 use roadstead_base::context::Globals;
 use roadstead_base::error::Error;
 use roadstead_base::output::Format;
+
+use crate::command;
+use crate::command::access::context;
+use crate::command::route::top;
+
 #[cfg(feature = "roles")]
 use roadstead_roles::{agent, controlplane, demo, dev, image, lb, recover};
 
@@ -68,7 +69,7 @@ pub(crate) enum Command {
     Client(Box<command::Command>),
     /// Import a cluster from Amazon ECS.
     #[command(subcommand)]
-    Import(command::import::Command),
+    Import(command::deploy::import::Command),
     /// Show or set the default control plane and cluster.
     #[command(subcommand)]
     Context(context::Command),
@@ -79,11 +80,11 @@ pub(crate) enum Command {
 Examples:
   ctl join --server https://10.0.0.11:7443 --name alice --token-file token
   ctl join --region eu-west-1 --server https://10.1.0.11:7443 --token-file eu.token")]
-    Join(command::join::Args),
+    Join(command::access::join::Args),
     /// Log in to a control plane with OpenID Connect.
     ///
     /// Prints a URL and a code to confirm in your browser, then saves a client certificate that is valid for 12 hours.
-    Login(command::join::Login),
+    Login(command::access::join::Login),
     /// Print the newest data format that this binary supports.
     ///
     /// `ctl upgrade` uses this command to check a new binary.
@@ -188,7 +189,7 @@ pub(crate) enum Server {
     #[cfg(feature = "roles")]
     SetUp(Box<controlplane::Command>),
     #[command(flatten)]
-    Client(command::server::Command),
+    Client(command::hosts::server::Command),
     /// Recover the control plane after the permanent loss of its quorum.
     ///
     /// Makes this host's server the only member. The command lists what may be lost and asks for confirmation first.
@@ -199,7 +200,7 @@ pub(crate) enum Server {
 #[derive(Debug, Subcommand)]
 pub(crate) enum LoadBalancer {
     #[command(flatten)]
-    Client(command::load_balancer::Command),
+    Client(command::route::load_balancer::Command),
     #[command(flatten)]
     #[cfg(feature = "roles")]
     Node(lb::Command),
@@ -220,7 +221,7 @@ pub(crate) enum Image {
     OfHost(image::Command),
     /// List the known vulnerabilities of an image in the cluster's registry.
     #[command(after_help = "Examples:\n  ctl image scan my-app:1 --fail-on critical")]
-    Scan(command::scan::Scan),
+    Scan(command::data::scan::Scan),
 }
 
 /// Parses the command line. Exits on a usage error or a request for help.

@@ -7,9 +7,11 @@ use roadstead_base::context::{Environment, Globals};
 use roadstead_base::error::Error;
 use roadstead_base::{logging, runtime};
 
-use crate::command::{
-    Command, apply, authority, backup, cluster, dispatch, host, join, suggestion,
-};
+use crate::command::access::{authority, join};
+use crate::command::deploy::apply;
+use crate::command::hosts::{backup, cluster, host};
+use crate::command::lookup::suggestion;
+use crate::command::{Command, dispatch};
 
 /// Connects to the control plane and runs one command.
 ///

@@ -1,78 +1,33 @@
-//! The client commands, one file per resource: flags → request → response → view.
+//! The client commands, with one folder for each group of `ctl --help`: flags → request → response → view.
 //!
 //! Commands contain no business rules. The control plane validates each request, and its errors are shown unchanged.
 
-mod access_key;
-mod action;
-mod alarm;
-pub(crate) mod apply;
-mod audit;
-pub(crate) mod authority;
-mod aws;
-pub(crate) mod backup;
-pub(crate) mod certificate;
-pub(crate) mod cluster;
-mod condition;
-mod console;
-pub(crate) mod context;
-mod cost;
-mod cp;
-mod daemon;
-mod dns;
-mod doctor;
-mod drill;
-pub(crate) mod environment_file;
-mod exec;
-pub(crate) mod host;
-mod hosts;
-pub(crate) mod import;
-pub(crate) mod instance;
-pub(crate) mod join;
-pub(crate) mod limits;
-mod listener;
-pub(crate) mod load_balancer;
-mod log_destination;
-mod log_group;
-pub(crate) mod logs;
-mod metrics;
-mod name;
-mod network;
-mod notify;
-mod operator;
-pub(crate) mod parameter;
-mod placement;
-mod plan;
-mod port_forward;
-mod protocol;
-mod registry;
-mod repository;
-pub(crate) mod rule;
-mod scaling;
-pub(crate) mod scan;
-pub(crate) mod schedule;
-pub(crate) mod secret;
-pub(crate) mod server;
-pub(crate) mod service;
-mod setting;
-mod short_id;
-mod status;
-pub(crate) mod suggestion;
-mod target;
-pub(crate) mod target_group;
-pub(crate) mod task;
-pub(crate) mod task_definition;
-pub(crate) mod token;
-mod top;
-mod unreadable;
-mod upgrade;
-mod volume;
-mod why;
+pub(crate) mod access;
+pub(crate) mod data;
+pub(crate) mod deploy;
+pub(crate) mod hosts;
+pub(crate) mod inspect;
+pub(crate) mod lookup;
+pub(crate) mod monitor;
+pub(crate) mod route;
 
 use clap::Subcommand;
 use roadstead_base::connection::Connection;
 use roadstead_base::error::Error;
 use roadstead_client::proto::ecs::Failure;
 use serde::Serialize;
+
+use self::access::{access_key, audit, authority, aws, operator, token};
+use self::data::{environment_file, parameter, registry, repository, scan, secret, volume};
+use self::deploy::{apply, plan, service, task, task_definition};
+use self::hosts::{
+    backup, cluster, doctor, drill, host, instance, server, setting, unreadable, upgrade,
+};
+use self::inspect::{console, cp, exec, logs, port_forward, status, top, why};
+use self::monitor::{
+    alarm, cost, daemon, log_destination, log_group, metrics, notify, scaling, schedule,
+};
+use self::route::{certificate, dns, listener, load_balancer, network, rule, target_group};
 
 /// The commands that call the control plane.
 #[derive(Debug, Subcommand)]

@@ -24,7 +24,6 @@ mod command;
 mod fake_server;
 mod rollout;
 mod stream;
-mod top;
 mod views;
 
 use std::ffi::OsString;
@@ -34,6 +33,7 @@ use roadstead_base::context::{Environment, Globals};
 use roadstead_base::error::Error;
 
 use crate::args::{Cli, Command, Image, LoadBalancer, Server};
+use crate::command::route::top;
 
 #[cfg(feature = "roles")]
 use roadstead_roles as roles;
@@ -83,7 +83,7 @@ fn run(cli: Cli) -> Result<(), Error> {
     };
     match command {
         Command::Client(command) => client::run(*command, &globals, &environment),
-        Command::Import(command) => command::import::run(&command, &globals, &environment),
+        Command::Import(command) => command::deploy::import::run(&command, &globals, &environment),
         #[cfg(feature = "roles")]
         Command::Dev(args) => roles::dev::run(args),
         Command::Server(command) => server(command, &globals, &environment),
@@ -112,11 +112,13 @@ fn run(cli: Cli) -> Result<(), Error> {
         Command::ManPages { directory } => args::man_pages(&directory),
         #[cfg(feature = "roles")]
         Command::Demo(args) => roles::demo::run(&args),
-        Command::Context(command) => command::context::run(&command, &globals, &environment),
-        Command::Login(args) => command::join::login(&args, &environment),
+        Command::Context(command) => {
+            command::access::context::run(&command, &globals, &environment)
+        }
+        Command::Login(args) => command::access::join::login(&args, &environment),
         #[cfg(feature = "roles")]
         Command::Format => roadstead_base::output::write_line(&roles::FORMAT.to_string()),
-        Command::Join(args) => command::join::run(&args, &environment),
+        Command::Join(args) => command::access::join::run(&args, &environment),
     }
 }
 

@@ -10,8 +10,10 @@ use roadstead_client::proto::console::{
 use roadstead_core::state::document::project::slug;
 
 use crate::args::{self, workloads};
-use crate::command::apply::inspect::Selection;
-use crate::command::{Command, schedule, service};
+use crate::command::Command;
+use crate::command::deploy::apply::inspect::Selection;
+use crate::command::deploy::service;
+use crate::command::monitor::schedule;
 
 /// Returns the project's cluster and the command with full names, if it has short ones. A name that exists as it is typed keeps its meaning.
 pub(crate) async fn expand(

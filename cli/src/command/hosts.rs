@@ -1,86 +1,13 @@
-//! Inspects and sends commands to the roles on all hosts, for `ctl doctor`, `ctl upgrade` and `ctl drill`.
+//! Commands that install and operate hosts and the control plane.
 
-use std::time::Duration;
-
-use roadstead_base::connection::Connection;
-use roadstead_base::error::Error;
-use roadstead_client::proto::console::{InspectHostsRequest, RoleReport, hosts_rpc};
-use roadstead_client::proto::maintenance::order::Kind;
-use roadstead_client::proto::maintenance::{Order, orders_rpc};
-use tokio::time::{Instant, sleep};
-
-const BETWEEN_LOOKS: Duration = Duration::from_millis(250);
-
-pub(super) async fn inspect(
-    connection: &Connection,
-    request: InspectHostsRequest,
-) -> Result<Vec<RoleReport>, Error> {
-    match connection.call(hosts_rpc::InspectHosts, &request).await {
-        Err(Error::Refused { exception, .. }) if exception == "Unimplemented" => Err(Error::Unfit(
-            "a server runs an older version that cannot inspect hosts; upgrade the servers with their packages first".to_owned(),
-        )),
-        answer => Ok(answer?.roles),
-    }
-}
-
-pub(super) async fn order(
-    connection: &Connection,
-    role: &RoleReport,
-    kind: Kind,
-) -> Result<(), Error> {
-    let order = Order {
-        role: role.role().to_owned(),
-        id: role.id().to_owned(),
-        kind: Some(kind),
-        ..Order::default()
-    };
-    connection
-        .call(orders_rpc::GiveOrder, &order)
-        .await
-        .map(drop)
-}
-
-/// Returns a display name such as `agent 0af1c2d3 on web-1`.
-pub(super) fn name(role: &RoleReport) -> String {
-    role.title()
-}
-
-/// Returns the reason that a role is unhealthy, if it is.
-pub(super) fn trouble(role: &RoleReport) -> Option<String> {
-    let silent = role.facts.is_none().then_some(
-        "it does not accept commands: it is starting, or its binary is of an older version",
-    );
-    role.trouble
-        .as_deref()
-        .or(silent)
-        .map(|why| format!("{}: {why}", name(role)))
-}
-
-/// Polls `trouble` until it has reported no problem for `settle`, and returns the start of that healthy period. A
-/// failed poll counts as a problem.
-///
-/// # Errors
-/// Returns the last problem if there is still one after `limit`.
-pub(super) async fn until_well(
-    limit: Duration,
-    settle: Duration,
-    trouble: impl AsyncFn() -> Result<Option<String>, Error>,
-) -> Result<Instant, String> {
-    let (deadline, mut well_since) = (Instant::now() + limit, None);
-    loop {
-        match Box::pin(trouble())
-            .await
-            .unwrap_or_else(|error| Some(error.to_string()))
-        {
-            Some(trouble) if Instant::now() >= deadline => return Err(trouble),
-            Some(_) => well_since = None,
-            None => {
-                let since = *well_since.get_or_insert_with(Instant::now);
-                if since.elapsed() >= settle {
-                    return Ok(since);
-                }
-            }
-        }
-        sleep(BETWEEN_LOOKS).await;
-    }
-}
+pub(crate) mod backup;
+pub(crate) mod cluster;
+pub(crate) mod doctor;
+pub(crate) mod drill;
+pub(crate) mod host;
+pub(crate) mod instance;
+pub(crate) mod role_reports;
+pub(crate) mod server;
+pub(crate) mod setting;
+pub(crate) mod unreadable;
+pub(crate) mod upgrade;

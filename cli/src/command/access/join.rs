@@ -1,0 +1,142 @@
+//! `ctl join` and `ctl login`: obtain and renew a user's client certificate.
+
+use std::path::Path;
+use std::time::{Duration, SystemTime};
+
+use roadstead_base::connection::Connection;
+use roadstead_base::context::{self, ContextFile, Environment};
+use roadstead_base::error::Error;
+use roadstead_base::{config, join, output, runtime};
+use roadstead_client::join::{Applicant, Joined, authority_digest, login as log_in, read_digest};
+use roadstead_client::renewal::{self, RenewalError};
+use roadstead_client::{Credentials, Endpoint, durable};
+use tracing::debug;
+
+/// The file, next to the certificate, that stores the time of the next renewal check.
+const NEXT_RENEWAL: &str = "next-renewal";
+
+#[derive(Debug, clap::Args)]
+pub(crate) struct Args {
+    #[command(flatten)]
+    join: join::Invitation,
+    /// Your user name, as used in logs and by `ctl operator delete`.
+    ///
+    /// Ignored if the token comes from `ctl operator create`, which sets the name.
+    #[arg(long, default_value = "operator")]
+    name: String,
+}
+
+#[derive(Debug, clap::Args)]
+#[command(after_help = "\
+Your first login needs --server and --authority. `ctl operator provider` prints their values.
+
+Examples:
+  ctl login --server https://10.0.0.11:7443 --authority DIGEST
+  ctl login")]
+pub(crate) struct Login {
+    /// Control plane server to log in to, as https://host:port.
+    #[arg(long, value_name = "ENDPOINT")]
+    server: Option<String>,
+    /// Digest of the control plane's certificate authority (not a secret).
+    #[arg(long, value_name = "DIGEST")]
+    authority: Option<String>,
+}
+
+/// Joins as an operator, and saves the control plane in the context.
+///
+/// # Errors
+/// Fails if the token is rejected or the context cannot be written.
+pub(crate) fn run(args: &Args, environment: &Environment) -> Result<(), Error> {
+    let (path, _) = context::file_path(environment)?;
+    let before: ContextFile = config::read_file_if_any(&path)?;
+    let joined = args.join.join(Applicant::Operator(args.name.clone()))?;
+    let servers = keep(&path, before, &joined)?;
+    output::write_line(&format!(
+        "joined {servers}; the certificate is in {}",
+        context::credentials_directory(&path).display()
+    ))
+}
+
+/// Logs in through the identity provider, and saves the control plane in the context.
+///
+/// # Errors
+/// Fails if no server is known or reachable, the login is rejected, or the context cannot be written.
+pub(crate) fn login(args: &Login, environment: &Environment) -> Result<(), Error> {
+    let (path, _) = context::file_path(environment)?;
+    let before: ContextFile = config::read_file_if_any(&path)?;
+    let known =
+        Credentials::load(&context::credentials_directory(&path)).map_err(anyhow::Error::from)?;
+    let digest = args
+        .authority
+        .as_deref()
+        .map_or_else(|| known.as_ref().and_then(authority_digest), read_digest);
+    let servers: Vec<Endpoint> = context::endpoints(
+        &args
+            .server
+            .clone()
+            .map_or_else(|| before.endpoints.clone(), |one| vec![one]),
+    )?;
+    let mut outcome = Err(Error::Unfit(
+        "pass --server and --authority; `ctl operator provider` prints their values".to_owned(),
+    ));
+    for (server, digest) in servers.iter().zip(digest.iter().cycle()) {
+        let login = log_in(server, *digest, |begun| {
+            eprintln!(
+                "Open {} and enter {}",
+                begun.verification_uri, begun.user_code
+            );
+        });
+        outcome = runtime::block_on(async { Ok(Box::pin(login).await?) });
+        if !matches!(
+            &outcome,
+            Err(Error::Join(roadstead_client::join::JoinError::Reach { .. }))
+        ) {
+            break;
+        }
+    }
+    let (name, joined) = outcome?;
+    let servers = keep(&path, before, &joined)?;
+    output::write_line(&format!("logged in to {servers} as {name}, for 12 hours"))
+}
+
+/// Saves the credentials and endpoints. Returns the server list for display.
+pub(crate) fn keep(path: &Path, before: ContextFile, joined: &Joined) -> Result<String, Error> {
+    joined
+        .credentials
+        .save(&context::credentials_directory(path))
+        .map_err(anyhow::Error::from)?;
+    let file = before.overlaid(ContextFile {
+        endpoints: joined.servers.iter().map(ToString::to_string).collect(),
+        cluster: None,
+    });
+    config::write_file(path, &file)?;
+    Ok(file.endpoints.join(", "))
+}
+
+/// Tries to renew the user's certificate if a check is due or `in_any_case` is set. A failure does not prevent the
+/// command from running.
+pub(crate) async fn renew(connection: &Connection, environment: &Environment, in_any_case: bool) {
+    let (Some(_), Ok((path, _))) = (
+        connection.control_plane.credentials(),
+        context::file_path(environment),
+    ) else {
+        return;
+    };
+    let (directory, now) = (context::credentials_directory(&path), SystemTime::now());
+    let due = std::fs::read_to_string(directory.join(NEXT_RENEWAL))
+        .ok()
+        .and_then(|text| humantime::parse_rfc3339(&text).ok());
+    if !in_any_case && due.is_some_and(|due| (now..now + Duration::from_hours(24)).contains(&due)) {
+        return;
+    }
+    match renewal::once(&connection.control_plane, &directory).await {
+        Ok(again) => {
+            let due = humantime::format_rfc3339_seconds(now + again).to_string();
+            // If the write fails, the only cost is a renewal check on every command.
+            durable::replace(&directory.join(NEXT_RENEWAL), due.as_bytes()).unwrap_or_default();
+        }
+        // The command's own error would only say that TLS has failed.
+        Err(RenewalError::Refused(why)) => eprintln!("warning: {why}"),
+        Err(error) => debug!(%error, "the certificate was not renewed"),
+    }
+}

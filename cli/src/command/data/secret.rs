@@ -1,0 +1,278 @@
+//! `ctl secret`
+
+mod redeploy;
+
+use clap::Subcommand;
+use roadstead_base::connection::{Connection, every_page};
+use roadstead_base::error::Error;
+use roadstead_base::{input, output};
+use roadstead_client::proto::secretsmanager::{
+    CreateSecretRequest, DeleteSecretRequest, DescribeSecretRequest, GetSecretValueRequest,
+    ListSecretsRequest, ListSecretsResponse, PutSecretValueRequest, PutSecretValueResponse,
+    RestoreSecretRequest, UpdateSecretVersionStageRequest, secrets_manager_rpc,
+};
+use roadstead_compose::secret::{create_request, text_or_binary};
+
+use crate::views;
+
+const CURRENT: &str = "AWSCURRENT";
+const PREVIOUS: &str = "AWSPREVIOUS";
+
+#[derive(Debug, Subcommand)]
+pub(crate) enum Command {
+    /// Create a secret or store a new version of it.
+    ///
+    /// Running containers keep the old value. Containers that start afterwards get the new one.
+    ///
+    /// Without --file, the value is read from standard input, and text loses one trailing newline. In a terminal, `ctl`
+    /// prompts for the value without echoing it.
+    #[command(after_help = "\
+Examples:
+  ctl secret set prod/db
+  head -c 24 /dev/urandom | base64 | ctl secret set prod/db
+  ctl secret set prod/tls-key --file key.pem")]
+    Set {
+        /// Name of the secret, such as prod/db.
+        #[arg(value_name = "SECRET")]
+        name: String,
+        /// Read the value from a file, including any trailing newline.
+        #[arg(long, value_name = "FILE")]
+        file: Option<String>,
+        /// Description of the secret; ignored if the secret already exists.
+        #[arg(long, value_name = "TEXT")]
+        description: Option<String>,
+        /// Redeploy the cluster's services that use the secret, and wait for them.
+        #[arg(long)]
+        redeploy: bool,
+    },
+    /// Print a secret's value.
+    ///
+    /// For a binary secret, use `--output json`, which prints the value in base64.
+    #[command(after_help = "\
+Examples:
+  ctl secret get prod/db
+  ctl secret get prod/db --stage AWSPREVIOUS")]
+    Get {
+        /// Name or ARN of the secret.
+        secret: String,
+        /// Staging label of the version to print.
+        #[arg(long, default_value = CURRENT)]
+        stage: String,
+    },
+    /// List secrets, without their values.
+    List,
+    /// Show a secret's versions and their staging labels.
+    Describe {
+        /// Name or ARN of the secret.
+        secret: String,
+    },
+    /// Make a secret's previous version current again.
+    #[command(after_help = "Examples:\n  ctl secret rollback prod/db")]
+    Rollback {
+        /// Name or ARN of the secret.
+        secret: String,
+    },
+    /// Delete a secret and all its versions immediately.
+    ///
+    /// There is no recovery window, so you cannot restore the secret.
+    Delete {
+        /// Name or ARN of the secret.
+        secret: String,
+    },
+    /// Restore a secret that is scheduled for deletion.
+    ///
+    /// Only secrets deleted through the AWS API have a recovery window. `ctl secret delete` is permanent.
+    Restore {
+        /// Name or ARN of the secret.
+        secret: String,
+    },
+}
+
+pub(crate) async fn run(command: Command, connection: &Connection) -> Result<(), Error> {
+    match command {
+        Command::Set {
+            name,
+            file,
+            description,
+            redeploy,
+        } => {
+            let value = input::read_value(&name, file.as_deref())?;
+            let response = set(connection, name, value, description).await?;
+            connection.show(&response, |response| {
+                let name = response.name.as_deref().unwrap_or_default();
+                let version = response.version_id.as_deref().unwrap_or_default();
+                format!("secret {name} has a new value, version {version}")
+            })?;
+            if redeploy {
+                Box::pin(redeploy::run(connection, response.name(), response.arn())).await?;
+            }
+            Ok(())
+        }
+        Command::Get { secret, stage } => {
+            let request = GetSecretValueRequest {
+                secret_id: Some(secret.clone()),
+                version_id: None,
+                version_stage: Some(stage),
+            };
+            let response = connection
+                .call(secrets_manager_rpc::GetSecretValue, &request)
+                .await?;
+            if response.secret_binary.is_some() && connection.format == output::Format::Table {
+                return Err(Error::Unfit(format!(
+                    "secret {secret} is binary; use `--output json` to print it in base64"
+                )));
+            }
+            connection.show_exact(&response, |response| {
+                response.secret_string.clone().unwrap_or_default()
+            })
+        }
+        Command::List => {
+            let secret_list = every_page(async |next_token| {
+                let request = ListSecretsRequest {
+                    next_token,
+                    ..ListSecretsRequest::default()
+                };
+                let page = connection
+                    .call(secrets_manager_rpc::ListSecrets, &request)
+                    .await?;
+                Ok((page.secret_list, page.next_token))
+            })
+            .await?;
+            let all = ListSecretsResponse {
+                secret_list,
+                next_token: None,
+            };
+            connection.show(&all, |all| views::secret::secrets(&all.secret_list))
+        }
+        Command::Describe { secret } => {
+            let request = DescribeSecretRequest {
+                secret_id: Some(secret),
+            };
+            let response = connection
+                .call(secrets_manager_rpc::DescribeSecret, &request)
+                .await?;
+            connection.show(&response, views::secret::secret)
+        }
+        Command::Rollback { secret } => rollback(connection, secret).await,
+        Command::Delete { secret } => {
+            let request = DeleteSecretRequest {
+                secret_id: Some(secret),
+                force_delete_without_recovery: Some(true),
+                recovery_window_in_days: None,
+            };
+            let response = connection
+                .call(secrets_manager_rpc::DeleteSecret, &request)
+                .await?;
+            connection.show(&response, |response| {
+                let name = response.name.as_deref().unwrap_or_default();
+                format!("secret {name} is deleted")
+            })
+        }
+        Command::Restore { secret } => {
+            let request = RestoreSecretRequest {
+                secret_id: Some(secret),
+            };
+            let response = connection
+                .call(secrets_manager_rpc::RestoreSecret, &request)
+                .await?;
+            connection.show(&response, |response| {
+                let name = response.name.as_deref().unwrap_or_default();
+                format!("restored secret {name}")
+            })
+        }
+    }
+}
+
+/// Returns whether there is a secret of that name.
+pub(crate) async fn exists(connection: &Connection, name: &str) -> Result<bool, Error> {
+    let request = DescribeSecretRequest {
+        secret_id: Some(name.to_owned()),
+    };
+    let described = connection
+        .call(secrets_manager_rpc::DescribeSecret, &request)
+        .await;
+    match described {
+        Ok(_) => Ok(true),
+        Err(Error::Refused { exception, .. }) if exception == "ResourceNotFoundException" => {
+            Ok(false)
+        }
+        Err(error) => Err(error),
+    }
+}
+
+async fn set(
+    connection: &Connection,
+    name: String,
+    value: Vec<u8>,
+    description: Option<String>,
+) -> Result<PutSecretValueResponse, Error> {
+    let (text, binary) = text_or_binary(value.clone());
+    let put = PutSecretValueRequest {
+        secret_id: Some(name.clone()),
+        secret_string: text,
+        secret_binary: binary,
+        ..PutSecretValueRequest::default()
+    };
+    let known = connection
+        .call(secrets_manager_rpc::PutSecretValue, &put)
+        .await;
+    match known {
+        Err(Error::Refused { exception, .. }) if exception == "ResourceNotFoundException" => {
+            create(connection, name, value, description).await
+        }
+        known => known,
+    }
+}
+
+pub(crate) async fn create(
+    connection: &Connection,
+    name: String,
+    value: Vec<u8>,
+    description: Option<String>,
+) -> Result<PutSecretValueResponse, Error> {
+    let create = CreateSecretRequest {
+        description,
+        ..create_request(name, value)
+    };
+    let created = connection
+        .call(secrets_manager_rpc::CreateSecret, &create)
+        .await?;
+    Ok(PutSecretValueResponse {
+        arn: created.arn,
+        name: created.name,
+        version_id: created.version_id,
+        version_stages: vec![CURRENT.to_owned()],
+    })
+}
+
+async fn rollback(connection: &Connection, secret: String) -> Result<(), Error> {
+    let describe = DescribeSecretRequest {
+        secret_id: Some(secret.clone()),
+    };
+    let described = connection
+        .call(secrets_manager_rpc::DescribeSecret, &describe)
+        .await?;
+    let at = |stage: &str| {
+        let mut versions = described.version_ids_to_stages.iter();
+        let found = versions.find(|(_, of)| of.stages.iter().any(|one| one == stage));
+        found.map(|(id, _)| id.clone())
+    };
+    let Some(previous) = at(PREVIOUS) else {
+        return Err(Error::Unfit(format!(
+            "secret {secret} has no previous version"
+        )));
+    };
+    let request = UpdateSecretVersionStageRequest {
+        secret_id: Some(secret),
+        version_stage: Some(CURRENT.to_owned()),
+        remove_from_version_id: at(CURRENT),
+        move_to_version_id: Some(previous.clone()),
+    };
+    let response = connection
+        .call(secrets_manager_rpc::UpdateSecretVersionStage, &request)
+        .await?;
+    connection.show(&response, |response| {
+        let name = response.name.as_deref().unwrap_or_default();
+        format!("rolled back secret {name} to version {previous}")
+    })
+}

@@ -1,0 +1,267 @@
+//! `ctl apply`, and the commands that act on a whole project: `up`, `ps`, `down` and `compose`.
+//!
+//! ```text
+//! source → prepare (document or compose, site, images, colocation) → build → submit → follow → outcome
+//! ```
+//!
+//! The control plane plans and runs the release.
+
+mod build;
+mod colocation;
+mod deployed;
+pub(crate) mod down;
+mod follow;
+mod images;
+pub(crate) mod inspect;
+mod outcome;
+mod prepare;
+mod preview;
+mod record;
+pub(crate) mod regions;
+mod site;
+mod submit;
+mod subset;
+pub(crate) mod up;
+mod view;
+
+use roadstead_base::connection::Connection;
+use roadstead_base::error::Error;
+use roadstead_base::output::{self, Format};
+use roadstead_client::proto::console::{Release, ReleaseRequest, ReleaseStep};
+use roadstead_compose::project::{Project, Secret};
+use roadstead_compose::source::{Files, Source};
+use serde::Serialize;
+
+use crate::command::data::secret;
+use crate::command::lookup::name;
+use crate::rollout::Follow;
+use follow::{Followed, Follower};
+use view::View;
+
+/// The flags that `ctl apply` and `ctl up` share.
+#[derive(Debug, clap::Args)]
+struct Flags {
+    /// Check and show the changes, without applying them. With --verbose, also show the resulting definitions.
+    #[arg(long)]
+    dry_run: bool,
+    /// Also delete the services, schedules, listeners and rules that the file omits.
+    ///
+    /// A project file needs a `name`. Task definitions, target groups, load balancers and services created in other ways are never
+    /// deleted.
+    #[arg(long, alias = "remove-orphans")]
+    prune: bool,
+    /// Do not ask for confirmation before deleting.
+    #[arg(short, long)]
+    yes: bool,
+    #[command(flatten)]
+    follow: Follow,
+}
+
+#[derive(Debug, clap::Args)]
+pub(crate) struct Apply {
+    /// Project or Compose file (YAML or JSON), or `-` for standard input.
+    #[arg(conflicts_with = "files")]
+    file: Option<String>,
+    #[command(flatten)]
+    files: Files,
+    #[command(flatten)]
+    flags: Flags,
+    /// Apply the file to these comma-separated regions, one at a time.
+    ///
+    /// Stops at the first region in which a deployment fails, the new revision performs worse, or an alarm fires.
+    #[arg(
+        long,
+        value_name = "REGION",
+        value_delimiter = ',',
+        conflicts_with = "no_wait"
+    )]
+    regions: Vec<String>,
+    /// Time to watch each region's alarms after its rollouts [default: 0s].
+    #[arg(long, value_name = "DURATION", requires = "regions")]
+    bake: Option<String>,
+}
+
+impl Apply {
+    pub(crate) fn has_regions(&self) -> bool {
+        !self.regions.is_empty()
+    }
+
+    fn source(&self) -> Result<Source, Error> {
+        let mut files = self.files.clone();
+        files.files.extend(self.file.clone());
+        files.require()
+    }
+}
+
+/// The output of `-o json`.
+#[derive(Debug, Serialize)]
+struct Report<'a> {
+    #[serde(skip_serializing_if = "Option::is_none")]
+    region: Option<&'a str>,
+    changes: Vec<View<'a>>,
+    #[serde(skip_serializing_if = "<[_]>::is_empty")]
+    rollouts: &'a [Followed],
+    /// Only in a dry run.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    definitions: Option<serde_json::Value>,
+    /// Only from `ctl up`.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    urls: Vec<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    release: Option<Release>,
+}
+
+impl Flags {
+    fn request(&self, connection: &Connection) -> Result<ReleaseRequest, Error> {
+        Ok(ReleaseRequest {
+            cluster: connection.cluster.clone(),
+            progress_timeout_ms: Some(
+                self.follow
+                    .progress_timeout()?
+                    .as_millis()
+                    .try_into()
+                    .unwrap_or(i64::MAX),
+            ),
+            skip_waits: Some(self.follow.watch()?.is_none()),
+            ..Default::default()
+        })
+    }
+}
+
+pub(crate) async fn run(connection: &Connection, apply: Apply) -> Result<(), Error> {
+    let (connection, project) = Box::pin(prepare::project(
+        connection,
+        &apply.source()?,
+        &Default::default(),
+    ))
+    .await?;
+    Box::pin(apply_in(&connection, None, &apply.flags, project))
+        .await
+        .map(drop)
+}
+
+async fn request(
+    connection: &Connection,
+    project: &mut Project,
+    flags: &Flags,
+) -> Result<ReleaseRequest, Error> {
+    if flags.prune && project.name.is_none() {
+        return Err(Error::Unfit(
+            "--prune requires a project name; add `name: PROJECT` at the top of the file, or pass `--project PROJECT`".to_owned(),
+        ));
+    }
+    resolve_certificates(connection, project).await?;
+    expect_secrets(connection, project).await?;
+    Ok(ReleaseRequest {
+        spec: Some(project.to_spec(flags.prune)),
+        ..flags.request(connection)?
+    })
+}
+
+/// Fails if the control plane would reject the project. It changes nothing.
+async fn check(connection: &Connection, project: &mut Project, flags: &Flags) -> Result<(), Error> {
+    let request = request(connection, project, flags).await?;
+    submit::verify(&submit::plan(connection, &request).await?, flags)
+}
+
+/// Applies the project to one control plane, and returns the rollouts that it has followed.
+async fn apply_in(
+    connection: &Connection,
+    region: Option<&str>,
+    flags: &Flags,
+    mut project: Project,
+) -> Result<Vec<Followed>, Error> {
+    let request = request(connection, &mut project, flags).await?;
+    Box::pin(release(connection, region, flags, &project, request)).await
+}
+
+async fn release(
+    connection: &Connection,
+    region: Option<&str>,
+    flags: &Flags,
+    project: &Project,
+    request: ReleaseRequest,
+) -> Result<Vec<Followed>, Error> {
+    let definitions = (flags.dry_run && request.spec.is_some()).then(|| view::definitions(project));
+    if connection.format == Format::Table && flags.follow.verbose {
+        definitions.iter().try_for_each(output::write_json)?;
+    }
+    let (changes, mut release) = Box::pin(submit::run(connection, request, flags)).await?;
+    let mut follower = Follower {
+        connection,
+        watch: flags.follow.watch()?,
+        rollouts: Vec::new(),
+    };
+    let outcome = if flags.dry_run {
+        Ok(Vec::new())
+    } else {
+        Box::pin(follow(&mut follower, project, &changes, release.as_mut())).await
+    };
+    if connection.format == Format::Json {
+        output::write_json(&Report {
+            region,
+            changes: changes.iter().map(View::from).collect(),
+            rollouts: &follower.rollouts,
+            definitions,
+            urls: outcome.iter().flatten().cloned().collect(),
+            release,
+        })?;
+    }
+    outcome.map(|_| follower.rollouts)
+}
+
+/// Returns the URLs that `ctl up` prints.
+async fn follow(
+    follower: &mut Follower<'_>,
+    project: &Project,
+    changes: &[ReleaseStep],
+    release: Option<&mut Release>,
+) -> Result<Vec<String>, Error> {
+    if let Some(release) = release {
+        follower.release(release).await?;
+    }
+    follower.unchanged(changes).await?;
+    if !project.is_up {
+        return Ok(Vec::new());
+    }
+    up::conclude(follower.connection, project, follower.watch.is_some()).await
+}
+
+/// Rejects a project that refers to missing secrets, because its tasks could not start.
+async fn expect_secrets(connection: &Connection, project: &Project) -> Result<(), Error> {
+    let mut missing = Vec::new();
+    for Secret { name } in &project.secrets {
+        if !secret::exists(connection, name).await? {
+            missing.push(format!(
+                "secret {name} not found; create it with `ctl secret set {name}`"
+            ));
+        }
+    }
+    if missing.is_empty() {
+        return Ok(());
+    }
+    Err(Error::Unfit(missing.join("\n  ")))
+}
+
+/// Resolves the names of previously imported certificates to ARNs.
+async fn resolve_certificates(connection: &Connection, project: &mut Project) -> Result<(), Error> {
+    let requested = project
+        .new_certificate
+        .as_ref()
+        .and_then(|request| request.domain_name.as_ref());
+    let listeners = project.load_balancers.iter_mut();
+    for listener in listeners.flat_map(|one| &mut one.listeners) {
+        for certificate in &mut listener.request.certificates {
+            if let Some(named) = certificate
+                .certificate_arn
+                .take_if(|name| Some(&*name) != requested)
+            {
+                certificate.certificate_arn = Some(name::certificate(connection, &named).await?);
+            }
+        }
+    }
+    Ok(())
+}
+
+#[cfg(test)]
+mod tests;

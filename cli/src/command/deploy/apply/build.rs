@@ -1,0 +1,205 @@
+//! Builds a project's images with the user's own tool, and pushes them to the cluster's registry.
+//!
+//! An image is tagged with its ID, so one that the registry already has is not pushed again.
+
+mod arguments;
+mod builder;
+mod context;
+mod ignore;
+
+use std::collections::BTreeSet;
+
+use roadstead_base::connection::Connection;
+use roadstead_base::error::Error;
+use roadstead_client::proto::console::{
+    GetRegistryLoginRequest, ListImagesRequest, ListRepositoriesRequest, PutRepositoryRequest,
+    image_registry_rpc,
+};
+use roadstead_compose::convert::image_volumes::{self, DeclaredVolumes};
+use roadstead_compose::project::Project;
+use roadstead_core::state::document::project::WEB_PORTS;
+
+pub(super) use self::builder::Builder;
+use super::colocation;
+use crate::command::deploy::apply::record;
+
+/// The images of a project, in the order of its builds.
+pub(super) struct Built {
+    builder: Builder,
+    images: Vec<builder::Image>,
+}
+
+impl Built {
+    /// Returns a port that the images expose, and prefers this one.
+    pub(super) fn port(&self, preferred: Option<i32>) -> Result<i32, Error> {
+        let ports = self.images.iter().flat_map(|image| &image.ports);
+        let best = ports.min_by_key(|port| {
+            (
+                Some(i32::from(**port)) != preferred,
+                !WEB_PORTS.contains(port),
+                **port,
+            )
+        });
+        let missing = || {
+            Error::Unfit("the image exposes no TCP port; add an EXPOSE line to its Dockerfile, or pass --port".to_owned())
+        };
+        best.map(|port| i32::from(*port)).ok_or_else(missing)
+    }
+}
+
+pub(super) async fn all(
+    connection: &Connection,
+    project: &Project,
+    builder: Option<Builder>,
+) -> Result<Built, Error> {
+    let builder = builder.map_or_else(Builder::detect, Ok)?;
+    let mut ignore_files = Vec::new();
+    for build in &project.builds {
+        let checked = context::check(build, builder, &project.boundary);
+        ignore_files.push(checked.map_err(|problem| {
+            Error::Unfit(format!("cannot build {}: {problem}", build.repository))
+        })?);
+    }
+    let platform = foreign_platform(connection).await?;
+    let images = Result::<Vec<_>, _>::from_iter(
+        project
+            .builds
+            .iter()
+            .zip(&ignore_files)
+            .map(|(build, ignore_file)| builder.build(build, platform, ignore_file.as_deref())),
+    )?;
+    Ok(Built { builder, images })
+}
+
+/// Replaces the names of the built images in the task definitions. A dry run does not push them.
+pub(super) async fn push(
+    connection: &Connection,
+    project: &mut Project,
+    Built { builder, images }: &Built,
+    is_dry_run: bool,
+) -> Result<(), Error> {
+    let request = GetRegistryLoginRequest {
+        host: connection.host.clone(),
+    };
+    let login = connection
+        .call(image_registry_rpc::GetRegistryLogin, &request)
+        .await?;
+    if project.is_compose {
+        keep_volumes(project, images);
+    }
+    let repositories = connection
+        .call(
+            image_registry_rpc::ListRepositories,
+            &ListRepositoriesRequest {},
+        )
+        .await?
+        .repositories;
+    for (build, builder::Image { id, .. }) in project.builds.iter().zip(images) {
+        let (repository, tag) = (
+            &build.repository,
+            format!("{:.16}", id.trim_start_matches("sha256:")),
+        );
+        let name = format!("{}/{repository}", login.address());
+        let mut digest = None;
+        if repositories.iter().any(|known| known.name() == repository) {
+            digest = find_digest(connection, repository, &tag).await?;
+        } else if !is_dry_run {
+            project.record.add("repository", repository);
+            // A project file's own cluster may not exist yet.
+            if project.cluster.is_none() || project.record.project.delegated() {
+                record::save_repositories(&project.record, connection).await?;
+            }
+            let request = PutRepositoryRequest {
+                name: Some(repository.clone()),
+                create: Some(true),
+                cluster: record::delegate(&project.record, connection),
+                ..Default::default()
+            };
+            connection
+                .call(image_registry_rpc::PutRepository, &request)
+                .await?;
+        }
+        if digest.is_none() && !is_dry_run {
+            builder.push(id, &format!("{name}:{tag}"), &login)?;
+            let missing = || {
+                Error::Unfit(format!(
+                    "the image was pushed to {name}, but that is not this cluster's registry"
+                ))
+            };
+            digest = Some(
+                find_digest(connection, repository, &tag)
+                    .await?
+                    .ok_or_else(missing)?,
+            );
+        }
+        let image = digest.map_or_else(
+            || format!("{name}:{tag}"),
+            |digest| format!("{name}@{digest}"),
+        );
+        let containers = project
+            .task_definitions
+            .iter_mut()
+            .flat_map(|definition| &mut definition.container_definitions);
+        for container in containers.filter(|container| container.image() == build.image) {
+            container.image = Some(image.clone());
+        }
+    }
+    Ok(())
+}
+
+fn keep_volumes(project: &mut Project, images: &[builder::Image]) {
+    let mut declared = DeclaredVolumes::new();
+    for (build, image) in project.builds.iter().zip(images) {
+        declared.extend(
+            project
+                .containers()
+                .filter(|container| container.image() == build.image)
+                .map(|container| (container.name().to_owned(), image.volumes.clone())),
+        );
+    }
+    super::view::print_notes(&image_volumes::keep(project, &declared));
+}
+
+async fn find_digest(
+    connection: &Connection,
+    repository: &str,
+    tag: &str,
+) -> Result<Option<String>, Error> {
+    let request = ListImagesRequest {
+        repository: Some(repository.to_owned()),
+    };
+    let images = connection
+        .call(image_registry_rpc::ListImages, &request)
+        .await?
+        .images;
+    Ok(images
+        .into_iter()
+        .find(|image| image.tags.iter().any(|known| known == tag))
+        .and_then(|image| image.digest))
+}
+
+/// Returns the hosts' platform if none of them has this machine's architecture.
+async fn foreign_platform(connection: &Connection) -> Result<Option<&'static str>, Error> {
+    let hosts = match colocation::hosts(connection, None).await {
+        Err(Error::Refused { exception, .. }) if exception == "ClusterNotFoundException" => {
+            Vec::new()
+        }
+        hosts => hosts?,
+    };
+    let platform = |architecture: &str| {
+        if architecture == "x86_64" {
+            "linux/amd64"
+        } else {
+            "linux/arm64"
+        }
+    };
+    let architectures = hosts
+        .iter()
+        .flat_map(|host| &host.attributes)
+        .filter(|attribute| attribute.name() == "ecs.cpu-architecture");
+    let platforms = BTreeSet::from_iter(architectures.map(|attribute| platform(attribute.value())));
+    Ok(platforms
+        .first()
+        .copied()
+        .filter(|_| !platforms.contains(platform(std::env::consts::ARCH))))
+}

@@ -1,0 +1,324 @@
+//! Runs docker, podman or buildah. Their output goes to standard error.
+
+use std::fs;
+use std::io;
+use std::path::{Path, PathBuf};
+use std::process::{Command, Stdio};
+
+use anyhow::{Context as _, Result, ensure};
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
+use roadstead_base::error::Error;
+use roadstead_client::proto::console::RegistryLogin;
+use roadstead_compose::project::Build;
+
+use crate::command::data::registry::login;
+use crate::command::deploy::apply::record;
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum)]
+pub(in crate::command::deploy::apply) enum Builder {
+    Docker,
+    Podman,
+    Buildah,
+}
+
+/// An image in the builder's store.
+pub(super) struct Image {
+    pub(super) id: String,
+    /// The paths of its `VOLUME` instructions.
+    pub(super) volumes: Vec<String>,
+    /// Its exposed TCP ports.
+    pub(super) ports: Vec<u16>,
+}
+
+impl Builder {
+    pub(super) fn detect() -> Result<Self, Error> {
+        // `docker version` fails without a daemon.
+        let works = |builder: &Self| {
+            builder
+                .command("version")
+                .stdout(Stdio::null())
+                .stderr(Stdio::null())
+                .status()
+                .is_ok_and(|status| status.success())
+        };
+        let found = [Self::Docker, Self::Podman, Self::Buildah]
+            .into_iter()
+            .find(works);
+        found.ok_or_else(|| {
+            Error::Unfit(
+                "building an image needs podman, buildah, or docker with a running daemon"
+                    .to_owned(),
+            )
+        })
+    }
+
+    fn program(self) -> &'static str {
+        match self {
+            Self::Docker => "docker",
+            Self::Podman => "podman",
+            Self::Buildah => "buildah",
+        }
+    }
+
+    fn command(self, subcommand: &str) -> Command {
+        let mut command = Command::new(self.program());
+        command
+            .arg(subcommand)
+            .stdin(Stdio::null())
+            .stdout(io::stderr());
+        command
+    }
+
+    fn run(self, command: &mut Command) -> Result<()> {
+        let status = command
+            .status()
+            .with_context(|| format!("cannot run {}", self.program()))?;
+        ensure!(status.success(), "{} failed ({status})", self.program());
+        Ok(())
+    }
+
+    /// Returns the paths at which the builder looks for the Dockerfile, in order.
+    pub(super) fn dockerfiles(self, build: &Build) -> Vec<PathBuf> {
+        if build.inline_dockerfile.is_some() {
+            return Vec::new();
+        }
+        let defaults = match self {
+            Self::Docker => ["Dockerfile", "dockerfile"],
+            Self::Podman | Self::Buildah => ["Containerfile", "Dockerfile"],
+        };
+        match custom_dockerfile(build) {
+            Some(path) => vec![path],
+            None => Vec::from(defaults.map(|name| Path::new(&build.context).join(name))),
+        }
+    }
+
+    /// `ignore_file` replaces the content of the context's `.dockerignore`.
+    pub(super) fn build(
+        self,
+        build: &Build,
+        default_platform: Option<&str>,
+        ignore_file: Option<&str>,
+    ) -> Result<Image> {
+        eprintln!("building {} with {}", build.repository, self.program());
+        let scratch = private_directory()?;
+        let (id_file, inline_file) = (scratch.path().join("id"), scratch.path().join("Dockerfile"));
+        let mut command = self.command("build");
+        match self {
+            // Attestations contain the time, so every build would be a new image.
+            Self::Docker => command.env("BUILDX_NO_DEFAULT_ATTESTATIONS", "1"),
+            // The OCI format has no HEALTHCHECK.
+            Self::Podman | Self::Buildah => command.args(["--layers", "--format=docker"]),
+        };
+        let mut dockerfile = custom_dockerfile(build);
+        if let Some(content) = &build.inline_dockerfile {
+            fs::write(&inline_file, content)?;
+            dockerfile = Some(inline_file.clone());
+        }
+        if self != Self::Docker && self.key_cache_by_arguments(build, &inline_file, &mut command)? {
+            dockerfile = Some(inline_file.clone());
+        }
+        if let Some(patterns) = ignore_file {
+            eprintln!("note: the build omits the paths that the project mounts for writing");
+            let path = scratch.path().join("Dockerfile.dockerignore");
+            fs::write(&path, patterns)?;
+            match self {
+                // Docker has no flag for this, but BuildKit prefers the ignore file beside the Dockerfile.
+                Self::Docker => {
+                    if let Some(original) =
+                        self.dockerfiles(build).iter().find(|path| path.is_file())
+                    {
+                        fs::copy(original, &inline_file)?;
+                        dockerfile = Some(inline_file);
+                    }
+                    command.env("DOCKER_BUILDKIT", "1")
+                }
+                Self::Podman | Self::Buildah => command.arg("--ignorefile").arg(path),
+            };
+        }
+        if let Some(path) = dockerfile {
+            command.arg("--file").arg(path);
+        }
+        command.args(
+            build
+                .platform
+                .as_deref()
+                .or(default_platform)
+                .map(|platform| format!("--platform={platform}")),
+        );
+        command
+            .arg(format!("--tag=localhost/{}", build.repository))
+            .args(&build.flags)
+            .envs(&build.environment);
+        // With Docker's containerd image store, the ID file can hold a digest that Docker itself cannot resolve. Another build may move
+        // the usual tag, so this build gets one of its own.
+        let own_tag = format!(
+            "localhost/{}:build-{}",
+            build.repository,
+            record::random_hex()?
+        );
+        command.args((self == Self::Docker).then(|| format!("--tag={own_tag}")));
+        self.run(command.arg("--iidfile").arg(&id_file).arg(&build.context))
+            .with_context(|| {
+                format!("cannot build {}, so nothing was changed", build.repository)
+            })?;
+        if self != Self::Docker {
+            return self.inspect(
+                fs::read_to_string(id_file)
+                    .context("the build did not report an image ID")?
+                    .trim(),
+            );
+        }
+        let image = self.inspect(&own_tag);
+        // A leftover tag does no harm.
+        drop(
+            self.command("rmi")
+                .args(["--no-prune", &own_tag])
+                .stdout(Stdio::null())
+                .status(),
+        );
+        image
+    }
+
+    /// Writes a Dockerfile whose cached layers depend on the build arguments to `path`, and returns whether one was needed.
+    fn key_cache_by_arguments(
+        self,
+        build: &Build,
+        path: &Path,
+        command: &mut Command,
+    ) -> Result<bool> {
+        let original = self
+            .dockerfiles(build)
+            .into_iter()
+            .find(|path| path.is_absolute() && path.is_file());
+        let Some(text) = build
+            .inline_dockerfile
+            .clone()
+            .or_else(|| fs::read_to_string(original.as_ref()?).ok())
+        else {
+            // The context is remote, or its Dockerfile is not UTF-8.
+            command.args(
+                build
+                    .flags
+                    .iter()
+                    .any(|flag| flag.starts_with("--build-arg"))
+                    .then_some("--no-cache"),
+            );
+            return Ok(false);
+        };
+        let Some(rewritten) = super::arguments::with_cache_keys(&text, &build.flags) else {
+            return Ok(false);
+        };
+        fs::write(path, rewritten)?;
+        // The builder would not find an ignore file that is named after the original.
+        let mut beside = original.iter().flat_map(|path| {
+            ["containerignore", "dockerignore"].map(|suffix| path.with_added_extension(suffix))
+        });
+        if let Some(ignore_file) = beside.find(|path| path.is_file()) {
+            command.arg("--ignorefile").arg(ignore_file);
+        }
+        Ok(true)
+    }
+
+    fn inspect(self, reference: &str) -> Result<Image> {
+        let output = self
+            .command("inspect")
+            .args(["--type=image", reference.trim_start_matches("sha256:")])
+            .stdout(Stdio::piped())
+            .output()?;
+        let description: serde_json::Value =
+            serde_json::from_slice(&output.stdout).unwrap_or_default();
+        let config = description.pointer(match self {
+            Self::Docker | Self::Podman => "/0/Config",
+            Self::Buildah => "/OCIv1/config",
+        });
+        let config = config.with_context(|| {
+            format!(
+                "{} cannot inspect the new image: {}",
+                self.program(),
+                String::from_utf8_lossy(&output.stderr).trim()
+            )
+        })?;
+        let keys = |field: &str| {
+            config[field]
+                .as_object()
+                .into_iter()
+                .flat_map(serde_json::Map::keys)
+        };
+        Ok(Image {
+            id: description[0]["Id"]
+                .as_str()
+                .unwrap_or(reference)
+                .to_owned(),
+            volumes: keys("Volumes").cloned().collect(),
+            ports: keys("ExposedPorts")
+                .filter_map(|port| port.trim_end_matches("/tcp").parse().ok())
+                .collect(),
+        })
+    }
+
+    pub(super) fn push(self, id: &str, name: &str, login: &RegistryLogin) -> Result<(), Error> {
+        eprintln!("pushing {name}");
+        let pushed = match self {
+            Self::Docker => {
+                login::with_tool("docker", login)?;
+                self.run(self.command("tag").args([id, name]))
+                    .and_then(|()| self.run(self.command("push").arg(name)))
+            }
+            Self::Podman | Self::Buildah => self.push_with_own_login(id, name, login),
+        };
+        let hint = "this machine must reach that address; for a remote cluster, set `aws_bind = \"0.0.0.0:7480\"` on the servers";
+        pushed.map_err(|error| {
+            Error::Unfit(format!(
+                "cannot push to {}: {error:#}\nhint: {hint}",
+                login.address()
+            ))
+        })
+    }
+
+    /// Leaves the user's logins and certificates alone.
+    fn push_with_own_login(self, id: &str, name: &str, login: &RegistryLogin) -> Result<()> {
+        let scratch = private_directory()?;
+        let (credentials, auth) = (
+            scratch.path().join("auth.json"),
+            STANDARD.encode(format!("{}:{}", login.username(), login.password())),
+        );
+        fs::write(
+            &credentials,
+            serde_json::json!({"auths": {login.address(): {"auth": auth}}}).to_string(),
+        )?;
+        fs::write(scratch.path().join("ca.crt"), login.authority())?;
+        let mut command = self.command("push");
+        command
+            .arg("--authfile")
+            .arg(credentials)
+            .arg("--cert-dir")
+            .arg(scratch.path());
+        self.run(
+            command
+                .arg(id.trim_start_matches("sha256:"))
+                .arg(format!("docker://{name}")),
+        )
+    }
+}
+
+/// Returns `None` if the builder looks for its default names.
+fn custom_dockerfile(build: &Build) -> Option<PathBuf> {
+    let file = build
+        .dockerfile
+        .as_ref()
+        .filter(|file| *file != "Dockerfile")?;
+    let context = Path::new(&build.context);
+    Some(if context.is_absolute() {
+        context.join(file)
+    } else {
+        file.into()
+    })
+}
+
+fn private_directory() -> Result<tempfile::TempDir> {
+    tempfile::Builder::new()
+        .permissions(std::os::unix::fs::PermissionsExt::from_mode(0o700))
+        .tempdir()
+        .context("cannot create a temporary directory")
+}

@@ -1,0 +1,159 @@
+//! Reports a release's outcome and the running workloads, and chooses the exit code.
+
+use std::time::Duration;
+
+use roadstead_base::connection::Connection;
+use roadstead_base::error::Error;
+use roadstead_base::output::terminal;
+use roadstead_client::proto::console::{Release, ReleaseFailure, ReleaseService};
+
+use super::{submit, view};
+use crate::command::deploy::task;
+
+const LOG_LINES: i32 = 20;
+const LOG_TIMEOUT: Duration = Duration::from_secs(5);
+
+pub(super) fn title(release: &Release) -> String {
+    match release.project() {
+        "" => "the release".to_owned(),
+        project => format!(
+            "release {} of {}",
+            release.number(),
+            terminal::line(project)
+        ),
+    }
+}
+
+pub(super) fn continues(release: &Release) -> String {
+    let next = match release.project() {
+        "" => "see `ctl status`",
+        _ => "`ctl ps --releases` shows it, and `ctl up --rollback` undoes it",
+    };
+    format!("{} continues in the cluster; {next}", title(release))
+}
+
+pub(super) async fn judge(connection: &Connection, release: &Release) -> Result<(), Error> {
+    if release.status() == "SUPERSEDED" {
+        let message = format!(
+            "{} did not finish, because release {} has taken over\nhint: `ctl ps --releases` shows both",
+            title(release),
+            release.number() + 1
+        );
+        return Err(Error::Ended {
+            code: 4,
+            failure: Some(message),
+        });
+    }
+    let Some(failure) = release.failures.first() else {
+        return Ok(());
+    };
+    // A job's log is already on the screen.
+    if let Some(task) = failure
+        .task
+        .as_ref()
+        .filter(|_| failure.kind() == "service")
+        && let Ok(Ok(lines)) = tokio::time::timeout(
+            LOG_TIMEOUT,
+            Box::pin(task::wait::last_lines(connection, task, LOG_LINES)),
+        )
+        .await
+        && !lines.is_empty()
+    {
+        eprintln!("\nlast log lines of {} (task {task:.8}):", failure.name());
+        lines
+            .iter()
+            .for_each(|line| eprintln!("  {}", terminal::line(&without_colours(line))));
+    }
+    eprintln!("\n{}\n", summary(release));
+    Err(error(release, failure))
+}
+
+fn summary(release: &Release) -> String {
+    let end = match release.status() {
+        "ROLLED_BACK" => "failed and was rolled back",
+        "ROLLING_BACK" => "failed and is being rolled back",
+        _ if release.rollback_steps.is_empty() => "failed and was not rolled back",
+        _ => "failed, and so did its rollback",
+    };
+    let mut lines = vec![format!("{} {end}", title(release))];
+    lines.extend(release.failures.iter().skip(1).map(|other| {
+        format!(
+            "  {} {} also failed: {}",
+            other.kind(),
+            other.name(),
+            other.reason()
+        )
+    }));
+    lines.extend(release.current.iter().map(service_line));
+    for step in &release.steps {
+        match (step.kind(), step.status()) {
+            ("job", "DONE") => lines.push(format!(
+                "  job {} has completed, and is not undone",
+                step.name()
+            )),
+            ("job" | "service" | "schedule", "SKIPPED") if release.status() == "FAILED" => {
+                lines.push(format!(
+                    "  not applied: {} {} {}",
+                    step.action(),
+                    step.kind(),
+                    step.name()
+                ));
+            }
+            _ => {}
+        }
+    }
+    Vec::from_iter(lines.iter().map(|line| terminal::plain(line))).join("\n")
+}
+
+/// Drops the colour codes of a log line, which would be shown as escaped text.
+fn without_colours(line: &str) -> String {
+    let mut parts = line.split("\x1b[");
+    let first = parts.next().unwrap_or_default().to_owned();
+    parts.fold(first, |text, part| {
+        let rest = part
+            .trim_start_matches(|character: char| character.is_ascii_digit() || character == ';');
+        text + rest.strip_prefix('m').unwrap_or(part)
+    })
+}
+
+fn service_line(service: &ReleaseService) -> String {
+    let tasks = match service.running_count() {
+        0 => "no task".to_owned(),
+        1 => "1 task".to_owned(),
+        count => format!("{count} tasks"),
+    };
+    let exemption = service
+        .exemption
+        .as_ref()
+        .map(|reason| format!(", and was not rolled back: {reason}"));
+    format!(
+        "  {} runs {tasks} of {} ({}){}",
+        service.name(),
+        service.task_definition(),
+        view::images(&service.images),
+        exemption.unwrap_or_default()
+    )
+}
+
+fn error(release: &Release, failure: &ReleaseFailure) -> Error {
+    let (name, reason) = (failure.name(), failure.reason());
+    let message = match failure.cause() {
+        "REJECTED" => return submit::rejection(failure),
+        "DEPLOYMENT" if release.status() != "FAILED" => {
+            return Error::RolledBack {
+                service: name.to_owned(),
+                reason: reason.to_owned(),
+            };
+        }
+        "JOB" => format!(
+            "job {name} failed, so the remaining changes were not applied: {reason}\nhint: `ctl logs {name}` shows its output"
+        ),
+        _ => format!(
+            "rollout of service {name} failed: {reason}\nhint: run `ctl why {name}` or `ctl logs {name}` for the cause"
+        ),
+    };
+    Error::Ended {
+        code: 4,
+        failure: Some(message),
+    }
+}

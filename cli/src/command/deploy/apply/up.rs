@@ -1,0 +1,280 @@
+//! `ctl up`: builds a project's images, deploys it, and prints its URL.
+
+use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
+
+use roadstead_base::connection::Connection;
+use roadstead_base::error::Error;
+use roadstead_base::output::{self, Format};
+use roadstead_client::proto::console::{ProjectSite, ReleaseRequest, ReleaseRollback};
+use roadstead_compose::project::Project;
+use roadstead_core::state::document::project::slug;
+
+use super::build::{self, Builder};
+use super::prepare::{self, Settings};
+use super::{Files, Flags, Source, apply_in, check, inspect, record, release, site, subset};
+use crate::command::route::certificate::order;
+
+const MAX_LIFETIME: Duration = Duration::from_hours(366 * 24);
+const MAIN_SERVICES: [&str; 6] = ["web", "app", "frontend", "site", "proxy", "nginx"];
+const READY_TIMEOUT: Duration = Duration::from_secs(30);
+const POLL_INTERVAL: Duration = Duration::from_millis(250);
+
+#[derive(Debug, clap::Args)]
+pub(crate) struct Up {
+    /// Deploy only these services, with their dependencies and release steps.
+    #[arg(value_name = "SERVICE", conflicts_with_all = ["prune", "rollback"])]
+    only: Vec<String>,
+    #[command(flatten)]
+    files: Files,
+    /// Serve the application over HTTPS under this name. Later runs remember it, and the four flags below.
+    #[arg(long, value_name = "DOMAIN")]
+    host: Option<String>,
+    /// Service that the host name leads to [default: the one that publishes a web port].
+    #[arg(long, value_name = "NAME")]
+    service: Option<String>,
+    /// Container port that serves HTTP [default: the published or exposed port].
+    #[arg(long, value_parser = clap::value_parser!(u16).range(1..))]
+    port: Option<u16>,
+    /// Load balancer port that redirects to HTTPS [default: 80].
+    #[arg(long, value_name = "PORT")]
+    http_port: Option<u16>,
+    /// Load balancer port for HTTPS [default: 443].
+    #[arg(long, value_name = "PORT")]
+    https_port: Option<u16>,
+    /// Stop serving the host name of an earlier run.
+    #[arg(long, conflicts_with_all = ["host", "preview"])]
+    no_host: bool,
+    /// Store this variable's value as a secret, so that no task definition contains it. Repeatable.
+    #[arg(long, value_name = "VARIABLE", value_delimiter = ',')]
+    secret: Vec<String>,
+    /// Deploy an isolated copy at NAME.DOMAIN.
+    #[arg(long, value_name = "NAME", value_parser = |name: &str| preview_label(name).map(|_| name.to_owned()))]
+    preview: Option<String>,
+    /// Delete the preview and its volumes after this time, such as 3d.
+    #[arg(long, value_name = "DURATION", requires = "preview", value_parser = expiry_time)]
+    expires: Option<i64>,
+    /// Create `external` volumes that are missing, instead of failing.
+    #[arg(long)]
+    create_external_volumes: bool,
+    /// Let the cluster's operators manage the project's secrets, images, ports and host names. Later runs remember it [default: only if
+    /// an operator of this cluster creates the project].
+    #[arg(long, value_name = "BOOL", num_args = 0..=1, require_equals = true, default_missing_value = "true", conflicts_with = "rollback")]
+    delegate: Option<bool>,
+    /// Program that builds the images [default: the first of these that works].
+    #[arg(long, value_enum)]
+    builder: Option<Builder>,
+    /// Pull each service's `image` instead of building it. With --dry-run, only skip the builds.
+    #[arg(long, conflicts_with = "builder")]
+    no_build: bool,
+    /// Return to the previous release, or to this one, instead of deploying the files. `ctl ps --releases` lists them.
+    #[arg(long, value_name = "RELEASE", conflicts_with_all = [
+        "host", "service", "port", "http_port", "https_port", "no_host", "secret", "expires", "create_external_volumes", "builder", "prune",
+    ])]
+    rollback: Option<Option<u32>>,
+    /// Accepted for `docker compose up -d --build`, which is what this command always does.
+    #[arg(short, long, hide = true)]
+    detach: bool,
+    /// Accepted for the same reason as --detach.
+    #[arg(long, hide = true, conflicts_with = "no_build")]
+    build: bool,
+    #[command(flatten)]
+    flags: Flags,
+}
+
+/// Turns a name such as `feature/Login` into a DNS label.
+pub(super) fn preview_label(text: &str) -> Result<String, &'static str> {
+    Some(slug(text))
+        .filter(|label| (1..=40).contains(&label.len()))
+        .ok_or("expected 1 to 40 letters, digits or hyphens")
+}
+
+/// Returns milliseconds since the epoch.
+fn expiry_time(text: &str) -> Result<i64, &'static str> {
+    let lifetime = humantime::parse_duration(text)
+        .ok()
+        .filter(|lifetime| !lifetime.is_zero() && *lifetime <= MAX_LIFETIME);
+    let time = lifetime.and_then(|lifetime| {
+        (SystemTime::now() + lifetime)
+            .duration_since(UNIX_EPOCH)
+            .ok()?
+            .as_millis()
+            .try_into()
+            .ok()
+    });
+    time.ok_or("expected a duration of up to a year, such as 12h or 3d")
+}
+
+pub(in crate::command) async fn run(connection: &Connection, up: Up) -> Result<(), Error> {
+    if let Some(number) = up.rollback {
+        return Box::pin(roll_back(connection, up, number)).await;
+    }
+    let [container_port, http_port, https_port] =
+        [up.port, up.http_port, up.https_port].map(|port| port.map(i32::from));
+    let mut settings = Settings {
+        is_up: true,
+        builds_images: !up.no_build || up.flags.dry_run,
+        preview: up.preview.as_deref().map(slug),
+        preview_source: up.preview,
+        image_port: None,
+        expires_at_ms: up.expires,
+        site: ProjectSite {
+            host: up.host,
+            service: up.service,
+            container_port,
+            http_port,
+            https_port,
+        },
+        forgets_host: up.no_host,
+        creates_external_volumes: up.create_external_volumes,
+        delegates: up.delegate,
+        secrets: up.secret,
+    };
+    let source = up.files.require()?;
+    let prepare = async |settings: &Settings| {
+        let (connection, mut project) =
+            Box::pin(prepare::project(connection, &source, settings)).await?;
+        subset::select(&mut project, &up.only)?;
+        Ok::<_, Error>((connection, project))
+    };
+    let (connection, mut project) = prepare(&settings).await?;
+    if !project.builds.is_empty() && !up.no_build {
+        let has_port = project
+            .record
+            .project
+            .site
+            .as_ref()
+            .is_some_and(|site| site.container_port.is_some());
+        let needs_port = matches!(source, Source::Dockerfile(_)) && !has_port;
+        if !needs_port {
+            // A mistake in the file should not cost a build.
+            Box::pin(check(&connection, &mut project, &up.flags)).await?;
+        }
+        let built = Box::pin(build::all(&connection, &project, up.builder)).await?;
+        if needs_port {
+            let assumed = project
+                .containers()
+                .flat_map(|container| &container.port_mappings)
+                .find_map(|mapping| mapping.container_port);
+            settings.image_port = Some(built.port(assumed)?);
+            if settings.image_port != assumed {
+                (_, project) = prepare(&settings).await?;
+            }
+            Box::pin(check(&connection, &mut project, &up.flags)).await?;
+        }
+        Box::pin(build::push(
+            &connection,
+            &mut project,
+            &built,
+            up.flags.dry_run,
+        ))
+        .await?;
+    }
+    Box::pin(apply_in(&connection, None, &up.flags, project))
+        .await
+        .map(drop)
+}
+
+async fn roll_back(connection: &Connection, up: Up, number: Option<u32>) -> Result<(), Error> {
+    let selection = inspect::Selection {
+        files: up.files,
+        preview: up.preview.as_deref().map(slug),
+    };
+    let (connection, name) = selection.require(connection)?;
+    let mut project = Project {
+        is_up: true,
+        ..Project::default()
+    };
+    project.record.project.name = Some(name.clone());
+    let request = ReleaseRequest {
+        rollback: Some(ReleaseRollback {
+            project: Some(name),
+            number,
+        }),
+        ..up.flags.request(&connection)?
+    };
+    Box::pin(release(&connection, None, &up.flags, &project, request))
+        .await
+        .map(drop)
+}
+
+/// Waits for the certificate, prints the project's state, and returns its URLs with the most useful one first.
+pub(super) async fn conclude(
+    connection: &Connection,
+    project: &Project,
+    waits: bool,
+) -> Result<Vec<String>, Error> {
+    if let Some(site) = project.site.as_ref().filter(|_| waits)
+        && let Some(certificate) = site::find_certificate(connection, site.host()).await?
+    {
+        if project.new_certificate.is_some() {
+            eprintln!("waiting for the certificate of {}", site.host());
+        }
+        order::until_issued(connection, &certificate, None).await?;
+    }
+    if waits {
+        wait_for_tasks(connection, project.record.project.name()).await?;
+    }
+    let status = record::get(connection, project.record.project.name()).await?;
+    let main = project.site.as_ref().and_then(site::url);
+    let mut urls = Vec::from_iter(
+        status
+            .workloads
+            .iter()
+            .flat_map(|workload| &workload.urls)
+            .filter(|url| Some(*url) != main.as_ref())
+            .cloned(),
+    );
+    // Of several web services, the one that is named like the main one is the likeliest, and then the one on port 80 or 443.
+    let is_main = |url: &String| {
+        let mut owners = status
+            .workloads
+            .iter()
+            .filter(|workload| workload.urls.contains(url));
+        owners.any(|workload| {
+            MAIN_SERVICES
+                .iter()
+                .any(|name| workload.name().rsplit('-').next() == Some(name))
+        })
+    };
+    let has_port = |url: &str| {
+        let address = url.trim_end_matches('/');
+        address
+            .rsplit_once(':')
+            .is_some_and(|(_, port)| port.parse::<u16>().is_ok())
+    };
+    urls.sort_by_key(|url| (!is_main(url), !url.starts_with("http"), has_port(url)));
+    urls.splice(..0, main);
+    if connection.format == Format::Table {
+        output::write_line(&format!("\n{}", inspect::table(&status)))?;
+        urls.iter()
+            .take(1)
+            .try_for_each(|url| output::write_line(&format!("\n{url}")))?;
+    }
+    Ok(urls)
+}
+
+/// Waits for the services that lack tasks but have no deployment to follow, such as after a higher count.
+async fn wait_for_tasks(connection: &Connection, project: &str) -> Result<(), Error> {
+    let (started, mut announced) = (Instant::now(), false);
+    loop {
+        let workloads = record::get(connection, project).await?.workloads;
+        let unready = workloads
+            .into_iter()
+            .filter(|workload| workload.status() == "not ready");
+        let names = Vec::from_iter(unready.filter_map(|workload| workload.name)).join(", ");
+        if names.is_empty() {
+            return Ok(());
+        }
+        if started.elapsed() > READY_TIMEOUT {
+            eprintln!(
+                "warning: not ready after {} s: {names}; run `ctl status` for the reason",
+                READY_TIMEOUT.as_secs()
+            );
+            return Ok(());
+        }
+        if !std::mem::replace(&mut announced, true) {
+            eprintln!("waiting for the tasks of {names}");
+        }
+        tokio::time::sleep(POLL_INTERVAL).await;
+    }
+}

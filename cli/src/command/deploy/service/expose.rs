@@ -1,0 +1,188 @@
+//! `ctl service expose`: publishes a service over HTTPS. Each step creates only missing resources, so the command is
+//! idempotent.
+
+mod front;
+
+use roadstead_base::connection::Connection;
+use roadstead_base::error::Error;
+use roadstead_client::proto::ecs::{LoadBalancer, Service, UpdateServiceRequest, ecs_rpc};
+use roadstead_client::proto::elb::{CreateTargetGroupRequest, elb_rpc};
+use serde_json::json;
+
+use crate::command::deploy::task_definition;
+use crate::command::route::certificate::{self, order};
+use crate::rollout::{self, Follow};
+use front::Front;
+
+#[derive(Debug, clap::Args)]
+pub(crate) struct Expose {
+    /// Name or ARN of the service.
+    service: String,
+    /// Hostname to serve, such as shop.example.
+    ///
+    /// Its DNS records must point to your load balancers.
+    #[arg(long, value_name = "NAME")]
+    host: String,
+    /// Container port that receives the requests; required if there are several.
+    #[arg(long, value_name = "PORT")]
+    container_port: Option<i32>,
+    /// Name for the target group, if one is created [default: CLUSTER-SERVICE-PORT].
+    #[arg(long, value_name = "NAME")]
+    target_group: Option<String>,
+    /// Health check path for a new target group [default: `/`, and any status below 500].
+    #[arg(long, value_name = "PATH")]
+    health_check_path: Option<String>,
+    /// Load balancer for new listeners; created if it does not exist.
+    #[arg(long, value_name = "NAME", default_value = "public")]
+    load_balancer: String,
+    /// Port of the HTTPS listener.
+    #[arg(long, value_name = "PORT", default_value_t = 443)]
+    https_port: u16,
+    /// Port of the HTTP listener, which redirects to HTTPS.
+    #[arg(long, value_name = "PORT", default_value_t = 80)]
+    http_port: u16,
+    #[command(flatten)]
+    follow: Follow,
+}
+
+pub(super) async fn run(connection: &Connection, expose: &Expose) -> Result<(), Error> {
+    let watch = expose.follow.watch()?;
+    let host = expose.host.trim_end_matches('.').to_ascii_lowercase();
+    let service = super::find(connection, &expose.service).await?;
+    let mut target = target(connection, &service, expose.container_port).await?;
+    let front = Front {
+        connection,
+        load_balancer: &expose.load_balancer,
+        host: &host,
+    };
+
+    let certificate = certificate_for(connection, &host).await?;
+    let http = front.listener(expose.http_port, None).await?;
+    let https = front
+        .listener(expose.https_port, Some(&certificate))
+        .await?;
+    eprintln!("waiting for the certificate of {host}");
+    order::until_issued(connection, &certificate, None).await?;
+
+    let is_new = target.target_group_arn.is_none();
+    if is_new {
+        target.target_group_arn =
+            create_group(connection, expose, &service, target.container_port()).await?;
+    }
+    front.forward(&https, target.target_group_arn()).await?;
+    if is_new {
+        let after = attach(connection, &service, target).await?;
+        if let Some(watch) = watch {
+            rollout::follow_first(connection, &after, watch).await?;
+        }
+    }
+    // Last, so that a site which HTTP serves now stays up if a step fails.
+    front.redirect(&http, expose.https_port).await?;
+    let url = match expose.https_port {
+        443 => format!("https://{host}/"),
+        port => format!("https://{host}:{port}/"),
+    };
+    connection.show(&json!({"url": url, "certificateArn": certificate}), |_| {
+        url.clone()
+    })
+}
+
+/// Returns the selected container and port, with their target group if they have one.
+async fn target(
+    connection: &Connection,
+    service: &Service,
+    port: Option<i32>,
+) -> Result<LoadBalancer, Error> {
+    let is_meant = |one: &LoadBalancer| port.is_none() || one.container_port == port;
+    let mut found: Vec<_> = service
+        .load_balancers
+        .iter()
+        .filter(|one| is_meant(one))
+        .cloned()
+        .collect();
+    if found.is_empty() {
+        let described = task_definition::describe(connection, service.task_definition()).await?;
+        for container in described
+            .task_definition
+            .unwrap_or_default()
+            .container_definitions
+        {
+            let ports = container
+                .port_mappings
+                .iter()
+                .filter(|one| one.protocol() != "udp");
+            let targets = ports.map(|mapping| LoadBalancer {
+                container_name: container.name.clone(),
+                container_port: mapping.container_port,
+                ..LoadBalancer::default()
+            });
+            found.extend(targets.filter(is_meant));
+        }
+    }
+    let name = service.service_name();
+    match found.as_slice() {
+        [first, others @ ..] if others.is_empty() || port.is_some() => Ok(first.clone()),
+        [] => Err(Error::Unfit(format!(
+            "service {name} has no such port; add it to the portMappings of its task definition"
+        ))),
+        _ => Err(Error::Unfit(format!(
+            "service {name} has several ports; choose one with --container-port"
+        ))),
+    }
+}
+
+/// Returns a valid certificate that covers the host, or else requests one.
+async fn certificate_for(connection: &Connection, host: &str) -> Result<String, Error> {
+    let wildcard = host
+        .split_once('.')
+        .map(|(_, parent)| format!("*.{parent}"));
+    let covers = |name: &String| name == host || Some(name) == wildcard.as_ref();
+    let all = certificate::list(connection).await?;
+    let mut valid = all.iter().filter(|one| one.status() == "ISSUED");
+    match valid.find(|one| one.subject_alternative_name_summaries.iter().any(covers)) {
+        Some(known) => Ok(known.certificate_arn().to_owned()),
+        None => order::request(connection, &[host.to_owned()]).await,
+    }
+}
+
+async fn create_group(
+    connection: &Connection,
+    expose: &Expose,
+    service: &Service,
+    port: i32,
+) -> Result<Option<String>, Error> {
+    let name = roadstead_project::defaults::exposed_group_name(service, port);
+    let request = CreateTargetGroupRequest {
+        name: expose.target_group.clone().or(Some(name)),
+        matcher: expose
+            .health_check_path
+            .is_none()
+            .then(roadstead_project::defaults::any_but_server_errors),
+        health_check_path: expose.health_check_path.clone(),
+        health_check_interval_seconds: Some(10),
+        ..CreateTargetGroupRequest::default()
+    };
+    let created = connection.call(elb_rpc::CreateTargetGroup, &request).await;
+    let created = created.inspect_err(|_| {
+        eprintln!("no target group was made; --target-group gives it another name");
+    })?;
+    Ok(created
+        .target_groups
+        .into_iter()
+        .find_map(|one| one.target_group_arn))
+}
+
+async fn attach(
+    connection: &Connection,
+    service: &Service,
+    target: LoadBalancer,
+) -> Result<Service, Error> {
+    let request = UpdateServiceRequest {
+        cluster: connection.cluster.clone(),
+        service: service.service_name.clone(),
+        load_balancers: [service.load_balancers.clone(), vec![target]].concat(),
+        ..UpdateServiceRequest::default()
+    };
+    let response = connection.call(ecs_rpc::UpdateService, &request).await?;
+    Ok(response.service.unwrap_or_default())
+}

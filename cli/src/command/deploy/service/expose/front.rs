@@ -1,0 +1,241 @@
+//! The listeners and rules for an exposed hostname. Existing rules are never modified.
+
+use roadstead_client::proto::elb::{
+    Action, AddListenerCertificatesRequest, Certificate, CreateListenerRequest,
+    CreateLoadBalancerRequest, CreateRuleRequest, FixedResponseActionConfig, Listener,
+    RedirectActionConfig, Rule, RuleCondition, elb_rpc,
+};
+
+use roadstead_base::connection::Connection;
+use roadstead_base::error::Error;
+
+use crate::command::lookup::name;
+use crate::command::route::load_balancer;
+
+pub(super) struct Front<'a> {
+    pub(super) connection: &'a Connection,
+    /// The load balancer on which missing listeners are created.
+    pub(super) load_balancer: &'a str,
+    pub(super) host: &'a str,
+}
+
+impl Front<'_> {
+    /// Finds or creates the listener on `port` and returns its ARN. The listener uses HTTPS if `certificate` is given.
+    pub(super) async fn listener(
+        &self,
+        port: u16,
+        certificate: Option<&str>,
+    ) -> Result<String, Error> {
+        let protocol = certificate.map_or("HTTP", |_| "HTTPS");
+        let certificates = Vec::from_iter(certificate.map(|arn| Certificate {
+            certificate_arn: Some(arn.to_owned()),
+            is_default: None,
+        }));
+        let Some(known) = self.find(port).await? else {
+            return self.create(port, protocol, certificates).await;
+        };
+        if known.protocol() != protocol {
+            let flag = protocol.to_lowercase();
+            return Err(Error::Unfit(format!(
+                "the listener on port {port} does not speak {protocol}; choose another --{flag}-port"
+            )));
+        }
+        if !certificates.is_empty() {
+            let request = AddListenerCertificatesRequest {
+                listener_arn: known.listener_arn.clone(),
+                certificates,
+            };
+            self.connection
+                .call(elb_rpc::AddListenerCertificates, &request)
+                .await?;
+        }
+        Ok(known.listener_arn.unwrap_or_default())
+    }
+
+    /// Finds a listener on `port`. On a shared port, prefers the chosen load balancer's listener, then the fallback for
+    /// unknown hostnames.
+    async fn find(&self, port: u16) -> Result<Option<Listener>, Error> {
+        let mut found = Vec::new();
+        for owner in load_balancer::list(self.connection, Vec::new())
+            .await?
+            .load_balancers
+        {
+            let is_other = owner.load_balancer_name() != self.load_balancer;
+            if is_other && !owner.addresses.is_empty() {
+                continue;
+            }
+            let arn = owner.load_balancer_arn.unwrap_or_default();
+            let listeners = name::listeners(self.connection, arn)
+                .await?
+                .listeners
+                .into_iter();
+            let on_port = listeners.filter(|one| one.port == Some(port.into()));
+            found.extend(on_port.map(|one| ((is_other, one.port_rank()), one)));
+        }
+        Ok(found
+            .into_iter()
+            .min_by_key(|(order, _)| *order)
+            .map(|(_, listener)| listener))
+    }
+
+    async fn create(
+        &self,
+        port: u16,
+        protocol: &str,
+        certificates: Vec<Certificate>,
+    ) -> Result<String, Error> {
+        let (connection, owner) = (self.connection, self.load_balancer);
+        let known = load_balancer::list(connection, Vec::new())
+            .await?
+            .load_balancers;
+        if !known.iter().any(|one| one.load_balancer_name() == owner) {
+            let request = CreateLoadBalancerRequest {
+                name: Some(owner.to_owned()),
+                ..Default::default()
+            };
+            connection
+                .call(elb_rpc::CreateLoadBalancer, &request)
+                .await?;
+        }
+        let not_found = FixedResponseActionConfig {
+            status_code: Some("404".to_owned()),
+            ..Default::default()
+        };
+        let request = CreateListenerRequest {
+            load_balancer_arn: Some(name::load_balancer(connection, owner).await?),
+            protocol: Some(protocol.to_owned()),
+            port: Some(port.into()),
+            certificates,
+            default_actions: vec![Action {
+                fixed_response_config: Some(not_found),
+                ..action("fixed-response")
+            }],
+            ..Default::default()
+        };
+        connection.call(elb_rpc::CreateListener, &request).await?;
+        eprintln!("created listener {owner}:{port}");
+        name::listener(connection, &format!("{owner}:{port}")).await
+    }
+
+    pub(super) async fn forward(&self, listener: &str, group: &str) -> Result<(), Error> {
+        let forward = Action {
+            target_group_arn: Some(group.to_owned()),
+            ..action("forward")
+        };
+        let leads_there = |action: &Action| {
+            let mut groups = action
+                .forward_config
+                .iter()
+                .flat_map(|one| &one.target_groups);
+            action.target_group_arn() == group || groups.any(|one| one.target_group_arn() == group)
+        };
+        match self.add_rule(listener, forward).await? {
+            Some(known) if !known.actions.iter().any(leads_there) => Err(Error::Unfit(format!(
+                "a rule leads {} elsewhere; `ctl rule delete {}` frees the name",
+                self.host,
+                known.rule_arn()
+            ))),
+            Some(_) | None => Ok(()),
+        }
+    }
+
+    pub(super) async fn redirect(&self, listener: &str, port: u16) -> Result<(), Error> {
+        let to = RedirectActionConfig {
+            protocol: Some("HTTPS".to_owned()),
+            port: Some(port.to_string()),
+            status_code: Some("HTTP_301".to_owned()),
+            ..Default::default()
+        };
+        let redirect = Action {
+            redirect_config: Some(to),
+            ..action("redirect")
+        };
+        self.add_rule(listener, redirect).await.map(drop)
+    }
+
+    /// Appends a rule for the host, or returns the existing rule whose only condition is that host.
+    async fn add_rule(&self, listener: &str, action: Action) -> Result<Option<Rule>, Error> {
+        let rules = name::rules(self.connection, listener.to_owned())
+            .await?
+            .rules;
+        let has_host = |condition: &RuleCondition| {
+            let mut hosts = condition
+                .host_header_config
+                .iter()
+                .flat_map(|one| &one.values);
+            hosts.any(|host| host.eq_ignore_ascii_case(self.host))
+        };
+        let is_own = |rule: &&Rule| matches!(rule.conditions.as_slice(), [only] if has_host(only));
+        if let Some(known) = rules.iter().find(is_own) {
+            return Ok(Some(known.clone()));
+        }
+        check_no_default_login(&rules, self.host)?;
+        let priorities = rules
+            .iter()
+            .filter_map(|one| one.priority().parse::<i32>().ok());
+        let request = CreateRuleRequest {
+            transforms: Vec::new(),
+            listener_arn: Some(listener.to_owned()),
+            priority: Some(priorities.max().unwrap_or(0) + 10),
+            conditions: vec![RuleCondition {
+                field: Some("host-header".to_owned()),
+                values: vec![self.host.to_owned()],
+                ..Default::default()
+            }],
+            actions: vec![action],
+            tags: Vec::new(),
+        };
+        self.connection.call(elb_rpc::CreateRule, &request).await?;
+        Ok(None)
+    }
+}
+
+fn check_no_default_login(rules: &[Rule], host: &str) -> Result<(), Error> {
+    let mut default_actions = rules
+        .iter()
+        .filter(|rule| rule.is_default())
+        .flat_map(|rule| &rule.actions);
+    if default_actions.any(|action| action.authenticate_oidc_config.is_some()) {
+        return Err(Error::Unfit(format!(
+            "the listener requires a login by default, and a rule for {host} would bypass it; create the rule yourself"
+        )));
+    }
+    Ok(())
+}
+
+fn action(kind: &str) -> Action {
+    Action {
+        r#type: Some(kind.to_owned()),
+        ..Action::default()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_new_rule_must_not_bypass_the_listeners_default_login() {
+        let rule = |is_default, has_login: bool| Rule {
+            is_default: Some(is_default),
+            actions: vec![
+                Action {
+                    authenticate_oidc_config: has_login.then(Default::default),
+                    ..Action::default()
+                },
+                action("forward"),
+            ],
+            ..Rule::default()
+        };
+        let error = check_no_default_login(&[rule(false, false), rule(true, true)], "shop.example")
+            .unwrap_err();
+        assert!(
+            error
+                .to_string()
+                .contains("a rule for shop.example would bypass it"),
+            "{error}"
+        );
+        // A new rule comes after the existing ones, so it cannot bypass their logins.
+        check_no_default_login(&[rule(false, true), rule(true, false)], "shop.example").unwrap();
+    }
+}

@@ -1,0 +1,243 @@
+//! `ctl service update` and `ctl service rollback`: change a service, then follow the rollout.
+
+use roadstead_client::proto::ecs::{
+    PlanRequest, Service, UpdateServiceRequest, UpdateServiceResponse, ecs_rpc,
+};
+
+use roadstead_base::connection::Connection;
+use roadstead_base::error::Error;
+use roadstead_base::output::{self, Format};
+
+use super::configuration::Rollout;
+use super::{deployment, find, safety};
+use crate::command::deploy::placement;
+use crate::command::deploy::task_definition::from_flags::{self, Edits};
+use crate::rollout::{self, Follow, Watch};
+use crate::views;
+
+/// The exception returned for an update that is based on a stale revision.
+const CONFLICT: &str = "ConflictException";
+
+#[derive(Debug, clap::Args)]
+pub(crate) struct Update {
+    #[command(flatten)]
+    change: Change,
+    #[command(flatten)]
+    follow: Follow,
+}
+
+// The flags that `ctl plan update` takes too.
+#[derive(Debug, clap::Args)]
+pub(crate) struct Change {
+    /// Name or ARN of the service.
+    service: String,
+    /// Task definition to deploy, as a family with an optional revision, or an ARN.
+    ///
+    /// Without a revision, the service uses the family's newest active revision.
+    #[arg(long, value_name = "FAMILY[:REVISION]")]
+    task_definition: Option<String>,
+    #[command(flatten)]
+    edits: Edits,
+    /// Number of tasks to keep running.
+    #[arg(long, value_name = "COUNT")]
+    desired_count: Option<i32>,
+    /// Replace all tasks, even if nothing else has changed.
+    ///
+    /// Use this flag to pick up a changed secret, or an image tag that has moved.
+    #[arg(long)]
+    force_new_deployment: bool,
+    /// Allow `ctl exec`, `cp` and `port-forward` in its tasks when strict permissions are on.
+    #[arg(long, conflicts_with = "disable_execute_command")]
+    enable_execute_command: bool,
+    /// Reverse --enable-execute-command.
+    #[arg(long)]
+    disable_execute_command: bool,
+    #[command(flatten)]
+    rollout: Rollout,
+    #[command(flatten)]
+    placement: placement::OfUpdate,
+}
+
+#[derive(Debug, clap::Args)]
+pub(crate) struct Rollback {
+    /// Name or ARN of the service.
+    service: String,
+    #[command(flatten)]
+    follow: Follow,
+}
+
+pub(super) async fn run(connection: &Connection, update: Update) -> Result<(), Error> {
+    let watch = update.follow.watch()?;
+    match attempt(connection, &update.change, watch).await {
+        // A concurrent update replaced the revision that we copied. Retry from the new one to keep both changes.
+        Err(Error::Refused { exception, .. }) if exception == CONFLICT => {
+            attempt(connection, &update.change, watch).await
+        }
+        ended => ended,
+    }
+}
+
+async fn attempt(
+    connection: &Connection,
+    update: &Change,
+    watch: Option<Watch>,
+) -> Result<(), Error> {
+    let before = find(connection, &update.service).await?;
+    let request = request(connection, update, &before).await?;
+    let given = update.task_definition.clone();
+    let (task_definition, copied) = if update.edits.is_empty() {
+        (given, None)
+    } else {
+        let current = before.task_definition.clone();
+        let copied = current.filter(|_| given.is_none());
+        let from = given.or_else(|| copied.clone()).unwrap_or_default();
+        let copy = update.edits.copy(connection, &from).await?;
+        let copy = from_flags::register(connection, copy).await?;
+        (Some(copy), copied)
+    };
+    let request = UpdateServiceRequest {
+        task_definition,
+        from_task_definition: copied,
+        ..request
+    };
+    let unchanged = UpdateServiceRequest {
+        cluster: request.cluster.clone(),
+        service: request.service.clone(),
+        ..UpdateServiceRequest::default()
+    };
+    // Not an error, because a script may pass its flags conditionally.
+    if request == unchanged && connection.format == Format::Table {
+        return output::write_line(&format!(
+            "service {} is unchanged: no setting was given\nhint: use --image, --env or --desired-count, or --force-new-deployment to restart its tasks",
+            before.service_name()
+        ));
+    }
+    send(connection, &before, request, watch).await
+}
+
+/// Returns a plan request for the update, without registering a revision.
+pub(crate) async fn planned(
+    connection: &Connection,
+    update: &Change,
+) -> Result<PlanRequest, Error> {
+    let given = update.task_definition.clone();
+    let before = find(connection, &update.service).await?;
+    let mut plan = PlanRequest {
+        update: Some(request(connection, update, &before).await?),
+        ..PlanRequest::default()
+    };
+    if !update.edits.is_empty() {
+        let from = given.or(before.task_definition).unwrap_or_default();
+        plan.new_task_definition = Some(update.edits.copy(connection, &from).await?);
+    }
+    Ok(plan)
+}
+
+async fn request(
+    connection: &Connection,
+    update: &Change,
+    before: &Service,
+) -> Result<UpdateServiceRequest, Error> {
+    let load_balancers = update
+        .rollout
+        .load_balancers(connection, &before.load_balancers)
+        .await?;
+    Ok(UpdateServiceRequest {
+        cluster: connection.cluster.clone(),
+        service: Some(update.service.clone()),
+        desired_count: update.desired_count,
+        task_definition: update.task_definition.clone(),
+        load_balancers: load_balancers.unwrap_or_default(),
+        deployment_configuration: update.rollout.over(None),
+        force_new_deployment: update.force_new_deployment.then_some(true),
+        enable_execute_command: (update.enable_execute_command || update.disable_execute_command)
+            .then_some(update.enable_execute_command),
+        health_check_grace_period_seconds: update.rollout.health_check_grace_period,
+        ..update.placement.request()
+    })
+}
+
+pub(super) async fn roll_back(connection: &Connection, rollback: Rollback) -> Result<(), Error> {
+    let watch = rollback.follow.watch()?;
+    let before = find(connection, &rollback.service).await?;
+    let view = deployment::view(connection, &rollback.service).await?;
+    if let Some(arn) = deployment::stopped_by_rollback(&view) {
+        // Old tasks may still run, and are kept.
+        deployment::roll_back(connection, arn).await?;
+        let service = Some(find(connection, &rollback.service).await?);
+        return show(
+            connection,
+            &before,
+            &UpdateServiceResponse { service },
+            watch,
+        )
+        .await;
+    }
+    let Some(target) = view.rollback_task_definition else {
+        let current = before.task_definition.as_deref().unwrap_or("-");
+        return Err(Error::Unfit(format!(
+            "service {} has nothing to roll back to: no revision other than {} is known to work\nhint: to deploy a specific revision, run `ctl service update {0} --task-definition FAMILY:REVISION`",
+            rollback.service,
+            current.rsplit('/').next().unwrap_or(current)
+        )));
+    };
+    let request = UpdateServiceRequest {
+        cluster: connection.cluster.clone(),
+        service: Some(rollback.service),
+        task_definition: Some(target),
+        rollback: Some(true),
+        ..UpdateServiceRequest::default()
+    };
+    send(connection, &before, request, watch).await
+}
+
+pub(crate) async fn send(
+    connection: &Connection,
+    before: &Service,
+    request: UpdateServiceRequest,
+    watch: Option<Watch>,
+) -> Result<(), Error> {
+    let response: UpdateServiceResponse = connection.call(ecs_rpc::UpdateService, &request).await?;
+    safety::print_warnings(response.service.as_ref());
+    show(connection, before, &response, watch).await
+}
+
+async fn show(
+    connection: &Connection,
+    before: &Service,
+    response: &UpdateServiceResponse,
+    watch: Option<Watch>,
+) -> Result<(), Error> {
+    match (&response.service, watch) {
+        (Some(after), Some(watch)) => rollout::follow(connection, before, after, watch).await,
+        _ => connection.show(response, |response| {
+            views::service::services(response.service.as_slice())
+        }),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use roadstead_client::proto::console::ServiceView;
+
+    use super::*;
+    use crate::fake_server::{Script, Server};
+
+    #[tokio::test]
+    async fn a_rollback_goes_where_the_control_plane_says() {
+        for expected in [Some("web:3".to_owned()), None] {
+            let folder = tempfile::tempdir().unwrap();
+            let view = ServiceView {
+                rollback_task_definition: expected.clone(),
+                ..ServiceView::default()
+            };
+            let script = Script {
+                views: vec![Ok(view)],
+                ..Script::default()
+            };
+            let (_server, connection) = Server::start(folder.path(), script);
+            let view = deployment::view(&connection, "web").await.unwrap();
+            assert_eq!(view.rollback_task_definition, expected);
+        }
+    }
+}

@@ -1,0 +1,273 @@
+//! `ctl backup`
+
+#[cfg(feature = "roles")]
+pub(crate) mod restore;
+mod schedule;
+
+use std::fs::File;
+use std::io::Write as _;
+use std::os::unix::fs::OpenOptionsExt as _;
+use std::path::{Path, PathBuf};
+
+use anyhow::Context as _;
+use clap::Subcommand;
+use roadstead_backup::{Key, Writer};
+use roadstead_base::connection::Connection;
+use roadstead_base::error::Error;
+use roadstead_base::input;
+use roadstead_base::output::progress::Progress;
+use roadstead_base::output::{self, Format};
+use roadstead_client::proto::console::backup_files_client::BackupFilesClient;
+use roadstead_client::proto::console::{BackupGaps, CreateBackupRequest};
+use serde_json::json;
+use tempfile::NamedTempFile;
+
+const PASSPHRASE: &str = "ROADSTEAD_BACKUP_PASSPHRASE";
+
+#[derive(Debug, clap::Args)]
+#[command(
+    args_conflicts_with_subcommands = true,
+    subcommand_negates_reqs = true,
+    after_help = "\
+A backup contains the cluster's state, the key that encrypts its secrets, the certificate authority
+and the server's settings. The command lists the volumes, host paths and images that it leaves out.
+Anyone who can decrypt a backup has full access to the cluster.
+
+Set ROADSTEAD_BACKUP_PASSPHRASE, or pass --passphrase-file, --key-file or --recipient.
+
+Examples:
+  ctl backup monday.backup --passphrase-file /root/passphrase
+  ctl backup monday.backup --key-file backup.key --registry --volumes"
+)]
+pub(crate) struct Backup {
+    #[command(subcommand)]
+    pub(crate) command: Option<Command>,
+    /// Backup file to write.
+    ///
+    /// The file appears under this name only when the backup is complete.
+    #[arg(required = true)]
+    file: Option<PathBuf>,
+    #[command(flatten)]
+    key: KeyArgs,
+    #[command(flatten)]
+    content: Content,
+}
+
+#[derive(Debug, Subcommand)]
+pub(crate) enum Command {
+    /// Check a backup's integrity and list its contents.
+    ///
+    /// Reads the whole file, and needs no control plane.
+    #[command(after_help = "Examples:\n  ctl backup verify monday.backup --key-file backup.key")]
+    #[cfg(feature = "roles")]
+    Verify {
+        /// Backup file to verify.
+        file: PathBuf,
+        #[command(flatten)]
+        key: KeyArgs,
+    },
+    /// Schedule automatic backups to a directory or an S3 bucket.
+    Schedule(schedule::Args),
+    /// Generate a key pair for encrypting backups.
+    ///
+    /// Writes the private key to a new file, and prints the public key for --recipient.
+    #[command(after_help = "Examples:\n  ctl backup key backup.key")]
+    Key {
+        /// File to write the private key to.
+        ///
+        /// Store the file away from the servers.
+        file: PathBuf,
+    },
+}
+
+#[derive(Debug, clap::Args)]
+pub(crate) struct Content {
+    /// Include container logs.
+    #[arg(long)]
+    logs: bool,
+    /// Include the registry's images, except those stored in a bucket.
+    #[arg(long)]
+    registry: bool,
+    /// Include volumes that outlive their tasks.
+    ///
+    /// Files can change while they are read, so a database needs its own dump.
+    #[arg(long)]
+    volumes: bool,
+}
+
+impl Content {
+    fn request(&self) -> CreateBackupRequest {
+        CreateBackupRequest {
+            logs: Some(self.logs),
+            registry: Some(self.registry),
+            volumes: Some(self.volumes),
+        }
+    }
+}
+
+#[derive(Debug, clap::Args)]
+#[group(multiple = false)]
+pub(crate) struct KeyArgs {
+    /// Read the passphrase from the first line of this file (`-` for standard input).
+    ///
+    /// Without a passphrase or key flag, the passphrase is read from `ROADSTEAD_BACKUP_PASSPHRASE`.
+    #[arg(long, value_name = "FILE")]
+    passphrase_file: Option<String>,
+    /// Use the private key in this file, from `ctl backup key` or age-keygen.
+    #[arg(long, value_name = "FILE")]
+    key_file: Option<String>,
+    /// Encrypt with this public key (age1…).
+    ///
+    /// A public key cannot decrypt a backup.
+    #[arg(long, value_name = "KEY")]
+    recipient: Option<String>,
+}
+
+impl KeyArgs {
+    fn read(&self) -> Result<Key, Error> {
+        let (key, problem) = match (&self.passphrase_file, &self.key_file, &self.recipient) {
+            (Some(file), ..) => (
+                passphrase(input::read_text(file)?.lines().next()),
+                format!("the first line of {file} is empty"),
+            ),
+            (_, Some(file), _) => (
+                Key::identity(&input::read_text(file)?),
+                format!(
+                    "{file} contains no key: expected a line that starts with AGE-SECRET-KEY-1"
+                ),
+            ),
+            (.., Some(text)) => (
+                Key::recipient(text),
+                "--recipient is not a valid public key: expected a key that starts with age1"
+                    .to_owned(),
+            ),
+            (None, None, None) => (
+                passphrase(std::env::var(PASSPHRASE).ok().as_deref()),
+                format!(
+                    "backups are encrypted and need a key: set {PASSPHRASE}, or pass --passphrase-file, --key-file or --recipient"
+                ),
+            ),
+        };
+        key.ok_or(Error::Unfit(problem))
+    }
+}
+
+/// Strips trailing newlines, regardless of the passphrase's source.
+fn passphrase(text: Option<&str>) -> Option<Key> {
+    text.map(|text| text.trim_end_matches(['\r', '\n']))
+        .filter(|text| !text.is_empty())
+        .map(Key::passphrase)
+}
+
+/// Runs a subcommand that needs no control plane. Returns `None` for the others.
+#[cfg_attr(
+    not(feature = "roles"),
+    expect(unused_variables, reason = "only `verify` has a JSON form")
+)]
+pub(crate) fn run_alone(backup: &Backup, format: Format) -> Option<Result<(), Error>> {
+    match backup.command.as_ref()? {
+        #[cfg(feature = "roles")]
+        Command::Verify { file, key } => Some(verify(file, key, format)),
+        Command::Key { file } => Some(make_key(file)),
+        Command::Schedule(_) => None,
+    }
+}
+
+#[cfg(feature = "roles")]
+fn verify(file: &Path, key: &KeyArgs, format: Format) -> Result<(), Error> {
+    let contents = roadstead_base::backup_file::Opened::new(file, || key.read())?
+        .read(roadstead_roles::backup::verify)?;
+    match format {
+        Format::Json => output::write_json(&contents),
+        Format::Table => output::write_line(&format!(
+            "{} is intact.\n\n{}",
+            file.display(),
+            roadstead_roles::backup::contents(&contents)
+        )),
+    }
+}
+
+fn make_key(path: &Path) -> Result<(), Error> {
+    let (text, recipient) = Key::generate();
+    let file = File::options()
+        .write(true)
+        .create_new(true)
+        .mode(0o600)
+        .open(path);
+    let written = file.and_then(|mut file| {
+        file.write_all(text.as_bytes())
+            .and_then(|()| file.sync_all())
+    });
+    written.with_context(|| format!("cannot create {}", path.display()))?;
+    output::write_line(&recipient)
+}
+
+pub(crate) async fn run(connection: &Connection, backup: Backup) -> Result<(), Error> {
+    if let Some(Command::Schedule(args)) = &backup.command {
+        return schedule::run(connection, args).await;
+    }
+    // Cancellation drops the future, which deletes the temporary file.
+    let stop = roadstead_base::stop::on_signal()?;
+    let written = stop
+        .run_until_cancelled(Box::pin(write(connection, &backup)))
+        .await;
+    written.unwrap_or_else(|| {
+        Err(Error::Interrupted(
+            "interrupted; no backup was written".to_owned(),
+        ))
+    })
+}
+
+async fn write(connection: &Connection, backup: &Backup) -> Result<(), Error> {
+    let (path, key) = (backup.file.clone().unwrap_or_default(), backup.key.read()?);
+    let cannot = || format!("cannot write {}", path.display());
+    if path.metadata().is_ok_and(|found| !found.is_file()) {
+        return Err(Error::Unfit(format!(
+            "{}: it exists and is not a regular file",
+            cannot()
+        )));
+    }
+    let folder = path
+        .parent()
+        .filter(|folder| !folder.as_os_str().is_empty());
+    let draft = NamedTempFile::new_in(folder.unwrap_or(Path::new("."))).with_context(cannot)?;
+    let mut writer = Writer::new(draft, &key).with_context(cannot)?;
+    let request = backup.content.request();
+    if request.volumes() {
+        eprintln!(
+            "warning: a database may be unable to open a volume that was backed up while the database was writing"
+        );
+    }
+    let mut parts = connection
+        .with_channel(async |to| BackupFilesClient::new(to).create_backup(request).await)
+        .await?;
+    let mut progress = Progress::new("written");
+    let mut warnings = Vec::new();
+    let mut gaps: Option<BackupGaps> = None;
+    while let Some(part) = parts.message().await.map_err(Error::from_stream)? {
+        writer.add(part.name(), part.data()).with_context(cannot)?;
+        progress.add(part.data().len());
+        warnings.extend(part.warnings);
+        if let Some(page) = part.not_covered {
+            let all = gaps.get_or_insert_default();
+            all.volumes.extend(page.volumes);
+            all.host_paths.extend(page.host_paths);
+            all.images.extend(page.images);
+        }
+    }
+    drop(progress);
+    crate::stream::archive::print_warnings(&warnings);
+    let draft = writer.finish().with_context(cannot)?;
+    let bytes = draft
+        .as_file()
+        .sync_all()
+        .and_then(|()| draft.persist(&path)?.metadata())
+        .with_context(cannot)?
+        .len();
+    let result = json!({"file": path, "bytes": bytes, "notCovered": gaps});
+    connection.show(&result, |_| {
+        let size = output::grid::size(bytes);
+        let summary = format!("wrote the backup to {} ({size})", path.display());
+        roadstead_base::backup_file::with_gaps(summary, gaps.as_ref())
+    })
+}

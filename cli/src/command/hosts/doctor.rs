@@ -1,0 +1,70 @@
+//! `ctl doctor`: shows the server's findings.
+
+use roadstead_base::connection::Connection;
+use roadstead_base::error::Error;
+use roadstead_base::output::grid::grid;
+use roadstead_base::output::terminal::plain;
+use roadstead_client::proto::console::{DiagnoseRequest, DiagnoseResponse, hosts_rpc};
+use serde_json::json;
+
+pub(crate) async fn run(connection: &Connection) -> Result<(), Error> {
+    let report = match connection
+        .call(hosts_rpc::Diagnose, &DiagnoseRequest {})
+        .await
+    {
+        Err(Error::Refused { exception, .. }) if exception == "Unimplemented" => {
+            return Err(Error::Unfit(
+                "the server is older than 0.3.0 and cannot run the checks; run `ctl upgrade`, or use the `ctl` of the server's version".to_owned(),
+            ));
+        }
+        report => report?,
+    };
+    let json = json!({"findings": report.findings, "roles": report.roles});
+    connection.show(&json, |_| page(&report))?;
+    if report
+        .findings
+        .iter()
+        .any(|finding| finding.severity() == "problem")
+    {
+        return Err(Error::Ended {
+            code: 1,
+            failure: None,
+        });
+    }
+    Ok(())
+}
+
+fn page(report: &DiagnoseResponse) -> String {
+    let clean = if report.roles.is_empty() {
+        "not checked"
+    } else {
+        "ok"
+    };
+    let checks = report.checks.iter().map(|check| {
+        // The worst findings come first.
+        let worst = report
+            .findings
+            .iter()
+            .find(|finding| finding.check() == check);
+        [
+            check.clone(),
+            worst.map_or(clean, |finding| finding.severity()).to_owned(),
+        ]
+    });
+    let details = report.findings.iter().map(|finding| {
+        let [severity, about, found, advice] = [
+            finding.severity(),
+            finding.about(),
+            finding.found(),
+            finding.advice(),
+        ]
+        .map(plain);
+        format!("\n\n{severity}: {about}: {found}\n  {advice}")
+    });
+    format!(
+        "{}\n\nRoles checked: {}{}",
+        grid(["CHECK", "RESULT"], checks),
+        report.roles.len(),
+        String::from_iter(details)
+    )
+}

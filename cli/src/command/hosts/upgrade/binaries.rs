@@ -1,0 +1,99 @@
+//! Chooses each role's new binary by its CPU architecture.
+
+use std::fs::File;
+use std::io::{self, Read as _};
+use std::path::{Path, PathBuf};
+
+use roadstead_base::checksum::digest_of;
+use roadstead_client::proto::console::RoleReport;
+
+use crate::command::hosts::host::binary::machine;
+use crate::command::hosts::role_reports::name;
+
+#[derive(Debug)]
+pub(super) struct Binary {
+    pub(super) path: PathBuf,
+    pub(super) digest: String,
+    pub(super) architecture: Option<&'static str>,
+}
+
+impl Binary {
+    pub(super) fn read(path: &Path) -> io::Result<Self> {
+        let mut header = Vec::new();
+        File::open(path)?.take(20).read_to_end(&mut header)?;
+        Ok(Self {
+            path: path.to_owned(),
+            digest: digest_of(path)?,
+            architecture: machine(&header),
+        })
+    }
+}
+
+/// An unknown architecture matches any other. The role still checks that the binary runs before it switches.
+pub(super) fn choose<'a>(binaries: &'a [Binary], role: &RoleReport) -> Result<&'a Binary, String> {
+    let needed = role
+        .facts
+        .as_ref()
+        .and_then(|facts| facts.architecture.as_deref());
+    let matching = binaries.iter().filter(|binary| {
+        binary
+            .architecture
+            .zip(needed)
+            .is_none_or(|(built, needed)| built == needed)
+    });
+    match (Vec::from_iter(matching).as_slice(), needed) {
+        ([binary], _) => Ok(binary),
+        ([], Some(needed)) => Err(format!(
+            "{} runs on {needed}; add a --binary for that architecture",
+            name(role)
+        )),
+        (_, Some(needed)) => Err(format!(
+            "--binary names several files for {needed}; pass one for each architecture"
+        )),
+        (_, None) => Err(format!(
+            "{} is too old to report its architecture; pass one --binary, or upgrade it with a package",
+            name(role)
+        )),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use roadstead_client::proto::console::RoleFacts;
+
+    use super::*;
+
+    fn chosen(built: &[&'static str], needed: Option<&str>) -> Result<String, String> {
+        let binaries = Vec::from_iter(built.iter().map(|name| Binary {
+            path: PathBuf::new(),
+            digest: (*name).to_owned(),
+            architecture: Some(name),
+        }));
+        let facts = RoleFacts {
+            architecture: needed.map(str::to_owned),
+            ..RoleFacts::default()
+        };
+        let role = RoleReport {
+            facts: Some(facts),
+            ..RoleReport::default()
+        };
+        choose(&binaries, &role).map(|binary| binary.digest.clone())
+    }
+
+    #[test]
+    fn each_role_needs_exactly_one_binary() {
+        let both = ["x86_64", "aarch64"];
+        for name in both {
+            assert_eq!(chosen(&both, Some(name)).unwrap(), name);
+            assert_eq!(chosen(&[name], None).unwrap(), name);
+        }
+        for (built, needed, message) in [
+            (&both[..1], Some("aarch64"), "runs on aarch64"),
+            (&["x86_64"; 2], Some("x86_64"), "several files"),
+            (&both, None, "too old"),
+        ] {
+            let error = chosen(built, needed).unwrap_err();
+            assert!(error.contains(message), "{error}");
+        }
+    }
+}

@@ -1,0 +1,175 @@
+//! Renders resource usage as text.
+
+use roadstead_base::output::grid::grid;
+
+use super::rates::{ContainerRow, InstanceRow};
+
+const ABSENT: &str = "-";
+
+pub(super) fn containers(rows: &[ContainerRow]) -> String {
+    let rows = rows.iter().map(|row| {
+        [
+            row.task.clone(),
+            row.container.clone(),
+            row.group.clone(),
+            units(row.cpu_units),
+            of(row.memory_bytes, row.memory_limit_bytes),
+            rate(row.received_bytes),
+            rate(row.sent_bytes),
+            rate(row.read_bytes),
+            rate(row.written_bytes),
+            row.processes
+                .map_or_else(|| ABSENT.to_owned(), |count| count.to_string()),
+            row.host_name.clone(),
+        ]
+    });
+    let headings = [
+        "TASK",
+        "CONTAINER",
+        "GROUP",
+        "CPU UNITS",
+        "MEMORY",
+        "RECEIVED/S",
+        "SENT/S",
+        "READ/S",
+        "WRITTEN/S",
+        "PROCESSES",
+        "HOST",
+    ];
+    grid(headings, rows)
+}
+
+pub(super) fn instances(rows: &[InstanceRow]) -> String {
+    let rows = rows.iter().map(|row| {
+        let cpu = match row.cpu_units_total {
+            Some(total) => format!("{} of {total:.0}", units(row.cpu_units)),
+            None => ABSENT.to_owned(),
+        };
+        let containers = match &row.trouble {
+            Some(trouble) => trouble.clone(),
+            None => row.containers.to_string(),
+        };
+        [
+            row.container_instance.clone(),
+            row.host_name.clone(),
+            cpu,
+            of(row.memory_bytes, row.memory_total_bytes),
+            rate(row.received_bytes),
+            rate(row.sent_bytes),
+            rate(row.read_bytes),
+            rate(row.written_bytes),
+            of(row.disk_bytes, row.disk_total_bytes),
+            containers,
+        ]
+    });
+    let headings = [
+        "INSTANCE",
+        "HOST",
+        "CPU UNITS",
+        "MEMORY",
+        "RECEIVED/S",
+        "SENT/S",
+        "READ/S",
+        "WRITTEN/S",
+        "DISK",
+        "CONTAINERS",
+    ];
+    grid(headings, rows)
+}
+
+fn units(units: Option<f64>) -> String {
+    match units {
+        None => ABSENT.to_owned(),
+        Some(few) if few > 0.0 && few < 10.0 => format!("{few:.1}"),
+        Some(units) => format!("{units:.0}"),
+    }
+}
+
+#[expect(clippy::cast_precision_loss, reason = "three digits are shown")]
+fn of(used: Option<i64>, most: Option<i64>) -> String {
+    let amount = |bytes: i64| bytes_text(bytes as f64);
+    match (used, most) {
+        (None, _) => ABSENT.to_owned(),
+        (Some(used), None) => amount(used),
+        (Some(used), Some(most)) => format!("{} of {}", amount(used), amount(most)),
+    }
+}
+
+fn rate(bytes: Option<f64>) -> String {
+    bytes.map_or_else(|| ABSENT.to_owned(), bytes_text)
+}
+
+fn bytes_text(bytes: f64) -> String {
+    const UNITS: [&str; 4] = ["KiB", "MiB", "GiB", "TiB"];
+    let (mut amount, mut unit) = (bytes, "B");
+    for larger in UNITS {
+        if amount < 1024.0 {
+            break;
+        }
+        amount /= 1024.0;
+        unit = larger;
+    }
+    if amount < 10.0 && unit != "B" {
+        format!("{amount:.1} {unit}")
+    } else {
+        format!("{amount:.0} {unit}")
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use expect_test::expect;
+
+    use super::*;
+
+    #[test]
+    fn usage_as_a_page() {
+        let container = ContainerRow {
+            task: "a1b2".to_owned(),
+            container: "web".to_owned(),
+            group: "service:web".to_owned(),
+            host_name: "host-1".to_owned(),
+            cpu_units: Some(3.25),
+            memory_bytes: Some(5 << 20),
+            memory_limit_bytes: Some(64 << 20),
+            received_bytes: Some(2048.0),
+            sent_bytes: None,
+            read_bytes: Some(0.0),
+            written_bytes: Some(4096.0),
+            processes: Some(3),
+        };
+        let new = ContainerRow {
+            task: "c3d4".to_owned(),
+            ..ContainerRow::default()
+        };
+        expect![[r#"
+            TASK  CONTAINER  GROUP        CPU UNITS  MEMORY             RECEIVED/S  SENT/S  READ/S  WRITTEN/S  PROCESSES  HOST
+            a1b2  web        service:web  3.2        5.0 MiB of 64 MiB  2.0 KiB     -       0 B     4.0 KiB    3          host-1
+            c3d4                          -          -                  -           -       -       -          -"#]].assert_eq(&containers(&[container, new]));
+        let host = InstanceRow {
+            container_instance: "0af1".to_owned(),
+            host_name: "host-1".to_owned(),
+            containers: 4,
+            cpu_units: Some(512.0),
+            cpu_units_total: Some(2048.0),
+            memory_bytes: Some(3 << 30),
+            memory_total_bytes: Some(24 << 30),
+            received_bytes: Some(100.0),
+            sent_bytes: Some(0.0),
+            read_bytes: Some(0.0),
+            written_bytes: Some(4096.0),
+            disk_bytes: Some(10 << 30),
+            disk_total_bytes: Some(80 << 30),
+            trouble: None,
+        };
+        let silent = InstanceRow {
+            container_instance: "0af2".to_owned(),
+            trouble: Some("its agent did not answer".to_owned()),
+            ..InstanceRow::default()
+        };
+        expect![[r#"
+            INSTANCE  HOST    CPU UNITS    MEMORY             RECEIVED/S  SENT/S  READ/S  WRITTEN/S  DISK              CONTAINERS
+            0af1      host-1  512 of 2048  3.0 GiB of 24 GiB  100 B       0 B     0 B     4.0 KiB    10 GiB of 80 GiB  4
+            0af2              -            -                  -           -       -       -          -                 its agent did not answer"#]].assert_eq(&instances(&[host, silent]));
+    }
+}
