@@ -5,7 +5,7 @@
 //! influence decisions. Only a command's name is logged, because its fields may contain secrets.
 
 mod document;
-pub(crate) mod host_group;
+pub mod host_group;
 pub(crate) mod instance;
 mod placement;
 mod service;

@@ -1,8 +1,6 @@
 //! Explains host scaling in `ctl status`, `ctl why` and the action log.
 
 use super::shrink;
-use crate::action::Action;
-use crate::action::host_group::action;
 use crate::id::ClusterName;
 use crate::id::subject::Subject;
 use crate::scheduler::Demand;
@@ -35,7 +33,7 @@ pub(crate) fn counts(group: &HostGroup) -> String {
     )
 }
 
-fn summary(state: &ClusterState, group: &HostGroup) -> String {
+pub(crate) fn summary(state: &ClusterState, group: &HostGroup) -> String {
     let mut sentences = vec![format!(
         "Hosts of capacity provider {}: {}.",
         group.provider,
@@ -46,41 +44,6 @@ fn summary(state: &ClusterState, group: &HostGroup) -> String {
     }
     sentences.extend(problems(group));
     sentences.join(" ")
-}
-
-/// Explains a capacity provider, or one of its machines, with its recent events.
-#[must_use]
-pub fn explain(
-    state: &ClusterState,
-    cluster: &ClusterName,
-    name: &str,
-) -> Option<(String, Vec<Action>)> {
-    let name = name.strip_prefix("capacity-provider/").unwrap_or(name);
-    let groups = document::readable::<HostGroup>(state);
-    groups
-        .iter()
-        .filter(|group| group.cluster == *cluster)
-        .find_map(|group| {
-            let events = group
-                .events
-                .iter()
-                .filter(|event| group.provider == name || event.host == name);
-            let actions: Vec<_> = events
-                .map(|event| {
-                    action(
-                        &Action {
-                            at: event.at,
-                            ..Action::default()
-                        },
-                        group,
-                        event,
-                    )
-                })
-                .collect();
-            let is_known =
-                group.provider == name || group.machines.iter().any(|machine| machine.id == name);
-            (is_known || !actions.is_empty()).then(|| (summary(state, group), actions))
-        })
 }
 
 /// Returns sentences about the providers that a service or task waits for, or about why a host is not removed.

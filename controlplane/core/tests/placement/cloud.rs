@@ -3,7 +3,8 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use roadstead_core::host_scaling::{self, ListedHost, Observation, Policy, queue, report};
+use roadstead_core::action::host_group;
+use roadstead_core::host_scaling::{self, ListedHost, Observation, Policy, queue};
 use roadstead_core::id::ContainerInstanceId;
 use roadstead_core::plan::Change;
 use roadstead_core::state::container_instance::InstanceStatus;
@@ -134,7 +135,10 @@ impl Cloud {
 
     #[track_caller]
     pub(crate) fn assert_explains(&self, text: &str) {
-        let why = format!("{:?}", report::explain(&self.fleet.state, &cluster(), "p"));
+        let why = format!(
+            "{:?}",
+            host_group::explain(&self.fleet.state, &cluster(), "p")
+        );
         assert!(why.contains(text), "{why}");
     }
 }

@@ -6,8 +6,8 @@
 use std::time::Duration;
 
 use futures_util::future::join_all;
-use roadstead_core::action::Action;
 use roadstead_core::action::why::{self, Name, Query};
+use roadstead_core::action::{Action, host_group};
 use roadstead_core::host_scaling::report;
 use roadstead_core::id::ClusterName;
 use roadstead_core::id::subject::Subject;
@@ -93,7 +93,7 @@ async fn explain(api: &Api, request: ExplainRequest) -> Result<ExplainResponse, 
         request.max_results,
     )?;
     let state = api.newest();
-    if let Some((summary, actions)) = report::explain(&state, &query.cluster, request.name())
+    if let Some((summary, actions)) = host_group::explain(&state, &query.cluster, request.name())
         && Name::new(request.name())
             .in_state(&state, &query.cluster)
             .is_empty()
