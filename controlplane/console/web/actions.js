@@ -31,7 +31,7 @@ export function rollBack(of, { rollback }) {
     label,
     command,
     calls: [["ecs:StopServiceDeployment", { serviceDeploymentArn }]],
-    effect: `Requests go back to ${to}, whose running tasks are kept. The new tasks drain and stop.`,
+    effect: `Traffic returns to ${to}, and its tasks keep running. The new tasks drain and stop.`,
   };
 }
 
@@ -40,14 +40,14 @@ export const pause = ({ cluster, service }, { serviceDeploymentArn }) => ({
   command: sh`ctl service deployment pause ${service} --cluster ${cluster}`,
   calls: [["PauseDeployment", { serviceDeploymentArn }]],
   needs: [["ecs:StopServiceDeployment", { serviceDeploymentArn }]],
-  effect: "The deployment stays where it is. The comparison of the revisions goes on.",
+  effect: "The deployment pauses at its current step. The revisions are still compared.",
 });
 
 export const resume = ({ cluster, service }, { serviceDeploymentArn }, { hookId }) => ({
   label: "Continue",
   command: sh`ctl service deployment continue ${service} --cluster ${cluster}`,
   calls: [["ecs:ContinueServiceDeployment", { serviceDeploymentArn, hookId }]],
-  effect: "The deployment goes on with its steps.",
+  effect: "The deployment resumes.",
 });
 
 export const deleteService = ({ cluster, service }) => ({
@@ -55,7 +55,7 @@ export const deleteService = ({ cluster, service }) => ({
   danger: true,
   command: sh`ctl service delete ${service} --force --cluster ${cluster}`,
   calls: [["ecs:DeleteService", { cluster, service, force: true }]],
-  effect: "All its tasks drain and stop. Its task definitions, volumes and logs stay.",
+  effect: "All its tasks drain and stop. Its task definitions, volumes and logs are kept.",
 });
 
 export const stopTask = (cluster, task, service) => ({
@@ -79,7 +79,7 @@ export const activate = (cluster, id) => ({
   label: "Activate",
   command: sh`ctl instance activate ${id} --cluster ${cluster}`,
   calls: setStatus(cluster, id, "ACTIVE"),
-  effect: "The host takes tasks again.",
+  effect: "The host accepts new tasks again.",
 });
 
 export const openShell = (cluster, task, container) => ({
@@ -121,7 +121,7 @@ export const createLoadBalancer = ({ loadBalancer, port, targetGroup, healthChec
       { LoadBalancerArn: loadBalancer, Protocol: "HTTP", Port: port, DefaultActions: [{ Type: "forward", TargetGroupArn: targetGroup }] },
     ],
   ],
-  effect: `Every load balancer process opens port ${port} to all who reach its host.`,
+  effect: `Every load balancer process opens port ${port} to any client that can reach its host.`,
 });
 
 /** The defaults of `ctl service create`, which the dialog shows as the equivalent command. */

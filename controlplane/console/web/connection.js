@@ -71,7 +71,7 @@ function hangUp() {
   clearTimeout(retry);
   if (socket) Object.assign(socket, { onopen: null, onmessage: null, onclose: null }).close();
   socket = undefined;
-  calls.forEach(({ onEnd }) => onEnd(failure("ConnectionLost", "The connection was lost before the answer came.")));
+  calls.forEach(({ onEnd }) => onEnd(failure("ConnectionLost", "The connection was lost before the server responded.")));
   calls.clear();
 }
 
@@ -97,7 +97,7 @@ export function open(operation, input, onData, onEnd) {
   const id = ++lastId;
   const say = (message) => calls.has(id) && socket.send(JSON.stringify(message));
   const text = encode(input);
-  if (text.length > LARGEST_INPUT) onEnd(failure("TooLarge", "A request may have at most 128 KiB."));
+  if (text.length > LARGEST_INPUT) onEnd(failure("TooLarge", "The request exceeds the limit of 128 KiB."));
   else if (socket?.readyState !== WebSocket.OPEN) onEnd(failure("NotConnected", "There is no connection to the server."));
   else calls.set(id, { onData, onEnd });
   say({ call: { id, operation, input: text } });

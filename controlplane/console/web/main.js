@@ -36,7 +36,7 @@ const otherPages = store({});
 const loadOtherPages = () =>
   import("./pages.js").then(
     (data) => otherPages.set({ data }),
-    () => otherPages.set({ error: new Error("The files of this page could not be fetched; load it again.") }),
+    () => otherPages.set({ error: new Error("This page failed to load. Reload it to try again.") }),
   );
 
 /** Returns the page that pages.js exports by this name. */
@@ -55,10 +55,10 @@ function foldOverview(known, news) {
 
 /** Says why the page may not show the present. */
 function staleness({ state, since, reason = "" }, overview) {
-  if (state === "lost" && since) return `The connection is lost. This is how it was at ${time(since)}. Trying again… ${reason}`;
+  if (state === "lost" && since) return `Connection lost. Showing data from ${time(since)}. Trying again… ${reason}`;
   if (state === "lost") return `The server cannot be reached. Trying again… ${reason}`;
   if (overview?.majority === "lost") {
-    return "This server reaches no majority of the control plane. It shows what it knew last, and can change nothing. Containers and load balancers go on.";
+    return "This server cannot reach a majority of the control plane. It shows the last known state and cannot make changes. Containers and load balancers keep running.";
   }
 }
 
@@ -95,7 +95,7 @@ function Routed({ path: [name, ...path], ...rest }) {
   useEffect(() => void loadOtherPages(), []);
   const View = PAGES.find((page) => page.name === name)?.View;
   if (error) return html`<${Page} title="This page cannot be shown"><${Failure} error=${error} /><//>`;
-  if (!View) return html`<${Page} title="There is no such page"><a href="#/">Go to the overview</a><//>`;
+  if (!View) return html`<${Page} title="Page not found"><a href="#/">Go to the overview</a><//>`;
   return html`<${View} path=${path} ...${rest} />`;
 }
 

@@ -14,7 +14,7 @@ export function traffic(labels, deployments) {
   const requests = (range) => `sum by (${by}) (${rate("requests_total", range)})`;
   const errors = (range) => `sum by (${by}) (${rate("answers_total", range, { code: "5xx" })})`;
   return [
-    metric("Requests a second", number, 1, requests),
+    metric("Requests per second", number, 1, requests),
     metric("Errors", percent, 1, (range) => `100 * ${errors(range)} / ${requests(range)}`),
     metric(
       "Latency, p95",

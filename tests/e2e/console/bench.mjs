@@ -27,7 +27,7 @@ async function memory(browser, name) {
 
 async function measure(open, browser) {
   let page = await open();
-  await title(page, "All is well", { timeout: 600_000 });
+  await title(page, "Everything is healthy", { timeout: 600_000 });
   const [loads, changes, own, shared] = [[], [], [], []];
   for (let round = 0; round < LOADS; round++) {
     await page.close();

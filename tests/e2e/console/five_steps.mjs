@@ -71,7 +71,7 @@ async function makeLoadBalancer(page, port) {
     ctl listener create --load-balancer other --port ${taken} --tcp --target-group other`);
   await fill(page, "HTTP port", taken);
   await press(page, "Create load balancer");
-  await see(page, "Done before that: CreateTargetGroup, CreateLoadBalancer.");
+  await see(page, "Already completed: CreateTargetGroup, CreateLoadBalancer.");
   await look(page, "load-balancer");
   await fill(page, "HTTP port", port);
   await submit(page, "Create load balancer");
@@ -96,8 +96,8 @@ function made(name, cluster) {
 
 await story(async (open) => {
   const [page, port] = [await open(), await freePort()];
-  await title(page, "All is well");
-  await follow(page, "Five steps lead to the first.");
+  await title(page, "Everything is healthy");
+  await follow(page, "Create your first service.");
   await makeRepository(page);
   await makeCluster(page);
   await pushImage(page);
@@ -127,12 +127,12 @@ await story(async (open) => {
 
   // A new revision, and one click back.
   await follow(page, "Change");
-  await follow(page, "Make a new revision from my-app-task:1");
+  await follow(page, "Create a revision from my-app-task:1");
   await fill(page, "Environment", "PORT=80");
   await see(page, "It becomes my-app-task:2.");
   await press(page, "Register task definition");
   await see(region(page, "Revision").locator("del"), "***");
-  await see(region(page, "Revision"), "Would start 2 tasks and stop 2, with never fewer than 2 running.");
+  await see(region(page, "Revision"), "Would start 2 tasks and stop 2, keeping at least 2 running.");
   await look(page, "change");
   await press(page, "Deploy my-app-task:2");
   await region(page, "Receipt").waitFor();
@@ -148,7 +148,7 @@ await story(async (open) => {
   await eventually("three tasks", () => ctl("service describe twin-service --cluster twin").services[0].desiredCount === 3);
   await press(page, "Delete service");
   await press(page, "Yes, delete service");
-  await title(page, "All is well");
+  await title(page, "Everything is healthy");
   await page.getByRole("link", { name: "twin-service" }).waitFor({ state: "detached" });
 
   // Variables are masked until you ask for them.

@@ -81,7 +81,7 @@ async function seeWhatIsBroken(page) {
   await see(first, "exit code 3");
   await see(first, "FATAL: no password for db");
   await see(page, /\d+ % of its requests failed in the last minute/);
-  await see(page, "The loss of one host would be an outage");
+  await see(page, "The loss of one host would cause an outage");
   await look(page, "overview");
 }
 

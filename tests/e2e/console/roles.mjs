@@ -61,7 +61,7 @@ async function viewOnly(page) {
   const of = (arn) => arn.slice(arn.indexOf("/") + 1);
   const pages = {
     "service/default/shop/change": "1 running",
-    "service/default/shop/metrics": "Requests a second",
+    "service/default/shop/metrics": "Requests per second",
     [`deployment/${of(serviceDeploymentArn)}`]: "New: shop:1",
     [`instance/${of(containerInstanceArn)}`]: "Service shop then",
     "create/repository": "not authorized to perform: ecr:CreateRepository",

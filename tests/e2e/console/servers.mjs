@@ -15,13 +15,13 @@ await story(async (open) => {
   assert.match(await (await fetch(`http://${follower.address}:7480/console/`)).text(), /by https:\/\/ alone/);
   const { url } = ctl("console");
   const page = await open(at(follower, url));
-  await title(page, "All is well");
+  await title(page, "Everything is healthy");
   await see(await open(at(third, url)), "This link was used already");
 
   register("web", { image: "sample:v1" });
   await whileFrozen(follower, async () => {
-    await see(page, "The connection is lost. This is how it was at");
-    await title(page, "The present state is not known");
+    await see(page, "Connection lost. Showing data from");
+    await title(page, "The current state is unknown");
     await look(page, "lost");
     ctl("service create web --task-definition web");
   });
@@ -35,13 +35,13 @@ await story(async (open) => {
     await page.getByText("The loss of one host").click();
     await see(page, "The control plane has no majority without it.");
     await whileFrozen(leader, async () => {
-      await see(page, "This server reaches no majority");
+      await see(page, "This server cannot reach a majority");
       await page.reload();
-      await title(page, "The present state is not known");
+      await title(page, "The current state is unknown");
       await see(region(page, "Health"), "web:1");
     });
   });
-  await title(page, /All is well|web is changing/);
+  await title(page, /Everything is healthy|web is changing/);
 
   // The servers have a log whose task is gone with its host.
   const [instance] = ctl("instance list").containerInstanceArns;

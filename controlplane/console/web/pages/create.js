@@ -61,7 +61,7 @@ function LoadBalancerStep() {
           <${Field} label="Load balancer name" required ...${field("loadBalancer")} />
           <${Field} label="HTTP port" type="number" min="1" max="65535" required ...${field("port")} />
           <${Field} label="Target group name" required ...${field("targetGroup")} />
-          <${Field} label="Health check path" pattern="/.*" title="It begins with a slash." required ...${field("healthCheckPath")} />
+          <${Field} label="Health check path" pattern="/.*" title="The path must start with a slash." required ...${field("healthCheckPath")} />
         </div>
       <//>
     <//>
@@ -78,7 +78,7 @@ const STEPS = [
 
 export function Create({ path: [wanted], ...rest }) {
   const { confirmation, madeRepository } = useDraft().draft;
-  if (rest.query.from) return html`<${Page} title="A new revision from ${rest.query.from}"><${DefinitionStep} ...${rest} /><//>`;
+  if (rest.query.from) return html`<${Page} title="New revision from ${rest.query.from}"><${DefinitionStep} ...${rest} /><//>`;
   const at = Math.max(
     0,
     STEPS.findIndex(({ name }) => name === wanted),

@@ -13,7 +13,8 @@ import { html, useState } from "../view.js";
 function Families({ query: { text = "" } }) {
   const columns = { Family: (family) => html`<a href=${link(["definitions", family])}>${family}</a>` };
   const isWanted = (family) => family.toLowerCase().includes(text.toLowerCase());
-  const table = (families) => html`<${Table} rows=${families.filter(isWanted)} columns=${columns} empty="There is no such family." />`;
+  const table = (families) =>
+    html`<${Table} rows=${families.filter(isWanted)} columns=${columns} empty="No task definition families found." />`;
   return html`
     <${Page} title="Task definitions">
       <div class="toolbar filters">
@@ -41,7 +42,7 @@ function Revisions({ family, revisions, query }) {
       <${Comparison} from=${from} to=${to} showsValues=${showsValues} />
     <//>
     <${Section} title=${to}>
-      ${allowed && html`<a href=${link(["create", "definition"], { from: to })}>Make a new revision from ${to}</a>`}
+      ${allowed && html`<a href=${link(["create", "definition"], { from: to })}>Create a revision from ${to}</a>`}
       <${Loaded} result=${useDefinition(to)}>${json}<//>
       <${Command} text=${sh`ctl task-definition describe ${to}`} />
     <//>

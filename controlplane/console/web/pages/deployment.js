@@ -16,7 +16,7 @@ import { html } from "../view.js";
 
 const VERDICTS = {
   TOO_FEW_REQUESTS: ["idle", "There are too few requests to compare the revisions."],
-  NOT_WORSE: ["healthy", "The new revision answers no worse than the old one."],
+  NOT_WORSE: ["healthy", "The new revision performs no worse than the old one."],
   MORE_ERRORS: ["down", "The new revision has more errors than the old one."],
   SLOWER: ["down", "The new revision is slower than the old one."],
 };
@@ -36,7 +36,7 @@ function Side({ side, revision, summary, answers, isOver }) {
   };
   return html`
     <section class="card side ${side}" aria-label="${capital(side)} revision">
-      <h2>${capital(side)}: ${revision ?? "a forgotten revision"}</h2>
+      <h2>${capital(side)}: ${revision ?? "unknown revision"}</h2>
       ${weight !== undefined && html`<label>${percent(weight)} of the traffic<progress max="100" value=${weight} /></label>`}
       <${Facts} of=${facts} />
     </section>
@@ -45,10 +45,10 @@ function Side({ side, revision, summary, answers, isOver }) {
 
 function Steps({ deployment: { steps, stepsDone, stepEndsAt, status }, isPaused }) {
   useTick(1);
-  const all = steps.length ? [...steps, "stops the old tasks"] : ["starts its tasks, and stops old ones as the new ones get healthy"];
+  const all = steps.length ? [...steps, "stops the old tasks"] : ["starts its tasks, and stops old ones as the new ones become healthy"];
   function state(index) {
     if (status === "SUCCESSFUL" || index < stepsDone) return ["healthy", "Done"];
-    if (index > stepsDone) return ["idle", status === "IN_PROGRESS" ? "Later" : "Left out"];
+    if (index > stepsDone) return ["idle", status === "IN_PROGRESS" ? "Pending" : "Skipped"];
     if (status !== "IN_PROGRESS") return ["degraded", "Ended here"];
     return ["changing", isPaused ? "Paused" : stepEndsAt ? `${duration(stepEndsAt - now())} left` : "Now"];
   }
@@ -64,10 +64,10 @@ function Receipt({ deployment: { createdAt, finishedAt, report } }) {
     Unanswered: report.failed,
     "Cut at the deadline": report.cut,
   };
-  const told = Object.entries(counts).map(([name, value]) => [name, value === undefined ? "not known" : count(value)]);
+  const told = Object.entries(counts).map(([name, value]) => [name, value === undefined ? "unknown" : count(value)]);
   return html`
     <${Section} title="Receipt">
-      <${Facts} of=${{ Began: time(createdAt), Took: duration(finishedAt - createdAt), ...Object.fromEntries(told) }} />
+      <${Facts} of=${{ Started: time(createdAt), Duration: duration(finishedAt - createdAt), ...Object.fromEntries(told) }} />
       <small>These are all requests to the service during the deployment. Served includes 5xx responses.</small>
     <//>
   `;
@@ -119,7 +119,7 @@ function Rollout({ of, view, deployment }) {
       ${source && html`<${Side} side="old" revision=${sourceDefinition} summary=${source} answers=${report.comparison?.oldRevision} isOver=${finishedAt} />`}
       <${Side} side="new" revision=${revision} summary=${deployment.targetServiceRevision} answers=${report.comparison?.newRevision} isOver=${finishedAt} />
     </div>
-    ${finishedAt && isWorse(deployment) && html`<small>These are the answers that led to the verdict.</small>`}
+    ${finishedAt && isWorse(deployment) && html`<small>The comparison is based on these responses.</small>`}
     ${isNewest && html`<${Controls} of=${of} view=${view} deployment=${deployment} />`}
     ${view.listeners.length > 0 && html`<${Traffic} of=${of} deployment=${deployment} />`}
     <div class="columns">
@@ -146,7 +146,7 @@ export function Deployment({ path: [cluster, service, number], overview }) {
     <${Page} title=${title} above=${above} badge=${deployment && html`<${DeploymentBadge} deployment=${deployment} />`}>
       <${Failure} error=${counted.error && { message: `The counts are not live: ${counted.error.message}` }} />
       ${isHeldUp && html`<${Reason} row=${row} />`}
-      <${Loaded} result=${{ data: deployment, error }} missing="There is no such deployment. They are kept for 90 days.">
+      <${Loaded} result=${{ data: deployment, error }} missing="Deployment not found. Deployments are kept for 90 days.">
         ${() => html`<${Rollout} of=${{ cluster, service }} view=${view} deployment=${deployment} />`}
       <//>
     <//>

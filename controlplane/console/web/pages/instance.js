@@ -15,7 +15,7 @@ import { html } from "../view.js";
 function Plans({ cluster, id, isActive, refresh }) {
   return html`
     <div class="columns">
-      <${Section} title=${isActive ? "If it is drained" : "What is left of its drain"}>
+      <${Section} title=${isActive ? "If it is drained" : "Remaining drain steps"}>
         <${Plan} request=${{ cluster, drainedInstances: [id] }} refresh=${refresh} />
         <${Action} action=${isActive ? actions.drain(cluster, id) : actions.activate(cluster, id)} />
       <//>

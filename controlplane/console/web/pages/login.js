@@ -13,7 +13,7 @@ export function Login({ reason }) {
     <main class="narrow">
       <${Page} title="Log in to Roadstead">
         <${Failure} error=${reason && { message: reason }} />
-        <${Section} title="With a link"><p>This prints a link that logs you in once:</p><${Command} text="ctl console" /><//>
+        <${Section} title="With a link"><p>Run this command to get a single-use login link:</p><${Command} text="ctl console" /><//>
         <${Section} title="With an access key">
           <${Form} class="action" onSubmit=${() => connect({ accessKey: { id: id.trim(), secret: secret.trim() } })}>
             <${Field} label="Access key ID" autocomplete="username" required value=${id} onValue=${setId} />

@@ -38,6 +38,6 @@ export function Manage({ path: [selected, ...path], ...rest }) {
   );
   return html`
     <${Tabs} label="Resources" tabs=${PAGES.map(({ name, label }) => [label, link(["manage", name]), name === page?.name])} />
-    ${View ? html`<${View} key=${path.join()} path=${path} ...${rest} />` : html`<${Page} title="There is no such page" />`}
+    ${View ? html`<${View} key=${path.join()} path=${path} ...${rest} />` : html`<${Page} title="Page not found" />`}
   `;
 }

@@ -37,16 +37,16 @@ const useRows = (overview) => useMemo(() => [...overview.rows.values()].sort(wor
 
 /** Says that all is well only when it is known to be. */
 function verdict(rows, { stale, majority, hidden }) {
-  if (stale) return "The present state is not known";
+  if (stale) return "The current state is unknown";
   const told = (health) => {
     const some = rows.filter((row) => row.health === health);
-    return some.length > 0 && (some.length === 1 ? `${some[0].name} is ${health}` : `${count(some.length)} are ${health}`);
+    return some.length > 0 && (some.length === 1 ? `${some[0].name} is ${health}` : `${count(some.length)} resources are ${health}`);
   };
   const broken = [told("down"), told("degraded")].filter(Boolean);
   if (broken.length) return broken.join(", ");
-  if (majority !== "present") return "Asking the other servers…";
-  if (!rows.length) return "Your policies allow you to see nothing here";
-  return told("changing") || (hidden ? "All that you may see is well" : "All is well");
+  if (majority !== "present") return "Contacting the other servers…";
+  if (!rows.length) return "You do not have permission to view any resources";
+  return told("changing") || (hidden ? "Everything you can view is healthy" : "Everything is healthy");
 }
 
 function Risks({ rows }) {
@@ -56,7 +56,7 @@ function Risks({ rows }) {
     risks.length > 0 &&
     html`
       <details class="note degraded">
-        <summary>The loss of one host would be an outage, for ${plural(risks.length, "reason")}.</summary>
+        <summary>The loss of one host would cause an outage, for ${plural(risks.length, "reason")}.</summary>
         <${Table} rows=${risks} columns=${columns} />
       </details>
     `
@@ -74,7 +74,7 @@ function Rows({ rows, overview, usage, query: { text = "", health } }) {
     Health: (row) => html`<${Badge} health=${row.health} />`,
     ...(usage ?? { Kind: (row) => KINDS[row.kind] }),
     ...(overview.clusters.length !== 1 && { Cluster: (row) => row.cluster }),
-    [usage ? "Capacity" : "Now"]: (row) => row.detail,
+    [usage ? "Capacity" : "Details"]: (row) => row.detail,
   };
   function filter(one) {
     const number = found.filter((row) => row.health === one).length;
@@ -112,7 +112,7 @@ export function Overview({ overview, query }) {
   const isEmpty = !overview.hidden && !rows.some((row) => row.kind === "service");
   return html`
     <${Page} title=${verdict(rows, overview)}>
-      ${isEmpty && html`<p class="note idle">There is no service yet. <a href="#/create">Five steps lead to the first.</a></p>`}
+      ${isEmpty && html`<p class="note idle">No services yet. <a href="#/create">Create your first service.</a></p>`}
       <${Risks} rows=${rows} />
       <${Rows} rows=${rows} overview=${overview} query=${query} />
     <//>

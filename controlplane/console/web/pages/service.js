@@ -75,7 +75,7 @@ function Change({ of, row, view: { service } }) {
         <div class="fields"><${Field} label="Revision to deploy" options=${revisions} value=${revision} onValue=${setRevision} /></div>
         ${revision !== current && html`<${Comparison} from=${current} to=${revision} />`}
       <//>
-      <a href=${link(["create", "definition"], { from: current, ...of })}>Make a new revision from ${current}</a>
+      <a href=${link(["create", "definition"], { from: current, ...of })}>Create a revision from ${current}</a>
     <//>
     <div class="columns">
       ${
@@ -115,7 +115,7 @@ export function Service({ path: [cluster, service, wanted], overview, query }) {
     <${Page} title=${service} above="Service in cluster ${cluster}" badge=${badge}>
       <${Reason} row=${row} withLog=${tab === "status"} />
       <${Tabs} label="Service" tabs=${tabs} />
-      ${tab === "logs" ? draw() : html`<${Loaded} result=${result} missing="The cluster has no such service. Logs of it may still be kept.">${draw}<//>`}
+      ${tab === "logs" ? draw() : html`<${Loaded} result=${result} missing="Service not found in this cluster. Its logs may still be available.">${draw}<//>`}
     <//>
   `;
 }

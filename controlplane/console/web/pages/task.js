@@ -65,7 +65,7 @@ export function Task({ path: [cluster, id], overview, query }) {
   const badge = row && html`<${TaskBadge} health=${row.health} stopped=${task.lastStatus === "STOPPED"} />`;
   return html`
     <${Page} title="Task ${shortId(id)}" above="In cluster ${cluster}" badge=${badge}>
-      <${Loaded} result=${result} missing="The cluster does not have this task. What is kept of it is below.">
+      <${Loaded} result=${result} missing="Task not found in this cluster. Any retained data is shown below.">
         ${() => html`<${Reason} row=${row} /><div class="card"><${Facts} of=${facts(cluster, task, overview)} /></div>`}
       <//>
       <div class="columns">

@@ -25,9 +25,9 @@ async function carryOut(calls, done) {
       if (!done.has(key)) done.set(key, await call(operation, input));
     } catch (error) {
       if (["ConnectionLost", "ServiceUnavailable"].includes(error.code))
-        error.message += "\nIt may have been done: look before you try again.";
+        error.message += "\nThe action may have succeeded. Check before you retry.";
       const names = calls.slice(0, answers.length).map(([name]) => name.split(":")[1]);
-      if (names.length) error.message += `\nDone before that: ${names.join(", ")}. The next try goes on from there.`;
+      if (names.length) error.message += `\nAlready completed: ${names.join(", ")}. A retry resumes at the failed step.`;
       throw error;
     }
     answers.push(done.get(key));

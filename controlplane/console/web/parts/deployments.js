@@ -27,7 +27,7 @@ export function DeploymentBadge({ deployment }) {
   const [health, label] = STATUSES[deployment.status];
   if (health === "healthy" && failedRequests(deployment) > 0) return html`<${Badge} health="degraded" label="Completed with errors" />`;
   return health === "healthy" && isWorse(deployment)
-    ? html`<${Badge} health="degraded" label="Completed, but worse" />`
+    ? html`<${Badge} health="degraded" label="Completed with regression" />`
     : html`<${Badge} health=${health} label=${label} />`;
 }
 
@@ -37,11 +37,11 @@ export function Deployments({ deployments, withService }) {
       html`<a href=${deploymentLink(one)}>${lastPart(one.report.taskDefinition)}</a>${one.rollsBack && html` <small>rollback</small>`}`,
     Status: (one) => html`<${DeploymentBadge} deployment=${one} />`,
     ...(withService && { Service: (one) => lastPart(one.serviceArn) }),
-    Began: (one) => time(one.createdAt),
-    Took: (one) => one.finishedAt && duration(one.finishedAt - one.createdAt),
+    Started: (one) => time(one.createdAt),
+    Duration: (one) => one.finishedAt && duration(one.finishedAt - one.createdAt),
     "Failed requests": ({ finishedAt, report }) =>
       finishedAt && report.served + report.failed > 0 && `${count(failedRequests({ report }))} of ${count(report.served + report.failed)}`,
   };
   const why = (one) => one.finishedAt && one.stoppedAt && html`<p class="muted">${deploymentReason(one.statusReason)}</p>`;
-  return html`<div class="labelled"><${Table} rows=${deployments} columns=${columns} below=${why} empty="There is no deployment." /></div>`;
+  return html`<div class="labelled"><${Table} rows=${deployments} columns=${columns} below=${why} empty="No deployments." /></div>`;
 }

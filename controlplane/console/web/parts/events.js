@@ -34,8 +34,8 @@ function List({ cluster, result, command }) {
     </li>
   `;
   const list = ({ actions, unreachableServers: away }) => html`
-    ${away.length > 0 && html`<p class="note degraded">Events that only ${away.join(" and ")} had are missing.</p>`}
-    ${actions.length ? html`<ol class="events" tabindex="0">${withoutRepeats(actions).toReversed().map(draw)}</ol>` : html`<p class="muted">There is no event.</p>`}
+    ${away.length > 0 && html`<p class="note degraded">Events stored only on ${away.join(" and ")} are missing.</p>`}
+    ${actions.length ? html`<ol class="events" tabindex="0">${withoutRepeats(actions).toReversed().map(draw)}</ol>` : html`<p class="muted">No events.</p>`}
   `;
   return html`<${Loaded} result=${result}>${list}<//><${Command} text=${command} />`;
 }

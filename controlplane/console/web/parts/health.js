@@ -51,7 +51,7 @@ export function Tasks({ rows, omitted, withService }) {
     Created: (row) => time(row.createdAt),
   };
   return html`
-    <${Table} rows=${rows} columns=${columns} below=${({ reason }) => reason && html`<p class="muted">${reason}</p>`} empty="There is no task." />
+    <${Table} rows=${rows} columns=${columns} below=${({ reason }) => reason && html`<p class="muted">${reason}</p>`} empty="No tasks." />
     ${omitted > 0 && html`<p class="muted">And ${plural(omitted, "more task")}.</p>`}
   `;
 }

@@ -47,7 +47,7 @@ export function LastLines({ cluster, task }) {
   if (!data?.lines.length) return trouble && html`<p class="muted">Its log cannot be read: ${trouble}</p>`;
   return html`
     <div class="log">${data.lines.slice(-LAST_LINES).map((line) => html`<${Line} key=${line.key} line=${line} />`)}</div>
-    <a href=${link(["task", cluster, task])}>The whole log of task ${shortId(task)}</a>
+    <a href=${link(["task", cluster, task])}>Full log of task ${shortId(task)}</a>
   `;
 }
 
@@ -64,7 +64,7 @@ function Tail({ name, log: { lines, troubles, logs, followed } }) {
     <${Troubles} of=${Object.entries(troubles)} />
     <div class="log tall" role="log" aria-live="off" aria-label="Lines" tabindex="0" ref=${box} onScroll=${onScroll}>
       ${(held ?? lines).map((line) => html`<${Line} key=${line.key} line=${line} source=${source(line)} />`)}
-      ${!lines.length && html`<span class="muted">No line so far.</span>`}
+      ${!lines.length && html`<span class="muted">No log lines yet.</span>`}
     </div>
     <p class="muted">
       ${

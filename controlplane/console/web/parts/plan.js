@@ -10,7 +10,7 @@ const MOST_WARNINGS = 5;
 const MOVES = {
   Step: (move) => move.step,
   Service: (move) => move.service,
-  What: ({ action, task, taskDefinition, hostName }) =>
+  Action: ({ action, task, taskDefinition, hostName }) =>
     hostName ? `${action === "START" ? "starts" : "stops"} ${task ? shortId(task) : "a task"} of ${taskDefinition} on ${hostName}` : action,
   After: (move) => move.afterSeconds > 0 && duration(move.afterSeconds),
 };
@@ -19,9 +19,9 @@ function warnings({ services, standaloneTasks, cutShort }) {
   const ofService = ({ service, unfinished, fewestRunning, runningBefore }) =>
     unfinished
       ? `Service ${service} then ${unfinished}`
-      : fewestRunning === 0 && runningBefore > 0 && `Service ${service} would be without a task.`;
+      : fewestRunning === 0 && runningBefore > 0 && `Service ${service} would have no running tasks.`;
   return [
-    cutShort && "The plan is not complete: the server has stopped after 8 s.",
+    cutShort && "The plan is incomplete: planning timed out after 8 s.",
     standaloneTasks.length && `Nothing replaces the ${plural(standaloneTasks.length, "task")} without a service.`,
     ...services.map(ofService),
   ].filter(Boolean);
@@ -29,7 +29,7 @@ function warnings({ services, standaloneTasks, cutShort }) {
 
 function summary({ moves, omittedMoves, services }) {
   const [starts, stops] = ["START", "STOP"].map((kind) => moves.filter(({ action }) => action === kind).length);
-  const fewest = services.length === 1 ? `, with never fewer than ${services[0].fewestRunning} running` : "";
+  const fewest = services.length === 1 ? `, keeping at least ${services[0].fewestRunning} running` : "";
   return `Would start ${omittedMoves ? "at least " : ""}${plural(starts, "task")} and stop ${stops}${fewest}.`;
 }
 
@@ -42,7 +42,7 @@ export function Plan({ request, refresh }) {
       ${
         plan.moves.length
           ? html`<details class="labelled"><summary>${summary(plan)}</summary><${Table} rows=${plan.moves} columns=${MOVES} /></details>`
-          : html`<p class="muted">Would start and stop no task.</p>`
+          : html`<p class="muted">No tasks would start or stop.</p>`
       }
     `;
   };

@@ -11,7 +11,7 @@ import { Follow, Line } from "./log.js";
 import { Failure, Table } from "./page.js";
 
 const SINCE = [
-  ["", "All that is kept"],
+  ["", "All time"],
   [900, "Last 15 minutes"],
   [3600, "Last hour"],
   [86400, "Last day"],
@@ -68,7 +68,7 @@ function Match({ cluster, wanted, match: { task, container, logStreamName, befor
 
 function QueryResult({ columns, rows = [] }) {
   const cells = Object.fromEntries(columns.map((name, index) => [name, (row) => row.cells[index]]));
-  return html`<${Table} rows=${rows} columns=${cells} empty="The query has no rows." />`;
+  return html`<${Table} rows=${rows} columns=${cells} empty="The query returned no rows." />`;
 }
 
 function Results({ request, seconds }) {

@@ -53,16 +53,16 @@ export function Timeline({ cluster, name, metrics, deployments, query, children 
     </div>
     <${Section} title="Metrics">
       <${Charts} metrics=${metrics} seconds=${seconds} cursor=${at} marks=${deployments?.map((one) => one.createdAt)} />
-      ${deployments && html`<small>A dashed line is the beginning of a deployment.</small>`}
+      ${deployments && html`<small>A dashed line marks the start of a deployment.</small>`}
     <//>
     ${
       deployments &&
       html`
-      <${Section} title="Deployments until ${moment}">
+      <${Section} title=${at ? `Deployments up to ${moment}` : "Deployments"}>
         <${Deployments} deployments=${asOf(deployments, at ?? Infinity).slice(0, NEWEST_DEPLOYMENTS)} withService=${!name} />
       <//>
     `
     }
-    <${Section} title="Events until ${moment}"><${Events} cluster=${cluster} name=${name} until=${at} /><//>
+    <${Section} title=${at ? `Events up to ${moment}` : "Events"}><${Events} cluster=${cluster} name=${name} until=${at} /><//>
   `;
 }

@@ -83,9 +83,9 @@ function Editor({ json, setJson, onDone }) {
         ${
           definition
             ? html`<${Fields} definition=${definition} onChange=${(changed) => setJson(print(changed))} />`
-            : html`<p class="muted">The form is back when this is plain JSON with a container in containerDefinitions.</p>`
+            : html`<p class="muted">To use the form, enter plain JSON with at least one container in containerDefinitions.</p>`
         }
-        <${Field} key="json" label="JSON" hint="A file for ECS works as it is." rows="20" aria-invalid=${Boolean(error)} value=${json} onValue=${setJson} />
+        <${Field} key="json" label="JSON" hint="You can paste an ECS task definition unchanged." rows="20" aria-invalid=${Boolean(error)} value=${json} onValue=${setJson} />
       </div>
       <p class="note lines ${health}" role="status">${verdict}</p>
       <${Action} action=${registerDefinition(json.trim())} disabled=${!data} onDone=${([{ taskDefinition }]) => onDone(taskDefinition.family)} />

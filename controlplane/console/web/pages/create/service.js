@@ -29,7 +29,7 @@ function ClusterChoice({ overview }) {
       !hostsOf(cluster) &&
       html`
       <div class="note degraded">
-        <p>Cluster ${cluster} has no host, so its tasks would wait. Make a token, and start an agent with it on a host:</p>
+        <p>Cluster ${cluster} has no hosts, so its tasks cannot start. Create a token, and start an agent with it on a host:</p>
         <${Command} text=${sh`ctl token create --role agent\nctl agent run --cluster ${cluster} --endpoint https://SERVER:7443 --token-file FILE`} />
       </div>
     `
@@ -42,14 +42,14 @@ function Scaling() {
   const number = (label, name, min, max) =>
     html`<${Field} type="number" required label=${label} min=${min} max=${max} ...${field(name)} />`;
   return html`
-    <${Field} type="checkbox" label="Scale with the load" ...${field("scales")} />
+    <${Field} type="checkbox" label="Enable auto scaling" ...${field("scales")} />
     ${
       draft.scales &&
       html`
       <div class="fields pairs">
-        ${number("Fewest tasks", "minimum", 0)}${number("Most tasks", "maximum", draft.minimum)}
+        ${number("Minimum tasks", "minimum", 0)}${number("Maximum tasks", "maximum", draft.minimum)}
         ${number("Add a task above % CPU", "outPercent", 1)}${number("Minutes above", "outMinutes", 1, 1440)}
-        ${number("Remove one below % CPU", "inPercent", 0, draft.outPercent)}${number("Minutes below", "inMinutes", 1, 1440)}
+        ${number("Remove a task below % CPU", "inPercent", 0, draft.outPercent)}${number("Minutes below", "inMinutes", 1, 1440)}
       </div>
     `
     }
