@@ -30,4 +30,4 @@ if [ -n "$left" ]; then
     printf 'left behind:\n%s\n' "$left" >&2
     exit 1
 fi
-echo "nothing is left of the demo"
+echo "the demo was removed completely"

@@ -25,7 +25,7 @@ await() {
     local until=$((SECONDS + $1)) what=$2
     shift 2
     until "$@" >/dev/null 2>&1; do
-        [ $SECONDS -lt $until ] || fail "$what did not come within time; see $logs"
+        [ $SECONDS -lt $until ] || fail "timed out waiting for $what; see $logs"
         sleep 0.1
     done
 }
@@ -44,27 +44,27 @@ answer() {
 [ "$(id -u)" = 0 ] || fail "containers need root: use sudo"
 unset ROADSTEAD_ENDPOINT ROADSTEAD_CLUSTER ROADSTEAD_CONTEXT
 if [ -e $data ]; then
-    [ -e $logs ] || fail "$data belongs to a \`ctl dev\` of your own; \`ctl dev down\` removes it"
-    say "Removing the demo of before"
+    [ -e $logs ] || fail "$data belongs to an existing \`ctl dev\` cluster; remove it with \`ctl dev down\`"
+    say "Removing the previous demo"
     "$(dirname "$0")/demo-down.sh" "$binaries"
 fi
 mkdir -p $logs
 
-say "Starting ctl dev: one server, one agent with a containerd of its own, one load balancer"
+say "Starting ctl dev: one server, one agent with its own containerd, one load balancer"
 setsid --fork "$ctl" dev >$logs/dev.log 2>&1 </dev/null
 # Whatever else this host's ctl is used to: the demo keeps to its own control plane.
 export ROADSTEAD_CONTEXT=$data/context.toml
 await 30 "the control plane" "$ctl" status
 await 30 "the container instance" sh -c "'$ctl' instance list --output json | grep -q container-instance/"
 
-say "Building the sample service's image, here, without registry or network"
+say "Building the sample service's image locally (no registry or network needed)"
 for version in v1 v2; do
     "$binaries/sample-service" image --version $version --output $logs/sample.tar
     show image import $logs/sample.tar
 done
 rm $logs/sample.tar
 
-say "Cluster, load balancer, target group, listener"
+say "Creating a cluster, load balancer, target group and listener"
 port=8080
 while is_taken $port; do
     echo "port $port is taken; trying the next"
@@ -75,7 +75,7 @@ show load-balancer create web
 show target-group create web --health-check-path /health --health-check-interval 5 --deregistration-delay 30
 show listener create --load-balancer web --port $port --target-group web
 
-say "Task definition web:1 and a service of 4 tasks"
+say "Creating task definition web:1 and a service with 4 tasks"
 show task-definition register --file - <<'JSON'
 {
     "family": "web",
@@ -90,7 +90,7 @@ await 60 "the service" describe_has '"rolloutState": "COMPLETED"'
 url=http://127.0.0.1:$port/
 echo "$url answers: $(answer $port)"
 
-say "Rolling out v2 under $rate requests a second"
+say "Rolling out v2 under $rate requests per second"
 coproc load { exec "$binaries/load" --url $url --rate $rate --until-stdin-closes --output json >$logs/load.json; }
 load_pid=$!
 load_stdin=${load[1]}
@@ -108,12 +108,12 @@ exec {load_stdin}>&-
 lost=0
 wait $load_pid || lost=$?
 
-say "What the client counted"
+say "Load test results"
 grep -E '"(requests|ok|failed|v1|v2|p50|p99|max)":' $logs/load.json
 [ $lost = 0 ] || { cat $logs/load.json; fail "the client counted lost requests"; }
 receipt=$(grep -aoE 'served [0-9]+ +retried [0-9]+ +failed [0-9]+ +cut at the deadline [0-9]+' $logs/rollout.log | tail -1) ||
-    fail "there was no receipt"
-[[ $receipt == *" failed 0 "* ]] || fail "the receipt says: $receipt"
+    fail "the rollout printed no request counts"
+[[ $receipt == *" failed 0 "* ]] || fail "the rollout reported failed requests: $receipt"
 
 say "The service is up: $url"
 cat <<TEXT
@@ -128,5 +128,5 @@ Try next:
   ctl service update web --desired-count 8
   ctl task list
   ctl target-group health web
-  $(printf '%-33s' "$down") leaves nothing behind
+  $(printf '%-33s' "$down") removes the demo
 TEXT

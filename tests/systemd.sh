@@ -84,7 +84,7 @@ on() {
 provision() {
     local host=$1
     shift
-    on "$host" /vagrant/provision.sh --patience 120 "$@"
+    on "$host" /vagrant/provision.sh --timeout 120 "$@"
 }
 
 control_groups() {
@@ -304,8 +304,8 @@ if [ -n "$scenario" ]; then
 fi
 
 say "What is wrong is refused before anything changes"
-refuses 64 "there is no option or role web" provision s1 web
-refuses 64 "say with --binary" provision s1 --first --address "$(address s1)" server
+refuses 64 "unknown option or role: web" provision s1 web
+refuses 64 "pass --binary" provision s1 --first --address "$(address s1)" server
 refuses 64 "needs --address" provision s1 --binary /files/ctl --first server
 refuses 64 "an agent needs an IP address" provision s1 --binary /files/ctl --first --address s1 server agent
 refuses 64 "does not belong on a command line" provision s2 --binary /files/ctl --join s1 --token roadstead.secret agent
@@ -394,7 +394,7 @@ say "Upgrade: servers first, then agents, then load balancers, under load"
 start_load s1 s3
 for role in server agent; do
     for host in "${hosts[@]}"; do
-        says "$role is well" provision "$host" --binary /files/ctl-next "$role"
+        says "$role is healthy" provision "$host" --binary /files/ctl-next "$role"
     done
 done
 for host in s1 s3; do
@@ -462,14 +462,14 @@ say "A role that does not come up is told, with its journal"
 on s2 sh -c 'echo "addres = 1" >>/etc/roadstead/agent.toml; systemctl restart roadstead-agent' || true
 refuses 69 "unknown field" provision s2 --patience 20 agent
 on s2 sed -i '/^addres =/d' /etc/roadstead/agent.toml
-says "agent is well" provision s2 agent
+says "agent is healthy" provision s2 agent
 
 say "A server with a damaged data directory is reported without waiting for the timeout"
 log=/var/lib/roadstead/server/log.redb
 on s2 sh -c "systemctl stop roadstead-controlplane; cp -p $log $log.intact; dd if=/dev/zero of=$log bs=4096 count=1 conv=notrunc status=none"
-refuses 69 "server keeps exiting" provision s2 --patience 60 server
+refuses 69 "server keeps exiting" provision s2 --timeout 60 server
 on s2 sh -c "systemctl stop roadstead-controlplane; mv $log.intact $log"
-says "server is well" provision s2 server
+says "server is healthy" provision s2 server
 
 say "A reboot of the host stops its containers in order, and its roles come by themselves"
 has_container() { of_tasks s2 | grep sample-service; }

@@ -8,39 +8,39 @@ set -euo pipefail
 
 usage() {
     cat <<'TEXT'
-Makes this host run roles of Roadstead, as units of systemd. Run it as root, as often as you like: what is as asked for
-stays as it is.
+Install Roadstead roles on this host as systemd units. Run this script as root. You can safely run it again: it changes
+only what is missing or out of date.
 
 Usage: provision.sh [OPTIONS] ROLE...
        provision.sh --remove ROLE...
 
-ROLE is server, agent or lb. Roles of one run are started, or restarted, one at a time in this order; each must be well
-before the next one is touched.
+ROLE is server, agent or lb. Roles start or restart one at a time, in that order. Each must be healthy before the next
+one starts.
 
 Options:
-  --binary FILE        the `ctl` to install; one that differs from the installed one is an upgrade.
-                       From a package it is there already, and is upgraded with the package
-  --address ADDRESS    where other hosts reach this one: needed for a new server or agent. An IP address for an agent;
-                       HOST:PORT gives a server another port than 7443
-  --first              the server is the first one of a new control plane
-  --join HOST[:PORT]   a server of the control plane that is there already
+  --binary FILE        the `ctl` binary to install or upgrade to.
+                       Omit this if you installed a package, and upgrade the package instead
+  --address ADDRESS    the address that other hosts use to reach this one; required for a new server or agent.
+                       An agent needs an IP address. For a server, HOST:PORT overrides the default port, 7443
+  --first              create a new control plane with this host as its first server
+  --join HOST[:PORT]   join an existing control plane through this server
   --servers HOST[:PORT],...
-                       every server there is or will be: a new agent or lb keeps them. Without it, it knows those that
-                       are there when it joins, and learns of others only while it runs
-  --token ROLE=FILE    file with the token for that ROLE, as `ctl token create` prints it; `-` is standard input.
-                       A host with a server of its own needs none for agent and lb
+                       all current and planned servers, saved in the settings of a new agent or lb. By default, the role
+                       knows the servers that exist when it joins, and discovers others only while it runs
+  --token ROLE=FILE    read the token for ROLE (from `ctl token create`) from FILE; `-` is standard input.
+                       An agent or lb needs no token if this host also runs a server
   --cluster NAME       the cluster that a new agent joins [default: default]
-  --patience SECONDS   how long a role may take until it is well [default: 120]
-  --remove             stop the roles and delete what they have on this host; an agent's containers end.
-                       Drain the host first, and take a server out with `ctl server delete`
-  --with-volumes       with --remove agent: also delete the volumes that outlive their tasks, such as those of databases
-  -h, --help           show this
+  --timeout SECONDS    how long to wait for each role to become healthy [default: 120]
+  --remove             stop the roles and delete their data on this host; this also stops an agent's containers.
+                       First drain the host, and remove a server from the control plane with `ctl server delete`
+  --with-volumes       with --remove agent: also delete persistent volumes, such as database volumes
+  -h, --help           show this help
 
 Exit codes:
-    0  the host is as asked for
-    1  something failed; what was done until then stays, and the next run goes on from there
-   64  the command line is wrong, or says something else than the host's files
-   69  a role keeps exiting, or is not healthy within its time
+    0  success
+    1  a step failed; completed steps are kept, and the next run resumes from there
+   64  the arguments are invalid, or conflict with the host's configuration
+   69  a role keeps exiting, or did not become healthy before the timeout
 TEXT
 }
 
@@ -84,7 +84,7 @@ wrong() {
 
 # ---- what is asked for --------------------------------------------------------------------------------------------
 
-new_binary='' address='' first='' server='' servers='' cluster='' patience=120 remove='' with_volumes=''
+new_binary='' address='' first='' server='' servers='' cluster='' timeout_seconds=120 remove='' with_volumes=''
 declare -A token=() asked=()
 
 read_arguments() {
@@ -100,13 +100,13 @@ read_arguments() {
             --first) first=yes ;;
             --remove) remove=yes ;;
             --with-volumes) with_volumes=--with-volumes ;;
-            --binary | --address | --join | --servers | --cluster | --token | --patience)
+            --binary | --address | --join | --servers | --cluster | --token | --timeout | --patience)
                 [ $# -gt 0 ] || wrong "$option needs a value"
                 take "$option" "$1"
                 shift
                 ;;
             server | agent | lb) asked[$option]=yes ;;
-            *) wrong "there is no option or role $option" ;;
+            *) wrong "unknown option or role: $option" ;;
         esac
     done
 }
@@ -118,16 +118,16 @@ take() {
         --join) server=$2 ;;
         --servers) servers=$2 ;;
         --cluster)
-            [[ $2 =~ ^[A-Za-z0-9_-]{1,255}$ ]] || wrong "--cluster: a name has up to 255 letters, digits, hyphens or underscores"
+            [[ $2 =~ ^[A-Za-z0-9_-]{1,255}$ ]] || wrong "--cluster: the name must be 1 to 255 letters, digits, hyphens or underscores"
             cluster=$2
             ;;
-        --patience)
-            [[ $2 =~ ^[1-9][0-9]*$ ]] || wrong "--patience: $2 is no number of seconds"
-            patience=$2
+        --timeout | --patience)
+            [[ $2 =~ ^[1-9][0-9]*$ ]] || wrong "$1: expected a positive number of seconds, got $2"
+            timeout_seconds=$2
             ;;
         --token)
             [[ $2 =~ ^(server|agent|lb)=(.+)$ ]] ||
-                wrong "--token: give it as ROLE=FILE; a token itself does not belong on a command line, where all can read it"
+                wrong "--token: expected ROLE=FILE; the token itself does not belong on a command line, where other users can read it"
             token[${BASH_REMATCH[1]}]=${BASH_REMATCH[2]}
             ;;
     esac
@@ -136,32 +136,32 @@ take() {
 # All that can be known to be wrong is found here, before anything changes.
 check_arguments() {
     local role
-    [ ${#asked[@]} -gt 0 ] || wrong "say which roles: server, agent, lb"
+    [ ${#asked[@]} -gt 0 ] || wrong "specify at least one role: server, agent, lb"
     [ "$(id -u)" = 0 ] || fail "only root can install units; run it with sudo"
-    [ -d /run/systemd/system ] || fail "systemd does not run here, and the roles are its units"
+    [ -d /run/systemd/system ] || fail "systemd is required, but is not running on this host"
     if [ -n "$remove" ]; then
-        [ -z "$new_binary$address$first$server$servers$cluster${token[*]-}" ] || wrong "--remove goes with roles alone"
+        [ -z "$new_binary$address$first$server$servers$cluster${token[*]-}" ] || wrong "--remove cannot be combined with installation options"
         return
     fi
-    [ -z "$with_volumes" ] || wrong "--with-volumes goes with --remove agent"
-    [ -z "$first" ] || [ -z "$server" ] || wrong "--first makes a new control plane, --join goes to one that is there: give one"
-    [ -z "$first" ] || [ -n "${asked[server]-}" ] || wrong "--first is for a server: ask for the role server too"
+    [ -z "$with_volumes" ] || wrong "--with-volumes requires --remove agent"
+    [ -z "$first" ] || [ -z "$server" ] || wrong "use either --first to create a control plane or --join to join an existing one"
+    [ -z "$first" ] || [ -n "${asked[server]-}" ] || wrong "--first requires the server role"
     if [ -n "$new_binary" ] && [ -n "$packaged" ]; then
         wrong "--binary: $binary belongs to a package; upgrade that, then run this without --binary"
     elif [ -n "$new_binary" ]; then
-        [ -f "$new_binary" ] || wrong "--binary: there is no file $new_binary"
+        [ -f "$new_binary" ] || wrong "--binary: file not found: $new_binary"
     elif [ ! -x "$binary" ]; then
-        wrong "$binary is not there: say with --binary which ctl to install"
+        wrong "$binary is not installed: pass --binary with the ctl to install"
     fi
     for role in "${!token[@]}"; do
-        [ -n "${asked[$role]-}" ] || wrong "there is a token for $role, but the role $role is not asked for"
+        [ -n "${asked[$role]-}" ] || wrong "--token: got a token for $role, but that role was not requested"
         [ "${token[$role]}" = - ] || [ -r "${token[$role]}" ] || wrong "--token: cannot read ${token[$role]}"
     done
     local from_stdin=0
     for role in "${!token[@]}"; do
         [ "${token[$role]}" != - ] || from_stdin=$((from_stdin + 1))
     done
-    [ $from_stdin -le 1 ] || wrong "--token: standard input has one token only; put the others into files"
+    [ $from_stdin -le 1 ] || wrong "--token: only one token can be read from standard input; put the others in files"
     [ -z "${asked[agent]-}" ] || [ -n "$address" ] || [ -e $settings/agent.toml ] ||
         wrong "a new agent needs --address, where other hosts reach this one"
     for role in "${!asked[@]}"; do
@@ -170,7 +170,7 @@ check_arguments() {
         check_way_in "$role"
     done
     [ -z "$first" ] || ! has_joined server || is_first ||
-        wrong "--first: this host's server has joined another control plane already; $data/server/joined.toml says which"
+        wrong "--first: this host's server has already joined another control plane; see $data/server/joined.toml"
     check_address
     check_cluster
 }
@@ -191,14 +191,14 @@ check_way_in() {
         server)
             [ -n "$first" ] || [ -n "$server" ] || wrong "a new server needs --first, or --join with a --token server=FILE"
             [ -n "$first" ] || [ -n "${token[server]-}" ] ||
-                wrong "a new server needs a token: \`ctl token create --role server\` on a host that has a server prints one"
+                wrong "a new server needs a token: run \`ctl token create --role server\` on an existing server"
             ;;
         *)
             [ -z "${asked[server]-}" ] || return 0
             ! has_joined server || return 0
-            [ -n "$server" ] || wrong "a new $1 needs --join, a server to go to"
+            [ -n "$server" ] || wrong "a new $1 needs --join with the address of an existing server"
             [ -n "${token[$1]-}" ] ||
-                wrong "a new $1 needs a token: \`ctl token create --role $(certified "$1")\` on a host that has a server prints one"
+                wrong "a new $1 needs a token: run \`ctl token create --role $(certified "$1")\` on an existing server"
             ;;
     esac
 }
@@ -207,11 +207,11 @@ check_way_in() {
 check_address() {
     local file=$settings/agent.toml
     if [ -n "$address" ] && [ -n "${asked[agent]-}" ] && ! [[ $(agent_address) =~ ^[0-9.]+$|: ]]; then
-        wrong "--address: an agent needs an IP address, and $(agent_address) is none"
+        wrong "--address: an agent needs an IP address, got $(agent_address)"
     fi
     if [ -n "$address" ] && [ -n "${asked[agent]-}" ] && [ -e $file ] &&
         ! grep -qxF "address = \"$(agent_address)\"" $file; then
-        wrong "--address: $file says another address than $(agent_address); change it there, or leave --address out"
+        wrong "--address: $file sets an address other than $(agent_address); edit the file, or omit --address"
     fi
 }
 
@@ -304,7 +304,7 @@ install_packages() {
     elif command -v dnf >/dev/null; then
         install_with_dnf "${missing[@]}"
     else
-        fail "no apt-get and no dnf here: install ${missing[*]}, then run this again"
+        fail "neither apt-get nor dnf was found: install ${missing[*]}, then run this again"
     fi
     for command in containerd nft; do
         [[ " ${missing[*]} " != *" ${package[$command]} "* ]] ||
@@ -312,7 +312,7 @@ install_packages() {
     done
     for command in containerd runc nft; do
         [ -z "${asked[agent]-}" ] || command -v $command >/dev/null ||
-            fail "${package[$command]} is installed and $command is still missing: install a $command, then run this again"
+            fail "${package[$command]} is installed and $command is still missing: install $command, then run this again"
     done
     changed "installed ${missing[*]}"
 }
@@ -343,7 +343,7 @@ install_binary() {
     local version
     version=$($new --version) || {
         rm -f "$new"
-        fail "$new_binary does not run on this host; was it built for another machine?"
+        fail "$new_binary does not run on this host; was it built for another architecture?"
     }
     sync "$new"
     # A rename: whoever starts it, a container's log writer for one, finds the old one or the new one.
@@ -358,7 +358,7 @@ make_user() {
     ! getent passwd "$user" >/dev/null || return 0
     useradd --system --user-group --no-create-home --home-dir "$data/$1" --shell /usr/sbin/nologin \
         --comment "Roadstead $1" "$user"
-    changed "made user $user"
+    changed "created user $user"
 }
 
 make_directories() {
@@ -367,7 +367,7 @@ make_directories() {
     install -d --mode 0755 $settings $data
     [ -d "$data/$role" ] || {
         install -d --mode 0700 --owner "$user" --group "$user" "$data/$role"
-        changed "made $data/$role, for $user alone"
+        changed "created $data/$role, accessible only to $user"
     }
 }
 
@@ -404,7 +404,7 @@ reload=''
 install_unit() {
     local role=$1 unit edits=(-e "s|/usr/local/bin/ctl|$binary|") note=''
     unit=$(unit_of "$role").service
-    [ -r "$own_units/$unit" ] || fail "$own_units/$unit is missing: the folder units/ belongs beside provision.sh"
+    [ -r "$own_units/$unit" ] || fail "$own_units/$unit is missing: the units/ directory must be next to provision.sh"
     if [ "$role" = agent ] && policy_confines_containerd; then
         edits+=(-e '/^ExecStart=/a SELinuxContext=system_u:system_r:unconfined_t:s0')
         note=", which runs the agent, its containerd and containers in the SELinux domain unconfined_t"
@@ -421,7 +421,7 @@ write_context() {
     local file=/root/.config/roadstead/context.toml
     [ ! -e $file ] || return 0
     ROADSTEAD_CONTEXT=$file $binary --endpoint "unix:$socket" context set >/dev/null
-    changed "wrote $file: root's ctl goes to this host's server"
+    changed "wrote $file: root's ctl now connects to this host's server"
 }
 
 # ---- joining ------------------------------------------------------------------------------------------------------
@@ -435,14 +435,14 @@ join_control_plane() {
     if [ "$role" = server ] && [ -n "$first" ]; then
         touch $needs_cluster
         as_user "$(user_of server)" "$binary" controlplane init --address "$address" --data-dir $data/server
-        changed "this host has the first server of a new control plane"
+        changed "initialized a new control plane on this host"
         return
     fi
     command=("$binary" "$part" join --data-dir "$data/$role")
     [ "$role" != server ] || command+=(--address "$address")
     if [ -n "${token[$role]-}" ]; then
         command+=(--server "https://$(with_port "$server")")
-        say "$role: joining by $server"
+        say "$role: joining through $server"
         # Opened by root: the role's user need not be able to read the file.
         if [ "${token[$role]}" = - ]; then
             as_user "$(user_of "$role")" "${command[@]}"
@@ -451,7 +451,7 @@ join_control_plane() {
         fi
     else
         command+=(--server "$(own_endpoint)")
-        say "$role: joining by this host's server"
+        say "$role: joining through this host's server"
         local scope=()
         [ "$role" != agent ] || [ -z "$cluster" ] || scope=(--cluster "$cluster")
         operator token create --role "$(certified "$role")" --valid 5m "${scope[@]}" |
@@ -525,8 +525,8 @@ await_well() {
     until is_well "$role"; do
         if systemctl is-failed --quiet "$unit" || (($(restarts_of "$unit") + 0 >= restarts + 3)); then
             problem="$role keeps exiting"
-        elif ((SECONDS - started >= patience)); then
-            problem="$role is not healthy after $patience s"
+        elif ((SECONDS - started >= timeout_seconds)); then
+            problem="$role is not healthy after $timeout_seconds s"
         elif ((SECONDS - reported >= 15)); then
             reported=$SECONDS
             say "$role: still waiting after $((SECONDS - started)) s: $(journalctl --quiet --unit "$unit" --boot --lines 1 --output cat 2>/dev/null | cut -c -200)"
@@ -547,17 +547,17 @@ bring_up() {
     unit=$(unit_of "$role")
     systemctl is-enabled --quiet "$unit" 2>/dev/null || {
         systemctl --quiet enable "$unit"
-        changed "$unit starts with the host from now on"
+        changed "enabled $unit at boot"
     }
     if ! is_running "$role"; then
         why="starting"
     elif [ -n "${renewed[$role]-}" ]; then
-        why="restarting, for its unit has changed"
+        why="restarting because its unit changed"
     elif ! is_current "$role" && [ "$role" = lb ] && hands_over lb; then
-        why="handing over, for the binary is newer"
+        why="handing over because the binary changed"
         order=reload
     elif ! is_current "$role"; then
-        why="restarting, for the binary is newer"
+        why="restarting because the binary changed"
     fi
     if [ -n "$why" ]; then
         say "$role: $why"
@@ -565,7 +565,7 @@ bring_up() {
         systemctl $order "$unit" || true # what came of it is seen next
     fi
     await_well "$role"
-    [ -z "$why" ] || changed "$role is well"
+    [ -z "$why" ] || changed "$role is healthy"
 }
 
 # The cluster that agents are in unless their settings say otherwise. It has been there since the first start or was
@@ -573,7 +573,7 @@ bring_up() {
 make_default_cluster() {
     operator cluster create default >/dev/null
     rm $needs_cluster
-    changed "made cluster default"
+    changed "created cluster default"
 }
 
 # ---- removal ------------------------------------------------------------------------------------------------------
@@ -588,7 +588,7 @@ remove_role() {
         changed "$unit is stopped"
     fi
     if [ "$role" = agent ] && [ -e $data/agent/agent.toml ]; then
-        say "agent: ending its containers and its containerd"
+        say "agent: stopping its containers and its containerd"
         # It refuses while there are volumes, unless it may delete them; nothing is deleted then.
         $binary agent remove --data-dir $data/agent $with_volumes
     fi
@@ -615,7 +615,7 @@ remove_old_binary() {
     local old=/usr/local/bin/ctl
     if [ -n "$packaged" ] && [ "$binary" != $old ] && [ -e $old ] && ! grep -qs $old $units/roadstead-*.service; then
         rm -f $old
-        changed "deleted $old: the package has $binary"
+        changed "deleted $old: the package provides $binary"
     fi
 }
 
@@ -660,9 +660,9 @@ provision() {
     done
     remove_old_binary
     if [ $changes = 0 ]; then
-        say "nothing to do: ${!asked[*]} run $($binary --version) and are well"
+        say "nothing to do: ${!asked[*]} healthy, running $($binary --version)"
     else
-        say "done: ${!asked[*]} run $($binary --version) and are well"
+        say "done: ${!asked[*]} healthy, running $($binary --version)"
     fi
 }
 
@@ -676,7 +676,7 @@ if [ -n "$remove" ]; then
         [ -z "${asked[$role]-}" ] || remove_role $role
     done
     remove_rest
-    [ $changes -gt 0 ] || say "nothing to do: ${!asked[*]} are not here"
+    [ $changes -gt 0 ] || say "nothing to do: ${!asked[*]} not installed"
 else
     provision
 fi
