@@ -69,7 +69,7 @@ pub enum AgentError {
     Network(#[from] NetworkError),
     #[error("cannot use containerd")]
     Containerd(#[from] ContainerdError),
-    #[error("cannot run a containerd of the agent's own")]
+    #[error("cannot run the agent's own containerd")]
     Own(#[from] OwnError),
     #[error("cannot import {archive}")]
     Import {
@@ -202,7 +202,7 @@ async fn keep_network(network: Arc<Network>, stop: CancellationToken) {
     if let Some(Err(error)) = until(&stop, network.keep()).await {
         warn!(
             error = with_causes(&error),
-            "nobody tells when the firewall of this host changes; restart the agent after a change"
+            "cannot watch this host's firewall for changes; restart the agent after a change"
         );
     }
 }

@@ -136,7 +136,7 @@ pub async fn kill_task(config: &Config, id: &str) -> Result<(), Failure> {
     let task = live(config)?
         .into_iter()
         .find(|task| task.definition.id.as_str() == id);
-    let task = task.ok_or("that task does not run here")?;
+    let task = task.ok_or("that task is not running on this host")?;
     let runtime = Containerd::connect(config, Arc::new(Network::new(config)?), None).await?;
     for container in 0..task.containers.len() {
         runtime

@@ -47,7 +47,7 @@ const LONGEST_PAUSE: Duration = Duration::from_secs(10);
 pub enum EngineError {
     #[error("cannot read the tasks' records")]
     Records(#[from] RecordError),
-    #[error("cannot find the containers of the last agent")]
+    #[error("cannot find the containers of the previous agent")]
     Restore(#[source] RuntimeError),
 }
 
@@ -223,7 +223,7 @@ impl<R: Runtime> Engine<R> {
             if let Some(record) = id.as_ref().and_then(|id| self.left_alone.get(id)) {
                 if Wanted::of(desired) != Wanted::Running {
                     let (task, path) = (&desired.task_id, record.path.display());
-                    warn!(task, %path, "a task whose record cannot be read is not stopped");
+                    warn!(task, %path, "cannot stop a task whose record cannot be read");
                 }
                 continue;
             }
@@ -287,7 +287,7 @@ impl<R: Runtime> Engine<R> {
             };
             let kept = records.keep(task);
             if let Err(error) = &kept {
-                warn!(task = %id, error = with_causes(error), "cannot keep the record of a task");
+                warn!(task = %id, error = with_causes(error), "cannot save the task record");
             }
             kept.is_err()
         });

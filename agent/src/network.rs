@@ -71,9 +71,9 @@ pub enum NetworkError {
         "the security groups of address {0} are not in force on this host; `ctl status` says why"
     )]
     Unguarded(Ipv4Addr),
-    #[error("cannot read what nft lists")]
+    #[error("cannot parse the output of nft")]
     NftListing(#[source] serde_json::Error),
-    #[error("interface {0} is not there")]
+    #[error("interface {0} does not exist")]
     NoInterface(String),
 }
 
@@ -255,14 +255,14 @@ impl Network {
             warn!(
                 container = name,
                 error = with_causes(&error),
-                "an interface stays behind"
+                "cannot remove an interface"
             );
         }
         if let Err(error) = namespace::remove(&self.namespaces.join(name)) {
             warn!(
                 container = name,
                 error = with_causes(&error),
-                "a network namespace stays behind"
+                "cannot remove a network namespace"
             );
         }
     }

@@ -114,7 +114,7 @@ pub enum RuntimeError {
         #[source]
         cause: Cause,
     },
-    #[error("cannot restore what the last agent left")]
+    #[error("cannot restore the previous agent's state")]
     Restore(#[source] Cause),
 }
 

@@ -57,9 +57,9 @@ enum SessionError {
     Ended(#[source] Box<Status>),
     #[error("the control plane closed the session")]
     Closed,
-    #[error("the control plane does not take messages any more")]
+    #[error("the control plane no longer accepts messages")]
     Stalled,
-    #[error("cannot keep the control plane's identity")]
+    #[error("cannot save the control plane's identity")]
     Identity(#[from] IdentityError),
 }
 
@@ -201,7 +201,7 @@ impl Session {
                         Some(Instruction::FlushLogs(number)) => flush.send_modify(|last| *last = number.max(*last)),
                         Some(Instruction::OpenStream(request)) => {
                             if self.streams.try_send(request).is_err() {
-                                warn!("too many streams are asked for at once; one is left out");
+                                warn!("too many concurrent stream requests; dropping one");
                             }
                         }
                         Some(Instruction::SampleUsage(request)) => {

@@ -134,7 +134,10 @@ impl Volumes {
     pub(crate) async fn remove(&self, volumes: &[VolumeGeneration]) {
         for volume in volumes {
             if !is_name(&volume.name) {
-                warn!(volume = volume.name, "refused to remove what is no volume");
+                warn!(
+                    volume = volume.name,
+                    "refused to remove something that is not a volume"
+                );
                 continue;
             }
             let directory = self.shared(&volume.name, volume.generation);
@@ -375,7 +378,7 @@ pub(crate) async fn remove(directory: &Path) {
     match tokio::fs::remove_dir_all(directory).await {
         Err(error) if error.kind() != io::ErrorKind::NotFound => {
             let path = directory.display();
-            warn!(%path, error = with_causes(&error), "files of a volume stay behind");
+            warn!(%path, error = with_causes(&error), "cannot remove the files of a volume");
         }
         Ok(()) | Err(_) => {}
     }

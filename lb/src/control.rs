@@ -48,9 +48,9 @@ const FIRST_PROBES: Duration = Duration::from_secs(5);
 /// Why a table could not be applied.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum ApplyError {
-    #[error("the table cannot be followed")]
+    #[error("the table cannot be applied")]
     Table(#[from] TableError),
-    #[error("the table cannot be put in force on every worker")]
+    #[error("the table cannot be applied on every worker")]
     Worker(#[from] WorkerError),
 }
 
@@ -243,9 +243,7 @@ impl Control {
         let refused = match &applied {
             Err(ApplyError::Table(error)) => {
                 let why = with_causes(error);
-                Some(format!(
-                    "routing table {revision} cannot be followed: {why}"
-                ))
+                Some(format!("routing table {revision} cannot be applied: {why}"))
             }
             Ok(()) | Err(ApplyError::Worker(_)) => None,
         };

@@ -38,7 +38,7 @@ pub(crate) async fn serve(address: SocketAddr, shared: Arc<Shared>) {
             }
             Err(error) => error,
         };
-        let why = format!("names are not served on {address}: {error}");
+        let why = format!("cannot serve DNS on {address}: {error}");
         if shared.trouble.lock().dns.replace(why.clone()).is_none() {
             warn!("{why}");
         }

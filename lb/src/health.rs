@@ -85,8 +85,8 @@ impl fmt::Display for Outcome {
             Self::Success(code) | Self::Mismatch(code) => write!(formatter, "{code}"),
             Self::Timeout => formatter.write_str("no answer"),
             Self::Unreachable => formatter.write_str("no connection"),
-            Self::NoHandshake => formatter.write_str("no TLS, or no h2 in it"),
-            Self::Failed => formatter.write_str("no answer in HTTP"),
+            Self::NoHandshake => formatter.write_str("TLS or h2 negotiation failed"),
+            Self::Failed => formatter.write_str("no valid HTTP response"),
             Self::Connected => formatter.write_str("connected"),
         }
     }

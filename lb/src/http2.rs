@@ -65,7 +65,7 @@ where
 enum Broken {
     #[error(transparent)]
     Http2(#[from] h2::Error),
-    #[error("what was written cannot be sent")]
+    #[error("cannot send buffered data")]
     Stream(#[from] io::Error),
 }
 

@@ -51,7 +51,7 @@ pub(crate) async fn serve_later(
 ) {
     warn!(
         error = &error as &dyn std::error::Error,
-        "serving without metrics until they can be"
+        "serving without metrics until their port can be opened"
     );
     let socket = loop {
         tokio::select! {
@@ -148,7 +148,7 @@ async fn answer(
         },
         Some(_) | None => {
             let text =
-                format!("the metrics are at {METRICS}, and whether all is served at {HEALTH}\n");
+                format!("the metrics are at {METRICS}, and the health check is at {HEALTH}\n");
             (StatusCode::NOT_FOUND, text)
         }
     };

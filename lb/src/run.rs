@@ -46,7 +46,7 @@ pub enum LbError {
         #[source]
         cause: io::Error,
     },
-    #[error("cannot tell who this load balancer is")]
+    #[error("cannot determine this load balancer's identity")]
     Identity(#[from] IdentityError),
     #[error("cannot serve without a table")]
     TableFile(#[from] TableFileError),
@@ -64,7 +64,7 @@ pub enum LbError {
     Signal(#[source] io::Error),
     #[error("worker {worker} ended unexpectedly")]
     Worker { worker: usize },
-    #[error("the predecessor has listeners, and there is no table that says what to do with them")]
+    #[error("the predecessor has listeners, but there is no routing table for them")]
     NothingToServe,
 }
 
@@ -202,7 +202,7 @@ pub async fn run_supervised(
         );
     }
     control.run(tables, &stop).await;
-    info!("stopping: requests under way may end");
+    info!("stopping: waiting for in-flight requests");
     let threads = control.stop();
     let joined = tokio::task::spawn_blocking(move || {
         let ended = threads.into_iter().map(std::thread::JoinHandle::join);
@@ -316,7 +316,7 @@ async fn reread(
                 shared.trouble.lock().refused = Some(with_causes(&error));
                 warn!(
                     error = &error as &dyn std::error::Error,
-                    "the table file is refused; the table stays"
+                    "the table file was rejected; keeping the current table"
                 );
             }
         }

@@ -30,9 +30,9 @@ const MOST_BYTES: usize = 256 * 1024 * 1024;
 /// Why a session is over.
 #[derive(Debug, thiserror::Error)]
 enum SessionError {
-    #[error("the control plane is out of reach")]
+    #[error("the control plane is unreachable")]
     Connect(#[from] ConnectError),
-    #[error("the control plane does not open a session")]
+    #[error("the control plane did not open a session")]
     Slow,
     #[error("the control plane ended the session")]
     Refused(#[from] Status),
@@ -61,7 +61,7 @@ pub(crate) async fn keep(
         }
         warn!(
             error = roadstead_client::with_causes(&error),
-            "no session with the control plane; serving on"
+            "no session with the control plane; continuing to serve"
         );
         tokio::select! {
             () = stop.cancelled() => return,

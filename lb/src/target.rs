@@ -181,7 +181,7 @@ impl Target {
                 target = %self.address,
                 group = %self.group_context.group,
                 seconds = pause.as_secs(),
-                "ejected: requests fail there one after the other; it gets none for a while, unless the others are no better"
+                "ejected: consecutive requests failed; the target gets no requests for a while, unless the other targets are also failing"
             );
         }
     }

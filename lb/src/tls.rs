@@ -54,7 +54,7 @@ pub enum TlsError {
     NoCertificate,
     #[error("certificate {certificate} is not in this table")]
     UnknownCertificate { certificate: String },
-    #[error("its client authority is not PEM with certificates of authorities")]
+    #[error("its client authority is not PEM with CA certificates")]
     ClientAuthority,
     #[error("its security policy allows no supported cipher suite or key exchange group")]
     Policy,

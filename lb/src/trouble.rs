@@ -38,11 +38,11 @@ mod tests {
     fn all_that_is_wrong_is_one_line() {
         let mut trouble = Trouble::default();
         assert_eq!(trouble.to_string(), "");
-        trouble.refused = Some("routing table 7 cannot be followed".to_owned());
+        trouble.refused = Some("routing table 7 cannot be applied".to_owned());
         trouble.closed = BTreeMap::from([(80, "taken".to_owned()), (81, "forbidden".to_owned())]);
         assert_eq!(
             trouble.to_string(),
-            "routing table 7 cannot be followed; port 80 is not open: taken; port 81 is not open: forbidden"
+            "routing table 7 cannot be applied; port 80 is not open: taken; port 81 is not open: forbidden"
         );
     }
 }

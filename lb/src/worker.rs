@@ -189,7 +189,7 @@ async fn work(shared: Arc<Shared>, index: usize, mut commands: mpsc::Receiver<Co
         let left = connections.len();
         warn!(
             worker = index,
-            left, "connections are closed with their requests under way"
+            left, "closing connections that still have requests in flight"
         );
     }
 }

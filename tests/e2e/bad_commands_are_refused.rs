@@ -24,7 +24,7 @@ const REFUSED: &[Case] = &[
     (
         "task-definition register --file unknown-key.json",
         1,
-        "taskRole: there is no such member",
+        "taskRole: no such field",
     ),
     (
         "task-definition register --file no-image.json",
@@ -43,7 +43,7 @@ const REFUSED: &[Case] = &[
     (
         "service create --file unknown-key.json",
         1,
-        "taskRole: there is no such member",
+        "taskRole: no such field",
     ),
     (
         "service update nothing --desired-count 1",
@@ -119,11 +119,11 @@ const REFUSED: &[Case] = &[
     ("target-group delete nothing", 1, "nothing"),
     ("image import absent.tar", 1, "absent.tar"),
     ("image scan nothing:1", 1, "ctl repository create"),
-    ("repository create Upper", 1, "small letters"),
+    ("repository create Upper", 1, "lowercase letters"),
     (
         "repository create app --lifecycle-policy unknown-key.json",
         1,
-        "taskRole: there is no such member",
+        "taskRole: no such field",
     ),
     ("registry set --address https://example.com", 1, "HOST:PORT"),
     ("registry set --refuse-findings bad", 1, "critical"),

@@ -115,7 +115,7 @@ fn mistakes_change_nothing(cluster: &Cluster) -> anyhow::Result<()> {
             "scaling set web --min 2 --max 3 --in 'cpu<9 for 90s'",
             "whole periods",
         ),
-        ("scaling describe web", "does not scale"),
+        ("scaling describe web", "has no auto scaling"),
         ("alarm set hot --when cpu>1", "--service"),
         (
             "alarm set hot --when shop/Queue>1 --call nowhere",

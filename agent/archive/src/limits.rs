@@ -125,7 +125,7 @@ fn fits(size: u64, free: u64, whole: u64) -> io::Result<()> {
     }
     let (size, free, reserve) = (size.div_ceil(1 << 20), free >> 20, reserve >> 20);
     Err(io::Error::other(format!(
-        "the disk of its host has {free} MiB free, the next file takes {size} MiB, and {reserve} MiB must stay; make room there"
+        "the host's disk has {free} MiB free, the next file needs {size} MiB, and {reserve} MiB must stay free; make room there"
     )))
 }
 
@@ -211,7 +211,7 @@ mod tests {
     fn a_twentieth_of_a_small_disk_stays_free_and_a_gibibyte_of_a_large_one() {
         fits(50 * MIB, 150 * MIB, 2000 * MIB).unwrap();
         let refused = fits(51 * MIB, 150 * MIB, 2000 * MIB).unwrap_err();
-        let expected = "has 150 MiB free, the next file takes 51 MiB, and 100 MiB must stay";
+        let expected = "has 150 MiB free, the next file needs 51 MiB, and 100 MiB must stay";
         assert!(refused.to_string().contains(expected), "{refused}");
         fits(GIB, 2 * GIB, 1000 * GIB).unwrap();
         fits(GIB + 1, 2 * GIB, 1000 * GIB).unwrap_err();

@@ -33,7 +33,7 @@ impl<R: Runtime> Engine<R> {
                     let hosts = self.records.container(id, index).join("hosts");
                     if let Err(error) = names::write(&hosts, &lines()) {
                         // Retried on the next pass.
-                        warn!(%container, error = with_causes(&error), "cannot tell a container the names of services");
+                        warn!(%container, error = with_causes(&error), "cannot write service names to a container's hosts file");
                         continue;
                     }
                 }

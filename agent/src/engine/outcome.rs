@@ -107,7 +107,7 @@ impl<R: Runtime> Engine<R> {
             match image {
                 Err(error @ RuntimeError::Unavailable(_)) => return Some(error),
                 Err(error) => {
-                    warn!(task = %id, error = with_causes(&error), "an image cannot be had");
+                    warn!(task = %id, error = with_causes(&error), "an image is unavailable");
                     reasons.push(Err(reason::of(&error)));
                 }
                 Ok(image) => reasons.push(Ok(image)),
@@ -137,7 +137,7 @@ impl<R: Runtime> Engine<R> {
                 Some(error)
             }
             Err(error) => {
-                warn!(task = %id, error = with_causes(&error), "a container does not start");
+                warn!(task = %id, error = with_causes(&error), "a container failed to start");
                 task.launch_failed(container, reason::of(&error), now());
                 None
             }
@@ -184,7 +184,7 @@ impl<R: Runtime> Engine<R> {
     fn forgotten(&mut self, id: &TaskId, result: Result<(), RecordError>) {
         if let Err(error) = result {
             // The next agent process retries the removal.
-            warn!(task = %id, error = with_causes(&error), "something of a task is left behind");
+            warn!(task = %id, error = with_causes(&error), "task cleanup is incomplete");
         }
         self.tasks.remove(id);
         self.paused.retain(|action, _| action.task() != id);

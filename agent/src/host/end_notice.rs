@@ -44,10 +44,12 @@ pub(crate) async fn watch(sources: &[EndNotice], published: watch::Sender<String
         match (notice, before.is_empty()) {
             (Some(notice), true) => warn!(
                 notice,
-                "the host announces its end; its container instance is drained"
+                "the host received a termination notice; draining its container instance"
             ),
             (None, false) => {
-                info!("the end notice is withdrawn; `ctl instance activate` ends the drain");
+                info!(
+                    "the termination notice was withdrawn; `ctl instance activate` ends the drain"
+                );
             }
             (Some(_), false) | (None, true) => {}
         }
@@ -78,7 +80,7 @@ impl Watched<'_> {
             Ok(notice) => (self.notice, self.is_failing) = (notice, false),
             Err(error) => {
                 if !self.is_failing {
-                    warn!(source = ?self.source, error = with_causes(&error), "cannot tell whether the host is about to end");
+                    warn!(source = ?self.source, error = with_causes(&error), "cannot check for a termination notice");
                 }
                 self.is_failing = true;
             }

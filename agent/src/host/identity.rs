@@ -28,7 +28,7 @@ pub enum IdentityError {
     },
     #[error("{path} does not hold 32 hex digits")]
     Damaged { path: PathBuf },
-    #[error("another agent works in {directory}")]
+    #[error("another agent is using {directory}")]
     InUse { directory: PathBuf },
 }
 

@@ -249,7 +249,7 @@ impl Firewall {
         if let Some(error) = trouble.as_ref().filter(|_| trouble != state.trouble) {
             warn!(
                 error,
-                "cannot put the firewall of this host right; tasks may not be reached"
+                "cannot repair this host's firewall; tasks may be unreachable"
             );
         }
         state.trouble = trouble;
@@ -268,7 +268,7 @@ impl Firewall {
         {
             info!(
                 ports = ports.len(),
-                "the host's firewall was loaded anew; opening the ports of tasks again"
+                "the host's firewall was reloaded; reopening task ports"
             );
             self.apply(&self.whole(state)).await?;
             forget_flows(routes(ports)).await;

@@ -296,7 +296,7 @@ async fn configure(
 ) -> Result<(), NetworkError> {
     let loopback = LinkUnspec::new_with_name("lo").up().build();
     let loopback = inside.link().set(loopback).execute().await;
-    loopback.map_err(failed("raise the loopback interface"))?;
+    loopback.map_err(failed("bring up the loopback interface"))?;
     let index = existing(inside, CONTAINER_END).await?;
     // A separate step, because a veth interface cannot be brought up before it is linked to its peer.
     let up = LinkUnspec::new_with_index(index).up().build();

@@ -23,7 +23,7 @@ const VERSION: u32 = 2;
 /// An error parsing a record.
 #[derive(Debug, thiserror::Error)]
 pub(super) enum FormatError {
-    #[error("it is of version {0}, and this agent knows {VERSION} at most")]
+    #[error("it has version {0}, and this agent supports versions up to {VERSION}")]
     Newer(u32),
     #[error(transparent)]
     Json(#[from] serde_json::Error),

@@ -151,7 +151,7 @@ fn an_unreadable_record_is_told_with_the_places_that_can_be_read() {
     let unreadable = |id| &kept.unreadable[&TaskId::parse(id).unwrap()];
     let error = roadstead_client::with_causes(&unreadable("b2").error);
     assert!(
-        error.ends_with("of version 3, and this agent knows 2 at most"),
+        error.ends_with("has version 3, and this agent supports versions up to 2"),
         "{error}"
     );
     assert_eq!(unreadable("b2").places[&0].bindings.len(), 1);

@@ -153,7 +153,7 @@ impl ClusterRegistry {
             };
             let left = left
                 .checked_sub(chunk.data.len() as u64)
-                .ok_or_else(|| Status::data_loss("the blob is longer than it may be"))?;
+                .ok_or_else(|| Status::data_loss("the blob exceeds its size limit"))?;
             Ok(Some((chunk.data, (chunks, left))))
         });
         Ok(chunks.boxed())

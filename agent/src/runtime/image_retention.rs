@@ -65,7 +65,7 @@ impl ImageRetention {
             if let Err(error) = self.remove_surplus(&mut seen).await {
                 warn!(
                     error = with_causes(&*error),
-                    "no unused images are removed now"
+                    "skipping the removal of unused images"
                 );
             }
         }
@@ -107,7 +107,7 @@ impl ImageRetention {
         for name in surplus(images, self.retention, full) {
             info!(
                 image = name,
-                "removing an image that no task has had for a while"
+                "removing an image that no task has used recently"
             );
             self.images.delete(name).await?;
         }

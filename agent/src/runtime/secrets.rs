@@ -249,7 +249,7 @@ fn remove(directory: &Path) {
     match fs::remove_dir_all(directory) {
         Err(error) if error.kind() != io::ErrorKind::NotFound => {
             let error = &error as &dyn std::error::Error;
-            warn!(directory = %directory.display(), error, "secrets stay in memory");
+            warn!(directory = %directory.display(), error, "cannot remove secrets from memory");
         }
         Ok(()) | Err(_) => {}
     }

@@ -217,7 +217,7 @@ impl<R: Runtime> Streams<R> {
         let id = self.find(request).await?;
         match self.runtime.process_id(&id).await {
             Ok(Some(process)) => Ok(process),
-            Ok(None) => Err(failed("the container does not run")),
+            Ok(None) => Err(failed("the container is not running")),
             Err(error) => Err(failed(with_causes(&error))),
         }
     }

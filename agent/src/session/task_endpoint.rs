@@ -79,7 +79,7 @@ impl TaskEndpoint {
                 Err(error) => {
                     if !std::mem::replace(&mut told, true) {
                         let error = with_causes(&error);
-                        warn!(%gateway, port = TASK_ENDPOINT_PORT, error, "containers hear nothing of their tasks yet; trying again");
+                        warn!(%gateway, port = TASK_ENDPOINT_PORT, error, "cannot serve the task metadata endpoint yet; trying again");
                     }
                     sleep(BETWEEN_TRIES).await;
                     continue;
@@ -118,7 +118,7 @@ impl TaskEndpoint {
         let Ok(Ok(body)) = body else {
             return refusal(
                 StatusCode::PAYLOAD_TOO_LARGE,
-                "the body has more than 1 MiB, or does not come",
+                "the body is larger than 1 MiB or was not received",
             );
         };
         let target = head.uri.path_and_query().map_or("/", |one| one.as_str());
@@ -188,7 +188,7 @@ impl TaskEndpoint {
         let unfit = |_| {
             refusal(
                 StatusCode::BAD_GATEWAY,
-                "the control plane's answer is no HTTP",
+                "the control plane's response is not valid HTTP",
             )
         };
         response.body(answered.body).unwrap_or_else(unfit)

@@ -28,7 +28,7 @@ const WHOLE_NETWORK: u8 = 16;
 #[derive(Debug, thiserror::Error)]
 pub enum SubnetTaken {
     #[error(
-        "subnet `{subnet}` holds addresses that this host reaches by {interface} ({destination}); choose another, or none to have one chosen"
+        "subnet `{subnet}` contains addresses that this host reaches by {interface} ({destination}); choose another, or omit it to let the agent choose"
     )]
     Given {
         subnet: Subnet,
@@ -36,7 +36,7 @@ pub enum SubnetTaken {
         interface: String,
     },
     #[error(
-        "this host has a route to every subnet that the agent would choose; say one by --subnet"
+        "this host has a route to every subnet that the agent would choose; specify one with --subnet"
     )]
     All,
     #[error("cannot {operation} {path}")]
@@ -125,7 +125,7 @@ fn choose(
             subnet = %wanted,
             network = %route.destination,
             reached_by = route.interface,
-            "containers get addresses of a network that this host reaches otherwise; it no longer reaches who has them there"
+            "the container subnet overlaps a network that this host has a route to; the overlapping addresses on that network are now unreachable"
         );
         return Ok(wanted);
     }

@@ -30,7 +30,7 @@ pub enum Error {
     /// The server kept reporting that it was unavailable until the timeout.
     #[error("the control plane is not ready: {0}")]
     NotReady(String),
-    #[error("the control plane gave no answer within {}", humantime::format_duration(*.0))]
+    #[error("the control plane did not respond within {}", humantime::format_duration(*.0))]
     Deadline(Duration),
     #[error(
         "the connection to the server broke before it answered, so the request may have taken effect"
@@ -74,12 +74,12 @@ pub enum Error {
         code: u8,
     },
     /// The control plane or agent disconnected during a log stream.
-    #[error("the log of task {task} broke off: {reason}")]
+    #[error("the log of task {task} was interrupted: {reason}")]
     LogBrokeOff { task: String, reason: String },
     /// Exits with `code` and an optional message, as when a command in a container or its stream fails.
     #[error("{}", .failure.as_deref().unwrap_or("the command failed"))]
     Ended { code: u8, failure: Option<String> },
-    #[error("the connection to the container broke off: {0}")]
+    #[error("the connection to the container was lost: {0}")]
     BrokeOff(String),
     #[error("{0}")]
     Interrupted(String),
@@ -205,7 +205,7 @@ impl Error {
             )),
             Self::RolledBack { service, .. } => Some(format!("run `ctl why {service}` or `ctl logs {service}` for the cause")),
             Self::LogBrokeOff { task, .. } => Some(format!(
-                "the task itself is not affected; go on with `ctl task logs -f --tail 20 {task}` when the control plane is up again"
+                "the task itself is not affected; resume with `ctl task logs -f --tail 20 {task}` when the control plane is up again"
             )),
             _ => None,
         }

@@ -151,11 +151,11 @@ mod tests {
         assert_eq!(
             refusal(br#"{"family": "web", "enableFaultInjection": true, "famly": "web"}"#),
             "web.json is not valid:\n  enableFaultInjection: not supported yet\n  \
-             famly: there is no such member here"
+             famly: no such field here"
         );
         assert_eq!(
             refusal(b"{family: web}\n"),
-            "web.json is not valid JSON: line 1, column 2: expected the name of a member in \"\", or }, found f"
+            "web.json is not valid JSON: line 1, column 2: expected a field name in \"\", or }, found f"
         );
         assert!(refusal(b"\xe9").starts_with("web.json is not a readable text file: line 1"));
         let large = vec![b' '; (1 << 20) + 1];

@@ -255,7 +255,7 @@ fn remove(data_dir: &Path, name: Option<String>, with_volumes: bool) -> Result<(
     };
     erase(&config)?;
     drop(claim);
-    output::write_line(&format!("agent {} has left nothing behind", config.name))
+    output::write_line(&format!("agent {} was removed completely", config.name))
 }
 
 /// Returns the settings of the agent to remove.
@@ -279,7 +279,7 @@ fn removable(data_dir: &Path, name: Option<String>) -> Result<Settings, Error> {
         recorded
     } else if data_dir.exists() {
         return Err(Error::Unfit(format!(
-            "{} is no data directory of an agent: {} is missing",
+            "{} is not an agent's data directory: {} is missing",
             data_dir.display(),
             record.display()
         )));
@@ -290,7 +290,7 @@ fn removable(data_dir: &Path, name: Option<String>) -> Result<Settings, Error> {
         }
     } else {
         return Err(Error::Unfit(format!(
-            "{} is not there: say with --name which agent's network is to be removed, or name its data directory",
+            "{} does not exist: use --name to choose which agent's network to remove, or specify its data directory",
             data_dir.display()
         )));
     };
@@ -327,7 +327,7 @@ mod tests {
         let folder = tempfile::tempdir().unwrap();
         for name in [None, Some("roadstead")] {
             let text = refused(folder.path(), name);
-            assert!(text.contains("is no data directory of an agent"), "{text}");
+            assert!(text.contains("is not an agent's data directory"), "{text}");
         }
         let error = remove(folder.path(), None, false).unwrap_err();
         assert_eq!(error.exit_code(), 1);

@@ -317,12 +317,12 @@ fn check_lifetimes(config: &Config) -> Result<(), ConfigError> {
     const LONGEST: Duration = Duration::from_hours(100 * 365 * 24);
     let (of_hosts, of_authority) = (config.certificate_lifetime, config.authority_lifetime);
     let (key, value, cause) = if of_hosts < Duration::from_secs(10) {
-        ("certificate_lifetime", of_hosts, "it is 10s at least")
+        ("certificate_lifetime", of_hosts, "it must be at least 10s")
     } else if !(of_hosts.saturating_mul(3)..=LONGEST).contains(&of_authority) {
         (
             "authority_lifetime",
             of_authority,
-            "it is three times certificate_lifetime at least, and 100 years at most",
+            "it must be at least three times certificate_lifetime, and at most 100 years",
         )
     } else {
         return Ok(());
@@ -383,7 +383,7 @@ fn twelve_digits(account: String) -> Result<String, ConfigError> {
     Err(ConfigError::Value {
         key: "account",
         value: account,
-        cause: "an account has twelve digits".into(),
+        cause: "an account ID must have twelve digits".into(),
     })
 }
 

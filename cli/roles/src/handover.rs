@@ -55,7 +55,7 @@ const PATIENCE: Duration = Duration::from_secs(30);
 /// The reason that a handover failed. This process keeps serving.
 #[derive(Debug, thiserror::Error)]
 pub(super) enum HandoverError {
-    #[error("the newest routing table is not on the disk within {} s, where a successor would read it", PATIENCE.as_secs())]
+    #[error("the newest routing table was not saved to disk within {} s, so a successor cannot read it", PATIENCE.as_secs())]
     Unsaved,
     #[error("cannot start {program} as the successor")]
     Start {
@@ -63,13 +63,13 @@ pub(super) enum HandoverError {
         #[source]
         cause: io::Error,
     },
-    #[error("the successor ended with {0}; it has said why")]
+    #[error("the successor ended with {0}; see its log for the reason")]
     Ended(ExitStatus),
-    #[error("the successor has closed its link and does not end")]
+    #[error("the successor closed its link but did not exit")]
     Silent,
     #[error("the successor was not ready within {} s", PATIENCE.as_secs())]
     Slow,
-    #[error("the successor did not hear that it shall serve")]
+    #[error("cannot tell the successor to start serving")]
     Go(#[source] io::Error),
     #[error("this process is stopping")]
     Stopping,
@@ -82,7 +82,7 @@ pub(super) enum TakeoverError {
     Signal(#[source] io::Error),
     #[error("cannot use the link to the predecessor")]
     Link(#[source] io::Error),
-    #[error("the predecessor does not give way")]
+    #[error("the predecessor did not hand over")]
     Refused(#[source] io::Error),
 }
 
@@ -201,7 +201,7 @@ impl Handover {
                 Err(error) => {
                     warn!(
                         error = &error as &dyn std::error::Error,
-                        "not handed over; serving on"
+                        "not handed over; continuing to serve"
                     );
                     self.handle.enter(Phase::Alone);
                     // Wait, or the next handover could mistake this one's state for its own.
@@ -235,7 +235,7 @@ impl Handover {
             Err(error) => return Err(TakeoverError::Refused(error)),
         }
         self.handle.enter(Phase::Joined);
-        info!("taken over; the predecessor ends its requests");
+        info!("taken over; the predecessor is finishing its requests");
         let (sender, mut words) = mpsc::channel(1);
         roadstead_client::spawn(hear(link, sender));
         // The predecessor's first message means that systemd now treats this as the main process.
@@ -292,7 +292,7 @@ impl Handover {
             Err(error) => {
                 if let Err(error) = successor.end().await {
                     let error = &error as &dyn std::error::Error;
-                    warn!(error, "cannot wait for the successor's end");
+                    warn!(error, "cannot wait for the successor to exit");
                 }
                 Err(error)
             }
@@ -307,7 +307,7 @@ impl Handover {
         {
             warn!(
                 error = &error as &dyn std::error::Error,
-                "cannot write down who owns the data directory"
+                "cannot record the owner of the data directory"
             );
         }
     }

@@ -149,7 +149,7 @@ impl Maintenance {
         if let Some(time) = trial() {
             sleep(time).await;
             if trial().is_some() {
-                warn!("nobody has kept this program in time; going back to the one before");
+                warn!("the upgrade was not confirmed in time; rolling back to the previous binary");
                 self.restart();
             }
         }

@@ -130,7 +130,7 @@ impl Programs {
         let is_same = fs::read_to_string(&stamp).is_ok_and(|known| known == found);
         let chosen = self.change(|choice| {
             if !is_same && choice.kept.take().is_some() {
-                info!(program = %installed.display(), "another program was installed; it takes the place of that of `ctl upgrade`");
+                info!(program = %installed.display(), "another binary was installed; it replaces the one from `ctl upgrade`");
             }
             Ok(choice.start())
         })?;
@@ -340,7 +340,7 @@ async fn watch(longest: Duration) -> Result<Watched, Error> {
         ended = child.wait() => {
             match ended {
                 Ok(status) if status.success() => info!("the trial is over"),
-                ended => warn!(?ended, "the program on trial has failed; going back"),
+                ended => warn!(?ended, "the binary on trial failed; rolling back"),
             }
             return Ok(Watched::Ended);
         }

@@ -23,7 +23,7 @@ fn notify(state: &[NotifyState<'_>], descriptors: &[BorrowedFd<'_>]) {
         warn!(
             ?state,
             error = &error as &dyn std::error::Error,
-            "systemd cannot be told"
+            "cannot notify systemd"
         );
     }
 }

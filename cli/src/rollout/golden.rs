@@ -158,14 +158,14 @@ fn a_pipe_gets_one_line_for_each_step() {
     for (elapsed, view) in script {
         text.extend(lines.after(&view, "ecs-svc/2", Duration::from_millis(elapsed)));
         if elapsed == 400 {
-            let note = "the control plane answers again";
+            let note = "the control plane is reachable again";
             text.push(lines::timed(Duration::from_millis(elapsed), note));
         }
     }
     expect![[r#"
         0.0s  deploying web:2 to web (4 tasks)
         0.0s  1 of 4 new tasks healthy
-        0.4s  the control plane answers again
+        0.4s  the control plane is reachable again
         1.2s  2 of 4 new tasks healthy
         1.2s  draining and stopping the old tasks
         3.2s  4 of 4 new tasks healthy"#]]

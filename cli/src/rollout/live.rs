@@ -47,7 +47,7 @@ impl Screen {
     pub(crate) fn redraw(&mut self, rollout: &Rollout, elapsed: Duration) -> String {
         let mut text = match &self.view {
             Some(view) => frame(rollout, view, elapsed, self.verbose),
-            None => format!("{} waits for the control plane\n", rollout.service),
+            None => format!("{} is waiting for the control plane\n", rollout.service),
         };
         if let Some(note) = &self.note {
             text.push_str(&format!("\n  {note}\n"));

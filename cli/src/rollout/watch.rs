@@ -86,7 +86,11 @@ async fn watch(
             Ok((first, stream)) => {
                 if lost.take().is_some() {
                     backoff.reset();
-                    display.note(rollout, "the control plane answers again", began.elapsed())?;
+                    display.note(
+                        rollout,
+                        "the control plane is reachable again",
+                        began.elapsed(),
+                    )?;
                 }
                 let watched = Watched {
                     rollout,
@@ -144,12 +148,12 @@ async fn open(
             .into_inner();
         match stream.message().await? {
             Some(first) => Ok((first, stream)),
-            None => Err(Status::unavailable("the server ended the view")),
+            None => Err(Status::unavailable("the server closed the status stream")),
         }
     };
     match tokio::time::timeout(OPENING, opening).await {
         Ok(outcome) => outcome,
-        Err(_) => Err(Status::unavailable("the server is silent")),
+        Err(_) => Err(Status::unavailable("the server is not responding")),
     }
 }
 
@@ -201,7 +205,7 @@ impl Watched<'_> {
                     message = stream.message() => match message {
                         Ok(Some(view)) => break view,
                         Ok(None) => {
-                            return Ok(End::Lost(Status::unavailable("the server ended the view")));
+                            return Ok(End::Lost(Status::unavailable("the server closed the status stream")));
                         }
                         Err(status) => return Ok(End::Lost(status)),
                     },

@@ -279,7 +279,7 @@ fn the_control_plane_as_a_table() {
             SERVER  ROLE      ENDPOINT                 APPLIED  STATE
             1       leader    unix:/run/server-1.sock  42       ok
             2       follower  unix:/run/server-2.sock  42       ok
-            3       follower  unix:/run/server-3.sock  -        server 3 takes no part: the disk is full
+            3       follower  unix:/run/server-3.sock  -        server 3 is on standby: the disk is full
 
             Term:  3
 

@@ -168,7 +168,7 @@ pub fn read(
             .rsplit_once('.')
             .filter(|_| entry.size() <= PART as u64);
         let (name, _) =
-            part.ok_or_else(|| io::Error::other("it is an archive, but no backup of Roadstead"))?;
+            part.ok_or_else(|| io::Error::other("it is an archive, but not a Roadstead backup"))?;
         data.clear();
         entry.read_to_end(&mut data).map_err(damaged)?;
         visit(name, &data)?;
@@ -181,7 +181,7 @@ pub fn read(
 fn decrypted(from: impl Read, key: &Key) -> io::Result<impl Read> {
     let decryptor = Decryptor::new_buffered(BufReader::new(from));
     let decryptor =
-        decryptor.map_err(|error| io::Error::other(format!("it is no backup ({error})")))?;
+        decryptor.map_err(|error| io::Error::other(format!("it is not a backup ({error})")))?;
     let identity: Box<dyn age::Identity> = match (key, decryptor.is_scrypt()) {
         (Key::Passphrase(text), true) => {
             let mut identity = scrypt::Identity::new(text.clone());
@@ -196,7 +196,7 @@ fn decrypted(from: impl Read, key: &Key) -> io::Result<impl Read> {
         }
         (_, false) => {
             return Err(io::Error::other(
-                "it is encrypted by a key, and opens with that key's file",
+                "it is encrypted by a key, and requires that key's file",
             ));
         }
     };
@@ -237,7 +237,7 @@ mod tests {
         assert!(refusal(&written, &other).contains("is not the one"));
         assert!(refusal(&written, &Key::passphrase("a")).contains("by a key"));
         assert!(refusal(&written[..written.len() - 1], &key).contains("cut short"));
-        assert!(refusal(b"text", &key).contains("no backup"));
+        assert!(refusal(b"text", &key).contains("not a backup"));
         written[PART / 2] ^= 1;
         assert!(refusal(&written, &key).contains("damaged"));
     }

@@ -139,7 +139,7 @@ pub enum EndpointError {
     #[error("endpoint `{0}` is not of the form unix:/absolute/path or https://host:port")]
     Form(String),
     #[error(
-        "socket path `{path}` has {length} bytes; the system takes at most {LONGEST_SOCKET_PATH}"
+        "socket path `{path}` has {length} bytes; the system allows at most {LONGEST_SOCKET_PATH}"
     )]
     TooLong { path: String, length: usize },
 }

@@ -22,7 +22,7 @@ pub use token::{Token, TokenError, read_digest, written_digest};
 pub enum JoinError {
     #[error("cannot make a key")]
     Key(#[from] rcgen::Error),
-    #[error("{0} is on one host only; name a server as https://host:port")]
+    #[error("{0} is a local socket; specify a server as https://host:port")]
     Local(Endpoint),
     #[error("cannot reach {endpoint}")]
     Reach {

@@ -56,7 +56,7 @@ pub async fn once(
     let mut failure = Ok(UNTIL_UPGRADE);
     for server in &servers {
         let asked = timeout(DEADLINE, Box::pin(ask(server, &known, request.clone()))).await;
-        match asked.unwrap_or_else(|_| Err(Status::unavailable("it takes too long"))) {
+        match asked.unwrap_or_else(|_| Err(Status::unavailable("the request timed out"))) {
             Ok(answer) => {
                 let renewed = Credentials {
                     authority: answer.authority,

@@ -58,7 +58,7 @@ impl ClusterState {
 
     fn name_control_plane(&mut self, identity: Identity) -> Result<Vec<Event>, Rejection> {
         if !self.identity.control_plane_id.is_empty() {
-            return Err(Rejection::stale("the control plane has its name already"));
+            return Err(Rejection::stale("the control plane already has a name"));
         }
         self.identity = identity;
         Ok(vec![Event::RoutingChanged])

@@ -155,18 +155,19 @@ impl Policy {
     pub fn check(&self, is_trust: bool) -> Result<(), String> {
         for statement in self.statements.iter() {
             if statement.action.is_some() == statement.not_action.is_some() {
-                return Err("each Statement has either Action or NotAction".to_owned());
+                return Err("each Statement must have either Action or NotAction".to_owned());
             }
             if is_trust != statement.principal.is_some() {
                 return Err(if is_trust {
-                    "each Statement of a trust policy or resource policy has a Principal".to_owned()
+                    "each Statement of a trust policy or resource policy must have a Principal"
+                        .to_owned()
                 } else {
-                    "a Statement of such a policy has no Principal".to_owned()
+                    "a Statement in this type of policy must not have a Principal".to_owned()
                 });
             }
             let resources = (&statement.resource, &statement.not_resource);
             if !is_trust && resources.0.is_some() == resources.1.is_some() {
-                return Err("each Statement has either Resource or NotResource".to_owned());
+                return Err("each Statement must have either Resource or NotResource".to_owned());
             }
             statement.condition.check()?;
         }

@@ -106,7 +106,7 @@ impl Orders {
             Err(why) => order.failed(&why.to_string(), clock::now()),
         });
         if let Err(error) = noted.await {
-            warn!(domains, %error, "cannot note the attempt, so it is repeated");
+            warn!(domains, %error, "cannot record the attempt, so it will be repeated");
         }
     }
 

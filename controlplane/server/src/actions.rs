@@ -95,7 +95,7 @@ impl ActionLog {
         if !actions.is_empty()
             && let Err(error) = self.messages.try_send(Message::Actions(actions))
         {
-            warn!(index, %error, "the action log loses the actions of an entry");
+            warn!(index, %error, "the action log dropped the actions of an entry");
         }
     }
 
@@ -126,7 +126,7 @@ fn write(mut writer: Writer, mut queue: mpsc::Receiver<Message>) {
                 let lines: io::Result<Vec<_>> = actions.iter().map(line).collect();
                 let written = lines.and_then(|lines| writer.append_all(lines));
                 if let (Err(error), false) = (&written, is_failing) {
-                    warn!(%error, "cannot write the action log; it loses actions until that works again");
+                    warn!(%error, "cannot write the action log; actions are dropped until writes succeed again");
                 }
                 is_failing = written.is_err();
             }
@@ -152,7 +152,7 @@ fn find(directory: &Path, query: &Query) -> io::Result<Found> {
                 }
                 Ok(_) => {}
                 Err(error) => {
-                    warn!(position, %error, "a damaged line of the action log is left out");
+                    warn!(position, %error, "skipped a damaged line in the action log");
                 }
             }
         }

@@ -143,7 +143,7 @@ impl Parts {
 
     async fn send_part(&self, part: BackupPart) -> Result<(), Status> {
         let sent = self.0.send(Ok(part)).await;
-        sent.map_err(|_| Status::cancelled("nobody takes the backup"))
+        sent.map_err(|_| Status::cancelled("the receiver stopped reading the backup"))
     }
 }
 

@@ -25,13 +25,15 @@ const MOST_CERTIFICATES: usize = 10;
 pub(crate) enum CertificateError {
     #[error("the {0} is not PEM with a BEGIN CERTIFICATE block")]
     Pem(&'static str),
-    #[error("the certificate must be one; the others of its chain go into the certificate chain")]
+    #[error(
+        "exactly one certificate is required; put the rest of its chain in the certificate chain"
+    )]
     Several,
     #[error("the certificate chain has more than {MOST_CERTIFICATES} certificates")]
     Long,
     #[error("the private key is not PEM with an unencrypted PKCS #8, PKCS #1 or SEC1 key")]
     Key,
-    #[error("the private key is of a kind that TLS here does not use; RSA, ECDSA and Ed25519 are")]
+    #[error("the private key type is not supported; use RSA, ECDSA or Ed25519")]
     KeyKind,
     #[error("the private key does not belong to the certificate")]
     Mismatch,

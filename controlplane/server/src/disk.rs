@@ -81,7 +81,7 @@ fn check_for(directory: &Path, needed: u64) -> Result<(), DiskFull> {
         Ok(found) => found.blocks_available() * found.fragment_size(),
         Err(error) => {
             // Assume there is space. A write to the raft log will report any real problem.
-            warn!(directory = %directory.display(), error = &error as &dyn std::error::Error, "cannot see how full the disk is");
+            warn!(directory = %directory.display(), error = &error as &dyn std::error::Error, "cannot read disk usage");
             return Ok(());
         }
     };

@@ -88,7 +88,7 @@ impl Hosts {
         let silent = |why| Status::failed_precondition(format!("{role:.64} {id:.64} {why}"));
         let attending = self
             .attending(role, id)
-            .ok_or_else(|| silent("is not connected, or is too old to take orders"))?;
+            .ok_or_else(|| silent("is not connected, or is too old to accept commands"))?;
         let (request_id, (answer, answered)) = (id::hex32(), oneshot::channel());
         {
             let mut waiting = attending.waiting.lock();
@@ -145,7 +145,7 @@ impl maintenance_server::Maintenance for Hosts {
         let Answer { role, id, .. } = answers.message().await?.unwrap_or_default();
         let itself = may_be.iter().find(|(one, _)| one.name() == role);
         itself
-            .ok_or_else(|| Status::invalid_argument("the first message names a role"))?
+            .ok_or_else(|| Status::invalid_argument("the first message must name a role"))?
             .1(&id)?;
         let (orders, outgoing) = mpsc::channel(QUEUE);
         let attending = Arc::new(Attending {

@@ -162,7 +162,7 @@ impl Metrics {
                 "new metrics stay in memory only"
             ),
             (true, Ok(())) => {
-                info!("metrics reach the disk again");
+                info!("metrics are being written to disk again");
                 self.copies.behind.notify_one();
             }
             (false, Ok(())) | (true, Err(_)) => {}
@@ -178,7 +178,7 @@ impl Metrics {
             if let Err(error) = self.write(move |store| store.settle(at)).await {
                 warn!(
                     error = &error as &dyn Error,
-                    "cannot file the newest metrics"
+                    "cannot store the newest metrics"
                 );
             }
         }

@@ -90,7 +90,7 @@ fn told<'a>(
     if problems.len() > MOST_PROBLEMS {
         let more = problems.drain(MOST_PROBLEMS..).count();
         problems.push(format!(
-            "And {more} more; `ctl why` tells those of one host or service."
+            "And {more} more; `ctl why` shows the problems of one host or service."
         ));
     }
     problems

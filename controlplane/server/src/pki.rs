@@ -32,9 +32,9 @@ pub(crate) const YEAR: Duration = Duration::from_hours(365 * 24);
 /// An error issuing or parsing a certificate.
 #[derive(Debug, thiserror::Error)]
 pub enum PkiError {
-    #[error("the certificate cannot be made")]
+    #[error("cannot create the certificate")]
     Make(#[from] rcgen::Error),
-    #[error("a certificate is no PEM")]
+    #[error("a certificate is not valid PEM")]
     Pem(#[from] rustls::pki_types::pem::Error),
     #[error("a certificate cannot be read")]
     Unreadable,

@@ -122,7 +122,7 @@ impl Registry {
             }
         }
         Err(unavailable(
-            "the settings of the registry are changed again and again meanwhile; try again",
+            "the registry settings keep being changed by other requests; try again",
         ))
     }
 

@@ -36,7 +36,7 @@ pub(crate) fn before_start(config: &Config) {
     if let Err(error) = renew() {
         warn!(
             error = &*error as &dyn Error,
-            "this server's certificate is not renewed"
+            "cannot renew this server's certificate"
         );
     }
 }
@@ -47,10 +47,7 @@ pub(crate) async fn keep(config: Arc<Config>, node: Arc<Node>) {
     let pause = renewal::pause(config.certificate_lifetime).max(Duration::from_secs(1));
     loop {
         if let Err(error) = Box::pin(look(&config, &node)).await {
-            warn!(
-                error = &*error as &dyn Error,
-                "a certificate is not renewed"
-            );
+            warn!(error = &*error as &dyn Error, "cannot renew a certificate");
         }
         tokio::select! {
             () = sleep(pause) => {}

@@ -51,7 +51,7 @@ pub(crate) enum SealingError {
     #[error("no server that answers has the sealing key {0}; start the others")]
     Unreachable(String),
     #[error(
-        "no server has the sealing key {0} any more: restore a backup, or bring certificates and secrets anew"
+        "no server has the sealing key {0} any more: restore a backup, or import the certificates and set the secrets again"
     )]
     Lost(String),
     #[error("KMS key {id} {problem}")]
@@ -206,7 +206,7 @@ impl Sealing {
                 Ok(bytes) => {
                     let key = Key::from_bytes(&bytes)?;
                     if key.fingerprint() == fingerprint {
-                        info!(%member, fingerprint, "the sealing key is here");
+                        info!(%member, fingerprint, "fetched the sealing key");
                         return Ok(self.store.save(key)?);
                     }
                 }

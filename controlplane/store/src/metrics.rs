@@ -52,7 +52,9 @@ pub enum MetricsError {
     TooManyPoints(usize),
     #[error("the query reads more than {0} series; name a metric, more labels or a shorter time")]
     TooManySeries(usize),
-    #[error("at most {MOST_ADDED} metrics take samples at a time; use fewer values of dimensions")]
+    #[error(
+        "at most {MOST_ADDED} metrics can receive samples at a time; use fewer dimension values"
+    )]
     TooManyAdded,
 }
 
@@ -282,7 +284,7 @@ impl MetricStore {
             Err(error) if is_damage(&error) => {
                 warn!(
                     error = &error as &dyn std::error::Error,
-                    "the metrics begin anew; the old file is now {DAMAGED_FILE}"
+                    "starting with empty metrics; the old file is now {DAMAGED_FILE}"
                 );
                 fs::rename(&path, self.directory.join(DAMAGED_FILE))?;
                 File::open(&path)

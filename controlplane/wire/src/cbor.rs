@@ -19,9 +19,9 @@ pub(crate) fn parse(body: &[u8]) -> Result<Value, String> {
     }
     let mut rest = body;
     let read = ciborium::de::from_reader_with_recursion_limit(&mut rest, DEEPEST);
-    let value: Cbor = read.map_err(|error| format!("it is no CBOR: {error}"))?;
+    let value: Cbor = read.map_err(|error| format!("it is not valid CBOR: {error}"))?;
     if !rest.is_empty() {
-        return Err("something stands behind its end".to_owned());
+        return Err("it has trailing data".to_owned());
     }
     given(value)
 }
@@ -41,12 +41,12 @@ fn given(value: Cbor) -> Result<Value, String> {
         Cbor::Map(members) => {
             let member = |(name, value): (Cbor, Cbor)| match name {
                 Cbor::Text(name) => Ok((name, given(value)?)),
-                _ => Err("a member has a name that is no text".to_owned()),
+                _ => Err("a field name is not a string".to_owned()),
             };
             let members = members.into_iter().map(member);
             Value::Members(members.collect::<Result<_, _>>()?)
         }
-        _ => return Err("it has a value that no request has".to_owned()),
+        _ => return Err("it has a value of an unsupported type".to_owned()),
     })
 }
 
@@ -114,8 +114,8 @@ mod tests {
         // {"StartTime": 1(2.0)}
         let body = write(&json!({"StartTime": 2}));
         assert_eq!(body[..12], *b"\xa1\x69StartTime\xc1");
-        assert!(parse(&[0xa1]).unwrap_err().contains("no CBOR"));
-        assert!(parse(&[0xf6, 0xf6]).unwrap_err().contains("behind its end"));
+        assert!(parse(&[0xa1]).unwrap_err().contains("not valid CBOR"));
+        assert!(parse(&[0xf6, 0xf6]).unwrap_err().contains("trailing data"));
         assert!(parse(&[0x81; 1000]).is_err());
     }
 }

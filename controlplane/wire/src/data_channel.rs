@@ -129,7 +129,7 @@ impl DataChannel {
         frame: &[u8],
         at: u64,
     ) -> Result<(Option<Said>, Option<Vec<u8>>), &'static str> {
-        let message = parse(frame).ok_or("a frame is no message of a session")?;
+        let message = parse(frame).ok_or("a frame is not a valid session message")?;
         if message.kind != INPUT {
             return Ok((None, None));
         }

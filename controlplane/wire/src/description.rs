@@ -53,7 +53,7 @@ const DESCRIPTIONS: [Description; 2] = [
             "currentServiceRevisions",
         ],
         renamed: &[("clusterArn", "cluster")],
-        list: "this is a list; a request is for one service, with its members in {}",
+        list: "this is a list; a request is for one service, with its fields in {}",
     },
 ];
 
@@ -89,7 +89,7 @@ pub(crate) fn members<'a>(request: &str, given: &'a [(String, Value)]) -> Vec<Me
 /// Returns the error message for a list given in place of a request.
 pub(crate) fn about_a_list(request: &str) -> &'static str {
     let description = DESCRIPTIONS.iter().find(|one| one.request == request);
-    description.map_or("expected members in {}, found a list", |one| one.list)
+    description.map_or("expected fields in {}, found a list", |one| one.list)
 }
 
 /// Returns the single description in a response. Several would be ambiguous, and give `None`.

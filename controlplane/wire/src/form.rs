@@ -26,13 +26,15 @@ pub(crate) fn parse(text: &str) -> Result<Vec<(String, Value)>, String> {
     let (mut root, mut parts) = (Node::default(), 0);
     for parameter in text.split('&').filter(|one| !one.is_empty()) {
         let (name, value) = parameter.split_once('=').unwrap_or((parameter, ""));
-        let unfit = || format!("the parameter {name} is not encoded as a form's are");
+        let unfit = || format!("the parameter {name} is not correctly form-encoded");
         let (name, value) = (
             decoded(name, true).ok_or_else(unfit)?,
             decoded(value, true).ok_or_else(unfit)?,
         );
         if name.split('.').count() > DEEPEST {
-            return Err(format!("a parameter has more than {DEEPEST} names"));
+            return Err(format!(
+                "a parameter is nested more than {DEEPEST} levels deep"
+            ));
         }
         parts += name.split('.').count();
         if parts > MOST_PARTS {
@@ -44,7 +46,7 @@ pub(crate) fn parse(text: &str) -> Result<Vec<(String, Value)>, String> {
             node.below.entry(part.to_owned()).or_default()
         });
         if node.text.replace(value).is_some() {
-            return Err(format!("the parameter {name} stands there twice"));
+            return Err(format!("the parameter {name} appears twice"));
         }
     }
     let below = root.below.into_iter();

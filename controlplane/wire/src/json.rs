@@ -95,7 +95,7 @@ struct Parser<'a> {
 impl Parser<'_> {
     fn value(&mut self, depth: usize) -> Result<Value, String> {
         if depth > DEEPEST {
-            return Err(self.malformed(&format!("more than {DEEPEST} values within each other")));
+            return Err(self.malformed(&format!("more than {DEEPEST} levels of nesting")));
         }
         match self.next_character()? {
             Some('{') => self.members(depth),
@@ -113,7 +113,7 @@ impl Parser<'_> {
             match self.next_character()? {
                 Some('}') => break,
                 Some('"') => {}
-                Some(_) | None => return Err(self.expected("the name of a member in \"\", or }")),
+                Some(_) | None => return Err(self.expected("a field name in \"\", or }")),
             }
             let name = self.text()?;
             if self.next_character()? != Some(':') {
@@ -160,7 +160,7 @@ impl Parser<'_> {
         let text = written.and_then(|written| Some((written, serde_json::from_str(written).ok()?)));
         let Some((written, text)) = text else {
             return Err(self.malformed(
-                "this text does not end in its line, or has a \\ or a tab that must be written as \\\\ or \\t",
+                "this string is not closed on its line, or has a \\ or a tab that must be written as \\\\ or \\t",
             ));
         };
         self.at += written.len();
@@ -180,7 +180,9 @@ impl Parser<'_> {
                 Value::Number(number.to_owned())
             }
             other => {
-                return Err(self.malformed(&format!("{other} is no value; a text stands in \"\"")));
+                return Err(self.malformed(&format!(
+                    "{other} is not a valid value; enclose strings in \"\""
+                )));
             }
         };
         self.at += written.len();
@@ -197,7 +199,7 @@ impl Parser<'_> {
                 Some(trimmed.find('\n').unwrap_or(trimmed.len()))
             } else if trimmed.starts_with("/*") {
                 let end = trimmed.find("*/").map(|end| end + 2);
-                Some(end.ok_or_else(|| self.malformed("this comment has no end"))?)
+                Some(end.ok_or_else(|| self.malformed("this comment is not closed"))?)
             } else {
                 None
             };
@@ -246,18 +248,18 @@ mod tests {
         for (text, message) in [
             (
                 "{\n  “a”: 1}",
-                "line 2, column 3: expected the name of a member in \"\", or }, found “",
+                "line 2, column 3: expected a field name in \"\", or }, found “",
             ),
             ("{\"a\" 1}", "line 1, column 6: expected a colon, found 1"),
             ("[1 2]", "line 1, column 4: expected a comma or ], found 2"),
             ("[,]", "line 1, column 2: expected a value, found ,"),
             (
                 "[012]",
-                "line 1, column 2: 012 is no value; a text stands in \"\"",
+                "line 1, column 2: 012 is not a valid value; enclose strings in \"\"",
             ),
             (
                 "[NaN]",
-                "line 1, column 2: NaN is no value; a text stands in \"\"",
+                "line 1, column 2: NaN is not a valid value; enclose strings in \"\"",
             ),
             (
                 "{\"a\": 1",
@@ -271,12 +273,12 @@ mod tests {
                 "{} {}",
                 "line 1, column 4: expected the end of the file, found {",
             ),
-            ("/* 1", "line 1, column 1: this comment has no end"),
+            ("/* 1", "line 1, column 1: this comment is not closed"),
         ] {
             assert_eq!(parse(text).unwrap_err(), message);
         }
         let broken = parse("{\"a\": \"b\n\"}").unwrap_err();
-        assert!(broken.starts_with("line 1, column 7: this text does not end in its line"));
+        assert!(broken.starts_with("line 1, column 7: this string is not closed on its line"));
         assert!(
             parse(&"[".repeat(100_000))
                 .unwrap_err()

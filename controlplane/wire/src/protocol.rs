@@ -211,7 +211,8 @@ pub fn of(request: &Parts) -> Protocol {
 /// Returns AWS's error for an unknown operation or a malformed body.
 pub fn read(request: &Parts, body: &[u8]) -> Result<Call, Fault> {
     let protocol = of(request);
-    let text = || std::str::from_utf8(body).map_err(|_| malformed(protocol, "it is no UTF-8"));
+    let text =
+        || std::str::from_utf8(body).map_err(|_| malformed(protocol, "it is not valid UTF-8"));
     let (mark, operation, input) = match (protocol, rest_json::service(request)) {
         (Protocol::RestXml, _) => {
             let (operation, input) =

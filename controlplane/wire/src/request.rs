@@ -44,7 +44,7 @@ const CLEARED_MESSAGES: &[(&str, &str)] = &[
 /// one.
 static EMPTY_LIST: LazyLock<Value> = LazyLock::new(|| Value::List(vec![Value::Members(vec![])]));
 /// The error message for an unknown field that resembles no known one.
-pub const UNKNOWN: &str = "there is no such member here";
+pub const UNKNOWN: &str = "no such field here";
 /// Limits the error list to a readable length.
 const MOST_PROBLEMS: usize = 100;
 /// Maximum length of input quoted in an error message.
@@ -179,7 +179,7 @@ impl<'a> Reader<'a> {
             }
             Value::Text(found) => format!("\"{found}\""),
             Value::List(_) => "a list".to_owned(),
-            Value::Members(_) => "members in {}".to_owned(),
+            Value::Members(_) => "fields in {}".to_owned(),
         };
         self.note(&self.path, format!("expected {expected}, found {found}"));
     }
@@ -237,7 +237,7 @@ impl<'a> Reader<'a> {
     fn text(&self) -> String {
         let text = self.value.text().map(str::to_owned);
         text.unwrap_or_else(|| {
-            self.misfit("a text");
+            self.misfit("a string");
             String::new()
         })
     }
@@ -257,7 +257,7 @@ impl<'a> Reader<'a> {
     /// Returns the entries of a map with user-defined keys.
     fn map(&self) -> Vec<(String, Self)> {
         let Value::Members(members) = self.value else {
-            self.misfit("members in {}");
+            self.misfit("fields in {}");
             return Vec::new();
         };
         let mut map: Vec<(String, Self)> = Vec::new();
@@ -265,7 +265,7 @@ impl<'a> Reader<'a> {
         for (name, value) in members {
             let path = format!("{}.{name}", self.path);
             if !seen.insert(name) {
-                self.note(&path, "stands here twice");
+                self.note(&path, "appears twice");
             } else if *value != Value::Null && (self.verbatim || !value.is_empty()) {
                 map.push((name.clone(), self.within(path, value)));
             }
@@ -287,7 +287,7 @@ impl<'a> Reader<'a> {
                 Vec::new()
             }
             _ => {
-                self.misfit("members in {}");
+                self.misfit("fields in {}");
                 Vec::new()
             }
         }
@@ -318,7 +318,7 @@ impl<'a> Reader<'a> {
             }
             match fields.iter().find(same) {
                 Some(field) if known.iter().any(|(other, _)| other == field) => {
-                    self.note(&path, "stands here twice");
+                    self.note(&path, "appears twice");
                 }
                 Some(field) => {
                     let mut reader = self.within(path, value);
@@ -341,7 +341,7 @@ impl<'a> Reader<'a> {
             letters.trim_end_matches('s').to_owned()
         };
         if let Some(meant) = fields.iter().find(|field| letters(field) == letters(name)) {
-            return format!("there is no such member; {meant} may be meant");
+            return format!("no such field; you may mean {meant}");
         }
         let mut around = self.around.iter().rev();
         let owner =
@@ -349,9 +349,9 @@ impl<'a> Reader<'a> {
         match owner {
             None => UNKNOWN.to_owned(),
             Some((path, _)) if path.is_empty() => {
-                "there is no such member here; it belongs to the top level".to_owned()
+                "no such field here; it belongs to the top level".to_owned()
             }
-            Some((path, _)) => format!("there is no such member here; it belongs to {path}"),
+            Some((path, _)) => format!("no such field here; it belongs to {path}"),
         }
     }
 }

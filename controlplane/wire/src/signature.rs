@@ -122,20 +122,20 @@ impl Signature {
     #[must_use]
     pub fn out_of_time(&self, now: SystemTime) -> Option<String> {
         let Some(signed) = seconds(&self.time) else {
-            return Some(format!("{} is no time.", self.time));
+            return Some(format!("{} is not a valid time.", self.time));
         };
         let signed = UNIX_EPOCH + Duration::from_secs(signed);
         let until = signed + self.expires.unwrap_or(WINDOW);
         if now > until {
             return Some(format!(
-                "Signature expired: {} is too long ago; this server has {}.",
+                "Signature expired: {} is too long ago; the server time is {}.",
                 self.time,
                 httpdate::fmt_http_date(now)
             ));
         }
         (signed > now + WINDOW).then(|| {
             format!(
-                "Signature not yet current: {} is still to come; this server has {}.",
+                "Signature not yet current: {} is in the future; the server time is {}.",
                 self.time,
                 httpdate::fmt_http_date(now)
             )

@@ -53,7 +53,7 @@ const MESSAGES: [Message; 12] = [
             ("enableFaultInjection", NOT_YET),
             (
                 "trustedExecutionConfiguration",
-                "not supported: its enclaves are AWS's",
+                "not supported: enclaves are an AWS feature",
             ),
         ],
     ),
@@ -123,7 +123,7 @@ const MESSAGES: [Message; 12] = [
         "ContainerOverride",
         &[(
             "environmentFiles",
-            "not supported yet; environment takes the variables themselves",
+            "not supported yet; set the variables in environment",
         )],
     ),
 ];

@@ -14,7 +14,7 @@ use chunked::Chunked;
 /// A body's framing is invalid or ambiguous.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum FramingError {
-    #[error("the length of the body cannot be read, or there are two")]
+    #[error("the body length is invalid or is specified twice")]
     Length,
     #[error("the size of a chunk cannot be read")]
     ChunkSize,

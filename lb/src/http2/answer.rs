@@ -17,13 +17,13 @@ use roadstead_http1::{Clock, ResponseHead, Stage};
 pub(super) enum Broken {
     #[error("the stream broke")]
     Stream(#[from] h2::Error),
-    #[error("the client took its request back: {0}")]
+    #[error("the client cancelled its request: {0}")]
     Reset(Reason),
-    #[error("the stream has ended before")]
+    #[error("the stream has already ended")]
     Ended,
-    #[error("the answer broke off")]
+    #[error("the response was interrupted")]
     Answer(#[source] Box<dyn std::error::Error + Send + Sync>),
-    #[error("nothing has moved for too long, and the client does not read")]
+    #[error("the stream was idle for too long, and the client is not reading")]
     Over,
 }
 

@@ -137,12 +137,12 @@ impl Collector for Snapshot {
         }
         page.gauges(
             "target_group_waiting_requests",
-            "Requests that wait for a target now",
+            "Requests currently waiting for a target",
             &self.waiting,
         )?;
         page.gauges(
             "target_requests_under_way",
-            "Requests that a target has now",
+            "Requests currently in flight to a target",
             &self.under_way,
         )?;
         page.gauges(
@@ -152,7 +152,7 @@ impl Collector for Snapshot {
         )?;
         page.gauges(
             "target_ejected",
-            "Whether a target gets no requests for now because they fail there, 1 or 0",
+            "Whether a target is temporarily ejected because its requests fail, 1 or 0",
             &self.ejected,
         )?;
         let process = &self.process;
@@ -169,13 +169,13 @@ impl Collector for Snapshot {
             ),
             (
                 "requests_under_way",
-                "Requests that are under way now",
+                "Requests currently in flight",
                 process.requests,
             ),
         ] {
             page.gauges(name, help, &[(Labels::new(), value)])?;
         }
-        let help = "Lines that the access log could not take";
+        let help = "Access log lines that were dropped";
         let mut lost =
             page.0
                 .encode_descriptor("access_log_lost_lines", help, None, MetricType::Counter)?;
@@ -196,12 +196,12 @@ const LISTENER_COUNTERS: [(&str, &str, Counter); 3] = [
         "Bytes of bodies that were sent to clients",
         |sum| sum.sent,
     ),
-    ("connections", "Connections that were taken", |sum| {
+    ("connections", "Connections that were accepted", |sum| {
         sum.connections
     }),
     (
         "refused_connections",
-        "Connections that were closed at once: their address may not connect, or has too many",
+        "Connections that were closed immediately: the source address is not allowed, or has too many connections",
         |sum| sum.refused_connections,
     ),
 ];
@@ -209,17 +209,17 @@ const LISTENER_COUNTERS: [(&str, &str, Counter); 3] = [
 const TARGET_COUNTERS: [(&str, &str, Counter); 3] = [
     (
         "connections",
-        "Connections of TCP listeners that were passed on",
+        "Connections that TCP listeners forwarded",
         |sum| sum.connections,
     ),
     (
         "failed_requests",
-        "Requests that a target has not answered, or not to the end",
+        "Requests that got no response or an incomplete response from a target",
         |sum| sum.failed,
     ),
     (
         "retried_requests",
-        "Requests that were sent on to another target",
+        "Requests that were retried on another target",
         |sum| sum.retried,
     ),
 ];
@@ -230,7 +230,7 @@ struct Page<'a>(DescriptorEncoder<'a>);
 impl Page<'_> {
     fn answers(&mut self, of: &str, help: &str, all: &[(Labels, Sum)]) -> fmt::Result {
         let name = format!("{of}_answers");
-        let help = format!("Answers {help}, by their class and by who has given them");
+        let help = format!("Responses {help}, by status class and origin");
         let mut metric = self
             .0
             .encode_descriptor(&name, &help, None, MetricType::Counter)?;
@@ -254,7 +254,7 @@ impl Page<'_> {
 
     /// Writes only the reasons that have occurred, because there are many.
     fn refusals(&mut self, listeners: &[(Labels, Sum)]) -> fmt::Result {
-        let help = "Requests that got an error of the load balancer's own, by what was wrong";
+        let help = "Requests that got an error from the load balancer itself, by reason";
         let mut metric =
             self.0
                 .encode_descriptor("listener_refusals", help, None, MetricType::Counter)?;
@@ -275,7 +275,8 @@ impl Page<'_> {
 
     fn times(&mut self, of: &str, help: &str, all: &[(Labels, Sum)]) -> fmt::Result {
         let name = format!("{of}_answer_seconds");
-        let help = format!("Time from a request's head to the head of the target's answer, {help}");
+        let help =
+            format!("Time from the request headers to the target's response headers, {help}");
         let mut metric = self
             .0
             .encode_descriptor(&name, &help, None, MetricType::Histogram)?;

@@ -67,7 +67,7 @@ fn check_count(headers: &HeaderMap) -> Result<(), Refusal> {
 fn check_length(headers: &HeaderMap) -> Result<(), Refusal> {
     let mut lengths = headers.get_all(CONTENT_LENGTH).iter();
     if lengths.nth(1).is_some() {
-        return Err(Refusal::BadRequest("the length is there twice"));
+        return Err(Refusal::BadRequest("the length is specified twice"));
     }
     Ok(())
 }
@@ -102,7 +102,7 @@ fn check_host(head: &request::Parts) -> Result<(), Refusal> {
             return Err(Refusal::BadRequest("the host header is malformed"));
         }
         (Some(_), Some(_)) => {
-            return Err(Refusal::BadRequest("the host header is there twice"));
+            return Err(Refusal::BadRequest("the host header appears twice"));
         }
         (None | Some(_), None) | (None, Some(_)) => {}
     }

@@ -27,12 +27,12 @@ use crate::upstream::{AnswerError, Http1Connection, TargetBody};
 /// Why a response ended prematurely. The client connection is then closed.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum BodyError {
-    #[error("the target broke off its answer")]
+    #[error("the target aborted its response")]
     BrokenOff(#[source] AnswerError),
     /// The client broke off its request. Closing the connection is the only way to tell the target.
     #[error(transparent)]
     Client(AnswerError),
-    #[error("nothing moved for the target timeout")]
+    #[error("no data was transferred within the target timeout")]
     Expired,
     #[error("the target's deregistration delay is over")]
     Cut,

@@ -16,7 +16,7 @@ use crate::table::TargetGroup;
 use crate::target::{Target, Ticket};
 
 const AMBIGUOUS_PATH: Refusal =
-    Refusal::BadRequest("servers may read the path in ways for which there are different rules");
+    Refusal::BadRequest("the path is ambiguous, and its interpretations match different rules");
 
 /// The selected target.
 pub(super) struct Picked {

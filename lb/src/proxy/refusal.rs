@@ -139,7 +139,7 @@ impl Refusal {
             Self::IncompatibleProtocol => explained(
                 alb_code(464),
                 Reason::IncompatibleProtocol,
-                "the target group takes another protocol",
+                "the target group uses another protocol",
             ),
             Self::Connect | Self::LastHopOfTrace => {
                 terms(StatusCode::METHOD_NOT_ALLOWED, Reason::MethodNotAllowed)

@@ -85,7 +85,7 @@ pub(crate) async fn keep_saved(
             Ok(Err(error)) => {
                 warn!(
                     error = &error as &dyn std::error::Error,
-                    "cannot save the routing table: drains last until their deadline; tried again in a moment"
+                    "cannot save the routing table: drains last until their deadline; retrying shortly"
                 );
                 tokio::time::sleep(RETRY).await;
                 newest.mark_changed();

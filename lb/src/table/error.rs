@@ -16,7 +16,7 @@ pub enum TableError {
     #[error("listener {listener} speaks {protocol}; HTTP, HTTPS, TCP, TLS and UDP are known")]
     Protocol { listener: String, protocol: String },
     #[error(
-        "a rule of listener {listener} forwards to {group}, which is no target group of this table"
+        "a rule of listener {listener} forwards to {group}, which is not a target group in this table"
     )]
     UnknownTargetGroup { listener: String, group: String },
     #[error("a rule of listener {listener} has `{value}`, which is not {what}")]
@@ -35,15 +35,15 @@ pub enum TableError {
     TargetProtocol { group: String, protocol: String },
     #[error("target group {group} has version {version} of the PROXY protocol; 1 and 2 are known")]
     ProxyProtocol { group: String, version: u32 },
-    #[error("a rule of TCP listener {listener} does more than to forward by source and name")]
+    #[error("a rule of TCP listener {listener} does more than forward by source and name")]
     TcpRule { listener: String },
     #[error(
-        "TCP listener {listener} forwards to {group}, whose targets are spoken to in TLS; it can only pass on what clients say"
+        "TCP listener {listener} forwards to {group}, whose targets use TLS; a TCP listener can only relay client data unchanged"
     )]
     TcpTarget { listener: String, group: String },
     #[error("the health check of {group} speaks {protocol}; HTTP, HTTPS and TCP are known")]
     CheckProtocol { group: String, protocol: String },
-    #[error("target group {group} is there twice")]
+    #[error("target group {group} appears twice")]
     TargetGroupTwice { group: String },
     #[error(
         "target {target} of {group} is at {address} port {port}; an IP address and a port of 1 to 65535 are needed"
@@ -54,10 +54,10 @@ pub enum TableError {
         address: String,
         port: u32,
     },
-    #[error("target {target} of {group} is there twice")]
+    #[error("target {target} of {group} appears twice")]
     TargetTwice { group: String, target: String },
     #[error(
-        "the health check of {group} has success code {code}; a code is 100 to 999, and 0 to 99 of gRPC"
+        "the health check of {group} has success code {code}; a code is 100 to 999, or 0 to 99 for gRPC"
     )]
     SuccessCode { group: String, code: u32 },
     #[error("certificate {certificate} cannot be used")]
@@ -66,9 +66,9 @@ pub enum TableError {
         #[source]
         cause: CertificateError,
     },
-    #[error("certificate {certificate} is there twice")]
+    #[error("certificate {certificate} appears twice")]
     CertificateTwice { certificate: String },
-    #[error("listener {listener} cannot shake hands as the table wants it")]
+    #[error("listener {listener} has an invalid TLS configuration")]
     Tls {
         listener: String,
         #[source]

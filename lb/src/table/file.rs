@@ -87,7 +87,7 @@ pub enum TableFileError {
         #[source]
         cause: io::Error,
     },
-    #[error("table file {} is not as it should be", .path.display())]
+    #[error("table file {} is invalid", .path.display())]
     Form {
         path: PathBuf,
         #[source]
@@ -116,7 +116,7 @@ pub enum TableFileError {
         group: String,
         matcher: String,
     },
-    #[error("table file {} cannot be followed", .path.display())]
+    #[error("table file {} cannot be applied", .path.display())]
     Table {
         path: PathBuf,
         #[source]

@@ -78,11 +78,11 @@ fn a_table_that_cannot_be_followed_is_refused_and_the_error_names_what_is_wrong(
     );
     assert_eq!(
         refused(|table| table.listeners[0].protocol = "HTTPS".to_owned()),
-        "listener front cannot shake hands as the table wants it"
+        "listener front has an invalid TLS configuration"
     );
     assert_eq!(
         refused(|table| table.target_groups.clear()),
-        "a rule of listener front forwards to web, which is no target group of this table"
+        "a rule of listener front forwards to web, which is not a target group in this table"
     );
     assert_eq!(
         refused(|table| table.target_groups[0].targets[0].address = "host".to_owned()),
@@ -93,7 +93,7 @@ fn a_table_that_cannot_be_followed_is_refused_and_the_error_names_what_is_wrong(
             let twice = table.target_groups[0].targets[0].clone();
             table.target_groups[0].targets.push(twice);
         }),
-        "target t1 of web is there twice"
+        "target t1 of web appears twice"
     );
     assert_eq!(
         refused(|table| table.target_groups[0].protocol = "UDP".to_owned()),
@@ -104,7 +104,7 @@ fn a_table_that_cannot_be_followed_is_refused_and_the_error_names_what_is_wrong(
             table.listeners[0].protocol = "TCP".to_owned();
             table.target_groups[0].protocol = "HTTPS".to_owned();
         }),
-        "TCP listener front forwards to web, whose targets are spoken to in TLS; it can only pass on what clients say"
+        "TCP listener front forwards to web, whose targets use TLS; a TCP listener can only relay client data unchanged"
     );
 }
 

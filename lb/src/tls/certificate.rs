@@ -19,7 +19,7 @@ pub enum CertificateError {
     Leaf,
     #[error("its private key is not PEM with an unencrypted key")]
     Key,
-    #[error("its private key is of no kind that can be used: RSA, ECDSA or Ed25519")]
+    #[error("its private key is not of a supported type: RSA, ECDSA or Ed25519")]
     KeyKind,
     #[error("its private key belongs to another certificate")]
     Mismatch,

@@ -56,7 +56,9 @@ impl Challenges {
         };
         let mut stream = begun.into_stream(Arc::clone(proof)).await?;
         stream.shutdown().await?;
-        Err(io::Error::other("it was a challenge, which is answered"))
+        Err(io::Error::other(
+            "the connection was an ACME challenge and has been answered",
+        ))
     }
 }
 

@@ -69,7 +69,7 @@ fn the_refusal_of_a_table_names_its_certificate() {
     let error = Keyring::new().take(&table(&[twice.clone(), twice]));
     assert_eq!(
         TableError::from(error.unwrap_err()).to_string(),
-        "certificate shop is there twice"
+        "certificate shop appears twice"
     );
 }
 

@@ -15,9 +15,9 @@ use super::{Http1Connection, Http2Answer};
 pub(crate) enum AnswerError {
     #[error(transparent)]
     Http1(#[from] ExchangeError),
-    #[error("the request over HTTP/2 broke")]
+    #[error("the HTTP/2 request failed")]
     Http2(#[source] hyper::Error),
-    #[error("the client broke off its request")]
+    #[error("the client aborted its request")]
     Client,
 }
 

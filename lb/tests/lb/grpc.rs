@@ -241,7 +241,7 @@ async fn targets_of_grpc_get_only_what_may_be_a_call() {
     assert_eq!(answer.status, 464);
     assert_eq!(
         answer.text(),
-        "464: the target group takes another protocol\n"
+        "464: the target group uses another protocol\n"
     );
     let mut connection = Http2::connect(lb.address).await;
     assert_eq!(connection.get("/sums/Unary").await.0, 464);

@@ -279,7 +279,9 @@ async fn targets_are_asked_how_they_fare_as_requests_are_sent() {
         let mut lb = start(&backend, version, Some(check)).await;
         let report = lb.until_state("b", "unhealthy").await;
         assert!(
-            report.last_probe.starts_with("no TLS, or no h2 in it"),
+            report
+                .last_probe
+                .starts_with("TLS or h2 negotiation failed"),
             "{report:?}"
         );
     }

@@ -66,7 +66,7 @@ def tags_of_a_target_and_an_alarm():
     cloudwatch.tag_resource(ResourceARN=arn, Tags=tags)
     cloudwatch.untag_resource(ResourceARN=arn, TagKeys=["old"])
     assert cloudwatch.list_tags_for_resource(ResourceARN=arn)["Tags"] == tags[:1]
-    refused("takes no tags", cloudwatch.tag_resource, ResourceARN=of_policy, Tags=tags)
+    refused("cannot be tagged", cloudwatch.tag_resource, ResourceARN=of_policy, Tags=tags)
 
 
 def daemons():

@@ -104,7 +104,7 @@ for service, operations in page().items():
                 status, answer = 500, str(error)
             sent[status] += 1
             # Other words are about the value.
-            reasons = "" if refused else "(there is no such member|not supported)"
+            reasons = "" if refused else "(no such field|not supported)"
             by_name = re.search(rf"\b{path[-1]}: {reasons}", answer, re.IGNORECASE)
             if status >= 500 or refused != bool(by_name):
                 faults.append(f"{service} {operation} {name} ({'refused' if refused else 'served'}): {answer}")

@@ -180,7 +180,7 @@ def shipped_by_http():
 
     with running("controlplane --data-dir server --audit-url http://127.0.0.1:8080/audit"):
         ctl("cluster create late")
-        eventually("a failure", lambda: "is not shipped" in open("role.log").read())
+        eventually("a failure", lambda: "cannot ship the audit log" in open("role.log").read())
         threading.Thread(target=http.server.HTTPServer(("127.0.0.1", 8080), Handler).serve_forever, daemon=True).start()
         eventually("the event", lambda: any("cluster/late" in json.dumps(one) for one in posted))
     assert not [one for one in posted if one["action"] == "secretsmanager:CreateSecret"]

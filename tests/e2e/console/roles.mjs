@@ -126,7 +126,7 @@ await story(async (open) => {
   await fill(byKey, "Access key ID", AccessKeyId);
   await fill(byKey, "Secret access key", "wrong");
   await press(byKey, "Log in");
-  await see(byKey, "has another secret");
+  await see(byKey, "the secret is wrong");
   await fill(byKey, "Secret access key", SecretAccessKey);
   await press(byKey, "Log in");
   await see(byKey, "user/viewer");

@@ -20,7 +20,7 @@ use tokio::sync::watch;
 pub(crate) const DEADLINE: Duration = Duration::from_secs(45);
 
 /// The message that a successor logs once it is serving.
-pub(crate) const TAKEN_OVER: &str = "taken over; the predecessor ends its requests";
+pub(crate) const TAKEN_OVER: &str = "taken over; the predecessor is finishing its requests";
 
 /// A load balancer with a table file, and a target that holds `/slow` requests until released.
 pub(crate) struct Alone {

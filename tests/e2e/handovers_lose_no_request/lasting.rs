@@ -15,7 +15,7 @@ use super::alone::{Alone, DEADLINE, TAKEN_OVER};
 use super::conversations::Conversations;
 
 /// The message that a worker logs when it closes connections with requests in flight.
-const CUT: &str = "connections are closed with their requests under way";
+const CUT: &str = "closing connections that still have requests in flight";
 /// How long a predecessor may take to exit with a `stop_timeout` of one second.
 const STOPPED: Duration = Duration::from_secs(11);
 

@@ -104,14 +104,18 @@ async fn a_successor_that_cannot_start_leaves_the_old_one_serving() -> anyhow::R
     let old = alone.balancer.pid()?;
     configure(&alone.directory, "workers = \"many\"")?;
     alone.balancer.begin_handover()?;
-    alone.has_said("not handed over; serving on", 1).await?;
+    alone
+        .has_said("not handed over; continuing to serve", 1)
+        .await?;
     configure(&alone.directory, "workers = 2")?;
     fs::rename(
         alone.directory.join("table.toml"),
         alone.directory.join("away"),
     )?;
     alone.balancer.begin_handover()?;
-    alone.has_said("not handed over; serving on", 2).await?;
+    alone
+        .has_said("not handed over; continuing to serve", 2)
+        .await?;
     answered(&loads).await?;
     assert_eq!(alone.balancer.pid()?, old);
     let log = fs::read_to_string(alone.balancer.log())?;

@@ -82,7 +82,7 @@ impl WireGuard {
 
     async fn private_key(&mut self) -> Result<String, NetworkError> {
         let failed =
-            |cause| NetworkError::System("keep WireGuard's key in the data directory", cause);
+            |cause| NetworkError::System("save the WireGuard key in the data directory", cause);
         let key = match fs::read_to_string(&self.private_key_file) {
             Err(error) if error.kind() == io::ErrorKind::NotFound => {
                 let key = wg(&["genkey"], "").await?;
@@ -130,7 +130,7 @@ async fn start_in_user_space(name: &str) -> Result<(), NetworkError> {
         Ok(status) if status.success() => Ok(()),
         Ok(status) => Err(NetworkError::Refused(
             IN_USER_SPACE,
-            format!("{status}; the agent's log has its reason"),
+            format!("{status}; see the agent's log for the reason"),
         )),
         Err(cause) => Err(NetworkError::Run(IN_USER_SPACE, cause)),
     }

@@ -110,7 +110,7 @@ impl Containerd {
             return Ok(Ok(None));
         }
         let Some(first) = self.first_process(id).await? else {
-            return Ok(Err("the container does not run".to_owned()));
+            return Ok(Err("the container is not running".to_owned()));
         };
         let (name, root) = (name.to_owned(), format!("/proc/{}/root", first.pid));
         let found = roadstead_client::spawn_blocking(move || user::resolve(&name, &[root.into()]));
@@ -173,7 +173,7 @@ impl Containerd {
                 failure: None,
             },
             Next::Gone => End::default(),
-            Next::Stopped => failed("the agent of its host stops, and has ended the command"),
+            Next::Stopped => failed("the host's agent is stopping and has terminated the command"),
         })
     }
 
@@ -258,7 +258,7 @@ fn refused(execute: &Execute, message: &str) -> End {
         return End {
             exit_code: Some(CANNOT_RUN),
             failure: Some(format!(
-                "{program:?} cannot be run in directory {:?} of the container: is it there, and may its user enter it?",
+                "{program:?} cannot be run in directory {:?} of the container: does the directory exist, and can the container's user access it?",
                 execute.working_directory
             )),
         };

@@ -103,9 +103,11 @@ pub enum ImageError {
         #[source]
         cause: io::Error,
     },
-    #[error("there is no image {0} on this host; `ctl image list` shows those that there are")]
+    #[error("there is no image {0} on this host; `ctl image list` shows the available images")]
     Absent(String),
-    #[error("a container has image {0}; it can go when its task has stopped and is forgotten")]
+    #[error(
+        "a container uses image {0}; you can remove the image after its task has stopped and been cleaned up"
+    )]
     Used(String),
     #[error("image archive {path} has no {what}")]
     Incomplete { path: PathBuf, what: String },
@@ -311,7 +313,7 @@ impl Images {
                     return Err(ImageError::Cluster(status));
                 }
                 Err(error) => {
-                    warn!(image = %name, error = with_causes(&error), "the cache fails; asking the registry itself");
+                    warn!(image = %name, error = with_causes(&error), "the cache failed; pulling directly from the registry");
                 }
             }
         }

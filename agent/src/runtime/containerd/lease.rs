@@ -39,7 +39,10 @@ impl Client {
         let mut leases = self.leases();
         let ended = leases.delete(self.request(request)).await;
         if let Err(error) = ended.unless(Code::NotFound) {
-            warn!(error = with_causes(&error), "a lease is left to expire");
+            warn!(
+                error = with_causes(&error),
+                "cannot delete a lease; leaving it to expire"
+            );
         }
     }
 }

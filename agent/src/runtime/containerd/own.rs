@@ -61,7 +61,7 @@ pub enum OwnError {
         #[source]
         cause: ContainerdError,
     },
-    #[error("containerd with pid {0} does not stop")]
+    #[error("containerd with pid {0} did not stop")]
     Stuck(i32),
 }
 
@@ -188,7 +188,7 @@ impl Own {
                         }
                         backoff.reset();
                     }
-                    Err(error) => warn!(error = with_causes(&error), "containerd does not start"),
+                    Err(error) => warn!(error = with_causes(&error), "containerd failed to start"),
                 }
                 sleep(backoff.pause()).await;
             }

@@ -234,7 +234,7 @@ impl Containerd {
             tasks.delete_process(request()).await.unless(Code::NotFound)
         };
         if let Err(error) = removed.await {
-            warn!(container = %id, error = with_causes(&error), "a process beside the container's own stays behind");
+            warn!(container = %id, error = with_causes(&error), "cannot remove an exec process from the container");
         }
     }
 }

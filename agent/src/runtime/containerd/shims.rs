@@ -54,7 +54,7 @@ impl Shims {
             if known.contains(&id) {
                 continue;
             }
-            warn!(container = %id, "a shim without a task is killed");
+            warn!(container = %id, "killing a shim that has no task");
             // The shim may already have exited or removed its socket.
             let _ = kill(pid, Signal::SIGKILL);
             let _ = fs::remove_file(self.socket(&id));

@@ -75,7 +75,9 @@ pub(super) async fn carry_out(
         drop(send.send(done));
     };
     if let Err(error) = thread.spawn(run) {
-        return failed(format!("the agent has no thread for it: {error}"));
+        return failed(format!(
+            "the agent cannot start a thread for the transfer: {error}"
+        ));
     }
     tokio::select! {
         done = receive => match done {
@@ -84,10 +86,10 @@ pub(super) async fn carry_out(
                 failure: None,
             },
             Ok(Err(error)) => failed(with_causes(&error)),
-            Err(_) => failed("the agent broke it off"),
+            Err(_) => failed("the agent aborted the transfer"),
         },
         () = client.gone() => End::default(),
-        () = stop.cancelled() => failed("the agent of its host stops"),
+        () = stop.cancelled() => failed("the host's agent is stopping"),
     }
 }
 

@@ -43,7 +43,7 @@ pub(super) async fn write(
     stop: &CancellationToken,
 ) -> End {
     if !is_name(&volume.name) {
-        return failed(format!("{:?} is no name of a volume", volume.name));
+        return failed(format!("{:?} is not a valid volume name", volume.name));
     }
     let draft = volumes.draft(&volume.name, volume.generation);
     let directory = volumes.shared(&volume.name, volume.generation);
@@ -66,7 +66,7 @@ pub(super) async fn write(
     };
     let end = carry_out(work, client, stop).await;
     if end.exit_code == Some(0) {
-        info!(volume = volume.name, "files of a volume are there");
+        info!(volume = volume.name, "volume files received");
     }
     end
 }
@@ -100,7 +100,7 @@ fn unpack(archive: impl Read, directory: &Path) -> io::Result<Warnings> {
     archive.set_preserve_permissions(true);
     archive.set_preserve_ownerships(true);
     let unfit = |error: io::Error| {
-        let text = format!("it is no sound tar archive: {}", with_causes(&error));
+        let text = format!("it is not a valid tar archive: {}", with_causes(&error));
         io::Error::new(error.kind(), text)
     };
     let mut found = false;
@@ -126,7 +126,7 @@ fn unpack(archive: impl Read, directory: &Path) -> io::Result<Warnings> {
     // An archive without the trailing zero blocks is truncated. The client's EOF follows them.
     if io::copy(&mut archive.into_inner(), &mut io::sink())? == 0 {
         return Err(io::Error::other(
-            "the archive has no end: a part is missing",
+            "the archive is truncated: a part is missing",
         ));
     }
     syncfs(fs::File::open(directory)?)?;

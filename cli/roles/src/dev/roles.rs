@@ -49,7 +49,7 @@ impl Roles {
             let outcome = runtime::block_on(async { run(stop).await.map_err(Error::from) });
             let lost = report.blocking_send(End { role, outcome });
             if lost.is_err() {
-                info!(role, "has ended after the process stopped waiting for it");
+                info!(role, "role exited after the process stopped waiting for it");
             }
         };
         let spawned = thread::Builder::new().name(role.to_owned()).spawn(body);

@@ -28,7 +28,7 @@ enum DepartureError {
     /// No process is accepting connections, and the service manager will not notice until this one exits.
     #[error("the successor has ended with {0}")]
     Alone(ExitStatus),
-    #[error("cannot wait for the successor's end")]
+    #[error("cannot wait for the successor to exit")]
     Wait(#[source] io::Error),
     /// Drains of this process's targets cannot finish until it exits.
     #[error("this process has not ended within {} s", .0.as_secs())]
@@ -61,7 +61,7 @@ impl Departure {
         if let Err(reason) = self.mind().await {
             error!(
                 error = &reason as &dyn std::error::Error,
-                "ending at once, so that the load balancer can be started again"
+                "exiting immediately so that the load balancer can be restarted"
             );
             std::process::exit(1);
         }
@@ -88,7 +88,7 @@ impl Departure {
                 Some(()) = self.asked.recv() => {
                     info!(successor = self.successor.pid(), "told to hand over again: passed on to the successor");
                     if let Err(error) = self.successor.ask() {
-                        warn!(error = &error as &dyn std::error::Error, "cannot pass it on");
+                        warn!(error = &error as &dyn std::error::Error, "cannot forward the signal to the successor");
                     }
                 }
                 Some(progress) = self.handle.changed() => self.tell(progress.busy, &mut told).await,
@@ -115,13 +115,13 @@ impl Departure {
             Ok(line) => timeout(PATIENCE, say(self.successor.link(), &line)).await == Ok(true),
             Err(error) => {
                 let error = &error as &dyn std::error::Error;
-                warn!(error, "cannot say where there are requests");
+                warn!(error, "cannot report in-flight requests");
                 false
             }
         };
         if !said {
             // The successor falls back to waiting for this process to exit.
-            warn!("the successor does not hear where there are requests");
+            warn!("the successor is not receiving reports of in-flight requests");
             self.successor.is_deaf();
         }
         *told = Some(word);

@@ -35,7 +35,7 @@ pub(crate) struct Predecessor {
 /// The variable was not set by a predecessor of this process.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum InheritanceError {
-    #[error("{VARIABLE} is not of the form that a predecessor gives it")]
+    #[error("{VARIABLE} is not in the format that a predecessor sets")]
     Malformed(#[source] serde_json::Error),
     #[error("the environment names a descriptor that is not open")]
     Closed(#[source] io::Error),

@@ -52,15 +52,15 @@ impl Maintenance {
             Done::Nothing | Done::Facts(_) => {}
             Done::Restart => self.restart(),
             Done::Crash(pause) => {
-                warn!(?pause, "a drill ends this process");
+                warn!(?pause, "restarting this process for a drill");
                 let Err(failure) = program::start_anew(pause);
                 error!(
                     error = roadstead_client::with_causes(&failure),
-                    "the drill has not ended it"
+                    "the drill failed to restart this process"
                 );
             }
             Done::CutNetwork(time) => {
-                warn!(?time, "a drill cuts this host off");
+                warn!(?time, "isolating this host for a drill");
                 if let Err(error) = roadstead_agent::diagnostics::cut_network(time).await {
                     error!(
                         error = roadstead_client::with_causes(&*error),

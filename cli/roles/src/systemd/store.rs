@@ -63,7 +63,7 @@ impl Store {
             if !listens || !seen.insert(inode) {
                 info!(
                     name,
-                    "not taken over: it is no listening socket, or was there before"
+                    "not taken over: it is not a listening socket, or is a duplicate"
                 );
                 continue;
             }
@@ -153,10 +153,7 @@ fn by_name(sockets: &[Arc<TcpListener>]) -> BTreeMap<String, Vec<Arc<TcpListener
                 .push(Arc::clone(socket)),
             Err(error) => {
                 let error = &error as &dyn std::error::Error;
-                warn!(
-                    error,
-                    "a listening socket is not kept over the end of this process"
-                );
+                warn!(error, "cannot preserve a listening socket across a restart");
             }
         }
     }

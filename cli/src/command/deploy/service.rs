@@ -177,7 +177,7 @@ pub(crate) async fn run(command: Command, connection: &Connection) -> Result<(),
             let response = connection
                 .call(console_rpc::ResumeService, &request)
                 .await?;
-            connection.show(&response, |_| format!("requests to {service} go on"))
+            connection.show(&response, |_| format!("requests to {service} have resumed"))
         }
         Command::Events { service } => {
             let service = find(connection, &service).await?;

@@ -171,7 +171,7 @@ async fn find(connection: &Connection, service: &str) -> Result<String, Error> {
     let resource = format!("service/{cluster}/{}", last_part(service));
     if items(&target(connection, &resource).await?["ScalableTargets"]).len() == 0 {
         return Err(Error::Unfit(format!(
-            "{resource} does not scale; begin with `ctl scaling set {service} --min TASKS --max TASKS`"
+            "{resource} has no auto scaling; enable it with `ctl scaling set {service} --min TASKS --max TASKS`"
         )));
     }
     Ok(resource)

@@ -267,7 +267,7 @@ pub(super) fn control_plane() -> DescribeControlPlaneResponse {
         members: vec![
             member(1, true, None),
             member(2, false, None),
-            member(3, false, Some("server 3 takes no part: the disk is full")),
+            member(3, false, Some("server 3 is on standby: the disk is full")),
         ],
         term: Some(3),
         load_balancer_nodes: vec!["a1b2".to_owned(), "c3d4".to_owned()],

@@ -19,7 +19,7 @@ pub struct Token {
 
 /// An error parsing a join token.
 #[derive(Debug, Clone, Copy, thiserror::Error, PartialEq, Eq)]
-#[error("this is not a join token; `ctl token create` on a server makes one")]
+#[error("this is not a join token; run `ctl token create` on a server to create one")]
 pub struct TokenError;
 
 impl fmt::Display for Token {

@@ -43,7 +43,7 @@ impl ClusterState {
             return Err(Rejection::new(
                 Exception::LimitExceeded,
                 format!(
-                    "User {user} has {MOST_OF_A_USER} access keys, or all have {MOST}; delete some."
+                    "User {user} has {MOST_OF_A_USER} access keys, or all users together have {MOST}; delete some."
                 ),
             ));
         }

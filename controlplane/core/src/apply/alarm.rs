@@ -1,9 +1,10 @@
 //! Records the state changes of alarms, and the results of their actions.
 
+use std::sync::Arc;
+
 use crate::state::ClusterState;
 use crate::state::alarm::{AlarmCall, AlarmChange, AlarmStatus, HistoryKind, Transition};
 use crate::{Event, Rejection, Timestamp};
-use std::sync::Arc;
 
 impl ClusterState {
     pub(super) fn set_alarm_state(
@@ -61,7 +62,7 @@ impl ClusterState {
         let status = status.filter(|status| status.calls.iter().any(|one| one.id == call));
         let Some(status) = status.map(Arc::make_mut) else {
             return Err(Rejection::stale(format!(
-                "alarm {name} owes no call {call}"
+                "alarm {name} has no pending call {call}"
             )));
         };
         status.calls.retain(|one| one.id != call);

@@ -35,7 +35,7 @@ impl ClusterState {
         replaces: bool,
     ) -> Result<Vec<Event>, Rejection> {
         if self.sealing_key.is_none() {
-            return Err(Rejection::stale("there is no key to seal with yet"));
+            return Err(Rejection::stale("the sealing key is not available yet"));
         }
         for (what, length, most) in [
             (
@@ -47,7 +47,7 @@ impl ClusterState {
         ] {
             if length > most {
                 return Err(Rejection::validation(format!(
-                    "the {what} has {length} bytes; at most {most} are taken"
+                    "the {what} has {length} bytes; at most {most} are allowed"
                 )));
             }
         }
@@ -59,7 +59,7 @@ impl ClusterState {
             return Err(Rejection::new(
                 Exception::LimitExceeded,
                 format!(
-                    "there are {MOST_CERTIFICATES} certificates already, which is the most; delete some"
+                    "the limit of {MOST_CERTIFICATES} certificates has been reached; delete some"
                 ),
             ));
         }

@@ -25,12 +25,12 @@ fn check_attributes(attributes: &[(String, String)]) -> Result<(), Rejection> {
     for (name, value) in attributes {
         if !named(name) {
             return Err(Rejection::invalid(format!(
-                "The name of an attribute has 1 to {LONGEST_ATTRIBUTE} letters, digits and characters of -_./\\; '{name}' has others."
+                "The name of an attribute must have 1 to {LONGEST_ATTRIBUTE} letters, digits or any of -_./\\; '{name}' is not valid."
             )));
         }
         if OF_AGENTS.iter().any(|begin| name.starts_with(begin)) {
             return Err(Rejection::invalid(format!(
-                "Only the agent says what {name} is: choose a name that does not begin with {}.",
+                "Only the agent can set {name}: choose a name that does not begin with {}.",
                 OF_AGENTS.join(" or ")
             )));
         }
@@ -160,7 +160,7 @@ impl ClusterState {
         };
         if let Some(name) = removed.iter().find(of_agent) {
             return Err(Rejection::invalid(format!(
-                "Attribute {name} is in the settings of the host's agent: take it out there, or give it another value here."
+                "Attribute {name} is in the settings of the host's agent: remove it there, or override its value here."
             )));
         }
         attributes.extend(added);

@@ -30,7 +30,7 @@ impl ClusterState {
             return Err(Rejection::new(
                 Exception::LimitExceeded,
                 format!(
-                    "There are {MOST_FILES} environment files, which is the most; delete some."
+                    "The limit of {MOST_FILES} environment files has been reached; delete some."
                 ),
             ));
         }

@@ -269,7 +269,7 @@ impl ClusterState {
                     return Err(Rejection::new(
                         Exception::ResourceInUse,
                         format!(
-                            "service {} gets its requests for target group '{group}' only through this; delete the service, or forward to '{group}' from elsewhere first",
+                            "service {} has no other route for requests to target group '{group}'; delete the service, or forward to '{group}' from elsewhere first",
                             service.id
                         ),
                     ));

@@ -62,13 +62,13 @@ impl ClusterState {
         if before.is_some() && !overwrite {
             return Err(Rejection::new(
                 Exception::ParameterAlreadyExists,
-                format!("There is a parameter {name} already; Overwrite gives it a new value."),
+                format!("There is a parameter {name} already; set Overwrite to replace its value."),
             ));
         }
         if before.is_none() && self.parameters.len() >= MOST_PARAMETERS {
             return Err(Rejection::new(
                 Exception::LimitExceeded,
-                format!("There are {MOST_PARAMETERS} parameters, which is the most; delete some."),
+                format!("The limit of {MOST_PARAMETERS} parameters has been reached; delete some."),
             ));
         }
         let kind = new.kind.or(before.map(|before| before.kind));

@@ -21,7 +21,7 @@ impl ClusterState {
         if self.roles.len() >= MOST_ROLES {
             return Err(Rejection::new(
                 Exception::LimitExceeded,
-                format!("There are {MOST_ROLES} roles, which is the most; delete some."),
+                format!("The limit of {MOST_ROLES} roles has been reached; delete some."),
             ));
         }
         self.roles.insert(name.clone(), Arc::new(role));

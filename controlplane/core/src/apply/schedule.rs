@@ -32,7 +32,7 @@ impl ClusterState {
         let is_full = before.is_none() && self.schedules.len() >= MOST_SCHEDULES;
         if is_full || schedule.request.len() > LARGEST_REQUEST {
             let text = format!(
-                "There may be {MOST_SCHEDULES} schedules, with requests of {LARGEST_REQUEST} bytes each."
+                "The limit is {MOST_SCHEDULES} schedules, with requests of at most {LARGEST_REQUEST} bytes each."
             );
             return Err(Rejection::new(Exception::LimitExceeded, text));
         }

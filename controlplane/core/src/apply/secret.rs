@@ -38,7 +38,7 @@ impl ClusterState {
         if self.secrets.len() >= MOST_SECRETS {
             return Err(Rejection::new(
                 Exception::LimitExceeded,
-                format!("There are {MOST_SECRETS} secrets, which is the most; delete some."),
+                format!("The limit of {MOST_SECRETS} secrets has been reached; delete some."),
             ));
         }
         let mut secret = Secret {

@@ -17,7 +17,7 @@ const MOST_HOSTS: usize = 200;
 /// Why no host can be removed.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum NoSpare {
-    #[error("the cluster needs two hosts to outlive the loss of one")]
+    #[error("the cluster needs two hosts to survive the loss of one")]
     TooFew,
     #[error("clusters of more than {MOST_HOSTS} hosts are not searched")]
     TooMany,

@@ -85,7 +85,7 @@ fn load_balancers(state: &ClusterState, observed: &Observed) -> impl Iterator<It
         let address = nodes::client_address(state, node);
         let row = Row {
             name: format!("{:.8}", node.id.as_str()),
-            risk: is_needed.then(|| "No other load balancer takes requests.".to_owned()),
+            risk: is_needed.then(|| "No other load balancer is accepting requests.".to_owned()),
             ..Row::healthy(
                 Kind::LoadBalancer,
                 None,
@@ -97,7 +97,7 @@ fn load_balancers(state: &ClusterState, observed: &Observed) -> impl Iterator<It
             Some(trouble) => row.unless(Health::Degraded, trouble.clone()),
             None => row.unless(
                 Health::Changing,
-                Some("No report of it has come yet.".to_owned()),
+                Some("No report has been received for it yet.".to_owned()),
             ),
         }
     })

@@ -147,8 +147,8 @@ fn awaited(state: &ClusterState, task: &Task) -> Option<String> {
         task.times.pull_stopped,
     ) {
         _ if task.is_provisioning() => "It is waiting for a new host.",
-        (LastStatus::Pending, Some(_), None) => "It pulls its images.",
-        (LastStatus::Pending, ..) => "Its host starts its containers.",
+        (LastStatus::Pending, Some(_), None) => "It is pulling its images.",
+        (LastStatus::Pending, ..) => "Its host is starting its containers.",
         _ if passes_checks(state, state.service_of(task)?, task) => return None,
         _ => {
             let cause = unready_cause(state, task).map(|cause| format!(": {cause}"));

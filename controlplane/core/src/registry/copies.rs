@@ -131,7 +131,7 @@ pub fn problems(registry: &Registry, members: usize, present: &BTreeSet<u64>) ->
     let single = with(1).count();
     if single > 0 && members > 1 {
         let after = humantime::format_duration(registry.settings.repair_after);
-        problems.push(format!("{single} blob(s) have one copy only. A server with room takes another, after {after} if their server is only away."));
+        problems.push(format!("{single} blob(s) have one copy only. A server with free space will make another, after {after} if their server is only unreachable."));
     }
     problems
 }

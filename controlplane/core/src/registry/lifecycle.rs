@@ -58,7 +58,7 @@ impl LifecyclePolicy {
             || priorities.contains(&0)
         {
             return Err(format!(
-                "it must have 1 to {MOST_RULES} rules, each with a rulePriority of its own from 1 on"
+                "it must have 1 to {MOST_RULES} rules, each with a unique rulePriority of 1 or more"
             ));
         }
         for rule in &self.rules {

@@ -62,7 +62,7 @@ impl PutMetricAlarmRequest {
 
     pub fn watched(&self) -> Result<Expression, String> {
         if self.threshold_metric_id.is_some() {
-            return Err("there is no anomaly detection; give a Threshold".to_owned());
+            return Err("anomaly detection is not supported; specify a Threshold".to_owned());
         }
         if self.metrics.is_empty() {
             let statistic = self

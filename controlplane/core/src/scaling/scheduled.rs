@@ -74,7 +74,7 @@ impl scheduled_action::ScheduledAction {
 
 fn time(seconds: f64) -> Result<Timestamp, &'static str> {
     let since = Duration::try_from_secs_f64(seconds);
-    Ok(Timestamp(0).after(since.map_err(|_| "StartTime and EndTime must be times from 1970 on")?))
+    Ok(Timestamp(0).after(since.map_err(|_| "StartTime and EndTime must not be before 1970")?))
 }
 
 #[cfg(test)]

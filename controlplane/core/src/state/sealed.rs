@@ -46,19 +46,19 @@ impl ClusterState {
         before: Option<&Sealed>,
     ) -> Result<(), Rejection> {
         if self.sealing_key.is_none() {
-            return Err(Rejection::stale("there is no key to seal with yet"));
+            return Err(Rejection::stale("the sealing key is not available yet"));
         }
         let length = value.bytes.len().saturating_sub(SEAL_BYTES);
         if length > MOST_VALUE_BYTES {
             return Err(Rejection::invalid(format!(
-                "The value has {length} bytes; at most {MOST_VALUE_BYTES} are taken."
+                "The value has {length} bytes; at most {MOST_VALUE_BYTES} are allowed."
             )));
         }
         let replaced = before.map_or(0, |before| before.bytes.len());
         if self.sealed_bytes() - replaced + value.bytes.len() > MOST_BYTES {
             return Err(Rejection::new(
                 Exception::LimitExceeded,
-                "All secrets, parameters and environment files together may have 32 MiB; delete some.",
+                "Secrets, parameters and environment files are limited to 32 MiB in total; delete some.",
             ));
         }
         Ok(())

@@ -170,7 +170,7 @@ impl Secret {
             return Err(Rejection::new(
                 Exception::LimitExceeded,
                 format!(
-                    "Secret {} may have {MOST_STAGES} stages; remove one.",
+                    "Secret {} may have at most {MOST_STAGES} stages; remove one.",
                     self.name
                 ),
             ));

@@ -170,12 +170,12 @@ impl TargetGroupSpec {
         self.check_slow_start()?;
         if !self.protocol.is_http() && self.stickiness.enabled {
             return Err(Rejection::validation(
-                "stickiness.enabled goes with target groups of protocol HTTP or HTTPS: there are no cookies in TCP",
+                "stickiness.enabled applies only to target groups of protocol HTTP or HTTPS: there are no cookies in TCP",
             ));
         }
         if self.proxy_protocol != ProxyProtocol::Off && self.protocol != TargetProtocol::Tcp {
             return Err(Rejection::validation(
-                "proxy_protocol_v2.enabled and roadstead.proxy_protocol_v1.enabled go with target groups of protocol TCP",
+                "proxy_protocol_v2.enabled and roadstead.proxy_protocol_v1.enabled apply only to target groups of protocol TCP",
             ));
         }
         self.stickiness.check()?;
@@ -223,7 +223,7 @@ impl TargetGroupSpec {
         }
         if self.slow_start > 0 && self.algorithm != Algorithm::RoundRobin {
             return Err(Rejection::validation(format!(
-                "slow_start.duration_seconds goes with the algorithm round_robin, not with {}",
+                "slow_start.duration_seconds works only with the algorithm round_robin, not with {}",
                 self.algorithm.name()
             )));
         }

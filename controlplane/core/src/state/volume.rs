@@ -179,7 +179,7 @@ impl VolumeId {
             return Ok(());
         }
         Err(Rejection::invalid(format!(
-            "'{}' is no name of a volume: it has 1 to 255 letters, digits, hyphens or underscores.",
+            "'{}' is not a valid volume name: it must have 1 to 255 letters, digits, hyphens or underscores.",
             self.name
         )))
     }

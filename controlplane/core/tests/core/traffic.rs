@@ -15,6 +15,6 @@ fn the_only_listener_of_a_service_stays_and_its_refusal_says_what_to_do() {
     assert_eq!(refused.exception, Exception::ResourceInUse);
     assert_eq!(
         refused.message,
-        "service default/web gets its requests for target group 'web' only through this; delete the service, or forward to 'web' from elsewhere first"
+        "service default/web has no other route for requests to target group 'web'; delete the service, or forward to 'web' from elsewhere first"
     );
 }

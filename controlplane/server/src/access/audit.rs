@@ -120,7 +120,7 @@ impl Drop for Entry {
         if waiting.len() < QUEUE {
             waiting.extend(events);
         } else {
-            warn!(?events, "the audit log is behind, and loses an event");
+            warn!(?events, "the audit log is behind and dropped an event");
         }
         self.audit.has_news.notify_one();
     }

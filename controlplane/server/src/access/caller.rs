@@ -140,7 +140,7 @@ pub(crate) fn itself<T>(
             Ok(())
         }
         Caller::Holder(_) | Caller::Nobody => Err(Status::permission_denied(format!(
-            "this certificate is not the one of {} {id}; join again on that host",
+            "this certificate does not belong to {} {id}; join again on that host",
             role.name()
         ))),
     }

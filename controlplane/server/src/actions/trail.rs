@@ -104,7 +104,7 @@ impl Trail {
         if waiting.len() < MAX_WAITING {
             waiting.push(run);
         } else {
-            warn!(?run, "the audit log is behind, and loses an event");
+            warn!(?run, "the audit log is behind and dropped an event");
         }
         self.has_runs.notify_one();
     }

@@ -139,7 +139,7 @@ fn unpack(file: impl Read, key: &Key, data_dir: Option<&Path>) -> io::Result<(Co
         ..
     } = unpacking;
     let (Some(manifest), Some(state)) = (manifest, state) else {
-        return Err(io::Error::other("it has no state of a control plane"));
+        return Err(io::Error::other("it contains no control plane state"));
     };
     if state.sealing_key != sealing_key {
         return Err(io::Error::other("it lacks the key to its secrets"));

@@ -70,7 +70,7 @@ pub(crate) async fn run(sources: Sources) {
             .map_err(|error| with_causes(&*error));
         match &written {
             Ok(backup) => info!(backup, "a backup is written"),
-            Err(reason) => warn!(reason, "no backup is written"),
+            Err(reason) => warn!(reason, "the scheduled backup failed"),
         }
         let noted = document::change(&sources.store, NAME, |_, known: Option<Schedule>| {
             Ok(known.map(|known| match &written {
@@ -89,7 +89,7 @@ pub(crate) async fn run(sources: Sources) {
         if let Err(refusal) = noted.await {
             warn!(
                 reason = refusal.into_message(),
-                "the outcome of a backup is not kept"
+                "cannot record the result of a backup"
             );
         }
     }

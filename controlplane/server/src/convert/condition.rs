@@ -175,7 +175,7 @@ fn either(
 ) -> Result<Vec<String>, Rejection> {
     match config {
         Some(values) if !short.is_empty() && short != values => Err(Rejection::validation(
-            format!("condition {field} has values and a config that say different things"),
+            format!("condition {field} has values and a config that conflict"),
         )),
         Some(values) => Ok(values.to_vec()),
         None => Ok(short.to_vec()),

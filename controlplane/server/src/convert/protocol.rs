@@ -55,7 +55,7 @@ pub(crate) fn certificates(given: &[elb::Certificate]) -> Result<Vec<Certificate
     let ids = given.iter().map(|one| {
         if one.is_default.is_some() {
             return Err(Rejection::validation(
-                "isDefault cannot be set; certificates of a listener's own settings are the default",
+                "isDefault cannot be set; the default certificate is the one in the listener's own settings",
             ));
         }
         name::certificate(one.certificate_arn.as_deref())
@@ -118,7 +118,7 @@ impl Wanted<'_> {
     fn plain(self, protocol: ListenerProtocol) -> Result<ListenerProtocol, Rejection> {
         if !self.certificates.is_empty() || self.mutual_authentication.is_some() {
             return Err(Rejection::validation(
-                "certificates and mutualAuthentication go with protocol HTTPS",
+                "certificates and mutualAuthentication require protocol HTTPS",
             ));
         }
         Ok(protocol)
@@ -128,7 +128,7 @@ impl Wanted<'_> {
     fn default_certificate(self) -> Result<Vec<CertificateId>, Rejection> {
         if self.certificates.len() > 1 {
             return Err(Rejection::validation(
-                "certificates must be one, the default; add others with AddListenerCertificates",
+                "certificates must have exactly one entry, the default; add others with AddListenerCertificates",
             ));
         }
         certificates(self.certificates)
@@ -149,10 +149,10 @@ impl Wanted<'_> {
                 Ok(Some(Some(read)))
             }
             (Some("off"), Some(_)) => Err(Rejection::validation(
-                "clientAuthority goes with mode verify, not off",
+                "clientAuthority requires mode verify, not off",
             )),
             (Some("verify"), None) => Err(Rejection::validation(
-                "mode verify needs clientAuthority, the PEM of who signs clients' certificates",
+                "mode verify needs clientAuthority, the PEM certificate of the CA that signs client certificates",
             )),
             (other, _) => Err(Rejection::validation(format!(
                 "mutualAuthentication mode '{}' is not supported; use off or verify",

@@ -25,7 +25,7 @@ pub(super) fn check_alone(field: &str, kind: &str, settings: &[Setting]) -> Resu
     match given.find(|setting| setting.kind != kind) {
         None => Ok(()),
         Some(Setting { kind: of, name, .. }) => Err(Rejection::validation(format!(
-            "{name} goes with {field} {of}, not '{kind}'"
+            "{name} requires {field} {of}, not '{kind}'"
         ))),
     }
 }

@@ -24,7 +24,7 @@ pub(crate) fn spec_for(
         Some("HTTPS") => Ok(https_spec(protocol_version(version)?)),
         Some(name @ ("TCP" | "UDP" | "TCP_UDP")) if version.is_some() => {
             Err(Rejection::validation(format!(
-                "protocolVersion goes with protocol HTTP or HTTPS, not {name}"
+                "protocolVersion requires protocol HTTP or HTTPS, not {name}"
             )))
         }
         Some("TCP") => Ok(network_spec(TargetProtocol::Tcp)),
@@ -94,7 +94,7 @@ pub(crate) fn changed(
 ) -> Result<TargetGroupSpec, Rejection> {
     if changes.health_check_enabled == Some(false) {
         return Err(Rejection::validation(
-            "healthCheckEnabled must be true: targets are always asked how they fare",
+            "healthCheckEnabled must be true: health checks cannot be disabled",
         ));
     }
     if let Some(port) = changes.health_check_port.as_deref() {
@@ -153,12 +153,12 @@ pub(crate) fn changed(
         }
         (true, Some(_), _) => {
             return Err(Rejection::validation(
-                "matcher.httpCode does not go with a health check in gRPC; use grpcCode",
+                "matcher.httpCode cannot be used with a gRPC health check; use grpcCode",
             ));
         }
         (false, _, Some(_)) => {
             return Err(Rejection::validation(
-                "matcher.grpcCode goes with protocol version GRPC and a health check that is a call; use httpCode",
+                "matcher.grpcCode requires protocol version GRPC and a gRPC health check; use httpCode",
             ));
         }
     };

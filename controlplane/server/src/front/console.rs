@@ -60,7 +60,7 @@ impl Console {
         if !from.is_private() {
             return plain(
                 StatusCode::BAD_REQUEST,
-                "Other hosts reach the console by https:// alone.",
+                "Use https:// to reach the console from other hosts.",
             );
         }
         match request.uri().path().strip_prefix(PREFIX) {

@@ -104,7 +104,7 @@ pub(super) async fn identify(
             return Err(refuse(Reason::Missing, text));
         }
         Err(SignatureError::Incomplete(what)) => {
-            let text = format!("The signature of the request is not whole: {what} is missing.");
+            let text = format!("The request signature is incomplete: {what} is missing.");
             return Err(refuse(Reason::Incomplete, &text));
         }
     };

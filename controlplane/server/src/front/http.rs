@@ -123,7 +123,7 @@ async fn serve(listener: TcpListener, served: Arc<Served>) {
             (_, Err(error)) => {
                 warn!(
                     error = &error as &dyn std::error::Error,
-                    "cannot take a connection of AWS's tools"
+                    "cannot accept a connection to the AWS API"
                 );
                 tokio::time::sleep(PAUSE).await;
             }
@@ -234,13 +234,13 @@ async fn answer(served: &Served, from: Origin, request: Request<Incoming>) -> Re
         Err(Fault::new(
             "ThrottlingException",
             format!(
-                "This server takes {LAYER_PARTS_AT_ONCE} parts of layers at a time; try again."
+                "This server accepts at most {LAYER_PARTS_AT_ONCE} layer parts at a time; try again."
             ),
         ))
     } else if is_allowed {
         read(body, largest).await
     } else {
-        let text = "Other hosts reach this port by https:// alone.";
+        let text = "Use https:// to reach this port from other hosts.";
         Err(Fault::new("InvalidRequest", text))
     };
     if prometheus::is_wanted(&head) {
@@ -258,7 +258,7 @@ pub(super) async fn read(
         Ok(Ok(body)) => Ok(body.to_bytes().into()),
         Ok(Err(error)) => {
             let text = format!(
-                "The body of the request cannot be read: {error}; it may have {} MiB.",
+                "The body of the request cannot be read: {error}; the limit is {} MiB.",
                 largest >> 20
             );
             Err(Fault::new("RequestEntityTooLarge", text)
@@ -266,7 +266,7 @@ pub(super) async fn read(
         }
         Err(_) => Err(Fault::new(
             "RequestTimeout",
-            "The body of the request did not come within 30 s.",
+            "The body of the request did not arrive within 30 s.",
         )),
     }
 }

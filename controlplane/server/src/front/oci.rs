@@ -147,16 +147,16 @@ fn log(
             .end(outcome);
     }
     if is_refused || is_change || status.is_server_error() {
-        info!(user, %from, %method, path, %status, reason, "asked of the registry");
+        info!(user, %from, %method, path, %status, reason, "registry request");
     } else {
-        debug!(user, %from, %method, path, %status, reason, "asked of the registry");
+        debug!(user, %from, %method, path, %status, reason, "registry request");
     }
 }
 
 /// Authenticates the caller by ECR password, access key or the token in a download URL.
 async fn identify(api: &Api, head: &Parts) -> Result<(Principal, Arc<ClusterState>), Refusal> {
     let unknown = || {
-        let text = "log in with `ctl registry login`, or with `aws ecr get-login-password | docker login`; a password holds for 12 hours";
+        let text = "log in with `ctl registry login`, or with `aws ecr get-login-password | docker login`; a password is valid for 12 hours";
         Refusal::from(Fault::new("UNAUTHORIZED", text).with_status(StatusCode::UNAUTHORIZED))
     };
     let download = parameter(head, "token").filter(|_| head.method.is_safe());
@@ -236,11 +236,12 @@ impl Asked<'_> {
             (Resource::Upload(id), Method::DELETE) => {
                 may("InitiateLayerUpload")?.cancel_upload(id).await
             }
-            (_, method) => Err(
-                Fault::new("UNSUPPORTED", format!("this path takes no {method}"))
-                    .with_status(StatusCode::METHOD_NOT_ALLOWED)
-                    .into(),
-            ),
+            (_, method) => Err(Fault::new(
+                "UNSUPPORTED",
+                format!("this path does not support {method}"),
+            )
+            .with_status(StatusCode::METHOD_NOT_ALLOWED)
+            .into()),
         }
     }
 

@@ -74,7 +74,7 @@ pub(crate) async fn answer(
     let Ok(state) = api.read().await else {
         return json_response(
             StatusCode::SERVICE_UNAVAILABLE,
-            &json!("the control plane is not reached"),
+            &json!("the control plane is unreachable"),
         );
     };
     let id = if parts[0] == "v2" {
@@ -324,7 +324,7 @@ async fn protection(api: &Api, asking: &Asking<'_>, method: &Method, body: &[u8]
         |text: &str| Some(json!({"error": {"Code": "InvalidParameterException", "Message": text}}));
     if method == Method::PUT {
         let Ok(wanted) = serde_json::from_slice::<Wanted>(body) else {
-            return failure("the body has ProtectionEnabled, and may have ExpiresInMinutes");
+            return failure("the body must have ProtectionEnabled, and may have ExpiresInMinutes");
         };
         let minutes = wanted.expires_in_minutes.unwrap_or(120);
         if !(1..=2880).contains(&minutes) || asking.task.service.is_none() {
@@ -338,7 +338,7 @@ async fn protection(api: &Api, asking: &Asking<'_>, method: &Method, body: &[u8]
                 .then(|| clock::now().after(length)),
         };
         if api.command(command).await.is_err() {
-            return failure("the control plane does not take it now; try again");
+            return failure("the control plane cannot accept the change now; try again");
         }
     }
     let state = api.newest();

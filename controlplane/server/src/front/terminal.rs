@@ -106,7 +106,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Speaker<S> {
         plugin: &mut SplitStream<WebSocketStream<S>>,
     ) -> Result<Option<Said>, SessionError> {
         loop {
-            let silent = SessionError::Message("the plugin has fallen silent");
+            let silent = SessionError::Message("the plugin stopped responding");
             let frame = timeout(SILENCE, plugin.next()).await.map_err(|_| silent)?;
             let frame = match frame.transpose()? {
                 None | Some(Message::Close(_)) => return Ok(None),
@@ -136,9 +136,9 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Speaker<S> {
                     return Ok(());
                 }
             }
-            Err(SessionError::Message("the plugin has gone"))
+            Err(SessionError::Message("the plugin disconnected"))
         };
-        let late = SessionError::Message("the plugin does not get ready");
+        let late = SessionError::Message("the plugin did not become ready");
         timeout(DEADLINE, ready).await.unwrap_or(Err(late))?;
         let complete = self.channel.lock().handshake_complete(now());
         self.send(complete).await

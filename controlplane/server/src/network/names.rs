@@ -43,7 +43,7 @@ pub(super) fn of(state: &ClusterState) -> Names {
         .flat_map(Namespace::into_scopes)
         .collect();
     if let Err(error) = add_cloud_map(&mut names, state) {
-        warn!(%error, "some names of Cloud Map are not answered");
+        warn!(%error, "some Cloud Map names will not resolve");
     }
     names
 }

@@ -19,7 +19,7 @@ const LONGEST_PAUSE: Duration = Duration::from_hours(1);
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum Refused {
     #[error(
-        "this certificate is of no authority that the control plane trusts; join again, with a token from `ctl token create`"
+        "this certificate was not issued by an authority that the control plane trusts; join again, with a token from `ctl token create`"
     )]
     Foreign,
     #[error("the certificate of {0} is revoked; join again, with a new token")]

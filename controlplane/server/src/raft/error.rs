@@ -31,7 +31,7 @@ pub enum RaftError {
     /// The write may or may not take effect.
     #[error(
         "the control plane did not confirm the write within {} s: it may have lost its quorum, and the write may \
-         still take place; look before you repeat it", .0.as_secs()
+         still take place; check before you repeat it", .0.as_secs()
     )]
     Undecided(Duration),
     /// The membership is unchanged.
@@ -42,7 +42,7 @@ pub enum RaftError {
     #[error("raft has stopped on this server")]
     Stopped(#[source] Box<dyn Error + Send + Sync>),
     /// The leader may or may not have processed the request.
-    #[error("the leader did not answer; look before you repeat a write")]
+    #[error("the leader did not answer; check whether a write took effect before you repeat it")]
     Leader(#[source] Box<dyn Error + Send + Sync>),
 }
 

@@ -72,7 +72,9 @@ impl Node {
                 Ok(applied) if applied >= wanted => return,
                 Err(reason) if !std::mem::replace(&mut has_warned, true) => warn!(
                     member = id,
-                    endpoint, reason, "a new server is not reached, and gets no vote until it is"
+                    endpoint,
+                    reason,
+                    "a new server is unreachable, and cannot vote until it is reachable"
                 ),
                 Ok(_) | Err(_) => {}
             }

@@ -401,7 +401,7 @@ impl Node {
         if let Err(error) = self.raft.shutdown().await {
             tracing::warn!(
                 error = &error as &dyn std::error::Error,
-                "raft did not stop in order"
+                "raft did not shut down cleanly"
             );
         }
         self.actions.flush().await;

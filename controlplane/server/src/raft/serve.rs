@@ -75,7 +75,7 @@ fn question<T: DeserializeOwned>(request: Request<Payload>) -> Result<T, Status>
 }
 
 fn undecodable(error: &DecodeError) -> Status {
-    Status::invalid_argument(format!("message of another version: {error}"))
+    Status::invalid_argument(format!("message from a different version: {error}"))
 }
 
 fn answer<T: Serialize>(value: &T) -> Result<Response<Payload>, Status> {

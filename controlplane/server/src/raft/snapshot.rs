@@ -25,7 +25,7 @@ pub(crate) enum SnapshotError {
     },
     #[error("snapshot {} is damaged; restore this server's data directory from another member or a backup", .0.display())]
     Damaged(PathBuf),
-    #[error("a snapshot cannot be decoded: it is of a newer version")]
+    #[error("a snapshot cannot be decoded: it was written by a newer version")]
     Decode(#[from] msgpack::DecodeError),
     #[error("a snapshot cannot be encoded")]
     Encode(#[from] msgpack::EncodeError),

@@ -86,7 +86,7 @@ async fn make(
     };
     // A rejection means that the call is already marked finished.
     while let Err(error) = log.write(finish.clone()).await {
-        warn!(alarm = name, %error, "cannot note that a call was made; trying again");
+        warn!(alarm = name, %error, "cannot record that a call was made; trying again");
         sleep(SELDOM).await;
     }
     (name, call.url)

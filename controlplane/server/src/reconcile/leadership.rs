@@ -44,7 +44,7 @@ pub(crate) fn follow<L: Log>(
             if !matches!(leadership, Leadership::Elsewhere(None)) && unrest.grows(Instant::now()) {
                 warn!(
                     election_timeout = ?config.election_timeout,
-                    "the leader changes again and again: servers do not answer each other in time; a longer election_timeout, the same on each server, gives them more"
+                    "the leader keeps changing: servers do not answer each other in time; set a longer election_timeout, the same on each server"
                 );
             }
             let next = match &leadership {
@@ -55,7 +55,7 @@ pub(crate) fn follow<L: Log>(
                 Leadership::Elsewhere(leader) => {
                     match leader {
                         Some(leader) => info!(%leader, "another server leads"),
-                        None => info!("no server is known to lead"),
+                        None => info!("no leader is known"),
                     }
                     moved(&*log, &leadership, &stop).await
                 }
@@ -142,7 +142,7 @@ async fn name_control_plane(log: &impl Log, config: &Config) {
         let Err(error) = named.await else { return };
         warn!(
             error = &*error as &dyn std::error::Error,
-            "cannot begin to lead; trying again"
+            "cannot take over as leader; trying again"
         );
         tokio::time::sleep(pause).await;
         pause = (pause * 2).min(LONGEST_PAUSE);

@@ -28,7 +28,7 @@ pub(super) fn decide(state: &ClusterState) -> Vec<Command> {
         // An unauthorized run fails, while a run that lacks capacity waits.
         run.tasks = refusal.map_or(run.tasks, Err);
         if let Err(why) = &run.tasks {
-            warn!(cluster = %id.cluster, schedule = id.name, why, "a schedule is due and starts no task");
+            warn!(cluster = %id.cluster, schedule = id.name, why, "a schedule was due but started no task");
         }
         let command = Command::RunSchedule {
             id: id.clone(),

@@ -22,7 +22,7 @@ impl Registry {
             .believed(&state, caller, used)
             .or_else(|| self.own_addresses().into_iter().next());
         let address = address.ok_or_else(|| {
-            Rejection::client("This server takes no pushes: start it with `--aws-bind 0.0.0.0:7480`, or set aws_bind in its configuration.")
+            Rejection::client("This server does not accept pushes: start it with `--aws-bind 0.0.0.0:7480`, or set aws_bind in its configuration.")
         })?;
         self.learn(&state, &address).await?;
         Ok(address)

@@ -35,7 +35,7 @@ impl Registry {
             .await?;
         let reserved = state.registry.blobs.get(&digest).ok_or_else(|| {
             unavailable(format!(
-                "blob {digest} was collected meanwhile; push it again"
+                "blob {digest} was garbage-collected in the meantime; push it again"
             ))
         })?;
         let blob = reserved.id(&digest);

@@ -101,7 +101,7 @@ impl Registry {
         );
         if imports.len() >= IMPORTS_AT_ONCE && !imports.contains_key(&key) {
             return Err(unavailable(format!(
-                "this server fetches {IMPORTS_AT_ONCE} images already; try again"
+                "this server is already fetching {IMPORTS_AT_ONCE} images; try again"
             )));
         }
         let import = imports.entry(key.clone()).or_insert_with(|| {

@@ -145,7 +145,7 @@ pub(super) fn for_push(state: &ClusterState, name: &str) -> Result<Repository, R
     match state.registry.settings.cache_rule(name) {
         Some((rule, _)) => {
             let message = format!(
-                "Repository {name} is a cache of {}, and takes no pushes.",
+                "Repository {name} is a cache of {}, and does not accept pushes.",
                 rule.address()
             );
             Err(Rejection::new(Exception::OperationNotPermitted, message))

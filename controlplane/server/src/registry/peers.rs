@@ -124,7 +124,7 @@ impl Registry {
             return Ok(None);
         }
         Err(unavailable(format!(
-            "no second server takes a copy of blob {digest} ({})",
+            "no second server accepted a copy of blob {digest} ({})",
             failures.join("; ")
         )))
     }
@@ -190,7 +190,7 @@ impl Registry {
                 {
                     Some(exception) => Fault::new(exception, status.message()).into(),
                     None => unavailable(format!(
-                        "server {id} has this upload and cannot go on with it ({}); push again",
+                        "server {id} has this upload and cannot continue it ({}); push again",
                         status.message()
                     )),
                 }
@@ -214,7 +214,7 @@ impl Registry {
             .find(|member| member.id == id);
         let endpoint = member
             .and_then(|member| member.endpoint.parse().ok())
-            .ok_or_else(|| Status::unavailable("it is no member"))?;
+            .ok_or_else(|| Status::unavailable("it is not a member"))?;
         let channel = timeout(ANSWER_DEADLINE, Box::pin(self.node.connect(&endpoint)))
             .await
             .ok()

@@ -29,7 +29,7 @@ impl Registry {
             .and_then(|secret| Some((secret, secret.staged(CURRENT)?)));
         let (secret, version) = found.ok_or_else(|| {
             Rejection::invalid(format!(
-                "There is no secret {name}; `ctl secret set` makes it."
+                "There is no secret {name}; create it with `ctl secret set`."
             ))
         })?;
         secret.check_is_there()?;
@@ -42,7 +42,7 @@ impl Registry {
                 // The parser's message could quote the secret, so only report the position.
                 let (line, column) = (error.line(), error.column());
                 Rejection::client(format!(
-                    "The secret {name} is no JSON with {members}: see line {line}, column {column}."
+                    "The secret {name} is not JSON with {members}: see line {line}, column {column}."
                 ))
                 .into()
             },

@@ -41,12 +41,12 @@ impl Registry {
         };
         let loops = async {
             tokio::join!(
-                self.repeat("look after its disk", often, || self.tidy_disk()),
+                self.repeat("clean up its disk", often, || self.tidy_disk()),
                 self.repeat("copy blobs", often, || self.repair()),
                 self.repeat("collect garbage", often, || self.collect()),
                 // Listing a bucket costs money.
                 self.repeat(
-                    "look after the bucket",
+                    "maintain the bucket",
                     |settings| settings.grace_period / 2,
                     || self.tidy_bucket()
                 ),
@@ -81,7 +81,7 @@ impl Registry {
         let present = self.peers.present(self.members(), Duration::ZERO);
         match blocking(move || copies::only_on(&state.registry, id, &present)).await? {
 0 => Ok(()),
-count => Err(Rejection::client(format!("Server {id} has the only copy of {count} blob(s) of the registry. Try again when `ctl status` no longer tells of blobs with one copy.")).into()),
+count => Err(Rejection::client(format!("Server {id} has the only copy of {count} blob(s) of the registry. Try again when `ctl status` no longer reports blobs with one copy.")).into()),
 }
     }
 

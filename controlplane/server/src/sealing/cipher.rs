@@ -14,9 +14,9 @@ const ENVELOPE: &str = "resealed value";
 /// An error sealing or opening a secret. It deliberately hides why decryption failed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum CipherError {
-    #[error("the system gives no random numbers")]
+    #[error("the system random number generator failed")]
     Random,
-    #[error("a sealing key has {KEY_BYTES} bytes")]
+    #[error("a sealing key must have {KEY_BYTES} bytes")]
     Length,
     #[error("the secret cannot be sealed")]
     Seal,

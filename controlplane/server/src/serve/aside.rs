@@ -23,14 +23,14 @@ pub(crate) async fn until_there_is_room(config: &Config, full: DiskFull, stop: &
     error!(
         directory = %config.data_dir.display(),
         error = &full as &dyn std::error::Error,
-        "this server takes no part until there is room; nothing that was acknowledged is lost"
+        "this server is on standby until disk space is freed; nothing that was acknowledged is lost"
     );
     let back = stop.child_token();
     let answering = async {
         if let Err(error) = Box::pin(answer(config, full, &back)).await {
             error!(
                 error = &error as &dyn std::error::Error,
-                "cannot even say so to those who ask"
+                "cannot report the full disk to clients"
             );
         }
     };
@@ -49,7 +49,7 @@ async fn answer(
     full: DiskFull,
     stop: &CancellationToken,
 ) -> Result<(), ServerError> {
-    let reason = format!("server {} takes no part: {full}", config.id);
+    let reason = format!("server {} is on standby: {full}", config.id);
     let refusal = move || {
         let refusal = Status::unavailable(&reason);
         async move { refusal.into_http::<Body>() }

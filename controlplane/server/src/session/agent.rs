@@ -399,8 +399,9 @@ impl AgentSession for Agents {
         let request = request.into_inner();
         itself(&request.container_instance_id)?;
         let containers = self.containers.as_ref();
-        let containers =
-            containers.ok_or_else(|| Status::unimplemented("this server answers no containers"))?;
+        let containers = containers.ok_or_else(|| {
+            Status::unimplemented("this server does not serve requests from containers")
+        })?;
         Ok(Response::new(containers.answer(request).await?))
     }
 }

@@ -70,7 +70,7 @@ impl<L: Log> LoadBalancers<L> {
         let reign = self.reigns.current()?;
         let Some(first) = reports.next().await.transpose()? else {
             return Err(Status::invalid_argument(
-                "a session begins with a report that names the node",
+                "a session must begin with a report that names the node",
             ));
         };
         let id = convert::node_id(&first)?;
@@ -178,7 +178,9 @@ impl<L: Log> Session<L> {
 
     async fn receive(&mut self, report: NodeReport) -> Result<(), Status> {
         if convert::node_id(&report)? != self.id {
-            return Err(Status::invalid_argument("a session speaks for one node"));
+            return Err(Status::invalid_argument(
+                "a session can report for only one node",
+            ));
         }
         // Drains wait for every registered node, so register this one again if it was removed.
         let namespace = bounded(report.network_namespace.clone());

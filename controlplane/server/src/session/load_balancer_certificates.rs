@@ -62,7 +62,7 @@ impl Certificates {
             self.0.insert(id, (Arc::clone(certificate), opened));
         }
         if !lost.is_empty() {
-            error!(certificates = ?lost, "certificates cannot be used; import them anew");
+            error!(certificates = ?lost, "certificates cannot be used; import them again");
         }
         leave_out(table, &lost);
         Ok(())

@@ -117,7 +117,7 @@ impl LogRelay {
             return Ok(());
         };
         let waiting = self.waiting.lock().remove(&first.request_id);
-        let gone = || Status::not_found("nobody waits for this log any more");
+        let gone = || Status::not_found("no client is waiting for this log any more");
         let Waiting {
             lines,
             agent,
@@ -153,7 +153,7 @@ impl LogRelay {
                         next = chunk;
                         continue;
                     }
-                    Err(_) => Status::unavailable("the agent has broken off"),
+                    Err(_) => Status::unavailable("the agent interrupted the transfer"),
                 },
             };
             // The client may have disconnected or stopped reading.

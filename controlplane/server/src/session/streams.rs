@@ -106,7 +106,7 @@ impl StreamRelay {
         };
         let Ok(agent) = tokio::time::timeout(DEADLINE, come).await else {
             return Err(Status::deadline_exceeded(format!(
-                "the agent of container instance {instance} did not answer; one that is older than this server cannot"
+                "the agent of container instance {instance} did not answer; it may be older than this server"
             )));
         };
         Ok(half(agent?, permit, stop))
@@ -125,7 +125,7 @@ impl StreamRelay {
             ));
         };
         let waiting = self.waiting.lock().remove(&stream_id);
-        let gone = || Status::not_found("nobody waits for this stream any more");
+        let gone = || Status::not_found("no client is waiting for this stream any more");
         let Waiting {
             client,
             joined,

@@ -158,7 +158,7 @@ impl<'a> Parser<'a> {
             let functions = OVER_TIME.map(|(name, _)| name).join(", ");
             let aggregations = AGGREGATIONS.map(|(name, _)| name).join(", ");
             return Err(invalid(format!(
-                "{name} is not supported; there are {aggregations}, {functions} and histogram_quantile"
+                "{name} is not supported; supported functions are {aggregations}, {functions} and histogram_quantile"
             )));
         };
         match self.enclosed()? {
@@ -241,17 +241,17 @@ impl<'a> Parser<'a> {
     fn quoted(&mut self) -> Result<String, QueryError> {
         let mut letters = self.rest.chars();
         let quote = letters.next().filter(|quote| "\"'`".contains(*quote));
-        let quote = quote.ok_or_else(|| self.expected("a text in quotes"))?;
+        let quote = quote.ok_or_else(|| self.expected("a string in quotes"))?;
         let mut text = String::new();
         loop {
             text.push(match letters.next() {
-                None => return Err(self.expected("a text with a closing quote")),
+                None => return Err(self.expected("a string with a closing quote")),
                 Some(letter) if letter == quote => break,
                 Some('\\') if quote != '`' => match letters.next() {
                     Some('n') => '\n',
                     Some('t') => '\t',
                     Some(letter @ ('\\' | '"' | '\'')) => letter,
-                    _ => return Err(self.expected("a text whose backslashes are doubled")),
+                    _ => return Err(self.expected("a string whose backslashes are doubled")),
                 },
                 Some(letter) => letter,
             });

@@ -84,19 +84,19 @@ fn one_refusal_tells_of_every_member_that_does_not_fit() {
     assert_eq!(
         problems(text),
         [
-            "FAMILY: stands here twice",
-            "container_definitions: there is no such member; containerDefinitions may be meant",
+            "FAMILY: appears twice",
+            "container_definitions: no such field; you may mean containerDefinitions",
             "volumes[0].fsxWindowsFileServerVolumeConfiguration: Amazon FSx is not supported",
-            "containerDefinitions[0].networkMode: there is no such member here; it belongs to the top level",
+            "containerDefinitions[0].networkMode: no such field here; it belongs to the top level",
             "containerDefinitions[0].memory: expected a whole number of MiB, found \"much\"",
             "containerDefinitions[0].cpu: expected a whole number, found \"007\"",
             "containerDefinitions[0].essential: expected true or false, found 1",
             "containerDefinitions[0].command: expected a list in [], found \"npm start\"",
             "containerDefinitions[0].portMappings[0].containerPort: expected a whole number, found 1.5",
-            "containerDefinitions[0].portMappings[1].port: there is no such member here",
+            "containerDefinitions[0].portMappings[1].port: no such field here",
             "containerDefinitions[1].credentialSpecs: not supported: Active Directory's accounts are for Windows",
-            "containerDefinitions[1].environment[0].secrets: there is no such member here; it belongs to containerDefinitions[1]",
-            "containerDefinitions[1].dockerLabels: expected members in {}, found a list",
+            "containerDefinitions[1].environment[0].secrets: no such field here; it belongs to containerDefinitions[1]",
+            "containerDefinitions[1].dockerLabels: expected fields in {}, found a list",
         ]
     );
 }
@@ -136,7 +136,7 @@ fn what_run_task_cannot_change_is_refused_with_the_way_that_there_is() {
         told,
         [
             "overrides.ephemeralStorage: not supported as an override; set it in the task definition",
-            "overrides.containerOverrides[0].environmentFiles: not supported yet; environment takes the variables themselves"
+            "overrides.containerOverrides[0].environmentFiles: not supported yet; set the variables in environment"
         ]
     );
 }

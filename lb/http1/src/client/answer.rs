@@ -22,13 +22,13 @@ const USUAL_HEADERS: usize = 128;
 /// The target sent an invalid HTTP/1.1 response.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum Malformed {
-    #[error("the head of the answer is not HTTP/1.1")]
+    #[error("the response head is not valid HTTP/1.1")]
     Head,
-    #[error("the head of the answer is longer than {MOST_HEAD_BYTES} bytes")]
+    #[error("the response head is longer than {MOST_HEAD_BYTES} bytes")]
     HeadTooLong,
     #[error(transparent)]
     Framing(#[from] FramingError),
-    #[error("the answer has a transfer coding that was not asked for")]
+    #[error("the response has a transfer coding that was not requested")]
     Coding,
     #[error("the target switched to a protocol that was not asked for")]
     Upgrade,

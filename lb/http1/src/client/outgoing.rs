@@ -123,9 +123,9 @@ pub(super) enum SendError {
 /// A client sent less of a body than it announced.
 #[derive(Debug, thiserror::Error)]
 pub enum Incomplete {
-    #[error("the client broke off its request")]
+    #[error("the client aborted its request")]
     BrokenOff(#[source] Box<dyn Error + Send + Sync>),
-    #[error("the body of the request is {0} bytes shorter than its length")]
+    #[error("the request body is {0} bytes shorter than its declared length")]
     Short(u64),
 }
 

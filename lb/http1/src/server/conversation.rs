@@ -35,9 +35,9 @@ pub(super) enum Ended<T> {
 pub(super) enum Broken {
     #[error("the connection broke")]
     Connection(#[from] io::Error),
-    #[error("the answer broke off")]
+    #[error("the response was interrupted")]
     Answer(#[source] Box<dyn Error + Send + Sync>),
-    #[error("the answer was cut while its client did not read")]
+    #[error("the response was aborted while the client was not reading")]
     Cut,
 }
 

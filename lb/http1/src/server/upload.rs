@@ -24,7 +24,7 @@ const CONTINUE: &[u8] = b"HTTP/1.1 100 Continue\r\n\r\n";
 pub enum BrokenUpload {
     #[error("the connection broke")]
     Connection(#[source] io::Error),
-    #[error("the connection ended before it")]
+    #[error("the connection closed before the end of the body")]
     Ended,
     #[error(transparent)]
     Malformed(#[from] FramingError),

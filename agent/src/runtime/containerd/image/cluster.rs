@@ -100,7 +100,7 @@ impl Images {
                         digest,
                         neighbour,
                         error = with_causes(&error),
-                        "a neighbour does not give a layer"
+                        "cannot fetch a layer from a neighbour"
                     );
                     failed.push(neighbour.clone());
                 }
@@ -148,7 +148,7 @@ async fn document(cluster: &ClusterRegistry, digest: &str) -> Result<Vec<u8>, Im
         .try_concat()
         .await?;
     if manifest::digest(&bytes) != digest {
-        return Err(tonic::Status::data_loss(format!("blob {digest} has come damaged")).into());
+        return Err(tonic::Status::data_loss(format!("blob {digest} arrived damaged")).into());
     }
     Ok(bytes)
 }

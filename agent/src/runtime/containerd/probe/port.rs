@@ -48,7 +48,7 @@ pub(super) async fn ask(
 ) -> Result<(), String> {
     let port = match probe {
         Probe::Http { port, .. } | Probe::Tcp { port } | Probe::Grpc { port, .. } => *port,
-        Probe::Command(_) | Probe::Running => return Err("a command asks no port".to_owned()),
+        Probe::Command(_) | Probe::Running => return Err("a command probe has no port".to_owned()),
     };
     let failed = |error: io::Error| format!("port {port}: {error}");
     let stream = connect(port, namespace, timeout).await.map_err(failed)?;

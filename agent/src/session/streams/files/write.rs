@@ -64,7 +64,7 @@ fn copy_path(root: &Root, files: &WriteFiles) -> io::Result<PathBuf> {
     match is_directory(path) {
         Ok(true) => return Ok(path.join(Path::new(&files.name).file_name().unwrap_or_default())),
         Ok(false) if files.directory => {
-            let error = io::Error::other("it is a file, and a directory shall go there");
+            let error = io::Error::other("it is a file and cannot be replaced by a directory");
             return Err(about(path, &error));
         }
         Ok(false) => return Ok(path.to_owned()),
@@ -136,7 +136,7 @@ fn add(root: &Root, entry: &mut Entry<'_, impl Read>, path: &Path) -> io::Result
         EntryType::Regular | EntryType::Continuous | EntryType::GNUSparse => {
             let mut file = root.create(path, Mode::from_bits_truncate(0o600))?;
             if !file.metadata()?.is_file() {
-                return Err(io::Error::other("something else than a file is there"));
+                return Err(io::Error::other("the path exists and is not a file"));
             }
             extract_content(entry, &mut file)?;
             file.set_permissions(Permissions::from_mode(mode))?;

@@ -43,7 +43,7 @@ pub(super) async fn run(command: Command, connection: &Connection) -> Result<(),
     let (Command::Pause { service } | Command::Continue { service, .. }) = &command;
     let view = view(connection, service).await?;
     let current = under_way(&view).ok_or_else(|| {
-        Error::Unfit(format!("service {service} has no deployment in progress; `ctl service deployments {service}` lists those it had"))
+        Error::Unfit(format!("service {service} has no deployment in progress; `ctl service deployments {service}` lists past deployments"))
     })?;
     match &command {
         Command::Pause { .. } => {
@@ -71,7 +71,7 @@ async fn go_on(
     let before = find(connection, service).await?;
     let Some(hook) = rollout::progress::awaited_hook(current) else {
         return Err(Error::Unfit(format!(
-            "the deployment of {service} waits for nobody: it is not paused, and not at a hook of type PAUSE"
+            "the deployment of {service} is not waiting: it is not paused, and not at a hook of type PAUSE"
         )));
     };
     let request = ContinueServiceDeploymentRequest {
@@ -85,7 +85,7 @@ async fn go_on(
     match watch {
         Some(watch) => rollout::follow_primary(connection, &before, watch).await,
         None => connection.show(&response, |_| {
-            format!("the deployment of {service} goes on")
+            format!("the deployment of {service} is continuing")
         }),
     }
 }
@@ -179,7 +179,7 @@ pub(super) async fn view(connection: &Connection, service: &str) -> Result<Servi
     match tokio::time::timeout(PATIENCE, views.message()).await {
         Ok(Ok(Some(view))) => Ok(view),
         Ok(Ok(None)) => Err(Error::NotReady(format!(
-            "the server ended the view of service {service}"
+            "the server closed the status stream of service {service}"
         ))),
         Ok(Err(status)) => Err(status.into()),
         Err(_) => Err(Error::Deadline(PATIENCE)),

@@ -198,8 +198,8 @@ mod tests {
         assert_eq!(error.exit_code(), 3);
         assert_eq!(
             error.report().unwrap(),
-            "error: the log of task 0af1 broke off: the connection to the control plane was lost\n\
-             hint: the task itself is not affected; go on with `ctl task logs -f --tail 20 0af1` when the control plane is up again"
+            "error: the log of task 0af1 was interrupted: the connection to the control plane was lost\n\
+             hint: the task itself is not affected; resume with `ctl task logs -f --tail 20 0af1` when the control plane is up again"
         );
     }
 
@@ -227,7 +227,7 @@ mod tests {
         let error = ended(&connection, "0af1".into(), None).await.unwrap_err();
         assert_eq!(
             error.to_string(),
-            "the log of task 0af1 broke off: the connection to the control plane was lost"
+            "the log of task 0af1 was interrupted: the connection to the control plane was lost"
         );
     }
 
@@ -239,7 +239,7 @@ mod tests {
         let error = printed.unwrap_err();
         assert_eq!(
             error.to_string(),
-            "the log of task 0af1 broke off: this server no longer leads"
+            "the log of task 0af1 was interrupted: this server no longer leads"
         );
         let unknown = Status::not_found("this container instance has no log of such a container");
         let (_folder, _server, connection) = server(vec![Err(unknown)]);

@@ -35,7 +35,7 @@ impl ClusterState {
                 let protocol = group.map(|group| group.spec.protocol);
                 if protocol.is_some_and(|protocol| !listener.protocol.can_forward_to(protocol)) {
                     return Err(Rejection::validation(format!(
-                        "target group '{}' does not go with a listener that speaks {}",
+                        "target group '{}' is not compatible with a listener that uses {}",
                         forward.target_group,
                         listener.protocol.name()
                     )));
@@ -90,7 +90,7 @@ impl ClusterState {
         };
         if !actions.into_iter().all(plain) {
             return Err(Rejection::validation(
-                "a listener that speaks TCP can only forward, without stickiness",
+                "a TCP listener can only forward, without stickiness",
             ));
         }
         let mut conditions = rules.flat_map(|rule| &rule.conditions);
@@ -102,7 +102,7 @@ impl ClusterState {
                 "regular expressions need an HTTP or HTTPS listener",
             )),
             Some(condition) => Err(Rejection::validation(format!(
-                "a listener that speaks TCP has no {} conditions; host-header, which is the name that a client of TLS asks for, and source-ip are known",
+                "a TCP listener does not support {} conditions; use host-header (the TLS server name) or source-ip",
                 condition.field()
             ))),
             None => Ok(()),
@@ -188,7 +188,7 @@ impl ClusterState {
         let (ListenerProtocol::Https(tls) | ListenerProtocol::Tls(tls)) = &mut changed.protocol
         else {
             return Err(Rejection::validation(format!(
-                "the listener on port {} speaks {} and has no certificates",
+                "the listener on port {} uses {} and has no certificates",
                 changed.port,
                 changed.protocol.name()
             )));

@@ -26,7 +26,7 @@ impl ClusterState {
             return Err(Rejection::new(
                 Exception::TooManyRules,
                 format!(
-                    "listener '{}' has {MOST_RULES} rules, which is the most",
+                    "listener '{}' has {MOST_RULES} rules, which is the maximum",
                     listener.listener
                 ),
             ));
@@ -75,7 +75,7 @@ impl ClusterState {
         };
         if priorities.iter().any(|(other, ..)| other != listener) {
             return Err(Rejection::validation(
-                "rulePriorities must be of rules of one listener",
+                "rulePriorities must name rules of one listener",
             ));
         }
         let mut changed = self.listener(listener)?.as_ref().clone();

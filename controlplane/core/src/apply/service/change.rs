@@ -23,7 +23,7 @@ impl ClusterState {
         };
         let Some(service) = self.services.get(id).filter(is_under_way) else {
             let message = format!(
-                "Deployment {deployment} is over already: only one that is in progress can be changed."
+                "Deployment {deployment} has already finished: only one that is in progress can be changed."
             );
             let is_of_a_loop = matches!(
                 change,
@@ -71,7 +71,7 @@ impl ClusterState {
                     && self.way_back(service).is_none()
                 {
                     return Err(conflict(
-                        "There is no revision to go back to. Update the service to one that works.",
+                        "There is no revision to roll back to. Update the service to one that works.",
                     ));
                 }
                 return Ok(self.give_up(id, failure, rollback, at));

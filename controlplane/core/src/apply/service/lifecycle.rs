@@ -153,7 +153,7 @@ impl ClusterState {
             return Err(Rejection::new(
                 Exception::ConflictException,
                 format!(
-                    "Service {id} has task definition {} by now, and no longer {from}: somebody else has updated it.",
+                    "Service {id} now uses task definition {} instead of {from}: somebody else has updated it.",
                     before.task_definition
                 ),
             ));

@@ -198,7 +198,7 @@ impl Redirect {
             || self.path != same.path;
         if !moves {
             return Err(Rejection::validation(
-                "a redirect must change at least one of protocol, port, host and path, or it goes round in circles",
+                "a redirect must change at least one of protocol, port, host and path to avoid a redirect loop",
             ));
         }
         Ok(())
@@ -268,8 +268,8 @@ mod tests {
 
     #[test]
     fn a_redirect_to_where_the_request_came_is_refused() {
-        assert!(refused(&redirect(|_| {})).contains("circles"));
-        assert!(refused(&redirect(|one| one.query = "a=b".into())).contains("circles"));
+        assert!(refused(&redirect(|_| {})).contains("loop"));
+        assert!(refused(&redirect(|one| one.query = "a=b".into())).contains("loop"));
         for change in [
             |one: &mut Redirect| one.protocol = "HTTPS".into(),
             |one: &mut Redirect| one.port = "8443".into(),

@@ -71,7 +71,7 @@ impl ListenerAttributes {
         }
         if self.burst > 0 && self.requests_per_second == 0 {
             return Err(Rejection::validation(
-                "a burst goes with requests_per_second, which is 0; set the burst to 0 too",
+                "a burst requires requests_per_second, which is 0; set the burst to 0 too",
             ));
         }
         check_ranges("allowed", &self.allowed_sources)?;
@@ -88,7 +88,7 @@ fn check_ranges(what: &str, ranges: &[String]) -> Result<(), Rejection> {
     }
     match ranges.iter().find(|range| !is_range(range)) {
         Some(range) => Err(Rejection::validation(format!(
-            "{what} source '{range}' is no address range like 10.0.0.0/8 or 2001:db8::/32"
+            "{what} source '{range}' is not an address range like 10.0.0.0/8 or 2001:db8::/32"
         ))),
         None => Ok(()),
     }

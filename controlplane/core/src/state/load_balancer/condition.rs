@@ -134,10 +134,12 @@ impl Condition {
                 ..
             } => check_header(name),
             Self::HttpRequestMethod(methods) => each(methods, is_method, |method| {
-                format!("http-request-method '{method}' is not of 1 to 40 capital letters, - and _")
+                format!("http-request-method '{method}' must have 1 to 40 capital letters, - and _")
             }),
             Self::SourceIp(ranges) => each(ranges, is_range, |range| {
-                format!("source-ip '{range}' is no address range like 10.0.0.0/8 or 2001:db8::/32")
+                format!(
+                    "source-ip '{range}' is not an address range like 10.0.0.0/8 or 2001:db8::/32"
+                )
             }),
             Self::HostHeader(_)
             | Self::PathPattern(_)
@@ -193,7 +195,7 @@ fn each(
 fn check_header(name: &str) -> Result<(), Rejection> {
     if name.len() > LONGEST_NAME || !is_token(name) {
         return Err(Rejection::validation(format!(
-            "http-header '{name}' is no header name of 1 to {LONGEST_NAME} characters"
+            "http-header '{name}' is not a valid header name of 1 to {LONGEST_NAME} characters"
         )));
     }
     if name.eq_ignore_ascii_case("host") {

@@ -211,7 +211,7 @@ mod tests {
             state.create_listener(id.clone(), 22, protocol, Vec::new(), default)
         };
         let message = create(&mut state, "web").unwrap_err().message;
-        assert!(message.contains("'web' does not go"), "{message}");
+        assert!(message.contains("'web' is not compatible"), "{message}");
         create(&mut state, "plain").unwrap();
         let mut add = |condition| {
             let rule = Rule {

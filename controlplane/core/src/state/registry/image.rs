@@ -51,7 +51,7 @@ impl Contents {
             Reference::Digest(digest) => Some(digest),
         };
         digest.and_then(|digest| self.images.get_key_value(digest)).ok_or_else(|| {
-            let message = format!("The repository has no image '{reference}'; `ctl repository images` lists what it has.");
+            let message = format!("The repository has no image '{reference}'; `ctl repository images` lists its images.");
             Rejection::new(Exception::ImageNotFoundException, message)
         })
     }

@@ -99,7 +99,7 @@ impl Reference {
             return Ok(Self::Tag(text.to_owned()));
         }
         Err(Rejection::invalid(format!(
-            "'{text:.140}' is no tag: it must have 1 to 128 letters, digits and _.-, and not begin with the last two."
+            "'{text:.140}' is not a valid tag: it must have 1 to 128 letters, digits and _.-, and not begin with a dot or hyphen."
         )))
     }
 }
@@ -217,7 +217,7 @@ pub fn check_address(address: &str) -> Result<(), Rejection> {
         return Ok(());
     }
     Err(Rejection::invalid(format!(
-        "'{address:.260}' is no address of a registry: it must be HOST:PORT or a host with a dot, in lower case."
+        "'{address:.260}' is not a valid registry address: it must be HOST:PORT or a host with a dot, in lower case."
     )))
 }
 
@@ -233,7 +233,7 @@ pub fn check_repository_name(name: &str) -> Result<(), Rejection> {
         return Ok(());
     }
     Err(Rejection::invalid(format!(
-        "'{name:.260}' is no name of a repository: it must have 2 to 256 small letters and digits, with ._/- between them."
+        "'{name:.260}' is not a valid repository name: it must have 2 to 256 lowercase letters and digits, with ._/- between them."
     )))
 }
 

@@ -118,7 +118,9 @@ impl Scan {
             }
             Self::NoPackages => "no package database".to_owned(),
             Self::NoAdvisories(release) => {
-                format!("no advisories for {release}; `ctl registry import-advisories` brings them")
+                format!(
+                    "no advisories for {release}; `ctl registry import-advisories` imports them"
+                )
             }
             Self::Failed(reason) => reason.clone(),
         }

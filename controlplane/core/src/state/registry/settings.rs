@@ -158,7 +158,7 @@ impl ClusterState {
                     && !is_at_ecr(image)
             }) {
                 return Err(Rejection::invalid(format!(
-                    "Task definition {} names {image}, so that address must stay until no service has it and it is deregistered.",
+                    "Task definition {} names {image}, so that address cannot be removed until the task definition is deregistered and no service uses it.",
                     definition.id
                 )));
             }

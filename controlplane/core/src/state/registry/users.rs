@@ -125,7 +125,7 @@ impl Users {
 
     pub(crate) fn check_unused(&self, reference: &Reference) -> Result<(), Rejection> {
         self.describe(reference).map_or(Ok(()), |users| {
-            let message = format!("Image '{reference}' is in use by {users}. It can be deleted when nothing names it any more.");
+            let message = format!("Image '{reference}' is in use by {users}. It can be deleted once nothing references it.");
             Err(Rejection::new(Exception::ResourceInUse, message))
         })
     }

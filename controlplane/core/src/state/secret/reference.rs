@@ -48,11 +48,11 @@ pub enum Missing {
         version: String,
         stored: String,
     },
-    #[error("secret {secret} has no {what}; `ctl secret describe {secret}` shows what it has")]
+    #[error("secret {secret} has no {what}; `ctl secret describe {secret}` lists its versions")]
     Version { secret: SecretName, what: String },
     #[error("secret {0} is deleted; `ctl secret restore {0}` brings it back")]
     Deleted(SecretName),
-    #[error("`{0}` names no secret and no parameter")]
+    #[error("`{0}` does not refer to a secret or a parameter")]
     Reference(String),
 }
 

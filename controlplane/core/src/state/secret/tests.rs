@@ -147,7 +147,7 @@ fn definitions_from_aws_find_what_has_the_same_name_here() {
         ("/prod/url", "prod/url"),
         (
             &format!("{secret}:::v9"),
-            "secret prod/db has no version v9; `ctl secret describe prod/db` shows what it has",
+            "secret prod/db has no version v9; `ctl secret describe prod/db` lists its versions",
         ),
         (
             &format!("{secret}2-AbC123"),
@@ -159,7 +159,7 @@ fn definitions_from_aws_find_what_has_the_same_name_here() {
         ),
         (
             "arn:aws:s3:::bucket/key",
-            "`arn:aws:s3:::bucket/key` names no secret and no parameter",
+            "`arn:aws:s3:::bucket/key` does not refer to a secret or a parameter",
         ),
     ] {
         assert_eq!(found(value_from), expected, "{value_from}");

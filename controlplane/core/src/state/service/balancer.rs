@@ -129,7 +129,7 @@ impl ClusterState {
             let shifts = balancer.advanced.is_some() || theirs.advanced.is_some();
             if let Some(group) = theirs.target_groups().find(|group| shifts && is_own(group)) {
                 return Err(Rejection::invalid(format!(
-                    "Service {other} has target group {group} too. A service with an alternate target group needs both groups for itself."
+                    "Service {other} also uses target group {group}. A service with an alternate target group cannot share either group."
                 )));
             }
         }
@@ -165,7 +165,7 @@ impl ClusterState {
         }
         require(
             advanced.test_rule.is_none() || advanced.test_rule != advanced.production_rule,
-            "testListenerRule must be another rule than productionListenerRule.",
+            "testListenerRule must differ from productionListenerRule.",
         )
     }
 

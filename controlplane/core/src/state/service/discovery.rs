@@ -181,7 +181,7 @@ impl ServiceSettings {
         {
             if !is_dns_name(dns_name) {
                 return refuse(format!(
-                    "The alias {dns_name:?} is no DNS name: use letters, digits, hyphens, underscores and dots."
+                    "The alias {dns_name:?} is not a valid DNS name: use letters, digits, hyphens, underscores and dots."
                 ));
             }
             let Some((port, own)) = alias.ports(definition) else {
@@ -191,7 +191,7 @@ impl ServiceSettings {
             };
             if *leads_to.entry(port).or_insert(own) != own {
                 return refuse(format!(
-                    "Port {port} of alias {dns_name} leads to another port of the task already. A task has one address, so choose another port."
+                    "Port {port} of alias {dns_name} already maps to another port of the task. A task has one address, so choose another port."
                 ));
             }
         }

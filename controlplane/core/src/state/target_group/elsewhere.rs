@@ -57,7 +57,7 @@ impl ClusterState {
         }
         // A raw connection has no header with which to detect a loop between two regions.
         if !spec.protocol.is_http() {
-            return refuse("speaks TCP; remote addresses and failover go with HTTP or HTTPS");
+            return refuse("uses TCP; remote addresses and failover require HTTP or HTTPS");
         }
         if remote.len() > MOST_ADDRESSES {
             return refuse(&format!(

@@ -59,12 +59,12 @@ impl Stickiness {
         // The name must be a token (RFC 6265 4.1.1). It is empty when the load balancer's own cookie is used.
         if name.len() > LONGEST_COOKIE_NAME || !(name.is_empty() || is_token(name)) {
             return Err(Rejection::validation(format!(
-                "stickiness.app_cookie.cookie_name '{name}' is no cookie name of at most {LONGEST_COOKIE_NAME} characters"
+                "stickiness.app_cookie.cookie_name '{name}' is not a valid cookie name of at most {LONGEST_COOKIE_NAME} characters"
             )));
         }
         if name.starts_with("AWSALB") {
             return Err(Rejection::validation(format!(
-                "stickiness.app_cookie.cookie_name '{name}' begins with AWSALB, as only the load balancer's own do"
+                "stickiness.app_cookie.cookie_name '{name}' begins with AWSALB, which is reserved for the load balancer"
             )));
         }
         Ok(())

@@ -198,7 +198,7 @@ impl AdvancedParameters {
         let no_object = |arn: &&String| !arn.starts_with("arn:") || !arn.contains(":s3:");
         if let Some(arn) = self.environment_files.iter().find(no_object) {
             return invalid(&format!(
-                "'environmentFiles' has '{arn}', which is no ARN such as arn:aws:s3:::BUCKET/FILE.env."
+                "'environmentFiles' has '{arn}', which is not an ARN such as arn:aws:s3:::BUCKET/FILE.env."
             ));
         }
         if self.start_timeout.is_some_and(|seconds| seconds < 2) {
@@ -216,7 +216,7 @@ impl AdvancedParameters {
         if let Some(name) = &self.hostname
             && !is_hostname(name)
         {
-            return invalid(&format!("'hostname' '{name}' is no name of a host."));
+            return invalid(&format!("'hostname' '{name}' is not a valid hostname."));
         }
         for entry in &self.extra_hosts {
             let is_gateway =
@@ -233,19 +233,19 @@ impl AdvancedParameters {
             .find(|one| one.parse::<IpAddr>().is_err())
         {
             return invalid(&format!(
-                "'dnsServers' has '{other}', which is no IP address."
+                "'dnsServers' has '{other}', which is not an IP address."
             ));
         }
         if let Some(other) = self.dns_search_domains.iter().find(|one| !is_hostname(one)) {
             return invalid(&format!(
-                "'dnsSearchDomains' has '{other}', which is no domain."
+                "'dnsSearchDomains' has '{other}', which is not a domain name."
             ));
         }
         for limit in &self.ulimits {
             let name = limit.name.as_str();
             if !ULIMITS.contains(&name) {
                 return invalid(&format!(
-                    "'ulimits' has '{name}'; there are {}.",
+                    "'ulimits' has '{name}'; valid names are {}.",
                     ULIMITS.join(", ")
                 ));
             }

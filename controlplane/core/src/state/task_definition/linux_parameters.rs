@@ -124,7 +124,7 @@ impl LinuxParameters {
         let unknown = |name: &&String| !CAPABILITIES.contains(&name.as_str());
         if let Some(name) = self.add.iter().chain(&self.drop).find(unknown) {
             return Err(format!(
-                "'linuxParameters.capabilities' has '{name}', which is none; they are written like NET_ADMIN, without CAP_."
+                "'linuxParameters.capabilities' has '{name}', which is not a capability; use names like NET_ADMIN, without CAP_."
             ));
         }
         if self.devices.len() > MOST_DEVICES || self.tmpfs.len() > MOST_DEVICES {
@@ -142,7 +142,7 @@ impl LinuxParameters {
             let unknown = |name: &&String| !PERMISSIONS.contains(&name.as_str());
             if let Some(name) = device.permissions.iter().find(unknown) {
                 return Err(format!(
-                    "'linuxParameters.devices' has the permission '{name}'; there are read, write and mknod."
+                    "'linuxParameters.devices' has the permission '{name}'; valid permissions are read, write and mknod."
                 ));
             }
         }
@@ -157,7 +157,7 @@ impl LinuxParameters {
             let mut names = tmpfs.mount_options.iter().map(|option| name(option));
             if let Some(name) = names.find(|name| !MOUNT_OPTIONS.contains(&name.as_str())) {
                 return Err(format!(
-                    "'linuxParameters.tmpfs' has the mount option '{name}', which ECS does not know."
+                    "'linuxParameters.tmpfs' has the mount option '{name}', which ECS does not support."
                 ));
             }
         }

@@ -98,7 +98,7 @@ impl LogConfiguration {
             .find(|one| !known.contains(&one.as_str()))
         {
             return invalid(format!(
-                "Log driver {driver} has no option '{other}'; it has {}.",
+                "Log driver {driver} has no option '{other}'; it supports {}.",
                 known.join(", ")
             ));
         }

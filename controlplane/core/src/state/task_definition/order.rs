@@ -20,7 +20,7 @@ impl NewTaskDefinition {
             if left.len() == before {
                 let names: Vec<&str> = names.into_iter().collect();
                 return refuse(format!(
-                    "Containers {} wait for each other in a circle, by 'dependsOn', 'links' or 'volumesFrom'.",
+                    "Containers {} have a circular dependency through 'dependsOn', 'links' or 'volumesFrom'.",
                     names.join(", ")
                 ));
             }

@@ -407,7 +407,7 @@ fn what_points_nowhere_is_refused_by_its_name() {
     says("which has no 'healthCheck'", |task| {
         task.containers[0].advanced.depends_on = depends_on("job", ContainerCondition::Healthy);
     });
-    says("Containers job, web wait for each other", |task| {
+    says("Containers job, web have a circular", |task| {
         task.containers[0].advanced.depends_on = depends_on("job", ContainerCondition::Start);
         task.containers[1].advanced.links = vec!["web:w".to_owned()];
     });
@@ -421,7 +421,7 @@ fn what_points_nowhere_is_refused_by_its_name() {
         let (name, soft, hard) = ("files".to_owned(), 1, 2);
         task.containers[0].advanced.ulimits = vec![Ulimit { name, soft, hard }];
     });
-    says("they are written like NET_ADMIN", |task| {
+    says("use names like NET_ADMIN", |task| {
         let add = vec!["CAP_NET_ADMIN".to_owned()];
         task.containers[0].advanced.linux_parameters = Some(LinuxParameters {
             add,

@@ -248,7 +248,7 @@ impl NewTaskDefinition {
             let known = self.containers.iter().any(|other| other.name == *source);
             if !known || source == name {
                 return invalid(format!(
-                    "'volumesFrom' names no other container: '{source}'."
+                    "'volumesFrom' must name another container, not '{source}'."
                 ));
             }
         }
@@ -313,7 +313,7 @@ impl DockerVolume {
         let mut options = self.driver_opts.keys();
         if let Some(other) = options.find(|one| !known.contains(&one.as_str())) {
             return invalid(&format!(
-                "'dockerVolumeConfiguration.driverOpts' has '{other}'; the driver local knows type, device, o and size."
+                "'dockerVolumeConfiguration.driverOpts' has '{other}'; the local driver supports type, device, o and size."
             ));
         }
         if self.shared != Some(true) && self.autoprovision.is_some() {

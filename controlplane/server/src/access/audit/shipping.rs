@@ -46,7 +46,7 @@ impl Audit {
                     self.has_written.notified().await;
                 }
                 Err(error) => {
-                    warn!(%error, "the audit log is not shipped; trying again");
+                    warn!(%error, "cannot ship the audit log; trying again");
                     sleep(pauses.pause()).await;
                 }
             }

@@ -192,7 +192,8 @@ async fn put_retention_policy(
 ) -> Result<Nothing, Refusal> {
     let days = request.retention_in_days.map(u32::try_from);
     let days = days.and_then(Result::ok);
-    let days = days.ok_or_else(|| Rejection::invalid("retentionInDays is a number of days."))?;
+    let days =
+        days.ok_or_else(|| Rejection::invalid("retentionInDays must be a number of days."))?;
     retain(api, request.log_group_name.as_deref(), Some(days)).await
 }
 

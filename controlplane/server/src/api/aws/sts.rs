@@ -250,7 +250,7 @@ async fn assume_role_with_web_identity(
     info!(
         subject,
         role = arn,
-        "somebody with a token has taken a role"
+        "a role was assumed with a web identity token"
     );
     let session = Session {
         policy: request.policy,

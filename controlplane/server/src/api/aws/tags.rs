@@ -116,7 +116,7 @@ async fn change<T: Tagged>(
     let changed = document::change(api, &name, |state, stored: Option<T>| {
         let (_, mut found) = T::of_arn(state, arn)?;
         if stored.is_none() {
-            let text = format!("{name} is managed by another resource and takes no tags");
+            let text = format!("{name} is managed by another resource and cannot be tagged");
             return Err(Rejection::validation(text).into());
         }
         tag::change(found.tags(), added.to_vec(), removed);

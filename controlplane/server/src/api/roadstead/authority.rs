@@ -50,7 +50,7 @@ async fn rotate(
 ) -> Result<wire::AuthorityDescription, Refusal> {
     let state = api.read().await?;
     if state.trust.predecessor().is_some() {
-        let text = "Two authorities are trusted already. End the trust in the older one first: `ctl authority retire`.";
+        let text = "Two authorities are trusted already. Retire the older one first: `ctl authority retire`.";
         return Err(Rejection::client(text).into());
     }
     let change = pki::rotation(&state, api.services.config.authority_lifetime)?;

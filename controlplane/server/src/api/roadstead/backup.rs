@@ -60,7 +60,7 @@ async fn checked(
     let keep = request.keep.unwrap_or(DEFAULT_KEEP);
     if every.is_zero() || !(1..=MOST_KEPT).contains(&keep) {
         return Err(Rejection::invalid(format!(
-            "Backups are a second apart at least, and 1 to {MOST_KEPT} are kept."
+            "The backup interval must be at least 1 second, and the number of backups to keep must be 1 to {MOST_KEPT}."
         ))
         .into());
     }
@@ -110,7 +110,7 @@ async fn destination(
     }
     if !place.starts_with("http") {
         return Err(Rejection::invalid(
-            "Backups go to an absolute path on the servers, or to https://HOST/BUCKET.",
+            "The backup destination must be an absolute path on the servers, or https://HOST/BUCKET.",
         )
         .into());
     }

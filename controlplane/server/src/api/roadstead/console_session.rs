@@ -174,7 +174,7 @@ async fn create_link(
         Some(name) if user::exists(&*api.read().await?, &name) => Principal::User(name),
         Some(name) => {
             return Err(Rejection::invalid(format!(
-                "There is no IAM user {name:.64}; `aws iam create-user` makes one."
+                "There is no IAM user {name:.64}; create one with `aws iam create-user`."
             ))
             .into());
         }

@@ -40,7 +40,7 @@ async fn give_order(api: &Api, order: Order) -> Result<Answer, Status> {
     hosts.leading()?;
     let kind = order
         .kind
-        .ok_or_else(|| Status::invalid_argument("this server does not know that order"))?;
+        .ok_or_else(|| Status::invalid_argument("this server does not support that command"))?;
     hosts.ask(&order.role, &order.id, kind, DEADLINE).await
 }
 

@@ -51,7 +51,8 @@ impl Join {
 
     fn place(&self) -> Result<SemaphorePermit<'_>, Status> {
         let place = self.places.try_acquire();
-        place.map_err(|_| Status::resource_exhausted("too many join at once; try again"))
+        place
+            .map_err(|_| Status::resource_exhausted("too many concurrent join requests; try again"))
     }
 }
 
@@ -246,7 +247,7 @@ fn token_of<'a>(state: &'a ClusterState, request: &JoinRequest) -> Result<&'a Jo
         .filter(|token| token.expires_at > now && token.secret_hash == hash[..])
         .ok_or_else(|| {
             Status::permission_denied(
-                "the join token is not valid, or no longer; `ctl token create` makes a new one",
+                "the join token is not valid or has expired; `ctl token create` makes a new one",
             )
         })?;
     if token.role == Role::Agent && token.cluster.is_none() && state.settings.strict_permissions {
@@ -280,13 +281,13 @@ fn check_name(state: &ClusterState, role: Role, name: &str) -> Result<(), Status
     let instance = ContainerInstanceId::new(name);
     if role == Role::Agent && state.container_instances.contains_key(&instance) {
         return Err(Status::already_exists(format!(
-            "container instance {name} has joined already; run `ctl agent delete` on that host to begin anew"
+            "container instance {name} has joined already; run `ctl agent delete` on that host to start over"
         )));
     }
     let node = NodeId::new(name);
     if role == Role::LoadBalancer && state.load_balancer_nodes.contains_key(&node) {
         return Err(Status::already_exists(format!(
-            "load balancer {name} has joined already; remove its data directory to begin anew"
+            "load balancer {name} has joined already; remove its data directory to start over"
         )));
     }
     Ok(())
@@ -317,5 +318,5 @@ async fn admit(node: &Node, endpoint: &str) -> Result<u64, Status> {
         .await?
         .map_err(|rejection| crate::error::rejected(&rejection))?;
     let admitted = node.newest().admitted(&admission);
-    admitted.ok_or_else(|| Status::internal("the admission left no trace"))
+    admitted.ok_or_else(|| Status::internal("the admission was not recorded"))
 }

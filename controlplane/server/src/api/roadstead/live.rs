@@ -81,7 +81,7 @@ async fn watch_service(
             () = service_views::watch(&node, &reign, &id, &views) => false,
         };
         if moved {
-            let moved = Status::unavailable("this server no longer leads; watch again");
+            let moved = Status::unavailable("this server is no longer the leader; watch again");
             // The caller may have disconnected.
             drop(views.try_send(Err(moved)));
         }
@@ -130,7 +130,7 @@ async fn put_retention_policy(
     request: PutRetentionPolicyRequest,
 ) -> Result<PutRetentionPolicyResponse, Status> {
     let days = request.retention_in_days.map(u32::try_from).transpose();
-    let negative = |_| Rejection::invalid("retentionInDays is a number of days.");
+    let negative = |_| Rejection::invalid("retentionInDays must be a number of days.");
     let command = Command::PutRetentionPolicy {
         group: request.log_group_name.unwrap_or_default(),
         retention_in_days: days.map_err(negative).map_err(Refusal::from)?,

@@ -64,7 +64,7 @@ async fn remove_and_revoke(node: Arc<Node>, id: u64) -> Result<RemoveMemberRespo
             .write(super::authority::command(TrustChange::Revoke { holder }))
             .await?
     {
-        tracing::warn!(id, %rejection, "the server's certificate is not revoked; `ctl authority revoke` does it later");
+        tracing::warn!(id, %rejection, "the server's certificate was not revoked; run `ctl authority revoke` later");
     }
     Ok(RemoveMemberResponse {})
 }

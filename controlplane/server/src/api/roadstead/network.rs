@@ -64,7 +64,7 @@ fn changed(
             Some(text) if text.eq_ignore_ascii_case(AUTO) => None,
             Some(text) => Some(text.parse().map_err(|_| {
                 Rejection::invalid(
-                    "The range must be a network of IPv4 such as 10.208.0.0/14, or auto.",
+                    "The range must be an IPv4 network such as 10.208.0.0/14, or auto.",
                 )
             })?),
         },

@@ -89,7 +89,7 @@ fn set_role(
     }
     if grants.len() >= MOST_GRANTS {
         return Err(Rejection::client(format!(
-            "An operator has a role in {MOST_GRANTS} clusters at most."
+            "An operator may have roles in at most {MOST_GRANTS} clusters."
         )));
     }
     grants.push(Grant { role, cluster });
@@ -132,7 +132,7 @@ async fn delete(
     commands.extend(keys);
     if commands.is_empty() {
         return Err(Rejection::client(format!(
-            "There is no operator {name:.64}; `ctl operator list` has them."
+            "There is no operator {name:.64}; see `ctl operator list`."
         ))
         .into());
     }

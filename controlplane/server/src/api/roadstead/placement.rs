@@ -224,6 +224,6 @@ fn instance(
         return Ok(id);
     }
     Err(Rejection::invalid(format!(
-        "There is no container instance {id} in cluster {cluster}; `ctl instance list` shows those that there are."
+        "There is no container instance {id} in cluster {cluster}; see `ctl instance list`."
     )))
 }

@@ -148,7 +148,7 @@ async fn configure(
             .find(|address| !settings.addresses.remove(*address))
         {
             return Err(Rejection::invalid(format!(
-                "{unknown} is no address of the registry; `ctl registry describe` lists them."
+                "{unknown} is not an address of the registry; `ctl registry describe` lists them."
             ))
             .into());
         }
@@ -205,7 +205,7 @@ async fn login(
         .get()
         .is_some_and(|bound| bound.ip().is_loopback());
     if request.host.is_some() && is_closed && state.registry.settings.address.is_none() {
-        return Err(Rejection::client("This server takes pushes from its own host only; `aws_bind = \"0.0.0.0:7480\"` lets others in.").into());
+        return Err(Rejection::client("This server accepts pushes from its own host only; set `aws_bind = \"0.0.0.0:7480\"` to allow other hosts.").into());
     }
     let used = request
         .host

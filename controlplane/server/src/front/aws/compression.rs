@@ -27,11 +27,11 @@ pub(super) fn unpacked(head: &Parts, caller: &Caller, body: Vec<u8>) -> Result<V
         Ok(..=LARGEST_BODY) => Ok(plain),
         Ok(_) => Err(Fault::new(
             "RequestEntityTooLarge",
-            "The body of the request may have 1 MiB when it is unpacked.",
+            "The request body may have at most 1 MiB after decompression.",
         )),
         Err(error) => Err(Fault::new(
             "InvalidRequest",
-            format!("The body of the request is no gzip: {error}."),
+            format!("The request body is not valid gzip: {error}."),
         )),
     }
 }

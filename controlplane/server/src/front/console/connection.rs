@@ -98,7 +98,7 @@ pub(super) async fn serve(
                 return send(&mut socket, ending(None, Some(fault))).await;
             }
         };
-        info!(user = session.name, from = %from.address, "the console is opened");
+        info!(user = session.name, from = %from.address, "console session opened");
         let welcome = json!({"token": token, "name": session.name, "now": clock::now()});
         send(&mut socket, welcome.to_string()).await?;
         let (answers, to_send) = mpsc::channel(ANSWERS);
@@ -127,7 +127,7 @@ async fn log_in(api: &Api, login: Login) -> Result<(String, ConsoleSession), Ref
                 credentials::of_access_key(api, &*api.read().await?, &id, &secret).await?;
             let principal = principal.ok_or_else(|| {
                 console_session::refusal(
-                    "This access key is unknown or inactive, or has another secret.",
+                    "This access key is unknown or inactive, or the secret is wrong.",
                 )
             })?;
             let code = console_session::link(api, principal, Some(AccessKeyId::new(id))).await?;
@@ -204,7 +204,7 @@ fn take(tab: &Arc<Tab>, running: &mut BTreeMap<u64, Running>, said: Said) -> Opt
                 call.wanted = None;
                 return refuse(
                     id,
-                    "The command does not read its input as fast as it comes; `ctl cp` copies files.",
+                    "The command is not reading its input fast enough; use `ctl cp` to copy files.",
                 );
             }
         }

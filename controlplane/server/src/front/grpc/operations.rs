@@ -95,8 +95,8 @@ impl Call<'_> {
     ) -> Result<Response<Messages<Bytes>>, Status> {
         let (metadata, connection, messages) = request.into_parts();
         let incoming = timeout(READ_TIMEOUT, self.receive(messages)).await;
-        let incoming =
-            incoming.map_err(|_| Status::deadline_exceeded("the request does not come"))??;
+        let incoming = incoming
+            .map_err(|_| Status::deadline_exceeded("timed out waiting for the request"))??;
         let context = RequestContext {
             origin: remote_address(&connection).map(|address| Origin {
                 address,
@@ -164,8 +164,9 @@ impl Call<'_> {
                 .begin(self.caller.name(), from, call)
         };
         if let Some(user) = &self.user {
-            let address =
-                from.ok_or_else(|| Status::internal("a certificate came by no connection"))?;
+            let address = from.ok_or_else(|| {
+                Status::internal("a request with a certificate has no peer address")
+            })?;
             if let Err(denial) = requirement.authorize(
                 &state,
                 user,

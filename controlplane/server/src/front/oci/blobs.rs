@@ -155,7 +155,7 @@ impl Asked<'_> {
         let broken = || {
             Fault::new(
                 "BLOB_UPLOAD_INVALID",
-                "the body broke off, or stalled for 30 s; a GET of the upload says where to go on",
+                "the body was interrupted, or stalled for 30 s; a GET of the upload returns the offset to resume from",
             )
         };
         while let Some(data) = timeout(READ_TIMEOUT, frames.try_next())

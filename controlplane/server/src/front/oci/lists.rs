@@ -61,7 +61,8 @@ impl Asked<'_> {
     /// Responds with the `n` names after `last`, sorted case-insensitively.
     fn page(&self, mut names: Vec<&str>, body: impl FnOnce(&[&str]) -> Value) -> Answer {
         let most = parameter(self.head, "n").map_or(Ok(usize::MAX), |text| text.parse());
-        let most = most.map_err(|_| Fault::new("UNSUPPORTED", "n must be a number from 0 on"))?;
+        let most =
+            most.map_err(|_| Fault::new("UNSUPPORTED", "n must be a non-negative integer"))?;
         let key = |name: &str| (name.to_ascii_lowercase(), name.to_owned());
         let last = key(&parameter(self.head, "last").unwrap_or_default());
         names.retain(|name| key(name) > last);

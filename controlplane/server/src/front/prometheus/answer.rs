@@ -62,7 +62,9 @@ impl Parameters {
     ) -> Result<T, Fault> {
         let mut texts: Vec<&str> = self.all("match[]").collect();
         if texts.len() > MOST_SELECTORS {
-            return Err(bad(format!("match[] may be given {MOST_SELECTORS} times")));
+            return Err(bad(format!(
+                "match[] may be given at most {MOST_SELECTORS} times"
+            )));
         }
         if texts.is_empty() {
             texts.push("{}");

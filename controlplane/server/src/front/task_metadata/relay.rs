@@ -20,7 +20,7 @@ impl ContainerRequests for Api {
 
 /// Handles a relayed request as if it had arrived over HTTP.
 async fn answer(api: &Api, request: ContainerRequest) -> Result<ContainerResponse, Status> {
-    let unfit = |_| Status::invalid_argument("it is no request of HTTP");
+    let unfit = |_| Status::invalid_argument("it is not a valid HTTP request");
     let mut http = Request::builder()
         .method(request.method.as_str())
         .uri(&request.target);
@@ -31,7 +31,7 @@ async fn answer(api: &Api, request: ContainerRequest) -> Result<ContainerRespons
     }
     let (head, ()) = http.body(()).map_err(unfit)?.into_parts();
     let address = request.address.parse();
-    let address = address.map_err(|_| Status::invalid_argument("address must be one of IP"))?;
+    let address = address.map_err(|_| Status::invalid_argument("address must be an IP address"))?;
     let from = Origin {
         address: SocketAddr::new(address, 0),
         // The agent's connection is secure.

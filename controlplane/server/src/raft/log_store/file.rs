@@ -24,7 +24,7 @@ const NEXT_STEP: &str = "if the other servers have a majority, remove this one w
 /// Why the log cannot be read or written.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum LogError {
-    #[error("the log file fails")]
+    #[error("cannot access the log file")]
     File(#[from] redb::Error),
     #[error("a log entry cannot be read: the file is damaged or of a newer version")]
     Decode(#[from] msgpack::DecodeError),

@@ -131,7 +131,7 @@ impl Front<'_> {
         };
         match self.add_rule(listener, forward).await? {
             Some(known) if !known.actions.iter().any(leads_there) => Err(Error::Unfit(format!(
-                "a rule leads {} elsewhere; `ctl rule delete {}` frees the name",
+                "a rule routes {} elsewhere; `ctl rule delete {}` frees the name",
                 self.host,
                 known.rule_arn()
             ))),

@@ -74,7 +74,7 @@ pub enum QueryError {
         expected: &'static str,
         found: String,
     },
-    #[error("'{pattern}' is no regular expression: {why}")]
+    #[error("'{pattern}' is not a valid regular expression: {why}")]
     Pattern { pattern: String, why: String },
 }
 

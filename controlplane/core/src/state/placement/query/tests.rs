@@ -87,8 +87,11 @@ fn a_mistake_is_named_with_what_was_expected() {
         ("attribute:a in [b", "the end of the list"),
         ("attribute:a == 'b", "a closing quote"),
         ("(attribute:a exists", "')'"),
-        ("attribute:a =~ 'a)|(b'", "no regular expression"),
-        ("attribute:a =~ (a{999}){999}", "no regular expression"),
+        ("attribute:a =~ 'a)|(b'", "not a valid regular expression"),
+        (
+            "attribute:a =~ (a{999}){999}",
+            "not a valid regular expression",
+        ),
         ("registeredAt > yesterday", "a date"),
         ("runningTasksCount > many", "a whole number"),
         (&"(".repeat(2000), "32 levels"),

@@ -56,7 +56,7 @@ pub(super) async fn import(
         let state = api.read().await?;
         state.certificate(id)?;
         if document::is_there::<Order>(&state, id.as_str()) {
-            let why = "this certificate is renewed by itself; import yours as a new one";
+            let why = "this certificate is renewed automatically; import yours as a new one";
             return Err(Rejection::validation(why).into());
         }
     }

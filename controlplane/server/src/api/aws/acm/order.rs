@@ -32,10 +32,10 @@ pub(super) async fn register(
     request: RegisterAccountRequest,
 ) -> Result<acm::Account, Refusal> {
     let directory = given(request.directory.as_deref(), "Directory")?;
-    let refused = |why: String| Rejection::validation(format!("no account was made: {why}"));
+    let refused = |why: String| Rejection::validation(format!("cannot create the account: {why}"));
     if request.ca_bundle().len() > LONGEST_BUNDLE || request.email().len() > LONGEST_EMAIL {
         let why = format!(
-            "a CA bundle may have {LONGEST_BUNDLE} bytes, and an email address {LONGEST_EMAIL}"
+            "a CA bundle may have at most {LONGEST_BUNDLE} bytes, and an email address at most {LONGEST_EMAIL}"
         );
         return Err(refused(why).into());
     }
@@ -45,7 +45,7 @@ pub(super) async fn register(
     let agrees = request.agree_to_terms();
     if let Some(terms) = client.terms().filter(|_| !agrees) {
         return Err(refused(format!(
-            "read the terms at {terms:?}, and say --agree-to-terms"
+            "read the terms at {terms:?}, and pass --agree-to-terms"
         ))
         .into());
     }

@@ -88,7 +88,9 @@ pub(super) async fn put(
         }
     };
     if !fits {
-        let text = format!("A policy of type {kind} has {kind}PolicyConfiguration and no other");
+        let text = format!(
+            "A policy of type {kind} must have {kind}PolicyConfiguration and no other configuration"
+        );
         return Err(invalid(text));
     }
     let key = key(&resource, &name);

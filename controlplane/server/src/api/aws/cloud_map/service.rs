@@ -74,7 +74,7 @@ pub(super) async fn create(api: &Api, request: CreateServiceRequest) -> Result<V
     if let Some(config) = &mut dns_config {
         if namespace.kind != Kind::DnsNamespace {
             return Err(invalid(
-                "DnsConfig needs a namespace of DNS; make one with CreatePrivateDnsNamespace.",
+                "DnsConfig needs a DNS namespace; create one with CreatePrivateDnsNamespace.",
             ));
         }
         check(config)?;
@@ -125,7 +125,7 @@ pub(super) async fn update(api: &Api, request: UpdateServiceRequest) -> Result<O
             }) = &mut service.kind
             else {
                 return Err(invalid(
-                    "A service without DnsConfig cannot be given one; create it anew.",
+                    "DnsConfig cannot be added to an existing service; recreate the service.",
                 ));
             };
             config.dns_records.clone_from(&wanted.dns_records);
@@ -204,7 +204,7 @@ fn check(config: &DnsConfig) -> Result<(), Refusal> {
         return Ok(());
     }
     Err(invalid(
-        "DnsRecords must have the type A, SRV or both: tasks have addresses of IPv4.",
+        "DnsRecords must have the type A, SRV or both: tasks have IPv4 addresses.",
     ))
 }
 

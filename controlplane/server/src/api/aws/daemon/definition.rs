@@ -49,9 +49,9 @@ pub(in crate::api) fn find<'a>(
     let found = state.revisions(&family).rfind(|one| {
         one.content.for_daemons && revision.map_or(one.active(), |wanted| wanted == one.id.revision)
     });
-    found
-        .map(AsRef::as_ref)
-        .ok_or_else(|| Rejection::client(format!("'{text}' names no daemon task definition.")))
+    found.map(AsRef::as_ref).ok_or_else(|| {
+        Rejection::client(format!("'{text}' does not match a daemon task definition."))
+    })
 }
 
 /// The fields of a register request, also used in describe responses.

@@ -40,7 +40,7 @@ pub(super) async fn create(
         .filter(|one| one.status != ServiceStatus::Inactive);
     if known.is_some_and(|one| one.spec.settings.managed_daemon().is_none()) {
         return Err(Rejection::invalid(format!(
-            "There is a service {id} already, and a daemon cannot have the name of one."
+            "There is a service named {id}, and a daemon cannot share a name with a service."
         ))
         .into());
     }

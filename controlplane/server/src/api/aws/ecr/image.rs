@@ -58,7 +58,7 @@ impl ImageId {
         {
             return Err(Rejection::new(
                 Exception::ImageNotFoundException,
-                format!("The tag leads to {digest}, and not to the imageDigest beside it."),
+                format!("The tag points to {digest}, which does not match imageDigest."),
             ));
         }
         Ok(digest)
@@ -183,7 +183,7 @@ pub(super) async fn get(api: &Api, request: BatchGetImageRequest) -> Result<Valu
     if sizes.sum::<u64>() > MOST_BYTES {
         return Err(Rejection::new(
             Exception::LimitExceeded,
-            "These manifests have more than 16 MiB together; ask for fewer.",
+            "These manifests exceed 16 MiB in total; request fewer.",
         )
         .into());
     }

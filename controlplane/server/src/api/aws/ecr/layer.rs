@@ -106,7 +106,7 @@ pub(super) async fn upload_part(
         .map_err(|_| Rejection::invalid("layerPartBlob must be Base64."))?;
     if last.checked_sub(first).and_then(|more| more.checked_add(1)) != Some(part.len() as u64) {
         let message = format!(
-            "The part has {} bytes, so it does not reach from byte {first} to byte {last}.",
+            "The part has {} bytes, which does not match the range from byte {first} to byte {last}.",
             part.len()
         );
         return Err(Rejection::new(Exception::InvalidLayerPartException, message).into());

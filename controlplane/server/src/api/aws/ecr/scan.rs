@@ -35,7 +35,7 @@ fn scanned(contents: &Contents, id: &ImageId) -> Result<Digest, Refusal> {
         .ok_or_else(|| {
             Fault::new(
                 "UnsupportedImageTypeException",
-                "Only images of containers are scanned.",
+                "Only container images can be scanned.",
             )
         })?
         .digest)
@@ -87,7 +87,7 @@ pub(super) async fn describe(
     let scan = scan.ok_or_else(|| {
         Fault::new(
             "ScanNotFoundException",
-            format!("Image {digest} has not been scanned; StartImageScan does it."),
+            format!("Image {digest} has not been scanned; scan it with StartImageScan."),
         )
     })?;
     let scan = if scan.is_due(&state.registry) {

@@ -309,7 +309,7 @@ async fn delete(api: &Api, request: DeleteCapacityProviderRequest) -> Result<One
         match user {
             None => Ok(None),
             Some(cluster) => Err(refuse(format!(
-                "The specified capacity provider is in use by cluster {}; take it away there first.",
+                "The specified capacity provider is in use by cluster {}; remove it from the cluster first.",
                 cluster.name
             ))),
         }

@@ -158,7 +158,7 @@ fn check_alarms(
     };
     match alarms.names.iter().find(|name| !is_known(name)) {
         Some(name) => Err(Rejection::invalid(format!(
-            "There is no alarm {name}. Create it first; `ctl alarm list` shows those that there are."
+            "There is no alarm {name}. Create it first; `ctl alarm list` shows the existing alarms."
         ))),
         None => Ok(()),
     }
@@ -280,7 +280,7 @@ pub(in crate::api) fn reference(
         && *of != cluster.as_str()
     {
         return Err(Rejection::invalid(format!(
-            "The identifier is of a service in cluster {of}, and the request is for cluster {cluster}."
+            "The identifier refers to a service in cluster {of}, but the request is for cluster {cluster}."
         )));
     }
     Ok(ServiceId {

@@ -85,7 +85,7 @@ fn port(given: i32) -> Result<u16, Rejection> {
 
 fn cannot_open(port: u16, why: &str) -> Rejection {
     let message = format!(
-        "A load balancer cannot open port {port}: {why}. Stop what has the port on its host, or choose another port."
+        "A load balancer cannot open port {port}: {why}. Stop the process that uses the port on its host, or choose another port."
     );
     Rejection::new(Exception::ResourceInUse, message)
 }

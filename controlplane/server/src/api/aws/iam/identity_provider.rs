@@ -48,7 +48,8 @@ pub(in crate::api) async fn identify(
     token: &str,
 ) -> Result<Identity, Refusal> {
     let invalid = |text: &str| Refusal::from(Fault::new("InvalidIdentityToken", text));
-    let issuer = issuer::claimed(token).ok_or_else(|| invalid("The token is no JSON Web Token"))?;
+    let issuer =
+        issuer::claimed(token).ok_or_else(|| invalid("The token is not a JSON Web Token"))?;
     let url = issuer.trim_start_matches("https://");
     let url = url.trim_end_matches('/').to_owned();
     let provider = document::find::<Provider>(state, &url)?;
@@ -125,9 +126,7 @@ async fn create(
         .map(|url| url.trim_end_matches('/'));
     let url = url.filter(|url| !url.is_empty() && url.len() <= 255);
     let url = url.ok_or_else(|| {
-        Rejection::validation(format!(
-            "Url must begin with https://, as {given} does not."
-        ))
+        Rejection::validation(format!("Url must begin with https://, but is {given}."))
     })?;
     let provider = Provider {
         url: url.to_owned(),

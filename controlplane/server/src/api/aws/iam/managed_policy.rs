@@ -196,7 +196,7 @@ async fn change(
     change: impl Fn(&mut ManagedPolicy) + Sync,
 ) -> Result<ManagedPolicy, Refusal> {
     if arn.starts_with(of_aws::PREFIX) {
-        let text = format!("Policy {arn} is one of AWS's, and stays as it is.");
+        let text = format!("Policy {arn} is managed by AWS and cannot be changed.");
         return Err(Rejection::validation(text).into());
     }
     let state = document::change(api, short(arn), |state, known: Option<ManagedPolicy>| {

@@ -41,8 +41,8 @@ fn parse(text: &str, is_trust: bool) -> Result<Policy, Rejection> {
         let exception = Exception::MalformedPolicyDocument;
         Rejection::new(exception, format!("The policy is not valid: {what}."))
     };
-    let document: Value =
-        serde_json::from_str(text).map_err(|error| refuse(format!("it is no JSON, {error}")))?;
+    let document: Value = serde_json::from_str(text)
+        .map_err(|error| refuse(format!("it is not valid JSON: {error}")))?;
     check_members(&document).map_err(refuse)?;
     let policy: Policy =
         serde_json::from_value(document).map_err(|error| refuse(error.to_string()))?;
@@ -55,14 +55,14 @@ fn check_members(document: &Value) -> Result<(), String> {
     let version = document.get("Version").and_then(Value::as_str);
     if let Some(version) = version.filter(|one| !VERSIONS.contains(one)) {
         return Err(format!(
-            "Version is {}, not {version}",
+            "Version must be {}, not {version}",
             VERSIONS.join(" or ")
         ));
     }
     let statements = match document.get("Statement") {
         Some(Value::Array(statements)) if !statements.is_empty() => statements.iter().collect(),
         Some(statement @ Value::Object(_)) => vec![statement],
-        _ => return Err("Statement must have at least one".to_owned()),
+        _ => return Err("Statement must have at least one entry".to_owned()),
     };
     for (at, statement) in statements.into_iter().enumerate() {
         check_statement(statement).map_err(|what| format!("Statement {}: {what}", at + 1))?;
@@ -91,7 +91,7 @@ fn check_statement(statement: &Value) -> Result<(), String> {
             None => continue,
             Some(Value::String(text)) => vec![text.as_str()],
             Some(Value::Array(texts)) => texts.iter().filter_map(Value::as_str).collect(),
-            Some(_) => return Err(format!("{name} must be a text or a list of texts")),
+            Some(_) => return Err(format!("{name} must be a string or a list of strings")),
         };
         let mut unfit = texts
             .into_iter()
@@ -105,7 +105,7 @@ fn check_statement(statement: &Value) -> Result<(), String> {
 
 fn check_names(value: &Value, known: &[&str], what: &str) -> Result<(), String> {
     let Value::Object(members) = value else {
-        return Err(format!("{what} must be members in {{}}"));
+        return Err(format!("{what} must be a JSON object in {{}}"));
     };
     match members.keys().find(|name| !known.contains(&name.as_str())) {
         Some(name) => Err(format!("{what} may have {}, not {name}", known.join(", "))),
@@ -122,9 +122,12 @@ mod tests {
         let allowed = r#""Effect": "Allow", "Action": "ecs:*", "Resource": "*""#;
         assert!(check(&format!(r#"{{"Statement": {{{allowed}}}}}"#), false).is_ok());
         for (document, expected) in [
-            ("file://policy.json", "it is no JSON"),
-            ("[]", "the document must be members"),
-            (r#"{"Statement": []}"#, "Statement must have at least one"),
+            ("file://policy.json", "it is not valid JSON"),
+            ("[]", "the document must be a JSON object"),
+            (
+                r#"{"Statement": []}"#,
+                "Statement must have at least one entry",
+            ),
             (
                 r#"{"Version": "2012-10-18", "Statement": {}}"#,
                 "not 2012-10-18",

@@ -107,7 +107,7 @@ pub(super) async fn change(
         let length: usize = inline.map(|(name, text)| name.len() + text.len()).sum();
         if length > LONGEST_POLICIES || user.attached_policies.len() > MOST_ATTACHED {
             let text = format!(
-                "User {name} may have {LONGEST_POLICIES} characters of inline policies and {MOST_ATTACHED} attached ones."
+                "User {name} may have at most {LONGEST_POLICIES} characters of inline policies and {MOST_ATTACHED} attached policies."
             );
             return Err(Rejection::new(Exception::LimitExceeded, text).into());
         }
@@ -158,7 +158,7 @@ struct UpdateUserRequest {
 async fn update(api: &Api, request: UpdateUserRequest) -> Result<Nothing, Refusal> {
     let name = request.user_name.as_deref();
     if request.new_user_name.is_some() && request.new_user_name.as_deref() != name {
-        let text = "A user keeps its name: create another one, and delete this one.";
+        let text = "A user cannot be renamed: create a new user, and delete this one.";
         return Err(Rejection::validation(text).into());
     }
     let updated = change(api, name, |user| {

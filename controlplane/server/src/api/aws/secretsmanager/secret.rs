@@ -48,7 +48,7 @@ pub(super) async fn create(
         // Fail before sealing the value.
         return Err(Rejection::new(
             Exception::ResourceExistsException,
-            format!("There is a secret {name} already; PutSecretValue gives it a new value."),
+            format!("A secret named {name} exists; use PutSecretValue to change its value."),
         )
         .into());
     }

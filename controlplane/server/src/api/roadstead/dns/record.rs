@@ -29,11 +29,11 @@ pub(super) fn read(record: DnsRecord) -> Result<Record, Rejection> {
     let is_text = |text: &str, most| text.len() <= most && !text.contains(char::is_control);
     require(
         is_text(&value, 255),
-        "a text may have 255 bytes, and no control character",
+        "a TXT value may have at most 255 bytes, and no control characters",
     )?;
     require(
         is_text(record.region(), 64),
-        "a region may have 64 bytes, and no control character",
+        "a region may have at most 64 bytes, and no control characters",
     )?;
     require(record.ttl() <= 86_400, "the TTL must be 0 to 86400 seconds")?;
     require(record.weight() <= 255, "the weight must be 0 to 255")?;
@@ -48,7 +48,7 @@ pub(super) fn read(record: DnsRecord) -> Result<Record, Rejection> {
         && record.health_check.is_none();
     require(
         is_plain || ["A", "AAAA"].contains(&kind),
-        "weight, standby, region, near and health check go with addresses",
+        "weight, standby, region, near and health check apply only to A and AAAA records",
     )?;
     if let Some((url, address)) = record.health_check.as_deref().zip(address) {
         require(

@@ -72,8 +72,9 @@ pub(super) async fn open(api: &Api, mut client: Half<ToAgent>) -> Result<Half<To
         ));
     };
     let purpose = open.purpose.as_ref().and_then(|one| one.purpose.as_ref());
-    let purpose =
-        purpose.ok_or_else(|| Status::invalid_argument("the purpose is not known here"))?;
+    let purpose = purpose.ok_or_else(|| {
+        Status::invalid_argument("this server does not support the purpose of the stream")
+    })?;
     check(purpose).map_err(Refusal::from)?;
     let state = api.read().await?;
     if let Some(asked) = volume_files::Asked::of(purpose) {
@@ -110,7 +111,7 @@ pub(super) async fn open(api: &Api, mut client: Half<ToAgent>) -> Result<Half<To
         container,
         instance = %task.container_instance,
         what = describe(purpose),
-        "a stream to a container is opened"
+        "opening a stream to a container"
     );
     let request = OpenStream {
         stream_id: String::new(),
@@ -148,7 +149,7 @@ fn check(purpose: &Wanted) -> Result<(), Rejection> {
     let path = |path: &str| match path.len() {
         1..=LONGEST_PATH => Ok(()),
         _ => Err(Rejection::invalid(format!(
-            "a path in a container has 1 to {LONGEST_PATH} bytes."
+            "a path in a container must have 1 to {LONGEST_PATH} bytes."
         ))),
     };
     match purpose {
@@ -161,7 +162,7 @@ fn check(purpose: &Wanted) -> Result<(), Rejection> {
             let length: usize = texts.map(String::len).sum();
             if length > LONGEST_COMMAND {
                 return Err(Rejection::invalid(format!(
-                    "command and environment may have at most {} KiB; give what is longer as standard input.",
+                    "command and environment may have at most {} KiB; pass larger data on standard input.",
                     LONGEST_COMMAND >> 10
                 )));
             }
@@ -200,7 +201,7 @@ fn container(
     let status = observed.map_or(task.last_status, |one| one.last_status);
     match status.max(task.last_status) {
         LastStatus::Pending => Err(Rejection::invalid(format!(
-            "container '{name}' of task {} does not run yet; see `ctl task describe`.",
+            "container '{name}' of task {} is not running yet; see `ctl task describe`.",
             task.id
         ))),
         LastStatus::Stopped => Err(Rejection::invalid(format!(

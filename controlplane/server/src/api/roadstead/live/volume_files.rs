@@ -58,7 +58,7 @@ pub(super) async fn open_volume(
     let in_use = matches!(asked, Asked::Read(read) if read.in_use);
     let instance = &volume.files.container_instance;
     let writes = matches!(asked, Asked::Write(_));
-    info!(caller, volume = volume.files.name, %instance, writes, "files of a volume are copied");
+    info!(caller, volume = volume.files.name, %instance, writes, "copying volume files");
     let request = OpenStream {
         purpose: Some(Purpose {
             purpose: Some(purpose),
@@ -121,7 +121,7 @@ impl Drop for Unsettled {
             if !matches!(discarded, Ok(Ok(()))) {
                 warn!(
                     volume = name,
-                    "files that became no volume may stay on their host"
+                    "the files of a volume that was not created may remain on their host"
                 );
             }
         });

@@ -28,9 +28,7 @@ pub(super) async fn describe(
 ) -> Result<DescribeCostResponse, Refusal> {
     let since = request.since_seconds();
     if !(INTERVAL..=Tier::MINUTES.retention).contains(&since) {
-        return Err(
-            Rejection::invalid("Use can be looked at for the last 10 seconds to 14 days.").into(),
-        );
+        return Err(Rejection::invalid("The usage period must be 10 seconds to 14 days.").into());
     }
     let (state, cluster) = (api.read().await?, name::cluster(request.cluster.as_deref()));
     state.active_cluster(&cluster)?;

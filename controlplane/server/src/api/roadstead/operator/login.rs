@@ -92,12 +92,12 @@ async fn discover(
     let found: Result<Discovered, _> = issuer::configuration(issuer).await;
     let found = found.map_err(|why| {
         Rejection::client(format!(
-            "{url:.200} does not answer as a provider of OpenID Connect: {why}."
+            "{url:.200} does not respond as an OpenID Connect provider: {why}."
         ))
     })?;
     let device_endpoint = found.device_authorization_endpoint.ok_or_else(|| {
         Rejection::client(format!(
-            "{url:.200} has no device flow (RFC 8628); switch it on there."
+            "{url:.200} has no device flow (RFC 8628); enable it at the provider."
         ))
     })?;
     let client_secret = match &request.client_secret {
@@ -287,7 +287,7 @@ fn provider(state: &ClusterState) -> Result<Provider, Status> {
     let found = document::find(state, NAME).map_err(Refusal::from)?;
     found.ok_or_else(|| {
         Status::failed_precondition(
-            "there is no identity provider; an admin names one with `ctl operator provider`",
+            "there is no identity provider; an admin can set one with `ctl operator provider`",
         )
     })
 }

@@ -91,7 +91,7 @@ pub(super) async fn scan(
     }
     if scans.is_empty() {
         return Err(Rejection::invalid(format!(
-            "{} is no image of a container, so it has no packages to scan.",
+            "{} is not a container image, so it has no packages to scan.",
             request.image()
         ))
         .into());

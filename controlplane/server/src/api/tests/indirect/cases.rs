@@ -367,7 +367,7 @@ fn commands(fixture: &Fixture) -> Vec<Case> {
     vec![
         json("ecs:ExecuteCommand", session, &["roadstead:UseHost"]),
         Case {
-            ends_with: Some("does not run yet"),
+            ends_with: Some("is not running yet"),
             ..Case::new(stream, &[SHELL])
         },
         Case::new(

@@ -37,7 +37,7 @@ pub(super) async fn create_linked(
 ) -> Result<OneRole, Refusal> {
     let service = given(request.service.as_deref(), "AWSServiceName")?;
     let Some((_, name)) = NAMES.iter().find(|(known, _)| *known == service) else {
-        let text = format!("{service} is not served here, and needs no role.");
+        let text = format!("{service} is not supported and needs no role.");
         return Err(Rejection::validation(text).into());
     };
     let trust = json!({

@@ -184,7 +184,7 @@ fn password(request: &GetRandomPasswordRequest) -> Result<String, Rejection> {
     let each = request.require_each_included_type.unwrap_or(true);
     if kinds.is_empty() || (each && length < kinds.len()) {
         return Err(Rejection::invalid(
-            "The password cannot be made: it is shorter than the kinds of characters that it must have, or all are excluded.",
+            "The password cannot be generated: it is too short to include every required character type, or all characters are excluded.",
         ));
     }
     let all: Vec<char> = kinds.concat();
