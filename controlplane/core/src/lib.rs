@@ -7,6 +7,7 @@
 #![warn(clippy::wildcard_enum_match_arm)]
 
 pub mod action;
+pub mod advice;
 pub mod alarm;
 mod apply;
 pub mod arn;

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use crate::advice::DELETE_AGENT;
 use crate::id::{ContainerInstanceId, TaskId};
 use crate::state::ClusterState;
 use crate::state::container_instance::{
@@ -62,7 +63,7 @@ impl ClusterState {
         }
         if known.is_some_and(|known| known.status == InstanceStatus::Inactive) {
             return Err(Rejection::client(format!(
-                "Container instance {id} was deregistered. To bring the host back, run `ctl agent delete` there and start \
+                "Container instance {id} was deregistered. To bring the host back, {DELETE_AGENT} there and start \
                  its agent again: it registers as a new instance."
             )));
         }

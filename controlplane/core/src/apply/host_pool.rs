@@ -1,11 +1,12 @@
 //! Lets a cluster borrow hosts, and moves a host to another cluster.
 
+use std::sync::Arc;
+
 use crate::id::{ClusterName, ContainerInstanceId};
 use crate::state::ClusterState;
 use crate::state::container_instance::{ContainerInstance, InstanceStatus};
 use crate::state::service::ServiceStatus;
-use crate::{Event, Rejection};
-use std::sync::Arc;
+use crate::{Event, Rejection, advice};
 
 impl ClusterState {
     pub(super) fn set_borrows_hosts(
@@ -74,9 +75,10 @@ impl ClusterState {
         });
         stranded.map_or(Ok(()), |task| {
             Err(Rejection::client(format!(
-                "Host {host} runs task {} ({}) of cluster {}. Run `ctl instance drain {host}`, and stop its standalone tasks, before \
+                "Host {host} runs task {} ({}) of cluster {}. Run {drain}, and stop its standalone tasks, before \
                  you move the host.",
-                task.id, task.group, task.cluster
+                task.id, task.group, task.cluster,
+                drain = advice::drain(host)
             )))
         })
     }

@@ -3,6 +3,7 @@
 use imbl::OrdMap;
 use std::sync::Arc;
 
+use crate::advice::DELETE_TOKENS;
 use crate::id::JoinTokenId;
 use crate::state::ClusterState;
 use crate::state::join::{JoinToken, Server};
@@ -25,9 +26,9 @@ impl ClusterState {
             .map(|(id, one)| (id.clone(), Arc::clone(one)))
             .collect();
         if live.len() >= MOST_TOKENS {
-            return Err(Rejection::client(
-                "There are 1000 join tokens already. Delete some with `ctl token delete`.",
-            ));
+            return Err(Rejection::client(format!(
+                "There are 1000 join tokens already. {DELETE_TOKENS}"
+            )));
         }
         if self.join_tokens.contains_key(&token.id) {
             return Err(Rejection::stale(format!("token {} exists", token.id)));

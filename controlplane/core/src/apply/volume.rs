@@ -14,7 +14,7 @@ use crate::state::task::NewTask;
 use crate::state::task_definition::TaskDefinition;
 use crate::state::volume::policy;
 use crate::state::{ClusterState, document};
-use crate::{Rejection, Timestamp};
+use crate::{Rejection, Timestamp, advice};
 
 impl ClusterState {
     /// Names the volumes that would leave the cluster with a host, and says how to keep them.
@@ -24,12 +24,8 @@ impl ClusterState {
             .iter()
             .filter(|(_, volume)| volume.container_instance == *host);
         let names = Vec::from_iter(volumes.map(|(id, _)| id.name.as_str())).join(", ");
-        let command = if self.is_connected(host) {
-            "move"
-        } else {
-            "failover"
-        };
-        (!names.is_empty()).then(|| format!("The instance has volumes that outlive their tasks: {names}. Run `ctl volume {command}` for them first, or deregister with force."))
+        let command = advice::evacuate(self.is_connected(host));
+        (!names.is_empty()).then(|| format!("The instance has volumes that outlive their tasks: {names}. Run {command} for them first, or deregister with force."))
     }
 
     pub(super) fn forget_move_failures(&mut self, host: &ContainerInstanceId) {
@@ -69,7 +65,8 @@ impl ClusterState {
             {
                 return Err(Rejection::client(format!(
                     "Changing the label roadstead.per-replica replaces volume {before} with {after}, which would be empty. Stop the service, and run \
-                     `ctl volume snapshot {before}` and `ctl volume restore {before} --snapshot latest --as {after}`. To start empty, rename the volume."
+                     {}. To start empty, rename the volume.",
+                    advice::copy_volume(&before, &after)
                 )));
             }
         }

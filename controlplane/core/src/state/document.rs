@@ -41,6 +41,7 @@ pub mod zone;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
+use crate::advice::RUN_DOCTOR;
 use crate::{ClusterState, Command, Rejection};
 pub use kind::{DocumentId, DocumentKind};
 
@@ -113,9 +114,7 @@ fn read<T: Document>(name: &str, text: &str) -> Result<T, Rejection> {
 
 /// Builds the error for an unreadable document, which a newer version may have written.
 fn unfit(name: &str, error: &serde_json::Error) -> Rejection {
-    Rejection::client(format!(
-        "{name} cannot be read: {error}. Run `ctl doctor` for the next step."
-    ))
+    Rejection::client(format!("{name} cannot be read: {error}. {RUN_DOCTOR}"))
 }
 
 /// Returns the readable documents of a kind, ordered by name. `health::unreadable` reports the others.

@@ -12,6 +12,7 @@ use serde::Deserialize;
 use super::ClusterState;
 use super::document::DocumentKind;
 use super::settings::SettingChange;
+use crate::advice::{DELETE_PROJECT, DELETE_VOLUME};
 use crate::id::VolumeId;
 use crate::{Command, Exception, Rejection};
 
@@ -64,9 +65,7 @@ impl ClusterState {
         }
         Err(Rejection::new(
             Exception::LimitExceeded,
-            format!(
-                "The control plane has reached its limit of {limit} {noun}. Delete one with `ctl down`."
-            ),
+            format!("The control plane has reached its limit of {limit} {noun}. {DELETE_PROJECT}"),
         ))
     }
 
@@ -97,7 +96,7 @@ impl ClusterState {
         Err(Rejection::new(
             Exception::LimitExceeded,
             format!(
-                "Volume {} would exceed the control plane's limit of {MAX_VOLUMES} volumes. Delete one with `ctl volume delete`.",
+                "Volume {} would exceed the control plane's limit of {MAX_VOLUMES} volumes. {DELETE_VOLUME}",
                 first.name
             ),
         ))

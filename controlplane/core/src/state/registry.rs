@@ -21,6 +21,7 @@ use serde::{Deserialize, Serialize};
 
 use super::ClusterState;
 use super::document::{DocumentId, DocumentKind};
+use crate::advice::CREATE_REPOSITORY;
 use crate::{Exception, Rejection, Timestamp};
 pub use blob::{Blob, BlobId, Link, Location};
 pub use image::{Child, Image};
@@ -180,7 +181,7 @@ impl Edit<'_> {
 #[must_use]
 pub fn unknown_repository(name: &str) -> Rejection {
     let message = format!(
-        "The repository with name '{name}' does not exist in the registry; `ctl repository create` makes one"
+        "The repository with name '{name}' does not exist in the registry; {CREATE_REPOSITORY}"
     );
     Rejection::new(Exception::RepositoryNotFoundException, message)
 }

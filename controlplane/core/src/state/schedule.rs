@@ -13,6 +13,7 @@ use serde::{Deserialize, Serialize};
 
 use super::ClusterState;
 use super::task::{NewTask, Task};
+use crate::advice::SKIP_IF_RUNNING;
 use crate::calendar::{Calendar, LATEST};
 use crate::id::{ClusterName, TaskId};
 use crate::{Exception, Rejection, Timestamp};
@@ -208,7 +209,7 @@ impl Schedule {
     ) -> Result<ScheduledRun, Rejection> {
         if let Some(task) = self.blocking_task(state) {
             return Err(Rejection::invalid(format!(
-                "Task {} of an earlier run has not stopped, and the schedule has --skip-if-running. Wait for the task, or stop it.",
+                "Task {} of an earlier run has not stopped, and the schedule has {SKIP_IF_RUNNING}. Wait for the task, or stop it.",
                 task.id
             )));
         }

@@ -14,6 +14,7 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 
 use super::ClusterState;
+use crate::advice::{FAIL_OVER, LIST_VOLUMES};
 use crate::id::{ClusterName, ContainerInstanceId, TaskId, VolumeId};
 use crate::state::container_instance::{ContainerInstance, InstanceStatus};
 use crate::state::task::{DesiredStatus, Task};
@@ -136,7 +137,7 @@ impl ClusterState {
         let instance = self.container_instances.get(&task.container_instance);
         if !instance.is_some_and(|instance| instance.agent_connected) {
             return format!(
-                ", and the agent of its host is not connected. If the host is lost, run `ctl volume failover`, or deregister container instance {} by force.",
+                ", and the agent of its host is not connected. If the host is lost, {FAIL_OVER}, or deregister container instance {} by force.",
                 task.container_instance
             );
         }
@@ -162,14 +163,6 @@ impl ClusterState {
 }
 
 impl VolumeId {
-    /// Returns the `ctl` flag that selects the volume's cluster, if one is needed.
-    pub(crate) fn cluster_flag(&self) -> String {
-        match self.cluster.as_str() {
-            "default" => String::new(),
-            cluster => format!(" --cluster {cluster}"),
-        }
-    }
-
     /// Validates a volume name that did not come from a task definition.
     ///
     /// # Errors
@@ -197,7 +190,7 @@ impl Volume {
 
 pub(crate) fn unknown(id: &VolumeId) -> Rejection {
     Rejection::client(format!(
-        "There is no volume {} in cluster {}. See `ctl volume list`.",
+        "There is no volume {} in cluster {}. {LIST_VOLUMES}",
         id.name, id.cluster
     ))
 }

@@ -9,7 +9,7 @@ use crate::state::volume::change::VolumeChange;
 use crate::state::volume::job::Job;
 use crate::state::volume::policy::{self, Protection};
 use crate::state::volume::repository::Store;
-use crate::{ClusterState, Event, Rejection, Timestamp};
+use crate::{ClusterState, Event, Rejection, Timestamp, advice};
 
 impl ClusterState {
     pub(in crate::apply) fn change_volumes(
@@ -105,9 +105,9 @@ impl ClusterState {
             && !self.is_connected(&host)
         {
             return Err(Rejection::client(format!(
-                "Automatic failover cannot be changed while host {} is disconnected. Run `ctl volume failover {}`.",
+                "Automatic failover cannot be changed while host {} is disconnected. Run {}.",
                 self.host_name(&host),
-                id.name
+                advice::fail_over(&id.name)
             )));
         }
         if new.failover_after != old.failover_after {

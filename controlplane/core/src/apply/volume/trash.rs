@@ -1,11 +1,13 @@
 //! Deletes, recovers and purges volumes.
 
+use std::sync::Arc;
+
+use crate::advice::{LIST_VOLUMES, PURGE_VOLUMES};
 use crate::id::VolumeId;
 use crate::state::limits::MAX_VOLUMES;
 use crate::state::volume::VolumeFiles;
 use crate::state::volume::trash::DeletedVolume;
 use crate::{ClusterState, Event, Exception, Rejection, Timestamp};
-use std::sync::Arc;
 
 impl ClusterState {
     pub(super) fn delete_volume(
@@ -29,7 +31,7 @@ impl ClusterState {
             return Err(Rejection::new(
                 Exception::LimitExceeded,
                 format!(
-                    "The control plane keeps at most {MAX_VOLUMES} deleted volumes. Remove some with `ctl volume delete NAME --purge`."
+                    "The control plane keeps at most {MAX_VOLUMES} deleted volumes. {PURGE_VOLUMES}"
                 ),
             ));
         }
@@ -63,7 +65,7 @@ impl ClusterState {
     ) -> Result<Vec<Event>, Rejection> {
         let Some(deleted) = self.take_deleted(&id, files) else {
             return Err(Rejection::client(format!(
-                "Volume {} has no deleted copy {}. See `ctl volume list`.",
+                "Volume {} has no deleted copy {}. {LIST_VOLUMES}",
                 id.name, files.generation
             )));
         };

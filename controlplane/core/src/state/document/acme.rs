@@ -5,6 +5,7 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 
 use super::{Document, DocumentKind};
+use crate::advice::NO_ACME_ACCOUNT;
 use crate::id::CertificateId;
 use crate::state::sealed::Sealed;
 use crate::{ClusterState, Rejection, Timestamp};
@@ -35,11 +36,7 @@ impl Account {
     pub const NAME: &str = "acme-account";
 
     pub fn of(state: &ClusterState) -> Result<Self, Rejection> {
-        super::find(state, Self::NAME)?.ok_or_else(|| {
-            Rejection::validation(
-                "there is no account with a certificate authority; make one with `ctl certificate register --directory URL`",
-            )
-        })
+        super::find(state, Self::NAME)?.ok_or_else(|| Rejection::validation(NO_ACME_ACCOUNT))
     }
 }
 

@@ -6,11 +6,9 @@ use serde::{Deserialize, Serialize};
 
 use super::notification::{Channel, ChannelKind};
 use super::{Document, DocumentKind, Tags, readable};
+use crate::advice::NO_MAIL_SERVER;
 use crate::state::sealed::Sealed;
 use crate::{ClusterState, Timestamp};
-
-pub const NO_MAIL_SERVER: &str =
-    "Mail subscriptions need an SMTP server. Add one with `ctl notify add mail`";
 
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 pub struct Topic {

@@ -6,6 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::{Condition, Listener, LoadBalancer};
 use crate::Rejection;
+use crate::advice::SET_ADDRESS;
 use crate::id::{CertificateId, LoadBalancerName};
 use crate::state::ClusterState;
 
@@ -173,7 +174,7 @@ impl ClusterState {
                 conflicts.extend(self.incompatibility(listener, other).map(|reason| {
                     format!(
                         "Load balancers '{name}' and '{}' cannot share port {}: {reason}. Use another port, or give one of them its \
-                         own address with `ctl load-balancer update NAME --address IP`.",
+                         own address with {SET_ADDRESS}.",
                         other.id.load_balancer, listener.port
                     )
                 }));

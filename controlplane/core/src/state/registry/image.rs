@@ -6,6 +6,7 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 
 use super::{Contents, Edit, Scan};
+use crate::advice::{FORCE_DELETION, LIST_IMAGES};
 use crate::state::registry::{Digest, Reference, Users};
 use crate::{Exception, Rejection, Timestamp};
 
@@ -50,10 +51,12 @@ impl Contents {
             Reference::Tag(tag) => self.tags.get(tag),
             Reference::Digest(digest) => Some(digest),
         };
-        digest.and_then(|digest| self.images.get_key_value(digest)).ok_or_else(|| {
-            let message = format!("The repository has no image '{reference}'; `ctl repository images` lists its images.");
-            Rejection::new(Exception::ImageNotFoundException, message)
-        })
+        digest
+            .and_then(|digest| self.images.get_key_value(digest))
+            .ok_or_else(|| {
+                let message = format!("The repository has no image '{reference}'; {LIST_IMAGES}");
+                Rejection::new(Exception::ImageNotFoundException, message)
+            })
     }
 
     /// Returns the tags of each image that has any.
@@ -240,7 +243,7 @@ impl Edit<'_> {
     pub(super) fn clear(&mut self, force: bool) -> Result<(), Rejection> {
         if !force && !self.contents.images.is_empty() {
             let message = format!(
-                "The repository with name '{}' cannot be deleted because it still contains images; --force deletes them too.",
+                "The repository with name '{}' cannot be deleted because it still contains images; {FORCE_DELETION}",
                 self.name
             );
             return Err(Rejection::new(

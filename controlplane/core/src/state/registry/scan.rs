@@ -6,6 +6,7 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 
 use super::{Edit, Registry};
+use crate::advice::IMPORT_ADVISORIES;
 use crate::state::registry::Digest;
 use crate::{Exception, Rejection, Timestamp};
 
@@ -118,9 +119,7 @@ impl Scan {
             }
             Self::NoPackages => "no package database".to_owned(),
             Self::NoAdvisories(release) => {
-                format!(
-                    "no advisories for {release}; `ctl registry import-advisories` imports them"
-                )
+                format!("no advisories for {release}; {IMPORT_ADVISORIES}")
             }
             Self::Failed(reason) => reason.clone(),
         }

@@ -7,6 +7,7 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 
 use super::{Location, Registry, Severity};
+use crate::advice::DESCRIBE_REGISTRY;
 use crate::state::registry::{check_address, check_repository_name, is_at_ecr};
 use crate::state::service::ServiceStatus;
 use crate::{ClusterState, Rejection, Timestamp, bucket_url};
@@ -105,7 +106,7 @@ impl RegistrySettings {
     fn check(&self) -> Result<(), Rejection> {
         if self.addresses.len().max(self.cache_rules.len()) > MOST {
             return Err(Rejection::invalid(format!(
-                "The registry may have {MOST} addresses and {MOST} cache rules; `ctl registry describe` lists them."
+                "The registry may have {MOST} addresses and {MOST} cache rules; {DESCRIBE_REGISTRY}"
             )));
         }
         if self.grace_period.min(self.repair_after) < Duration::from_secs(1) {

@@ -2,6 +2,7 @@
 
 use super::{CURRENT, Secret};
 use crate::ClusterState;
+use crate::advice;
 use crate::arn::secret_suffix;
 use crate::id::{ParameterName, SecretName};
 use crate::state::sealed::Sealed;
@@ -36,11 +37,11 @@ impl Source<'_> {
 /// An error resolving `valueFrom`, with a suggested fix.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum Missing {
-    #[error("there is no secret {0}; create it with `ctl secret set {0}`")]
+    #[error("there is no secret {0}; create it with {step}", step = advice::secret("set", .0))]
     Secret(String),
-    #[error("there is no parameter {0}; create it with `ctl parameter set {0}`")]
+    #[error("there is no parameter {0}; create it with {step}", step = advice::set_parameter(.0))]
     Parameter(String),
-    #[error("there is neither a parameter nor a secret {0}; create one with `ctl secret set {0}`")]
+    #[error("there is neither a parameter nor a secret {0}; create one with {step}", step = advice::secret("set", .0))]
     Either(String),
     #[error("parameter {parameter} has no version {version}; it has {stored}")]
     ParameterVersion {
@@ -48,9 +49,9 @@ pub enum Missing {
         version: String,
         stored: String,
     },
-    #[error("secret {secret} has no {what}; `ctl secret describe {secret}` lists its versions")]
+    #[error("secret {secret} has no {what}; {} lists its versions", advice::secret("describe", .secret.as_str()))]
     Version { secret: SecretName, what: String },
-    #[error("secret {0} is deleted; `ctl secret restore {0}` brings it back")]
+    #[error("secret {0} is deleted; {step} brings it back", step = advice::secret("restore", .0.as_str()))]
     Deleted(SecretName),
     #[error("`{0}` does not refer to a secret or a parameter")]
     Reference(String),

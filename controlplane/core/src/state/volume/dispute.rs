@@ -11,6 +11,7 @@ use serde::{Deserialize, Serialize};
 
 use super::VolumeFiles;
 use crate::ClusterState;
+use crate::advice::Dispute;
 use crate::id::{ClusterName, ContainerInstanceId, VolumeId};
 use crate::state::container_instance::InstanceStatus;
 
@@ -169,38 +170,19 @@ impl ClusterState {
         };
         let (files, _) =
             copies.max_by_key(|(files, _)| (Some(*files) != current.as_ref(), since(files)))?;
-        let (name, copy, host) = (
-            &id.name,
-            files.generation,
-            self.host_name(&files.container_instance),
-        );
-        let flag = id.cluster_flag();
         // No host knows its copy as the current one, so a task may still write to that copy on a host that is cut off.
-        if since(files).is_none()
-            && let Some(silent) = self.unchecked_hosts()
-        {
-            return Some(format!(
-                "Volume {name} has changed since the restored backup, and its newest copy may be on a host that has not reported: {silent}. \
-                 Bring the host back. If it is lost, make sure that it is off, compare the copies with `ctl volume copies{flag}`, and run \
-                 `ctl volume use {name} COPY{flag}` to accept older data."
-            ));
-        }
-        Some(match current {
-            None => format!(
-                "Host {host} has data of volume {name}, which is not in the restored backup. Run `ctl volume use {name} {copy}{flag}` to keep it, \
-                 or `ctl volume delete {name} --copy {copy}{flag}`."
-            ),
-            Some(current) if current == *files => format!(
-                "Volume {name} was replaced or deleted after the restored backup, so its copy on host {host} may be outdated. Bring back the host \
-                 with the newer copy, or run `ctl volume use {name} {copy}{flag}` to accept the older data."
-            ),
-            Some(current) => format!(
-                "Host {host} has a copy of volume {name} that is newer than the restored backup. Compare the copies with `ctl volume copies{flag}`. \
-                 Then run `ctl volume use {name} {copy}{flag}`, or `ctl volume use {name} {}{flag}` to accept the older data. \
-                 If tasks have used the older copy since the restore, only it has their writes.",
-                current.generation
-            ),
-        })
+        let silent = since(files)
+            .is_none()
+            .then(|| self.unchecked_hosts())
+            .flatten();
+        let dispute = match (silent, current) {
+            (Some(hosts), _) => Dispute::SilentHosts(hosts),
+            (None, None) => Dispute::NotInBackup,
+            (None, Some(current)) if current == *files => Dispute::Replaced,
+            (None, Some(current)) => Dispute::NewerThan(current.generation),
+        };
+        let host = self.host_name(&files.container_instance);
+        Some(dispute.describe(id, files.generation, host))
     }
 
     /// Names the registered hosts that have not reported their copies since the restore.

@@ -11,7 +11,7 @@ use serde::{Deserialize, Serialize};
 use super::policy::Failure;
 use crate::id::{ContainerInstanceId, VolumeId};
 use crate::state::registry::Bucket;
-use crate::{ClusterState, Rejection, Timestamp, bucket_url};
+use crate::{ClusterState, Rejection, Timestamp, advice, bucket_url};
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Store {
@@ -195,12 +195,12 @@ impl ClusterState {
                 .find(|snapshot| snapshot.is_manual || is_down)
             {
                 let advice = if is_down {
-                    format!("failover {}", id.name)
+                    advice::fail_over(&id.name)
                 } else {
-                    format!("delete {} --snapshot {:.8}", id.name, snapshot.id)
+                    advice::delete_snapshot(&id.name, &snapshot.id)
                 };
                 return Err(Rejection::invalid(format!(
-                    "The instance stores snapshot {:.8} of volume {}. Run `ctl volume {advice}` first, or deregister with force.",
+                    "The instance stores snapshot {:.8} of volume {}. Run {advice} first, or deregister with force.",
                     snapshot.id, id.name
                 )));
             }

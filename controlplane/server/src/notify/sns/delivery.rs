@@ -251,7 +251,8 @@ impl Notifier {
     }
 
     async fn send_mail(&self, mail: Mail<'_>) -> Result<(), String> {
-        let channel = sns::mail_channel(&self.store.newest()).ok_or(sns::NO_MAIL_SERVER)?;
+        let channel = sns::mail_channel(&self.store.newest())
+            .ok_or(roadstead_core::advice::NO_MAIL_SERVER)?;
         let (url, _) = self.open(&channel).await?;
         // The mail has one recipient, so a refusal is an error and not a warning.
         mail.send(&channel, &url, &self.outbox.mail).await.map(drop)
