@@ -11,6 +11,7 @@ use std::time::Duration;
 use roadstead_client::join::JoinError;
 use roadstead_client::proto::ecs::Failure;
 use roadstead_client::{ConnectError, ReachError, with_causes};
+use roadstead_core::Cause;
 use roadstead_project::arn::last_part;
 use tonic::{Code, Status};
 
@@ -39,7 +40,11 @@ pub enum Error {
     #[error("the connection to the server broke before the response was complete")]
     IncompleteResponse,
     #[error("{message} ({exception})")]
-    Refused { message: String, exception: String },
+    Refused {
+        message: String,
+        exception: String,
+        cause: Option<Cause>,
+    },
     /// The failed items of a request. Other items may have succeeded.
     #[error("{}", list(.0))]
     Failures(Vec<Failure>),
@@ -141,11 +146,16 @@ impl Error {
     /// Appends a resource's name to a control plane error that does not mention it.
     pub fn about(self, name: &str) -> Self {
         match self {
-            Self::Refused { message, exception } if !message.contains(name) => {
+            Self::Refused {
+                message,
+                exception,
+                cause,
+            } if !message.contains(name) => {
                 let words = message.trim_end_matches('.');
                 Self::Refused {
                     message: format!("{words}: {name}"),
                     exception,
+                    cause,
                 }
             }
             other => other,
@@ -197,8 +207,8 @@ impl Error {
                 let (kind, _) = failures.iter().find_map(missing)?;
                 Some(format!("see `ctl {} list`", kind.trim_start_matches("container-")))
             }
-            Self::Refused { message, exception } => {
-                advice::about(message, exception).map(str::to_owned)
+            Self::Refused { cause, exception, .. } => {
+                advice::about(*cause, exception).map(str::to_owned)
             }
             Self::Rollout { service, .. } => Some(format!(
                 "run `ctl why {service}` or `ctl logs {service}` for the cause, and `ctl service rollback {service}` to undo an update"
@@ -214,19 +224,19 @@ impl Error {
 
 impl From<Status> for Error {
     fn from(status: Status) -> Self {
-        let named = status
-            .metadata()
-            .get(EXCEPTION_METADATA)
-            .and_then(|value| value.to_str().ok());
+        let metadata = |key| status.metadata().get(key)?.to_str().ok();
+        let cause = metadata(Cause::METADATA).map(Cause::from_name);
         let message = status.message().to_owned();
-        match named {
+        match metadata(EXCEPTION_METADATA) {
             Some(exception) => Self::Refused {
                 message,
+                cause,
                 exception: exception.to_owned(),
             },
             None if status.code() == Code::Unavailable => Self::NotReady(message),
             None => Self::Refused {
                 message,
+                cause,
                 exception: format!("{:?}", status.code()),
             },
         }

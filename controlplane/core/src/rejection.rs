@@ -115,12 +115,51 @@ impl Exception {
     }
 }
 
+/// Distinguishes rejections that share a general exception, so that `ctl` can choose a hint without reading the message.
+///
+/// The names cross the network, so never rename one.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Cause {
+    InvalidRevision,
+    ScheduleNotFound,
+    TargetGroupInUse,
+    MissingMemory,
+    NoActiveTaskDefinition,
+    InactiveTaskDefinition,
+    UnknownTaskDefinition,
+    MissingRevision,
+    ServiceExists,
+    ServiceHasTasks,
+    TaskNotFound,
+    TargetGroupExists,
+    /// A cause that a newer server has added.
+    #[serde(other)]
+    Other,
+}
+
+impl Cause {
+    /// The gRPC metadata key that carries a cause's name.
+    pub const METADATA: &str = "roadstead-cause";
+
+    #[must_use]
+    pub fn name(self) -> String {
+        format!("{self:?}")
+    }
+
+    #[must_use]
+    pub fn from_name(name: &str) -> Self {
+        serde_json::from_value(name.into()).unwrap_or(Self::Other)
+    }
+}
+
 /// Why a command was rejected. The state is unchanged.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, thiserror::Error)]
 #[error("{message}")]
 pub struct Rejection {
     pub exception: Exception,
     pub message: String,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub cause: Option<Cause>,
 }
 
 impl Rejection {
@@ -128,6 +167,15 @@ impl Rejection {
         Self {
             exception,
             message: message.into(),
+            cause: None,
+        }
+    }
+
+    #[must_use]
+    pub fn because(self, cause: Cause) -> Self {
+        Self {
+            cause: Some(cause),
+            ..self
         }
     }
 
@@ -163,4 +211,25 @@ pub fn named<T, const KNOWN: usize>(
     found.ok_or_else(|| {
         Rejection::validation(format!("{field} must be one of {names}, not '{name}'"))
     })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::msgpack;
+
+    #[test]
+    fn rejections_of_older_and_newer_servers_are_readable() {
+        let cause = |rejection: serde_json::Value| {
+            msgpack::decode::<Rejection>(&msgpack::encode(&rejection).unwrap())
+                .unwrap()
+                .cause
+        };
+        let mut rejection = serde_json::json!({"exception": "ClientException", "message": ""});
+        assert_eq!(cause(rejection.clone()), None);
+        rejection["cause"] = Cause::TaskNotFound.name().into();
+        assert_eq!(cause(rejection.clone()), Some(Cause::TaskNotFound));
+        rejection["cause"] = "AddedLater".into();
+        assert_eq!(cause(rejection), Some(Cause::Other));
+    }
 }

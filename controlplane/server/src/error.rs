@@ -1,6 +1,7 @@
 //! The only place where a `Refusal` is converted to a gRPC status or an AWS fault.
 
 use http::StatusCode;
+use roadstead_core::Cause;
 use roadstead_core::{Exception, Rejection};
 use roadstead_wire::Fault;
 use tonic::metadata::MetadataValue;
@@ -50,7 +51,15 @@ impl From<Fault> for Refusal {
 impl From<Status> for Refusal {
     fn from(status: Status) -> Self {
         let exception = status.metadata().get(EXCEPTION_METADATA);
-        match exception.and_then(|name| name.to_str().ok()) {
+        let exception = exception.and_then(|name| name.to_str().ok());
+        if let Some(cause) = cause(&status)
+            && let Ok(exception) = serde_json::from_value(exception.into())
+        {
+            return Rejection::new(exception, status.message())
+                .because(cause)
+                .into();
+        }
+        match exception {
             Some(name) => Fault::new(name, status.message()).into(),
             None => Fault::new("ServiceUnavailable", status.message())
                 .with_status(StatusCode::SERVICE_UNAVAILABLE)
@@ -137,7 +146,15 @@ pub(crate) fn rejected(rejection: &Rejection) -> Status {
     let mut status = Status::new(code(rejection.exception), rejection.message.clone());
     let name = MetadataValue::from_static(rejection.exception.name());
     status.metadata_mut().insert(EXCEPTION_METADATA, name);
+    if let Some(Ok(cause)) = rejection.cause.map(|cause| cause.name().parse()) {
+        status.metadata_mut().insert(Cause::METADATA, cause);
+    }
     status
+}
+
+pub(crate) fn cause(status: &Status) -> Option<Cause> {
+    let name = status.metadata().get(Cause::METADATA)?;
+    name.to_str().ok().map(Cause::from_name)
 }
 
 fn code(exception: Exception) -> Code {
@@ -190,5 +207,20 @@ fn code(exception: Exception) -> Code {
             Code::ResourceExhausted
         }
         Exception::Stale => Code::Aborted,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_cause_survives_forwarding_from_the_leader() {
+        let rejection = Rejection::client("any text").because(Cause::TaskNotFound);
+        let forwarded = Status::from(Refusal::from(rejected(&rejection)));
+        assert_eq!(
+            forwarded.metadata().get(Cause::METADATA).unwrap(),
+            "TaskNotFound"
+        );
     }
 }

@@ -1,60 +1,42 @@
-//! Hints for control plane errors.
+//! Hints for requests that the control plane has rejected.
 
-/// Looks up a hint by the ECS or ELB message text, then by exception name.
-pub(super) fn about(message: &str, exception: &str) -> Option<&'static str> {
-    let by_words = BY_WORDS.iter().find(|(words, _)| message.contains(words));
+use roadstead_core::Cause;
+
+/// Chooses a hint by the cause, or else by the name of the exception.
+pub(super) fn about(cause: Option<Cause>, exception: &str) -> Option<&'static str> {
     let by_name = BY_EXCEPTION.iter().find(|(name, _)| *name == exception);
-    by_words.or(by_name).map(|(_, advice)| *advice)
+    cause
+        .and_then(by_cause)
+        .or(by_name.map(|(_, advice)| *advice))
 }
 
-/// Hints keyed by message text, for exceptions whose names are too generic.
-const BY_WORDS: [(&str, &str); 12] = [
-    (
-        "Invalid revision number",
-        "a task definition is FAMILY or FAMILY:REVISION; for an image, use --image",
-    ),
-    ("has no schedule", "see `ctl schedule list`"),
-    (
-        "in use by a listener or a rule",
-        "`ctl listener list` and `ctl rule list LISTENER` show what forwards to it",
-    ),
-    (
-        "At least one of 'memory' or 'memoryReservation'",
-        "set `memory` in MiB for the container, or for the whole task",
-    ),
-    (
-        "TaskDefinition not found",
-        "see `ctl task-definition list`, or add one with `ctl task-definition register FILE`",
-    ),
-    (
-        "TaskDefinition is inactive",
-        "`ctl task-definition list` shows the active revisions",
-    ),
-    (
-        "Unable to describe task definition",
-        "see `ctl task-definition list`, also with --status INACTIVE",
-    ),
-    (
-        "Revision is missing",
-        "use FAMILY:REVISION, as shown by `ctl task-definition list`",
-    ),
-    (
-        "not idempotent",
-        "a service with this name already exists; change it with `ctl service update NAME`",
-    ),
-    (
-        "while it is scaled above 0",
-        "add --force to stop its tasks and delete it",
-    ),
-    (
-        "referenced task was not found",
-        "see `ctl task list`, also with --desired-status STOPPED",
-    ),
-    (
-        "exists already with other settings",
-        "change it with `ctl target-group update NAME`",
-    ),
-];
+fn by_cause(cause: Cause) -> Option<&'static str> {
+    Some(match cause {
+        Cause::InvalidRevision => {
+            "a task definition is FAMILY or FAMILY:REVISION; for an image, use --image"
+        }
+        Cause::ScheduleNotFound => "see `ctl schedule list`",
+        Cause::TargetGroupInUse => {
+            "`ctl listener list` and `ctl rule list LISTENER` show what forwards to it"
+        }
+        Cause::MissingMemory => "set `memory` in MiB for the container, or for the whole task",
+        Cause::NoActiveTaskDefinition => {
+            "see `ctl task-definition list`, or add one with `ctl task-definition register FILE`"
+        }
+        Cause::InactiveTaskDefinition => "`ctl task-definition list` shows the active revisions",
+        Cause::UnknownTaskDefinition => {
+            "see `ctl task-definition list`, also with --status INACTIVE"
+        }
+        Cause::MissingRevision => "use FAMILY:REVISION, as shown by `ctl task-definition list`",
+        Cause::ServiceExists => {
+            "a service with this name already exists; change it with `ctl service update NAME`"
+        }
+        Cause::ServiceHasTasks => "add --force to stop its tasks and delete it",
+        Cause::TaskNotFound => "see `ctl task list`, also with --desired-status STOPPED",
+        Cause::TargetGroupExists => "change it with `ctl target-group update NAME`",
+        Cause::Other => return None,
+    })
+}
 
 const BY_EXCEPTION: [(&str, &str); 13] = [
     (

@@ -258,5 +258,6 @@ pub(crate) async fn find(connection: &Connection, service: &str) -> Result<Servi
         .ok_or_else(|| Error::Refused {
             message: format!("service not found: {service}"),
             exception: "ServiceNotFoundException".to_owned(),
+            cause: None,
         })
 }

@@ -6,6 +6,7 @@ use roadstead_base::connection::Connection;
 use roadstead_base::error::{self, Error};
 use roadstead_base::spelling;
 use roadstead_client::proto::ecs::{ListClustersRequest, ecs_rpc};
+use roadstead_core::Cause;
 
 use crate::command::deploy::{service, task_definition};
 use crate::command::route::{load_balancer, target_group};
@@ -85,13 +86,19 @@ fn not_found(error: &Error) -> Option<(Kind, &str)> {
             ("service", name) => Some((Kind::Service, name)),
             _ => None,
         },
-        Error::Refused { message, exception } => {
+        Error::Refused {
+            message,
+            exception,
+            cause,
+        } => {
             let kind = match exception.as_str() {
                 "ServiceNotFoundException" => Kind::Service,
                 "TargetGroupNotFound" => Kind::TargetGroup,
                 "LoadBalancerNotFound" => Kind::LoadBalancer,
-                _ if message.starts_with("TaskDefinition not found")
-                    || message.starts_with("Unable to describe task definition") =>
+                _ if matches!(
+                    cause,
+                    Some(Cause::NoActiveTaskDefinition | Cause::UnknownTaskDefinition)
+                ) =>
                 {
                     Kind::TaskDefinition
                 }

@@ -79,6 +79,7 @@ impl ClusterState {
             let mut failed = Release::clone(release);
             failed.failures.push(Failure {
                 cause: Cause::Job,
+                rejected_for: None,
                 kind: Kind::Job,
                 name: job.name.clone(),
                 reason: "the control plane was restored from a backup, so its result is unknown"

@@ -1,10 +1,12 @@
 //! Creates, modifies and deletes target groups.
 
+use crate::Cause;
+use std::sync::Arc;
+
 use crate::id::TargetGroupName;
 use crate::state::ClusterState;
 use crate::state::target_group::{TargetGroup, TargetGroupSpec, group_not_found};
 use crate::{Event, Exception, Rejection};
-use std::sync::Arc;
 
 const LONGEST_NAME: usize = 32;
 
@@ -25,7 +27,8 @@ impl ClusterState {
                     format!(
                         "A target group with the name '{name}' exists already with other settings."
                     ),
-                ));
+                )
+                .because(Cause::TargetGroupExists));
             }
             None => {}
         }
@@ -70,7 +73,8 @@ impl ClusterState {
             return Err(Rejection::new(
                 Exception::ResourceInUse,
                 format!("Target group '{name}' is currently in use by a listener or a rule"),
-            ));
+            )
+            .because(Cause::TargetGroupInUse));
         }
         self.check_none_fails_over_to(name)?;
         self.target_groups.remove(name);

@@ -8,7 +8,7 @@ use std::sync::Arc;
 use crate::id::{ClusterName, TaskDefinitionId};
 use crate::state::ClusterState;
 use crate::state::task_definition::{NewTaskDefinition, TaskDefinition};
-use crate::{Event, Rejection, Timestamp};
+use crate::{Cause, Event, Rejection, Timestamp};
 
 impl ClusterState {
     pub(super) fn register_task_definition(
@@ -64,7 +64,8 @@ impl ClusterState {
         at: Timestamp,
     ) -> Result<Vec<Event>, Rejection> {
         let Some(definition) = self.task_definitions.get_mut(id) else {
-            return Err(Rejection::client("Unable to describe task definition."));
+            return Err(Rejection::client("Unable to describe task definition.")
+                .because(Cause::UnknownTaskDefinition));
         };
         if !definition.active() {
             return Ok(Vec::new());

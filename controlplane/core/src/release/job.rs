@@ -57,6 +57,7 @@ pub(super) fn next(state: &ClusterState, release: &Release, job: &Job, now: Time
     };
     let failure = Failure {
         cause: Cause::Job,
+        rejected_for: None,
         kind: Kind::Job,
         name: step.name.clone(),
         reason,

@@ -27,6 +27,7 @@ pub(super) fn judge(
         let newest = newest.map(|failure| format!("; newest failure: {}", wording::event(failure)));
         Rollout::Failed(Failure {
             cause,
+            rejected_for: None,
             kind: Kind::Service,
             name: name.to_owned(),
             reason: format!("{reason}{}", newest.unwrap_or_default()),

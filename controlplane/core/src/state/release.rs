@@ -111,6 +111,9 @@ pub struct Job {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Failure {
     pub cause: Cause,
+    /// Refines [`Cause::Rejected`].
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub rejected_for: Option<crate::Cause>,
     pub kind: Kind,
     pub name: String,
     pub reason: String,

@@ -16,7 +16,7 @@ use super::task::{NewTask, Task};
 use crate::advice::SKIP_IF_RUNNING;
 use crate::calendar::{Calendar, LATEST};
 use crate::id::{ClusterName, TaskId};
-use crate::{Exception, Rejection, Timestamp};
+use crate::{Cause, Exception, Rejection, Timestamp};
 
 const CLOCK_CORRECTION: Duration = Duration::from_hours(3);
 /// Suffix of the reason recorded when `skip_if_running` skips a run.
@@ -248,6 +248,7 @@ impl ClusterState {
         self.schedules.get(id).ok_or_else(|| {
             let text = format!("Cluster {} has no schedule {}.", id.cluster, id.name);
             Rejection::new(Exception::ResourceNotFoundException, text)
+                .because(Cause::ScheduleNotFound)
         })
     }
 }

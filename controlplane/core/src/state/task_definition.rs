@@ -26,7 +26,7 @@ use super::ClusterState;
 use crate::id::{ClusterName, Family, TaskDefinitionId};
 use crate::resources::{Protocol, Resources};
 use crate::state::placement::Constraint;
-use crate::{Rejection, Timestamp};
+use crate::{Cause, Rejection, Timestamp};
 pub use advanced::{
     AdvancedParameters, ContainerCondition, ContainerDependency, HostEntry, RestartPolicy, Secret,
     Ulimit,
@@ -294,7 +294,10 @@ impl ClusterState {
                 .revisions(family)
                 .rev()
                 .find(|definition| definition.active())
-                .ok_or_else(|| Rejection::client("TaskDefinition not found."));
+                .ok_or_else(|| {
+                    Rejection::client("TaskDefinition not found.")
+                        .because(Cause::NoActiveTaskDefinition)
+                });
         };
         let id = TaskDefinitionId {
             family: family.clone(),
@@ -302,8 +305,10 @@ impl ClusterState {
         };
         match self.task_definitions.get(&id) {
             Some(definition) if definition.active() => Ok(definition),
-            Some(_) => Err(Rejection::client("TaskDefinition is inactive")),
-            None => Err(Rejection::client("TaskDefinition not found.")),
+            Some(_) => Err(Rejection::client("TaskDefinition is inactive")
+                .because(Cause::InactiveTaskDefinition)),
+            None => Err(Rejection::client("TaskDefinition not found.")
+                .because(Cause::NoActiveTaskDefinition)),
         }
     }
 

@@ -2,13 +2,12 @@
 
 use std::num::NonZeroU32;
 
-use roadstead_core::ClusterState;
 use roadstead_core::id::{
     CertificateId, ClusterName, ContainerInstanceId, Family, ListenerId, ListenerRef,
     LoadBalancerName, RuleId, ServiceId, ServiceName, TargetGroupName, TaskId,
 };
 use roadstead_core::state::service::ServiceStatus;
-use roadstead_core::{Exception, Rejection, arn};
+use roadstead_core::{Cause, ClusterState, Exception, Rejection, arn};
 
 /// Parses a cluster reference. A missing one means `default`, as in ECS.
 pub(crate) fn cluster(reference: Option<&str>) -> ClusterName {
@@ -42,9 +41,10 @@ pub(crate) fn task_definition(
     let Some((family, revision)) = text.split_once(':') else {
         return Ok((Family::new(text), None));
     };
-    let number = revision
-        .parse()
-        .map_err(|_| Rejection::client(format!("Invalid revision number. Number: {revision}")))?;
+    let number = revision.parse().map_err(|_| {
+        Rejection::client(format!("Invalid revision number. Number: {revision}"))
+            .because(Cause::InvalidRevision)
+    })?;
     Ok((Family::new(family), Some(number)))
 }
 

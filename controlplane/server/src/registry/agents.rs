@@ -163,6 +163,7 @@ impl ImageSources for ForAgents {
             Err(Refusal::Rejected(Rejection {
                 exception: Exception::OperationNotPermitted,
                 message,
+                ..
             })) => Err(Status::permission_denied(message)),
             Err(refusal) => Err(refusal.into()),
         }

@@ -9,6 +9,7 @@ use roadstead_client::proto::console::{
     ConfirmedDeletions, ProjectResource, Release, ReleaseFailure, ReleasePlan, ReleaseRequest,
     ReleaseStep, releases_rpc,
 };
+use roadstead_core::Cause;
 
 use super::{Flags, record, view};
 
@@ -64,6 +65,7 @@ pub(super) fn rejection(failure: &ReleaseFailure) -> Error {
     Error::Refused {
         message,
         exception: failure.code().to_owned(),
+        cause: failure.rejected_for.as_deref().map(Cause::from_name),
     }
 }
 

@@ -17,7 +17,7 @@ use crate::state::service::{
 };
 use crate::state::task::{DesiredStatus, LastStatus, Task};
 use crate::state::task_definition::validate::is_name;
-use crate::{Event, Exception, Rejection, Timestamp};
+use crate::{Cause, Event, Exception, Rejection, Timestamp};
 
 /// The current revision and the one that a rollback goes to, with one to spare.
 const COMPLETED_TO_KEEP: usize = 3;
@@ -66,9 +66,10 @@ impl ClusterState {
         {
             Some((ServiceStatus::Active, true)) => return Ok(Vec::new()),
             Some((ServiceStatus::Active, false)) => {
-                return Err(Rejection::invalid(
-                    "Creation of service was not idempotent.",
-                ));
+                return Err(
+                    Rejection::invalid("Creation of service was not idempotent.")
+                        .because(Cause::ServiceExists),
+                );
             }
             Some((ServiceStatus::Draining, _)) => {
                 return Err(Rejection::invalid(
@@ -315,7 +316,8 @@ impl ClusterState {
         if service.spec.desired_count > 0 && !force && !service.spec.settings.is_daemon() {
             return Err(Rejection::invalid(
                 "The service cannot be stopped while it is scaled above 0.",
-            ));
+            )
+            .because(Cause::ServiceHasTasks));
         }
         if service.status == ServiceStatus::Draining {
             return Ok(Vec::new());

@@ -7,7 +7,7 @@ use crate::id::TaskId;
 use crate::state::ClusterState;
 use crate::state::task::provisioning::MAX_PROVISIONING;
 use crate::state::task::{LastStatus, NewTask, Task};
-use crate::{Event, Rejection, Timestamp};
+use crate::{Cause, Event, Rejection, Timestamp};
 
 impl ClusterState {
     /// Starts the tasks that have a host and queues the others, or does neither.
@@ -43,8 +43,10 @@ impl ClusterState {
             }
             self.check_start_of_service(&new)?;
             let definition = self.task_definitions.get(&new.task_definition);
-            let definition =
-                definition.ok_or_else(|| Rejection::client("TaskDefinition not found."))?;
+            let definition = definition.ok_or_else(|| {
+                Rejection::client("TaskDefinition not found.")
+                    .because(Cause::NoActiveTaskDefinition)
+            })?;
             let reserved = new.reservation(definition);
             Ok(Task::placed(new, reserved, at, self.version))
         };

@@ -13,7 +13,7 @@ use crate::state::service::Service;
 use crate::state::task::{NewTask, Task};
 use crate::state::task_definition::TaskDefinition;
 use crate::volumes::writers;
-use crate::{Event, Rejection, Timestamp};
+use crate::{Cause, Event, Rejection, Timestamp};
 
 impl ClusterState {
     pub(super) fn start_placed_tasks(
@@ -87,7 +87,8 @@ impl ClusterState {
                 return Err(Rejection::stale(format!("task {} exists already", new.id)));
             }
             let Some(definition) = self.task_definitions.get(&new.task_definition) else {
-                return Err(Rejection::client("TaskDefinition not found."));
+                return Err(Rejection::client("TaskDefinition not found.")
+                    .because(Cause::NoActiveTaskDefinition));
             };
             self.check_start_of_service(new)?;
             let volumes = definition.shared_volumes(&new.cluster, new.settings.replica);

@@ -1,13 +1,13 @@
 //! Stopping tasks.
 
-use crate::fitness::{Fitness, fitness};
 use std::sync::Arc;
 
+use crate::fitness::{Fitness, fitness};
 use crate::id::{ContainerInstanceId, TaskId};
 use crate::network::names;
 use crate::state::ClusterState;
 use crate::state::task::{DesiredStatus, LastStatus, StopCode};
-use crate::{Event, Rejection, Timestamp};
+use crate::{Cause, Event, Rejection, Timestamp};
 
 impl ClusterState {
     pub(in crate::apply) fn stop_tasks(
@@ -27,7 +27,8 @@ impl ClusterState {
                 | StopCode::TaskFailedToStart
                 | StopCode::EssentialContainerExited => Rejection::invalid(format!(
                     "The referenced task was not found. Task: {unknown}"
-                )),
+                ))
+                .because(Cause::TaskNotFound),
             });
         }
         if code == StopCode::ServiceSchedulerInitiated {

@@ -1,9 +1,10 @@
 //! Deletes inactive task definitions.
 
+use std::sync::Arc;
+
 use crate::id::TaskDefinitionId;
 use crate::state::ClusterState;
-use crate::{Event, Rejection, Timestamp};
-use std::sync::Arc;
+use crate::{Cause, Event, Rejection, Timestamp};
 
 impl ClusterState {
     pub(in crate::apply) fn delete_task_definition(
@@ -12,8 +13,10 @@ impl ClusterState {
         at: Timestamp,
     ) -> Result<Vec<Event>, Rejection> {
         let definition = self.task_definitions.get_mut(id);
-        let definition =
-            definition.ok_or_else(|| Rejection::client("Unable to describe task definition."))?;
+        let definition = definition.ok_or_else(|| {
+            Rejection::client("Unable to describe task definition.")
+                .because(Cause::UnknownTaskDefinition)
+        })?;
         if definition.active() {
             return Err(Rejection::client(
                 "The specified task definition is still in ACTIVE status. Please deregister the target and try again.",

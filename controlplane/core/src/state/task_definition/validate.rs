@@ -3,8 +3,8 @@
 use std::collections::BTreeSet;
 
 use super::{ContainerDefinition, ContainerHealthCheck, NetworkMode, NewTaskDefinition, tag};
-use crate::Rejection;
 use crate::state::placement::{Constraint, check_constraints};
+use crate::{Cause, Rejection};
 
 const MAX_STORAGE_GIB: u32 = 65_536;
 const MOST_CONTAINERS: usize = 10;
@@ -89,7 +89,8 @@ impl NewTaskDefinition {
             (None, None) if self.memory_mib.is_none() => {
                 return invalid(
                     "At least one of 'memory' or 'memoryReservation' must be specified.",
-                );
+                )
+                .map_err(|rejection| rejection.because(Cause::MissingMemory));
             }
             (Some(memory), Some(reservation)) if memory < reservation => {
                 return invalid("The 'memory' must be greater than 'memoryReservation'.");

@@ -35,6 +35,7 @@ impl World {
             .clone();
         let failure = |cause| Failure {
             cause,
+            rejected_for: None,
             kind: Kind::Service,
             name: "web".to_owned(),
             reason: "it failed".to_owned(),

@@ -51,6 +51,7 @@ pub(super) async fn check(
             Err(Refusal::Rejected(Rejection {
                 exception: Exception::InvalidParameterException,
                 message,
+                ..
             })) => {
                 failures.push(json!({"layerDigest": digest, "failureCode": "InvalidLayerDigest", "failureReason": message}));
             }

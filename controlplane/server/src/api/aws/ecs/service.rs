@@ -1,5 +1,6 @@
 //! Operations on services.
 
+use roadstead_core::Cause;
 use roadstead_core::id::ServiceId;
 use roadstead_core::network::vpc::{check_network_mode, check_one_vpc};
 use roadstead_core::state::document::{DocumentId, DocumentKind};
@@ -14,9 +15,8 @@ use roadstead_proto::ecs::{
 use super::hook_url;
 use crate::api::page::{Wanted, page};
 use crate::api::{Api, missing};
-use crate::convert::service::{discovery, settings};
-use crate::convert::within;
-use crate::convert::{name, placement, service as convert};
+use crate::convert::service::{self as convert, discovery, settings};
+use crate::convert::{name, placement, within};
 use crate::error::Refusal;
 use crate::launch::resolve;
 use crate::{clock, id};
@@ -32,7 +32,9 @@ pub(super) async fn create(
     state.active_cluster(&cluster)?;
     let definition = resolve(&state, request.task_definition.as_deref())?;
     let definition = state.task_definitions.get(&definition);
-    let definition = definition.ok_or_else(|| Rejection::client("TaskDefinition not found."))?;
+    let definition = definition.ok_or_else(|| {
+        Rejection::client("TaskDefinition not found.").because(Cause::NoActiveTaskDefinition)
+    })?;
     let mut spec = convert::spec_from_request(&request, definition)?;
     let connect = request.service_connect_configuration.as_ref();
     spec.settings.service_connect = discovery::service_connect(&state, &cluster, connect)?;

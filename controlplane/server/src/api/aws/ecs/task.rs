@@ -5,7 +5,7 @@ use std::sync::Arc;
 use roadstead_core::id::{ContainerInstanceId, Family, ServiceId, TaskId};
 use roadstead_core::state::service::LaunchType;
 use roadstead_core::state::task::{DesiredStatus, StopCode, Task};
-use roadstead_core::{ClusterState, Command, Exception, Rejection};
+use roadstead_core::{Cause, ClusterState, Command, Exception, Rejection};
 use roadstead_proto::ecs::{
     DescribeTasksRequest, DescribeTasksResponse, ListTasksRequest, ListTasksResponse,
     StopTaskRequest, StopTaskResponse,
@@ -15,8 +15,7 @@ use crate::api::page::{Wanted, page};
 use crate::api::{Api, missing};
 use crate::clock;
 use crate::convert::service::settings;
-use crate::convert::within;
-use crate::convert::{name, task as convert};
+use crate::convert::{name, task as convert, within};
 use crate::error::Refusal;
 
 const LONGEST_REASON: usize = 255;
@@ -181,6 +180,8 @@ pub(in crate::api) fn find<'a>(
     state.active_cluster(&cluster)?;
     let id: TaskId = name::task(task)?;
     let found = state.tasks.get(&id).filter(|task| task.cluster == cluster);
-    found
-        .ok_or_else(|| Rejection::invalid(format!("The referenced task was not found. Task: {id}")))
+    found.ok_or_else(|| {
+        Rejection::invalid(format!("The referenced task was not found. Task: {id}"))
+            .because(Cause::TaskNotFound)
+    })
 }

@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 use prost::Message;
 use roadstead_core::id::{Family, TaskDefinitionId};
 use roadstead_core::state::task_definition::{NewTaskDefinition, TaskDefinition};
-use roadstead_core::{ClusterState, Command, Rejection};
+use roadstead_core::{Cause, ClusterState, Command, Rejection};
 use roadstead_proto::ecs::{
     DeregisterTaskDefinitionRequest, DeregisterTaskDefinitionResponse,
     DescribeTaskDefinitionRequest, DescribeTaskDefinitionResponse,
@@ -147,6 +147,7 @@ pub(super) async fn describe(
         Rejection::client(format!(
             "Unable to describe task definition. '{named}' is not registered."
         ))
+        .because(Cause::UnknownTaskDefinition)
     })?;
     Ok(DescribeTaskDefinitionResponse {
         task_definition: Some(in_dialect(api, convert::to_proto(&state.arns(), found))),
@@ -163,7 +164,8 @@ pub(super) async fn deregister(
     request: DeregisterTaskDefinitionRequest,
 ) -> Result<DeregisterTaskDefinitionResponse, Refusal> {
     let (family, revision) = name::task_definition(request.task_definition.as_deref())?;
-    let revision = revision.ok_or_else(|| Rejection::client("Revision is missing."))?;
+    let revision = revision
+        .ok_or_else(|| Rejection::client("Revision is missing.").because(Cause::MissingRevision))?;
     let id = TaskDefinitionId { family, revision };
     let state = api
         .write(Command::DeregisterTaskDefinition {

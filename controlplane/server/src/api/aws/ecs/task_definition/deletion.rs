@@ -1,5 +1,6 @@
 //! `DeleteTaskDefinitions`. It has no gRPC clients, so its messages are defined here.
 
+use roadstead_core::Cause;
 use roadstead_core::id::TaskDefinitionId;
 use roadstead_core::{Command, Rejection};
 use roadstead_proto::ecs::{Failure, TaskDefinition};
@@ -7,8 +8,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::api::{Api, operations};
 use crate::clock;
-use crate::convert::within;
-use crate::convert::{name, task_definition as convert};
+use crate::convert::{name, task_definition as convert, within};
 use crate::error::Refusal;
 
 operations! {
@@ -40,6 +40,7 @@ async fn delete(
         let (family, revision) = name::task_definition(Some(reference))?;
         let revision = revision.ok_or_else(|| {
             Rejection::client(format!("Revision is missing. Write {family}:REVISION."))
+                .because(Cause::MissingRevision)
         })?;
         ids.push(TaskDefinitionId { family, revision });
     }

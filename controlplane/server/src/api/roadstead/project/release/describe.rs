@@ -190,6 +190,7 @@ fn step(state: &ClusterState, release: &Release, index: usize, step: &Step) -> w
 pub(super) fn rejection(kind: Kind, name: &str, status: &tonic::Status) -> Failure {
     Failure {
         cause: Cause::Rejected(error_code(status)),
+        rejected_for: crate::error::cause(status),
         kind,
         name: name.to_owned(),
         reason: status.message().to_owned(),
@@ -212,6 +213,7 @@ pub(super) fn failure(failure: &Failure) -> wire::ReleaseFailure {
         name: Some(failure.name.clone()),
         reason: Some(failure.reason.clone()),
         code,
+        rejected_for: failure.rejected_for.map(roadstead_core::Cause::name),
         task: failure.task.as_ref().map(ToString::to_string),
     }
 }

@@ -373,6 +373,7 @@ fn job_start(
         .flat_map(|failure| [failure.reason.as_deref(), failure.detail.as_deref()]);
     Err(Error::Failed(Failure {
         cause: Cause::Job,
+        rejected_for: None,
         kind: Kind::Job,
         name: step.name.clone(),
         reason: format!(
