@@ -19,6 +19,7 @@ mod blob;
 pub mod container_log;
 mod document;
 mod json;
+pub mod pull_failure;
 mod role_report;
 pub mod rpc;
 mod secret;

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use roadstead_client::proto::pull_failure;
 use roadstead_client::with_causes;
 
 use crate::runtime::RuntimeError;
@@ -13,7 +14,7 @@ const LONGEST: usize = 1024;
 #[must_use]
 pub(crate) fn of(error: &RuntimeError) -> String {
     let (name, detail) = match error {
-        RuntimeError::Pull { cause, .. } => ("CannotPullContainerError", with_causes(&**cause)),
+        RuntimeError::Pull { cause, .. } => (pull_failure::PREFIX, with_causes(&**cause)),
         RuntimeError::Network { cause, .. } => ("ContainerNetworkingError", with_causes(&**cause)),
         RuntimeError::Mount { .. } => ("ResourceInitializationError", with_causes(error)),
         RuntimeError::Create { cause, .. } => ("CannotCreateContainerError", with_causes(&**cause)),

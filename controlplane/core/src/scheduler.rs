@@ -30,7 +30,7 @@ use crate::state::placement::{SpreadField, Strategy};
 use crate::state::service::{CapacityProvider, Service};
 use crate::state::task::{DesiredStatus, Task};
 use crate::state::task_definition::{Requirement, TaskDefinition};
-use crate::wording::SEE_TROUBLESHOOTING;
+use crate::wording::{NO_INSTANCES, SEE_TROUBLESHOOTING};
 pub use filter::Unfit;
 pub(crate) use filter::lacks_subnet;
 pub use places::Places;
@@ -189,7 +189,7 @@ impl fmt::Display for Nowhere {
         )?;
         match self.0.iter().max_by_key(|(_, unfit)| *unfit) {
             None => {
-                formatter.write_str(" Reason: No Container Instances were found in your cluster.")
+                write!(formatter, " Reason: {NO_INSTANCES}")
             }
             Some((instance, unfit)) => {
                 write!(

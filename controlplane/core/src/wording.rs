@@ -21,7 +21,8 @@ pub(crate) const WARNING: &str = "warning: ";
 /// Replaces ECS's "AGENT" error.
 pub(crate) const NO_AGENT: &str = "has no connected agent";
 pub(crate) const AGENT_ERROR: &str = "encountered error \"AGENT\"";
-const UNABLE_TO_START: &str = "is unable to consistently start tasks successfully.";
+pub(crate) const NO_INSTANCES: &str = "No Container Instances were found in your cluster.";
+pub(crate) const UNABLE_TO_START: &str = "is unable to consistently start tasks successfully.";
 const SEE_PLACEMENT: &str = " See docs/guides/troubleshooting.md#a-task-cannot-be-placed.";
 const SEE_STOPS: &str = " See docs/guides/troubleshooting.md#a-task-keeps-stopping.";
 
@@ -36,7 +37,7 @@ pub fn event(message: &str) -> String {
     shorten_target_groups(&text)
         .replace(AGENT_ERROR, NO_AGENT)
         .replace(
-            "No Container Instances were found in your cluster.",
+            NO_INSTANCES,
             "The cluster has no container instances. Add a host with `ctl agent join`, or borrow hosts with `ctl cluster update --borrow-hosts true`.",
         )
         .replace(
@@ -106,6 +107,12 @@ pub fn name_of(variant: &impl Debug) -> String {
     // The error is deliberate: it stops formatting after the name.
     let _ended = write!(name, "{variant:?}");
     name.0
+}
+
+/// Returns the recorded name of a caller on the server's Unix socket, which [`caller`] reads.
+#[must_use]
+pub fn local_caller(uid: u32) -> String {
+    format!("user {uid} of this host")
 }
 
 #[cfg(test)]

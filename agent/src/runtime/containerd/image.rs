@@ -25,6 +25,7 @@ use std::time::Duration;
 
 use oci_spec::image::ImageConfiguration;
 use parking_lot::Mutex;
+use roadstead_client::proto::pull_failure::NO_MANIFEST;
 use roadstead_client::with_causes;
 use tokio::time::Instant;
 use tonic::{Code, Status};
@@ -85,7 +86,7 @@ pub enum ImageError {
     },
     #[error("document {0} is too large")]
     TooLarge(String),
-    #[error("image has no manifest for {0}")]
+    #[error("{NO_MANIFEST} {0}")]
     Platform(String),
     #[error("image has {layers} layers but {diff_ids} diff ids")]
     Layers { layers: usize, diff_ids: usize },

@@ -2,19 +2,17 @@
 
 use crate::resources::Resources;
 use crate::scheduler::{Demand, Scratch, Unfit};
-use crate::state::task::{Container, Task, TaskStateChange};
+use crate::state::task::{Task, TaskStateChange};
 use crate::{ClusterState, Command, Timestamp};
 
-/// Agents of every release report a mismatch with these two phrases.
-const PULL_ERROR: &str = "CannotPullContainerError";
-
-const MISMATCH: &str = "image has no manifest for linux/";
-
 /// Returns the command to write ahead of an agent's report, if the report shows a mismatch that another host can resolve.
+///
+/// `unsupported` names the containers whose images do not support the host's architecture.
 #[must_use]
 pub fn correction(
     state: &ClusterState,
     change: &TaskStateChange,
+    unsupported: &[String],
     at: Timestamp,
 ) -> Option<Command> {
     let task = state.tasks.get(&change.task)?;
@@ -22,11 +20,9 @@ pub fn correction(
         return None;
     }
     let definition = state.task_definitions.get(&task.task_definition)?;
-    let container = change
-        .containers
+    let container = unsupported
         .iter()
-        .filter(|container| is_mismatch(container))
-        .filter_map(|container| definition.container(&container.name))
+        .filter_map(|name| definition.container(name))
         .find(|container| container.essential)?;
     let attempt = |move_to| {
         let command = Command::AvoidArchitecture {
@@ -45,13 +41,6 @@ pub fn correction(
     let mut hosts = task.settings.fallback_instances.clone();
     hosts.sort_by_cached_key(|host| state.count_live_tasks_on(host));
     hosts.into_iter().map(Some).find_map(attempt)
-}
-
-/// Returns whether a container failed because its image does not support the host's architecture.
-#[must_use]
-pub fn is_mismatch(container: &Container) -> bool {
-    let reason = container.reason.as_deref();
-    reason.is_some_and(|reason| reason.starts_with(PULL_ERROR) && reason.contains(MISMATCH))
 }
 
 /// Returns whether some host could run the replacement of a task, now or once it has room.

@@ -36,7 +36,7 @@ fn reject_on(fleet: &mut Fleet, host: &str) {
             "containers": [{"name": "app", "last_status": "Stopped", "health": "Unknown", "port_bindings": [], "reason": reason}],
         }))
         .expect("it is a report");
-        if let Some(command) = correction(&fleet.state, &change, fleet.now) {
+        if let Some(command) = correction(&fleet.state, &change, &["app".to_owned()], fleet.now) {
             fleet.apply(command);
         }
         if fleet.state.tasks[&task].container_instance == host {

@@ -74,7 +74,7 @@ impl Caller {
     pub(crate) fn name(&self) -> String {
         match self {
             Self::Holder(holder) => holder.user.clone().unwrap_or_else(|| holder.name()),
-            Self::Local(Some(user)) => format!("user {user} of this host"),
+            Self::Local(Some(user)) => roadstead_core::wording::local_caller(*user),
             Self::Local(None) => "a user of this host".to_owned(),
             Self::Nobody => "nobody".to_owned(),
         }

@@ -22,6 +22,7 @@ use roadstead_proto::agent::{
     Prefetch, ReadBlobRequest, ReportPrefetchRequest, ReportPrefetchResponse, ResolveImageRequest,
     ResolveImageResponse,
 };
+use roadstead_proto::pull_failure::NO_MANIFEST;
 use tonic::{Request, Response, Status};
 
 use super::Registry;
@@ -95,7 +96,7 @@ impl ForAgents {
                 .ok_or_else(|| {
                     Rejection::new(
                         Exception::ImageNotFoundException,
-                        format!("image has no manifest for {platform}"),
+                        format!("{NO_MANIFEST} {platform}"),
                     )
                 })?
                 .digest;

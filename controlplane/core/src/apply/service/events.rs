@@ -1,8 +1,9 @@
 //! Records a service's events, in ECS's wording.
 
-use super::retry;
+use crate::wording::UNABLE_TO_START;
 use std::sync::Arc;
 
+use super::retry;
 use crate::id::{ClusterName, DeploymentId, ServiceId, TargetGroupName, TaskId};
 use crate::state::ClusterState;
 use crate::state::service::events::{ServiceEvent, event_id};
@@ -140,8 +141,7 @@ impl ClusterState {
             };
         });
         if worth_telling {
-            let message =
-                format!("is unable to consistently start tasks successfully.{SEE_TROUBLESHOOTING}");
+            let message = format!("{UNABLE_TO_START}{SEE_TROUBLESHOOTING}");
             self.tell(&id, &message, at);
         }
     }

@@ -4,24 +4,23 @@ use std::sync::Arc;
 
 use roadstead_core::Command;
 use roadstead_core::id::ContainerInstanceId;
+use roadstead_core::plan::architecture;
 use roadstead_core::state::container_instance::{InstanceCondition, InstanceStatus};
 use roadstead_core::state::registry::RegistrySettings;
 use roadstead_core::state::task::TaskStateChange;
 use roadstead_proto::agent::agent_instruction::Instruction;
 use roadstead_proto::agent::agent_message::Message;
 use roadstead_proto::agent::{AgentInstruction, AgentMessage, TaskReport};
+use roadstead_proto::pull_failure::PullFailure;
 use tokio::sync::{Notify, mpsc, watch};
 use tokio_stream::{Stream, StreamExt};
 use tonic::Status;
 
-use crate::error;
 use crate::leader::Reign;
 use crate::network::{self, ViewReceiver};
 use crate::raft::log::{Endpoints, Log};
-use crate::session::{agent_convert, agent_secrets};
-use crate::{actions, clock};
-
-use crate::session::agent_volumes;
+use crate::session::{agent_convert, agent_secrets, agent_volumes};
+use crate::{actions, clock, error};
 
 pub(super) struct Session<L> {
     pub(super) log: Arc<L>,
@@ -196,12 +195,9 @@ impl<L: Log> Session<L> {
     }
 
     /// Sends a task to another host if its image does not support the CPU architecture of this one.
-    async fn correct_architecture(&self, change: &TaskStateChange) {
-        let command = roadstead_core::plan::architecture::correction(
-            &self.log.newest(),
-            change,
-            clock::now(),
-        );
+    async fn correct_architecture(&self, change: &TaskStateChange, unsupported: &[String]) {
+        let command =
+            architecture::correction(&self.log.newest(), change, unsupported, clock::now());
         if let Some(command) = command {
             // If the write is rejected, as it is while an older server is a member, the task fails with the agent's reason.
             drop(self.write(command).await);
@@ -241,13 +237,17 @@ impl<L: Log> Session<L> {
         }
         let mut changes = Vec::new();
         for observed in report.tasks {
-            let change = agent_convert::task_state_change(&self.id, observed)?;
-            if change
+            let unsupported: Vec<_> = observed
                 .containers
                 .iter()
-                .any(roadstead_core::plan::architecture::is_mismatch)
-            {
-                Box::pin(self.correct_architecture(&change)).await;
+                .filter(|container| {
+                    container.pull_failure() == Some(PullFailure::UnsupportedArchitecture)
+                })
+                .map(|container| container.name.clone())
+                .collect();
+            let change = agent_convert::task_state_change(&self.id, observed)?;
+            if !unsupported.is_empty() {
+                Box::pin(self.correct_architecture(&change, &unsupported)).await;
             }
             changes.push(change);
         }
