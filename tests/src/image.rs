@@ -152,10 +152,7 @@ fn digest(blob: &[u8]) -> String {
 }
 
 fn hex(blob: &[u8]) -> String {
-    Sha256::digest(blob)
-        .iter()
-        .map(|byte| format!("{byte:02x}"))
-        .collect()
+    hex::encode(Sha256::digest(blob))
 }
 
 #[cfg(test)]

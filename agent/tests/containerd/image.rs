@@ -146,6 +146,5 @@ fn descriptor(kind: &str, bytes: &[u8], more: &str) -> String {
 
 pub(crate) fn digest(bytes: &[u8]) -> String {
     let hash = Sha256::digest(bytes);
-    let hex: Vec<String> = hash.iter().map(|byte| format!("{byte:02x}")).collect();
-    format!("sha256:{}", hex.concat())
+    format!("sha256:{}", hex::encode(hash))
 }

@@ -15,14 +15,8 @@ pub fn digest_of(path: &Path) -> io::Result<String> {
         (File::open(path)?, Context::new(&SHA256), vec![0; 1 << 20]);
     loop {
         match file.read(&mut chunk)? {
-            0 => return Ok(hex(hash)),
+            0 => return Ok(hex::encode(hash.finish())),
             read => hash.update(&chunk[..read]),
         }
     }
-}
-
-pub fn hex(hash: Context) -> String {
-    let digest = hash.finish();
-    let bytes = digest.as_ref().iter();
-    bytes.map(|byte| format!("{byte:02x}")).collect()
 }

@@ -40,18 +40,14 @@ pub(crate) fn sign(
         let key = hmac::Key::new(hmac::HMAC_SHA256, &bytes);
         bytes = hmac::sign(&key, part.as_bytes()).as_ref().to_vec();
     }
-    let (key, signature) = (&credentials.access_key, hex(&bytes));
+    let (key, signature) = (&credentials.access_key, hex::encode(&bytes));
     headers.insert("authorization", format!("AWS4-HMAC-SHA256 Credential={key}/{scope}, SignedHeaders={names}, Signature={signature}"));
 }
 
 /// Returns the SHA-256 digest in hexadecimal.
 #[must_use]
 pub fn sha256(text: &str) -> String {
-    hex(digest::digest(&digest::SHA256, text.as_bytes()).as_ref())
-}
-
-fn hex(bytes: &[u8]) -> String {
-    Vec::from_iter(bytes.iter().map(|byte| format!("{byte:02x}"))).concat()
+    hex::encode(digest::digest(&digest::SHA256, text.as_bytes()).as_ref())
 }
 
 #[cfg(test)]

@@ -8,9 +8,8 @@ mod error;
 mod tests;
 mod token;
 
-use std::fmt::{self, Write as _};
-use std::io;
 use std::time::Duration;
+use std::{fmt, io};
 
 use bytes::Bytes;
 use futures_util::stream::{BoxStream, StreamExt as _, TryStreamExt as _};
@@ -179,12 +178,7 @@ pub fn verify(bytes: &[u8], digest: &str) -> Result<(), PullError> {
 }
 
 fn format_digest(algorithm: &str, hash: &[u8]) -> String {
-    let mut text = format!("{algorithm}:");
-    for byte in hash {
-        // Writing to a string cannot fail.
-        let _ = write!(text, "{byte:02x}");
-    }
-    text
+    format!("{algorithm}:{}", hex::encode(hash))
 }
 
 fn announced_digest(response: &Response) -> Option<String> {

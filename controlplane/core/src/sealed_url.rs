@@ -31,11 +31,9 @@ impl SealedUrl {
     pub fn parse(stored: &str) -> Option<Self> {
         let (fingerprint, rest) = stored.strip_prefix(PREFIX)?.split_once(':')?;
         let (hex, origin) = rest.split_once(':')?;
-        let byte = |at: usize| u8::from_str_radix(hex.get(at..at + 2)?, 16).ok();
-        let bytes: Option<Vec<u8>> = (0..hex.len()).step_by(2).map(byte).collect();
         Some(Self {
             value: Sealed {
-                bytes: bytes?,
+                bytes: hex::decode(hex).ok()?,
                 with: fingerprint.to_owned(),
                 kms_key: None,
             },
@@ -46,11 +44,8 @@ impl SealedUrl {
 
 impl fmt::Display for SealedUrl {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(formatter, "{PREFIX}{}:", self.value.with)?;
-        for byte in &self.value.bytes {
-            write!(formatter, "{byte:02x}")?;
-        }
-        write!(formatter, ":{}", self.origin)
+        let (key, bytes) = (&self.value.with, hex::encode(&self.value.bytes));
+        write!(formatter, "{PREFIX}{key}:{bytes}:{}", self.origin)
     }
 }
 

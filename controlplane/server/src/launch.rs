@@ -347,8 +347,7 @@ fn read_settings(request: &RunTaskRequest) -> Result<(bool, TaskSettings), Rejec
 
 /// Hashes the whole request.
 fn fingerprint(request: &RunTaskRequest) -> String {
-    let digest = Sha256::digest(request.encode_to_vec());
-    digest.iter().map(|byte| format!("{byte:02x}")).collect()
+    hex::encode(Sha256::digest(request.encode_to_vec()))
 }
 
 pub(crate) fn check_instances(

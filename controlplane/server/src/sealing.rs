@@ -137,12 +137,9 @@ impl Sealing {
             Some(fingerprint) => self.named(fingerprint).await?,
             None => self.key_to_seal().await?,
         };
-        Ok(self
-            .derive(key.fingerprint(), purpose.as_bytes())
-            .await?
-            .iter()
-            .map(|byte| format!("{byte:02x}"))
-            .collect())
+        Ok(hex::encode(
+            self.derive(key.fingerprint(), purpose.as_bytes()).await?,
+        ))
     }
 
     /// Returns the raw key, for a backup.

@@ -97,21 +97,13 @@ impl Disk {
 /// Returns the SHA-256 of some bytes, in hex digits.
 #[must_use]
 pub fn sha256(bytes: &[u8]) -> String {
-    hex(ring::digest::digest(&SHA256, bytes))
+    hex::encode(ring::digest::digest(&SHA256, bytes))
 }
 
 /// Returns the SHA-512 of some bytes, in hex digits.
 #[must_use]
 pub fn sha512(bytes: &[u8]) -> String {
-    hex(ring::digest::digest(&SHA512, bytes))
-}
-
-fn hex(digest: ring::digest::Digest) -> String {
-    digest
-        .as_ref()
-        .iter()
-        .map(|byte| format!("{byte:02x}"))
-        .collect()
+    hex::encode(ring::digest::digest(&SHA512, bytes))
 }
 
 struct Reader {
@@ -153,7 +145,7 @@ impl Reader {
         self.left -= chunk.len() as u64;
         if let Some((hash, expected)) = &mut self.check {
             hash.update(&chunk);
-            if self.left == 0 && hex(hash.clone().finish()) != *expected {
+            if self.left == 0 && hex::encode(hash.clone().finish()) != *expected {
                 if_there(fs::remove_file(&self.path))?;
                 tracing::error!(file = %self.path.display(), "removed a blob that does not match its digest; check this disk");
                 return Err(io::Error::new(

@@ -86,15 +86,14 @@ fn parse(frame: &[u8]) -> Option<Message<'_>> {
 
 /// Formats an id as a UUID. The wire format swaps its two halves.
 fn text_of(id: [u8; 16]) -> String {
-    let hex = |bytes: &[u8]| crate::encoding::hex(bytes);
     let (low, high) = id.split_at(8);
     format!(
         "{}-{}-{}-{}-{}",
-        hex(&high[..4]),
-        hex(&high[4..6]),
-        hex(&high[6..]),
-        hex(&low[..2]),
-        hex(&low[2..])
+        hex::encode(&high[..4]),
+        hex::encode(&high[4..6]),
+        hex::encode(&high[6..]),
+        hex::encode(&low[..2]),
+        hex::encode(&low[2..])
     )
 }
 

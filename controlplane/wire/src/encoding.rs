@@ -1,4 +1,4 @@
-//! Percent-encoding and hex encoding.
+//! Percent-encoding.
 
 /// Encodes everything but letters, digits and `-_.~`.
 pub(crate) fn encoded(bytes: &[u8]) -> String {
@@ -22,7 +22,7 @@ pub(crate) fn decoded(text: &str, is_form: bool) -> Option<String> {
         match first {
             b'%' => {
                 let (digits, after) = rest.split_at_checked(2)?;
-                bytes.extend(unhex(std::str::from_utf8(digits).ok()?)?);
+                bytes.extend(hex::decode(digits).ok()?);
                 rest = after;
             }
             b'+' if is_form => bytes.push(b' '),
@@ -30,18 +30,4 @@ pub(crate) fn decoded(text: &str, is_form: bool) -> Option<String> {
         }
     }
     String::from_utf8(bytes).ok()
-}
-
-pub(crate) fn hex(bytes: &[u8]) -> String {
-    bytes.iter().map(|byte| format!("{byte:02x}")).collect()
-}
-
-pub(crate) fn unhex(text: &str) -> Option<Vec<u8>> {
-    if !text.len().is_multiple_of(2) || !text.is_ascii() {
-        return None;
-    }
-    let pairs = (0..text.len()).step_by(2).map(|at| &text[at..at + 2]);
-    pairs
-        .map(|pair| u8::from_str_radix(pair, 16).ok())
-        .collect()
 }

@@ -9,7 +9,7 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 use http::request::Parts;
 use ring::{digest, hmac};
 
-use crate::encoding::{decoded, encoded, hex, unhex};
+use crate::encoding::{decoded, encoded};
 pub use sign::{Credentials, sign};
 
 const ALGORITHM: &str = "AWS4-HMAC-SHA256";
@@ -95,7 +95,7 @@ impl Signature {
     #[must_use]
     pub fn matches(&self, secret: &str) -> bool {
         let (key, to_sign) = self.signing(secret);
-        let given = unhex(&self.signature);
+        let given = hex::decode(&self.signature).ok();
         // Compares in constant time.
         given.is_some_and(|given| hmac::verify(&key, to_sign.as_bytes(), &given).is_ok())
     }
@@ -108,7 +108,7 @@ impl Signature {
         let to_sign = format!(
             "{ALGORITHM}\n{}\n{day}/{region}/{service}/aws4_request\n{}",
             self.time,
-            hex(hash.as_ref())
+            hex::encode(hash.as_ref())
         );
         let mut key = hmac::Key::new(hmac::HMAC_SHA256, format!("AWS4{secret}").as_bytes());
         for part in [day, region, service, "aws4_request"] {
@@ -226,7 +226,7 @@ fn canonical_request(
         request.method,
         canonical_path(request.uri.path()),
         canonical_query(request.uri.query().unwrap_or_default()),
-        hex(hash.as_ref())
+        hex::encode(hash.as_ref())
     ))
 }
 

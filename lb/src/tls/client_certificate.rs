@@ -99,9 +99,7 @@ fn distinguished(name: &X509Name<'_>) -> String {
 }
 
 fn hex(bytes: &[u8]) -> String {
-    bytes
-        .iter()
-        .fold("#".to_owned(), |text, byte| text + &format!("{byte:02x}"))
+    format!("#{}", hex::encode(bytes))
 }
 
 /// RFC 2253 2.4: characters that are not visible ASCII are written as bytes.

@@ -91,8 +91,7 @@ impl Shims {
         let name = self.containerd.join(&self.namespace);
         let name = name.join(id.to_string());
         let hash = Sha256::digest(name.as_os_str().as_encoded_bytes());
-        let hex: Vec<String> = hash.iter().map(|byte| format!("{byte:02x}")).collect();
-        Path::new(SOCKETS).join(hex.concat())
+        Path::new(SOCKETS).join(hex::encode(hash))
     }
 }
 

@@ -263,11 +263,7 @@ pub(super) fn upload(
     workload.extensions().archives.push(files);
     workload.uploaded_bytes += archive.0.len();
     for (number, part) in archive.0.chunks(PART_BYTES).enumerate() {
-        let hash = String::from_iter(
-            hmac::sign(&key, part).as_ref()[..12]
-                .iter()
-                .map(|byte| format!("{byte:02x}")),
-        );
+        let hash = hex::encode(&hmac::sign(&key, part).as_ref()[..12]);
         let name = format!("{}{hash}", files_prefix(&scope.context.prefix));
         workload.container.secrets.push(Secret {
             name: Some(format!("/.roadstead/archives/{index}/{number:02}")),

@@ -10,7 +10,7 @@ use std::path::{Path, PathBuf};
 use anyhow::{Context as _, ensure};
 use parking_lot::Mutex;
 use ring::digest::{Context, SHA256};
-use roadstead_base::checksum::{digest_of, hex};
+use roadstead_base::checksum::digest_of;
 
 const LARGEST: u64 = 1 << 30;
 
@@ -75,7 +75,7 @@ impl Draft {
     /// Returns the digest of the received data.
     pub(super) fn digest(&self) -> io::Result<String> {
         match self.hashed.lock().take() {
-            Some((_, hash)) => Ok(hex(hash)),
+            Some((_, hash)) => Ok(hex::encode(hash.finish())),
             None => digest_of(&self.path),
         }
     }

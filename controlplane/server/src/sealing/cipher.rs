@@ -50,10 +50,9 @@ impl Key {
     pub(super) fn from_bytes(bytes: &[u8]) -> Result<Self, CipherError> {
         let bytes: [u8; KEY_BYTES] = bytes.try_into().map_err(|_| CipherError::Length)?;
         let digest = Sha256::digest(bytes);
-        let fingerprint = digest[..16].iter().map(|byte| format!("{byte:02x}"));
         Ok(Self {
             bytes,
-            fingerprint: fingerprint.collect(),
+            fingerprint: hex::encode(&digest[..16]),
         })
     }
 

@@ -8,7 +8,7 @@ use futures_util::TryStreamExt as _;
 use ring::digest::{Algorithm, Context, SHA256, SHA512};
 use tempfile::{NamedTempFile, TempPath};
 
-use super::{CHUNK, Chunks, Disk, blocking, hex};
+use super::{CHUNK, Chunks, Disk, blocking};
 
 /// Sync after this many bytes. Syncing a whole layer at once would stall raft's log on the same disk.
 const BETWEEN_FLUSHES: u64 = 8 << 20;
@@ -84,7 +84,7 @@ impl Draft {
         }
         Ok(Self {
             path,
-            hex: hex(hash.finish()),
+            hex: hex::encode(hash.finish()),
             size,
         })
     }

@@ -7,7 +7,6 @@ use http::request::Parts;
 use ring::hmac;
 
 use super::{ALGORITHM, Signature, SignatureError};
-use crate::encoding::hex;
 
 /// A client's signing credentials.
 #[derive(Debug, Clone, Copy)]
@@ -54,7 +53,7 @@ pub fn sign(
         unsigned.parse::<HeaderValue>().map_err(unfit)?,
     );
     let (key, to_sign) = Signature::read(request, body)?.signing(secret);
-    let signature = hex(hmac::sign(&key, to_sign.as_bytes()).as_ref());
+    let signature = hex::encode(hmac::sign(&key, to_sign.as_bytes()).as_ref());
     let signed = format!("{unsigned}{signature}");
     let signed = signed.parse::<HeaderValue>().map_err(unfit)?;
     request.headers.insert("authorization", signed);

@@ -132,13 +132,7 @@ pub(super) fn digest(bytes: &[u8]) -> String {
 
 /// Formats a hash as a `sha256:` digest.
 pub(super) fn digest_of(hash: Sha256) -> String {
-    use std::fmt::Write as _;
-    let mut text = "sha256:".to_owned();
-    for byte in hash.finalize() {
-        // Writing to a string cannot fail.
-        let _ = write!(text, "{byte:02x}");
-    }
-    text
+    format!("sha256:{}", hex::encode(hash.finalize()))
 }
 
 #[cfg(test)]

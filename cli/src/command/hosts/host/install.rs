@@ -104,9 +104,7 @@ impl Installer<'_> {
         files.extend(FILES);
         let mut call = vec!["receive".to_owned()];
         for (name, contents) in &files {
-            let checksum = digest(&SHA256, contents);
-            let checksum =
-                String::from_iter(checksum.as_ref().iter().map(|byte| format!("{byte:02x}")));
+            let checksum = hex::encode(digest(&SHA256, contents));
             call.extend([(*name).to_owned(), contents.len().to_string(), checksum]);
         }
         let input = Vec::from_iter(files.iter().map(|(_, contents)| *contents));

@@ -80,11 +80,7 @@ impl Revision {
         if content.len() > MAX_BYTES {
             return Err(format!("it can have at most {MAX_BYTES} bytes"));
         }
-        let digest = String::from_iter(
-            Sha256::digest(&content)
-                .iter()
-                .map(|byte| format!("{byte:02x}")),
-        );
+        let digest = hex::encode(Sha256::digest(&content));
         if sha256.is_some_and(|expected| !expected.eq_ignore_ascii_case(&digest)) {
             return Err("its SHA-256 digest does not match".to_owned());
         }
