@@ -1,4 +1,4 @@
-//! The on-disk format of volumes and advanced container parameters.
+//! The stored form of the messages within a task definition.
 
 use std::collections::BTreeMap;
 
@@ -36,8 +36,9 @@ same!(bool, i32, u32, String, BTreeMap<String, String>);
 
 /// Declares the on-disk type for a wire message. Each conversion names every field, so a new wire field does not
 /// compile until it is added here.
+/// A field after a minus sign is not stored.
 macro_rules! messages {
-    ($($name:ident { $($field:ident: $type:ty,)* })*) => {$(
+    ($($name:ident { $($field:ident: $type:ty,)* $(- $omitted:ident,)* })*) => {$(
         #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
         #[serde(rename_all = "camelCase", default)]
         pub(super) struct $name {
@@ -46,7 +47,7 @@ macro_rules! messages {
 
         impl Written<$name> for ecs::$name {
             fn written(self) -> $name {
-                let Self { $($field,)* } = self;
+                let Self { $($field,)* $($omitted: _,)* } = self;
                 $name { $($field: $field.written(),)* }
             }
         }
@@ -54,7 +55,7 @@ macro_rules! messages {
         impl Written<ecs::$name> for $name {
             fn written(self) -> ecs::$name {
                 let Self { $($field,)* } = self;
-                ecs::$name { $($field: $field.written(),)* }
+                ecs::$name { $($field: $field.written(),)* $($omitted: Default::default(),)* }
             }
         }
 
@@ -73,6 +74,31 @@ macro_rules! messages {
 }
 
 messages! {
+    PortMapping {
+        container_port: Option<i32>,
+        host_port: Option<i32>,
+        protocol: Option<String>,
+        name: Option<String>,
+        // Only load balancers use it.
+        - app_protocol,
+    }
+    KeyValuePair {
+        name: Option<String>,
+        value: Option<String>,
+    }
+    HealthCheck {
+        command: Vec<String>,
+        interval: Option<i32>,
+        timeout: Option<i32>,
+        retries: Option<i32>,
+        start_period: Option<i32>,
+    }
+    LogConfiguration {
+        log_driver: Option<String>,
+        options: BTreeMap<String, String>,
+        // The control plane sends them as the log router's secrets.
+        - secret_options,
+    }
     Volume {
         name: Option<String>,
         host: Option<HostVolumeProperties>,
@@ -220,45 +246,5 @@ messages! {
         tmpfs: Vec<Tmpfs>,
         max_swap: Option<i32>,
         swappiness: Option<i32>,
-    }
-}
-
-/// Container fields that older agents do not support.
-#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
-#[serde(rename_all = "camelCase", default)]
-pub(super) struct AdvancedParameters {
-    pub(super) mount_points: Vec<MountPoint>,
-    pub(super) volumes_from: Vec<VolumeFrom>,
-    pub(super) system_controls: Vec<SystemControl>,
-    pub(super) secrets: Vec<Secret>,
-    pub(super) environment_files: Vec<EnvironmentFile>,
-    pub(super) repository_credentials: Option<RepositoryCredentials>,
-    pub(super) depends_on: Vec<ContainerDependency>,
-    pub(super) links: Vec<String>,
-    pub(super) start_timeout: Option<i32>,
-    pub(super) restart_policy: Option<ContainerRestartPolicy>,
-    pub(super) version_consistency: Option<String>,
-    pub(super) hostname: Option<String>,
-    pub(super) extra_hosts: Vec<HostEntry>,
-    pub(super) dns_servers: Vec<String>,
-    pub(super) dns_search_domains: Vec<String>,
-    pub(super) linux_parameters: Option<LinuxParameters>,
-    pub(super) ulimits: Vec<Ulimit>,
-    pub(super) privileged: Option<bool>,
-    pub(super) interactive: Option<bool>,
-    pub(super) pseudo_terminal: Option<bool>,
-    pub(super) docker_security_options: Vec<String>,
-    pub(super) disable_networking: Option<bool>,
-    #[serde(skip_serializing_if = "Vec::is_empty")]
-    pub(super) resource_requirements: Vec<ResourceRequirement>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub(super) firelens_configuration: Option<FirelensConfiguration>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub(super) roadstead: Option<ContainerExtensions>,
-}
-
-impl AdvancedParameters {
-    pub(super) fn is_empty(&self) -> bool {
-        *self == Self::default()
     }
 }

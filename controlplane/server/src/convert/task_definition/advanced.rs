@@ -11,35 +11,6 @@ use super::{given, gpu};
 use crate::convert::count;
 use crate::convert::number::unsigned;
 
-/// The container definition fields that make up the advanced parameters.
-#[derive(Debug, Default)]
-pub(super) struct Members {
-    pub(super) mount_points: Vec<ecs::MountPoint>,
-    pub(super) volumes_from: Vec<ecs::VolumeFrom>,
-    pub(super) secrets: Vec<ecs::Secret>,
-    pub(super) environment_files: Vec<ecs::EnvironmentFile>,
-    pub(super) repository_credentials: Option<ecs::RepositoryCredentials>,
-    pub(super) depends_on: Vec<ecs::ContainerDependency>,
-    pub(super) links: Vec<String>,
-    pub(super) start_timeout: Option<i32>,
-    pub(super) restart_policy: Option<ecs::ContainerRestartPolicy>,
-    pub(super) version_consistency: Option<String>,
-    pub(super) hostname: Option<String>,
-    pub(super) extra_hosts: Vec<ecs::HostEntry>,
-    pub(super) dns_servers: Vec<String>,
-    pub(super) dns_search_domains: Vec<String>,
-    pub(super) linux_parameters: Option<ecs::LinuxParameters>,
-    pub(super) ulimits: Vec<ecs::Ulimit>,
-    pub(super) system_controls: Vec<ecs::SystemControl>,
-    pub(super) privileged: Option<bool>,
-    pub(super) interactive: Option<bool>,
-    pub(super) pseudo_terminal: Option<bool>,
-    pub(super) docker_security_options: Vec<String>,
-    pub(super) disable_networking: Option<bool>,
-    pub(super) resource_requirements: Vec<ecs::ResourceRequirement>,
-    pub(super) firelens_configuration: Option<ecs::FirelensConfiguration>,
-}
-
 pub(super) fn secret_from_proto(secret: ecs::Secret) -> Secret {
     Secret {
         name: secret.name.unwrap_or_default(),
@@ -67,9 +38,11 @@ fn firelens_from_proto(router: ecs::FirelensConfiguration) -> Result<Firelens, R
     })
 }
 
-pub(super) fn from_proto(members: Members) -> Result<AdvancedParameters, Rejection> {
-    let credentials = members.repository_credentials;
-    let files = members.environment_files.into_iter();
+pub(super) fn from_proto(
+    container: ecs::ContainerDefinition,
+) -> Result<AdvancedParameters, Rejection> {
+    let credentials = container.repository_credentials;
+    let files = container.environment_files.into_iter();
     let files = files.map(
         |ecs::EnvironmentFile { value, r#type }| match given(r#type) {
             Some(other) if other != "s3" => Err(Rejection::client(format!(
@@ -78,8 +51,8 @@ pub(super) fn from_proto(members: Members) -> Result<AdvancedParameters, Rejecti
             Some(_) | None => Ok(value.unwrap_or_default()),
         },
     );
-    let depends_on = members.depends_on.into_iter().map(dependency);
-    let version_consistency = match given(members.version_consistency).as_deref() {
+    let depends_on = container.depends_on.into_iter().map(dependency);
+    let version_consistency = match given(container.version_consistency).as_deref() {
         None => None,
         Some("enabled") => Some(true),
         Some("disabled") => Some(false),
@@ -91,50 +64,53 @@ pub(super) fn from_proto(members: Members) -> Result<AdvancedParameters, Rejecti
     };
     Ok(AdvancedParameters {
         extensions: None,
-        mount_points: each(members.mount_points, |one| MountPoint {
+        mount_points: each(container.mount_points, |one| MountPoint {
             source_volume: one.source_volume.unwrap_or_default(),
             container_path: one.container_path.unwrap_or_default(),
             read_only: one.read_only,
         }),
-        volumes_from: each(members.volumes_from, |one| VolumeFrom {
+        volumes_from: each(container.volumes_from, |one| VolumeFrom {
             source_container: one.source_container.unwrap_or_default(),
             read_only: one.read_only,
         }),
-        secrets: each(members.secrets, secret_from_proto),
-        firelens: members
+        secrets: each(container.secrets, secret_from_proto),
+        firelens: container
             .firelens_configuration
             .map(firelens_from_proto)
             .transpose()?,
         environment_files: files.collect::<Result<_, _>>()?,
         repository_credentials: credentials.and_then(|one| given(one.credentials_parameter)),
         depends_on: depends_on.collect::<Result<_, _>>()?,
-        links: members.links,
-        start_timeout: unsigned(members.start_timeout, "startTimeout")?,
-        restart_policy: members.restart_policy.map(restart_policy).transpose()?,
+        links: container.links,
+        start_timeout: unsigned(container.start_timeout, "startTimeout")?,
+        restart_policy: container.restart_policy.map(restart_policy).transpose()?,
         version_consistency,
-        hostname: given(members.hostname),
-        extra_hosts: each(members.extra_hosts, |one| HostEntry {
+        hostname: given(container.hostname),
+        extra_hosts: each(container.extra_hosts, |one| HostEntry {
             hostname: one.hostname.unwrap_or_default(),
             ip_address: one.ip_address.unwrap_or_default(),
         }),
-        dns_servers: members.dns_servers,
-        dns_search_domains: members.dns_search_domains,
-        linux_parameters: members.linux_parameters.map(linux_parameters).transpose()?,
-        ulimits: each(members.ulimits, |one| Ulimit {
+        dns_servers: container.dns_servers,
+        dns_search_domains: container.dns_search_domains,
+        linux_parameters: container
+            .linux_parameters
+            .map(linux_parameters)
+            .transpose()?,
+        ulimits: each(container.ulimits, |one| Ulimit {
             name: one.name.unwrap_or_default(),
             soft: one.soft_limit.unwrap_or_default(),
             hard: one.hard_limit.unwrap_or_default(),
         }),
-        system_controls: each(members.system_controls, |one| {
+        system_controls: each(container.system_controls, |one| {
             let value = one.value.unwrap_or_default();
             (one.namespace.unwrap_or_default(), value)
         }),
-        privileged: members.privileged,
-        interactive: members.interactive,
-        pseudo_terminal: members.pseudo_terminal,
-        docker_security_options: members.docker_security_options,
-        disable_networking: members.disable_networking,
-        gpus: gpu::from_proto(&members.resource_requirements)?,
+        privileged: container.privileged,
+        interactive: container.interactive,
+        pseudo_terminal: container.pseudo_terminal,
+        docker_security_options: container.docker_security_options,
+        disable_networking: container.disable_networking,
+        gpus: gpu::from_proto(&container.resource_requirements)?,
     })
 }
 
@@ -196,11 +172,12 @@ fn linux_parameters(linux: ecs::LinuxParameters) -> Result<LinuxParameters, Reje
 }
 
 /// Describes the parameters as they were registered.
-pub(super) fn to_proto(advanced: &AdvancedParameters) -> Members {
+/// Returns a definition that has only the advanced parameters.
+pub(super) fn to_proto(advanced: &AdvancedParameters) -> ecs::ContainerDefinition {
     let advanced = advanced.clone();
     let credentials = advanced.repository_credentials;
     let consistency = advanced.version_consistency;
-    Members {
+    ecs::ContainerDefinition {
         mount_points: each(advanced.mount_points, |one| ecs::MountPoint {
             source_volume: Some(one.source_volume),
             container_path: Some(one.container_path),
@@ -264,6 +241,7 @@ pub(super) fn to_proto(advanced: &AdvancedParameters) -> Members {
         docker_security_options: advanced.docker_security_options,
         disable_networking: advanced.disable_networking,
         resource_requirements: gpu::to_proto(advanced.gpus),
+        ..Default::default()
     }
 }
 
