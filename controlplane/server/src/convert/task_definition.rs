@@ -4,6 +4,7 @@ mod advanced;
 pub(super) mod amount;
 mod capability;
 mod container;
+mod extensions;
 pub(super) mod gpu;
 mod volume;
 
@@ -18,7 +19,6 @@ use roadstead_proto::ecs;
 
 use super::{count, placement, seconds};
 use amount::{CPU, MEMORY, amount};
-
 pub(crate) use container::to_proto as container_to_proto;
 pub(crate) use volume::to_proto as volume_to_proto;
 
@@ -91,8 +91,8 @@ pub(crate) fn from_request(
         placement_constraints: placement::constraints(&placement_constraints)?,
         for_daemons: false,
         extensions: super::mirror::to_stored(&roadstead, "roadstead")?,
-        // A missing or negative ephemeral storage size becomes 0, which validation rejects.
         empty_fields: None,
+        // A missing or negative ephemeral storage size becomes 0, which validation rejects.
         ephemeral_storage_gib: ephemeral_storage
             .map(|one| u32::try_from(one.size_in_gi_b()).unwrap_or(0)),
     })
@@ -193,7 +193,7 @@ pub(crate) fn to_proto(arns: &Arns, definition: &TaskDefinition) -> ecs::TaskDef
         registered_at: Some(seconds(definition.registered_at)),
         deregistered_at: definition.deregistered_at.map(seconds),
         delete_requested_at: definition.deleted_at.map(seconds),
-        roadstead: super::mirror::to_proto(&content.extensions),
+        roadstead: content.extensions.as_deref().map(extensions::of_task),
         task_role_arn: content.task_role_arn.clone(),
         execution_role_arn: content.execution_role_arn.clone(),
         runtime_platform: content.runtime_platform.map(platform_to_proto),

@@ -235,7 +235,7 @@ async fn get(
     Ok(wire::GetProjectResponse {
         secrets: secrets.map(ToString::to_string).collect(),
         workloads: status::workloads(&state, &cluster, name, stored.as_ref()),
-        project: mirror::to_proto(&stored),
+        project: mirror::to_proto(&stored)?,
         delegated,
     })
 }
@@ -271,17 +271,19 @@ async fn list(
          }| {
             (
                 name.clone(),
-                mirror::to_proto(&Project {
+                Project {
                     name,
                     preview_of,
                     expires_at_ms,
                     site,
                     ..Project::default()
-                }),
+                },
             )
         },
     );
     Ok(wire::ListProjectsResponse {
-        projects: BTreeMap::from_iter(summaries).into_values().collect(),
+        projects: mirror::to_proto(&Vec::from_iter(
+            BTreeMap::from_iter(summaries).into_values(),
+        ))?,
     })
 }

@@ -244,7 +244,11 @@ pub(crate) fn to_proto(container: &ContainerDefinition) -> ecs::ContainerDefinit
             .collect(),
     };
     ecs::ContainerDefinition {
-        roadstead: crate::convert::mirror::to_proto(&container.advanced.extensions),
+        roadstead: container
+            .advanced
+            .extensions
+            .as_deref()
+            .map(super::extensions::of_container),
         name: Some(container.name.clone()),
         image: Some(container.image.clone()),
         cpu: Some(count(container.cpu_units)),

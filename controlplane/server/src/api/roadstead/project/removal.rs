@@ -10,7 +10,7 @@ use roadstead_core::state::document::DocumentKind;
 use roadstead_core::state::document::project::{self, Project, Resource, ResourceKind as Kind};
 use roadstead_core::state::release::ReleaseChange;
 use roadstead_core::{ClusterState, Command};
-use roadstead_proto::console::{DeleteProjectRequest, DeleteProjectResponse, ProjectResource};
+use roadstead_proto::console::{DeleteProjectRequest, DeleteProjectResponse};
 use roadstead_wire::Fault;
 use serde_json::json;
 use tracing::{info, warn};
@@ -78,7 +78,7 @@ pub(super) async fn delete(
         kept.insert(resource);
     }
     if request.dry_run() {
-        response.deleted = mirror::to_proto(&doomed);
+        response.deleted = mirror::to_proto(&doomed)?;
         return Ok(response);
     }
     if !state.releases_of(cluster, name).is_empty() {
@@ -128,7 +128,7 @@ pub(super) async fn delete(
                 }
             }
         }
-        response.deleted.push(mirror::to_proto(&resource));
+        response.deleted.push(mirror::to_proto(&resource)?);
     }
     if !is_stopping {
         // Bind-mounted data stays on its hosts, so the next `ctl up` must choose the same hosts and folder.
@@ -147,8 +147,10 @@ pub(super) async fn delete(
 }
 
 fn describe(resource: &Resource, reason: &str) -> String {
-    let resource: ProjectResource = mirror::to_proto(resource);
-    format!("{} {}: {reason}", resource.kind(), resource.name())
+    match mirror::to_proto::<String>(&resource.kind) {
+        Ok(kind) => format!("{kind} {}: {reason}", resource.name),
+        Err(_) => format!("{}: {reason}", resource.name),
+    }
 }
 
 /// A global operator can add resources to a delegated project that its cluster's operators cannot delete. The rest is still deleted.
