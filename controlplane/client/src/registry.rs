@@ -1,9 +1,10 @@
-//! Pulls manifests and blobs from an OCI registry, for agents and the pull-through cache.
+//! A client for OCI registries. Agents and the pull-through cache pull with it, and `ctl` copies and restores images.
 //!
 //! `oci_client::Client` (0.18) cannot do this job: it panics on a host without CA certificates, and it reports every failure of a
 //! token service as "not authorized".
 
 mod error;
+mod push;
 #[cfg(test)]
 mod tests;
 mod token;
@@ -25,7 +26,7 @@ use reqwest::{Client, Method, RequestBuilder, Response, StatusCode};
 use sha2::{Digest as _, Sha256, Sha384, Sha512};
 
 use crate::http::{self, Trust};
-pub use error::PullError;
+pub use error::RepositoryError;
 pub use token::IDENTITY_TOKEN;
 
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
@@ -58,6 +59,16 @@ pub struct RemoteRepository {
     credentials: RegistryAuth,
     /// The answer to the registry's latest challenge.
     authorization: Mutex<RegistryAuth>,
+    /// Replaces the client's overall timeout for blobs.
+    blob_timeout: Option<Duration>,
+}
+
+/// A manifest or an index.
+#[derive(Debug)]
+pub struct Manifest {
+    pub content: Vec<u8>,
+    pub digest: String,
+    pub media_type: Option<String>,
 }
 
 impl fmt::Debug for RemoteRepository {
@@ -72,7 +83,7 @@ impl RemoteRepository {
         image: &Reference,
         credentials: RegistryAuth,
         transport: Transport,
-    ) -> Result<Self, PullError> {
+    ) -> Result<Self, RepositoryError> {
         let (scheme, trust) = match transport {
             Transport::Https => ("https", Trust::Host),
             Transport::Http => ("http", Trust::Host),
@@ -97,41 +108,67 @@ impl RemoteRepository {
             name: image.repository().to_owned(),
             credentials,
             authorization: Mutex::new(RegistryAuth::Anonymous),
+            blob_timeout: None,
         };
         repository.answer_challenge(response.headers()).await?;
         Ok(repository)
     }
 
+    /// Uses a registry that accepts basic authentication without a challenge, as ECR and Roadstead do. `origin` is `SCHEME://HOST`.
+    #[must_use]
+    pub fn with_password(
+        client: Client,
+        origin: &str,
+        name: &str,
+        user: &str,
+        password: &str,
+    ) -> Self {
+        let credentials = RegistryAuth::Basic(user.to_owned(), password.to_owned());
+        Self {
+            client,
+            base: format!("{origin}/v2/"),
+            name: name.to_owned(),
+            authorization: Mutex::new(credentials.clone()),
+            credentials,
+            blob_timeout: Some(Duration::from_hours(1)),
+        }
+    }
+
     /// Resolves a tag with a HEAD request, which Docker Hub does not count as a pull.
     ///
     /// Returns `None` if the response has no digest. [`Self::manifest`] then finds the digest or the error message.
-    pub async fn digest(&self, tag: &str) -> Result<Option<String>, PullError> {
+    pub async fn digest(&self, tag: &str) -> Result<Option<String>, RepositoryError> {
         let response = self.send(Method::HEAD, "manifests", tag).await?;
         let digest = announced_digest(&response);
         Ok(digest.filter(|_| response.status().is_success()))
     }
 
     /// Downloads a manifest or an index by tag or digest, and returns it with its verified digest.
-    pub async fn manifest(&self, reference: &str) -> Result<(Vec<u8>, String), PullError> {
+    pub async fn manifest(&self, reference: &str) -> Result<Manifest, RepositoryError> {
         let response = self.send(Method::GET, "manifests", reference).await?;
         let response = error::check(REGISTRY, response).await?;
         let requested = reference.contains(':').then(|| reference.to_owned());
         let expected = requested.or_else(|| announced_digest(&response));
+        let media_type = header(&response, "content-type");
         let bytes = read_body(response).await?;
         let digest = expected.unwrap_or_else(|| format_digest("sha256", &Sha256::digest(&bytes)));
         verify(&bytes, &digest)?;
-        Ok((bytes, digest))
+        Ok(Manifest {
+            content: bytes,
+            digest,
+            media_type,
+        })
     }
 
     /// Opens a blob. The caller must verify its size and digest.
     pub async fn blob(
         &self,
         digest: &str,
-    ) -> Result<BoxStream<'static, io::Result<Bytes>>, PullError> {
+    ) -> Result<BoxStream<'static, io::Result<Bytes>>, RepositoryError> {
         let response = self.send(Method::GET, "blobs", digest).await?;
         let chunks = error::check(REGISTRY, response).await?.bytes_stream();
         Ok(chunks
-            .map_err(|error| io::Error::other(PullError::from(error)))
+            .map_err(|error| io::Error::other(RepositoryError::from(error)))
             .boxed())
     }
 
@@ -141,15 +178,8 @@ impl RemoteRepository {
         method: Method,
         kind: &str,
         reference: &str,
-    ) -> Result<Response, PullError> {
-        let url = format!("{}{}/{kind}/{reference}", self.base, self.name);
-        let request = || {
-            let request = self
-                .client
-                .request(method.clone(), &url)
-                .header(ACCEPT, MEDIA_TYPES.join(", "));
-            authorize(request, &self.authorization.lock())
-        };
+    ) -> Result<Response, RepositoryError> {
+        let request = || self.request(method.clone(), kind, reference);
         let first = request().build()?;
         let origin = first.url().origin();
         let response = self.client.execute(first).await?;
@@ -160,10 +190,22 @@ impl RemoteRepository {
         self.answer_challenge(response.headers()).await?;
         Ok(request().send().await?)
     }
+
+    fn request(&self, method: Method, kind: &str, reference: &str) -> RequestBuilder {
+        let url = format!("{}{}/{kind}/{reference}", self.base, self.name);
+        let mut request = self
+            .client
+            .request(method, url)
+            .header(ACCEPT, MEDIA_TYPES.join(", "));
+        if let Some(timeout) = self.blob_timeout.filter(|_| kind != "manifests") {
+            request = request.timeout(timeout);
+        }
+        authorize(request, &self.authorization.lock())
+    }
 }
 
 /// Checks that `bytes` have this digest.
-pub fn verify(bytes: &[u8], digest: &str) -> Result<(), PullError> {
+pub fn verify(bytes: &[u8], digest: &str) -> Result<(), RepositoryError> {
     let actual = match digest.split_once(':') {
         Some(("sha512", _)) => format_digest("sha512", &Sha512::digest(bytes)),
         Some(("sha384", _)) => format_digest("sha384", &Sha384::digest(bytes)),
@@ -172,7 +214,7 @@ pub fn verify(bytes: &[u8], digest: &str) -> Result<(), PullError> {
     if actual == digest {
         return Ok(());
     }
-    Err(PullError::InvalidResponse(format!(
+    Err(RepositoryError::InvalidResponse(format!(
         "the content has the digest {actual}, not {digest:.140}"
     )))
 }
@@ -182,12 +224,12 @@ fn format_digest(algorithm: &str, hash: &[u8]) -> String {
 }
 
 fn announced_digest(response: &Response) -> Option<String> {
-    let digest = response
-        .headers()
-        .get("docker-content-digest")?
-        .to_str()
-        .ok()?;
-    (!digest.is_empty()).then(|| digest.to_owned())
+    header(response, "docker-content-digest")
+}
+
+fn header(response: &Response, name: &str) -> Option<String> {
+    let value = response.headers().get(name)?.to_str().ok()?;
+    (!value.is_empty()).then(|| value.to_owned())
 }
 
 fn authorize(request: RequestBuilder, auth: &RegistryAuth) -> RequestBuilder {
@@ -198,11 +240,11 @@ fn authorize(request: RequestBuilder, auth: &RegistryAuth) -> RequestBuilder {
     }
 }
 
-async fn read_body(mut response: Response) -> Result<Vec<u8>, PullError> {
+async fn read_body(mut response: Response) -> Result<Vec<u8>, RepositoryError> {
     let mut body = Vec::new();
     while let Some(chunk) = response.chunk().await? {
         if body.len() + chunk.len() > MAX_BODY_BYTES {
-            return Err(PullError::InvalidResponse(format!(
+            return Err(RepositoryError::InvalidResponse(format!(
                 "the response is larger than {MAX_BODY_BYTES} bytes"
             )));
         }

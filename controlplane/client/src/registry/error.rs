@@ -1,4 +1,4 @@
-//! Why a pull failed, and whether another attempt may succeed.
+//! Why a request to a registry failed, and whether another attempt may succeed.
 
 use std::error::Error;
 use std::io;
@@ -10,7 +10,7 @@ use super::read_body;
 
 /// A failed request to a registry or its token service.
 #[derive(Debug, thiserror::Error)]
-pub enum PullError {
+pub enum RepositoryError {
     #[error(transparent)]
     Request(reqwest::Error),
     #[error("{message}")]
@@ -19,7 +19,7 @@ pub enum PullError {
     InvalidResponse(String),
 }
 
-impl From<reqwest::Error> for PullError {
+impl From<reqwest::Error> for RepositoryError {
     fn from(mut error: reqwest::Error) -> Self {
         // After a redirect, the query can be a signature that gives access to the blob.
         if let Some(url) = error.url_mut() {
@@ -29,7 +29,7 @@ impl From<reqwest::Error> for PullError {
     }
 }
 
-impl PullError {
+impl RepositoryError {
     /// Returns whether this is a verdict on the image or the credentials, rather than an outage.
     #[must_use]
     pub fn is_rejection(&self) -> bool {
@@ -56,7 +56,7 @@ fn tls_cause<'a>(error: &'a (dyn Error + 'static)) -> Option<&'a rustls::Error> 
 }
 
 /// Turns an unsuccessful response from `sender` into an error.
-pub(super) async fn check(sender: &str, response: Response) -> Result<Response, PullError> {
+pub(super) async fn check(sender: &str, response: Response) -> Result<Response, RepositoryError> {
     let status = response.status();
     if status.is_success() {
         return Ok(response);
@@ -70,5 +70,5 @@ pub(super) async fn check(sender: &str, response: Response) -> Result<Response, 
         Some(detail) => format!("{sender} returned {status}: {detail:.300}"),
         None => format!("{sender} returned {status}"),
     };
-    Err(PullError::Status { status, message })
+    Err(RepositoryError::Status { status, message })
 }

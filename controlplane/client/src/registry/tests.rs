@@ -37,7 +37,7 @@ async fn serve(respond: impl Fn(&str) -> (u16, String) + Send + 'static) -> Stri
     address.to_string()
 }
 
-async fn connect(address: String, user: &str) -> Result<RemoteRepository, PullError> {
+async fn connect(address: String, user: &str) -> Result<RemoteRepository, RepositoryError> {
     let image = Reference::with_tag(address, "shop/web".into(), "1".into());
     RemoteRepository::connect(
         &image,
@@ -93,7 +93,7 @@ async fn an_identity_token_is_exchanged_again_when_access_expires() {
         }
     });
     let repository = connect(address.await, IDENTITY_TOKEN).await.unwrap();
-    let (_, digest) = repository.manifest("1").await.unwrap();
+    let digest = repository.manifest("1").await.unwrap().digest;
     let blob = repository.blob(&digest).await.unwrap();
     assert_eq!(blob.map_ok(Vec::from).try_concat().await.unwrap(), b"{}");
 }
@@ -113,7 +113,7 @@ async fn a_manifest_must_match_its_digest_and_the_size_limit() {
     let repository = connect(address.await, "user").await.unwrap();
     assert_eq!(repository.digest("1").await.unwrap(), None);
     let digest = format_digest("sha512", &Sha512::digest(" "));
-    assert_eq!(repository.manifest(&digest).await.unwrap().1, digest);
+    assert_eq!(repository.manifest(&digest).await.unwrap().digest, digest);
     for (reference, expected) in [("sha256:00", "not sha256:00"), ("large", "is larger than")] {
         let error = repository.manifest(reference).await.unwrap_err();
         assert!(error.to_string().contains(expected), "{error}");

@@ -5,7 +5,7 @@ use oci_client::secrets::RegistryAuth;
 use oci_client::token_cache::RegistryToken;
 use reqwest::header::{HeaderMap, WWW_AUTHENTICATE};
 
-use super::{PullError, RemoteRepository, authorize, error, read_body};
+use super::{RemoteRepository, RepositoryError, authorize, error, read_body};
 
 /// Docker's user name for a password that is an OAuth 2 refresh token.
 pub const IDENTITY_TOKEN: &str = "<token>";
@@ -16,7 +16,10 @@ struct TokenService {
 }
 
 impl RemoteRepository {
-    pub(super) async fn answer_challenge(&self, headers: &HeaderMap) -> Result<(), PullError> {
+    pub(super) async fn answer_challenge(
+        &self,
+        headers: &HeaderMap,
+    ) -> Result<(), RepositoryError> {
         let authorization = match (&self.credentials, token_service(headers)) {
             (RegistryAuth::Bearer(_), _) => self.credentials.clone(),
             (_, Some(service)) => RegistryAuth::Bearer(self.request_token(service).await?),
@@ -30,7 +33,7 @@ impl RemoteRepository {
     async fn request_token(
         &self,
         TokenService { realm, service }: TokenService,
-    ) -> Result<String, PullError> {
+    ) -> Result<String, RepositoryError> {
         let scope = format!("repository:{}:pull", self.name);
         let mut parameters = vec![("scope", scope.as_str())];
         parameters.extend(service.as_deref().map(|service| ("service", service)));
@@ -48,7 +51,7 @@ impl RemoteRepository {
         let response = error::check("the token service", request.send().await?).await?;
         let token: RegistryToken =
             serde_json::from_slice(&read_body(response).await?).map_err(|_| {
-                PullError::InvalidResponse("the token service returned no token".to_owned())
+                RepositoryError::InvalidResponse("the token service returned no token".to_owned())
             })?;
         Ok(token.token().to_owned())
     }

@@ -11,7 +11,7 @@ use futures_util::future::{BoxFuture, Shared};
 use futures_util::{FutureExt as _, StreamExt as _, TryStreamExt as _, stream};
 use oci_client::secrets::RegistryAuth;
 use parking_lot::Mutex;
-use roadstead_client::registry::{PullError, RemoteRepository, Transport};
+use roadstead_client::registry::{RemoteRepository, RepositoryError, Transport};
 use roadstead_client::with_causes;
 use roadstead_core::state::document::repository::Repository;
 use roadstead_core::state::registry::{CacheRule, Digest, ImageName, Reference, RepositoryChange};
@@ -250,14 +250,19 @@ impl Upstream {
         };
         let digest = match request(&self.name, self.repository.digest(tag)).await? {
             Some(digest) => digest,
-            None => request(&self.name, self.repository.manifest(tag)).await?.1,
+            None => {
+                request(&self.name, self.repository.manifest(tag))
+                    .await?
+                    .digest
+            }
         };
         Ok(digest.parse()?)
     }
 
     async fn manifest(&self, digest: &Digest) -> Result<Manifest, Refusal> {
-        let (bytes, _) = request(&self.name, self.repository.manifest(&digest.to_string())).await?;
-        let mut manifest = Manifest::parse(bytes.into(), None)?.with_algorithm_of(digest)?;
+        let remote = request(&self.name, self.repository.manifest(&digest.to_string())).await?;
+        let mut manifest =
+            Manifest::parse(remote.content.into(), None)?.with_algorithm_of(digest)?;
         manifest.image.is_cached = true;
         Ok(manifest)
     }
@@ -265,7 +270,7 @@ impl Upstream {
 
 async fn request<T>(
     name: &str,
-    request: impl Future<Output = Result<T, PullError>>,
+    request: impl Future<Output = Result<T, RepositoryError>>,
 ) -> Result<T, Refusal> {
     timeout(MANIFEST_DEADLINE, Box::pin(request))
         .await
@@ -273,7 +278,7 @@ async fn request<T>(
         .map_err(|error| failure(name, &error))
 }
 
-fn failure(name: &str, error: &PullError) -> Refusal {
+fn failure(name: &str, error: &RepositoryError) -> Refusal {
     let message = format!("cannot pull {name}: {:.500}", with_causes(error));
     if error.is_rejection() {
         Rejection::new(Exception::ImageNotFoundException, message).into()

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use roadstead_client::registry::PullError;
+use roadstead_client::registry::RepositoryError;
 use roadstead_client::{Backoff, with_causes};
 use tokio::time::Instant;
 use tracing::warn;
@@ -57,7 +57,7 @@ fn another(error: &ImageError, attempts: u32, elapsed: Duration, copy: bool) -> 
 
 fn may_pass(error: &ImageError) -> bool {
     match error {
-        ImageError::Registry { cause, .. } => match cause.downcast_ref::<PullError>() {
+        ImageError::Registry { cause, .. } => match cause.downcast_ref::<RepositoryError>() {
             Some(error) => !error.is_rejection() && error.handshake_error().is_none(),
             // A timeout or an interrupted transfer.
             None => true,
@@ -93,7 +93,7 @@ mod tests {
     }
 
     fn status(code: u16) -> ImageError {
-        registry(PullError::Status {
+        registry(RepositoryError::Status {
             status: code.try_into().unwrap(),
             message: String::new(),
         })

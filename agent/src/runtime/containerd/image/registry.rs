@@ -13,7 +13,7 @@ use futures_util::{Stream, TryStreamExt};
 use oci_client::secrets::RegistryAuth;
 use oci_spec::image::Descriptor;
 use roadstead_client::http::lacks_authorities;
-use roadstead_client::registry::{PullError, RemoteRepository, Transport};
+use roadstead_client::registry::{RemoteRepository, RepositoryError, Transport};
 
 use super::{ImageError, ImageName, credentials};
 use crate::runtime::secrets::Login;
@@ -81,7 +81,8 @@ impl Registry {
 
     /// Downloads a manifest or an index by tag or digest, and returns it with its digest.
     pub(super) async fn manifest(&self, reference: &str) -> Result<(Vec<u8>, String), ImageError> {
-        request(&self.name, self.repository.manifest(reference)).await
+        let manifest = request(&self.name, self.repository.manifest(reference)).await?;
+        Ok((manifest.content, manifest.digest))
     }
 
     /// Opens a blob, whose digest the caller must verify.
@@ -99,7 +100,7 @@ impl Registry {
 
 async fn request<T>(
     name: &ImageName,
-    request: impl Future<Output = Result<T, PullError>>,
+    request: impl Future<Output = Result<T, RepositoryError>>,
 ) -> Result<T, ImageError> {
     match tokio::time::timeout(MANIFEST_DEADLINE, Box::pin(request)).await {
         Ok(Ok(response)) => Ok(response),

@@ -3,16 +3,18 @@
 use std::collections::BTreeMap;
 
 use anyhow::{Context as _, Result, anyhow, ensure};
-use reqwest::Method;
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
 use roadstead_aws::api::ECR;
-use roadstead_aws::{Client as Aws, http, sha256};
+use roadstead_aws::{Client as Aws, http};
 use roadstead_base::connection::Connection;
 use roadstead_client::proto::console::{PutRepositoryRequest, image_registry_rpc};
+use roadstead_client::registry::{Manifest, RemoteRepository};
 use serde_json::{Value as Json, json};
 
 use super::convert::Project;
 use super::{Report, created, items, progress, text};
-use crate::command::data::registry::oci::{self, BLOB_TIMEOUT, Manifest, Repository, send};
+use crate::command::data::registry::oci;
 
 const MAX_INDEX_DEPTH: usize = 3;
 
@@ -71,20 +73,22 @@ async fn copy(
     };
     progress(&format!("copying image {image}"));
     let (name, reference) = split(path);
-    let source = Repository {
-        http: aws
-            .settings()
-            .http_client(&registry)?
-            .read_timeout(http::TIMEOUT)
-            .build()?,
-        url: registry.join(&format!("/v2/{name}/"))?,
-        token: text(&authorization["authorizationToken"]).to_owned(),
-    };
+    let client = aws
+        .settings()
+        .http_client(&registry)?
+        .read_timeout(http::TIMEOUT)
+        .build()?;
+    let token = String::from_utf8(STANDARD.decode(text(&authorization["authorizationToken"]))?)?;
+    let (user, password) = token
+        .split_once(':')
+        .context("ECR returned an invalid token")?;
+    let origin = registry.origin().ascii_serialization();
+    let source = RemoteRepository::with_password(client, &origin, name, user, password);
     let manifest = source.manifest(reference).await?;
     let (address, destination) = Box::pin(create_repository(connection, name)).await?;
-    let digest = format!("sha256:{}", sha256(&manifest.content));
+    let digest = manifest.digest.clone();
     // Moving a tag could change the image of a running service.
-    let has_conflict = destination.has(&format!("manifests/{reference}")).await?
+    let has_conflict = destination.has_manifest(reference).await?
         && destination.manifest(reference).await?.content != manifest.content;
     if has_conflict {
         report.note(
@@ -110,7 +114,10 @@ fn split(path: &str) -> (&str, &str) {
 }
 
 /// Returns the registry's address and the repository, which may already exist.
-async fn create_repository(connection: &Connection, name: &str) -> Result<(String, Repository)> {
+async fn create_repository(
+    connection: &Connection,
+    name: &str,
+) -> Result<(String, RemoteRepository)> {
     let login = oci::login(connection)
         .await
         .map_err(|error| anyhow!("{error}"))?;
@@ -124,14 +131,14 @@ async fn create_repository(connection: &Connection, name: &str) -> Result<(Strin
             .call(image_registry_rpc::PutRepository, &request)
             .await,
     )?;
-    let repository = Repository::in_cluster(&login, name)?;
+    let repository = oci::repository(&login, name)?;
     Ok((login.address().to_owned(), repository))
 }
 
 /// Uploads the manifests and blobs that a manifest lists, and then the manifest itself.
 async fn transfer(
-    source: &Repository,
-    destination: &Repository,
+    source: &RemoteRepository,
+    destination: &RemoteRepository,
     manifest: Manifest,
     reference: &str,
     depth: usize,
@@ -140,7 +147,7 @@ async fn transfer(
         depth <= MAX_INDEX_DEPTH,
         "the image has more than {MAX_INDEX_DEPTH} levels of indexes"
     );
-    let parsed: Json = serde_json::from_str(&manifest.content)?;
+    let parsed: Json = serde_json::from_slice(&manifest.content)?;
     for descriptor in items(&parsed["manifests"]) {
         let digest = digest(descriptor)?;
         let child = source.manifest(digest).await?;
@@ -148,23 +155,14 @@ async fn transfer(
     }
     for descriptor in items(&parsed["layers"]).iter().chain(parsed.get("config")) {
         let digest = digest(descriptor)?;
-        let path = format!("blobs/{digest}");
-        if destination.has(&path).await? {
+        if destination.has_blob(digest).await? {
             continue;
         }
         let size = descriptor["size"].as_u64().context("a blob has no size")?;
         progress(&format!("  {digest:.19} ({} KiB)", size.div_ceil(1024)));
-        let blob = send(source.request(Method::GET, &path).timeout(BLOB_TIMEOUT)).await?;
-        let upload = destination.request(Method::POST, &format!("blobs/uploads/?digest={digest}"));
-        send(
-            upload
-                .timeout(BLOB_TIMEOUT)
-                .header("content-length", size)
-                .body(blob),
-        )
-        .await?;
+        destination.copy_blob(source, digest, size).await?;
     }
-    destination.put_manifest(reference, manifest).await
+    Ok(destination.put_manifest(reference, manifest).await?)
 }
 
 fn digest(descriptor: &Json) -> Result<&str> {

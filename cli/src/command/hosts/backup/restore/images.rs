@@ -11,6 +11,7 @@ use roadstead_base::output::progress::Progress;
 use roadstead_client::proto::console::{
     ListImagesRequest, ListRepositoriesRequest, PutRepositoryRequest, image_registry_rpc,
 };
+use roadstead_client::registry::{Manifest, RemoteRepository};
 use roadstead_core::ClusterState;
 use roadstead_core::state::document::repository::Repository;
 use roadstead_core::state::registry::Digest;
@@ -51,7 +52,7 @@ pub(super) async fn run(connection: &Connection, args: &Restore) -> Result<(), E
     for group in images.chunk_by(|left, right| left.repository == right.repository) {
         let name = &group[0].repository;
         Box::pin(create_if_missing(connection, &source.state, name)).await?;
-        let repository = oci::Repository::in_cluster(&login, name)?;
+        let repository = oci::repository(&login, name)?;
         for image in group {
             let shown = image.name();
             eprintln!("restoring {shown}");
@@ -184,11 +185,11 @@ struct Source {
 
 impl Source {
     /// Pushes an image by its digest.
-    async fn push(&self, repository: &oci::Repository, image: &NamedImage) -> anyhow::Result<()> {
+    async fn push(&self, repository: &RemoteRepository, image: &NamedImage) -> anyhow::Result<()> {
         let mut progress = Progress::new("sent");
         for (digest, part) in &image.manifests {
             for blob in &part.blobs {
-                if !repository.has(&format!("blobs/{blob}")).await? {
+                if !repository.has_blob(&blob.to_string()).await? {
                     let data = progress.count(self.blob(blob)?);
                     repository.put_blob(&blob.to_string(), data).await?;
                 }
@@ -208,14 +209,15 @@ impl Source {
         }
     }
 
-    fn manifest(&self, repository: &str, digest: &Digest) -> anyhow::Result<oci::Manifest> {
+    fn manifest(&self, repository: &str, digest: &Digest) -> anyhow::Result<Manifest> {
         let contents = self.state.registry.repositories.get(repository);
         let image = contents
             .and_then(|contents| contents.images.get(digest))
             .with_context(|| format!("the backup has no manifest {digest}"))?;
-        Ok(oci::Manifest {
-            media_type: image.media_type.clone(),
-            content: io::read_to_string(self.blob(digest)?)?,
+        Ok(Manifest {
+            media_type: Some(image.media_type.clone()),
+            digest: digest.to_string(),
+            content: io::read_to_string(self.blob(digest)?)?.into_bytes(),
         })
     }
 }
