@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::{Guarantee, Violation};
 use crate::history::{Exit, History, LogRead, Time, median, seconds};
-use crate::schedule::{Kind, SERVERS};
+use crate::schedule::{AGENTS, Kind, SERVERS};
 use crate::usage::RETAINED;
 
 /// Finds lines that `ctl logs` printed twice, and gaps between two lines that no loss of a disk explains.
@@ -48,7 +48,7 @@ fn may_be_missing(history: &History, written: Time, read: &LogRead) -> bool {
         .filter(|fault| matches!(fault.kind, Kind::ReplaceServer | Kind::DamagedFiles))
         .count();
     let copies = if history
-        .faults_in(&(written..written + seconds(2)), seconds(10))
+        .faults_in(&(written..sent_by(history, written)), seconds(10))
         .any(|fault| fault.hosts.iter().any(|host| SERVERS.contains(host)))
     {
         1
@@ -59,6 +59,19 @@ fn may_be_missing(history: &History, written: Time, read: &LogRead) -> bool {
         || since.iter().any(|fault| {
             fault.kind.cuts_power() || matches!(fault.kind, Kind::FullDisk | Kind::RestoreBackup)
         })
+}
+
+/// Returns the latest time at which an agent sends a line. An agent that is stopped or cut off sends its backlog when it returns.
+fn sent_by(history: &History, written: Time) -> Time {
+    let normally = written + seconds(2);
+    history
+        .faults_in(&(written..normally), seconds(2))
+        .filter(|fault| fault.hosts.iter().any(|host| AGENTS.contains(host)))
+        .filter(|fault| {
+            matches!(fault.kind, Kind::Kill | Kind::Pause) || fault.kind.affects_network()
+        })
+        .map(|fault| fault.span.end.saturating_add(seconds(2)))
+        .fold(normally, Time::max)
 }
 
 pub(super) fn exits(history: &History) -> Vec<Violation> {
@@ -172,6 +185,29 @@ mod tests {
         assert_eq!(read(&[4, 6], vec![], true), 1);
         let replaced = fault(Kind::ReplaceServer, 1, 7, 8);
         assert_eq!(violations(&[4, 6], vec![cut_off, replaced]), 0);
+    }
+
+    #[test]
+    fn a_backlog_has_one_copy_if_it_arrives_while_the_other_servers_are_down() {
+        let is_explained = |agent_returns| {
+            let history = History {
+                faults: vec![
+                    fault(Kind::Pause, 3, 164, agent_returns),
+                    fault(Kind::Pause, 0, 172, 195),
+                    fault(Kind::Kill, 2, 173, 197),
+                    fault(Kind::DamagedFiles, 1, 219, 240),
+                ],
+                ..History::default()
+            };
+            let read = LogRead {
+                at: seconds(250),
+                entries: Vec::new(),
+                reports_absent_server: false,
+            };
+            may_be_missing(&history, seconds(164), &read)
+        };
+        assert!(is_explained(182));
+        assert!(!is_explained(166));
     }
 
     #[test]
