@@ -201,7 +201,9 @@ impl Statement {
         };
         let resource = |pattern: &String| {
             let pattern = condition::filled_in(pattern, request.context);
-            wildcard::matches(&pattern, request.resource)
+            condition::matches_filled(&pattern, request.resource, |value, pattern| {
+                wildcard::matches(pattern, value)
+            })
         };
         let named = |named: &Option<OneOrMany<String>>,
                      others: &Option<OneOrMany<String>>,

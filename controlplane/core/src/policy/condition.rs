@@ -1,5 +1,6 @@
 //! Policy conditions, each made of an operator, a context key and the values to compare.
 
+use std::borrow::Cow;
 use std::cmp::Ordering;
 use std::collections::BTreeMap;
 use std::net::IpAddr;
@@ -197,12 +198,28 @@ fn holds(operator: &str, key: &str, wanted: &OneOrMany<Scalar>, context: &Contex
         .iter()
         .map(|one| filled_in(&one.text(), context))
         .collect();
-    let fits = |value: &String| wanted.iter().any(|one| compare(value, one)) != contrary;
+    let fits =
+        |value: &String| wanted.iter().any(|one| matches_filled(one, value, compare)) != contrary;
     Some(match quantity {
         _ if found.is_empty() => if_exists || contrary || quantity == Quantity::All,
         Quantity::One | Quantity::Any => found.iter().any(fits),
         Quantity::All => found.iter().all(fits),
     })
+}
+
+/// Unicode noncharacters stand for `${*}` and `${?}`, so that they do not act as wildcards.
+const LITERAL_STAR: &str = "\u{fdd0}";
+const LITERAL_QUESTION_MARK: &str = "\u{fdd1}";
+
+/// Compares a value with a result of [`filled_in`].
+pub(super) fn matches_filled(pattern: &str, value: &str, compare: Compare) -> bool {
+    let mut value = Cow::from(value);
+    for (character, literal) in [('*', LITERAL_STAR), ('?', LITERAL_QUESTION_MARK)] {
+        if pattern.contains(literal) {
+            value = value.replace(character, literal).into();
+        }
+    }
+    compare(&value, pattern)
 }
 
 /// Substitutes context values for policy variables such as `${aws:username}`.
@@ -214,8 +231,8 @@ pub(super) fn filled_in(text: &str, context: &Context) -> String {
         };
         filled += before;
         match (name, context.get(name).map(Vec::as_slice)) {
-            // An escaped `*` or `?` becomes `?`, which matches any single character.
-            ("*" | "?", _) => filled += "?",
+            ("*", _) => filled += LITERAL_STAR,
+            ("?", _) => filled += LITERAL_QUESTION_MARK,
             ("$", _) => filled += "$",
             // Skip values that contain wildcards, which would match more than themselves.
             (_, Some([value])) if !value.contains(['*', '?']) => filled += value,
@@ -224,4 +241,26 @@ pub(super) fn filled_in(text: &str, context: &Context) -> String {
         rest = behind;
     }
     filled + rest
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_escaped_wildcard_matches_only_itself() {
+        for (operator, pattern, value, expected) in [
+            ("StringLike", "a${*}", "ab", false),
+            ("StringLike", "a${?}", "ab", false),
+            ("StringLike", "a${*}*", "a*b*", true),
+            ("StringEquals", "a${*}${?}", "a*?", true),
+            ("StringEquals", "a*", "a*", true),
+        ] {
+            let conditions: Conditions =
+                serde_json::from_value(serde_json::json!({operator: {"aws:username": pattern}}))
+                    .unwrap();
+            let context = Context::from([("aws:username".into(), vec![value.into()])]);
+            assert_eq!(conditions.hold(&context), Some(expected), "{pattern}");
+        }
+    }
 }
