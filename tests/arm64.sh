@@ -105,7 +105,7 @@ serve amd64 8003 x86_64
 say "An upgrade gives each role the binary for its architecture"
 strip -o "$work/ctl-x86_64" "$binaries/ctl"
 aarch64-linux-gnu-strip -o "$work/ctl-aarch64" "$arm_binaries/ctl"
-refuses 1 "runs on aarch64" ctl upgrade --binary "$work/ctl-x86_64" --patience 5m
-says "upgraded now: 4" ctl upgrade --binary "$work/ctl-x86_64" --binary "$work/ctl-aarch64" --patience 5m
+refuses 1 "runs on aarch64" ctl upgrade --binary "$work/ctl-x86_64" --timeout 5m
+says "upgraded now: 4" ctl upgrade --binary "$work/ctl-x86_64" --binary "$work/ctl-aarch64" --timeout 5m
 await 60 "answers after the upgrade" answers 8001 "aarch64 x86_64"
 say "Passed"

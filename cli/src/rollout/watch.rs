@@ -46,7 +46,7 @@ enum End {
     Lost(Status),
 }
 
-/// Displays the rollout until it ends or makes no progress for `patience`. `receipt` holds the last known values, even
+/// Displays the rollout until it ends or makes no progress for `stall_timeout`. `receipt` holds the last known values, even
 /// on failure.
 ///
 /// # Errors
@@ -54,12 +54,12 @@ enum End {
 pub(crate) async fn until_the_end(
     connection: &Connection,
     rollout: &Rollout,
-    patience: Duration,
+    stall_timeout: Duration,
     display: &mut Display,
     receipt: &mut Receipt,
 ) -> Result<(), Error> {
     tokio::select! {
-        outcome = watch(connection, rollout, patience, display, receipt) => outcome,
+        outcome = watch(connection, rollout, stall_timeout, display, receipt) => outcome,
         interrupted = tokio::signal::ctrl_c() => {
             interrupted.map_err(anyhow::Error::from)?;
             Err(Error::Interrupted(format!(
@@ -73,7 +73,7 @@ pub(crate) async fn until_the_end(
 async fn watch(
     connection: &Connection,
     rollout: &Rollout,
-    patience: Duration,
+    stall_timeout: Duration,
     display: &mut Display,
     receipt: &mut Receipt,
 ) -> Result<(), Error> {
@@ -98,7 +98,7 @@ async fn watch(
                     receipt,
                     began,
                     standstill: &mut standstill,
-                    patience,
+                    stall_timeout,
                 };
                 match watched.read(first, stream).await? {
                     End::Completed => return Ok(()),
@@ -164,7 +164,7 @@ struct Watched<'a> {
     receipt: &'a mut Receipt,
     began: Instant,
     standstill: &'a mut Standstill,
-    patience: Duration,
+    stall_timeout: Duration,
 }
 
 impl Watched<'_> {
@@ -212,8 +212,8 @@ impl Watched<'_> {
                     _ = frame.tick() => {
                         let elapsed = self.began.elapsed();
                         self.display.tick(rollout, elapsed)?;
-                        if self.standstill.lasts(self.patience, elapsed) {
-                            return Err(stands_still(rollout, &service, self.patience));
+                        if self.standstill.lasts(self.stall_timeout, elapsed) {
+                            return Err(stands_still(rollout, &service, self.stall_timeout));
                         }
                     }
                 }
@@ -222,7 +222,7 @@ impl Watched<'_> {
     }
 }
 
-fn stands_still(rollout: &Rollout, service: &Service, patience: Duration) -> Error {
+fn stands_still(rollout: &Rollout, service: &Service, stall_timeout: Duration) -> Error {
     let ours = progress::find(service, &rollout.deployment);
     let failure = ours.and_then(views::deployment::newest_failure);
     let failure = failure.map(|failure| format!("; newest failure: {}", wording::event(failure)));
@@ -235,7 +235,7 @@ fn stands_still(rollout: &Rollout, service: &Service, patience: Duration) -> Err
         service: rollout.service.clone(),
         reason: format!(
             "no progress within {} (the control plane keeps trying){}",
-            humantime::format_duration(patience),
+            humantime::format_duration(stall_timeout),
             failure.unwrap_or_default()
         ),
     }

@@ -40,7 +40,7 @@ done
 
 say "An upgrade of all hosts loses no request"
 on s1 sh -c 'cp /usr/local/bin/ctl /tmp/new && echo new >>/tmp/new'
-ctl upgrade --binary /tmp/new --patience 5m
+ctl upgrade --binary /tmp/new --timeout 5m
 says /var/lib/roadstead/lb/program/ on s3 readlink "/proc/$(main_pid s3 lb)/exe"
 says "nothing to do" on s3 $provision server agent lb
 end_load

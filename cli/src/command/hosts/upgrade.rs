@@ -48,8 +48,13 @@ pub(crate) struct Upgrade {
     #[arg(long, value_name = "FILE", required = true)]
     binary: Vec<PathBuf>,
     /// Timeout for each role to become healthy, up to 30m.
-    #[arg(long, default_value = "2m", value_name = "DURATION")]
-    patience: String,
+    #[arg(
+        long,
+        alias = "patience",
+        default_value = "2m",
+        value_name = "DURATION"
+    )]
+    timeout: String,
     /// How long each role must stay healthy before the next is upgraded, up to 25m.
     #[arg(long, default_value = "5s", value_name = "DURATION")]
     settle: String,
@@ -60,7 +65,7 @@ pub(crate) struct Upgrade {
 
 struct Run<'a> {
     connection: &'a Connection,
-    patience: Duration,
+    timeout: Duration,
     settle: Duration,
 }
 
@@ -72,15 +77,15 @@ pub(crate) async fn run(connection: &Connection, upgrade: Upgrade) -> Result<(),
         .collect::<Result<Vec<_>, _>>()?;
     let run = Run {
         connection,
-        patience: config::duration("patience", &upgrade.patience)?,
+        timeout: config::duration("timeout", &upgrade.timeout)?,
         settle: config::duration("settle", &upgrade.settle)?,
     };
-    if run.patience > Duration::from_mins(30) || run.settle > Duration::from_mins(25) {
+    if run.timeout > Duration::from_mins(30) || run.settle > Duration::from_mins(25) {
         return Err(Error::Unfit(
-            "--patience must be at most 30m, and --settle at most 25m".to_owned(),
+            "--timeout must be at most 30m, and --settle at most 25m".to_owned(),
         ));
     }
-    let roles = Box::pin(inspect(connection, run.patience)).await?;
+    let roles = Box::pin(inspect(connection, run.timeout)).await?;
     let planned = plan(&roles, &binaries)
         .map_err(|why| Error::Unfit(format!("nothing was upgraded: {why}")))?;
     let names = Vec::from_iter(planned.iter().map(|(role, _)| name(role)));
@@ -115,8 +120,8 @@ pub(crate) async fn run(connection: &Connection, upgrade: Upgrade) -> Result<(),
 
 /// Inspects all roles, and also their binaries if all are healthy. On a slow host, computing the first digest can take
 /// more than one poll.
-async fn inspect(connection: &Connection, patience: Duration) -> Result<Vec<RoleReport>, Error> {
-    let limit = patience.min(TIME_TO_RECONNECT);
+async fn inspect(connection: &Connection, timeout: Duration) -> Result<Vec<RoleReport>, Error> {
+    let limit = timeout.min(TIME_TO_RECONNECT);
     let roles = inspect_until_well(connection, InspectHostsRequest::default(), limit).await?;
     if roles
         .iter()
@@ -128,7 +133,7 @@ async fn inspect(connection: &Connection, patience: Duration) -> Result<Vec<Role
         program: Some(true),
         ..Default::default()
     };
-    inspect_until_well(connection, request, patience).await
+    inspect_until_well(connection, request, timeout).await
 }
 
 /// Polls until all roles are healthy or `limit` expires, and returns the last result.
@@ -165,13 +170,13 @@ impl Run<'_> {
         };
         // Only the previous role's own health was checked. If it was the leader, this role accepts no commands until it
         // finds the new one.
-        role_reports::until_well(self.patience, Duration::ZERO, all).await?;
+        role_reports::until_well(self.timeout, Duration::ZERO, all).await?;
         self.send(role, binary)
             .await
             .map_err(|error| roadstead_client::with_causes(&error))?;
         // Check again after the slow upload: a second server must not restart while one is down.
-        role_reports::until_well(self.patience, Duration::ZERO, all).await?;
-        let seconds = (self.patience + self.settle + MARGIN).as_secs();
+        role_reports::until_well(self.timeout, Duration::ZERO, all).await?;
+        let seconds = (self.timeout + self.settle + MARGIN).as_secs();
         order(Kind::TryProgram(TryProgram {
             digest: binary.digest.clone(),
             seconds,
@@ -256,7 +261,7 @@ impl Run<'_> {
             said.replace(now.facts);
             Ok(trouble)
         };
-        role_reports::until_well(self.patience, settle, trouble).await?;
+        role_reports::until_well(self.timeout, settle, trouble).await?;
         Ok(said.into_inner().unwrap_or_default())
     }
 
@@ -304,7 +309,7 @@ impl Run<'_> {
         };
         // A role that accepts no commands rolls back when its trial expires.
         role_reports::until_well(
-            self.patience + self.settle + 3 * MARGIN,
+            self.timeout + self.settle + 3 * MARGIN,
             Duration::ZERO,
             trouble,
         )
