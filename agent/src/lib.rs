@@ -1,18 +1,19 @@
-//! Containers on one container instance.
+//! Runs the containers of one host.
 //!
-//! `session` brings the tasks that the control plane wants and takes reports back; `engine` owns the
-//! tasks and loops over `plan`, which decides; `runtime` carries out, with containerd or a fake. `task`
-//! is a task's state and its transitions, `records` keeps it, `report` tells it. `network`, `allocation`,
-//! `health`, `volumes` and `image_retention` do what their names say, and `names` and `resolver` let tasks find each other.
-//! `logger` is the process beside each container, and `init` the first one in those that ask for it.
-//! `secrets` and `oci_runtime` give containers what no disk may have. `streams` brings commands, files and
-//! connections of clients to containers, `usage` tells what they use, and `task_endpoint` tells containers who they are.
-//! `end_notice` finds out that the host is about to end, and `cluster_registry` gets images from the servers and from neighbours.
-//! `logs` reads and writes log files, and `forwarding` sends them to other log systems and to `firelens` routers.
-//! `volume_jobs` snapshots, moves and restores volumes, and `fencing` stops tasks whose volumes may have failed over.
-//! `peers` connects agents to each other.
-//! `gpu` discovers GPUs in CDI specifications and adds them to containers.
-//! `host` looks at this host and causes the faults of a drill, beside an agent that runs.
+//! Each module imports only from the rows below its own. `tests/layers` checks the code against this map:
+//!
+//! ```text
+//! agent                       wiring
+//! session                     the connection to the control plane: desired tasks, reports, streams and task metadata
+//! engine                      the loop that owns the tasks, its planner, and eviction
+//! volume_jobs  diagnostics    snapshots, moves and fencing; `ctl doctor` and `ctl drill` on this host
+//! runtime                     containerd or a fake: images, the OCI specification, secrets and GPUs
+//! logs                        writes, reads and forwards container logs
+//! network  volumes            links, firewall, DNS and connections between agents; volume directories
+//! host  records               the machine, its identity, EC2 and shutdown; the task records on disk
+//! config                      settings
+//! task  image_name  subnet    a task's state, health and transitions; other plain types
+//! ```
 
 mod agent;
 mod config;

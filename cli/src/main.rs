@@ -1,13 +1,16 @@
-//! `ctl`: one binary that asks the control plane (`command`) and that runs each role (`daemon`).
+//! `ctl`: the command line and the client commands. With the `roles` feature, which is the default, the same binary also runs the
+//! server, the agent and the load balancer.
 //!
-//! args → context → connection → command → output      a client command, from the line to the answer
-//! args → daemon                                        a role, from the line to the running process
-//! demo                                                 the rollout that a package shows
-//! rollout                                              how `service update` follows a deployment
-//! stream                                               what `exec`, `cp` and `port-forward` have in common
-//! top                                                  what `load-balancer top` makes of the load balancers' counters
-//! spelling                                             suggestions for misspelt names
-//! error                                                what is said, and the exit code, when it fails
+//! Each module imports only from the rows below its own. `tests/layers` checks the code against this map:
+//!
+//! ```text
+//! client           connects to the control plane, and runs one command
+//! args             the tree of commands, its help, and hints for mistakes
+//! command          one folder for each group of `ctl --help`: flags to requests
+//! rollout          follows a deployment
+//! views  stream    responses as text; the streams of `exec`, `cp` and `port-forward`
+//! c_heap           tunes the C library's allocator
+//! ```
 
 #![warn(clippy::print_stdout, clippy::print_stderr)]
 

@@ -6,7 +6,7 @@
 //! accept ► check source ► TLS ► read head ► admit ► route ► pick ► exchange ► respond ► log
 //! ```
 //!
-//! Each module imports only from the rows below its own. `tests/lb/modules.rs` enforces this map:
+//! Each module imports only from the rows below its own. `tests/layers` enforces this map:
 //!
 //! ```text
 //! run                                    startup and shutdown

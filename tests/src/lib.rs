@@ -1,9 +1,16 @@
 //! The test harness: real `ctl` processes on a real containerd, and a load generator that counts failed requests.
 //!
-//! - `cluster` starts and kills the roles on one host, and `hosts` does so on several.
-//! - `client` calls the control plane.
-//! - `web` is the service that most tests deploy, and `load` sends it requests at a constant rate.
-//! - `image` builds container images, and `debian` provides images of real programs.
+//! Each module imports only from the rows below its own. `tests/layers` checks the code against this map:
+//!
+//! ```text
+//! hosts  registry              several hosts in network namespaces; an image registry
+//! cluster  front  web          the roles on one host; a load balancer alone; the service that most tests deploy
+//! client  browser  load        calls to the control plane; Chromium; requests at a constant rate
+//! process  sample              child processes; the sample service
+//! image  debian  binaries      container images; images of real programs; the binaries under test
+//! certificate  http  ledger    test certificates; an HTTP client; a writer that reports each synced write
+//! eventually  leftovers        waits with a deadline; checks that nothing is left on the host
+//! ```
 //!
 //! Nothing here retries or waits silently. Every wait has a timeout, and every failed request is classified.
 

@@ -1,4 +1,16 @@
-//! HEAD
+//! The parts of `ctl` that the client, the Compose converter and the roles share.
+//!
+//! Each module imports only from the rows below its own. `tests/layers` checks the code against this map:
+//!
+//! ```text
+//! connection                    calls to the control plane, with retries
+//! context  join  backup_file    the chosen control plane; this host's credentials; an open backup
+//! output  confirm               text and JSON for the terminal; questions before destructive commands
+//! runtime  stop                 the async runtime; termination signals
+//! error  logging                errors, hints and exit codes; diagnostics on standard error
+//! config  input                 settings; input files in any common encoding
+//! checksum  spelling            SHA-256 of files; suggestions for misspelt names
+//! ```
 
 #![warn(clippy::print_stdout, clippy::print_stderr)]
 

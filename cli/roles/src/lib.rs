@@ -1,8 +1,19 @@
-//! The composition roots: each submodule turns settings into a role's configuration and runs the role.
+//! Starts and maintains the server, the agent and the load balancer. The crate runs only on Linux.
 //!
-//! Settings are layered (file, then environment, then flags), validated before any socket is bound, and passed to the
-//! role by value. No role logic lives here. `maintenance` and `program` manage the process of any role. `restore` and
-//! `recover` prepare a server's data directory.
+//! Settings come from the file, then the environment, then flags. They are validated before any port is bound, and passed to the role
+//! by value. The roles' own logic is in their crates.
+//!
+//! Each module imports only from the rows below its own. `tests/layers` checks the code against this map:
+//!
+//! ```text
+//! image  restore                   `ctl image`; a server's data directory from a backup
+//! dev  lb  recover                 all roles in one process; the load balancer; recovery from a lost quorum
+//! agent  controlplane  handover    the agent; the server; passing a load balancer's sockets to its successor
+//! maintenance  systemd             certificate renewal and commands from the leader; readiness and stored sockets
+//! address  program  data_dir       the host's address; which binary runs during an upgrade; the directory's lock
+//! descriptor  open_files           inherited file descriptors; the limit of open files
+//! backup  demo                     verifies a backup; `ctl demo`
+//! ```
 
 #![warn(clippy::print_stdout, clippy::print_stderr)]
 

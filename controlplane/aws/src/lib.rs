@@ -1,12 +1,17 @@
 //! A client for real AWS. Everything in Roadstead that calls AWS uses this crate, and so finds credentials in the same way.
 //!
-//! | Module | Responsibility |
-//! |---|---|
-//! | `settings`, `profile` | The standard environment variables and shared files |
-//! | `credentials`, `cache` | Access keys, and when to refresh them |
-//! | `metadata`, `identity` | IMDSv2, and the signed instance identity document |
-//! | `client`, [`api`] | Calls in the JSON and query protocols, with retries and paging |
-//! | [`ecr`], `sts` | Registry logins and assumed roles |
+//! Each module imports only from the rows below its own. `tests/layers` checks the code against this map:
+//!
+//! ```text
+//! ecr  sts                registry logins; assumed roles
+//! client                  calls in the JSON and query protocols, with retries and paging
+//! settings                the standard environment variables
+//! metadata                IMDSv2
+//! identity  signature     the signed instance identity document; request signing
+//! credentials             access keys
+//! cache  profile  http    when to refresh credentials; the shared files; HTTP clients
+//! api  error  xml         the services that are called; their errors; XML responses
+//! ```
 //!
 //! Roadstead calls about thirty operations of a dozen services. AWS's SDK has one large crate for each service, so we do without it.
 

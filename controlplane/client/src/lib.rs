@@ -1,13 +1,17 @@
-//! Client library for the control plane.
+//! Connections to the control plane, and the clients and helpers that all roles share.
 //!
-//! - `Endpoint` is a server's address, and `Credentials` is a process's TLS identity.
-//! - `ControlPlane` connects to an available server and follows redirects to the leader. `Backoff` spaces retries.
-//! - `join` exchanges a token for credentials, `renewal` renews them, and `accept` accepts connections with them.
-//! - `durable` writes files atomically, and `with_causes` formats error chains.
+//! Each module imports only from the rows below its own. `tests/layers` checks the code against this map:
 //!
-//! The roles also share clients for other systems: `http` for any URL, `oauth` for identity providers, and `registry`
-//! for pulls from OCI registries. They start tasks with `spawn` and `spawn_blocking`, which compile faster than
-//! tokio's.
+//! ```text
+//! renewal                              renews this process's certificate
+//! control_plane  join  announcement    finds a server and follows the leader; exchanges a token for a certificate; server announcements
+//! endpoint  accept                     a server's address; incoming TLS connections
+//! credentials                          this process's TLS identity
+//! registry  delivery  durable          the OCI client; delivery with retries; crash-safe file writes
+//! http  oauth  backoff  timeouts       clients for any URL and for identity providers; pauses and deadlines
+//! causes  network_namespace            formats an error with its causes; identifies the network namespace
+//! spawn  faults                        starts tasks with less generated code than tokio; crash points for tests
+//! ```
 
 pub mod accept;
 pub mod announcement;

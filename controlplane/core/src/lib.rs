@@ -1,8 +1,32 @@
-//! Every rule of the orchestrator, deterministic and without IO.
+//! The orchestrator's rules, deterministic and without I/O.
 //!
-//! `ClusterState::apply` is the only writer; `scheduler`, `deployment` and `targets` decide from a
-//! snapshot. The same log gives the same state on every replica: time and ids come inside the
-//! command, and nothing here reads a clock, an environment or a random source.
+//! The same log produces the same state on every server. Times and IDs arrive inside commands, and nothing here reads a clock, the
+//! environment or a random source.
+//!
+//! Each module imports only from the rows below its own. `tests/layers` checks the code against this map:
+//!
+//! ```text
+//! action  notify  release           the action log and `ctl why`; incidents; the next step of a release
+//! health                            what is down or degraded, and why
+//! host_scaling                      adds and removes hosts
+//! plan                              tries a change on a copy of the state
+//! apply                             `ClusterState::apply`, the only writer
+//! deployment                        which tasks of a service start and stop
+//! volumes  cost                     snapshots, moves and failovers; the cost of services
+//! scheduler  verdict                which host runs a task; whether a target is healthy or drained
+//! automation  delegation            work done later for a user; resources that one cluster's operators manage
+//! no_effect  sealed_url             settings that are only stored; encrypted URLs of hooks and alarms
+//! network  scaling                  links, names and zones; auto scaling
+//! fitness  max_runtime  alarm       whether a task is healthy; whether it has run too long; alarm evaluation
+//! targets  weights  registry        load balancer targets; traffic splits; image retention and copies
+//! change  event_bus  display        names for the audit log; EventBridge events; names of hosts for people
+//! format                            which commands an older server would misread
+//! state                             `ClusterState`, commands, events, documents and all other stored types
+//! advice  arn  policy               `ctl` commands in messages; ARNs; IAM policies
+//! bucket_url  calendar              S3 URLs; cron and rate expressions
+//! id  time  resources  rejection    names and IDs; timestamps; CPU, memory and ports; errors
+//! msgpack  wildcard  wording        the disk encoding; glob patterns; ECS's phrases and their plain forms
+//! ```
 
 #![warn(clippy::wildcard_enum_match_arm)]
 

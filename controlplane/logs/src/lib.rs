@@ -4,7 +4,7 @@
 //! insights            Logs Insights queries
 //! search              scans the blocks of several servers, in parallel and within limits
 //! conditions          the search options of `ctl logs` and the console
-//! pattern  matcher    CloudWatch's filter patterns; conditions on the text of an event
+//! matcher             conditions on the text of an event, and CloudWatch's filter patterns
 //! store               one server's files, their retention and their share of the disk
 //! block  index        about a mebibyte of one log; the filter that lets a search skip it
 //! line  multiline     the format in which agents send lines; which lines form one event

@@ -1,6 +1,6 @@
 //! The control plane's process. Decisions are made in `roadstead-core`; this crate carries them out.
 //!
-//! Each module imports only from the rows below its own. The test in `layers` checks the code against this map:
+//! Each module imports only from the rows below its own. `tests/layers` checks the code against this map:
 //!
 //! ```text
 //! serve  simulation                           wiring
@@ -41,8 +41,6 @@ mod hosts;
 mod id;
 mod issuer;
 mod launch;
-#[cfg(test)]
-mod layers;
 mod leader;
 mod metrics;
 mod network;

@@ -1,10 +1,18 @@
-//! AWS's protocols, without a socket and without a rule of ours.
+//! AWS's protocols. The crate opens no sockets, and knows none of the orchestrator's rules.
 //!
-//! A request: `signature` says who has signed it, `protocol` which operation of which service it wants and how it is written.
-//! JSON (`json`), YAML (`yaml`), CBOR (`cbor`) and the parameters of forms (`form`) become the same values, and `request` makes a message of them, which asks `description` and
-//! `unsupported` about its members. An answer goes back the same way: `answer` writes it as JSON, CBOR or XML (`xml`).
-//! `route53` reads that service's REST requests, and `foreign` rejects the services that stay with AWS.
-//! `data_channel` is the terminal of a command, as AWS's session plugin speaks it.
+//! Each module imports only from the rows below its own. `tests/layers` checks the code against this map:
+//!
+//! ```text
+//! answer  foreign               encodes responses; rejects calls to services that stay with AWS
+//! protocol                      finds a request's service, operation and encoding
+//! rest_json                     the routes of EFS and EventBridge Scheduler
+//! route53  request              Route 53's REST requests; decodes fields into a message
+//! signature  description        Signature Version 4; the fields of our messages
+//! form  cbor  yaml              decode their formats into the values of `json`
+//! json  xml  encoding  shape    parsers and writers; the types of a request's fields
+//! fault  unsupported            errors; the reasons for rejecting a field or a service
+//! data_channel                  the terminal protocol of AWS's session manager plugin
+//! ```
 
 mod answer;
 mod cbor;

@@ -39,7 +39,6 @@ mod losses;
 #[cfg(test)]
 mod messages;
 #[cfg(test)]
-mod modules;
 #[cfg(test)]
 mod operation;
 #[cfg(test)]
