@@ -21,14 +21,15 @@ use crate::engine::allocation::Pool;
 use crate::engine::{Engine, EngineError, disk, plan};
 use crate::host::identity::{Identity, IdentityError, lock};
 use crate::host::name::{self, NameError};
-use crate::host::shutdown::Ending;
+use crate::host::shutdown::ShutdownSignals;
 use crate::host::{end_notice, machine};
 use crate::logs::forwarding::Forwarding;
 use crate::network::{Network, NetworkError, TaskNetwork, peers};
 use crate::records::{RecordError, Records};
 use crate::runtime::cluster_registry::{ClusterRegistry, prefetch};
 use crate::runtime::containerd::{
-    Containerd, ContainerdError, ImageError, Images, Own, OwnError, StoredImage, images,
+    Containerd, ContainerdError, ImageError, Images, ManagedContainerd, ManagedContainerdError,
+    StoredImage, images,
 };
 use crate::runtime::image_retention::ImageRetention;
 use crate::runtime::secrets::Secrets;
@@ -41,11 +42,11 @@ use crate::volumes::{EFS_MOUNTS, Volumes, remove_if_empty};
 use host_parts::HostParts;
 
 /// Time allowed for the final report to reach the control plane.
-const FAREWELL: Duration = Duration::from_millis(500);
+const FINAL_REPORT_DELAY: Duration = Duration::from_millis(500);
 /// More than the number of streams that a server opens concurrently.
-const STREAMS_ASKED_AT_ONCE: usize = 512;
+const STREAM_REQUEST_CAPACITY: usize = 512;
 /// Allows a few users to request resource usage at the same time.
-const USAGE_ASKED_AT_ONCE: usize = 8;
+const USAGE_REQUEST_CAPACITY: usize = 8;
 const EVICTIONS_AT_ONCE: usize = 16;
 
 /// An error from starting or managing an agent.
@@ -70,7 +71,7 @@ pub enum AgentError {
     #[error("cannot use containerd")]
     Containerd(#[from] ContainerdError),
     #[error("cannot run the agent's own containerd")]
-    Own(#[from] OwnError),
+    Own(#[from] ManagedContainerdError),
     #[error("cannot import {archive}")]
     Import {
         archive: PathBuf,
@@ -105,13 +106,14 @@ pub async fn run(
     let identity = Identity::load(&config.data_dir)?;
     name::claim(&config)?;
     config.subnet = Some(settle(config.subnet, &config.bridge(), &config.data_dir)?);
-    let own = (config.containerd == config::Containerd::Own).then(|| Own::of(&config));
+    let own =
+        (config.containerd == config::Containerd::Own).then(|| ManagedContainerd::of(&config));
     if let Some(own) = &own {
         own.ensure().await?;
     }
-    let ending = Ending {
+    let ending = ShutdownSignals {
         asked: stop,
-        ..Ending::default()
+        ..ShutdownSignals::default()
     };
     let stop = ending.now.clone();
     // Stops the background tasks when this function returns, including on error.
@@ -186,7 +188,7 @@ pub async fn run_on<R: Runtime>(
 ) -> Result<(), AgentError> {
     config.check()?;
     let identity = Identity::load(&config.data_dir)?;
-    let ending = Ending::at(&stop);
+    let ending = ShutdownSignals::at(&stop);
     serve(&config, identity, runtime, None, control_plane, &ending).await
 }
 
@@ -213,7 +215,7 @@ async fn serve<R: Runtime>(
     runtime: Arc<R>,
     host: Option<HostParts>,
     control_plane: ControlPlane,
-    ending: &Ending,
+    ending: &ShutdownSignals,
 ) -> Result<(), AgentError> {
     let records = Records::open(config.tasks_dir())?;
     let pool = Pool::new(
@@ -243,8 +245,8 @@ async fn serve<R: Runtime>(
     let (desired, wanted) = watch::channel(None);
     let (announce, end_notice) = watch::channel(String::new());
     let (report, reported) = watch::channel(TaskReport::default());
-    let (open_stream, asked) = mpsc::channel(STREAMS_ASKED_AT_ONCE);
-    let (ask_usage, usage_asked) = mpsc::channel(USAGE_ASKED_AT_ONCE);
+    let (open_stream, asked) = mpsc::channel(STREAM_REQUEST_CAPACITY);
+    let (ask_usage, usage_asked) = mpsc::channel(USAGE_REQUEST_CAPACITY);
     let (evict, evictions) = mpsc::channel(EVICTIONS_AT_ONCE);
     let (pressure, disk_pressure) = watch::channel(false);
     let disk = disk::Monitor {
@@ -304,7 +306,7 @@ async fn serve<R: Runtime>(
         engine.run(wanted, evictions, &report, ending).await;
         if ending.leaving.is_cancelled() {
             // Give the session time to report the tasks' final states.
-            sleep(FAREWELL).await;
+            sleep(FINAL_REPORT_DELAY).await;
         }
         ending.now.cancel();
     };
@@ -352,7 +354,8 @@ pub async fn remove(config: &Config) -> Result<(), AgentError> {
     let network = Arc::new(Network::new(config)?);
     if config.data_dir.exists() {
         let _lock = lock(&config.data_dir)?;
-        let own = (config.containerd == config::Containerd::Own).then(|| Own::of(config));
+        let own =
+            (config.containerd == config::Containerd::Own).then(|| ManagedContainerd::of(config));
         if let Some(own) = &own {
             // Only containerd knows which shims are still running.
             own.ensure().await?;
@@ -410,7 +413,7 @@ pub async fn remove_image(config: &Config, name: &str) -> Result<(), AgentError>
 async fn stored_images(config: &Config) -> Result<Images, AgentError> {
     config.check()?;
     if config.containerd == config::Containerd::Own {
-        Own::of(config).ensure().await?;
+        ManagedContainerd::of(config).ensure().await?;
     }
     Ok(images(config).await?)
 }

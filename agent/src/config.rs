@@ -14,10 +14,10 @@ use crate::image_name::is_registry;
 use crate::subnet::Subnet;
 
 /// The desired set of a large instance can exceed tonic's 4 MiB default, because each task definition can be 64 KiB.
-pub(crate) const LARGEST_MESSAGE: usize = 256 << 20;
+pub(crate) const MAX_MESSAGE_SIZE: usize = 256 << 20;
 
 /// The kernel limits interface names to 15 bytes, and the bridge name appends one digit.
-const LONGEST_NAME: usize = 14;
+const MAX_NAME_LENGTH: usize = 14;
 
 /// The highest process limit that the kernel accepts (`PID_MAX_LIMIT`).
 pub(crate) const MAX_PROCESS_LIMIT: u32 = 4_194_304;
@@ -82,7 +82,7 @@ pub struct Config {
     /// Stopped tasks are deleted early if their logs could exceed this percentage of the disk.
     pub stopped_task_share: u8,
     /// Sources of termination notices, used to drain the host in time. Empty by default.
-    pub end_notices: Vec<EndNotice>,
+    pub end_notices: Vec<TerminationNotice>,
     /// Another OCI runtime in place of `runc`.
     pub oci_runtime: Option<PathBuf>,
     /// Run as `LOGGER container-logger DIRECTORY` beside each container; see
@@ -95,7 +95,7 @@ pub struct Config {
 #[derive(Debug, thiserror::Error, PartialEq, Eq)]
 pub enum ConfigError {
     #[error(
-        "name `{0}` must begin with a letter and have at most {LONGEST_NAME} of a-z, 0-9 and `-`"
+        "name `{0}` must begin with a letter and have at most {MAX_NAME_LENGTH} of a-z, 0-9 and `-`"
     )]
     Name(String),
     #[error("{key} `{path}` is not an absolute path")]
@@ -150,7 +150,7 @@ impl Config {
     pub fn check(&self) -> Result<(), ConfigError> {
         let letters = |c: char| c.is_ascii_lowercase() || c.is_ascii_digit() || c == '-';
         let name = &self.name;
-        if name.len() > LONGEST_NAME
+        if name.len() > MAX_NAME_LENGTH
             || !name.starts_with(|c: char| c.is_ascii_lowercase())
             || !name.chars().all(letters)
         {
@@ -218,7 +218,7 @@ impl FromStr for MetadataAccess {
 
 /// A source of host termination notices.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum EndNotice {
+pub enum TerminationNotice {
     /// The notice is active while this file exists.
     File(PathBuf),
     /// The notice is active while this command succeeds and prints output.

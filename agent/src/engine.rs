@@ -32,15 +32,15 @@ use tracing::{info, warn};
 use self::allocation::Pool;
 use self::disk::Eviction;
 use self::plan::{Action, plan};
-use crate::host::shutdown::Ending;
-use crate::records::{Kept, RecordError, Records, Unreadable};
+use crate::host::shutdown::ShutdownSignals;
+use crate::records::{LoadedRecords, RecordError, Records, Unreadable};
 use crate::runtime::{Runtime, RuntimeError};
-use crate::task::{ContainerId, Desired, Now, Task, TaskId, Wanted};
+use crate::task::{ContainerId, Desired, DesiredTaskState, Now, Task, TaskId};
 use crate::volumes::Volumes;
 use effect::{Limits, Outcome};
 
 const FIRST_PAUSE: Duration = Duration::from_millis(100);
-const LONGEST_PAUSE: Duration = Duration::from_secs(10);
+const MAX_PAUSE: Duration = Duration::from_secs(10);
 
 /// An error restoring the state of the previous agent process.
 #[derive(Debug, thiserror::Error)]
@@ -77,7 +77,7 @@ pub(crate) struct Engine<R> {
     /// Failed actions, with the time of their next retry.
     paused: BTreeMap<Action, (Instant, Backoff)>,
     effects: JoinSet<(Action, Outcome)>,
-    told: names::Told,
+    told: names::PublishedNames,
 }
 
 impl<R: Runtime> Engine<R> {
@@ -95,7 +95,7 @@ impl<R: Runtime> Engine<R> {
     ) -> Result<Self, EngineError> {
         let kept = records.load()?;
         let found = restore::restore(&*runtime, &kept).await?;
-        let Kept {
+        let LoadedRecords {
             mut tasks,
             unreadable,
         } = kept;
@@ -103,12 +103,12 @@ impl<R: Runtime> Engine<R> {
             let id = task.definition.id.clone();
             let of = |index| found.get(&ContainerId::new(&id, index)).copied();
             task.adopt(of, now());
-            if !task.is_only_kept() {
+            if !task.is_record_only() {
                 info!(task = %id, status = report::last_status(task), "adopted");
             }
         }
         // Tasks that remain only as a record have not changed.
-        let dirty = tasks.iter().filter(|(_, task)| !task.is_only_kept());
+        let dirty = tasks.iter().filter(|(_, task)| !task.is_record_only());
         Ok(Self {
             runtime,
             records,
@@ -126,7 +126,7 @@ impl<R: Runtime> Engine<R> {
             busy: BTreeSet::new(),
             paused: BTreeMap::new(),
             effects: JoinSet::new(),
-            told: names::Told::default(),
+            told: names::PublishedNames::default(),
         })
     }
 
@@ -137,7 +137,7 @@ impl<R: Runtime> Engine<R> {
         mut desired: watch::Receiver<Desired>,
         mut evictions: mpsc::Receiver<Eviction>,
         report: &watch::Sender<TaskReport>,
-        ending: &Ending,
+        ending: &ShutdownSignals,
     ) {
         loop {
             let wake = self.pass();
@@ -180,7 +180,7 @@ impl<R: Runtime> Engine<R> {
     /// Starts the planned actions and returns the time of the next pass.
     fn pass(&mut self) -> Option<Instant> {
         self.keep();
-        self.tell_names();
+        self.update_hosts_files();
         let now = now();
         let plan = plan(&self.tasks, self.settings, now);
         let pass = now;
@@ -221,7 +221,7 @@ impl<R: Runtime> Engine<R> {
         for desired in desired {
             let id = TaskId::parse(&desired.task_id);
             if let Some(record) = id.as_ref().and_then(|id| self.left_alone.get(id)) {
-                if Wanted::of(desired) != Wanted::Running {
+                if DesiredTaskState::of(desired) != DesiredTaskState::Running {
                     let (task, path) = (&desired.task_id, record.path.display());
                     warn!(task, %path, "cannot stop a task whose record cannot be read");
                 }
@@ -231,7 +231,7 @@ impl<R: Runtime> Engine<R> {
             if let Some(task) = known {
                 gone.remove(&task.definition.id);
                 let failed = task.lacks_secrets(&desired.secrets_error, now);
-                if task.want(Wanted::of(desired), now) || failed {
+                if task.want(DesiredTaskState::of(desired), now) || failed {
                     self.dirty.insert(task.definition.id.clone());
                 }
                 continue;
@@ -247,7 +247,7 @@ impl<R: Runtime> Engine<R> {
         for id in &gone {
             if let Some(task) = self.tasks.get_mut(id)
                 && (task.has_stopped() || !self.volumes.has_disputed_copy(task))
-                && task.want(Wanted::Gone, now)
+                && task.want(DesiredTaskState::Gone, now)
             {
                 self.dirty.insert(id.clone());
             }

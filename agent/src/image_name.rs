@@ -8,7 +8,7 @@ use oci_client::Reference;
 use regex_lite::Regex;
 
 const DOCKER_HUB: &str = "docker.io";
-const LONGEST_REPOSITORY: usize = 255;
+const MAX_REPOSITORY_LENGTH: usize = 255;
 
 /// Captures the registry, repository, tag and digest. `Reference`'s own parser uses a Unicode regex, which takes tens
 /// of megabytes and stalls the agent while it compiles.
@@ -79,7 +79,7 @@ impl FromStr for ImageName {
     fn from_str(text: &str) -> Result<Self, NameError> {
         let parts = NAME
             .captures(text)
-            .filter(|parts| parts[2].len() <= LONGEST_REPOSITORY)
+            .filter(|parts| parts[2].len() <= MAX_REPOSITORY_LENGTH)
             .ok_or_else(|| NameError(text.to_owned()))?;
         let [registry, tag, digest] =
             [1, 3, 4].map(|at| parts.get(at).map(|part| part.as_str().to_owned()));

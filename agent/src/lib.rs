@@ -34,8 +34,8 @@ mod volumes;
 pub use agent::{
     AgentError, import_image, kept_volumes, list_images, remove, remove_image, run, run_on,
 };
-pub use config::EndNotice;
 pub use config::MetadataAccess;
+pub use config::TerminationNotice;
 pub use config::{Config, ConfigError, Containerd};
 pub use host::identity::{IdentityError, container_instance_id};
 pub use host::name::NameError;

@@ -121,7 +121,7 @@ impl Network {
     ) -> Result<(), NetworkError> {
         let subnets = self.links.bridge(&self.bridge, self.subnet).await?;
         // Otherwise a container could advertise itself as this host's router.
-        namespace::refuse_routers(&self.bridge)?;
+        namespace::ignore_router_advertisements(&self.bridge)?;
         self.firewall.restore(subnets, attached.values()).await?;
         write("/proc/sys/net/ipv4/ip_forward", "1")?;
         // Makes host ports reachable on 127.0.0.1. The firewall, installed above, prevents containers from using this
@@ -179,13 +179,13 @@ impl Network {
         }
         let (namespace, ()) = tokio::try_join!(namespace::create(&path), async {
             self.firewall
-                .pass_on_names(name_servers::on_loopback())
+                .forward_dns(name_servers::on_loopback())
                 .await?;
             self.firewall.open(address, &attachment.bindings).await
         })?;
         if let Some(gateway) = gateway {
             let host_end = self.interfaces.of_task(id);
-            let mtu = self.links.mtu_of_the_way_out().await;
+            let mtu = self.links.default_route_mtu().await;
             return self
                 .links
                 .route_to(

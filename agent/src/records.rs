@@ -23,7 +23,7 @@ use crate::task::{Attachment, Task, TaskId};
 use record::{FormatError, Record};
 
 const RECORD: &str = "task.json";
-const OLD_SHAPE: &str = "record.json";
+const LEGACY_RECORD: &str = "record.json";
 
 /// The directory of the tasks' records, small files and logs.
 #[derive(Debug, Clone)]
@@ -43,7 +43,7 @@ pub struct RecordError {
 
 /// All task records loaded from disk.
 #[derive(Debug, Default)]
-pub(crate) struct Kept {
+pub(crate) struct LoadedRecords {
     pub tasks: BTreeMap<TaskId, Task>,
     /// Tasks whose records this agent cannot read.
     pub unreadable: BTreeMap<TaskId, Unreadable>,
@@ -76,13 +76,13 @@ impl Records {
     ///
     /// # Errors
     /// Fails if the directory cannot be read.
-    pub(crate) fn load(&self) -> Result<Kept, RecordError> {
+    pub(crate) fn load(&self) -> Result<LoadedRecords, RecordError> {
         let error = |cause| RecordError {
             operation: "read",
             path: self.directory.clone(),
             cause,
         };
-        let mut kept = Kept::default();
+        let mut kept = LoadedRecords::default();
         for entry in fs::read_dir(&self.directory).map_err(error)? {
             let entry = entry.map_err(error)?;
             let directory = entry.path();
@@ -123,7 +123,7 @@ impl Records {
     /// Fails if a file cannot be written.
     pub(crate) fn keep(&self, task: &Task) -> Result<(), RecordError> {
         let directory = self.task(&task.definition.id);
-        let (path, old_path) = (directory.join(RECORD), directory.join(OLD_SHAPE));
+        let (path, old_path) = (directory.join(RECORD), directory.join(LEGACY_RECORD));
         let record = Record::from(task);
         let write = |path: &Path, record: &Record, to: fn(&Path, &[u8]) -> io::Result<()>| {
             let bytes = serde_json::to_vec(record).map_err(io::Error::from);
@@ -135,7 +135,7 @@ impl Records {
                     cause,
                 })
         };
-        let old_shape = record.clone().in_old_shape(RECORD);
+        let old_shape = record.clone().into_legacy_format(RECORD);
         if matches!(parse(&old_path), Ok(Some(last)) if !last.has_newer()) {
             // An older agent wrote the legacy record. Replace it durably, because it would take precedence if it
             // reappeared after a power failure. The versioned record is even older, so delete it first or it could be
@@ -145,7 +145,7 @@ impl Records {
             return write(&path, &record, durable::replace);
         }
         write(&path, &record, durable::replace)?;
-        write(&old_path, &old_shape, replace_soon)
+        write(&old_path, &old_shape, replace_without_sync)
     }
 
     /// Reads a task's record, or returns `None` if there is none.
@@ -163,7 +163,7 @@ impl Records {
     pub(crate) fn forget(&self, task: &TaskId) -> Result<(), RecordError> {
         let path = self.task(task);
         remove(&path.join(RECORD))?;
-        remove(&path.join(OLD_SHAPE))?;
+        remove(&path.join(LEGACY_RECORD))?;
         match fs::remove_dir_all(&path) {
             Err(cause) if cause.kind() != io::ErrorKind::NotFound => Err(RecordError {
                 operation: "remove",
@@ -211,7 +211,7 @@ impl Records {
 /// Reads a task's record in whichever format was written last.
 fn read(directory: &Path) -> Result<Option<Task>, RecordError> {
     let record = parse(&directory.join(RECORD));
-    let old_shape = parse(&directory.join(OLD_SHAPE));
+    let old_shape = parse(&directory.join(LEGACY_RECORD));
     let record = match (record, old_shape) {
         (Ok(Some(record)), Ok(Some(newer))) if !newer.has_newer() => record.overtaken_by(newer),
         (Ok(Some(record)), _) | (Ok(None) | Err(_), Ok(Some(record))) => record,
@@ -253,7 +253,7 @@ fn places(directory: &Path) -> BTreeMap<usize, Attachment> {
         let bytes = fs::read(directory.join(name)).ok()?;
         serde_json::from_slice::<Record>(&bytes).ok()
     };
-    let record = read(RECORD).or_else(|| read(OLD_SHAPE));
+    let record = read(RECORD).or_else(|| read(LEGACY_RECORD));
     let containers = record.into_iter().flat_map(|record| record.containers);
     let places = containers.map(|container| container.network).enumerate();
     places
@@ -274,7 +274,7 @@ fn remove(path: &Path) -> Result<(), RecordError> {
 }
 
 /// Replaces a file without fsync. The file is only a fallback for the durable record next to it.
-fn replace_soon(path: &Path, contents: &[u8]) -> io::Result<()> {
+fn replace_without_sync(path: &Path, contents: &[u8]) -> io::Result<()> {
     let draft = path.with_extension("new");
     let mut options = OpenOptions::new();
     let options = options.write(true).create(true).truncate(true).mode(0o600);

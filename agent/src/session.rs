@@ -29,7 +29,7 @@ use tonic::transport::Channel;
 use tonic::{Code, Status};
 use tracing::{debug, error, info, warn};
 
-use crate::config::LARGEST_MESSAGE;
+use crate::config::MAX_MESSAGE_SIZE;
 use crate::host::identity::{Identity, IdentityError};
 use crate::logs::forwarding::Forwarding;
 use crate::network::Network;
@@ -86,7 +86,7 @@ pub(crate) struct Session {
     /// Streams that the control plane asks for.
     pub(crate) streams: mpsc::Sender<OpenStream>,
     /// Requests for this host's resource usage.
-    pub(crate) usage: mpsc::Sender<usage::Asked>,
+    pub(crate) usage: mpsc::Sender<usage::PendingUsageRequest>,
     /// Absent with a runtime that has no network.
     pub(crate) network: Option<Arc<Network>>,
     /// Absent with a runtime that pulls nothing.
@@ -139,7 +139,7 @@ impl Session {
         say(&send, Message::Register(register)).await?;
         self.report.mark_changed();
         let mut client =
-            AgentSessionClient::new(channel.clone()).max_decoding_message_size(LARGEST_MESSAGE);
+            AgentSessionClient::new(channel.clone()).max_decoding_message_size(MAX_MESSAGE_SIZE);
         let opened = timeout(DEADLINE, client.session(ReceiverStream::new(receive))).await;
         let opened = opened.map_err(|_| SessionError::Stalled)?;
         let opened = opened.map_err(ended)?;
@@ -207,7 +207,7 @@ impl Session {
                         Some(Instruction::SampleUsage(request)) => {
                             let client = AgentSessionClient::new(channel.clone());
                             // Drop the request if the queue is full.
-                            let _ = self.usage.try_send(usage::Asked { request, client });
+                            let _ = self.usage.try_send(usage::PendingUsageRequest { request, client });
                         }
                         // From a control plane that is newer than this agent.
                         None => debug!("an instruction is not known here"),

@@ -35,12 +35,12 @@ pub(crate) use definition::{Definition, LOG_DRIVERS, NetworkMode, Sharing, TaskI
 pub(crate) use transition::Now;
 
 /// The kernel's range of CPU shares. ECS uses the minimum for the values 0 and 1.
-const LEAST_SHARES: u64 = 2;
-const MOST_SHARES: u64 = 262_144;
+const MIN_SHARES: u64 = 2;
+const MAX_SHARES: u64 = 262_144;
 
 /// A task's desired state.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) enum Wanted {
+pub(crate) enum DesiredTaskState {
     Running,
     /// Stopped, and remembered until it leaves the desired set.
     Stopped,
@@ -208,7 +208,7 @@ pub(crate) struct Times {
 #[derive(Debug, Clone, PartialEq)]
 pub(crate) struct Task {
     pub definition: Definition,
-    pub wanted: Wanted,
+    pub wanted: DesiredTaskState,
     pub containers: Vec<Container>,
     /// Set when the task has stopped, or must stop, without a request from the control plane.
     pub cause: Option<StopCause>,
@@ -233,13 +233,13 @@ impl Task {
     /// Returns whether the task is stopping or has stopped.
     #[must_use]
     pub(crate) fn is_ending(&self) -> bool {
-        self.wanted != Wanted::Running || self.cause.is_some()
+        self.wanted != DesiredTaskState::Running || self.cause.is_some()
     }
 
     /// Returns whether only the task's record and logs remain.
     #[must_use]
-    pub(crate) fn is_only_kept(&self) -> bool {
-        self.removed && self.wanted == Wanted::Gone
+    pub(crate) fn is_record_only(&self) -> bool {
+        self.removed && self.wanted == DesiredTaskState::Gone
     }
 
     /// Returns the task's relative weight under CPU contention.
@@ -248,8 +248,8 @@ impl Task {
         let containers = self.containers.iter();
         let sum = containers.filter_map(|one| u64::try_from(one.definition.cpu?).ok());
         match self.definition.cpu_units {
-            0 => sum.sum::<u64>().clamp(LEAST_SHARES, MOST_SHARES),
-            units => u64::from(units).clamp(LEAST_SHARES, MOST_SHARES),
+            0 => sum.sum::<u64>().clamp(MIN_SHARES, MAX_SHARES),
+            units => u64::from(units).clamp(MIN_SHARES, MAX_SHARES),
         }
     }
 

@@ -36,7 +36,7 @@ pub(crate) enum Open {
 #[derive(Debug, Clone)]
 pub(crate) struct AccessLog {
     messages: SyncSender<Message>,
-    lost: Lost,
+    lost: DroppedLines,
 }
 
 /// Messages to the writer.
@@ -50,7 +50,7 @@ enum Message {
 
 /// Counts dropped lines.
 #[derive(Debug, Clone, Default)]
-struct Lost(Arc<LostCounts>);
+struct DroppedLines(Arc<LostCounts>);
 
 #[derive(Debug, Default)]
 struct LostCounts {
@@ -59,13 +59,13 @@ struct LostCounts {
     untold: AtomicU64,
 }
 
-impl Lost {
+impl DroppedLines {
     fn add(&self, lines: u64) {
         self.0.ever.fetch_add(lines, Relaxed);
         self.0.untold.fetch_add(lines, Relaxed);
     }
 
-    fn since_the_last_time(&self) -> u64 {
+    fn take_unreported(&self) -> u64 {
         self.0.untold.swap(0, Relaxed)
     }
 }
@@ -98,7 +98,7 @@ impl AccessLog {
             }
         };
         let (messages, queue) = sync_channel(QUEUE);
-        let lost = Lost::default();
+        let lost = DroppedLines::default();
         let output = Output::new(path, format, file, lost.clone());
         let thread = std::thread::Builder::new()
             .name("access-log".to_owned())

@@ -1,7 +1,7 @@
 //! Per-client limits on concurrent connections and request rate.
 //!
 //! A client is an IPv4 address or an IPv6 /64, because one subscriber owns a whole /64. Connections are counted for
-//! every client. Request rates are tracked for at most `MOST_REMEMBERED` clients, and further ones are not limited: one
+//! every client. Request rates are tracked for at most `MAX_TRACKED_CLIENTS` clients, and further ones are not limited: one
 //! client with that many addresses is indistinguishable from many clients.
 
 use std::collections::HashMap;
@@ -12,7 +12,7 @@ use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
 
-const MOST_REMEMBERED: usize = 65_536;
+const MAX_TRACKED_CLIENTS: usize = 65_536;
 
 /// Identifies a client: an IPv4 address or an IPv6 /64.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
@@ -47,7 +47,7 @@ impl Connections {
     }
 
     /// Admits a connection, or returns `None` if the address is at its limit.
-    pub(crate) fn admit(self: &Arc<Self>, address: IpAddr) -> Option<Admitted> {
+    pub(crate) fn admit(self: &Arc<Self>, address: IpAddr) -> Option<AddressPermit> {
         let source = Source::of(address);
         let mut open = self.open.lock();
         let count = open.entry(source).or_insert(0);
@@ -57,7 +57,7 @@ impl Connections {
         *count += 1;
         drop(open);
         let connections = Arc::clone(self);
-        Some(Admitted {
+        Some(AddressPermit {
             connections,
             source,
         })
@@ -66,12 +66,12 @@ impl Connections {
 
 /// Counts a connection against its address until dropped.
 #[derive(Debug)]
-pub(crate) struct Admitted {
+pub(crate) struct AddressPermit {
     connections: Arc<Connections>,
     source: Source,
 }
 
-impl Drop for Admitted {
+impl Drop for AddressPermit {
     fn drop(&mut self) {
         let mut open = self.connections.open.lock();
         if let Some(count) = open.get_mut(&self.source) {
@@ -134,7 +134,7 @@ impl Meter {
     pub(crate) fn take(&self, address: IpAddr, now: Instant) -> Result<(), Duration> {
         let source = Source::of(address);
         let mut due = self.due.lock();
-        if due.len() >= MOST_REMEMBERED && !due.contains_key(&source) {
+        if due.len() >= MAX_TRACKED_CLIENTS && !due.contains_key(&source) {
             // Idle addresses are evicted every second. Scanning for them here would let a client that fills the map
             // waste CPU.
             return Ok(());
@@ -221,11 +221,11 @@ mod tests {
     fn no_more_addresses_are_remembered_than_there_is_room_for() {
         let meter = meter(1, 1);
         let now = Instant::now();
-        for number in 0..=u32::try_from(MOST_REMEMBERED).unwrap() {
+        for number in 0..=u32::try_from(MAX_TRACKED_CLIENTS).unwrap() {
             let client = IpAddr::from(number.to_be_bytes());
             assert_eq!(meter.take(client, now), Ok(()));
         }
-        assert_eq!(meter.due.lock().len(), MOST_REMEMBERED);
+        assert_eq!(meter.due.lock().len(), MAX_TRACKED_CLIENTS);
         let known = IpAddr::from(0_u32.to_be_bytes());
         assert!(meter.take(known, now).is_err(), "the first are still known");
         meter.forget_idle(now + Duration::from_secs(1));

@@ -45,21 +45,21 @@ impl Alarm {
     ///
     /// This does not wrap the task's future, because async functions store their arguments twice, which wastes memory
     /// on the many idle connections.
-    pub(crate) async fn wake_me(&self, worker: usize) -> Woken<'_> {
+    pub(crate) async fn wake_me(&self, worker: usize) -> AlarmRegistration<'_> {
         let tasks = &self.workers[worker];
         let waker = std::future::poll_fn(|cx| Poll::Ready(cx.waker().clone())).await;
         let place = tasks.lock().insert(waker);
-        Woken { tasks, place }
+        AlarmRegistration { tasks, place }
     }
 }
 
 /// Keeps a task registered with the alarm until dropped.
-pub(crate) struct Woken<'a> {
+pub(crate) struct AlarmRegistration<'a> {
     tasks: &'a Mutex<Slab<Waker>>,
     place: usize,
 }
 
-impl Drop for Woken<'_> {
+impl Drop for AlarmRegistration<'_> {
     fn drop(&mut self) {
         self.tasks.lock().remove(self.place);
     }

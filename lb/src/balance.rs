@@ -53,7 +53,7 @@ pub(crate) fn pick(
 ) -> Option<usize> {
     let (wanted, fit) = fit(targets)?;
     let chosen = match algorithm {
-        Algorithm::RoundRobin if !starts_slowly(targets, wanted) => {
+        Algorithm::RoundRobin if !any_in_slow_start(targets, wanted) => {
             of_standing(targets, wanted).nth(turn % fit)
         }
         Algorithm::RoundRobin | Algorithm::WeightedRandom => by_weight(targets, wanted, draw),
@@ -101,7 +101,7 @@ fn of_standing(targets: &impl Targets, wanted: Standing) -> impl Iterator<Item =
     (0..targets.count()).filter(move |index| targets.standing(*index) == wanted)
 }
 
-fn starts_slowly(targets: &impl Targets, wanted: Standing) -> bool {
+fn any_in_slow_start(targets: &impl Targets, wanted: Standing) -> bool {
     // The weight is checked first, because without slow start it is a constant, and the standing is not.
     (0..targets.count())
         .any(|index| targets.weight(index) < FULL_WEIGHT && targets.standing(index) == wanted)

@@ -31,7 +31,7 @@ use crate::health::UNPROBED;
 use crate::registry::Registry;
 use crate::session::Identity;
 use crate::shared::{OpenListener, Shared};
-use crate::table::disk::{Disk, InForce};
+use crate::table::disk::{AppliedTable, Disk};
 use crate::table::{Draft, Listener, TableError};
 use crate::tls::Keyring;
 use crate::traffic::BOUNDS;
@@ -41,7 +41,7 @@ use sockets::{Open, bind, bind_error, by_port, host_addresses};
 
 const REPORT_INTERVAL: Duration = Duration::from_secs(1);
 const ADDRESS_INTERVAL: Duration = Duration::from_secs(5);
-const LONGEST_SAVE: Duration = Duration::from_secs(2);
+const MAX_SAVE: Duration = Duration::from_secs(2);
 /// How long a successor waits for each target's first probe. A target whose host is down never responds.
 const FIRST_PROBES: Duration = Duration::from_secs(5);
 
@@ -286,7 +286,9 @@ impl Control {
         self.registry.retire_counts(&deployments);
         let table = Arc::new(table);
         self.table = Some(Arc::clone(&table));
-        self.disk.newest.send_replace(InForce { number, table });
+        self.disk
+            .newest
+            .send_replace(AppliedTable { number, table });
         self.enforce().await?;
         Ok(())
     }

@@ -11,7 +11,7 @@ use roadstead_proto::lb::DeploymentCounts;
 use crate::counter::Counter;
 
 /// How many deployments without a target group are retained. Older ones had their receipts written long ago.
-pub(crate) const MOST_RETIRED: usize = 256;
+pub(crate) const MAX_RETIRED: usize = 256;
 
 /// How the requests of one deployment ended.
 #[derive(Debug)]
@@ -73,14 +73,14 @@ impl Ledger {
         Arc::clone(counts)
     }
 
-    /// Retires the deployments that are not `in_use`. Beyond `MOST_RETIRED`, those that were retired first are forgotten.
+    /// Retires the deployments that are not `in_use`. Beyond `MAX_RETIRED`, those that were retired first are forgotten.
     pub(crate) fn retire_all_but(&mut self, in_use: impl Fn(&str) -> bool) {
         for deployment in self.deployments.keys() {
             if !in_use(deployment) && !self.retired.contains(deployment) {
                 self.retired.push_back(deployment.clone());
             }
         }
-        while self.retired.len() > MOST_RETIRED {
+        while self.retired.len() > MAX_RETIRED {
             if let Some(forgotten) = self.retired.pop_front() {
                 self.deployments.remove(&forgotten);
             }
@@ -120,7 +120,7 @@ mod tests {
     #[test]
     fn only_the_longest_retired_deployments_are_forgotten() {
         let mut ledger = Ledger::new(1);
-        for number in 0..=MOST_RETIRED {
+        for number in 0..=MAX_RETIRED {
             ledger.of(&format!("{number:04}"));
             ledger.retire_all_but(|_| false);
         }
@@ -129,6 +129,6 @@ mod tests {
         let names: Vec<_> = ledger.report().into_iter().map(|c| c.deployment).collect();
         assert!(!names.contains(&"0000".to_owned()));
         assert!(names.contains(&"0001".to_owned()));
-        assert_eq!(names.len(), MOST_RETIRED);
+        assert_eq!(names.len(), MAX_RETIRED);
     }
 }

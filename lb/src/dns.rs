@@ -15,12 +15,12 @@ use tracing::{debug, info, warn};
 use crate::handover::turn;
 use crate::shared::Shared;
 use crate::worker::listener;
-use crate::zones::Over;
+use crate::zones::DnsTransport;
 
-const MOST_CONNECTIONS: usize = 256;
+const MAX_CONNECTIONS: usize = 256;
 const BACKLOG: i32 = 128;
-const LONGEST_CONNECTION: Duration = Duration::from_secs(10);
-const LONGEST_QUERY: usize = 4096;
+const MAX_CONNECTION: Duration = Duration::from_secs(10);
+const MAX_QUERY_LENGTH: usize = 4096;
 const PAUSE: Duration = Duration::from_secs(1);
 
 /// Serves DNS until dropped, retrying on socket errors. A successor starts only once it has taken over.
@@ -61,13 +61,13 @@ fn bind(address: SocketAddr) -> io::Result<(UdpSocket, TcpListener)> {
 }
 
 async fn datagrams(socket: &UdpSocket, shared: &Shared) -> io::Result<()> {
-    let mut query = vec![0; LONGEST_QUERY];
+    let mut query = vec![0; MAX_QUERY_LENGTH];
     loop {
         let (length, client) = socket.recv_from(&mut query).await?;
         let answer = shared
             .zones
             .load()
-            .respond(&query[..length], client.ip(), Over::Udp);
+            .respond(&query[..length], client.ip(), DnsTransport::Udp);
         if let Some(answer) = answer
             && let Err(error) = socket.send_to(&answer, client).await
         {
@@ -81,10 +81,10 @@ async fn connections(socket: &TcpListener, shared: &Arc<Shared>) {
     loop {
         tokio::select! {
             Some(end) = open.join_next() => debug!(?end, "a DNS connection has ended"),
-            accepted = socket.accept(), if open.len() < MOST_CONNECTIONS => match accepted {
+            accepted = socket.accept(), if open.len() < MAX_CONNECTIONS => match accepted {
                 Ok((stream, client)) => {
                     let conversation = converse(stream, client.ip(), Arc::clone(shared));
-                    open.spawn(timeout(LONGEST_CONNECTION, conversation));
+                    open.spawn(timeout(MAX_CONNECTION, conversation));
                 }
                 Err(error) => {
                     warn!(%error, "cannot accept a DNS connection");
@@ -96,12 +96,15 @@ async fn connections(socket: &TcpListener, shared: &Arc<Shared>) {
 }
 
 async fn converse(mut stream: TcpStream, client: IpAddr, shared: Arc<Shared>) -> io::Result<()> {
-    let mut buffer = vec![0; LONGEST_QUERY];
+    let mut buffer = vec![0; MAX_QUERY_LENGTH];
     loop {
         let length = usize::from(stream.read_u16().await?);
         let query = buffer.get_mut(..length).ok_or(io::ErrorKind::InvalidData)?;
         stream.read_exact(query).await?;
-        let answer = shared.zones.load().respond(query, client, Over::Tcp);
+        let answer = shared
+            .zones
+            .load()
+            .respond(query, client, DnsTransport::Tcp);
         let answer = answer.ok_or(io::ErrorKind::InvalidData)?;
         let length = u16::try_from(answer.len()).map_err(io::Error::other)?;
         stream

@@ -3,7 +3,7 @@
 //! The successor starts accepting once it has applied its table and probed its targets, and the predecessor has
 //! yielded.
 //!
-//! `cli/src/daemon/handover.rs` starts the processes. It directs each through `Phase` and observes it through
+//! `cli/roles/src/handover.rs` starts the processes. It directs each through `Phase` and observes it through
 //! `Readiness`. Every message carries the complete state, so a late message is harmless.
 
 use std::collections::BTreeSet;
@@ -145,7 +145,7 @@ impl Supervisor {
     }
 
     /// Sets the targets that the predecessor still uses after it has stopped starting requests, or `None` if unknown.
-    pub fn predecessor_has(&self, requests: Option<BTreeSet<TargetName>>) {
+    pub fn set_predecessor_targets(&self, requests: Option<BTreeSet<TargetName>>) {
         self.held.send_replace(requests);
     }
 

@@ -15,12 +15,12 @@ pub(crate) const UNPROBED: &str = "Elb.RegistrationInProgress";
 pub(crate) const FIRST_PAUSE: Duration = Duration::from_millis(20);
 const SUSPECT_INTERVAL: Duration = Duration::from_secs(1);
 const SUSPECT_CONNECT_TIMEOUT: Duration = Duration::from_millis(500);
-const MOST_PAUSE: Duration = Duration::from_millis(250);
+const MAX_INITIAL_PROBE_INTERVAL: Duration = Duration::from_millis(250);
 
 /// How a target group's targets are probed.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct HealthCheck {
-    pub(crate) question: Question,
+    pub(crate) question: ProbeKind,
     pub(crate) transport: Transport,
     pub(crate) path: String,
     /// `None`: the target's address.
@@ -51,7 +51,7 @@ impl HealthCheck {
 
 /// The kind of request that a probe sends.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub(crate) enum Question {
+pub(crate) enum ProbeKind {
     /// No request. Accepting the connection counts as success.
     Connection,
     #[default]
@@ -195,7 +195,7 @@ impl Health {
             return check.interval;
         }
         let doublings = self.probes.saturating_sub(1).min(8);
-        (FIRST_PAUSE * 2_u32.pow(doublings)).min(MOST_PAUSE)
+        (FIRST_PAUSE * 2_u32.pow(doublings)).min(MAX_INITIAL_PROBE_INTERVAL)
     }
 
     /// Returns ELB's reason code and its text; both empty when healthy.
@@ -238,7 +238,7 @@ mod tests {
 
     fn check() -> HealthCheck {
         HealthCheck {
-            question: Question::Http1,
+            question: ProbeKind::Http1,
             port: None,
             transport: Transport::Plain,
             path: "/".to_owned(),

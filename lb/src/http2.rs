@@ -14,22 +14,22 @@ use std::pin::pin;
 use std::task::{Poll, ready};
 use std::time::{Duration, Instant};
 
-use roadstead_http1::server::{LAST_WORD, Listening, Service, linger};
+use roadstead_http1::server::{Listening, SHORT_LINGER_TIMEOUT, Service, linger};
 use roadstead_http1::{Due, Timer};
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::time::sleep_until;
 use tracing::debug;
 
 use connection::Connection;
-use gathered::Gathered;
+use gathered::CoalescingStream;
 use stream::Streams;
 pub(crate) use upload::Http2Upload;
 
 /// How long a client has to close the connection after GOAWAY.
-const FAREWELL: Duration = Duration::from_secs(1);
+const GOAWAY_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// A `Service` for multiplexed connections, with one instance per request.
-pub(crate) trait ServiceOfMany:
+pub(crate) trait MultiplexedService:
     Service<RequestBody: From<Http2Upload>, AnswerBody: Send, Tunnel: Send> + Send + Sync + 'static
 {
     /// Returns a service for one request, with its own clock.
@@ -43,9 +43,9 @@ pub(crate) trait ServiceOfMany:
 pub(crate) async fn serve<S, V>(service: V, stream: S)
 where
     S: AsyncRead + AsyncWrite + Unpin,
-    V: ServiceOfMany,
+    V: MultiplexedService,
 {
-    let stream = Gathered::new(stream);
+    let stream = CoalescingStream::new(stream);
     let connection = Connection::new(stream.clone(), service.settings().most_head_bytes);
     // When the connection ends, h2 notifies the request tasks, which end too.
     let ended = drive(&service, connection).await;
@@ -56,7 +56,7 @@ where
         );
     }
     if !matches!(ended, Err(Broken::Stream(_))) {
-        linger(stream, LAST_WORD).await;
+        linger(stream, SHORT_LINGER_TIMEOUT).await;
     }
 }
 
@@ -72,7 +72,7 @@ enum Broken {
 async fn drive<I, V>(service: &V, mut connection: Connection<I>) -> Result<(), Broken>
 where
     I: AsyncRead + AsyncWrite + Unpin,
-    V: ServiceOfMany,
+    V: MultiplexedService,
 {
     let (settings, clock) = (service.settings(), &service.progress().clock);
     let streams = Streams::new(service.progress());
@@ -94,7 +94,7 @@ where
             }
             let is_worn =
                 streams.begun() >= settings.most_requests || clock.age() >= settings.max_age;
-            if (is_worn || service.listening() != Listening::Open) && connection.say_goodbye() {
+            if (is_worn || service.listening() != Listening::Open) && connection.begin_shutdown() {
                 continue;
             }
             ready!(timer.poll(cx));
@@ -105,8 +105,8 @@ where
                     return Poll::Ready(Ok(()));
                 }
                 Due::Over(_) => {
-                    connection.say_goodbye();
-                    timer.set(now + FAREWELL);
+                    connection.begin_shutdown();
+                    timer.set(now + GOAWAY_TIMEOUT);
                 }
             }
         }

@@ -26,7 +26,7 @@ use crate::shared::Shared;
 use crate::worker::listener::{self, BindError};
 
 /// A scraper has one connection, or a few.
-const MOST_CONNECTIONS: usize = 16;
+const MAX_CONNECTIONS: usize = 16;
 const BACKLOG: i32 = 16;
 const METRICS: &str = "/metrics";
 const HEALTH: &str = "/healthz";
@@ -96,7 +96,7 @@ pub(crate) async fn serve(socket: Socket, shared: Arc<Shared>, stop: Cancellatio
             accepted = socket.accept() => accepted,
         };
         match accepted {
-            Ok((stream, _peer)) if connections.len() < MOST_CONNECTIONS => {
+            Ok((stream, _peer)) if connections.len() < MAX_CONNECTIONS => {
                 let (shared, stop) = (Arc::clone(&shared), stop.clone());
                 connections.spawn(async move {
                     let service = service_fn(|request| answer(request, &shared));

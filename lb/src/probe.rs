@@ -16,7 +16,7 @@ use tokio::time::{sleep, timeout, timeout_at};
 use tracing::debug;
 
 use self::http2::Duplex;
-use crate::health::{HealthCheck, Outcome, Question};
+use crate::health::{HealthCheck, Outcome, ProbeKind};
 use crate::protocol::{Protocol, Transport};
 use crate::proxy_protocol::ProxyProtocol;
 use crate::target::Target;
@@ -44,8 +44,8 @@ pub(crate) fn connector(check: &HealthCheck) -> Option<Connector> {
 
 fn protocol(check: &HealthCheck) -> Protocol {
     match check.question {
-        Question::Connection | Question::Http1 => Protocol::Http1,
-        Question::Http2 | Question::Grpc => Protocol::Http2,
+        ProbeKind::Connection | ProbeKind::Http1 => Protocol::Http1,
+        ProbeKind::Http2 | ProbeKind::Grpc => Protocol::Http2,
     }
 }
 
@@ -93,7 +93,7 @@ async fn introduced(
     check: &HealthCheck,
 ) -> io::Result<TcpStream> {
     if let Some(protocol) = proxy_protocol
-        && !matches!(check.question, Question::Connection)
+        && !matches!(check.question, ProbeKind::Connection)
     {
         let header = protocol.header(stream.local_addr()?, stream.peer_addr()?);
         stream.write_all(&header).await?;
@@ -137,10 +137,10 @@ async fn ask_over(
     let path = &check.path;
     let host = check.host.clone().unwrap_or_else(|| address.to_string());
     let code = match check.question {
-        Question::Connection => return Ok(Answer::Connection),
-        Question::Http1 => http1(stream, &host, path).await?,
-        Question::Http2 => http2::get(stream, &format!("{scheme}://{host}{path}")).await?,
-        Question::Grpc => http2::call(stream, &format!("{scheme}://{host}{path}")).await?,
+        ProbeKind::Connection => return Ok(Answer::Connection),
+        ProbeKind::Http1 => http1(stream, &host, path).await?,
+        ProbeKind::Http2 => http2::get(stream, &format!("{scheme}://{host}{path}")).await?,
+        ProbeKind::Grpc => http2::call(stream, &format!("{scheme}://{host}{path}")).await?,
     };
     Ok(code.map_or(Answer::Nothing, Answer::Code))
 }

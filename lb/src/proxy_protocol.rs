@@ -12,9 +12,9 @@ use tokio::io::{AsyncRead, AsyncReadExt as _};
 /// The beginning of a version 2 header. Every version 1 header is longer than this.
 const SIGNATURE: &[u8; 12] = b"\r\n\r\n\0\r\nQUIT\n";
 /// The longest header of version 1.
-const MOST_TEXT: usize = 107;
+const MAX_V1_HEADER_BYTES: usize = 107;
 /// Room for the addresses, and for a few kilobytes of additional fields.
-const MOST_PAYLOAD: usize = 4096;
+const MAX_PAYLOAD: usize = 4096;
 
 /// The PROXY protocol version sent to targets.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -61,7 +61,7 @@ pub(crate) async fn read<S: AsyncRead + Unpin>(stream: &mut S) -> io::Result<Opt
         let [_, _, high, low] = fixed;
         header.extend_from_slice(&fixed);
         let payload = usize::from(u16::from_be_bytes([high, low]));
-        if payload > MOST_PAYLOAD {
+        if payload > MAX_PAYLOAD {
             return Err(malformed());
         }
         let start = header.len();
@@ -69,7 +69,7 @@ pub(crate) async fn read<S: AsyncRead + Unpin>(stream: &mut S) -> io::Result<Opt
         stream.read_exact(&mut header[start..]).await?;
     } else {
         while header.last() != Some(&b'\n') {
-            if header.len() >= MOST_TEXT {
+            if header.len() >= MAX_V1_HEADER_BYTES {
                 return Err(malformed());
             }
             header.push(stream.read_u8().await?);

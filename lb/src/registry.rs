@@ -27,10 +27,10 @@ use crate::table::{
 };
 use crate::target::{GroupContext, Start, Target};
 use crate::traffic::Traffic;
-use crate::waiting::Room;
+use crate::waiting::WaitQueue;
 use crate::web_acl::RateCounts;
 use deployments::Deployments;
-use entry::{CUT_GRACE, Entry, is_spoken_to_as};
+use entry::{CUT_GRACE, Entry, has_same_endpoint};
 
 /// All targets of the newest table.
 #[derive(Debug)]
@@ -41,9 +41,9 @@ pub(crate) struct Registry {
     pool_size: usize,
     changed: Arc<Notify>,
     targets: BTreeMap<TargetName, Entry>,
-    groups: BTreeMap<String, KeptGroup>,
+    groups: BTreeMap<String, RetainedGroup>,
     /// By port and ARN.
-    listeners: BTreeMap<(u16, String), KeptListener>,
+    listeners: BTreeMap<(u16, String), RetainedListener>,
     rate_counts: RateCounts,
     ledger: Ledger,
     deployments: Deployments,
@@ -51,15 +51,15 @@ pub(crate) struct Registry {
 
 /// The parts of a target group that outlive a table.
 #[derive(Debug)]
-struct KeptGroup {
+struct RetainedGroup {
     rounds: Arc<Rounds>,
-    room: Arc<Room>,
+    room: Arc<WaitQueue>,
     traffic: Arc<Traffic>,
 }
 
 /// The parts of a listener that outlive a table.
 #[derive(Debug)]
-struct KeptListener {
+struct RetainedListener {
     identity: Arc<ListenerIdentity>,
     meter: Option<Arc<Meter>>,
 }
@@ -147,9 +147,9 @@ impl Registry {
             .collect();
         let workers = self.workers;
         let kept = self.groups.entry(group.arn.clone());
-        let kept = kept.or_insert_with(|| KeptGroup {
+        let kept = kept.or_insert_with(|| RetainedGroup {
             rounds: Arc::new(Rounds::new(workers)),
-            room: Arc::new(Room::new(Arc::clone(&self.changed))),
+            room: Arc::new(WaitQueue::new(Arc::clone(&self.changed))),
             traffic: Arc::new(Traffic::new(workers)),
         });
         let (rounds, room) = (Arc::clone(&kept.rounds), Arc::clone(&kept.room));
@@ -165,7 +165,7 @@ impl Registry {
             pool_size: self.pool_size,
         };
         // A new target uses slow start only if another in its group is already at full weight.
-        let start = if is_at_work(before, &group) {
+        let start = if has_full_weight_target(before, &group) {
             Start::Slow
         } else {
             Start::Full
@@ -228,7 +228,7 @@ impl Registry {
     ) -> Listener {
         let workers = self.workers;
         let kept = self.listeners.entry((port, draft.arn.clone()));
-        let kept = kept.or_insert_with(|| KeptListener {
+        let kept = kept.or_insert_with(|| RetainedListener {
             identity: Arc::new(ListenerIdentity {
                 arn: draft.arn,
                 traffic: Traffic::new(workers),
@@ -277,7 +277,7 @@ impl Registry {
             None => (fresh, start),
         };
         let (known, former) = match before {
-            Some(mut entry) if is_spoken_to_as(&entry.target, draft, group_context) => {
+            Some(mut entry) if has_same_endpoint(&entry.target, draft, group_context) => {
                 entry.former.retain(|former| former.requests() > 0);
                 (Some(entry), Vec::new())
             }
@@ -405,7 +405,7 @@ impl Registry {
 }
 
 /// Returns whether the group has a healthy target that has its full share.
-fn is_at_work(before: &BTreeMap<TargetName, Entry>, group: &GroupDraft) -> bool {
+fn has_full_weight_target(before: &BTreeMap<TargetName, Entry>, group: &GroupDraft) -> bool {
     let now = Instant::now();
     let slow_start = group.slow_start.unwrap_or_default();
     let mut own = group

@@ -29,7 +29,7 @@ pub(crate) use redirect::Redirect;
 
 /// The request attributes that rules match on.
 #[derive(Debug, Clone)]
-pub(crate) struct Asked<'a> {
+pub(crate) struct RequestAttributes<'a> {
     pub(crate) method: &'a str,
     /// Without its port.
     pub(crate) host: &'a str,
@@ -94,7 +94,7 @@ pub(crate) struct Ambiguous;
 /// Fails when it depends on how a server reads the path.
 pub(crate) fn route<'a, G>(
     rules: &'a [Rule<G>],
-    asked: &Asked<'_>,
+    asked: &RequestAttributes<'_>,
 ) -> Result<Option<&'a Rule<G>>, Ambiguous> {
     match &asked.readings {
         None => Ok(first(rules, asked, Reading::Strict(asked.path.as_bytes()))),
@@ -106,7 +106,7 @@ pub(crate) fn route<'a, G>(
 #[cold]
 fn of_both<'a, G>(
     rules: &'a [Rule<G>],
-    asked: &Asked<'_>,
+    asked: &RequestAttributes<'_>,
     readings: &Readings,
 ) -> Result<Option<&'a Rule<G>>, Ambiguous> {
     if readings.are_more {
@@ -122,7 +122,11 @@ fn of_both<'a, G>(
 }
 
 #[inline]
-fn first<'a, G>(rules: &'a [Rule<G>], asked: &Asked<'_>, path: Reading<'_>) -> Option<&'a Rule<G>> {
+fn first<'a, G>(
+    rules: &'a [Rule<G>],
+    asked: &RequestAttributes<'_>,
+    path: Reading<'_>,
+) -> Option<&'a Rule<G>> {
     // Cache the last missing header. Rules for the same header are usually adjacent, and most requests lack it.
     let mut absent = None;
     rules.iter().find(|rule| {

@@ -18,9 +18,9 @@ use crate::control::{ApplyError, Control};
 use crate::handover::{Phase, Supervised, turn};
 use crate::session::{self, Identity, IdentityError};
 use crate::shared::Shared;
-use crate::table::disk::{Disk, InForce};
-use crate::table::file::TableFileError;
-use crate::table::{TableError, disk, file};
+use crate::table::TableError;
+use crate::table::disk::{self, AppliedTable, Disk};
+use crate::table::file::{self, TableFileError};
 use crate::trace::Tracer;
 use crate::worker::{BindError, Worker, WorkerError};
 use crate::{dns, metrics};
@@ -148,7 +148,7 @@ pub async fn run_supervised(
         .map(|index| Worker::start(Arc::clone(&shared), index))
         .collect::<Result<Vec<_>, _>>()
         .map_err(LbError::Start)?;
-    let newest = watch::Sender::<InForce>::default();
+    let newest = watch::Sender::<AppliedTable>::default();
     let (sender, tables) = mpsc::channel(1);
     let session_reports = reports.subscribe();
     let to_save = newest.subscribe();

@@ -22,10 +22,10 @@ pub use identity::{IdentityError, node_id};
 
 const OPEN_DEADLINE: Duration = Duration::from_secs(10);
 const FIRST_PAUSE: Duration = Duration::from_millis(50);
-const MOST_PAUSE: Duration = Duration::from_secs(2);
+const MAX_PAUSE: Duration = Duration::from_secs(2);
 
 /// The message size limit, twice the size of a table with a million targets.
-const MOST_BYTES: usize = 256 * 1024 * 1024;
+const MAX_BYTES: usize = 256 * 1024 * 1024;
 
 /// Why a session is over.
 #[derive(Debug, thiserror::Error)]
@@ -47,7 +47,7 @@ pub(crate) async fn keep(
     tables: mpsc::Sender<Table>,
     stop: CancellationToken,
 ) {
-    let mut backoff = Backoff::new(FIRST_PAUSE, MOST_PAUSE);
+    let mut backoff = Backoff::new(FIRST_PAUSE, MAX_PAUSE);
     loop {
         let session = converse(&control_plane, &reports, &tables, &mut backoff);
         let error = tokio::select! {
@@ -79,7 +79,7 @@ async fn converse(
     let outcome: Result<(), SessionError> = async {
         let channel = control_plane.connect().await?;
         let mut client =
-            LoadBalancerSessionClient::new(channel).max_decoding_message_size(MOST_BYTES);
+            LoadBalancerSessionClient::new(channel).max_decoding_message_size(MAX_BYTES);
         let session = client.session(WatchStream::new(reports.clone()));
         let response = timeout(OPEN_DEADLINE, session)
             .await

@@ -37,7 +37,7 @@ pub(crate) struct Shared {
     pub(crate) connections: Arc<Semaphore>,
     pub(crate) by_address: Arc<Connections>,
     /// The number of in-flight requests per worker.
-    pub(crate) under_way: Box<[UnderWay]>,
+    pub(crate) under_way: Box<[InFlightCounter]>,
     /// Problems that prevent the newest table from being fully applied.
     pub(crate) trouble: Mutex<Trouble>,
 }
@@ -45,9 +45,9 @@ pub(crate) struct Shared {
 /// A worker's in-flight request count, on its own cache line.
 #[derive(Debug, Default)]
 #[repr(align(64))]
-pub(crate) struct UnderWay(AtomicUsize);
+pub(crate) struct InFlightCounter(AtomicUsize);
 
-impl UnderWay {
+impl InFlightCounter {
     /// Increments the count and returns the new value.
     pub(crate) fn begin(&self) -> usize {
         self.0.fetch_add(1, Relaxed) + 1
@@ -75,7 +75,7 @@ impl Shared {
     }
 
     pub(crate) fn requests_under_way(&self) -> usize {
-        self.under_way.iter().map(UnderWay::count).sum()
+        self.under_way.iter().map(InFlightCounter::count).sum()
     }
 
     pub(crate) fn new(
@@ -94,7 +94,7 @@ impl Shared {
             limits: config.limits(),
             by_address: Arc::new(by_address),
             alarm: Alarm::new(workers),
-            under_way: (0..workers).map(|_| UnderWay::default()).collect(),
+            under_way: (0..workers).map(|_| InFlightCounter::default()).collect(),
             config,
             table: ArcSwap::from_pointee(RoutingTable::default()),
             zones: ArcSwap::default(),

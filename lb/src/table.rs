@@ -14,7 +14,8 @@ mod udp_listener;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
+use std::sync::atomic::AtomicUsize;
+use std::sync::atomic::Ordering::Relaxed;
 use std::time::{Duration, Instant, UNIX_EPOCH};
 
 use roadstead_proto::lb;
@@ -27,11 +28,11 @@ use crate::routing::Rule;
 use crate::target::Target;
 use crate::tls::Keyring;
 use crate::traffic::Traffic;
-use crate::waiting::Room;
+use crate::waiting::WaitQueue;
 use crate::web_acl::{IpSets, WebAcl};
 pub use error::TableError;
 pub(crate) use group::{GroupDraft, ProtocolVersion, TargetDraft};
-pub(crate) use listener::{Access, ListenerDraft, Restrictions, Speaks, Told};
+pub(crate) use listener::{Access, ClientProtocol, ListenerDraft, Restrictions, TcpMatchMode};
 pub(crate) use shared_port::SharedPort;
 pub(crate) use udp_listener::UdpListener;
 
@@ -48,7 +49,7 @@ pub(crate) struct RoutingTable {
 #[derive(Debug)]
 pub(crate) struct Listener {
     pub(crate) port: u16,
-    pub(crate) speaks: Speaks,
+    pub(crate) speaks: ClientProtocol,
     /// Connections begin with a header of the PROXY protocol.
     pub(crate) proxy_protocol: bool,
     pub(crate) access: Access,
@@ -94,9 +95,9 @@ pub(crate) struct TargetGroup {
     pub(crate) remote: bool,
     /// The ARN of the group that takes its requests while none of its targets is healthy.
     pub(crate) failover: Option<String>,
-    pub(crate) waiting: Waiting,
+    pub(crate) waiting: QueuePolicy,
     /// Where requests wait for a target.
-    pub(crate) room: Arc<Room>,
+    pub(crate) room: Arc<WaitQueue>,
     pub(crate) traffic: Arc<Traffic>,
     /// The counters of its service's primary deployment, for requests that reach no target.
     pub(crate) deployment_traffic: Option<Arc<Traffic>>,
@@ -104,7 +105,7 @@ pub(crate) struct TargetGroup {
 
 /// A target group's queueing policy.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) struct Waiting {
+pub(crate) struct QueuePolicy {
     /// The maximum queue length.
     pub(crate) most: usize,
     /// The queue timeout. If `None`, a request without a target is rejected immediately.

@@ -25,7 +25,7 @@ use crate::proxy_protocol::ProxyProtocol;
 use crate::tls::Connector;
 use crate::traffic::{CountedAnswer, Traffic};
 use crate::upstream::{Http2Pool, Pool};
-use crate::waiting::Room;
+use crate::waiting::WaitQueue;
 use gate::{Gate, REQUESTS};
 use performance::Performance;
 pub(crate) use performance::Start;
@@ -69,7 +69,7 @@ pub(crate) struct GroupContext {
     /// Wakes the control loop when something is to be reported.
     pub(crate) changed: Arc<Notify>,
     /// Where requests wait for a target of its group.
-    pub(crate) room: Arc<Room>,
+    pub(crate) room: Arc<WaitQueue>,
     /// The counts of the group.
     pub(crate) traffic: Arc<Traffic>,
     /// How many unused connections each worker keeps for each target.
@@ -187,7 +187,7 @@ impl Target {
     }
 
     /// Records a complete response.
-    fn has_served(&self) {
+    fn record_success(&self) {
         if self.performance.answered() {
             info!(target = %self.address, group = %self.group_context.group, "no longer ejected: it answers again");
         }
@@ -215,7 +215,7 @@ impl Target {
     }
 
     /// Counts a connection relayed to this target.
-    pub(crate) fn has_a_connection(&self, worker: usize) {
+    pub(crate) fn count_relayed_connection(&self, worker: usize) {
         for traffic in [&self.traffic, self.group_context.traffic.as_ref()] {
             traffic.connected(worker);
         }

@@ -26,7 +26,7 @@ pub(crate) const CLASSES: [&str; 5] = ["1xx", "2xx", "3xx", "4xx", "5xx"];
 
 /// The origin of a response.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum By {
+pub(crate) enum ResponseOrigin {
     Target,
     LoadBalancer,
 }
@@ -34,7 +34,7 @@ pub(crate) enum By {
 /// A classified response, ready to count for its listener, target group and target.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct CountedAnswer {
-    by: By,
+    by: ResponseOrigin,
     class: usize,
     microseconds: u64,
     bucket: usize,
@@ -42,7 +42,7 @@ pub(crate) struct CountedAnswer {
 
 impl CountedAnswer {
     /// `took` is the time from the request head to the response head.
-    pub(crate) fn new(by: By, status: StatusCode, took: Duration) -> Self {
+    pub(crate) fn new(by: ResponseOrigin, status: StatusCode, took: Duration) -> Self {
         let microseconds = u64::try_from(took.as_micros()).unwrap_or(u64::MAX);
         Self {
             by,
@@ -112,8 +112,8 @@ impl Traffic {
     pub(crate) fn answered(&self, worker: usize, answer: CountedAnswer) {
         let shard = &self.shards[worker];
         match answer.by {
-            By::LoadBalancer => shard.by_load_balancer[answer.class].add(1),
-            By::Target => {
+            ResponseOrigin::LoadBalancer => shard.by_load_balancer[answer.class].add(1),
+            ResponseOrigin::Target => {
                 shard.by_target[answer.class].add(1);
                 shard.microseconds.add(answer.microseconds);
                 shard.buckets[answer.bucket].add(1);
@@ -209,20 +209,24 @@ mod tests {
         let ok = StatusCode::OK;
         traffic.answered(
             0,
-            CountedAnswer::new(By::Target, ok, Duration::from_micros(250)),
+            CountedAnswer::new(ResponseOrigin::Target, ok, Duration::from_micros(250)),
         );
         traffic.answered(
             1,
-            CountedAnswer::new(By::Target, ok, Duration::from_micros(251)),
+            CountedAnswer::new(ResponseOrigin::Target, ok, Duration::from_micros(251)),
         );
         let slow = Duration::from_secs(60);
         traffic.answered(
             1,
-            CountedAnswer::new(By::Target, StatusCode::NOT_FOUND, slow),
+            CountedAnswer::new(ResponseOrigin::Target, StatusCode::NOT_FOUND, slow),
         );
         traffic.answered(
             0,
-            CountedAnswer::new(By::LoadBalancer, StatusCode::BAD_GATEWAY, Duration::ZERO),
+            CountedAnswer::new(
+                ResponseOrigin::LoadBalancer,
+                StatusCode::BAD_GATEWAY,
+                Duration::ZERO,
+            ),
         );
         traffic.sent(0, 10);
         traffic.sent(1, 5);
@@ -237,7 +241,7 @@ mod tests {
 
     #[test]
     fn a_time_that_triples_moves_by_two_buckets() {
-        let bucket = |took| CountedAnswer::new(By::Target, StatusCode::OK, took).bucket;
+        let bucket = |took| CountedAnswer::new(ResponseOrigin::Target, StatusCode::OK, took).bucket;
         for microseconds in (1_000..3_000_000).step_by(97) {
             let took = Duration::from_micros(microseconds);
             assert!(bucket(took * 3) >= bucket(took) + 2, "{took:?}");
@@ -248,7 +252,10 @@ mod tests {
     fn a_status_of_no_class_is_counted_with_the_nearest() {
         let traffic = Traffic::new(1);
         let odd = StatusCode::from_u16(999).unwrap();
-        traffic.answered(0, CountedAnswer::new(By::Target, odd, Duration::ZERO));
+        traffic.answered(
+            0,
+            CountedAnswer::new(ResponseOrigin::Target, odd, Duration::ZERO),
+        );
         assert_eq!(traffic.sum().by_target, [0, 0, 0, 0, 1]);
     }
 }

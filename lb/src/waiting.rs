@@ -14,7 +14,7 @@ use tokio::sync::Notify;
 
 /// The request queue of one target group, shared by all workers.
 #[derive(Debug, Default)]
-pub(crate) struct Room {
+pub(crate) struct WaitQueue {
     waiting: AtomicUsize,
     calls: AtomicU64,
     notify: Notify,
@@ -22,7 +22,7 @@ pub(crate) struct Room {
     report: Arc<Notify>,
 }
 
-impl Room {
+impl WaitQueue {
     pub(crate) fn new(report: Arc<Notify>) -> Self {
         Self {
             report,
@@ -75,11 +75,11 @@ impl Room {
 /// A queued request. Leaves the queue on drop.
 #[derive(Debug)]
 pub(crate) struct Waiter {
-    room: Arc<Room>,
+    room: Arc<WaitQueue>,
 }
 
 impl Waiter {
-    pub(crate) fn is_in(&self, room: &Arc<Room>) -> bool {
+    pub(crate) fn is_in(&self, room: &Arc<WaitQueue>) -> bool {
         Arc::ptr_eq(&self.room, room)
     }
 
@@ -107,7 +107,7 @@ mod tests {
 
     #[test]
     fn a_room_has_so_many_places_and_no_more() {
-        let room = Arc::new(Room::default());
+        let room = Arc::new(WaitQueue::default());
         let first = room.enter(1);
         assert!(first.is_some() && room.enter(1).is_none());
         drop(first);
@@ -118,7 +118,7 @@ mod tests {
 
     #[tokio::test]
     async fn who_leaves_after_a_call_passes_it_on() {
-        let room = Arc::new(Room::default());
+        let room = Arc::new(WaitQueue::default());
         let ((first, _), (second, before)) = (room.enter(2).unwrap(), room.enter(2).unwrap());
         assert_eq!(before, 1);
         let calls = room.calls();

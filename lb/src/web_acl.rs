@@ -8,10 +8,11 @@ use std::time::{Duration, Instant};
 
 use http::{HeaderName, StatusCode};
 use ipnet::IpNet;
-use roadstead_proto::lb::{self, statement::Kind};
+use roadstead_proto::lb;
+use roadstead_proto::lb::statement::Kind;
 
 use crate::addresses::Meter;
-use crate::routing::{Asked, percent_decoded, without_dots};
+use crate::routing::{RequestAttributes, percent_decoded, without_dots};
 
 /// The ranges of each IP set, sorted and disjoint. A set with an invalid range is missing, which invalidates the rules that use it.
 #[derive(Debug)]
@@ -62,7 +63,11 @@ impl WebAcl {
 
     /// Counts a request, and returns the status of the response if it is blocked.
     #[inline(never)]
-    pub(crate) fn blocks(&self, request: &Asked<'_>, now: Instant) -> Option<StatusCode> {
+    pub(crate) fn blocks(
+        &self,
+        request: &RequestAttributes<'_>,
+        now: Instant,
+    ) -> Option<StatusCode> {
         let matches = |rule: &&Rule| {
             rule.statement.matches(request)
                 && rule
@@ -141,7 +146,7 @@ impl Statement {
         })
     }
 
-    fn matches(&self, request: &Asked<'_>) -> bool {
+    fn matches(&self, request: &RequestAttributes<'_>) -> bool {
         match self {
             Self::IpSet(ranges) => {
                 let before = ranges.partition_point(|range| range.network() <= request.source);
@@ -214,7 +219,7 @@ impl TextMatch {
         })
     }
 
-    fn matches(&self, request: &Asked<'_>) -> bool {
+    fn matches(&self, request: &RequestAttributes<'_>) -> bool {
         let matches = |value: &[u8]| {
             let value = self
                 .transformations

@@ -25,11 +25,11 @@ const TRIM_INTERVAL: Duration = Duration::from_secs(1);
 
 /// How long idle connections stay open after a successor takes over. A client may be sending a request and cannot be
 /// told to stop, but that is unlikely after this much idle time.
-pub(crate) const LAST_REQUEST: Duration = Duration::from_secs(5);
+pub(crate) const HANDOVER_IDLE_GRACE: Duration = Duration::from_secs(5);
 
 /// The equivalent when there is no successor and new clients are waiting. By then, busy clients have received their
 /// last response and have no request in transit.
-const LAST_REQUEST_AT_STOP: Duration = Duration::from_millis(250);
+const STOP_IDLE_GRACE: Duration = Duration::from_millis(250);
 
 /// The timeout for a worker command. Workers never block.
 const COMMAND_DEADLINE: Duration = Duration::from_secs(10);
@@ -164,9 +164,9 @@ async fn work(shared: Arc<Shared>, index: usize, mut commands: mpsc::Receiver<Co
         let config = &shared.config;
         let is_leaving = *shared.phase.borrow() == Phase::Leaving;
         let last_request = if is_leaving {
-            LAST_REQUEST.min(config.handover_timeout)
+            HANDOVER_IDLE_GRACE.min(config.handover_timeout)
         } else {
-            LAST_REQUEST_AT_STOP.min(config.stop_timeout)
+            STOP_IDLE_GRACE.min(config.stop_timeout)
         };
         sleep(last_request).await;
         for listener in &open {

@@ -16,7 +16,7 @@ use roadstead_proto::console::{self, AddressHealth, DnsRecord};
 use roadstead_proto::lb::Table;
 
 use crate::table::TableError;
-pub(crate) use answer::Over;
+pub(crate) use answer::DnsTransport;
 use check::Check;
 
 const NAME_SERVER_TTL: u32 = 3600;

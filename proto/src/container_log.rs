@@ -26,17 +26,17 @@ impl Stream {
 /// other logs or heartbeats.
 pub const WINDOW: u32 = 32 << 10;
 /// A server sends an acknowledgement after consuming this many bytes.
-pub const TAKEN_AT_ONCE: u32 = WINDOW / 2;
+pub const ACK_THRESHOLD: u32 = WINDOW / 2;
 
 /// Returns how many bytes of the window an in-flight line uses. Agents and servers use the same calculation.
 ///
 /// The size is capped so that a line always fits in the space that remains before the server's next acknowledgement is
 /// due.
 #[must_use]
-pub fn size_on_the_way(text: &str) -> u32 {
-    const BESIDE_THE_TEXT: usize = 64;
-    let size = u32::try_from(text.len() + BESIDE_THE_TEXT);
-    size.unwrap_or(TAKEN_AT_ONCE).min(TAKEN_AT_ONCE)
+pub fn in_flight_size(text: &str) -> u32 {
+    const PER_LINE_OVERHEAD: usize = 64;
+    let size = u32::try_from(text.len() + PER_LINE_OVERHEAD);
+    size.unwrap_or(ACK_THRESHOLD).min(ACK_THRESHOLD)
 }
 
 /// One line of a log.

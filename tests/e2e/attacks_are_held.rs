@@ -19,7 +19,7 @@ const DEADLINE: Duration = Duration::from_secs(30);
 const SCAN_DEADLINE: Duration = Duration::from_secs(240);
 const ATTACKERS: usize = 400;
 /// How long attackers keep their connections open unless the load balancer closes them.
-const PATIENCE: Duration = Duration::from_secs(60);
+const ATTACK_DURATION: Duration = Duration::from_secs(60);
 /// A service that responds only after receiving the whole request body, with no timeout.
 const SERVICE: &str = "const [large, small] = [1 << 20, 10].map((size) => Buffer.alloc(size, 'x')); \
     const service = require('http').createServer((request, response) => \
@@ -55,7 +55,7 @@ async fn is_held(path: &str, attack: &[&str]) -> anyhow::Result<()> {
     let mut attacker = Command::new("slowhttptest")
         .args(attack)
         .args(["-c", &ATTACKERS.to_string(), "-r", "200", "-i", "1"])
-        .args(["-l", &PATIENCE.as_secs().to_string(), "-p", "3"])
+        .args(["-l", &ATTACK_DURATION.as_secs().to_string(), "-p", "3"])
         .args(["-u", &format!("http://127.0.0.1:{port}{path}")])
         .current_dir(folder.path())
         .stdout(Stdio::null())
@@ -67,10 +67,14 @@ async fn is_held(path: &str, attack: &[&str]) -> anyhow::Result<()> {
         Ok((front::connections(&page).await? > ATTACKERS / 2).then_some(()))
     })
     .await?;
-    eventually(PATIENCE, "they have lost their connections", async || {
-        // The legitimate clients' connections stay below this threshold.
-        Ok((front::connections(&page).await? < ATTACKERS / 4).then_some(()))
-    })
+    eventually(
+        ATTACK_DURATION,
+        "they have lost their connections",
+        async || {
+            // The legitimate clients' connections stay below this threshold.
+            Ok((front::connections(&page).await? < ATTACKERS / 4).then_some(()))
+        },
+    )
     .await?;
     attacker.kill().await?;
     let report = tokio::task::spawn_blocking(|| others.stop()).await?;

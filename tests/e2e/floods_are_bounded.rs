@@ -13,7 +13,7 @@ use tokio::time::timeout;
 
 const DEADLINE: Duration = Duration::from_secs(30);
 /// Long enough to conclude that no response is coming.
-const A_WHILE: Duration = Duration::from_millis(500);
+const NO_RESPONSE_WAIT: Duration = Duration::from_millis(500);
 /// Large enough to reveal a per-connection buffer, and small enough to open before the first handshake times out.
 const FLOOD: usize = 500;
 /// The HTTP/2 connection preface with an empty SETTINGS frame (RFC 9113 3.4).
@@ -22,7 +22,7 @@ const HTTP2: &[u8] = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\0\0\0\x04\0\0\0\0\0";
 const HALF_A_HANDSHAKE: &[u8] = b"\x16\x03\x01\x02\x00\x01\x00\x01\xfc\x03\x03";
 
 /// A load balancer with fixed responses on one plaintext port and one TLS port.
-struct Answering {
+struct FixedResponseLb {
     _folder: tempfile::TempDir,
     front: Process,
     plain: u16,
@@ -30,7 +30,7 @@ struct Answering {
     metrics: Url,
 }
 
-impl Answering {
+impl FixedResponseLb {
     async fn start(flags: &[&str]) -> anyhow::Result<Self> {
         let folder = tempfile::tempdir()?;
         let (plain, tls, metrics) = (free_port()?, free_port()?, free_port()?);
@@ -102,7 +102,7 @@ async fn each_connection_of_a_flood_costs_little_memory() -> anyhow::Result<()> 
         ("with half a head", false, b"GET / HTTP/1.1\r\nHost:", 32),
         ("of HTTP/2 without a request", false, HTTP2, 64),
     ] {
-        let mut answering = Answering::start(&[]).await?;
+        let mut answering = FixedResponseLb::start(&[]).await?;
         answering.answers_others().await?;
         let before = answering.memory()?;
         let port = if is_tls {
@@ -128,14 +128,14 @@ async fn each_connection_of_a_flood_costs_little_memory() -> anyhow::Result<()> 
 #[tokio::test]
 async fn no_more_connections_are_open_than_there_may_be() -> anyhow::Result<()> {
     const MOST: usize = 100;
-    let answering = Answering::start(&["--max-connections", &MOST.to_string()]).await?;
+    let answering = FixedResponseLb::start(&["--max-connections", &MOST.to_string()]).await?;
     let mut flood = answering.flood(answering.plain, b"").await?;
     answering.has(MOST).await?;
     let request = b"GET / HTTP/1.1\r\nHost: localhost\r\n\r\n";
     let mut last = flood.pop().context("there was a flood")?;
     last.write_all(request).await?;
     let mut answer = [0; 12];
-    let too_early = timeout(A_WHILE, last.read_exact(&mut answer)).await;
+    let too_early = timeout(NO_RESPONSE_WAIT, last.read_exact(&mut answer)).await;
     ensure!(too_early.is_err(), "it has its turn already: {answer:?}");
     answering.has(MOST).await?;
     drop(flood);

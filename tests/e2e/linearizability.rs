@@ -23,9 +23,9 @@ const SERVERS: [usize; 3] = [0, 1, 2];
 const REGISTERS: usize = 4;
 const DEADLINE: Duration = Duration::from_secs(30);
 /// How many operations must succeed during each fault, and again before the next.
-const BETWEEN: usize = 150;
-/// Like `BETWEEN`, for the test with sixty faults.
-const BETWEEN_MANY: usize = 20;
+const CALLS_PER_FAULT: usize = 150;
+/// Like `CALLS_PER_FAULT`, for the test with sixty faults.
+const CALLS_PER_FAULT_LONG_RUN: usize = 20;
 /// Set this variable to replay a sequence of faults. Their timing is not reproduced.
 const SEED: &str = "ROADSTEAD_SEED";
 
@@ -115,7 +115,7 @@ async fn fifty_kills_and_every_other_fault_cost_no_write_and_no_request() -> any
                 &clients,
                 fault,
                 victim.unwrap_or(leader),
-                BETWEEN_MANY,
+                CALLS_PER_FAULT_LONG_RUN,
             )
             .await?;
             until_all_answer(&hosts).await?;
@@ -199,7 +199,7 @@ async fn what_clients_see_is_linearizable(
         if random.random_bool(0.5) {
             victim = hosts.leader().await?;
         }
-        go_through(&mut hosts, &clients, fault, victim, BETWEEN).await?;
+        go_through(&mut hosts, &clients, fault, victim, CALLS_PER_FAULT).await?;
     }
     until_all_answer(&hosts).await?;
     check(clients).await?;

@@ -99,9 +99,9 @@ fn mark(number: usize) -> String {
 
 /// Kills the load balancers started by examples, and their successors, if the test fails before the example that stops
 /// them.
-struct Alone<'a>(&'a Path);
+struct StandaloneLbGuard<'a>(&'a Path);
 
-impl Drop for Alone<'_> {
+impl Drop for StandaloneLbGuard<'_> {
     fn drop(&mut self) {
         for name in ["lb.pid", "small.pid"] {
             let pid = std::fs::read_to_string(self.0.join(name));
@@ -127,7 +127,7 @@ async fn every_example_of_the_guide_does_what_it_says() -> anyhow::Result<()> {
     for (name, text) in files(&guide) {
         std::fs::write(folder.path().join(name), text)?;
     }
-    let _alone = Alone(folder.path());
+    let _alone = StandaloneLbGuard(folder.path());
     for example in &examples {
         carry_out(&cluster, folder.path(), example).await?;
     }

@@ -24,7 +24,7 @@ use crate::user::CLUSTER;
 use crate::world::{SERVERS, World};
 
 const HEARTBEAT: Duration = Duration::from_millis(500);
-const LONGEST_PAUSE: Duration = Duration::from_secs(5);
+const MAX_PAUSE: Duration = Duration::from_secs(5);
 
 /// Starts a host's agent unless it is already running.
 pub(crate) fn start(world: &Arc<World>, number: usize) {
@@ -88,7 +88,7 @@ async fn converse(world: &Arc<World>, number: usize) {
         pause = if leader.is_some() {
             Duration::from_millis(100)
         } else {
-            (pause * 2).min(LONGEST_PAUSE)
+            (pause * 2).min(MAX_PAUSE)
         };
     }
 }

@@ -23,11 +23,11 @@ use crate::server;
 use crate::world::{BALANCERS, SERVERS, World, lock};
 use process::Process;
 
-const LONGEST_PAUSE: Duration = Duration::from_secs(2);
+const MAX_PAUSE: Duration = Duration::from_secs(2);
 
 /// An in-flight request.
 #[derive(Debug)]
-struct Flight {
+struct InFlightRequest {
     node: String,
     task: String,
     arrived: bool,
@@ -37,7 +37,7 @@ struct Flight {
 
 #[derive(Debug, Default)]
 struct Traffic {
-    flights: BTreeMap<u64, Flight>,
+    flights: BTreeMap<u64, InFlightRequest>,
     next: u64,
     served: u64,
 }
@@ -90,7 +90,7 @@ impl Balancers {
         let mut traffic = lock(&self.traffic);
         traffic.next += 1;
         let number = traffic.next;
-        let flight = Flight {
+        let flight = InFlightRequest {
             node: node.to_owned(),
             task: task.to_owned(),
             arrived: false,
@@ -181,7 +181,7 @@ async fn converse(
             .and_then(server_at);
         server = leader.unwrap_or((server + 1) % SERVERS);
         sleep(pause.mul_f64(0.5) + random.milliseconds(0, 50)).await;
-        pause = (pause * 2).min(LONGEST_PAUSE);
+        pause = (pause * 2).min(MAX_PAUSE);
     }
 }
 

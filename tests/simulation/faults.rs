@@ -8,7 +8,7 @@ use tokio::time::sleep;
 
 use crate::host::volumes::volume_id;
 use crate::network::Peer;
-use crate::plan::Trouble;
+use crate::plan::FaultScope;
 use crate::random::Random;
 use crate::world::{BALANCERS, HOSTS, SERVERS, World};
 use crate::{agent, balancer};
@@ -19,9 +19,9 @@ pub(crate) async fn run(world: Arc<World>) {
     sleep(random.milliseconds(1_000, 5_000)).await;
     loop {
         let most = match world.plan.trouble {
-            Trouble::Servers => 49,
-            Trouble::Balancers => 89,
-            Trouble::Everything => 139,
+            FaultScope::Servers => 49,
+            FaultScope::Balancers => 89,
+            FaultScope::Everything => 139,
         };
         match random.between(0, most) {
             0..=11 => crash(&world, &mut random),
@@ -190,7 +190,7 @@ fn kill_balancer(world: &Arc<World>, random: &mut Random) {
 fn cut_off_a_balancer(world: &Arc<World>, random: &mut Random) {
     let own = Peer::Balancer(random.index(BALANCERS));
     let mut others: Vec<Peer> = (0..SERVERS).map(Peer::Server).collect();
-    if world.plan.trouble == Trouble::Everything && random.chance(30) {
+    if world.plan.trouble == FaultScope::Everything && random.chance(30) {
         others = vec![Peer::Host(random.index(HOSTS))];
     }
     // Sometimes long enough for the control plane to deregister the load balancer.

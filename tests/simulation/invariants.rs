@@ -36,9 +36,9 @@ pub(crate) enum Name {
 /// State that the invariants keep between checks.
 #[derive(Debug, Default)]
 pub(crate) struct Ledger {
-    pub(crate) started: nothing_lost::Started,
-    pub(crate) wishes: nothing_lost::Wishes,
-    pub(crate) let_go: drained_means_no_new_request::LetGo,
+    pub(crate) started: nothing_lost::StartedTasks,
+    pub(crate) wishes: nothing_lost::ExpectedServices,
+    pub(crate) let_go: drained_means_no_new_request::DrainedBy,
     pub(crate) volume: single_writer::History,
 }
 

@@ -29,7 +29,7 @@ pub(crate) enum Scenario {
 
 /// Which components have faults injected.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Trouble {
+pub(crate) enum FaultScope {
     /// Only the control plane: servers, their links and leadership. Containers behave correctly, so no request may be
     /// lost.
     Servers,
@@ -42,7 +42,7 @@ pub(crate) enum Trouble {
 /// The configuration of one run.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Plan {
-    pub(crate) trouble: Trouble,
+    pub(crate) trouble: FaultScope,
     /// Whether `web` is deployed as a canary.
     pub(crate) canary: bool,
     /// Whether `worker` keeps data on its host like a database, and hosts are cloned.
@@ -75,11 +75,11 @@ impl Plan {
         };
         Self {
             trouble: match seed % 4 {
-                _ if scenario.is_some() => Trouble::Servers,
-                _ if has_volume => Trouble::Everything,
-                0 => Trouble::Servers,
-                1 => Trouble::Balancers,
-                _ => Trouble::Everything,
+                _ if scenario.is_some() => FaultScope::Servers,
+                _ if has_volume => FaultScope::Everything,
+                0 => FaultScope::Servers,
+                1 => FaultScope::Balancers,
+                _ => FaultScope::Everything,
             },
             canary: seed.is_multiple_of(3),
             stateful: seed % 8 == 7,

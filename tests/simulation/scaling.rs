@@ -20,7 +20,7 @@ use roadstead_core::{Command, Timestamp};
 use roadstead_server::simulation::{self, Leadership, Log as _};
 use tokio::time::sleep;
 
-use crate::plan::{Plan, Trouble};
+use crate::plan::{FaultScope, Plan};
 use crate::random::Random;
 use crate::world::{HOSTS, SERVERS, World, lock};
 use crate::{agent, host, user};
@@ -253,7 +253,7 @@ fn run(seed: u64, plant: Plant) -> (f64, Vec<u32>) {
         .expect("a runtime without IO can be built")
         .block_on(async {
             let plan = Plan {
-                trouble: Trouble::Servers,
+                trouble: FaultScope::Servers,
                 ..Plan::of(seed)
             };
             let world = World::new(seed, plan, simulation::begin(seed));

@@ -21,7 +21,7 @@ const RETENTION: Duration = Duration::from_secs(15);
 
 /// One incarnation of a server.
 #[derive(Clone)]
-pub(crate) struct Life {
+pub(crate) struct ServerIncarnation {
     server: Arc<Server<Replica>>,
     pub(crate) replica: Arc<Replica>,
     ended: CancellationToken,
@@ -29,10 +29,10 @@ pub(crate) struct Life {
 
 /// The running servers.
 #[derive(Default)]
-pub(crate) struct Servers([Mutex<Option<Life>>; SERVERS]);
+pub(crate) struct Servers([Mutex<Option<ServerIncarnation>>; SERVERS]);
 
 impl Servers {
-    pub(crate) fn life(&self, server: usize) -> Option<Life> {
+    pub(crate) fn life(&self, server: usize) -> Option<ServerIncarnation> {
         lock(&self.0[server]).clone()
     }
 
@@ -46,7 +46,7 @@ impl Servers {
         let life = world.log.start(server);
         world.note(format_args!("server {server} starts"));
         let replica = Arc::new(Replica::new(world, server, life));
-        *slot = Some(Life {
+        *slot = Some(ServerIncarnation {
             server: Arc::new(Server::start(&replica, RETENTION)),
             replica,
             ended: CancellationToken::new(),
@@ -122,7 +122,7 @@ async fn connect(
     world: &Arc<World>,
     from: Peer,
     server: usize,
-) -> Result<(Life, Arc<Connection>), Status> {
+) -> Result<(ServerIncarnation, Arc<Connection>), Status> {
     let connection = Network::connect(world, from, Peer::Server(server)).await?;
     let Some(life) = world.servers.life(server) else {
         connection.close();
@@ -134,7 +134,7 @@ async fn connect(
 /// Runs a call on the server until either side is gone.
 async fn answer<T: Send + 'static>(
     world: &Arc<World>,
-    life: &Life,
+    life: &ServerIncarnation,
     connection: &Arc<Connection>,
     open: impl Future<Output = Result<ReceiverStream<T>, Status>>,
     inbox: mpsc::Sender<Result<T, Status>>,

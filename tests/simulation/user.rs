@@ -20,8 +20,8 @@ use roadstead_core::{ClusterState, Command, Rejection};
 use roadstead_server::simulation::{Log, deployment_id, task_id};
 use tokio::time::sleep;
 
-use crate::invariants::nothing_lost::{Wish, wishes_are_kept};
-use crate::plan::Trouble;
+use crate::invariants::nothing_lost::{ExpectedService, wishes_are_kept};
+use crate::plan::FaultScope;
 use crate::random::Random;
 use crate::world::{SERVERS, World, lock};
 
@@ -170,10 +170,12 @@ impl User {
         &mut self,
         world: &Arc<World>,
         id: &ServiceId,
-        wish: Wish,
+        wish: ExpectedService,
         command: &Command,
     ) -> bool {
-        lock(&world.ledger).wishes.insert(id.clone(), Wish::Unknown);
+        lock(&world.ledger)
+            .wishes
+            .insert(id.clone(), ExpectedService::Unknown);
         let written = self.write(world, command).await;
         match written {
             Some(Ok(())) => drop(lock(&world.ledger).wishes.insert(id.clone(), wish)),
@@ -199,7 +201,7 @@ impl User {
             deployment: deployment_id(),
             at: world.now(),
         };
-        self.change(world, &id, Wish::Is(Box::new(spec)), &command)
+        self.change(world, &id, ExpectedService::Is(Box::new(spec)), &command)
             .await;
     }
 
@@ -225,12 +227,12 @@ impl User {
             deployment: deployment_id(),
             at: world.now(),
         };
-        self.change(world, &id, Wish::Is(Box::new(wanted)), &command)
+        self.change(world, &id, ExpectedService::Is(Box::new(wanted)), &command)
             .await
     }
 
     async fn roll(&mut self, world: &Arc<World>, name: &str) {
-        let bad = world.plan.trouble == Trouble::Everything && self.random.chance(30);
+        let bad = world.plan.trouble == FaultScope::Everything && self.random.chance(30);
         let image = if bad {
             self.random.pick(&BAD)
         } else {
@@ -289,7 +291,7 @@ impl User {
         let state = world.state();
         let tasks: Vec<_> = state.tasks.keys().cloned().collect();
         // Stopping a service's last task would legitimately fail requests.
-        let spared = world.plan.trouble == Trouble::Servers;
+        let spared = world.plan.trouble == FaultScope::Servers;
         if !tasks.is_empty() && !spared {
             let task = self.random.pick(&tasks).clone();
             self.stop(world, task).await;
@@ -350,7 +352,8 @@ impl User {
                     force: true,
                     at: world.now(),
                 };
-                self.change(world, &id, Wish::Deleted, &command).await;
+                self.change(world, &id, ExpectedService::Deleted, &command)
+                    .await;
             }
             Some(ServiceStatus::Draining) => {}
             Some(ServiceStatus::Inactive) | None => self.create(world, name).await,

@@ -15,7 +15,7 @@ use crate::host::Host;
 use crate::invariants::{Ledger, Name};
 use crate::log::Ensemble;
 use crate::network::Network;
-use crate::plan::{Plan, Trouble};
+use crate::plan::{FaultScope, Plan};
 use crate::server::Servers;
 use crate::trace::Trace;
 
@@ -105,7 +105,7 @@ impl World {
 
     /// Returns whether container starts fail at random.
     pub(crate) fn fails_at_random(&self) -> bool {
-        self.plan.trouble == Trouble::Everything && !self.is_healed()
+        self.plan.trouble == FaultScope::Everything && !self.is_healed()
     }
 
     pub(crate) fn is_healed(&self) -> bool {

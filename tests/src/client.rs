@@ -28,7 +28,7 @@ use crate::eventually;
 const CALL_DEADLINE: Duration = Duration::from_secs(10);
 const ROLLOUT_DEADLINE: Duration = Duration::from_secs(90);
 /// The maximum number of tasks per DescribeTasks call.
-const TASKS_AT_ONCE: usize = 100;
+const MAX_TASKS_PER_DESCRIBE: usize = 100;
 
 /// A client of the control plane's API.
 #[derive(Debug, Clone)]
@@ -294,7 +294,7 @@ impl Client {
             }
         }
         let mut tasks = Vec::new();
-        for some in arns.chunks(TASKS_AT_ONCE) {
+        for some in arns.chunks(MAX_TASKS_PER_DESCRIBE) {
             let request = DescribeTasksRequest {
                 tasks: some.to_vec(),
                 ..DescribeTasksRequest::default()

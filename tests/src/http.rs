@@ -133,13 +133,13 @@ impl Failure {
 
 /// A complete response with any status.
 #[derive(Debug)]
-pub struct Answer {
+pub struct HttpResponse {
     pub status: StatusCode,
     pub headers: HeaderMap,
     pub body: Bytes,
 }
 
-impl Answer {
+impl HttpResponse {
     /// Returns the body as text.
     #[must_use]
     pub fn text(&self) -> String {
@@ -210,11 +210,11 @@ impl Connection {
     /// Fails with `Reset` if the connection closes before the response is complete, even if the server closed it while
     /// idle. Retrying would hide that lost request. Fails with `Unsent` if an HTTP/2 server sent GOAWAY before the
     /// request started.
-    pub async fn get(&mut self, url: &Url) -> Result<Answer, Failure> {
+    pub async fn get(&mut self, url: &Url) -> Result<HttpResponse, Failure> {
         let response = self.send(url).await?;
         let (head, body) = response.into_parts();
         let body = body.collect().await.map_err(Failure::Reset)?.to_bytes();
-        Ok(Answer {
+        Ok(HttpResponse {
             status: head.status,
             headers: head.headers,
             body,
@@ -262,7 +262,7 @@ fn unreachable(url: &Url, cause: io::Error) -> Failure {
 ///
 /// # Errors
 /// Fails if no complete response arrives within `deadline`.
-pub async fn get(url: &Url, deadline: Duration) -> Result<Answer, Failure> {
+pub async fn get(url: &Url, deadline: Duration) -> Result<HttpResponse, Failure> {
     let exchange = async { Connection::open(url).await?.get(url).await };
     timeout(deadline, exchange)
         .await

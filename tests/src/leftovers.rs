@@ -6,7 +6,7 @@ use std::path::Path;
 
 use anyhow::Context;
 
-const DEEPEST_CGROUP: usize = 4;
+const MAX_CGROUP_DEPTH: usize = 4;
 
 /// Returns one line for each process, mount, network link, firewall table, cgroup and socket directory whose name
 /// contains the agent's `name`.
@@ -122,7 +122,7 @@ fn cgroups(folder: &Path, name: &str, depth: usize, found: &mut Vec<String>) {
         }
         if entry.file_name().display().to_string().contains(name) {
             found.push(format!("cgroup {}", entry.path().display()));
-        } else if depth < DEEPEST_CGROUP {
+        } else if depth < MAX_CGROUP_DEPTH {
             cgroups(&entry.path(), name, depth + 1, found);
         }
     }

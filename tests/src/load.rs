@@ -28,7 +28,7 @@ use self::report::Counts;
 pub use self::report::{FailureAt, Latency, Report};
 use self::timer::Timer;
 use crate::eventually;
-use crate::http::{Answer, Connection, Failure, Tls, Url};
+use crate::http::{Connection, Failure, HttpResponse, Tls, Url};
 
 const ANSWERS_DEADLINE: Duration = Duration::from_secs(30);
 
@@ -194,7 +194,10 @@ async fn lane(shared: Arc<Shared>, timer: Timer) {
     }
 }
 
-async fn ask(shared: &Shared, connection: &mut Option<Connection>) -> Result<Answer, Failure> {
+async fn ask(
+    shared: &Shared,
+    connection: &mut Option<Connection>,
+) -> Result<HttpResponse, Failure> {
     let options = &shared.options;
     let exchange = async {
         // No request is sent on a connection known to be closed, so reconnecting hides no failure.
@@ -226,7 +229,7 @@ async fn ask(shared: &Shared, connection: &mut Option<Connection>) -> Result<Ans
     check(answer, options.expect.as_deref())
 }
 
-fn check(answer: Answer, expect: Option<&str>) -> Result<Answer, Failure> {
+fn check(answer: HttpResponse, expect: Option<&str>) -> Result<HttpResponse, Failure> {
     if !answer.status.is_success() {
         return Err(Failure::Status(answer.status));
     }

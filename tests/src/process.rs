@@ -11,7 +11,7 @@ use std::time::Duration;
 use anyhow::{Context, bail, ensure};
 use nix::sys::signal::Signal;
 
-use self::life::Life;
+use self::life::ProcessHandle;
 use crate::eventually;
 use crate::leftovers::processes;
 
@@ -29,7 +29,7 @@ pub struct Process {
     arguments: Vec<OsString>,
     environment: Vec<(&'static str, PathBuf)>,
     log: PathBuf,
-    life: Option<Life>,
+    life: Option<ProcessHandle>,
 }
 
 impl Process {
@@ -108,7 +108,7 @@ impl Process {
             .stderr(log)
             .spawn()
             .with_context(|| format!("cannot start {}", self.program.display()))?;
-        self.life = Some(Life::Started(child));
+        self.life = Some(ProcessHandle::Started(child));
         Ok(())
     }
 
@@ -179,7 +179,7 @@ impl Process {
         let [successor] = found.as_slice() else {
             bail!("{} has no successor, or several: {found:?}", self.name);
         };
-        self.life = Some(Life::Adopted(successor.pid.try_into()?));
+        self.life = Some(ProcessHandle::Adopted(successor.pid.try_into()?));
         Ok(())
     }
 

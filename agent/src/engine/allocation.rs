@@ -14,12 +14,12 @@ use crate::task::{Attachment, Binding, NetworkMode, Phase, Protocol, Task};
 
 /// Addresses and ports held by containers that have not been released yet.
 #[derive(Debug, Default, PartialEq, Eq)]
-pub(crate) struct Taken {
+pub(crate) struct Allocations {
     addresses: BTreeSet<Ipv4Addr>,
     ports: BTreeSet<(Protocol, u16)>,
 }
 
-impl Taken {
+impl Allocations {
     /// Collects the allocations of these tasks' containers.
     pub(crate) fn by<'a>(tasks: impl Iterator<Item = &'a Task>) -> Self {
         let mut taken = Self::default();
@@ -102,7 +102,7 @@ impl Pool {
         mode: NetworkMode,
         mappings: &[PortMapping],
         shared: Option<Ipv4Addr>,
-        taken: &Taken,
+        taken: &Allocations,
         is_free: impl Fn(Protocol, u16) -> bool,
     ) -> Result<Attachment, AllocationError> {
         let mut attachment = Attachment::default();
@@ -122,7 +122,7 @@ impl Pool {
     pub(crate) fn publish(
         &mut self,
         ports: &[HostPort],
-        taken: &Taken,
+        taken: &Allocations,
         is_free: impl Fn(Protocol, u16) -> bool,
     ) -> Result<Vec<Binding>, AllocationError> {
         let mappings = Vec::from_iter(ports.iter().map(|port| PortMapping {
@@ -138,7 +138,7 @@ impl Pool {
         &mut self,
         mode: NetworkMode,
         mappings: &[PortMapping],
-        taken: &Taken,
+        taken: &Allocations,
         is_free: impl Fn(Protocol, u16) -> bool,
     ) -> Result<Vec<Binding>, AllocationError> {
         let mut bindings: Vec<Binding> = Vec::new();
@@ -171,7 +171,7 @@ impl Pool {
         Ok(bindings)
     }
 
-    fn address(&mut self, taken: &Taken) -> Result<Ipv4Addr, AllocationError> {
+    fn address(&mut self, taken: &Allocations) -> Result<Ipv4Addr, AllocationError> {
         for _ in 0..self.subnet.size() {
             let address = self.subnet.address(self.next_address);
             self.next_address = self.next_address.wrapping_add(1);

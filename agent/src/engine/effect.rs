@@ -15,7 +15,7 @@ use tokio::sync::{Semaphore, SemaphorePermit};
 use tracing::warn;
 
 use super::{Engine, now, waits};
-use crate::engine::allocation::{AllocationError, Taken};
+use crate::engine::allocation::{AllocationError, Allocations};
 use crate::engine::plan::Action;
 use crate::logs::firelens;
 use crate::network::is_free;
@@ -191,7 +191,7 @@ impl<R: Runtime> Engine<R> {
             .left_alone
             .values()
             .flat_map(|task| task.places.values());
-        let taken = Taken::by(self.tasks.values()).and(places);
+        let taken = Allocations::by(self.tasks.values()).and(places);
         let names = Names::of(&self.tasks);
         let obstacle = self.obstacle(self.tasks.get(id)?);
         let task = self.tasks.get_mut(id)?;

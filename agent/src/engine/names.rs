@@ -12,13 +12,13 @@ use crate::task::{ContainerId, Phase};
 
 /// The current names, and the containers whose hosts files are up to date.
 #[derive(Debug, Default)]
-pub(super) struct Told {
+pub(super) struct PublishedNames {
     names: Names,
     containers: BTreeSet<ContainerId>,
 }
 
 impl<R: Runtime> Engine<R> {
-    pub(super) fn tell_names(&mut self) {
+    pub(super) fn update_hosts_files(&mut self) {
         let names = Names::of(&self.tasks);
         if names != self.told.names {
             self.told.containers.clear();
@@ -40,7 +40,7 @@ impl<R: Runtime> Engine<R> {
                 told.insert(container);
             }
         }
-        self.told = Told {
+        self.told = PublishedNames {
             names,
             containers: told,
         };

@@ -5,7 +5,7 @@ use tokio::time::Instant;
 use tracing::{info, warn};
 
 use super::effect::Outcome;
-use super::{Engine, FIRST_PAUSE, LONGEST_PAUSE, now};
+use super::{Engine, FIRST_PAUSE, MAX_PAUSE, now};
 use crate::engine::plan::Action;
 use crate::engine::reason;
 use crate::records::RecordError;
@@ -76,7 +76,7 @@ impl<R: Runtime> Engine<R> {
 
     /// Schedules a retry of the action with backoff.
     pub(super) fn pause(&mut self, action: Action) {
-        let fresh = || (Instant::now(), Backoff::new(FIRST_PAUSE, LONGEST_PAUSE));
+        let fresh = || (Instant::now(), Backoff::new(FIRST_PAUSE, MAX_PAUSE));
         let (until, backoff) = self.paused.entry(action).or_insert_with(fresh);
         *until = Instant::now() + backoff.pause();
     }

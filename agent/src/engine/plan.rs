@@ -9,7 +9,7 @@ mod strays;
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
-use crate::task::{Container, Now, Phase, Stop, Task, TaskId, Wanted};
+use crate::task::{Container, DesiredTaskState, Now, Phase, Stop, Task, TaskId};
 pub(crate) use strays::strays;
 
 /// SIGTERM, used if the container's image has not been resolved.
@@ -157,7 +157,7 @@ fn remove(task: &Task, plan: &mut Plan) {
     let released = |container: &Container| container.phase == Phase::Released;
     // Delete an evicted task's files immediately: a server on this disk may need the space before it can confirm the
     // stop.
-    let is_over = task.wanted == Wanted::Gone || task.is_evicted();
+    let is_over = task.wanted == DesiredTaskState::Gone || task.is_evicted();
     if is_over && !task.removed && task.containers.iter().all(released) {
         let task = task.definition.id.clone();
         plan.actions.push(Action::Remove { task });

@@ -8,7 +8,7 @@ use roadstead_client::with_causes;
 use crate::runtime::RuntimeError;
 
 /// The maximum length of a reported reason. Runtime errors can be very long.
-const LONGEST: usize = 1024;
+const MAX_REASON_LENGTH: usize = 1024;
 
 /// Returns the reason for a failure to pull, create or start.
 #[must_use]
@@ -34,8 +34,8 @@ pub(crate) fn of(error: &RuntimeError) -> String {
         RuntimeError::Operate { cause, .. } => ("DockerStateError", with_causes(&**cause)),
     };
     let mut reason = format!("{name}: {detail}");
-    if reason.len() > LONGEST {
-        reason.truncate(reason.floor_char_boundary(LONGEST));
+    if reason.len() > MAX_REASON_LENGTH {
+        reason.truncate(reason.floor_char_boundary(MAX_REASON_LENGTH));
     }
     reason
 }
@@ -87,6 +87,6 @@ mod tests {
             image: "x".into(),
             cause: "ä".repeat(2000).into(),
         };
-        assert!(of(&error).len() <= LONGEST);
+        assert!(of(&error).len() <= MAX_REASON_LENGTH);
     }
 }

@@ -9,7 +9,7 @@ use crate::task::{Container, Phase, StopCode, Task, TaskId, health};
 /// Returns a report of all tasks, including stopped ones, except those retained only for their logs.
 #[must_use]
 pub(crate) fn of(tasks: &BTreeMap<TaskId, Task>) -> TaskReport {
-    let reported = tasks.values().filter(|task| !task.is_only_kept());
+    let reported = tasks.values().filter(|task| !task.is_record_only());
     TaskReport {
         tasks: reported.map(observed_task).collect(),
     }

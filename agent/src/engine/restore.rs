@@ -5,19 +5,19 @@ use std::collections::{BTreeMap, BTreeSet};
 use roadstead_client::{Backoff, with_causes};
 use tracing::{error, warn};
 
-use super::{EngineError, FIRST_PAUSE, LONGEST_PAUSE};
+use super::{EngineError, FIRST_PAUSE, MAX_PAUSE};
 use crate::engine::plan::strays;
-use crate::records::{Kept, Unreadable};
+use crate::records::{LoadedRecords, Unreadable};
 use crate::runtime::{Runtime, RuntimeError};
 use crate::task::{Attachment, ContainerId, Found, Phase, TaskId};
 
 /// Returns each container's runtime state, and removes containers that have no record.
 pub(super) async fn restore<R: Runtime>(
     runtime: &R,
-    kept: &Kept,
+    kept: &LoadedRecords,
 ) -> Result<BTreeMap<ContainerId, Found>, EngineError> {
     let places = places(kept);
-    let mut backoff = Backoff::new(FIRST_PAUSE, LONGEST_PAUSE);
+    let mut backoff = Backoff::new(FIRST_PAUSE, MAX_PAUSE);
     loop {
         match restore_once(runtime, kept, &places).await {
             Err(error @ RuntimeError::Unavailable(_)) => {
@@ -34,7 +34,7 @@ pub(super) async fn restore<R: Runtime>(
 
 async fn restore_once<R: Runtime>(
     runtime: &R,
-    kept: &Kept,
+    kept: &LoadedRecords,
     places: &BTreeMap<ContainerId, Attachment>,
 ) -> Result<BTreeMap<ContainerId, Found>, RuntimeError> {
     let found = runtime.restore(places).await?;
@@ -51,7 +51,7 @@ async fn restore_once<R: Runtime>(
 }
 
 /// Returns the network attachment of every container that may still be running.
-fn places(kept: &Kept) -> BTreeMap<ContainerId, Attachment> {
+fn places(kept: &LoadedRecords) -> BTreeMap<ContainerId, Attachment> {
     let live = kept.tasks.values().flat_map(|task| {
         let containers = task.containers.iter().enumerate();
         let live = containers.filter(|(_, container)| container.phase < Phase::Released);

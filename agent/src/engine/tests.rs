@@ -1,9 +1,9 @@
 //! Engine tests, using the fake runtime and a paused clock.
 
-use super::*;
 use roadstead_client::proto::agent::ObservedTask;
 use tokio::task::JoinHandle;
 
+use super::*;
 use crate::runtime::fake::{Behaviour, Fake};
 use crate::task::Exit;
 use crate::task::fixture::desired;
@@ -15,7 +15,7 @@ struct Bench {
     desired: watch::Sender<Desired>,
     report: watch::Receiver<TaskReport>,
     volumes: Volumes,
-    ending: Ending,
+    ending: ShutdownSignals,
     engine: JoinHandle<()>,
 }
 
@@ -47,7 +47,7 @@ impl Bench {
         let volumes = engine.volumes.clone();
         let (desired, wanted) = watch::channel(None);
         let (send, report) = watch::channel(TaskReport::default());
-        let ending = Ending::default();
+        let ending = ShutdownSignals::default();
         let engine = {
             let ending = ending.clone();
             tokio::spawn(

@@ -19,16 +19,16 @@ use tokio::sync::watch;
 use tokio::time::{sleep, timeout};
 use tracing::{info, warn};
 
-use crate::config::EndNotice;
+use crate::config::TerminationNotice;
 
 const INTERVAL: Duration = Duration::from_secs(2);
 const DEADLINE: Duration = Duration::from_secs(5);
 /// Notices are truncated to this many bytes.
-const LONGEST: u64 = 200;
+const MAX_NOTICE_BYTES: u64 = 200;
 
 /// Polls the sources and publishes the first active notice, or an empty string. Returns immediately if there are no
 /// sources.
-pub(crate) async fn watch(sources: &[EndNotice], published: watch::Sender<String>) {
+pub(crate) async fn watch(sources: &[TerminationNotice], published: watch::Sender<String>) {
     let mut watched: Vec<_> = sources
         .iter()
         .map(|source| Watched {
@@ -58,7 +58,7 @@ pub(crate) async fn watch(sources: &[EndNotice], published: watch::Sender<String
 }
 
 struct Watched<'a> {
-    source: &'a EndNotice,
+    source: &'a TerminationNotice,
     notice: Option<String>,
     is_failing: bool,
 }
@@ -67,10 +67,10 @@ impl Watched<'_> {
     async fn look(&mut self) {
         let asked = async {
             match self.source {
-                EndNotice::File(path) => read(path).await,
-                EndNotice::Command(program) => run(program).await,
-                EndNotice::Spot(address) => ec2::termination(Metadata(*address)).await,
-                EndNotice::Rebalance(address) => ec2::rebalance(Metadata(*address)).await,
+                TerminationNotice::File(path) => read(path).await,
+                TerminationNotice::Command(program) => run(program).await,
+                TerminationNotice::Spot(address) => ec2::termination(Metadata(*address)).await,
+                TerminationNotice::Rebalance(address) => ec2::rebalance(Metadata(*address)).await,
             }
         };
         match timeout(DEADLINE, asked)
@@ -119,7 +119,10 @@ async fn run(program: &Path) -> io::Result<Option<String>> {
 
 async fn first_line(source: impl AsyncRead + Unpin) -> io::Result<Option<String>> {
     let mut bytes = Vec::new();
-    source.take(LONGEST).read_to_end(&mut bytes).await?;
+    source
+        .take(MAX_NOTICE_BYTES)
+        .read_to_end(&mut bytes)
+        .await?;
     let text = String::from_utf8_lossy(&bytes);
     Ok(text.trim().lines().next().map(str::to_owned))
 }
@@ -147,7 +150,7 @@ mod tests {
     async fn a_program_that_fails_neither_gives_a_notice_nor_withdraws_one() {
         let directory = tempfile::tempdir().unwrap();
         let path = directory.path().join("ask");
-        let source = &EndNotice::Command(path.clone());
+        let source = &TerminationNotice::Command(path.clone());
         let mut watched = Watched {
             source,
             notice: None,

@@ -13,8 +13,8 @@ const INSTANCE: &str = "container-instance-id";
 const CONTROL_PLANE: &str = "control-plane-id";
 const LOCK: &str = "lock";
 /// How long to wait for the lock. A child forked by a killed agent holds it until the child calls `exec`.
-const PATIENCE: Duration = Duration::from_millis(500);
-const LOOK: Duration = Duration::from_millis(10);
+const LOCK_TIMEOUT: Duration = Duration::from_millis(500);
+const LOCK_RETRY_INTERVAL: Duration = Duration::from_millis(10);
 
 /// An error loading or storing the agent's identity.
 #[derive(Debug, thiserror::Error)]
@@ -91,14 +91,14 @@ pub(crate) fn lock(directory: &Path) -> Result<Flock<File>, IdentityError> {
     loop {
         match Flock::lock(opened, FlockArg::LockExclusiveNonblock) {
             Ok(lock) => return Ok(lock),
-            Err((file, _)) if began.elapsed() < PATIENCE => opened = file,
+            Err((file, _)) if began.elapsed() < LOCK_TIMEOUT => opened = file,
             Err(_) => {
                 return Err(IdentityError::InUse {
                     directory: directory.to_owned(),
                 });
             }
         }
-        std::thread::sleep(LOOK);
+        std::thread::sleep(LOCK_RETRY_INTERVAL);
     }
 }
 

@@ -15,7 +15,7 @@ const DEADLINE: Duration = Duration::from_secs(5);
 
 /// The agent's shutdown signals.
 #[derive(Debug, Clone, Default)]
-pub(crate) struct Ending {
+pub(crate) struct ShutdownSignals {
     /// A stop was requested, so no new work is started.
     pub(crate) asked: CancellationToken,
     /// The host is being shut down: the tasks are stopped first.
@@ -24,7 +24,7 @@ pub(crate) struct Ending {
     pub(crate) now: CancellationToken,
 }
 
-impl Ending {
+impl ShutdownSignals {
     /// Returns signals that stop the agent without checking for a host shutdown.
     pub(crate) fn at(stop: &CancellationToken) -> Self {
         Self {

@@ -7,7 +7,7 @@ use std::io::Write as _;
 pub(crate) use roadstead_client::proto::container_log::{Line, Stream};
 
 /// The maximum line length in bytes. Matches Docker's log drivers.
-const LONGEST: usize = 16 << 10;
+const MAX_LINE_BYTES: usize = 16 << 10;
 
 /// Assembles lines from chunks of output.
 #[derive(Debug, Default)]
@@ -24,8 +24,8 @@ impl Splitter {
                 None => (part, false),
             };
             let mut rest = text;
-            while self.partial.len() + rest.len() > LONGEST {
-                let (fits, more) = rest.split_at(LONGEST - self.partial.len());
+            while self.partial.len() + rest.len() > MAX_LINE_BYTES {
+                let (fits, more) = rest.split_at(MAX_LINE_BYTES - self.partial.len());
                 self.partial.extend_from_slice(fits);
                 let carried = self.partial.split_off(character_boundary(&self.partial));
                 self.emit(now, stream, out);
@@ -88,10 +88,13 @@ mod tests {
 
     #[test]
     fn a_line_that_is_too_long_becomes_several() {
-        let text = vec![b'x'; 2 * LONGEST + 1];
+        let text = vec![b'x'; 2 * MAX_LINE_BYTES + 1];
         let lines: Vec<usize> = split(&[&text, b"\n"]).lines().map(str::len).collect();
         let head = "7 stdout ".len();
-        assert_eq!(lines, [head + LONGEST, head + LONGEST, head + 1]);
+        assert_eq!(
+            lines,
+            [head + MAX_LINE_BYTES, head + MAX_LINE_BYTES, head + 1]
+        );
     }
 
     #[test]
@@ -112,11 +115,11 @@ mod tests {
     fn a_long_line_is_split_between_characters() {
         for character in ["é", "€", "😀"] {
             for shift in 0..4 {
-                let text = format!("{}{}", "x".repeat(shift), character.repeat(LONGEST));
+                let text = format!("{}{}", "x".repeat(shift), character.repeat(MAX_LINE_BYTES));
                 let pieces: Vec<&[u8]> = text.as_bytes().chunks(4099).collect();
                 let log = split(&pieces);
                 let lines: Vec<&str> = log.lines().map(|line| &line["7 stdout ".len()..]).collect();
-                assert!(lines.iter().all(|line| line.len() <= LONGEST));
+                assert!(lines.iter().all(|line| line.len() <= MAX_LINE_BYTES));
                 assert_eq!(lines.concat(), text);
             }
         }

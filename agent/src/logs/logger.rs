@@ -23,7 +23,7 @@ use crate::logs::now;
 use crate::logs::writer::{MAX_FILE_BYTES, Writer};
 
 /// A log has two files once its lines are delivered.
-pub(crate) const LARGEST_LOG: u64 = 2 * MAX_FILE_BYTES;
+pub(crate) const MAX_LOG_SIZE: u64 = 2 * MAX_FILE_BYTES;
 const BUFFER: usize = 16 << 10;
 /// The delay before restarting a writer, in case it is killed repeatedly.
 const PAUSE: Duration = Duration::from_millis(100);

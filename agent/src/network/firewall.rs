@@ -39,7 +39,7 @@ pub(super) use table::Table;
 /// Debounce delay: rule changes usually come in bursts.
 const SETTLE: Duration = Duration::from_millis(200);
 /// The delay before a failed repair is retried.
-const AGAIN: Duration = Duration::from_secs(30);
+const REPAIR_RETRY_DELAY: Duration = Duration::from_secs(30);
 
 #[derive(Debug)]
 pub(super) struct Firewall {
@@ -157,7 +157,7 @@ impl Firewall {
     }
 
     /// Forwards DNS queries for the bridge's address to a server on loopback.
-    pub(super) async fn pass_on_names(&self, to: Option<Ipv4Addr>) -> Result<(), NetworkError> {
+    pub(super) async fn forward_dns(&self, to: Option<Ipv4Addr>) -> Result<(), NetworkError> {
         let mut state = self.state.lock().await;
         if state.name_server != to {
             let names = names(&self.table, &self.bridge, &state.subnets, to);
@@ -224,7 +224,7 @@ impl Firewall {
         loop {
             tokio::select! {
                 change = changes.next() => change.map_err(NetworkError::Socket)?,
-                () = sleep(AGAIN), if !is_right => {}
+                () = sleep(REPAIR_RETRY_DELAY), if !is_right => {}
             }
             sleep(SETTLE).await;
             is_right = self.mend(&mut *self.state.lock().await).await;
@@ -237,7 +237,7 @@ impl Firewall {
             return true;
         }
         let mended = async {
-            self.bring_back(state).await?;
+            self.recreate_tables(state).await?;
             self.let_through(state).await
         };
         let (obstacle, error) = match mended.await {
@@ -257,7 +257,7 @@ impl Firewall {
     }
 
     /// Recreates the agent's own tables if they were deleted. Does not read foreign tables.
-    async fn bring_back(&self, state: &State) -> Result<(), NetworkError> {
+    async fn recreate_tables(&self, state: &State) -> Result<(), NetworkError> {
         if let Some(table) = &state.network
             && list(&self.network_table).await?.is_none()
         {

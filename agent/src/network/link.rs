@@ -22,8 +22,8 @@ use crate::task::ContainerId;
 
 /// The interface name inside a container.
 const CONTAINER_END: &str = "eth0";
-const USUAL_MTU: u32 = 1500;
-pub(super) const LARGEST_MTU: u32 = 65_535;
+const DEFAULT_MTU: u32 = 1500;
+pub(super) const MAX_MTU: u32 = 65_535;
 
 /// A netlink socket in the host's network namespace.
 pub(super) struct Links {
@@ -113,12 +113,7 @@ impl Links {
         address: Ipv4Addr,
         subnet: Subnet,
     ) -> Result<(), NetworkError> {
-        let pair = pair(
-            host_end,
-            namespace,
-            address,
-            self.mtu_of_the_way_out().await,
-        );
+        let pair = pair(host_end, namespace, address, self.default_route_mtu().await);
         self.add_pair(pair.controller(self.existing(bridge).await?))
             .await?;
         self.reflect(host_end).await?;
@@ -214,13 +209,13 @@ impl Links {
         set.map_err(failed("set up a port of the bridge"))
     }
 
-    pub(super) async fn mtu_of_the_way_out(&self) -> u32 {
-        self.mtu(mtu::way_out().as_deref()).await
+    pub(super) async fn default_route_mtu(&self) -> u32 {
+        self.mtu(mtu::default_interface().as_deref()).await
     }
 
     /// Returns an interface's MTU, or the default if there is no such interface.
     pub(super) async fn mtu(&self, name: Option<&str>) -> u32 {
-        let Some(name) = name else { return USUAL_MTU };
+        let Some(name) = name else { return DEFAULT_MTU };
         let link = self.find(name).await.ok().flatten();
         let found = link
             .into_iter()
@@ -230,7 +225,7 @@ impl Links {
                 _ => None,
             });
         // Cap at the maximum for a veth pair, which matters for a loopback interface.
-        found.map_or(USUAL_MTU, |mtu| mtu.min(LARGEST_MTU))
+        found.map_or(DEFAULT_MTU, |mtu| mtu.min(MAX_MTU))
     }
 
     pub(super) async fn find(&self, name: &str) -> Result<Option<LinkMessage>, NetworkError> {

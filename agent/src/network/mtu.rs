@@ -8,7 +8,7 @@ use std::fs;
 const ROUTES: &str = "/proc/net/route";
 
 /// Returns the interface of the default route, if any.
-pub(super) fn way_out() -> Option<String> {
+pub(super) fn default_interface() -> Option<String> {
     default_route(&fs::read_to_string(ROUTES).ok()?).map(str::to_owned)
 }
 

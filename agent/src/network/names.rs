@@ -17,7 +17,7 @@ const END: &str = "# end of services";
 const PROJECT: &str = "com.docker.compose.project";
 const SERVICE: &str = "com.docker.compose.service";
 /// The prefix of the ECS task group of a service's tasks.
-const OF_SERVICE: &str = "service:";
+const SERVICE_GROUP_PREFIX: &str = "service:";
 
 type Addresses = BTreeMap<String, BTreeSet<Ipv4Addr>>;
 
@@ -38,7 +38,7 @@ impl Names {
     pub(crate) fn of(tasks: &BTreeMap<TaskId, Task>) -> Self {
         let mut clusters = BTreeMap::<String, ClusterNames>::new();
         for task in tasks.values().filter(|task| !task.is_ending()) {
-            let Some(service) = task.definition.group.strip_prefix(OF_SERVICE) else {
+            let Some(service) = task.definition.group.strip_prefix(SERVICE_GROUP_PREFIX) else {
                 continue;
             };
             let Some((container, address)) = task.containers.iter().find_map(reachable) else {
@@ -217,7 +217,7 @@ mod tests {
         );
         // A stopping task is no longer listed.
         let second = tasks.get_mut(&TaskId::parse("a2").unwrap()).unwrap();
-        second.want(crate::task::Wanted::Stopped, now());
+        second.want(crate::task::DesiredTaskState::Stopped, now());
         assert!(!seen(&tasks, "a4").contains("10.0.0.2"));
     }
 

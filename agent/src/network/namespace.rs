@@ -68,7 +68,7 @@ fn create_here(path: &Path, runtime: &tokio::runtime::Handle) -> Result<Namespac
         .map_err(|errno| error("mount")(errno.into()))?;
     let file = File::open(path).map_err(error("open"))?;
     // Applies to the veth interface that is added later.
-    refuse_routers("default")?;
+    ignore_router_advertisements("default")?;
     let _context = runtime.enter();
     let (connection, inside, _) = rtnetlink::new_connection().map_err(NetworkError::Socket)?;
     let connection = runtime.spawn(connection).abort_handle();
@@ -97,7 +97,7 @@ pub(crate) fn open_in<T: Send>(
 
 /// Ignores IPv6 router advertisements on an interface in the current thread's namespace. `default` applies to future
 /// interfaces.
-pub(super) fn refuse_routers(interface: &str) -> Result<(), NetworkError> {
+pub(super) fn ignore_router_advertisements(interface: &str) -> Result<(), NetworkError> {
     set_ipv6(interface, "accept_ra", "0")
 }
 

@@ -32,9 +32,9 @@ use upstream::Protocol;
 
 /// The maximum number of concurrent upstream queries. Further ones fail immediately. Queries for task names are not
 /// limited.
-const MOST_PASSED_ON: usize = 512;
-const MOST_CONNECTIONS: usize = 256;
-const LARGEST_QUESTION: usize = 4096;
+const MAX_UPSTREAM_QUERIES: usize = 512;
+const MAX_CONNECTIONS: usize = 256;
+const MAX_QUERY_BYTES: usize = 4096;
 const IDLE: Duration = Duration::from_secs(10);
 const SHORT_NAME_TIMEOUT: Duration = Duration::from_millis(250);
 
@@ -54,10 +54,10 @@ pub async fn resolver(directory: &Path) -> io::Result<()> {
     let resolver = Arc::new(Resolver {
         files: files.clone(),
         names: Mutex::default(),
-        passed_on: Semaphore::new(MOST_PASSED_ON),
+        passed_on: Semaphore::new(MAX_UPSTREAM_QUERIES),
     });
     tokio::select! {
-        ended = process::hold_place(&files) => ended,
+        ended = process::wait_until_replaced(&files) => ended,
         failed = resolver.serve_udp(UdpSocket::from_std(udp.into())?) => failed,
         failed = resolver.serve_tcp(TcpListener::from_std(tcp.into())?) => failed,
     }
@@ -91,7 +91,7 @@ struct Read {
 impl Resolver {
     async fn serve_udp(self: &Arc<Self>, socket: UdpSocket) -> io::Result<()> {
         let socket = Arc::new(socket);
-        let mut buffer = vec![0; LARGEST_QUESTION];
+        let mut buffer = vec![0; MAX_QUERY_BYTES];
         loop {
             let (length, client) = socket.recv_from(&mut buffer).await?;
             let (resolver, socket, question) = (
@@ -109,7 +109,7 @@ impl Resolver {
     }
 
     async fn serve_tcp(self: &Arc<Self>, listener: TcpListener) -> io::Result<()> {
-        let places = Arc::new(Semaphore::new(MOST_CONNECTIONS));
+        let places = Arc::new(Semaphore::new(MAX_CONNECTIONS));
         loop {
             let (stream, client) = listener.accept().await?;
             let Ok(place) = Arc::clone(&places).try_acquire_owned() else {

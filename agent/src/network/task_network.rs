@@ -43,7 +43,7 @@ pub(super) use interfaces::Interfaces;
 use probes::Probes;
 use routes::Routes;
 use topology::{Host, Topology};
-use views::InForce;
+use views::AppliedView;
 pub(super) use views::Views;
 use wireguard::WireGuard;
 
@@ -166,7 +166,7 @@ impl TaskNetwork {
             .await;
 
         let names = view.names.as_ref().filter(|_| resolver.is_ok());
-        network.views.put_in_force(InForce {
+        network.views.put_in_force(AppliedView {
             gateway: topology.own.gateway,
             resolver: names.map(|_| Resolver {
                 address: topology.own.resolver,
@@ -191,7 +191,9 @@ impl TaskNetwork {
         let routes = Routes::read(links, interfaces).await?;
         let holder = routes::holder(links, self.address).await?;
         let (source, interface) = holder.unzip();
-        let mtu = links.mtu(interface.or_else(mtu::way_out).as_deref()).await;
+        let mtu = links
+            .mtu(interface.or_else(mtu::default_interface).as_deref())
+            .await;
         let networks = routes.foreign(
             links.index(&interfaces.of_agent()).await?,
             self.network.subnet.into(),
@@ -232,7 +234,7 @@ impl TaskNetwork {
                     &namespace,
                     &addresses,
                     (own.gateway, own.subnet),
-                    link::LARGEST_MTU,
+                    link::MAX_MTU,
                 )
                 .await?;
             info!(subnet = %own.subnet, "this host is in the task network");

@@ -121,7 +121,7 @@ impl AdvancedParameters {
 
 impl ContainerDefinition {
     /// Clears the fields that the legacy format lacks.
-    pub(super) fn forget_news(&mut self) {
+    pub(super) fn clear_non_legacy_fields(&mut self) {
         self.log_configuration = None;
         self.docker_labels.clear();
         self.readonly_root_filesystem = None;

@@ -13,8 +13,8 @@ use super::advanced::{FileSystemMount, Volume};
 use super::definition::ContainerDefinition;
 use crate::task::health::Health;
 use crate::task::{
-    self, Attachment, Image, NetworkMode, Phase, Sharing, Stop, StopCause, Task, TaskId, Times,
-    Wanted,
+    self, Attachment, DesiredTaskState, Image, NetworkMode, Phase, Sharing, Stop, StopCause, Task,
+    TaskId, Times,
 };
 
 /// The format version that this agent writes. Legacy records have no version.
@@ -34,7 +34,7 @@ pub(super) struct Record {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     version: Option<u32>,
     definition: Definition,
-    wanted: Wanted,
+    wanted: DesiredTaskState,
     containers: Vec<Container>,
     cause: Option<StopCause>,
     times: Times,
@@ -112,7 +112,7 @@ impl Record {
 
     /// Converts to the legacy format by dropping everything that unversioned agents do not support. Such an agent can
     /// then find its containers and manage them on a best-effort basis.
-    pub(super) fn in_old_shape(mut self, beside: &str) -> Self {
+    pub(super) fn into_legacy_format(mut self, beside: &str) -> Self {
         self.version = None;
         // An older agent assumes one namespace per container. The first container's is the shared one, and is removed
         // with that container.
@@ -130,7 +130,7 @@ impl Record {
         self.definition.gpus.clear();
         self.beside = Some(beside.to_owned());
         for container in &mut self.containers {
-            container.definition.forget_news();
+            container.definition.clear_non_legacy_fields();
             container.restarts = false;
         }
         self

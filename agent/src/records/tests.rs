@@ -1,6 +1,7 @@
-use super::*;
-use crate::task::{Phase, Wanted, fixture};
 use serde_json::{Value, json};
+
+use super::*;
+use crate::task::{DesiredTaskState, Phase, fixture};
 
 /// Legacy records of a running task and a stopped task.
 const RUNNING: &str = include_str!("fixtures/running.json");
@@ -84,12 +85,12 @@ fn a_record_without_a_version_is_read_and_written_back_in_its_shape() {
         let bench = Bench::new();
         let before: Value = serde_json::from_str(text).unwrap();
         let id = before["definition"]["id"].as_str().unwrap().to_owned();
-        bench.write(&id, OLD_SHAPE, text);
+        bench.write(&id, LEGACY_RECORD, text);
         let task = bench.only_task();
         assert_eq!(task.definition.id.as_str(), id);
         bench.records.keep(&task).unwrap();
         assert_eq!(bench.json(&id, RECORD)["version"], 2);
-        let mut after = bench.json(&id, OLD_SHAPE);
+        let mut after = bench.json(&id, LEGACY_RECORD);
         assert_eq!(after["beside"].take(), RECORD);
         assert_eq!(meaning(after), meaning(before));
         assert_eq!(bench.only_task(), task);
@@ -103,7 +104,7 @@ fn the_old_shape_has_nothing_that_its_readers_refuse() {
     let definition = |file| bench.json("a1", file)["containers"][0]["definition"].clone();
     for member in ["logConfiguration", "dockerLabels"] {
         assert!(definition(RECORD).get(member).is_some(), "{member}");
-        assert!(definition(OLD_SHAPE).get(member).is_none(), "{member}");
+        assert!(definition(LEGACY_RECORD).get(member).is_none(), "{member}");
     }
 }
 
@@ -112,12 +113,12 @@ fn what_an_older_agent_wrote_last_counts_but_not_about_what_never_changes() {
     let bench = Bench::new();
     let mut task = fixture::full("a1");
     bench.records.keep(&task).unwrap();
-    let mut older = bench.json("a1", OLD_SHAPE);
+    let mut older = bench.json("a1", LEGACY_RECORD);
     older.as_object_mut().unwrap().remove("beside");
     older["wanted"] = json!("Stopped");
     older["containers"][0]["phase"] = json!("Stopped");
-    bench.write("a1", OLD_SHAPE, &older.to_string());
-    task.wanted = Wanted::Stopped;
+    bench.write("a1", LEGACY_RECORD, &older.to_string());
+    task.wanted = DesiredTaskState::Stopped;
     task.containers[0].phase = Phase::Stopped;
     assert_eq!(bench.only_task(), task);
     // After another write, the versioned record takes precedence again.
@@ -128,7 +129,7 @@ fn what_an_older_agent_wrote_last_counts_but_not_about_what_never_changes() {
 
 #[test]
 fn one_of_both_records_is_enough() {
-    for torn in [RECORD, OLD_SHAPE] {
+    for torn in [RECORD, LEGACY_RECORD] {
         let bench = Bench::new();
         let task = fixture::task("a1", &["web"]);
         bench.records.keep(&task).unwrap();

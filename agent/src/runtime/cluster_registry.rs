@@ -31,9 +31,9 @@ const FIRST_SET_DEADLINE: Duration = Duration::from_secs(10);
 /// Long, because a pull-through cache may have to fetch the image and a scan may have to run.
 const RESOLVE_DEADLINE: Duration = Duration::from_mins(30);
 /// Idle timeout for a blob source.
-const SILENCE_DEADLINE: Duration = Duration::from_secs(40);
+const SOURCE_IDLE_TIMEOUT: Duration = Duration::from_secs(40);
 /// Smaller blobs are not worth fetching from another agent.
-const SMALLEST_SHARED: u64 = 1 << 20;
+const MIN_SHARED_BLOB_BYTES: u64 = 1 << 20;
 
 /// The bytes of a blob.
 pub(crate) type Chunks = BoxStream<'static, Result<Vec<u8>, Status>>;
@@ -50,7 +50,7 @@ pub(crate) struct ClusterRegistry {
 
 /// This host's download slot at a blob source. Released on drop.
 #[derive(Debug, Default)]
-pub(crate) struct Turn {
+pub(crate) struct DownloadSlot {
     pub(crate) source: BlobSource,
     call: Option<Streaming<BlobSource>>,
 }
@@ -112,9 +112,9 @@ impl ClusterRegistry {
         digest: &str,
         size: u64,
         failed: &[String],
-    ) -> Result<Turn, Status> {
-        if size < SMALLEST_SHARED || self.control_plane.credentials().is_none() {
-            return Ok(Turn::default());
+    ) -> Result<DownloadSlot, Status> {
+        if size < MIN_SHARED_BLOB_BYTES || self.control_plane.credentials().is_none() {
+            return Ok(DownloadSlot::default());
         }
         let request = LocateBlobRequest {
             container_instance_id: self.container_instance_id.clone(),
@@ -126,7 +126,7 @@ impl ClusterRegistry {
             .locate_blob(request)
             .await?
             .into_inner();
-        Ok(Turn {
+        Ok(DownloadSlot {
             source: call.message().await?.unwrap_or_default(),
             call: Some(call),
         })
@@ -146,9 +146,9 @@ impl ClusterRegistry {
                 })
                 .await
         };
-        let chunks = within(SILENCE_DEADLINE, opened).await?.into_inner();
+        let chunks = within(SOURCE_IDLE_TIMEOUT, opened).await?.into_inner();
         let chunks = stream::try_unfold((chunks, most), |(mut chunks, left)| async move {
-            let Some(chunk) = within(SILENCE_DEADLINE, chunks.message()).await? else {
+            let Some(chunk) = within(SOURCE_IDLE_TIMEOUT, chunks.message()).await? else {
                 return Ok(None);
             };
             let left = left
@@ -160,7 +160,7 @@ impl ClusterRegistry {
     }
 
     /// Offers a blob to other agents, then releases the download slot used to fetch it.
-    pub(crate) async fn offer(&self, turn: Turn, digest: &str, content: Content) {
+    pub(crate) async fn offer(&self, turn: DownloadSlot, digest: &str, content: Content) {
         if turn.call.is_none() || !self.listener.open() {
             return;
         }
@@ -170,7 +170,7 @@ impl ClusterRegistry {
             digest: digest.to_owned(),
             port: peers::PORT.into(),
         };
-        if let Err(status) = within(SILENCE_DEADLINE, async {
+        if let Err(status) = within(SOURCE_IDLE_TIMEOUT, async {
             ImageSourcesClient::new(self.server().await?)
                 .offer_blob(request)
                 .await
@@ -204,7 +204,7 @@ impl ClusterRegistry {
     }
 
     async fn server(&self) -> Result<Channel, Status> {
-        within(SILENCE_DEADLINE, async {
+        within(SOURCE_IDLE_TIMEOUT, async {
             Box::pin(self.control_plane.connect())
                 .await
                 .map_err(|error| Status::unavailable(with_causes(&error)))

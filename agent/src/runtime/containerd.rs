@@ -55,7 +55,7 @@ pub(crate) use freezer::Freezer;
 use image::Registries;
 pub(crate) use image::complete_name;
 pub use image::{ImageError, Images, StoredImage};
-pub use own::{Own, OwnError};
+pub use own::{ManagedContainerd, ManagedContainerdError};
 use shims::Shims;
 
 /// Happens after a reboot, for example. The secrets arrive with the next desired task set.
@@ -67,7 +67,7 @@ pub struct Containerd {
     client: Client,
     socket: PathBuf,
     /// Absent if the operator runs containerd.
-    own: Option<Own>,
+    own: Option<ManagedContainerd>,
     images: Arc<Images>,
     network: Arc<Network>,
     cgroups: Cgroups,
@@ -106,7 +106,8 @@ impl Containerd {
         Ok(Self {
             client,
             socket: socket(config),
-            own: (config.containerd == config::Containerd::Own).then(|| Own::of(config)),
+            own: (config.containerd == config::Containerd::Own)
+                .then(|| ManagedContainerd::of(config)),
             images: Arc::new(images),
             network,
             freezer: Arc::new(cgroups.freezer()),
@@ -199,7 +200,7 @@ async fn connect(config: &Config) -> Result<Client, ContainerdError> {
 fn socket(config: &Config) -> PathBuf {
     match &config.containerd {
         config::Containerd::Socket(path) => path.clone(),
-        config::Containerd::Own => Own::of(config).socket(),
+        config::Containerd::Own => ManagedContainerd::of(config).socket(),
     }
 }
 
@@ -216,7 +217,7 @@ impl Runtime for Containerd {
             }
         };
         probe::forget(&self.probes);
-        self.end_commands_of_before().await;
+        self.kill_leftover_commands().await;
         let ids = self.container_ids().await.map_err(error)?;
         let states = self.states().await.map_err(error)?;
         let known = states.keys().cloned().collect();
@@ -327,7 +328,7 @@ impl Runtime for Containerd {
             Probe::Command(command) => self.run_probe(id, command, timeout).await,
             Probe::Http { .. } | Probe::Tcp { .. } | Probe::Grpc { .. } => {
                 let namespace = namespace.map(|id| self.network.path(id));
-                Ok(probe::ask_port(probe, namespace, timeout).await)
+                Ok(probe::probe_port(probe, namespace, timeout).await)
             }
         };
         if !matches!(result, Ok(ProbeResult::Passed))

@@ -18,18 +18,18 @@ use roadstead_client::{ControlPlane, with_causes};
 use tokio::time::{MissedTickBehavior, interval, timeout};
 use tracing::{info, warn};
 
-use crate::config::LARGEST_MESSAGE;
+use crate::config::MAX_MESSAGE_SIZE;
 use crate::host::machine::share_of_disk;
 use crate::runtime::containerd::{Images, complete_name};
 
-const LOOK: Duration = Duration::from_secs(60);
+const GC_INTERVAL: Duration = Duration::from_secs(60);
 const DEADLINE: Duration = Duration::from_secs(5);
 /// Protects a new image, which appears unused between its pull and the creation of its container.
-const LEAST_IDLE: Duration = Duration::from_secs(600);
+const MIN_IDLE: Duration = Duration::from_secs(600);
 /// Images are removed early when the percentage of free disk space is below this.
-const LEAST_FREE_PERCENT: u64 = 15;
+const MIN_FREE_PERCENT: u64 = 15;
 /// The maximum number of images removed early before free space is measured again.
-const AT_ONCE: usize = 5;
+const MAX_EARLY_REMOVALS: usize = 5;
 
 /// The image garbage collector.
 #[derive(Debug)]
@@ -58,7 +58,7 @@ impl ImageRetention {
     /// Removes unused images periodically until the future is dropped.
     pub(crate) async fn keep(&self) {
         let mut seen = BTreeMap::new();
-        let mut look = interval(LOOK);
+        let mut look = interval(GC_INTERVAL);
         look.set_missed_tick_behavior(MissedTickBehavior::Delay);
         loop {
             look.tick().await;
@@ -118,7 +118,7 @@ impl ImageRetention {
     async fn needed(&self) -> Result<BTreeSet<String>, Box<dyn Error + Send + Sync>> {
         let channel = timeout(DEADLINE, self.control_plane.connect()).await??;
         let mut client =
-            AgentSessionClient::new(channel).max_decoding_message_size(LARGEST_MESSAGE);
+            AgentSessionClient::new(channel).max_decoding_message_size(MAX_MESSAGE_SIZE);
         let request = ListNeededImagesRequest {
             cluster: self.cluster.clone(),
         };
@@ -137,9 +137,9 @@ impl ImageRetention {
 /// Selects the unused images to remove now.
 fn surplus(mut idle: Vec<Idle<'_>>, retention: Duration, full: bool) -> Vec<&str> {
     idle.sort_by_key(|image| (image.needed, Reverse(image.since)));
-    let retention = retention.max(LEAST_IDLE);
+    let retention = retention.max(MIN_IDLE);
     let goes = |(rank, image): (usize, Idle<'_>)| {
-        let for_room = full && rank < AT_ONCE && image.since >= LEAST_IDLE;
+        let for_room = full && rank < MAX_EARLY_REMOVALS && image.since >= MIN_IDLE;
         for_room || (!image.needed && image.since >= retention)
     };
     let ranked = idle.into_iter().enumerate();
@@ -152,7 +152,7 @@ fn surplus(mut idle: Vec<Idle<'_>>, retention: Duration, full: bool) -> Vec<&str
 /// Returns `false` if the disk cannot be inspected.
 fn is_full(directory: &Path) -> bool {
     statvfs(directory)
-        .is_ok_and(|disk| disk.blocks_available() * 100 < disk.blocks() * LEAST_FREE_PERCENT)
+        .is_ok_and(|disk| disk.blocks_available() * 100 < disk.blocks() * MIN_FREE_PERCENT)
 }
 
 #[cfg(test)]

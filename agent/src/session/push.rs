@@ -18,7 +18,7 @@ use crate::task::{Task, TaskId};
 
 /// The number of queued lines. Bounds the memory used for a slow reader.
 const QUEUE: usize = 64;
-const LOOK: Duration = Duration::from_millis(200);
+const FOLLOW_POLL_INTERVAL: Duration = Duration::from_millis(200);
 /// Time allowed for the logger to write its last lines after a container stops.
 const SETTLED: Duration = Duration::from_secs(1);
 
@@ -127,7 +127,7 @@ async fn read(
         Ok(reader) => reader,
         Err(error) => return fail(&send, &error).await,
     };
-    let mut look = interval(LOOK);
+    let mut look = interval(FOLLOW_POLL_INTERVAL);
     look.set_missed_tick_behavior(MissedTickBehavior::Delay);
     let mut stopped_since = None;
     loop {

@@ -31,15 +31,15 @@ use crate::task::{ContainerId, TaskId};
 use crate::volumes::Volumes;
 
 /// The maximum number of concurrent streams on this host.
-const MOST: usize = 128;
+const MAX_STREAMS: usize = 128;
 /// The number of messages queued for the client. Each has at most [`CHUNK`] bytes.
 const QUEUE: usize = 4;
 /// The timeout for joining a stream at the control plane.
 const DEADLINE: Duration = Duration::from_secs(10);
 /// Time allowed for final messages to be delivered when the agent stops.
-const LAST_WORDS: Duration = Duration::from_millis(500);
+const FINAL_FLUSH_DELAY: Duration = Duration::from_millis(500);
 /// How long a stopping agent waits for streams to finish.
-const LONGEST_STOP: Duration = Duration::from_secs(2);
+const STOP_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Opens streams when the control plane asks for them.
 #[derive(Debug)]
@@ -54,7 +54,7 @@ impl<R: Runtime> Streams<R> {
     /// Serves streams until `stop` is cancelled, then waits for their commands to end.
     pub(crate) async fn run(self, mut asked: mpsc::Receiver<OpenStream>, stop: &CancellationToken) {
         let (streams, open) = (Arc::new(self), TaskTracker::new());
-        let room = Arc::new(Semaphore::new(MOST));
+        let room = Arc::new(Semaphore::new(MAX_STREAMS));
         loop {
             let request = tokio::select! {
                 () = stop.cancelled() => break,
@@ -98,7 +98,7 @@ impl<R: Runtime> Streams<R> {
         let served = async {
             let end = if full {
                 failed(format!(
-                    "{MOST} commands, copies and forwarded connections are open on this host already; end some first"
+                    "{MAX_STREAMS} commands, copies and forwarded connections are open on this host already; end some first"
                 ))
             } else {
                 self.serve(request, Incoming(incoming), client.clone(), stop)
@@ -113,7 +113,7 @@ impl<R: Runtime> Streams<R> {
         // A stalled client must not block the agent's exit, or the host would be considered lost.
         let mut cut_off = std::pin::pin!(async {
             stop.cancelled().await;
-            sleep(LONGEST_STOP).await;
+            sleep(STOP_TIMEOUT).await;
         });
         tokio::select! {
             () = &mut served => {}
@@ -128,7 +128,7 @@ impl<R: Runtime> Streams<R> {
         }
         let stopped = async {
             stop.cancelled().await;
-            sleep(LAST_WORDS).await;
+            sleep(FINAL_FLUSH_DELAY).await;
         };
         // Let the client close the stream. Closing it first would discard data that is still in flight.
         tokio::select! {

@@ -32,13 +32,13 @@ use tracing::{debug, warn};
 use crate::network::TASK_ENDPOINT_PORT;
 pub(crate) use stats::Stats;
 
-const LARGEST_BODY: usize = 1 << 20;
-const MOST_CONNECTIONS: usize = 256;
+const MAX_BODY_SIZE: usize = 1 << 20;
+const MAX_CONNECTIONS: usize = 256;
 const BACKLOG: u32 = 128;
 const DEADLINE: Duration = Duration::from_secs(10);
-const BETWEEN_TRIES: Duration = Duration::from_secs(5);
+const BIND_RETRY_INTERVAL: Duration = Duration::from_secs(5);
 /// Each cached response is a few KiB.
-const MOST_REMEMBERED: usize = 2048;
+const MAX_CACHED_RESPONSES: usize = 2048;
 /// Metadata path prefixes. Other responses are not cacheable: they require a signed request or expire soon.
 const METADATA: [&str; 2] = ["/v3/", "/v4/"];
 
@@ -71,7 +71,7 @@ impl TaskEndpoint {
     /// Serves on the bridge's address for the lifetime of the agent.
     pub(crate) async fn run(self, gateway: Ipv4Addr) {
         let endpoint = Arc::new(self);
-        let places = Arc::new(Semaphore::new(MOST_CONNECTIONS));
+        let places = Arc::new(Semaphore::new(MAX_CONNECTIONS));
         let mut told = false;
         loop {
             let listener = match listen(gateway) {
@@ -81,7 +81,7 @@ impl TaskEndpoint {
                         let error = with_causes(&error);
                         warn!(%gateway, port = TASK_ENDPOINT_PORT, error, "cannot serve the task metadata endpoint yet; trying again");
                     }
-                    sleep(BETWEEN_TRIES).await;
+                    sleep(BIND_RETRY_INTERVAL).await;
                     continue;
                 }
             };
@@ -95,7 +95,7 @@ impl TaskEndpoint {
                     drop(place);
                 });
             }
-            sleep(BETWEEN_TRIES).await;
+            sleep(BIND_RETRY_INTERVAL).await;
         }
     }
 
@@ -114,7 +114,7 @@ impl TaskEndpoint {
 
     async fn answer(&self, from: SocketAddr, request: Request<Incoming>) -> Response<Vec<u8>> {
         let (head, body) = request.into_parts();
-        let body = timeout(DEADLINE, Limited::new(body, LARGEST_BODY).collect()).await;
+        let body = timeout(DEADLINE, Limited::new(body, MAX_BODY_SIZE).collect()).await;
         let Ok(Ok(body)) = body else {
             return refusal(
                 StatusCode::PAYLOAD_TOO_LARGE,
@@ -149,7 +149,7 @@ impl TaskEndpoint {
             Ok(answered) => {
                 if is_kept && answered.status == 200 {
                     let mut remembered = remembered();
-                    if remembered.len() >= MOST_REMEMBERED {
+                    if remembered.len() >= MAX_CACHED_RESPONSES {
                         remembered.clear();
                     }
                     remembered.insert(target.to_owned(), answered.clone());

@@ -26,13 +26,13 @@ use crate::volumes::Volumes;
 /// Callers do not wait longer than this for a response.
 const DEADLINE: Duration = Duration::from_secs(3);
 /// Linux reports CPU times in hundredths of a second, regardless of the kernel's tick rate (proc(5), `USER_HZ`).
-const MICROSECONDS_OF_A_TICK: i64 = 10_000;
+const MICROSECONDS_PER_TICK: i64 = 10_000;
 /// The unit of /proc/diskstats, regardless of a disk's actual sector size.
-const BYTES_OF_A_SECTOR: u64 = 512;
+const BYTES_PER_SECTOR: u64 = 512;
 
 /// A usage request from the control plane, and the client to reply with.
 #[derive(Debug)]
-pub(crate) struct Asked {
+pub(crate) struct PendingUsageRequest {
     pub(crate) request: SampleUsage,
     pub(crate) client: AgentSessionClient,
 }
@@ -42,7 +42,7 @@ pub(crate) async fn answer<R: Runtime>(
     runtime: Arc<R>,
     config: &Config,
     report: watch::Receiver<TaskReport>,
-    mut asked: mpsc::Receiver<Asked>,
+    mut asked: mpsc::Receiver<PendingUsageRequest>,
     stop: &CancellationToken,
 ) {
     loop {
@@ -50,7 +50,7 @@ pub(crate) async fn answer<R: Runtime>(
             () = stop.cancelled() => return,
             next = asked.recv() => next,
         };
-        let Some(Asked {
+        let Some(PendingUsageRequest {
             request,
             mut client,
         }) = next
@@ -151,7 +151,7 @@ fn network(process: Option<i32>) -> Option<std::path::PathBuf> {
 fn uptime(text: &str) -> Option<i64> {
     let (seconds, hundredths) = text.split_whitespace().next()?.split_once('.')?;
     let hundredths: i64 = format!("{seconds}{hundredths}").parse().ok()?;
-    Some(hundredths * MICROSECONDS_OF_A_TICK)
+    Some(hundredths * MICROSECONDS_PER_TICK)
 }
 
 /// Parses busy CPU time from the first line of /proc/stat: `cpu user nice system idle iowait irq softirq steal …`.
@@ -164,7 +164,7 @@ fn busy(text: &str) -> Option<i64> {
     let [user, nice, system, _idle, _waiting, irq, softirq, ..] = times.as_slice() else {
         return None;
     };
-    Some((user + nice + system + irq + softirq) * MICROSECONDS_OF_A_TICK)
+    Some((user + nice + system + irq + softirq) * MICROSECONDS_PER_TICK)
 }
 
 /// Parses total and used memory, in bytes, from /proc/meminfo.
@@ -213,7 +213,7 @@ fn traffic(text: &str, counts: impl Fn(&str) -> bool) -> (u64, u64) {
 fn disks(text: &str, is_disk: impl Fn(&str) -> bool) -> (u64, u64) {
     let disks = text.lines().filter_map(|line| {
         let fields: Vec<&str> = line.split_whitespace().collect();
-        let bytes = |at: usize| Some(fields.get(at)?.parse::<u64>().ok()? * BYTES_OF_A_SECTOR);
+        let bytes = |at: usize| Some(fields.get(at)?.parse::<u64>().ok()? * BYTES_PER_SECTOR);
         is_disk(fields.get(2)?).then_some((bytes(5)?, bytes(9)?))
     });
     disks.fold((0, 0), |sum, one| (sum.0 + one.0, sum.1 + one.1))

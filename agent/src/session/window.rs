@@ -44,7 +44,7 @@ impl Window {
     /// Waits until a line may be sent.
     pub(super) async fn wait_for(&self, text: &str) {
         if let Some(left) = &self.left {
-            let size = container_log::size_on_the_way(text).min(self.size);
+            let size = container_log::in_flight_size(text).min(self.size);
             // The semaphore is never closed.
             if let Ok(room) = left.acquire_many(size).await {
                 room.forget();
@@ -56,7 +56,7 @@ impl Window {
 #[cfg(test)]
 mod tests {
     use futures_util::FutureExt;
-    use roadstead_client::proto::container_log::{TAKEN_AT_ONCE, WINDOW};
+    use roadstead_client::proto::container_log::{ACK_THRESHOLD, WINDOW};
 
     use super::*;
 
@@ -64,7 +64,7 @@ mod tests {
     fn lines_wait_until_those_before_them_were_taken() {
         let mut windows = Windows::default();
         let text = "x".repeat(100);
-        let size = container_log::size_on_the_way(&text);
+        let size = container_log::in_flight_size(&text);
         let request = |id: &str, window| OpenLogs {
             request_id: id.to_owned(),
             window,
@@ -97,7 +97,7 @@ mod tests {
         });
         let mut taken = 0;
         for length in [
-            TAKEN_AT_ONCE - 65,
+            ACK_THRESHOLD - 65,
             1,
             48 << 10,
             16 << 10,
@@ -107,8 +107,8 @@ mod tests {
         ] {
             let line = "x".repeat(length as usize);
             assert!(window.wait_for(&line).now_or_never().is_some(), "{length}");
-            taken += container_log::size_on_the_way(&line);
-            if taken >= TAKEN_AT_ONCE {
+            taken += container_log::in_flight_size(&line);
+            if taken >= ACK_THRESHOLD {
                 windows.take(&TakeLogs {
                     bytes: std::mem::take(&mut taken),
                     ..TakeLogs::default()

@@ -15,7 +15,7 @@ use tracing::{info, warn};
 
 use super::Subnet;
 
-const KEPT: &str = "subnet";
+const SUBNET_FILE: &str = "subnet";
 const ROUTES: &str = "/proc/net/route";
 /// The candidate ranges. They avoid Docker's, which start at 172.17.0.0 and 192.168.0.0, and the commonly used
 /// 10.0.0.0.
@@ -75,7 +75,7 @@ pub(crate) fn settle(
         }
     };
     let table = fs::read_to_string(ROUTES).map_err(file("read", Path::new(ROUTES)))?;
-    let path = data_dir.join(KEPT);
+    let path = data_dir.join(SUBNET_FILE);
     let kept = match fs::read_to_string(&path) {
         Ok(text) => text.trim().parse().ok(),
         Err(cause) if cause.kind() == io::ErrorKind::NotFound => None,

@@ -51,7 +51,7 @@ impl Task {
     }
 
     /// Returns a pending container whose dependency conditions can no longer be met, and the reason.
-    pub(super) fn waits_in_vain(&self) -> Option<(usize, String)> {
+    pub(super) fn unsatisfiable_dependency(&self) -> Option<(usize, String)> {
         let pending = |container: &usize| self.containers[*container].phase == Phase::Pending;
         let mut pending = (0..self.containers.len()).filter(pending);
         pending.find_map(|container| match self.readiness(container) {

@@ -9,7 +9,7 @@ const ATTEMPT_PERIOD: i32 = 300;
 
 impl Container {
     /// Returns whether to restart a container that just exited with `code`.
-    pub(super) fn is_to_restart(&self, code: i32, now: Now) -> bool {
+    pub(super) fn should_restart(&self, code: i32, now: Now) -> bool {
         let Some(policy) = &self.definition.restart_policy else {
             return false;
         };

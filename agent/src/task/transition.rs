@@ -5,7 +5,8 @@ use std::time::{Duration, Instant};
 use roadstead_client::proto::agent::DesiredTask;
 
 use super::{
-    Attachment, Container, Definition, Image, Phase, Stop, StopCause, StopCode, Task, Times, Wanted,
+    Attachment, Container, Definition, DesiredTaskState, Image, Phase, Stop, StopCause, StopCode,
+    Task, Times,
 };
 use crate::task::definition::DefinitionError;
 use crate::task::health::ports::PortCheck;
@@ -42,7 +43,7 @@ impl Task {
         let containers = desired.containers.iter().cloned().map(Container::new);
         let mut task = Self {
             definition,
-            wanted: Wanted::of(desired),
+            wanted: DesiredTaskState::of(desired),
             containers: containers.collect(),
             cause: None,
             times: Times::default(),
@@ -50,7 +51,7 @@ impl Task {
         };
         if let Some(refusal) = refusal {
             task.cause = Some(StopCause::failed_to_start(refusal.to_string()));
-        } else if task.wanted == Wanted::Running && has_been_past_pending(desired) {
+        } else if task.wanted == DesiredTaskState::Running && has_been_past_pending(desired) {
             task.cause = Some(StopCause {
                 code: StopCode::EssentialContainerExited,
                 reason: LOST.to_owned(),
@@ -62,9 +63,11 @@ impl Task {
 
     /// Updates the desired status and returns whether it changed. A stop is final. A task that reappears in the desired
     /// set is reported again.
-    pub(crate) fn want(&mut self, wanted: Wanted, now: Now) -> bool {
+    pub(crate) fn want(&mut self, wanted: DesiredTaskState, now: Now) -> bool {
         let wanted = match (self.wanted, wanted) {
-            (Wanted::Stopped | Wanted::Gone, Wanted::Running) => Wanted::Stopped,
+            (DesiredTaskState::Stopped | DesiredTaskState::Gone, DesiredTaskState::Running) => {
+                DesiredTaskState::Stopped
+            }
             (_, wanted) => wanted,
         };
         let news = wanted != self.wanted;
@@ -183,7 +186,7 @@ impl Task {
         container.phase = Phase::Stopped;
         if let Exit::Code { code, .. } = exit
             && !ending
-            && container.is_to_restart(code, now)
+            && container.should_restart(code, now)
         {
             container.phase = Phase::Pending;
             container.restarts = true;
@@ -284,7 +287,7 @@ impl Task {
     /// Applies all transitions that follow from the current state.
     pub(super) fn settle(&mut self, now: Now) {
         while !self.is_ending()
-            && let Some((container, reason)) = self.waits_in_vain()
+            && let Some((container, reason)) = self.unsatisfiable_dependency()
         {
             self.fail(container, reason);
         }
@@ -377,7 +380,7 @@ impl StopCause {
     }
 }
 
-impl Wanted {
+impl DesiredTaskState {
     #[must_use]
     pub(crate) fn of(desired: &DesiredTask) -> Self {
         match desired.desired_status.as_str() {

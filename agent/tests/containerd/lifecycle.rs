@@ -321,11 +321,12 @@ async fn a_container_reaches_itself_by_its_host_port_with_packets_that_fit_the_w
     let gateway = gateway.replace(".0/24", ".1");
     let host_port = instance.first_port + 99;
     let routes = std::fs::read_to_string("/proc/net/route").unwrap();
-    let way_out = routes
+    let default_interface = routes
         .lines()
         .find(|line| line.split_whitespace().nth(1) == Some("00000000"));
-    let way_out = way_out.and_then(|line| line.split_whitespace().next());
-    let mtu = way_out.map(|name| std::fs::read_to_string(format!("/sys/class/net/{name}/mtu")));
+    let default_interface = default_interface.and_then(|line| line.split_whitespace().next());
+    let mtu =
+        default_interface.map(|name| std::fs::read_to_string(format!("/sys/class/net/{name}/mtu")));
     let mtu = mtu.map_or("1500".to_owned(), |mtu| mtu.unwrap());
     let script = format!(
         "echo hello > /tmp/index.html && httpd -p 80 -h /tmp && test $(cat /sys/class/net/eth0/mtu) = {} && \

@@ -22,10 +22,10 @@ use crate::output::{self, Format};
 use attempts::{Attempts, CallKind};
 
 /// Large enough for a page of 100 task definitions of 64 KiB each, or a report of tens of thousands of targets.
-pub const MOST_BYTES: usize = 64 * 1024 * 1024;
+pub const MAX_BYTES: usize = 64 * 1024 * 1024;
 
 /// Long enough for a leader election, but short enough for interactive use.
-pub const PATIENCE: Duration = Duration::from_secs(15);
+pub const CALL_TIMEOUT: Duration = Duration::from_secs(15);
 
 /// The control plane, cluster and output format of a client command.
 #[derive(Debug)]
@@ -81,7 +81,7 @@ impl Connection {
     async fn call_encoded(&self, path: &'static str, request: Bytes) -> Result<Bytes, Error> {
         let method = path.rsplit('/').next().unwrap_or_default();
         self.retry(CallKind::of(method), async |channel| {
-            let transport = Transport::new(channel).max_decoding_message_size(MOST_BYTES);
+            let transport = Transport::new(channel).max_decoding_message_size(MAX_BYTES);
             transport.call(path, request.clone()).await
         })
         .await
@@ -93,7 +93,7 @@ impl Connection {
         open: impl AsyncFn(ConsoleClient) -> Result<Response<T>, Status>,
     ) -> Result<T, Error> {
         self.with_channel(async |channel| {
-            open(ConsoleClient::new(channel).max_decoding_message_size(MOST_BYTES)).await
+            open(ConsoleClient::new(channel).max_decoding_message_size(MAX_BYTES)).await
         })
         .await
     }

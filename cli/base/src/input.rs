@@ -17,7 +17,7 @@ use serde::de::DeserializeOwned;
 pub use value::{read_value, secret_argument};
 
 /// Larger than any request or chain of certificates.
-const LARGEST: u64 = 1 << 20;
+const MAX_INPUT_BYTES: u64 = 1 << 20;
 
 /// Why a request cannot be read.
 #[derive(Debug, thiserror::Error)]
@@ -120,13 +120,17 @@ pub fn read_text(file: &str) -> Result<String, InputError> {
 fn read_bytes(file: &str) -> Result<Vec<u8>, InputError> {
     let mut bytes = Vec::new();
     let read = match file {
-        "-" => io::stdin().take(LARGEST + 1).read_to_end(&mut bytes),
-        path => File::open(path).and_then(|file| file.take(LARGEST + 1).read_to_end(&mut bytes)),
+        "-" => io::stdin()
+            .take(MAX_INPUT_BYTES + 1)
+            .read_to_end(&mut bytes),
+        path => {
+            File::open(path).and_then(|file| file.take(MAX_INPUT_BYTES + 1).read_to_end(&mut bytes))
+        }
     };
     let file = file.to_owned();
     match read {
         Err(cause) => Err(InputError::Read { file, cause }),
-        Ok(length) if length as u64 > LARGEST => Err(InputError::Large { file }),
+        Ok(length) if length as u64 > MAX_INPUT_BYTES => Err(InputError::Large { file }),
         Ok(_) => Ok(bytes),
     }
 }

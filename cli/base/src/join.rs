@@ -16,7 +16,7 @@ use crate::error::Error;
 use crate::runtime;
 
 /// A token is about 100 bytes long.
-const MOST_TOKEN_BYTES: u64 = 4096;
+const MAX_TOKEN_BYTES: u64 = 4096;
 const RECORD: &str = "joined.toml";
 
 /// The server to join and the token to use.
@@ -68,7 +68,7 @@ impl Invitation {
             return self.join(Applicant::Agent(id));
         };
         let server: Endpoint = config::parse("server", &self.server)?;
-        let digest = join::read_digest(authority.trim()).ok_or_else(|| ConfigError::Value {
+        let digest = join::decode_digest(authority.trim()).ok_or_else(|| ConfigError::Value {
             key: "authority",
             value: authority.clone(),
             cause: "expected the digest that `ctl authority describe` shows".into(),
@@ -108,9 +108,9 @@ fn read_token(path: &Path) -> Result<Token, Error> {
     };
     let mut text = String::new();
     let read = if path == Path::new("-") {
-        io::stdin().take(MOST_TOKEN_BYTES).read_to_string(&mut text)
+        io::stdin().take(MAX_TOKEN_BYTES).read_to_string(&mut text)
     } else {
-        File::open(path).and_then(|file| file.take(MOST_TOKEN_BYTES).read_to_string(&mut text))
+        File::open(path).and_then(|file| file.take(MAX_TOKEN_BYTES).read_to_string(&mut text))
     };
     read.map_err(|cause| wrong(cause.into()))?;
     let token: Result<Token, _> = text.trim().parse();

@@ -10,7 +10,7 @@ use crate::error::Error;
 /// Size of the blocking pool, which runs file system calls. More threads would only contend for the same disk.
 const BLOCKING_THREADS: usize = 16;
 /// How long shutdown waits for outstanding file system calls.
-const LAST_CALLS: Duration = Duration::from_secs(2);
+const RUNTIME_SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Runs a future to completion on the current thread.
 ///
@@ -23,6 +23,6 @@ pub fn block_on<T>(future: impl Future<Output = Result<T, Error>>) -> Result<T, 
         .build()
         .map_err(|error| anyhow::Error::from(error).context("cannot start the runtime"))?;
     let outcome = runtime.block_on(future);
-    runtime.shutdown_timeout(LAST_CALLS);
+    runtime.shutdown_timeout(RUNTIME_SHUTDOWN_TIMEOUT);
     outcome
 }

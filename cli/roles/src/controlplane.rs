@@ -314,14 +314,14 @@ fn resolve(settings: Settings) -> Result<Config, ConfigError> {
 }
 
 fn check_lifetimes(config: &Config) -> Result<(), ConfigError> {
-    const LONGEST: Duration = Duration::from_hours(100 * 365 * 24);
-    let (of_hosts, of_authority) = (config.certificate_lifetime, config.authority_lifetime);
+    const MAX_LIFETIME: Duration = Duration::from_hours(100 * 365 * 24);
+    let (of_hosts, authority_params) = (config.certificate_lifetime, config.authority_lifetime);
     let (key, value, cause) = if of_hosts < Duration::from_secs(10) {
         ("certificate_lifetime", of_hosts, "it must be at least 10s")
-    } else if !(of_hosts.saturating_mul(3)..=LONGEST).contains(&of_authority) {
+    } else if !(of_hosts.saturating_mul(3)..=MAX_LIFETIME).contains(&authority_params) {
         (
             "authority_lifetime",
-            of_authority,
+            authority_params,
             "it must be at least three times certificate_lifetime, and at most 100 years",
         )
     } else {

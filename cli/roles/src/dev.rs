@@ -30,7 +30,7 @@ use super::{absolute, agent, data_dir, open_files};
 const CLUSTER: &str = "default";
 const AWS_PORT: u16 = 7480;
 /// The startup timeout for each role, long enough for slow virtual machines.
-const PATIENCE: Duration = Duration::from_secs(60);
+const STARTUP_TIMEOUT: Duration = Duration::from_secs(60);
 
 #[derive(Debug, clap::Args)]
 #[command(args_conflicts_with_subcommands = true)]

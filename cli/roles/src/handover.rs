@@ -48,14 +48,14 @@ use successor::Successor;
 const READY: u8 = b'R';
 const GO: u8 = b'G';
 /// Sent after READY by a successor that accepts busy-target reports. Older versions omit or ignore it.
-const HEARS: u8 = b'H';
+const ACCEPTS_BUSY_REPORTS: u8 = b'H';
 /// How long a successor may take to be ready.
-const PATIENCE: Duration = Duration::from_secs(30);
+const READY_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// The reason that a handover failed. This process keeps serving.
 #[derive(Debug, thiserror::Error)]
 pub(super) enum HandoverError {
-    #[error("the newest routing table was not saved to disk within {} s, so a successor cannot read it", PATIENCE.as_secs())]
+    #[error("the newest routing table was not saved to disk within {} s, so a successor cannot read it", READY_TIMEOUT.as_secs())]
     Unsaved,
     #[error("cannot start {program} as the successor")]
     Start {
@@ -67,7 +67,7 @@ pub(super) enum HandoverError {
     Ended(ExitStatus),
     #[error("the successor closed its link but did not exit")]
     Silent,
-    #[error("the successor was not ready within {} s", PATIENCE.as_secs())]
+    #[error("the successor was not ready within {} s", READY_TIMEOUT.as_secs())]
     Slow,
     #[error("cannot tell the successor to start serving")]
     Go(#[source] io::Error),
@@ -218,7 +218,7 @@ impl Handover {
             return Ok(());
         }
         let told = async {
-            link.write_all(&[READY, HEARS]).await?;
+            link.write_all(&[READY, ACCEPTS_BUSY_REPORTS]).await?;
             link.read_u8().await
         };
         let told = tokio::select! {
@@ -247,7 +247,7 @@ impl Handover {
                 word = words.recv() => match word {
                     Some(word) => {
                         is_main = true;
-                        self.handle.predecessor_has(word.busy);
+                        self.handle.set_predecessor_targets(word.busy);
                     }
                     None => break,
                 },
@@ -269,7 +269,7 @@ impl Handover {
     /// Starts a successor and tells it to serve. On error, no successor is left running.
     async fn hand_over(&mut self) -> Result<Successor, HandoverError> {
         info!("handing over to a successor");
-        let deadline = Instant::now() + PATIENCE;
+        let deadline = Instant::now() + READY_TIMEOUT;
         self.handle.enter(Phase::HandingOver);
         let frozen = self
             .handle

@@ -30,7 +30,7 @@ use super::address::AddressWatch;
 use super::program::Programs;
 
 const FIRST_PAUSE: Duration = Duration::from_millis(100);
-const LONGEST_PAUSE: Duration = Duration::from_secs(3);
+const MAX_PAUSE: Duration = Duration::from_secs(3);
 const DEADLINE: Duration = Duration::from_secs(5);
 /// The capacity of the queue of responses to the leader.
 const QUEUE: usize = 4;
@@ -157,7 +157,7 @@ impl Maintenance {
 
     /// Receives and executes commands from the leader until dropped.
     async fn attend(self: &Arc<Self>) {
-        let mut pauses = Backoff::new(FIRST_PAUSE, LONGEST_PAUSE);
+        let mut pauses = Backoff::new(FIRST_PAUSE, MAX_PAUSE);
         loop {
             if let (Role::Server, Ok(Some(newest))) = (
                 &self.role,

@@ -43,7 +43,7 @@ const PAUSE: &str = "ROADSTEAD_PAUSE_AT_START";
 /// The environment variable that holds the PID of the process supervising a trial.
 const WATCHER: &str = "ROADSTEAD_TRIAL_WATCHER";
 /// A trial binary exits when its trial expires. If it hangs, it is killed after this grace period.
-const LAST_WORDS: Duration = Duration::from_secs(10);
+const TRIAL_KILL_GRACE: Duration = Duration::from_secs(10);
 
 /// The selected binaries, by digest. No digest means the installed binary.
 ///
@@ -119,12 +119,12 @@ impl Programs {
             installed_digest: Arc::default(),
         };
         if programs.running.is_none() && programs.choice_file().exists() {
-            programs.hand_on(&own)?;
+            programs.exec_selected(&own)?;
         }
         Ok(programs)
     }
 
-    fn hand_on(&self, installed: &Path) -> anyhow::Result<()> {
+    fn exec_selected(&self, installed: &Path) -> anyhow::Result<()> {
         let (file, stamp) = (fs::metadata(installed)?, self.directory.join("installed"));
         let found = format!("{} {}\n", file.size(), file.mtime());
         let is_same = fs::read_to_string(&stamp).is_ok_and(|known| known == found);
@@ -243,12 +243,12 @@ impl Programs {
             return Ok(());
         }
         if let Some(trial) = self.choice()?.trial.filter(|trial| !trial.started)
-            && runtime::block_on(watch(Duration::from_secs(trial.seconds) + LAST_WORDS))?
+            && runtime::block_on(watch(Duration::from_secs(trial.seconds) + TRIAL_KILL_GRACE))?
                 == Watched::ToldToStop
         {
             return Ok(());
         }
-        start_anew(Duration::ZERO).map(|never| match never {})
+        exec_installed(Duration::ZERO).map(|never| match never {})
     }
 
     fn change<T>(
@@ -350,7 +350,7 @@ async fn watch(longest: Duration) -> Result<Watched, Error> {
     if let Some(pid) = child.id().and_then(|pid| i32::try_from(pid).ok()) {
         kill(Pid::from_raw(pid), Signal::SIGTERM).context("cannot stop the trial")?;
     }
-    if timeout(LAST_WORDS, child.wait()).await.is_err() {
+    if timeout(TRIAL_KILL_GRACE, child.wait()).await.is_err() {
         child.kill().await.context("cannot kill the trial")?;
     }
     Ok(watched)
@@ -360,7 +360,7 @@ async fn watch(longest: Duration) -> Result<Watched, Error> {
 ///
 /// # Errors
 /// Fails if the installed binary cannot be executed.
-pub(super) fn start_anew(pause: Duration) -> Result<Infallible, Error> {
+pub(super) fn exec_installed(pause: Duration) -> Result<Infallible, Error> {
     let error = as_started(&installed())
         .env(PAUSE, pause.as_secs().to_string())
         .exec();

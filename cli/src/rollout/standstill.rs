@@ -8,7 +8,7 @@ use super::progress;
 
 /// Tracks a rollout's best progress so far, and when it last progressed.
 #[derive(Debug, Default)]
-pub(crate) struct Standstill {
+pub(crate) struct StallDetector {
     /// Peak number of healthy tasks in the deployment.
     healthy: usize,
     /// Lowest number of tasks seen in older deployments.
@@ -18,7 +18,7 @@ pub(crate) struct Standstill {
     waits: bool,
 }
 
-impl Standstill {
+impl StallDetector {
     pub(crate) fn update(&mut self, view: &ServiceView, deployment: &str, elapsed: Duration) {
         let ours = |task: &&TaskView| task.deployment.as_deref() == Some(deployment);
         let healthy = view.tasks.iter().filter(ours).filter(|task| serves(task));
@@ -76,7 +76,7 @@ mod tests {
 
     /// Feeds in the views one minute apart, and returns whether the rollout ends up stalled.
     fn stands_still(views: &[&[(&str, &str)]]) -> bool {
-        let mut standstill = Standstill::default();
+        let mut standstill = StallDetector::default();
         let mut elapsed = Duration::ZERO;
         for tasks in views {
             elapsed += LIMIT;

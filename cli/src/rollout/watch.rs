@@ -3,7 +3,7 @@
 use std::io::Write as _;
 use std::time::{Duration, Instant};
 
-use roadstead_base::connection::{Connection, MOST_BYTES, is_final};
+use roadstead_base::connection::{Connection, MAX_BYTES, is_final};
 use roadstead_base::error::Error;
 use roadstead_base::output;
 use roadstead_client::Backoff;
@@ -18,14 +18,14 @@ use super::lines::{self, Lines};
 use super::live::Screen;
 use super::progress::{self, RolloutState};
 use super::receipt::Receipt;
-use super::standstill::Standstill;
+use super::standstill::StallDetector;
 use crate::views;
 use crate::views::arn::target_group_name;
 
 /// How long the control plane may be unreachable before the watch gives up. The rollout does not depend on the watch.
-const PATIENCE: Duration = Duration::from_secs(120);
+const RECONNECT_TIMEOUT: Duration = Duration::from_secs(120);
 /// How long a server may take to open the stream and to send its first view.
-const OPENING: Duration = Duration::from_secs(10);
+const OPEN_STREAM_TIMEOUT: Duration = Duration::from_secs(10);
 /// Redraw interval for the elapsed time.
 const FRAME: Duration = Duration::from_millis(100);
 
@@ -80,7 +80,7 @@ async fn watch(
     let began = Instant::now();
     let mut backoff = Backoff::new(Duration::from_millis(100), Duration::from_secs(2));
     let mut lost: Option<Instant> = None;
-    let mut standstill = Standstill::default();
+    let mut standstill = StallDetector::default();
     loop {
         let status = match open(connection, rollout).await {
             Ok((first, stream)) => {
@@ -92,7 +92,7 @@ async fn watch(
                         began.elapsed(),
                     )?;
                 }
-                let watched = Watched {
+                let watched = WatchState {
                     rollout,
                     display,
                     receipt,
@@ -117,10 +117,10 @@ async fn watch(
             );
             display.note(rollout, &note, began.elapsed())?;
         }
-        if lost.get_or_insert_with(Instant::now).elapsed() > PATIENCE {
+        if lost.get_or_insert_with(Instant::now).elapsed() > RECONNECT_TIMEOUT {
             return Err(Error::NotReady(format!(
                 "no response for {}; the rollout of {} continues",
-                humantime::format_duration(PATIENCE),
+                humantime::format_duration(RECONNECT_TIMEOUT),
                 rollout.service
             )));
         }
@@ -142,7 +142,7 @@ async fn open(
         let channel = connection.control_plane.connect().await;
         let channel = channel.map_err(|error| Status::unavailable(error.to_string()))?;
         let mut stream = ConsoleClient::new(channel)
-            .max_decoding_message_size(MOST_BYTES)
+            .max_decoding_message_size(MAX_BYTES)
             .watch_service(request)
             .await?
             .into_inner();
@@ -151,23 +151,23 @@ async fn open(
             None => Err(Status::unavailable("the server closed the status stream")),
         }
     };
-    match tokio::time::timeout(OPENING, opening).await {
+    match tokio::time::timeout(OPEN_STREAM_TIMEOUT, opening).await {
         Ok(outcome) => outcome,
         Err(_) => Err(Status::unavailable("the server is not responding")),
     }
 }
 
 /// The state that a stream of views updates.
-struct Watched<'a> {
+struct WatchState<'a> {
     rollout: &'a Rollout,
     display: &'a mut Display,
     receipt: &'a mut Receipt,
     began: Instant,
-    standstill: &'a mut Standstill,
+    standstill: &'a mut StallDetector,
     stall_timeout: Duration,
 }
 
-impl Watched<'_> {
+impl WatchState<'_> {
     async fn read(
         self,
         first: ServiceView,

@@ -8,7 +8,7 @@ use super::arn::target_group_name;
 use crate::views;
 
 /// How many events a description shows; `ctl service events` shows them all.
-const NEWEST: usize = 10;
+const MAX_EVENTS_SHOWN: usize = 10;
 
 /// Returns one row for each service.
 pub(crate) fn services(services: &[Service]) -> String {
@@ -77,7 +77,7 @@ pub(crate) fn service(service: &Service) -> String {
         .chain(super::placement::of_service(service)),
     );
     let deployments = deployments(service);
-    let newest = &service.events[..service.events.len().min(NEWEST)];
+    let newest = &service.events[..service.events.len().min(MAX_EVENTS_SHOWN)];
     let failures = failures(service);
     format!("{head}\n\n{deployments}{failures}\n\n{}", events(newest))
 }

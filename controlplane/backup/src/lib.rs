@@ -18,7 +18,7 @@ use age::{DecryptError, Decryptor, Encryptor, scrypt, x25519};
 const PART: usize = 4 << 20;
 /// scrypt's log N, as in age: 256 MiB and about a second. Files written by other tools may use up to four times that.
 const WORK: u8 = 18;
-const MOST_WORK: u8 = 20;
+const MAX_WORK: u8 = 20;
 
 /// A key for encrypting or decrypting a backup.
 #[derive(Clone)]
@@ -185,7 +185,7 @@ fn decrypted(from: impl Read, key: &Key) -> io::Result<impl Read> {
     let identity: Box<dyn age::Identity> = match (key, decryptor.is_scrypt()) {
         (Key::Passphrase(text), true) => {
             let mut identity = scrypt::Identity::new(text.clone());
-            identity.set_max_work_factor(MOST_WORK);
+            identity.set_max_work_factor(MAX_WORK);
             Box::new(identity)
         }
         (Key::Identity(identity), false) => Box::new(identity.clone()),

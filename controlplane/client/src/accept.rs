@@ -19,7 +19,7 @@ use crate::Credentials;
 
 /// Limits how long a silent client can hold a file descriptor.
 const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(5);
-const HANDSHAKES_AT_ONCE: usize = 16_384;
+const MAX_CONCURRENT_HANDSHAKES: usize = 16_384;
 /// Delay after a failed accept, for example when out of file descriptors.
 const PAUSE: Duration = Duration::from_millis(100);
 
@@ -55,7 +55,7 @@ pub fn connections(
         shake_hands(acceptor.clone(), stream)
     });
     Ok(handshakes
-        .buffer_unordered(HANDSHAKES_AT_ONCE)
+        .buffer_unordered(MAX_CONCURRENT_HANDSHAKES)
         .filter_map(std::future::ready))
 }
 

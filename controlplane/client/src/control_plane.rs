@@ -25,17 +25,17 @@ pub struct ConnectError {
 }
 
 /// Limit on known servers, above the size of any real control plane.
-const MOST_SERVERS: usize = 32;
+const MAX_SERVERS: usize = 32;
 
 /// Tracks the known servers and which one to try next. Clones are cheap and share their state.
 #[derive(Debug, Clone)]
 pub struct ControlPlane {
-    known: Arc<Mutex<Known>>,
+    known: Arc<Mutex<KnownServers>>,
     named: watch::Sender<Vec<Endpoint>>,
 }
 
 #[derive(Debug)]
-struct Known {
+struct KnownServers {
     /// Never empty.
     endpoints: Vec<Endpoint>,
     preferred: Endpoint,
@@ -62,7 +62,7 @@ impl ControlPlane {
             .first()
             .expect("a control plane has an endpoint")
             .clone();
-        let known = Known {
+        let known = KnownServers {
             endpoints,
             preferred,
             credentials: credentials.map(Arc::new),
@@ -88,7 +88,7 @@ impl ControlPlane {
     pub fn prefer(&self, server: Endpoint) {
         let mut known = self.known.lock();
         known.endpoints.retain(|other| *other != server);
-        known.endpoints.truncate(MOST_SERVERS - 1);
+        known.endpoints.truncate(MAX_SERVERS - 1);
         known.endpoints.insert(0, server.clone());
         known.preferred = server;
     }
@@ -151,10 +151,10 @@ impl ControlPlane {
     /// Adds the servers reported by a session, including any that joined after this process. Never removes a server.
     pub fn learn_servers(&self, servers: &[String]) {
         let servers = servers.iter().filter_map(|text| text.parse().ok());
-        let named: Vec<Endpoint> = servers.take(MOST_SERVERS).collect();
+        let named: Vec<Endpoint> = servers.take(MAX_SERVERS).collect();
         let mut known = self.known.lock();
         for server in &named {
-            if known.endpoints.len() < MOST_SERVERS && !known.endpoints.contains(server) {
+            if known.endpoints.len() < MAX_SERVERS && !known.endpoints.contains(server) {
                 known.endpoints.push(server.clone());
             }
         }
@@ -185,7 +185,7 @@ pub fn leader_of(refusal: &Status) -> Option<Endpoint> {
 /// Returns whether a failed call certainly had no effect and is safe to retry: a server returned UNAVAILABLE, or none
 /// was reached. If the connection broke during the call, the outcome is unknown.
 #[must_use]
-pub fn did_nothing(status: &Status) -> bool {
+pub fn is_safe_to_retry(status: &Status) -> bool {
     if status.code() != Code::Unavailable {
         return false;
     }
@@ -271,13 +271,13 @@ mod tests {
 
     #[tokio::test]
     async fn only_what_reached_no_server_or_was_refused_by_one_has_done_nothing() {
-        assert!(did_nothing(&not_leader(None)));
+        assert!(is_safe_to_retry(&not_leader(None)));
         let nobody = tonic::ConnectError("refused".into());
-        assert!(did_nothing(&Status::from_error(Box::new(nobody))));
+        assert!(is_safe_to_retry(&Status::from_error(Box::new(nobody))));
         let mut broken = Status::unavailable("the connection broke");
         broken.set_source(std::sync::Arc::new(std::io::Error::other("reset")));
-        assert!(!did_nothing(&broken));
-        assert!(!did_nothing(&Status::deadline_exceeded("too late")));
+        assert!(!is_safe_to_retry(&broken));
+        assert!(!is_safe_to_retry(&Status::deadline_exceeded("too late")));
     }
 
     #[tokio::test]

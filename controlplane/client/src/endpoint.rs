@@ -15,7 +15,7 @@ use crate::Credentials;
 use crate::timeouts::{CONNECT_DEADLINE, KEEPALIVE, KEEPALIVE_TIMEOUT};
 
 /// The longest path that fits in `sockaddr_un`, leaving room for the terminating NUL (unix(7)).
-const LONGEST_SOCKET_PATH: usize = 107;
+const MAX_SOCKET_PATH_LENGTH: usize = 107;
 /// The default server port.
 pub const DEFAULT_PORT: u16 = 7443;
 
@@ -78,10 +78,7 @@ impl Endpoint {
     ///
     /// # Errors
     /// Fails if required credentials are missing or invalid.
-    pub fn connect_when_needed(
-        &self,
-        credentials: Option<&Credentials>,
-    ) -> Result<Channel, ReachError> {
+    pub fn connect_lazily(&self, credentials: Option<&Credentials>) -> Result<Channel, ReachError> {
         match self {
             Self::Unix(path) => Ok(settings("http://control-plane")?
                 .connect_with_connector_lazy(connector(path.clone()))),
@@ -90,7 +87,7 @@ impl Endpoint {
     }
 
     /// Connects without a client certificate, verifying the server against the CA in `credentials`.
-    pub(crate) async fn connect_as_nobody(
+    pub(crate) async fn connect_anonymously(
         &self,
         credentials: &Credentials,
     ) -> Result<Channel, ReachError> {
@@ -139,7 +136,7 @@ pub enum EndpointError {
     #[error("endpoint `{0}` is not of the form unix:/absolute/path or https://host:port")]
     Form(String),
     #[error(
-        "socket path `{path}` has {length} bytes; the system allows at most {LONGEST_SOCKET_PATH}"
+        "socket path `{path}` has {length} bytes; the system allows at most {MAX_SOCKET_PATH_LENGTH}"
     )]
     TooLong { path: String, length: usize },
 }
@@ -151,7 +148,7 @@ impl FromStr for Endpoint {
         let form = || EndpointError::Form(text.to_owned());
         if let Some(path) = text.strip_prefix("unix:") {
             return match path.len() {
-                length if length > LONGEST_SOCKET_PATH => Err(EndpointError::TooLong {
+                length if length > MAX_SOCKET_PATH_LENGTH => Err(EndpointError::TooLong {
                     path: path.to_owned(),
                     length,
                 }),
@@ -226,7 +223,7 @@ mod tests {
             certificate: String::new(),
             key: String::new(),
         };
-        let connecting = Box::pin(endpoint.connect_as_nobody(&credentials));
+        let connecting = Box::pin(endpoint.connect_anonymously(&credentials));
         let connected = tokio::time::timeout(HANDSHAKE_TIMEOUT * 4, connecting).await;
         let error = crate::with_causes(&connected.unwrap().unwrap_err());
         assert!(error.contains("handshake timeout"), "{error}");

@@ -15,7 +15,7 @@ use tonic::transport::Channel;
 
 use crate::{Credentials, Endpoint, EndpointError};
 pub use login::{authority_digest, login};
-pub use token::{Token, TokenError, read_digest, written_digest};
+pub use token::{Token, TokenError, decode_digest, encode_digest};
 
 /// Why a host or user could not join.
 #[derive(Debug, thiserror::Error)]

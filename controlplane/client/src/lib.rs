@@ -35,7 +35,7 @@ mod timeouts;
 pub use backoff::Backoff;
 pub use causes::with_causes;
 pub use control_plane::{
-    ConnectError, ControlPlane, LEADER_METADATA, did_nothing, leader_of, not_leader,
+    ConnectError, ControlPlane, LEADER_METADATA, is_safe_to_retry, leader_of, not_leader,
 };
 pub use credentials::{Credentials, CredentialsError, SERVER_NAME};
 pub use endpoint::{DEFAULT_PORT, Endpoint, EndpointError, ReachError};

@@ -17,7 +17,7 @@ use crate::{Backoff, ControlPlane, Credentials, CredentialsError, Endpoint, with
 
 const DEADLINE: Duration = Duration::from_secs(5);
 const FIRST_PAUSE: Duration = Duration::from_millis(500);
-const LONGEST_PAUSE: Duration = Duration::from_secs(15);
+const MAX_PAUSE: Duration = Duration::from_secs(15);
 /// Polling interval while the servers do not support renewal yet.
 const UNTIL_UPGRADE: Duration = Duration::from_hours(1);
 
@@ -91,14 +91,14 @@ async fn ask(
     known: &Credentials,
     request: RenewRequest,
 ) -> Result<RenewResponse, Status> {
-    let channel = server.connect_as_nobody(known).await;
+    let channel = server.connect_anonymously(known).await;
     let channel = channel.map_err(|error| Status::unavailable(with_causes(&error)))?;
     Ok(JoinClient::new(channel).renew(request).await?.into_inner())
 }
 
 /// Runs the renewal loop until dropped. Notifying `now` triggers an immediate attempt.
 pub async fn keep(control_plane: &ControlPlane, directory: &Path, now: &Notify) {
-    let mut pauses = Backoff::new(FIRST_PAUSE, LONGEST_PAUSE);
+    let mut pauses = Backoff::new(FIRST_PAUSE, MAX_PAUSE);
     loop {
         let pause = match Box::pin(once(control_plane, directory)).await {
             Ok(again) => {

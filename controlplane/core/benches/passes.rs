@@ -8,14 +8,15 @@ mod fleet;
 use std::process::ExitCode;
 use std::time::{Duration, Instant};
 
-use fleet::{Fleet, member_of, service};
 use roadstead_core::Command;
-use roadstead_core::deployment::Outside as _;
+use roadstead_core::deployment::PassInputs as _;
 use roadstead_core::id::ContainerInstanceId;
 use roadstead_core::plan::Change;
 use roadstead_core::state::container_instance::InstanceStatus;
 use roadstead_core::state::service::ServiceUpdate;
 use roadstead_core::state::task::{HealthStatus, LastStatus};
+
+use fleet::{Fleet, member_of, service};
 
 const SERVICES: usize = 10_000;
 const HOSTS: usize = 1_000;

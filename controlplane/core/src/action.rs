@@ -26,7 +26,7 @@ use crate::wording::name_of;
 use crate::{ClusterState, Event, Timestamp};
 
 /// Maximum message length in bytes. A service event may list thousands of tasks.
-const LONGEST_MESSAGE: usize = 2000;
+const MAX_MESSAGE_LENGTH: usize = 2000;
 
 /// An action's stage in the chain of events from a command to a stopped task.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -72,8 +72,8 @@ pub struct Action {
 impl Action {
     /// Returns a copy with a new kind and message, truncating the message if necessary.
     fn saying(&self, kind: Kind, mut message: String) -> Self {
-        if message.len() > LONGEST_MESSAGE {
-            message.truncate(message.floor_char_boundary(LONGEST_MESSAGE));
+        if message.len() > MAX_MESSAGE_LENGTH {
+            message.truncate(message.floor_char_boundary(MAX_MESSAGE_LENGTH));
             message.push('…');
         }
         Self {
@@ -121,7 +121,7 @@ pub fn of(
             } else if let Event::ReleaseChanged(id) = event {
                 (!before.releases.contains_key(id)).then(|| format!("Started {id}."))
             } else {
-                Some(in_words(event))
+                Some(describe_event(event))
             }
         });
         actions.extend(messages.map(|message| origin.saying(Kind::Other, message)));
@@ -155,7 +155,7 @@ fn split_name(variant: &impl Debug) -> String {
 }
 
 /// Turns `SecretChanged(SecretName("db"))` into `Secret changed: db.` An event holds nothing but names.
-fn in_words(event: &Event) -> String {
+fn describe_event(event: &Event) -> String {
     let words = split_name(event);
     if let Event::TaskDefinitionRegistered(id)
     | Event::TaskDefinitionDeregistered(id)
@@ -185,10 +185,10 @@ mod tests {
     #[test]
     fn an_event_without_a_sentence_of_its_own_is_put_in_words() {
         assert_eq!(
-            in_words(&Event::SecretChanged(SecretName::new("db"))),
+            describe_event(&Event::SecretChanged(SecretName::new("db"))),
             "Secret changed: db."
         );
-        assert_eq!(in_words(&Event::RoutingChanged), "Routing changed.");
+        assert_eq!(describe_event(&Event::RoutingChanged), "Routing changed.");
     }
 
     #[test]

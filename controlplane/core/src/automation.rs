@@ -116,7 +116,7 @@ impl Automation {
             let deployment = state
                 .services
                 .get(service)
-                .and_then(|service| service.deployment_under_way());
+                .and_then(|service| service.deployment_in_progress());
             let hook = deployment.and_then(|deployment| deployment.progress.awaited_hook());
             let called = hook.filter(|hook| hook.url.is_some());
             Vec::from_iter(called.map(|_| (Self::Hooks(service.clone()), "roadstead:CallHook")))

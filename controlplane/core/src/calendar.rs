@@ -13,8 +13,8 @@ use jiff::civil::DateTime;
 use crate::Timestamp;
 
 /// How late a scheduled action may still run after a delay caused by a missing leader or insufficient capacity.
-pub const LATEST: Duration = Duration::from_secs(60 * 60);
-const LONGEST_EXPRESSION: usize = 256;
+pub const MAX_SCHEDULE_DELAY: Duration = Duration::from_secs(60 * 60);
+const MAX_EXPRESSION_LENGTH: usize = 256;
 
 /// A parsed schedule expression.
 #[derive(Debug, Clone)]
@@ -41,9 +41,9 @@ impl Calendar {
         origin: Timestamp,
     ) -> Result<Self, String> {
         let timezone = timezone.unwrap_or("UTC");
-        if expression.len().max(timezone.len()) > LONGEST_EXPRESSION {
+        if expression.len().max(timezone.len()) > MAX_EXPRESSION_LENGTH {
             return Err(format!(
-                "a schedule expression and a time zone may have at most {LONGEST_EXPRESSION} characters"
+                "a schedule expression and a time zone may have at most {MAX_EXPRESSION_LENGTH} characters"
             ));
         }
         if zoned(Timestamp(0), timezone).is_none() {

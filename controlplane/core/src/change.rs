@@ -10,7 +10,7 @@ use crate::state::document::{DocumentId, DocumentKind};
 use crate::state::registry::RegistryChange;
 use crate::state::release::{ReleaseChange, ReleaseId};
 use crate::state::schedule::ScheduleId;
-use crate::state::tagged::Tagged;
+use crate::state::tagged::TaggedResource;
 use crate::state::task::NewTask;
 use crate::state::trust::TrustChange;
 use crate::state::volume::VolumeChange;
@@ -292,19 +292,19 @@ fn of_volumes(change: &VolumeChange) -> Vec<String> {
     }
 }
 
-fn tagged(resource: &Tagged) -> Vec<String> {
+fn tagged(resource: &TaggedResource) -> Vec<String> {
     match resource {
-        Tagged::Cluster(name) => one("cluster", name),
-        Tagged::Service(id) => one("service", id),
-        Tagged::TaskDefinition(id) => one("task-definition", id),
-        Tagged::LogGroup(name) => one("log-group", name),
-        Tagged::LoadBalancer(name) => one("loadbalancer", name),
-        Tagged::TargetGroup(name) => one("targetgroup", name),
-        Tagged::Listener(id) => one("listener", listener_name(id)),
-        Tagged::Rule(listener, id) => rule(listener, id),
-        Tagged::Secret(name) => one("secret", name),
-        Tagged::Parameter(name) => one("parameter", name),
-        Tagged::Certificate(id) => one("certificate", id),
+        TaggedResource::Cluster(name) => one("cluster", name),
+        TaggedResource::Service(id) => one("service", id),
+        TaggedResource::TaskDefinition(id) => one("task-definition", id),
+        TaggedResource::LogGroup(name) => one("log-group", name),
+        TaggedResource::LoadBalancer(name) => one("loadbalancer", name),
+        TaggedResource::TargetGroup(name) => one("targetgroup", name),
+        TaggedResource::Listener(id) => one("listener", listener_name(id)),
+        TaggedResource::Rule(listener, id) => rule(listener, id),
+        TaggedResource::Secret(name) => one("secret", name),
+        TaggedResource::Parameter(name) => one("parameter", name),
+        TaggedResource::Certificate(id) => one("certificate", id),
     }
 }
 

@@ -37,7 +37,7 @@ impl From<&Resources> for Amount {
 
 /// Measured per-task usage of a service.
 #[derive(Debug, Clone, Copy)]
-pub struct Use {
+pub struct MeasuredUsage {
     pub mean: Amount,
     /// Absent while there are too few samples to rely on.
     pub peak: Option<Amount>,
@@ -99,7 +99,7 @@ pub fn hosts<'a>(state: &'a ClusterState, cluster: &ClusterName) -> Vec<&'a Cont
 pub fn bill<'a>(
     state: &'a ClusterState,
     cluster: &ClusterName,
-    uses: &BTreeMap<ServiceId, Use>,
+    uses: &BTreeMap<ServiceId, MeasuredUsage>,
 ) -> Bill<'a> {
     let owner = state.host_cluster(cluster);
     let hosts = hosts(state, owner);
@@ -137,7 +137,7 @@ pub fn bill<'a>(
 fn group<'a>(
     state: &ClusterState,
     tasks: &[(&ContainerInstance, &'a Task)],
-    uses: &BTreeMap<ServiceId, Use>,
+    uses: &BTreeMap<ServiceId, MeasuredUsage>,
 ) -> Group<'a> {
     let (_, first) = tasks[0];
     let used = first.service_id().and_then(|service| uses.get(&service));
@@ -155,7 +155,7 @@ fn group<'a>(
             / tasks.len() as f64
     };
     let cost = cost_with(&|reserved| reserved);
-    let unused = used.map(|Use { mean, .. }| {
+    let unused = used.map(|MeasuredUsage { mean, .. }| {
         cost_with(&|reserved| Amount {
             cpu_units: (reserved.cpu_units - mean.cpu_units).max(0.0),
             memory_mib: (reserved.memory_mib - mean.memory_mib).max(0.0),

@@ -13,7 +13,7 @@ use crate::state::document::project::{self, Project, ResourceKind as Kind};
 use crate::state::document::repository::Repository;
 use crate::state::document::{self, DocumentKind};
 use crate::state::service::ServiceStatus;
-use crate::state::tagged::Tagged;
+use crate::state::tagged::TaggedResource;
 use crate::state::task_definition::host_access::HOST_FOLDER;
 use crate::{ClusterState, Command, Rejection};
 
@@ -29,7 +29,7 @@ pub fn in_tags(tags: &[(String, String)]) -> Option<ClusterName> {
 }
 
 #[must_use]
-pub fn owner(state: &ClusterState, resource: &Tagged) -> Option<ClusterName> {
+pub fn owner(state: &ClusterState, resource: &TaggedResource) -> Option<ClusterName> {
     in_tags(state.tags(resource).ok()?)
 }
 
@@ -50,15 +50,17 @@ pub fn owns(state: &ClusterState, cluster: &ClusterName, arn: &str) -> bool {
     } else if let Some(name) = name_in("ecr", "repository/") {
         repository(state, name).is_some_and(|found| in_tags(&found.tags).as_ref() == Some(cluster))
     } else if let Some(id) = name_in("acm", "certificate/") {
-        has_tag(Tagged::Certificate(CertificateId::new(id)))
+        has_tag(TaggedResource::Certificate(CertificateId::new(id)))
     } else if let Some(revision) = name_in("ecs", "task-definition/") {
         owns_revision(state, cluster, revision)
     } else {
         let path = name_in("elasticloadbalancing", "").unwrap_or_default();
         match Vec::from_iter(path.split('/'))[..] {
-            ["targetgroup", name, ..] => has_tag(Tagged::TargetGroup(TargetGroupName::new(name))),
+            ["targetgroup", name, ..] => {
+                has_tag(TaggedResource::TargetGroup(TargetGroupName::new(name)))
+            }
             ["loadbalancer" | "listener" | "listener-rule", _, name, ..] => {
-                has_tag(Tagged::LoadBalancer(LoadBalancerName::new(name)))
+                has_tag(TaggedResource::LoadBalancer(LoadBalancerName::new(name)))
             }
             _ => false,
         }
@@ -190,7 +192,11 @@ pub fn retag(
 }
 
 /// The cluster's operators can write the record, so a delegation omits the listed routes that also serve anything else.
-fn tagged_resources(state: &ClusterState, cluster: &ClusterName, project: &Project) -> Vec<Tagged> {
+fn tagged_resources(
+    state: &ClusterState,
+    cluster: &ClusterName,
+    project: &Project,
+) -> Vec<TaggedResource> {
     let mut groups =
         BTreeSet::from_iter(project.names(Kind::TargetGroup).map(TargetGroupName::new));
     let mut balancers =
@@ -221,9 +227,9 @@ fn tagged_resources(state: &ClusterState, cluster: &ClusterName, project: &Proje
             .any(|domain| order.domains == [domain])
     });
     let mut resources =
-        Vec::from_iter(certificates.map(|order| Tagged::Certificate(order.certificate)));
-    resources.extend(groups.into_iter().map(Tagged::TargetGroup));
-    resources.extend(balancers.into_iter().map(Tagged::LoadBalancer));
+        Vec::from_iter(certificates.map(|order| TaggedResource::Certificate(order.certificate)));
+    resources.extend(groups.into_iter().map(TaggedResource::TargetGroup));
+    resources.extend(balancers.into_iter().map(TaggedResource::LoadBalancer));
     resources
 }
 

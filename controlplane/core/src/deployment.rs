@@ -44,13 +44,13 @@ use crate::{ClusterState, Command, Rejection, Timestamp};
 use incumbent::Start;
 pub use incumbent::source_activation;
 pub(crate) use incumbent::{incumbent, incumbent_of_next};
-pub use monitor::{Reported, monitor};
+pub use monitor::{BalancerReports, monitor};
 use pass::Pass;
 pub use resting::Resting;
 pub use turns::Turns;
 
 /// External inputs to a pass: fresh IDs and load balancer counters.
-pub trait Outside {
+pub trait PassInputs {
     /// Returns a new, unique task ID.
     fn task_id(&mut self) -> TaskId;
     /// Returns a new, unique deployment ID.
@@ -81,7 +81,7 @@ pub fn advance(
     scratch: &mut Scratch<'_>,
     service: &Arc<Service>,
     now: Timestamp,
-    outside: &mut impl Outside,
+    outside: &mut impl PassInputs,
 ) -> Step {
     if service.status == ServiceStatus::Inactive {
         return Step {
@@ -156,7 +156,7 @@ fn start_and_stop(
     scratch: &mut Scratch<'_>,
     service: &Service,
     pass: &Pass<'_>,
-    outside: &mut impl Outside,
+    outside: &mut impl PassInputs,
 ) -> (Vec<Command>, Option<String>) {
     if pass.is_numbered {
         return replicas::start_and_stop(scratch, pass, outside);
@@ -189,7 +189,7 @@ fn place(
     scratch: &mut Scratch<'_>,
     service: &Service,
     start: Start<'_>,
-    outside: &mut impl Outside,
+    outside: &mut impl PassInputs,
 ) -> (Vec<NewTask>, Option<String>) {
     let Start { deployment, count } = start;
     let Some(definition) = state.task_definitions.get(&deployment.task_definition) else {
@@ -270,7 +270,7 @@ fn stop(reason: String, tasks: Vec<TaskId>, at: Timestamp) -> Command {
 }
 
 /// Returns the status transition, if any, for a service with nothing left to start or stop.
-fn conclude(state: &ClusterState, pass: &Pass<'_>, outside: &impl Outside) -> Option<Command> {
+fn conclude(state: &ClusterState, pass: &Pass<'_>, outside: &impl PassInputs) -> Option<Command> {
     let service = pass.service;
     let id: ServiceId = service.id.clone();
     if service.status == ServiceStatus::Draining {
@@ -282,7 +282,7 @@ fn conclude(state: &ClusterState, pass: &Pass<'_>, outside: &impl Outside) -> Op
             at: pass.now,
         });
     }
-    if let Some(deployment) = service.deployment_under_way() {
+    if let Some(deployment) = service.deployment_in_progress() {
         let progress = &deployment.progress;
         let waits = progress.paused || progress.activity().is_some() || pass.on_trial;
         let is_done = !waits && (pass.settled() || pass.succeeds_early());

@@ -12,7 +12,7 @@ pub(crate) const PROBATION: Duration = Duration::from_secs(40);
 
 /// How long an agent may be disconnected before its tasks count as lost, unless there is another health signal. See
 /// docs/design/0008.
-const GIVEN_UP_AFTER: Duration = Duration::from_secs(3);
+const TASK_LOST_AFTER: Duration = Duration::from_secs(3);
 
 /// A task's health, as its service sees it.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -68,7 +68,7 @@ pub(crate) fn judge(
         return (Fitness::Pending, None);
     }
     let given_up_at = given_up_at(state, service, task);
-    if given_up_at.is_some_and(|at| !now.awaits(at, GIVEN_UP_AFTER)) {
+    if given_up_at.is_some_and(|at| !now.awaits(at, TASK_LOST_AFTER)) {
         let reason = format!(
             "The agent of container instance {} has been silent for too long",
             task.container_instance
@@ -102,7 +102,7 @@ fn given_up_at(state: &ClusterState, service: &Service, task: &Task) -> Option<T
     let instance = state.container_instances.get(&task.container_instance)?;
     let unseen = service.spec.load_balancers.is_empty() || task.last_status < LastStatus::Running;
     (!instance.agent_connected && unseen)
-        .then(|| instance.connection_changed_at.after(GIVEN_UP_AFTER))
+        .then(|| instance.connection_changed_at.after(TASK_LOST_AFTER))
 }
 
 /// The combined result of a task's health checks, independent of time.

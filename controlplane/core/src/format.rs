@@ -17,7 +17,7 @@ use crate::state::role::RoleChange;
 use crate::state::service::{
     CircuitBreaker, RolloutConfiguration, Scheduling, ServiceSpec, ServiceUpdate,
 };
-use crate::state::target_group::Elsewhere;
+use crate::state::target_group::ExternalTargets;
 use crate::state::task_definition::NewTaskDefinition;
 use crate::wording::name_of;
 
@@ -265,7 +265,7 @@ fn is_new_document(kind: DocumentKind, text: Option<&str>) -> bool {
 fn first<const N: usize>(parts: [(bool, &'static str); N]) -> Option<&'static str> {
     parts
         .into_iter()
-        .find_map(|(is_there, name)| is_there.then_some(name))
+        .find_map(|(is_stored, name)| is_stored.then_some(name))
 }
 
 fn of_definition(definition: &NewTaskDefinition) -> Option<&'static str> {
@@ -363,7 +363,7 @@ fn of_load_balancing(command: &Command) -> Option<&'static str> {
     let new_listener = matches!(command,
         Command::CreateListener { attributes, .. } | Command::ModifyListener { attributes, .. } if has_ssl_policy(attributes));
     let new_group = matches!(command,
-        Command::CreateTargetGroup { spec, .. } | Command::ModifyTargetGroup { spec, .. } if spec.elsewhere != Elsewhere::default());
+        Command::CreateTargetGroup { spec, .. } | Command::ModifyTargetGroup { spec, .. } if spec.elsewhere != ExternalTargets::default());
     let is_forced = matches!(
         command,
         Command::DeleteLoadBalancer { force: true, .. }

@@ -170,7 +170,7 @@ pub type Rows = BTreeMap<String, Row>;
 
 /// Inputs that are not in the snapshot, or are too expensive to compute on every change.
 #[derive(Debug, Default)]
-pub struct Observed {
+pub struct HealthObservations {
     pub servers: Vec<Server>,
     /// The load balancer nodes that report to the leader, each with its problem, if any.
     pub load_balancers: BTreeMap<String, Option<String>>,
@@ -217,7 +217,7 @@ pub struct Traffic {
 
 /// Evaluates all resources. A service's row covers its tasks.
 #[must_use]
-pub fn rows(state: &ClusterState, observed: &Observed, now: Timestamp) -> Rows {
+pub fn rows(state: &ClusterState, observed: &HealthObservations, now: Timestamp) -> Rows {
     let mut failures = BTreeMap::new();
     let mut rows = control_plane::rows(state, observed, now);
     rows.extend(jobs::rows(state));

@@ -10,7 +10,7 @@ mod volumes;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use crate::deployment::{self, Outside, Rest, Resting};
+use crate::deployment::{self, PassInputs, Rest, Resting};
 use crate::display::plain_problem;
 use crate::id::{ClusterName, ContainerInstanceId, DeploymentId, ServiceId, TaskId};
 use crate::scheduler::Scratch;
@@ -86,7 +86,7 @@ pub fn foresee(
     now: Timestamp,
     mut go_on: impl FnMut() -> bool,
 ) -> Result<Plan, Rejection> {
-    let mut play = Play {
+    let mut play = PlanSimulation {
         original: state,
         cluster,
         began: now,
@@ -132,7 +132,7 @@ pub fn foresee(
     Ok(plan)
 }
 
-struct Play<'a> {
+struct PlanSimulation<'a> {
     original: &'a ClusterState,
     cluster: &'a ClusterName,
     began: Timestamp,
@@ -144,7 +144,7 @@ struct Play<'a> {
     plan: Plan,
 }
 
-impl Play<'_> {
+impl PlanSimulation<'_> {
     fn begin(&mut self, change: Change) -> Result<(), Rejection> {
         let (state, at) = (&mut self.plan.state, self.now);
         let hosts = change.drained.iter().chain(&change.lost);
@@ -206,7 +206,7 @@ impl Play<'_> {
     }
 
     fn note_milestone(&mut self, service: &Service) {
-        if let Some(deployment) = service.deployment_under_way()
+        if let Some(deployment) = service.deployment_in_progress()
             && deployment
                 .progress
                 .activity()
@@ -331,7 +331,7 @@ struct Ids {
     next: u64,
 }
 
-impl Outside for Ids {
+impl PassInputs for Ids {
     fn task_id(&mut self) -> TaskId {
         self.next += 1;
         TaskId::new(format!("planned-{}-{}", self.version, self.next))

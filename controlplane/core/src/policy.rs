@@ -84,7 +84,7 @@ pub struct Request<'a> {
 
 /// A principal that asks to assume a role: its type, such as `AWS` or `Federated`, and the names that match it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Taker<'a> {
+pub struct RequestPrincipal<'a> {
     pub kind: &'a str,
     pub names: &'a [String],
 }
@@ -112,7 +112,7 @@ pub fn evaluate<'p>(
 impl Policy {
     /// Evaluates a trust policy for a principal that asks to assume the role.
     #[must_use]
-    pub fn trusts(&self, taker: Taker<'_>, action: &str, context: &Context) -> Decision {
+    pub fn trusts(&self, taker: RequestPrincipal<'_>, action: &str, context: &Context) -> Decision {
         let request = Request {
             action,
             resource: "*",
@@ -123,7 +123,7 @@ impl Policy {
 
     /// Evaluates a resource policy for a principal's request.
     #[must_use]
-    pub fn decide_for(&self, principal: Taker<'_>, request: &Request<'_>) -> Decision {
+    pub fn decide_for(&self, principal: RequestPrincipal<'_>, request: &Request<'_>) -> Decision {
         let decisions = self
             .statements
             .iter()
@@ -134,7 +134,7 @@ impl Policy {
     /// Returns whether a resource policy allows something to every principal, without a condition.
     #[must_use]
     pub fn is_public(&self) -> bool {
-        let anyone = Taker {
+        let anyone = RequestPrincipal {
             kind: "AWS",
             names: &[],
         };
@@ -176,7 +176,7 @@ impl Policy {
 }
 
 impl Statement {
-    fn decision(&self, request: &Request<'_>, taker: Option<Taker<'_>>) -> Decision {
+    fn decision(&self, request: &Request<'_>, taker: Option<RequestPrincipal<'_>>) -> Decision {
         let is_for = taker.is_none_or(|taker| {
             let principals = self.principal.as_ref();
             principals.is_some_and(|principals| principals.contain(taker))
@@ -200,7 +200,7 @@ impl Statement {
             wildcard::matches(&pattern, &action.to_ascii_lowercase())
         };
         let resource = |pattern: &String| {
-            let pattern = condition::filled_in(pattern, request.context);
+            let pattern = condition::substitute_variables(pattern, request.context);
             condition::matches_filled(&pattern, request.resource, |value, pattern| {
                 wildcard::matches(pattern, value)
             })
@@ -219,7 +219,7 @@ impl Statement {
 }
 
 impl Principals {
-    fn contain(&self, taker: Taker<'_>) -> bool {
+    fn contain(&self, taker: RequestPrincipal<'_>) -> bool {
         let kinds = match self {
             Self::Everybody(name) => return name == "*" && taker.kind == "AWS",
             Self::Kinds(kinds) => kinds,

@@ -44,7 +44,7 @@ fn is_zero(count: &u32) -> bool {
 
 /// A resource that an instance lacks for a task, in the order that ECS checks them.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Lack {
+pub enum ResourceShortage {
     /// First, so that a GPU host that is short of memory counts as a closer match than a host without GPUs.
     Gpu,
     Cpu,
@@ -55,20 +55,20 @@ pub enum Lack {
 impl Resources {
     /// Returns the first resource for which `self` plus `needed` exceeds `total`.
     #[must_use]
-    pub fn lack(&self, total: &Self, needed: &Self) -> Option<Lack> {
+    pub fn lack(&self, total: &Self, needed: &Self) -> Option<ResourceShortage> {
         if needed.gpus > 0 && needed.gpus > self.free_gpus(total) {
-            Some(Lack::Gpu)
+            Some(ResourceShortage::Gpu)
         } else if self.cpu_units.saturating_add(needed.cpu_units) > total.cpu_units {
-            Some(Lack::Cpu)
+            Some(ResourceShortage::Cpu)
         } else if self.memory_mib.saturating_add(needed.memory_mib) > total.memory_mib {
-            Some(Lack::Memory)
+            Some(ResourceShortage::Memory)
         } else if needed
             .ports
             .iter()
             .any(|port| self.ports.contains(port) || total.ports.contains(port))
         {
             // `total.ports` lists the ports that the instance reserves for other uses.
-            Some(Lack::Ports)
+            Some(ResourceShortage::Ports)
         } else {
             None
         }

@@ -31,7 +31,7 @@ use twins::Twins;
 /// Samples are taken at multiples of this.
 const SAMPLE_MILLISECONDS: i64 = 10_000;
 /// Keeps a pass short. Remaining alarms wait for the next pass.
-const MOST_EVALUATIONS: usize = 200;
+const MAX_EVALUATIONS: usize = 200;
 
 /// The configured alarms and scalable targets.
 #[derive(Debug, Clone, Default)]
@@ -111,7 +111,7 @@ impl Autoscaler {
         }
         due.sort_by_key(|(next, _)| *next);
         let end = Timestamp(now.0 - now.0 % SAMPLE_MILLISECONDS);
-        for (_, alarm) in due.into_iter().take(MOST_EVALUATIONS) {
+        for (_, alarm) in due.into_iter().take(MAX_EVALUATIONS) {
             let evaluation = alarm.evaluate(state.alarm_state(&alarm.name), end, read);
             self.evaluations.insert(
                 alarm.name.clone(),

@@ -180,9 +180,9 @@ impl<'a> Demand<'a> {
 
 /// A placement failure, listing each of the cluster's instances and why it does not fit.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Nowhere(pub Vec<(ContainerInstanceId, Unfit)>);
+pub struct NoPlacement(pub Vec<(ContainerInstanceId, Unfit)>);
 
-impl fmt::Display for Nowhere {
+impl fmt::Display for NoPlacement {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         formatter.write_str(
             "was unable to place a task because no container instance met all of its requirements.",
@@ -237,7 +237,7 @@ impl<'a> Scratch<'a> {
     }
 
     /// Returns the instances that do not fit, each with its reason.
-    pub(crate) fn unfit<'p>(&'p mut self, demand: &'p Demand<'p>) -> Nowhere {
+    pub(crate) fn unfit<'p>(&'p mut self, demand: &'p Demand<'p>) -> NoPlacement {
         Places::unranked(self, demand).nowhere()
     }
 

@@ -7,7 +7,7 @@ use std::fmt;
 use std::sync::Arc;
 
 use crate::ClusterState;
-use crate::scaling::alarm_rule::OWN;
+use crate::scaling::alarm_rule::ROADSTEAD_ACTION_PREFIX;
 use crate::state::document::DocumentKind;
 use crate::state::document::alarm::Alarm;
 use crate::state::sealed::Sealed;
@@ -83,7 +83,7 @@ impl ClusterState {
 /// Returns whether the text has changed. It is a URL, or an alarm's action in the form of an ARN.
 fn replace_in_text(text: &mut String, replace: &mut Replace<'_>) -> bool {
     let call = text
-        .strip_prefix(OWN)
+        .strip_prefix(ROADSTEAD_ACTION_PREFIX)
         .and_then(|own| own.strip_prefix("call/"));
     let start = call.map_or(0, |url| text.len() - url.len());
     let Some(mut url) = SealedUrl::parse(&text[start..]) else {

@@ -18,7 +18,7 @@ use crate::{ClusterState, Command, Timestamp, targets};
 
 /// Time for load balancers to report that they cut the remaining requests at the drain deadline. A load balancer that
 /// has not yet learned the deadline, after an election longer than the deregistration delay, has not cut any.
-const TIME_TO_REPORT: Duration = Duration::from_secs(2);
+const DRAIN_REPORT_GRACE: Duration = Duration::from_secs(2);
 
 /// One target as one load balancer sees it.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -58,7 +58,7 @@ pub fn judge(state: &ClusterState, reports: &Reports, now: Timestamp) -> Vec<Com
             let mut groups = service.spec.target_groups_of(task);
             if let Some(until) = task.draining_until {
                 let began = task.stopping_at.unwrap_or(until);
-                let overdue = now.distance(began) > until.since(began) + TIME_TO_REPORT;
+                let overdue = now.distance(began) > until.since(began) + DRAIN_REPORT_GRACE;
                 // Load balancers cannot report on a target that is in no routing table.
                 let named = |group: &TargetGroupName| {
                     let mut targets = targets::targets_of(state, service, group);

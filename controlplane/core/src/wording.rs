@@ -119,7 +119,7 @@ pub fn local_caller(uid: u32) -> String {
 mod tests {
     use super::*;
     use crate::id::ContainerInstanceId;
-    use crate::scheduler::{Nowhere, Unfit};
+    use crate::scheduler::{NoPlacement, Unfit};
 
     #[test]
     fn a_scheduler_stop_says_whether_a_deployment_replaced_the_task() {
@@ -148,7 +148,7 @@ mod tests {
     #[test]
     fn problems_point_to_the_troubleshooting_guide() {
         let host = (ContainerInstanceId::new("a"), Unfit::AgentDisconnected);
-        let placement = event(&Nowhere(vec![host]).to_string());
+        let placement = event(&NoPlacement(vec![host]).to_string());
         assert!(
             placement.ends_with(&format!("has no connected agent.{SEE_PLACEMENT}")),
             "{placement}"

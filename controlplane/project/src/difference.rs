@@ -6,7 +6,7 @@ use roadstead_core::state::release::Difference;
 use serde_json::{Map, Value as Json};
 
 /// Maximum displayed length of a value.
-const LONGEST: usize = 60;
+const MAX_DISPLAY_LENGTH: usize = 60;
 
 /// In place of a value that may be a secret.
 pub(crate) const HIDDEN: &str = "***";
@@ -138,10 +138,10 @@ fn shown(value: &Json) -> Option<String> {
         Json::String(text) if !text.is_empty() && !text.contains(char::is_control) => text.clone(),
         other => other.to_string(),
     };
-    if text.chars().count() <= LONGEST {
+    if text.chars().count() <= MAX_DISPLAY_LENGTH {
         return Some(text);
     }
-    let start: String = text.chars().take(LONGEST).collect();
+    let start: String = text.chars().take(MAX_DISPLAY_LENGTH).collect();
     Some(format!("{start}…"))
 }
 

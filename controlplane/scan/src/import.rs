@@ -25,14 +25,14 @@ use record::Record;
 /// The OSV records that were read so far.
 #[derive(Debug, Default)]
 pub struct Import {
-    records: BTreeMap<String, Kept>,
+    records: BTreeMap<String, ImportedRecord>,
     /// Interned entries. Ubuntu repeats identical data for a hundred kernels in thousands of records.
     shared: BTreeSet<Arc<Affected>>,
     count: usize,
 }
 
 #[derive(Debug)]
-struct Kept {
+struct ImportedRecord {
     modified: String,
     entries: Vec<(Release, Entry)>,
 }
@@ -79,7 +79,8 @@ impl Import {
             } else {
                 Vec::new()
             };
-            self.records.insert(record.id, Kept { modified, entries });
+            self.records
+                .insert(record.id, ImportedRecord { modified, entries });
         }
     }
 

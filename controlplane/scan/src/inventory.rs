@@ -169,13 +169,13 @@ fn databases(tree: &Tree, format: Format) -> Vec<String> {
 
 /// Returns the first readable path, or else one that exists but points to content that was not retained.
 fn first(tree: &Tree, candidates: &[&str]) -> Option<String> {
-    let is_elsewhere = |path: &str| match tree.resolve(path) {
+    let is_remote_mount = |path: &str| match tree.resolve(path) {
         Some(resolved) if paths::is_needed(&resolved) => tree.get(&resolved).is_some(),
         _ => tree.get(path).or(tree.get(tree::split(path).0)).is_some(),
     };
     let readable = candidates.iter().find(|path| tree.read(path).is_some());
     readable
-        .or_else(|| candidates.iter().find(|path| is_elsewhere(path)))
+        .or_else(|| candidates.iter().find(|path| is_remote_mount(path)))
         .map(|&path| path.to_owned())
 }
 

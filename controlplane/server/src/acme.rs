@@ -28,11 +28,11 @@ use crate::{certificate, clock, pki};
 use client::{Client, RequestError, encode, list, member};
 
 const TICK: Duration = Duration::from_secs(1);
-const AT_ONCE: usize = 4;
-const LONGEST_ATTEMPT: Duration = Duration::from_secs(120);
+const MAX_CONCURRENT_ORDERS: usize = 4;
+const MAX_ATTEMPT: Duration = Duration::from_secs(120);
 /// Timeout for challenges to reach the load balancers. A dead load balancer must not block a renewal.
-const SPREADING: Duration = Duration::from_secs(5);
-const LONGEST_TOKEN: usize = 128;
+const PROPAGATION_TIMEOUT: Duration = Duration::from_secs(5);
+const MAX_TOKEN_LENGTH: usize = 128;
 /// Placed before the CA's error message, because long messages are truncated.
 const REGISTER: &str = "run `ctl certificate register` to create a new account";
 
@@ -68,7 +68,7 @@ impl Orders {
         let mut orders = document::readable::<Order>(&state);
         orders.retain(|order| order.is_due(&state, clock::now()));
         stream::iter(orders)
-            .for_each_concurrent(AT_ONCE, |order| self.attempt(order, reign))
+            .for_each_concurrent(MAX_CONCURRENT_ORDERS, |order| self.attempt(order, reign))
             .await;
     }
 
@@ -80,15 +80,11 @@ impl Orders {
             (None, Err(why)) if order.dns.is_some() => return self.wait(&order, why).await,
             (None, Err(why)) => Err(why.into()),
             (None, Ok(method)) => {
-                let late = |_| {
-                    Err(format!("the authority has not decided within {LONGEST_ATTEMPT:?}").into())
-                };
-                timeout(
-                    LONGEST_ATTEMPT,
-                    Box::pin(self.obtain(&order, method, reign)),
-                )
-                .await
-                .unwrap_or_else(late)
+                let late =
+                    |_| Err(format!("the authority has not decided within {MAX_ATTEMPT:?}").into());
+                timeout(MAX_ATTEMPT, Box::pin(self.obtain(&order, method, reign)))
+                    .await
+                    .unwrap_or_else(late)
             }
         };
         let domains = order.domains.join(",");
@@ -282,7 +278,10 @@ impl Orders {
             ..order
         });
         let revision = published.await?.routing_version;
-        if timeout(SPREADING, in_force(reign, revision)).await.is_err() {
+        if timeout(PROPAGATION_TIMEOUT, in_force(reign, revision))
+            .await
+            .is_err()
+        {
             warn!(
                 revision,
                 "not every load balancer has confirmed the challenges"
@@ -377,7 +376,7 @@ fn order_failure(error: RequestError) -> String {
 
 fn is_token(text: &str) -> bool {
     let allowed = |byte: u8| byte.is_ascii_alphanumeric() || b"-_".contains(&byte);
-    (1..=LONGEST_TOKEN).contains(&text.len()) && text.bytes().all(allowed)
+    (1..=MAX_TOKEN_LENGTH).contains(&text.len()) && text.bytes().all(allowed)
 }
 
 fn told(refusal: Refusal) -> Failure {

@@ -23,7 +23,7 @@ use tracing::warn;
 pub(crate) use author::{author, by, spawn_for_author};
 
 const RETENTION: Duration = Duration::from_secs(14 * 24 * 60 * 60);
-const MOST_BYTES: u64 = 64 << 20;
+const MAX_BYTES: u64 = 64 << 20;
 /// Maximum number of raft entries whose actions are queued for writing.
 const QUEUE: usize = 4096;
 /// Readers wait this long for actions that are not written yet.
@@ -49,7 +49,7 @@ enum Message {
 
 /// The answer to a query.
 #[derive(Debug, Serialize, Deserialize)]
-pub(crate) struct Found {
+pub(crate) struct ActionPage {
     /// Oldest first.
     pub(crate) actions: Vec<Action>,
     /// A client that follows the log resumes after this position.
@@ -69,7 +69,7 @@ impl ActionLog {
             warn!(directory = %directory.display(), %error, "cannot read the action log");
         }
         let (messages, queue) = mpsc::channel(QUEUE);
-        let writer = Writer::new(directory.clone(), MOST_BYTES, RETENTION);
+        let writer = Writer::new(directory.clone(), MAX_BYTES, RETENTION);
         let thread = std::thread::Builder::new().name("action-log".to_owned());
         if let Err(error) = thread.spawn(move || write(writer, queue)) {
             warn!(%error, "cannot start the writer of the action log");
@@ -110,7 +110,7 @@ impl ActionLog {
         }
     }
 
-    pub(crate) async fn find(&self, query: Query) -> io::Result<Found> {
+    pub(crate) async fn find(&self, query: Query) -> io::Result<ActionPage> {
         self.flush().await;
         let directory = self.directory.clone();
         roadstead_client::spawn_blocking(move || find(&directory, &query)).await?
@@ -136,7 +136,7 @@ fn write(mut writer: Writer, mut queue: mpsc::Receiver<Message>) {
     }
 }
 
-fn find(directory: &Path, query: &Query) -> io::Result<Found> {
+fn find(directory: &Path, query: &Query) -> io::Result<ActionPage> {
     let after = query.after.unwrap_or(0);
     let (mut actions, mut newest) = (VecDeque::new(), after);
     files::read(directory, |position, line| {
@@ -160,7 +160,7 @@ fn find(directory: &Path, query: &Query) -> io::Result<Found> {
     })?;
     let end_of_page = actions.back().filter(|_| actions.len() == query.most);
     let position = end_of_page.map_or(newest, |last| last.position);
-    Ok(Found {
+    Ok(ActionPage {
         actions: actions.into(),
         position,
     })

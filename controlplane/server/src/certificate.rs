@@ -18,7 +18,7 @@ use x509_parser::extensions::GeneralName;
 use x509_parser::prelude::FromDer as _;
 
 /// Maximum chain length. A longer chain is a mistake.
-const MOST_CERTIFICATES: usize = 10;
+const MAX_CERTIFICATES: usize = 10;
 
 /// The reason a certificate is rejected.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -29,7 +29,7 @@ pub(crate) enum CertificateError {
         "exactly one certificate is required; put the rest of its chain in the certificate chain"
     )]
     Several,
-    #[error("the certificate chain has more than {MOST_CERTIFICATES} certificates")]
+    #[error("the certificate chain has more than {MAX_CERTIFICATES} certificates")]
     Long,
     #[error("the private key is not PEM with an unencrypted PKCS #8, PKCS #1 or SEC1 key")]
     Key,
@@ -51,7 +51,7 @@ pub(crate) enum CertificateError {
 
 /// A parsed and validated certificate.
 #[derive(Debug, PartialEq, Eq)]
-pub(crate) struct Said {
+pub(crate) struct ParsedCertificate {
     /// PEM, the leaf first.
     pub(crate) chain: String,
     pub(crate) domains: Vec<String>,
@@ -61,7 +61,7 @@ pub(crate) struct Said {
     pub(crate) not_after: Timestamp,
 }
 
-impl Said {
+impl ParsedCertificate {
     /// Builds the stored certificate record.
     pub(crate) fn with_key(self, id: CertificateId, key: Sealed, now: Timestamp) -> Certificate {
         Certificate {
@@ -87,7 +87,7 @@ pub(crate) fn read(
     chain: &[u8],
     provider: &CryptoProvider,
     now: Timestamp,
-) -> Result<Said, CertificateError> {
+) -> Result<ParsedCertificate, CertificateError> {
     let own = certificates(certificate, "certificate")?;
     let [leaf] = own.as_slice() else {
         return Err(CertificateError::Several);
@@ -96,7 +96,7 @@ pub(crate) fn read(
     if !chain.is_empty() {
         all.extend(certificates(chain, "certificate chain")?);
     }
-    if all.len() > MOST_CERTIFICATES {
+    if all.len() > MAX_CERTIFICATES {
         return Err(CertificateError::Long);
     }
     check_key(&all, private_key, provider)?;
@@ -108,7 +108,7 @@ pub(crate) fn read(
     }
     let (not_before, not_after) = (leaf.validity.not_before, leaf.validity.not_after);
     let moment = |seconds: i64| Timestamp(seconds.saturating_mul(1000));
-    let said = Said {
+    let said = ParsedCertificate {
         chain: pem(&all),
         domains,
         subject: leaf.subject.to_string(),
@@ -256,7 +256,11 @@ mod tests {
     }
 
     /// Parses a certificate with the clock at 100 hours after the epoch.
-    fn said(certificate: &str, key: &str, chain: &str) -> Result<Said, CertificateError> {
+    fn said(
+        certificate: &str,
+        key: &str,
+        chain: &str,
+    ) -> Result<ParsedCertificate, CertificateError> {
         let now = Timestamp(100 * 3600 * 1000);
         let provider = rustls::crypto::ring::default_provider();
         let (certificate, key, chain) = (certificate.as_bytes(), key.as_bytes(), chain.as_bytes());

@@ -27,7 +27,7 @@ use tonic::Status;
 
 pub(crate) use self::hosts::destination_secret;
 pub(crate) use self::queries::Outcome as QueryOutcome;
-pub(crate) use self::read::{Lines, Wanted};
+pub(crate) use self::read::{Lines, LogReadOptions};
 pub(crate) use self::search::OpenSearch;
 use crate::blocking::blocking;
 use crate::metrics::Metrics;

@@ -8,20 +8,20 @@ use tokio::time::sleep;
 use tracing::warn;
 
 /// Below this much free space, a server stops participating cleanly instead of failing in the middle of a write.
-const LEAST: u64 = 16 << 20;
+const MIN_FREE_BYTES: u64 = 16 << 20;
 /// Free space at which the server resumes. It is above the stop threshold to prevent flapping.
-const ENOUGH: u64 = 32 << 20;
+const RESUME_FREE_BYTES: u64 = 32 << 20;
 /// Free space that container logs must leave.
 const ENOUGH_FOR_LOGS: u64 = 256 << 20;
 /// Free space that images must leave, which includes room for logs.
 pub(crate) const ENOUGH_FOR_IMAGES: u64 = 512 << 20;
 /// Free space that backups must leave. They can use space that logs cannot.
 const ENOUGH_FOR_BACKUPS: u64 = 64 << 20;
-const BETWEEN_LOOKS: Duration = Duration::from_secs(1);
+const DISK_POLL_INTERVAL: Duration = Duration::from_secs(1);
 
 /// The disk has too little free space.
 #[derive(Debug, Clone, Copy, thiserror::Error)]
-#[error("the disk is full: {} MiB are left of the {} MiB that a server needs", .free >> 20, ENOUGH >> 20)]
+#[error("the disk is full: {} MiB are left of the {} MiB that a server needs", .free >> 20, RESUME_FREE_BYTES >> 20)]
 pub struct DiskFull {
     /// Free bytes.
     pub free: u64,
@@ -29,7 +29,7 @@ pub struct DiskFull {
 
 /// Fails if the disk is too full for the server to keep running.
 pub(crate) fn check(directory: &Path) -> Result<(), DiskFull> {
-    check_for(directory, LEAST)
+    check_for(directory, MIN_FREE_BYTES)
 }
 
 /// Returns whether there would be room for logs if `more` additional bytes were free.
@@ -62,17 +62,17 @@ pub(crate) fn share(directory: &Path, percent: u8) -> u64 {
 /// Waits until the disk is full.
 pub(crate) async fn until_full(directory: &Path) -> DiskFull {
     loop {
-        if let Err(full) = check_for(directory, LEAST) {
+        if let Err(full) = check_for(directory, MIN_FREE_BYTES) {
             return full;
         }
-        sleep(BETWEEN_LOOKS).await;
+        sleep(DISK_POLL_INTERVAL).await;
     }
 }
 
 /// Waits until there is enough space for the server to resume.
 pub(crate) async fn until_enough(directory: &Path) {
-    while check_for(directory, ENOUGH).is_err() {
-        sleep(BETWEEN_LOOKS).await;
+    while check_for(directory, RESUME_FREE_BYTES).is_err() {
+        sleep(DISK_POLL_INTERVAL).await;
     }
 }
 

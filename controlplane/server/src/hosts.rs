@@ -38,12 +38,12 @@ pub(crate) struct Hosts {
     node: Arc<Node>,
     reigns: Reigns,
     config: Arc<Config>,
-    attending: Arc<Mutex<BTreeMap<Name, Arc<Attending>>>>,
+    attending: Arc<Mutex<BTreeMap<Name, Arc<ConnectedRole>>>>,
     stop: CancellationToken,
 }
 
 #[derive(Debug)]
-struct Attending {
+struct ConnectedRole {
     orders: mpsc::Sender<Order>,
     /// Callers waiting for a response, by request ID.
     waiting: Mutex<BTreeMap<String, oneshot::Sender<Answer>>>,
@@ -66,7 +66,7 @@ impl Hosts {
         }
     }
 
-    fn attending(&self, role: &str, id: &str) -> Option<Arc<Attending>> {
+    fn attending(&self, role: &str, id: &str) -> Option<Arc<ConnectedRole>> {
         self.attending
             .lock()
             .get(&(role.to_owned(), id.to_owned()))
@@ -148,7 +148,7 @@ impl maintenance_server::Maintenance for Hosts {
             .ok_or_else(|| Status::invalid_argument("the first message must name a role"))?
             .1(&id)?;
         let (orders, outgoing) = mpsc::channel(QUEUE);
-        let attending = Arc::new(Attending {
+        let attending = Arc::new(ConnectedRole {
             orders,
             waiting: Mutex::default(),
             ended: self.stop.child_token(),
@@ -165,7 +165,7 @@ impl maintenance_server::Maintenance for Hosts {
         roadstead_client::spawn(async move {
             tokio::select! {
                 () = attending.ended.cancelled() => {}
-                () = node.until_led_otherwise(&leadership) => {}
+                () = node.wait_for_leader_change(&leadership) => {}
                 () = attending.take(answers) => {}
                 () = attending.renew_with_the_authority(&node) => {}
             }
@@ -182,7 +182,7 @@ impl maintenance_server::Maintenance for Hosts {
     }
 }
 
-impl Attending {
+impl ConnectedRole {
     /// Delivers responses until the role disconnects.
     async fn take(&self, mut answers: Streaming<Answer>) {
         while let Ok(Some(answer)) = answers.message().await {

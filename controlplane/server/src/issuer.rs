@@ -21,11 +21,11 @@ use serde_json::Value;
 
 const DEADLINE: Duration = Duration::from_secs(5);
 /// Key cache lifetime. Issuers publish new keys some time before using them.
-const KEPT_FOR: Duration = Duration::from_secs(10 * 60);
+const KEY_CACHE_TTL: Duration = Duration::from_secs(10 * 60);
 /// Minimum age of the cached keys before a token with an unknown key triggers a refetch.
 const PAUSE: Duration = Duration::from_secs(10);
-const MOST_ISSUERS: usize = 100;
-const LARGEST_ANSWER: usize = 256 * 1024;
+const MAX_ISSUERS: usize = 100;
+const MAX_ANSWER_SIZE: usize = 256 * 1024;
 /// Allowed clock skew, in seconds.
 const SKEW: u64 = 60;
 
@@ -172,7 +172,7 @@ impl Issuers {
             issuer.to_owned(),
         ]);
         // The second attempt finds a key that the issuer has just added.
-        for max_age in [KEPT_FOR, PAUSE] {
+        for max_age in [KEY_CACHE_TTL, PAUSE] {
             if let Some(claims) =
                 self.keys(issuer, max_age)
                     .await?
@@ -199,7 +199,7 @@ impl Issuers {
         let keys = fetched.map_err(|error| TokenError::Unreachable(with_causes(&*error)))?;
         let keys = Arc::new(keys);
         let mut kept = kept();
-        if kept.len() >= MOST_ISSUERS {
+        if kept.len() >= MAX_ISSUERS {
             kept.clear();
         }
         kept.insert(issuer.to_owned(), (Instant::now(), Arc::clone(&keys)));
@@ -285,9 +285,9 @@ async fn read<T: DeserializeOwned>(mut response: reqwest::Response) -> Result<T,
     let mut body = Vec::new();
     while let Some(chunk) = response.chunk().await? {
         body.extend_from_slice(&chunk);
-        if body.len() > LARGEST_ANSWER {
+        if body.len() > MAX_ANSWER_SIZE {
             return Err(format!(
-                "{} answers with more than {LARGEST_ANSWER} bytes",
+                "{} answers with more than {MAX_ANSWER_SIZE} bytes",
                 response.url()
             )
             .into());

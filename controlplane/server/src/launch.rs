@@ -6,7 +6,7 @@ pub(crate) mod target;
 
 use prost::Message;
 use roadstead_core::id::{ClusterName, ContainerInstanceId, ServiceId, TaskDefinitionId};
-use roadstead_core::scheduler::{Demand, Kind, Nowhere, Scratch, architecture, capacity};
+use roadstead_core::scheduler::{Demand, Kind, NoPlacement, Scratch, architecture, capacity};
 use roadstead_core::state::container_instance::InstanceStatus;
 use roadstead_core::state::document::host_group::HostGroup;
 use roadstead_core::state::placement::{Constraint, Strategy};
@@ -25,14 +25,14 @@ use crate::convert::service::settings;
 use crate::convert::{name, placement, task as convert};
 use crate::{clock, id};
 
-const MOST_TASKS: i32 = 10;
+const MAX_TASKS: i32 = 10;
 /// ECS limits overrides to 8192 characters.
-const LARGEST_OVERRIDES: usize = 8192;
-const LONGEST_STARTED_BY: usize = 128;
-const LONGEST_TOKEN: usize = 64;
+const MAX_OVERRIDES_SIZE: usize = 8192;
+const MAX_STARTED_BY_LENGTH: usize = 128;
+const MAX_TOKEN_LENGTH: usize = 64;
 
 /// A validated request to start tasks.
-pub(crate) struct Wanted {
+pub(crate) struct TaskLaunchRequest {
     pub(crate) cluster: ClusterName,
     pub(crate) definition: Option<String>,
     /// The service whose revision the tasks run. If it is pinned to a host, they need that host's files too.
@@ -52,7 +52,7 @@ pub(crate) struct Wanted {
     pub(crate) instances: Vec<ContainerInstanceId>,
 }
 
-impl Wanted {
+impl TaskLaunchRequest {
     pub(crate) fn read(request: RunTaskRequest) -> Result<Self, Rejection> {
         let (propagate_tags, settings) = read_settings(&request)?;
         let constraints = placement::constraints(&request.placement_constraints)?;
@@ -62,13 +62,13 @@ impl Wanted {
             ));
         }
         let count = request.count.unwrap_or(1);
-        if !(1..=MOST_TASKS).contains(&count) {
+        if !(1..=MAX_TASKS).contains(&count) {
             return Err(Rejection::invalid("count must be 1 to 10."));
         }
         if request
             .started_by
             .as_ref()
-            .is_some_and(|text| text.len() > LONGEST_STARTED_BY)
+            .is_some_and(|text| text.len() > MAX_STARTED_BY_LENGTH)
         {
             return Err(Rejection::invalid(
                 "startedBy may have at most 128 characters.",
@@ -83,7 +83,7 @@ impl Wanted {
                 "group must have at most 255 characters and not begin with service:.",
             ));
         }
-        if request.overrides.as_ref().map_or(0, Message::encoded_len) > LARGEST_OVERRIDES {
+        if request.overrides.as_ref().map_or(0, Message::encoded_len) > MAX_OVERRIDES_SIZE {
             return Err(Rejection::invalid(
                 "overrides may have at most 8192 characters.",
             ));
@@ -320,7 +320,7 @@ fn read_settings(request: &RunTaskRequest) -> Result<(bool, TaskSettings), Rejec
     let token = request.client_token.clone();
     if token
         .as_ref()
-        .is_some_and(|token| token.len() > LONGEST_TOKEN)
+        .is_some_and(|token| token.len() > MAX_TOKEN_LENGTH)
     {
         return Err(Rejection::invalid(
             "clientToken may have at most 64 characters.",
@@ -377,7 +377,7 @@ fn capacity_failure(detail: String) -> Failure {
     }
 }
 
-fn failures(state: &ClusterState, cluster: &ClusterName, nowhere: Nowhere) -> Vec<Failure> {
+fn failures(state: &ClusterState, cluster: &ClusterName, nowhere: NoPlacement) -> Vec<Failure> {
     let (arns, cluster) = (state.arns(), state.host_cluster(cluster));
     let failure =
         |(instance, unfit): (ContainerInstanceId, roadstead_core::scheduler::Unfit)| Failure {

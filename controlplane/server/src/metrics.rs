@@ -38,9 +38,9 @@ const INTERVAL_OF_MANY_TASKS: u64 = 60;
 /// Maximum agents queried concurrently. More responses at once would delay their heartbeats.
 const ASKED_AT_ONCE: usize = 256;
 /// Seconds between flushes of in-memory samples to files.
-const BETWEEN_SETTLINGS: u64 = 600;
+const FLUSH_INTERVAL_SECONDS: u64 = 600;
 /// Storage limit, above which the oldest points are deleted.
-const MOST_BYTES: u64 = 4 << 30;
+const MAX_BYTES: u64 = 4 << 30;
 /// Blocking threads for reads, and the same number for writes. The raft log needs the rest.
 const THREADS: usize = 2;
 
@@ -59,7 +59,7 @@ pub(crate) struct Metrics {
 
 impl Metrics {
     pub(crate) fn new(node: &Arc<Node>, config: &Config) -> Self {
-        let most_bytes = MOST_BYTES.min(disk::share(&config.data_dir, config.metric_share));
+        let most_bytes = MAX_BYTES.min(disk::share(&config.data_dir, config.metric_share));
         let store = MetricStore::new(config.data_dir.clone(), most_bytes, |directory| {
             disk::has_room_for_logs(directory, 0)
         });
@@ -171,7 +171,7 @@ impl Metrics {
 
     async fn settle(&self) {
         loop {
-            let at = next_multiple(BETWEEN_SETTLINGS).await;
+            let at = next_multiple(FLUSH_INTERVAL_SECONDS).await;
             let at = at.min(clock::now_for_expiry().0.unsigned_abs() / 1000);
             // Flush between two samples, so that neither blocks the other.
             sleep(Duration::from_secs(INTERVAL / 2)).await;

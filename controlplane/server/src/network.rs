@@ -28,7 +28,7 @@ pub(crate) use sessions::{Sessions, ViewReceiver};
 pub(crate) use view::{Views, cidr};
 
 /// Limits the list, because a partitioned host produces one problem per peer.
-const MOST_PROBLEMS: usize = 20;
+const MAX_PROBLEMS: usize = 20;
 
 /// Lists the task network's problems.
 pub(crate) fn problems(state: &ClusterState) -> Vec<String> {
@@ -87,8 +87,8 @@ fn told<'a>(
 ) -> Vec<String> {
     let groups = SecurityGroups::of(state);
     problems.extend(services.flat_map(|service| groups.problems_of(state, service)));
-    if problems.len() > MOST_PROBLEMS {
-        let more = problems.drain(MOST_PROBLEMS..).count();
+    if problems.len() > MAX_PROBLEMS {
+        let more = problems.drain(MAX_PROBLEMS..).count();
         problems.push(format!(
             "And {more} more; `ctl why` shows the problems of one host or service."
         ));

@@ -21,7 +21,7 @@ use futures_util::{FutureExt as _, StreamExt as _};
 use parking_lot::Mutex;
 use roadstead_client::Backoff;
 use roadstead_client::delivery::Sender;
-use roadstead_core::health::Observed;
+use roadstead_core::health::HealthObservations;
 use roadstead_core::notify::rate::{Limit, Usage};
 use tokio::time::{Instant, sleep};
 
@@ -37,7 +37,7 @@ const LAST_RETRY: Duration = Duration::from_secs(60);
 const MAX_PARALLEL: usize = 64;
 
 /// Collects the observations for the problem list, which are in a higher layer.
-pub(crate) type Observe = Box<dyn Fn() -> BoxFuture<'static, Observed> + Send + Sync>;
+pub(crate) type Observe = Box<dyn Fn() -> BoxFuture<'static, HealthObservations> + Send + Sync>;
 
 #[derive(Debug, Clone)]
 pub(crate) struct Notifier {

@@ -49,7 +49,7 @@ pub(crate) fn create_authority(
 ) -> Result<Authority, PkiError> {
     let key = KeyPair::generate()?;
     Ok(Authority {
-        certificate: of_authority(control_plane_id, lifetime)
+        certificate: authority_params(control_plane_id, lifetime)
             .self_signed(&key)?
             .pem(),
         key: key.serialize_pem(),
@@ -59,7 +59,7 @@ pub(crate) fn create_authority(
 /// Creates a successor to the current CA.
 pub(crate) fn rotation(state: &ClusterState, lifetime: Duration) -> Result<TrustChange, PkiError> {
     let (key, number) = (KeyPair::generate()?, state.trust.number() + 1);
-    let params = of_authority(
+    let params = authority_params(
         &format!("{} {number}", state.identity.control_plane_id),
         lifetime,
     );
@@ -142,7 +142,7 @@ pub(crate) fn digest(authority: &Authority) -> Result<[u8; 32], PkiError> {
 
 /// Certificate fields other than the holder.
 #[derive(Debug)]
-pub(crate) struct Details {
+pub(crate) struct CertificateDetails {
     pub(crate) ends: Timestamp,
     /// The number of the issuing CA, as claimed by the certificate.
     pub(crate) authority: u32,
@@ -150,7 +150,7 @@ pub(crate) struct Details {
     key: Vec<u8>,
 }
 
-impl Details {
+impl CertificateDetails {
     /// Parses the first certificate in `pem`.
     pub(crate) fn of(pem: &str) -> Result<Self, PkiError> {
         let der = CertificateDer::from_pem_slice(pem.as_bytes())?;
@@ -188,7 +188,7 @@ fn issuer(authority: &Authority) -> Result<Issuer<'static, KeyPair>, PkiError> {
     )?)
 }
 
-fn of_authority(name: &str, lifetime: Duration) -> CertificateParams {
+fn authority_params(name: &str, lifetime: Duration) -> CertificateParams {
     let mut params = named(&format!("Roadstead {name}"), lifetime);
     params.is_ca = IsCa::Ca(BasicConstraints::Constrained(0));
     params.key_usages = vec![KeyUsagePurpose::KeyCertSign, KeyUsagePurpose::CrlSign];

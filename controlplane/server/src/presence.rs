@@ -28,7 +28,7 @@ use queue::Queue;
 
 /// Grace period for finding a new leader. If the old one loses power, an agent only notices after its keepalive times
 /// out, and may then try one or two unreachable servers.
-const TO_FIND_THE_LEADER: Duration = Duration::from_secs(15);
+const LEADER_DISCOVERY_GRACE: Duration = Duration::from_secs(15);
 
 /// Maximum number of concurrent writes from agent sessions. Bounds the queue ahead of API requests and leader loops,
 /// and keeps a session's write from timing out behind thousands of others.
@@ -160,7 +160,7 @@ impl Presence {
     }
 
     /// Queues an agent for a task update. Sessions are woken in FIFO order.
-    pub(crate) fn ask_turn(&self, id: &ContainerInstanceId) {
+    pub(crate) fn queue_task_update(&self, id: &ContainerInstanceId) {
         self.inner.lock().to_tell.push(id);
         self.turn_asked.notify_one();
     }
@@ -240,7 +240,7 @@ impl Presence {
             Some(agent) if agent.leaving => Duration::MAX,
             Some(_) if inner.waiting.contains_key(id) => Duration::ZERO,
             Some(agent) => inner.clock.since(agent.heard),
-            None => inner.clock.since(TO_FIND_THE_LEADER),
+            None => inner.clock.since(LEADER_DISCOVERY_GRACE),
         }
     }
 

@@ -36,7 +36,7 @@ use serde::{Deserialize, Serialize};
 pub use error::RaftError;
 pub(crate) use network::MAX_MESSAGE;
 pub(crate) use node::{Member, Node};
-pub(crate) use proposer::in_entries;
+pub(crate) use proposer::split_into_entries;
 
 /// One log entry: the commands from a client request or from one pass of a loop.
 ///

@@ -19,7 +19,7 @@ mod targets;
 use std::sync::Arc;
 use std::time::Duration;
 
-use roadstead_core::network::links::Judge;
+use roadstead_core::network::links::LinkEvaluator;
 use roadstead_core::{ClusterState, Command, deployment, volumes};
 use tokio::time::{Instant, MissedTickBehavior, interval, sleep_until};
 use tokio_util::task::TaskTracker;
@@ -28,8 +28,8 @@ use tracing::warn;
 use crate::blocking::blocking;
 use crate::leader::Reign;
 use crate::metrics::Reader;
-use crate::raft::in_entries;
 use crate::raft::log::Log;
+use crate::raft::split_into_entries;
 use crate::{Config, sealed_url};
 pub(crate) use leadership::follow;
 pub(crate) use outages::Outages;
@@ -37,15 +37,15 @@ pub(crate) use outages::Outages;
 /// The interval between periodic passes, which handle time-based changes.
 const TICK: Duration = Duration::from_millis(250);
 /// The interval for low-frequency loops, which changes do not wake.
-const SELDOM: Duration = Duration::from_secs(1);
-/// After a pass longer than this, passes start `PASS_TO_PASS` times its duration apart, with a pause of at most one
+const SLOW_TICK: Duration = Duration::from_secs(1);
+/// After a pass longer than this, passes start `PASS_INTERVAL_FACTOR` times its duration apart, with a pause of at most one
 /// tick. This leaves CPU time for requests and reports.
 const LONG_PASS: Duration = Duration::from_millis(5);
-const PASS_TO_PASS: u32 = 6;
+const PASS_INTERVAL_FACTOR: u32 = 6;
 /// With more tasks than this, passes run on another thread, so that requests and heartbeats do not wait for them.
 const MANY_TASKS: usize = 10_000;
 /// Maximum number of commands per log entry.
-const MOST_COMMANDS: usize = 256;
+const MAX_COMMANDS: usize = 256;
 
 /// The parts of the server that loops use, apart from the log.
 #[derive(Debug, Default)]
@@ -69,35 +69,35 @@ fn spawn<L: Log>(
     let mut passes = service::Passes::default();
     start(
         "service",
-        Wakes::WithChanges,
+        LoopTrigger::WithChanges,
         Box::new(move |state, reign| passes.decide(state, reign)),
     );
     start(
         "monitor",
-        Wakes::Seldom,
+        LoopTrigger::Seldom,
         Box::new(|state, reign| service::monitor(state, reign)),
     );
     let (mut calls, webhooks) = (hooks::Calls::default(), dependencies.webhooks.clone());
     start(
         "hooks",
-        Wakes::Seldom,
+        LoopTrigger::Seldom,
         Box::new(move |state, _| calls.decide(state, &webhooks)),
     );
     start(
         "targets",
-        Wakes::WithChanges,
+        LoopTrigger::WithChanges,
         Box::new(|state, reign| targets::decide(state, reign)),
     );
     let settings = Arc::clone(config);
     start(
         "liveness",
-        Wakes::Often,
+        LoopTrigger::Often,
         Box::new(move |state, reign| liveness::decide(state, reign, &settings)),
     );
     let members = Arc::clone(log);
     start(
         "activations",
-        Wakes::Seldom,
+        LoopTrigger::Seldom,
         Box::new(move |state, _| {
             let activations = [
                 state.limits_activation(),
@@ -110,7 +110,7 @@ fn spawn<L: Log>(
     let (retention, mut reaper) = (config.retention, reaper::Reaper::default());
     start(
         "reaper",
-        Wakes::Seldom,
+        LoopTrigger::Seldom,
         Box::new(move |state, reign| reaper.decide(state, reign, retention)),
     );
     loops.spawn(scaling::run(
@@ -120,7 +120,7 @@ fn spawn<L: Log>(
     ));
     start(
         "schedules",
-        Wakes::Seldom,
+        LoopTrigger::Seldom,
         Box::new(|state, _| schedules::decide(state)),
     );
     loops.spawn(alarm_calls::run(
@@ -136,24 +136,24 @@ fn spawn<L: Log>(
     );
     start(
         "provisioning",
-        Wakes::Seldom,
+        LoopTrigger::Seldom,
         Box::new(move |state, reign| service::provisioning(state, reign, &policies)),
     );
     let mut timers = roadstead_core::scaling::idle::IdleTimers::default();
     start(
         "idle",
-        Wakes::WithChanges,
+        LoopTrigger::WithChanges,
         Box::new(move |state, reign| idle::decide(state, reign, &mut timers)),
     );
     start(
         "max-runtime",
-        Wakes::Seldom,
+        LoopTrigger::Seldom,
         Box::new(|state, _| roadstead_core::max_runtime::stop_overdue(state, crate::clock::now())),
     );
     let (members, outages) = (Arc::clone(log), dependencies.outages.clone());
     start(
         "volume-schedule",
-        Wakes::Seldom,
+        LoopTrigger::Seldom,
         Box::new(move |state, _| {
             let conditions = volumes::Conditions {
                 now: crate::clock::now(),
@@ -165,13 +165,13 @@ fn spawn<L: Log>(
     );
     start(
         "volume-jobs",
-        Wakes::WithChanges,
+        LoopTrigger::WithChanges,
         Box::new(|state, _| volumes::advance_jobs(state, crate::clock::now())),
     );
-    let mut links = Judge::default();
+    let mut links = LinkEvaluator::default();
     start(
         "network",
-        Wakes::Seldom,
+        LoopTrigger::Seldom,
         Box::new(move |state, reign| network::decide(state, reign, &mut links)),
     );
     let own = Arc::clone(reign);
@@ -186,7 +186,7 @@ fn spawn<L: Log>(
 
 /// The trigger for a loop's passes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Wakes {
+enum LoopTrigger {
     /// On every state change, report and tick.
     WithChanges,
     /// On every tick.
@@ -201,13 +201,17 @@ async fn run<L: Log>(
     name: &'static str,
     log: Arc<L>,
     reign: Arc<Reign>,
-    wakes: Wakes,
+    wakes: LoopTrigger,
     mut decide: Decide,
 ) {
     let mut newest = log.watch();
     let mut reports = reign.presence.watch();
-    let with_changes = wakes == Wakes::WithChanges;
-    let mut tick = interval(if wakes == Wakes::Seldom { SELDOM } else { TICK });
+    let with_changes = wakes == LoopTrigger::WithChanges;
+    let mut tick = interval(if wakes == LoopTrigger::Seldom {
+        SLOW_TICK
+    } else {
+        TICK
+    });
     tick.set_missed_tick_behavior(MissedTickBehavior::Delay);
     loop {
         tokio::select! {
@@ -233,14 +237,14 @@ async fn run<L: Log>(
         let length = began.elapsed();
         propose(name, &*log, &commands).await;
         if length > LONG_PASS {
-            sleep_until(began + (length * PASS_TO_PASS).min(length + TICK)).await;
+            sleep_until(began + (length * PASS_INTERVAL_FACTOR).min(length + TICK)).await;
         }
     }
 }
 
 /// Proposes the commands from one pass of the loop `name`.
 async fn propose(name: &'static str, log: &impl Log, commands: &[Command]) {
-    for some in commands.chunks(MOST_COMMANDS).flat_map(in_entries) {
+    for some in commands.chunks(MAX_COMMANDS).flat_map(split_into_entries) {
         match log.propose(some).await {
             Ok(results) => {
                 for rejection in results.into_iter().filter_map(Result::err) {

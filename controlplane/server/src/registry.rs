@@ -40,11 +40,11 @@ use tokio_util::sync::CancellationToken;
 use crate::error::Refusal;
 use crate::raft::Node;
 use crate::sealing::Sealing;
-use crate::store::MOST_DECISIONS;
+use crate::store::MAX_UPDATE_ATTEMPTS;
 use crate::{Config, clock};
-pub(crate) use agents::{ForAgents, desired_images};
+pub(crate) use agents::{AgentRegistryService, desired_images};
 pub(crate) use images::size;
-pub(crate) use peers::ForServers;
+pub(crate) use peers::PeerRegistryService;
 pub(crate) use referrers::Referrers;
 pub(crate) use uploads::Upload;
 
@@ -64,7 +64,7 @@ pub(crate) struct Registry {
     peers: peers::Peers,
     imports: cache::Imports,
     sources: sources::Sources,
-    troubles: upkeep::Troubles,
+    troubles: upkeep::LoopErrors,
     stop: CancellationToken,
 }
 
@@ -87,7 +87,7 @@ impl Registry {
             peers: peers::Peers::default(),
             imports: cache::Imports::default(),
             sources: sources::Sources::default(),
-            troubles: upkeep::Troubles::default(),
+            troubles: upkeep::LoopErrors::default(),
             stop,
         }
     }
@@ -106,7 +106,7 @@ impl Registry {
         &self,
         change: impl Fn(&mut RegistrySettings) -> Result<(), Refusal>,
     ) -> Result<Arc<ClusterState>, Refusal> {
-        for _ in 0..MOST_DECISIONS {
+        for _ in 0..MAX_UPDATE_ATTEMPTS {
             let before = Arc::clone(&self.node.read().await?.registry.settings);
             let mut after = Arc::clone(&before);
             change(Arc::make_mut(&mut after))?;

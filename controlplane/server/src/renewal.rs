@@ -12,8 +12,8 @@ use roadstead_core::{ClusterState, Command, Timestamp};
 use tokio::time::sleep;
 use tracing::{info, warn};
 
-use crate::pki::renewal::{self, Shown};
-use crate::pki::{self, Details, PkiError};
+use crate::pki::renewal::{self, PresentedCertificate};
+use crate::pki::{self, CertificateDetails, PkiError};
 use crate::raft::log::Leadership;
 use crate::raft::{Node, offline};
 use crate::{Config, actions, clock};
@@ -27,7 +27,7 @@ pub(crate) fn before_start(config: &Config) {
         let Some(known) = Credentials::load(&Credentials::directory(&config.data_dir))? else {
             return Ok(());
         };
-        let ends = Details::of(&known.certificate)?.ends;
+        let ends = CertificateDetails::of(&known.certificate)?.ends;
         if is_due(ends, config.certificate_lifetime, clock::now()) {
             renew_own(config, &offline::read(&config.data_dir)?.state, &known)?;
         }
@@ -84,10 +84,10 @@ fn renew_own(
         return Ok(None);
     };
     // A state that is still catching up must not revert the certificate to an earlier CA.
-    if Details::of(&known.certificate)?.authority > state.trust.number() {
+    if CertificateDetails::of(&known.certificate)?.authority > state.trust.number() {
         return Ok(None);
     }
-    let shown = Shown::check(state, &known.certificate)?;
+    let shown = PresentedCertificate::check(state, &known.certificate)?;
     let renewed = Credentials {
         certificate: shown.renewed(state, config.certificate_lifetime, clock::now())?,
         authority,
@@ -115,13 +115,17 @@ fn next_step(
     if rotation.is_some_and(|one| now.since(one.at) < config.certificate_lifetime) {
         return Ok(None);
     }
-    if Details::of(&current.certificate)?.ends.since(now) < config.authority_lifetime / 3 {
+    if CertificateDetails::of(&current.certificate)?
+        .ends
+        .since(now)
+        < config.authority_lifetime / 3
+    {
         return pki::rotation(state, config.authority_lifetime).map(Some);
     }
     let Some(predecessor) = state.trust.predecessor() else {
         return Ok(None);
     };
-    let has_ended = Details::of(&predecessor.authority.certificate)?.ends < now;
+    let has_ended = CertificateDetails::of(&predecessor.authority.certificate)?.ends < now;
     let number = state.trust.number();
     Ok(has_ended.then_some(TrustChange::Retire { number }))
 }

@@ -35,7 +35,7 @@ use crate::raft::Node;
 /// A member that does not respond within this time is skipped.
 const DEADLINE: Duration = Duration::from_secs(2);
 const FIRST_PAUSE: Duration = Duration::from_millis(100);
-const LONGEST_PAUSE: Duration = Duration::from_secs(5);
+const MAX_PAUSE: Duration = Duration::from_secs(5);
 
 /// Why a secret cannot be sealed or opened.
 #[derive(Debug, thiserror::Error)]

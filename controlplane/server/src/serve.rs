@@ -74,14 +74,14 @@ pub async fn run(config: Config, stop: CancellationToken) -> Result<(), ServerEr
     clock::load(&config.data_dir);
     while !stop.is_cancelled() {
         let ended = match disk::check(&config.data_dir) {
-            Ok(()) => Box::pin(take_part(&config, stop.child_token())).await,
+            Ok(()) => Box::pin(run_as_member(&config, stop.child_token())).await,
             Err(full) => Err(full.into()),
         };
         // If the disk is full, treat that as the cause of any error.
         match (ended, disk::check(&config.data_dir)) {
             (Ok(()), _) => {}
             (Err(_), Err(full)) | (Err(ServerError::DiskFull(full)), Ok(())) => {
-                Box::pin(aside::until_there_is_room(&config, full, &stop)).await;
+                Box::pin(aside::wait_for_disk_space(&config, full, &stop)).await;
             }
             (Err(error), Ok(())) => return Err(error),
         }
@@ -90,7 +90,7 @@ pub async fn run(config: Config, stop: CancellationToken) -> Result<(), ServerEr
 }
 
 /// Runs as an active member until `stop` is cancelled.
-async fn take_part(config: &Arc<Config>, stop: CancellationToken) -> Result<(), ServerError> {
+async fn run_as_member(config: &Arc<Config>, stop: CancellationToken) -> Result<(), ServerError> {
     let listener = listen(&config.socket).await?;
     renewal::before_start(config);
     let node = Arc::new(Node::start(config).await?);

@@ -17,7 +17,7 @@ use scratch::Scratch;
 
 /// Maximum attempts for an optimistic update. One writer wins each round, so this many can update a resource
 /// concurrently.
-pub(crate) const MOST_DECISIONS: usize = 100;
+pub(crate) const MAX_UPDATE_ATTEMPTS: usize = 100;
 
 /// Long enough to mark a lost host as disconnected, and shorter than the timeout of `ctl` for these requests.
 const COPY_REPORT_TIMEOUT: std::time::Duration = std::time::Duration::from_secs(27);
@@ -206,7 +206,7 @@ impl Store {
         decide: &'a (dyn Fn(&ClusterState) -> Result<Command, Refusal> + Sync),
     ) -> BoxFuture<'a, Result<Arc<ClusterState>, Refusal>> {
         Box::pin(async move {
-            for _ in 0..MOST_DECISIONS {
+            for _ in 0..MAX_UPDATE_ATTEMPTS {
                 let command = decide(&*self.read().await?)?;
                 match self.propose_one(command).await? {
                     Err(rejection) if rejection.exception == Exception::Stale => {}
@@ -219,7 +219,7 @@ impl Store {
     }
 }
 
-/// The error after [`MOST_DECISIONS`] attempts.
+/// The error after [`MAX_UPDATE_ATTEMPTS`] attempts.
 pub(crate) fn contended() -> Refusal {
     let message = "other requests keep changing the same resource; try again";
     Rejection::new(Exception::Stale, message).into()

@@ -14,8 +14,8 @@ use roadstead_client::with_causes;
 
 pub(crate) const JSON: (&str, &str) = ("content-type", "application/json");
 const DEADLINE: Duration = Duration::from_secs(10);
-const LARGEST_ANSWER: usize = 64 * 1024;
-const LONGEST_URL: usize = 1024;
+const MAX_ANSWER_SIZE: usize = 64 * 1024;
+const MAX_URL_LENGTH: usize = 1024;
 /// EC2's metadata service in IPv6, which is not link-local.
 const EC2_METADATA: Ipv6Addr = Ipv6Addr::new(0xfd00, 0xec2, 0, 0, 0, 0, 0, 0x254);
 
@@ -24,8 +24,10 @@ static SENDER: LazyLock<Sender> = LazyLock::new(Sender::without_error_text);
 
 /// Parses a URL and runs the checks that need no DNS lookup.
 pub(crate) fn check(url: &str) -> Result<Url, String> {
-    if url.len() > LONGEST_URL {
-        return Err(format!("a URL may have at most {LONGEST_URL} characters"));
+    if url.len() > MAX_URL_LENGTH {
+        return Err(format!(
+            "a URL may have at most {MAX_URL_LENGTH} characters"
+        ));
     }
     let url = Url::parse(url).map_err(|error| format!("the URL cannot be read: {error}"))?;
     if !["http", "https"].contains(&url.scheme()) {
@@ -135,8 +137,8 @@ pub(crate) async fn body_of(mut response: reqwest::Response) -> Result<Vec<u8>, 
     let mut answer = Vec::new();
     while let Some(chunk) = response.chunk().await.map_err(failed)? {
         answer.extend_from_slice(&chunk);
-        if answer.len() > LARGEST_ANSWER {
-            return Err(format!("the answer has more than {LARGEST_ANSWER} bytes"));
+        if answer.len() > MAX_ANSWER_SIZE {
+            return Err(format!("the answer has more than {MAX_ANSWER_SIZE} bytes"));
         }
     }
     Ok(answer)
@@ -214,7 +216,7 @@ mod tests {
         assert_eq!(redirected.unwrap_err(), "the response is 302 Found");
         let busy = answered_with("429 Too Many Requests\r\nretry-after: 1", "").await;
         assert!(busy.unwrap_err().ends_with("asked to wait 1 s)"));
-        let long = answered_with("200 OK", &"x".repeat(LARGEST_ANSWER + 1)).await;
+        let long = answered_with("200 OK", &"x".repeat(MAX_ANSWER_SIZE + 1)).await;
         assert!(long.unwrap_err().contains("more than"));
     }
 }

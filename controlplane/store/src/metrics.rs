@@ -25,7 +25,7 @@ use chunk::Chunk;
 use file::{Change, File};
 pub use file::{Content, Window};
 pub use point::{Point, Tier};
-pub use read::{Found, Selection};
+pub use read::{PointsBySeries, Selection};
 pub use series::Series;
 
 const FILE: &str = "metrics.redb";
@@ -35,7 +35,7 @@ const KEPT_IN_MEMORY: u64 = 1800;
 const PAGE_BYTES: usize = 1 << 20;
 /// Maximum number of series per name that `add` accepts between calls to `settle`. Bounds the memory that clients can
 /// consume.
-const MOST_ADDED: usize = 10_000;
+const MAX_ADDED: usize = 10_000;
 
 /// An error storing or reading metrics.
 #[derive(Debug, thiserror::Error)]
@@ -53,7 +53,7 @@ pub enum MetricsError {
     #[error("the query reads more than {0} series; name a metric, more labels or a shorter time")]
     TooManySeries(usize),
     #[error(
-        "at most {MOST_ADDED} metrics can receive samples at a time; use fewer dimension values"
+        "at most {MAX_ADDED} metrics can receive samples at a time; use fewer dimension values"
     )]
     TooManyAdded,
 }
@@ -216,7 +216,7 @@ impl MetricStore {
             let known = recent
                 .range(&name..)
                 .take_while(|(series, _)| series.begins_with(&name));
-            if known.count() + new.len() > MOST_ADDED {
+            if known.count() + new.len() > MAX_ADDED {
                 return Err(MetricsError::TooManyAdded);
             }
         }

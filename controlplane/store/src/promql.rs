@@ -18,7 +18,7 @@ pub use selector::{Selector, labels};
 /// The label that holds the name of the metric.
 pub const NAME: &str = "__name__";
 /// As in Prometheus.
-const MOST_STEPS: u64 = 11_000;
+const MAX_STEPS: u64 = 11_000;
 
 /// The labels of a series, with its name among them.
 pub type Labels = BTreeMap<String, String>;
@@ -57,7 +57,7 @@ pub enum Kind {
 
 /// The result of a query.
 #[derive(Debug, PartialEq)]
-pub struct Answer {
+pub struct QueryOutput {
     pub kind: Kind,
     /// Sorted by labels. Each series has at least one sample.
     pub series: Vec<(Labels, Vec<Sample>)>,
@@ -67,7 +67,7 @@ pub struct Answer {
 ///
 /// # Errors
 /// Fails when the query is malformed, not supported or too large, or the store cannot be read.
-pub fn query(store: &MetricStore, text: &str, steps: Steps) -> Result<Answer, QueryError> {
+pub fn query(store: &MetricStore, text: &str, steps: Steps) -> Result<QueryOutput, QueryError> {
     let span = steps
         .end
         .checked_sub(steps.start)
@@ -75,9 +75,9 @@ pub fn query(store: &MetricStore, text: &str, steps: Steps) -> Result<Answer, Qu
     let count = span
         .checked_div(steps.step)
         .ok_or_else(|| invalid("the step must be longer than zero"))?;
-    if count > MOST_STEPS {
+    if count > MAX_STEPS {
         return Err(invalid(format!(
-            "a query may have {MOST_STEPS} steps, and this one has {count}; choose a longer step"
+            "a query may have {MAX_STEPS} steps, and this one has {count}; choose a longer step"
         )));
     }
     let times = (0..=count).map(|index| steps.start + index * steps.step);

@@ -10,7 +10,7 @@ use crate::{cbor, xml};
 
 /// A response before serialization.
 #[derive(Debug)]
-pub struct Answer<'a> {
+pub struct WireResponse<'a> {
     pub protocol: Protocol,
     /// The requested operation, if known.
     pub operation: Option<(Service, &'a str)>,
@@ -20,7 +20,7 @@ pub struct Answer<'a> {
 }
 
 /// The only error code that keeps its `Exception` suffix in the Query protocol.
-const WHOLE: &str = "ExpiredTokenException";
+const EXPIRED_TOKEN_CODE: &str = "ExpiredTokenException";
 /// Carries the legacy error code for services that migrated from the Query protocol.
 const QUERY_ERROR: HeaderName = HeaderName::from_static("x-amzn-query-error");
 
@@ -28,7 +28,7 @@ fn read(answer: &str) -> Value {
     serde_json::from_str(answer).expect("answers are written as JSON")
 }
 
-impl Answer<'_> {
+impl WireResponse<'_> {
     /// Builds the HTTP response.
     #[must_use]
     pub fn write(&self) -> Response<Vec<u8>> {
@@ -124,7 +124,7 @@ impl Answer<'_> {
             }
             (Err(fault), _) => {
                 let short = fault.code.strip_suffix("Exception");
-                let short = short.filter(|_| fault.code != WHOLE);
+                let short = short.filter(|_| fault.code != EXPIRED_TOKEN_CODE);
                 let code = short.unwrap_or(&fault.code);
                 let side = if fault.status.is_server_error() {
                     "Receiver"
@@ -148,7 +148,7 @@ mod tests {
     use super::*;
 
     fn write(protocol: Protocol, outcome: Result<Value, Fault>) -> (u16, String) {
-        let answer = Answer {
+        let answer = WireResponse {
             protocol,
             operation: Some((Service::Sts, "GetCallerIdentity")),
             outcome: outcome.map(|value| value.to_string()),

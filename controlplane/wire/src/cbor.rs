@@ -3,7 +3,7 @@
 use ciborium::Value as Cbor;
 use serde_json::Value as Answer;
 
-use crate::json::{DEEPEST, Value};
+use crate::json::{MAX_NESTING_DEPTH, Value};
 use crate::xml::is_time;
 
 /// The CBOR tag for seconds since the epoch.
@@ -18,7 +18,7 @@ pub(crate) fn parse(body: &[u8]) -> Result<Value, String> {
         return Ok(Value::Members(Vec::new()));
     }
     let mut rest = body;
-    let read = ciborium::de::from_reader_with_recursion_limit(&mut rest, DEEPEST);
+    let read = ciborium::de::from_reader_with_recursion_limit(&mut rest, MAX_NESTING_DEPTH);
     let value: Cbor = read.map_err(|error| format!("it is not valid CBOR: {error}"))?;
     if !rest.is_empty() {
         return Err("it has trailing data".to_owned());

@@ -11,7 +11,7 @@ use serde_json::json;
 /// The header size in bytes. Its last field is the payload length.
 const HEADER: usize = 120;
 /// The header's declared length, which excludes the payload length field.
-const SAID_LENGTH: u32 = 116;
+const DECLARED_HEADER_LENGTH: u32 = 116;
 const SCHEMA: u32 = 1;
 const INPUT: &str = "input_stream_data";
 const OUTPUT: &str = "output_stream_data";
@@ -35,7 +35,7 @@ const TERMINATE: [u8; 4] = [0, 0, 0, 2];
 
 /// A message from the client.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Said {
+pub enum ClientEvent {
     /// The client is ready for the terminal.
     Ready,
     Input(Vec<u8>),
@@ -102,7 +102,7 @@ fn write(kind: &str, sequence: i64, at: u64, payload_type: u32, payload: &[u8]) 
     // Ids only need to be distinct. If randomness fails, the sequence number still identifies the message.
     let _ = SystemRandom::new().fill(&mut id);
     let mut frame = Vec::with_capacity(HEADER + payload.len());
-    frame.extend(SAID_LENGTH.to_be_bytes());
+    frame.extend(DECLARED_HEADER_LENGTH.to_be_bytes());
     frame.extend(format!("{kind:<32}").into_bytes());
     frame.extend(SCHEMA.to_be_bytes());
     frame.extend(at.to_be_bytes());
@@ -127,7 +127,7 @@ impl DataChannel {
         &mut self,
         frame: &[u8],
         at: u64,
-    ) -> Result<(Option<Said>, Option<Vec<u8>>), &'static str> {
+    ) -> Result<(Option<ClientEvent>, Option<Vec<u8>>), &'static str> {
         let message = parse(frame).ok_or("a frame is not a valid session message")?;
         if message.kind != INPUT {
             return Ok((None, None));
@@ -149,16 +149,16 @@ impl DataChannel {
         }
         self.next_to_come += 1;
         let said = match message.payload_type {
-            payload::OUTPUT => Some(Said::Input(message.payload.to_vec())),
-            payload::HANDSHAKE_RESPONSE => Some(Said::Ready),
+            payload::OUTPUT => Some(ClientEvent::Input(message.payload.to_vec())),
+            payload::HANDSHAKE_RESPONSE => Some(ClientEvent::Ready),
             payload::SIZE => {
                 let size: Option<Size> = serde_json::from_slice(message.payload).ok();
-                size.map(|size| Said::Size {
+                size.map(|size| ClientEvent::Size {
                     columns: size.cols,
                     rows: size.rows,
                 })
             }
-            payload::FLAG if message.payload == TERMINATE => Some(Said::Terminate),
+            payload::FLAG if message.payload == TERMINATE => Some(ClientEvent::Terminate),
             _ => None,
         };
         Ok((said, Some(acknowledged)))
@@ -222,17 +222,20 @@ mod tests {
             said.is_none() && acknowledged.is_none(),
             "it came too early"
         );
-        assert_eq!(channel.receive(&ready, 0).unwrap().0, Some(Said::Ready));
+        assert_eq!(
+            channel.receive(&ready, 0).unwrap().0,
+            Some(ClientEvent::Ready)
+        );
         let (said, acknowledged) = channel.receive(&ready, 0).unwrap();
         assert!(said.is_none() && acknowledged.is_some());
-        let wanted = Said::Size {
+        let wanted = ClientEvent::Size {
             columns: 80,
             rows: 24,
         };
         assert_eq!(channel.receive(&size, 0).unwrap().0, Some(wanted));
         let input = typed(2, payload::OUTPUT, b"ls\r");
         let (said, acknowledged) = channel.receive(&input, 0).unwrap();
-        assert_eq!(said, Some(Said::Input(b"ls\r".to_vec())));
+        assert_eq!(said, Some(ClientEvent::Input(b"ls\r".to_vec())));
         let acknowledged = acknowledged.unwrap();
         let message = parse(&acknowledged).unwrap();
         assert_eq!(message.kind, ACKNOWLEDGE);
@@ -240,7 +243,10 @@ mod tests {
         let id = parse(&input).unwrap().id;
         assert_eq!(content["AcknowledgedMessageId"], text_of(id));
         let end = typed(3, payload::FLAG, &TERMINATE);
-        assert_eq!(channel.receive(&end, 0).unwrap().0, Some(Said::Terminate));
+        assert_eq!(
+            channel.receive(&end, 0).unwrap().0,
+            Some(ClientEvent::Terminate)
+        );
     }
 
     #[test]

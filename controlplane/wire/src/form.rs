@@ -7,9 +7,9 @@ use crate::encoding::decoded;
 use crate::json::Value;
 
 /// Deeper than any request of these services.
-const DEEPEST: usize = 12;
+const MAX_FORM_DEPTH: usize = 12;
 /// Each name segment allocates a node, so without a limit a small request could exhaust memory.
-const MOST_PARTS: usize = 50_000;
+const MAX_PARTS: usize = 50_000;
 
 /// A node in the parameter tree.
 #[derive(Debug, Default)]
@@ -31,15 +31,15 @@ pub(crate) fn parse(text: &str) -> Result<Vec<(String, Value)>, String> {
             decoded(name, true).ok_or_else(unfit)?,
             decoded(value, true).ok_or_else(unfit)?,
         );
-        if name.split('.').count() > DEEPEST {
+        if name.split('.').count() > MAX_FORM_DEPTH {
             return Err(format!(
-                "a parameter is nested more than {DEEPEST} levels deep"
+                "a parameter is nested more than {MAX_FORM_DEPTH} levels deep"
             ));
         }
         parts += name.split('.').count();
-        if parts > MOST_PARTS {
+        if parts > MAX_PARTS {
             return Err(format!(
-                "the names of the parameters have more than {MOST_PARTS} parts"
+                "the names of the parameters have more than {MAX_PARTS} parts"
             ));
         }
         let node = name.split('.').fold(&mut root, |node, part| {

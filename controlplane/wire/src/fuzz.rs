@@ -6,10 +6,10 @@ use http::request::Parts;
 use roadstead_proto::ecs::{CreateServiceRequest, RegisterTaskDefinitionRequest, RunTaskRequest};
 
 use crate::data_channel::DataChannel;
-use crate::json::Value;
-use crate::protocol::Protocol;
+use crate::json::{self, Value};
+use crate::protocol::{self, Protocol};
 use crate::signature::Signature;
-use crate::{Answer, Fault, cbor, foreign, json, protocol, request, yaml};
+use crate::{Fault, WireResponse, cbor, foreign, request, yaml};
 
 const DEFINITION: &str = r#"{"family": "web", "cpu": "256", "containerDefinitions": [{"name": "a", "memory": 1e2, "essential": true,
     "environment": [{"name": "A", "value": "\u00e9\ud83d\ude00"}], "dockerLabels": {"a": null}, "portMappings": [{"containerPort": 80}]}]}"#;
@@ -35,7 +35,7 @@ fn decode(input: &Value) {
 
 /// Errors quote the request, and must still be well-formed.
 fn assert_is_well_formed(protocol: Protocol, fault: Fault) {
-    let answer = Answer {
+    let answer = WireResponse {
         protocol,
         operation: None,
         outcome: Err(fault),

@@ -4,7 +4,7 @@
 //! and duplicates, so a repeated field can be detected.
 
 /// Deeper than any request, and shallow enough for the stack.
-pub const DEEPEST: usize = 64;
+pub const MAX_NESTING_DEPTH: usize = 64;
 
 /// One value, as it was written.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -94,8 +94,8 @@ struct Parser<'a> {
 
 impl Parser<'_> {
     fn value(&mut self, depth: usize) -> Result<Value, String> {
-        if depth > DEEPEST {
-            return Err(self.malformed(&format!("more than {DEEPEST} levels of nesting")));
+        if depth > MAX_NESTING_DEPTH {
+            return Err(self.malformed(&format!("more than {MAX_NESTING_DEPTH} levels of nesting")));
         }
         match self.next_character()? {
             Some('{') => self.members(depth),

@@ -35,7 +35,7 @@ mod unsupported;
 mod xml;
 pub mod yaml;
 
-pub use answer::Answer;
+pub use answer::WireResponse;
 pub use fault::Fault;
 
 /// Returns a text as it stands in a URL.

@@ -46,9 +46,9 @@ static EMPTY_LIST: LazyLock<Value> = LazyLock::new(|| Value::List(vec![Value::Me
 /// The error message for an unknown field that resembles no known one.
 pub const UNKNOWN: &str = "no such field here";
 /// Limits the error list to a readable length.
-const MOST_PROBLEMS: usize = 100;
+const MAX_PROBLEMS: usize = 100;
 /// Maximum length of input quoted in an error message.
-const LONGEST_QUOTE: usize = 60;
+const MAX_QUOTE_LENGTH: usize = 60;
 
 /// An error at a path in the request.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -142,7 +142,7 @@ pub fn members<'a>(request: &str, value: &'a Value) -> Vec<(&'a str, &'a Value)>
     let members = description::members(request, given).into_iter();
     let members = members.map(|(_, name, value)| (name, value));
     members
-        .filter(|(name, value)| !is_passed_over(request, name, value))
+        .filter(|(name, value)| !is_ignorable_field(request, name, value))
         .collect()
 }
 
@@ -159,7 +159,7 @@ struct Reader<'a> {
 impl<'a> Reader<'a> {
     fn note(&self, path: &str, what: impl Into<String>) {
         let mut problems = self.problems.borrow_mut();
-        if problems.len() >= MOST_PROBLEMS {
+        if problems.len() >= MAX_PROBLEMS {
             return;
         }
         problems.push(Problem {
@@ -173,8 +173,8 @@ impl<'a> Reader<'a> {
             Value::Null => "null".to_owned(),
             Value::Bool(found) => found.to_string(),
             Value::Number(found) => found.clone(),
-            Value::Text(found) if found.chars().count() > LONGEST_QUOTE => {
-                let start: String = found.chars().take(LONGEST_QUOTE).collect();
+            Value::Text(found) if found.chars().count() > MAX_QUOTE_LENGTH => {
+                let start: String = found.chars().take(MAX_QUOTE_LENGTH).collect();
                 format!("\"{start}…\"")
             }
             Value::Text(found) => format!("\"{found}\""),
@@ -309,7 +309,7 @@ impl<'a> Reader<'a> {
             if says_nothing(value, verbatim) && !is_cleared {
                 continue;
             }
-            if is_passed_over(message, name, value) {
+            if is_ignorable_field(message, name, value) {
                 continue;
             }
             let unsupported = unsupported::why(message, name);
@@ -357,7 +357,7 @@ impl<'a> Reader<'a> {
 }
 
 /// Returns whether a field is unsupported but safe to ignore, because it is false or empty.
-fn is_passed_over(message: &str, member: &str, value: &Value) -> bool {
+fn is_ignorable_field(message: &str, member: &str, value: &Value) -> bool {
     unsupported::why(message, member).is_some() && value.is_off()
 }
 

@@ -16,7 +16,7 @@ const ALGORITHM: &str = "AWS4-HMAC-SHA256";
 /// Maximum clock skew between client and server.
 const WINDOW: Duration = Duration::from_secs(5 * 60);
 /// Maximum lifetime of a presigned URL.
-const LONGEST: Duration = Duration::from_secs(7 * 24 * 60 * 60);
+const MAX_PRESIGNED_LIFETIME: Duration = Duration::from_secs(7 * 24 * 60 * 60);
 
 /// An error parsing a request's signature.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -44,7 +44,7 @@ pub struct Signature {
 }
 
 /// The raw signature components from the headers or query string.
-struct Written {
+struct RawSignature {
     credential: String,
     signed_headers: String,
     signature: String,
@@ -143,7 +143,7 @@ impl Signature {
     }
 }
 
-fn in_headers(request: &Parts) -> Result<Written, SignatureError> {
+fn in_headers(request: &Parts) -> Result<RawSignature, SignatureError> {
     let header = |name: &str| {
         let value = request.headers.get(name)?;
         value.to_str().ok().map(str::to_owned)
@@ -159,7 +159,7 @@ fn in_headers(request: &Parts) -> Result<Written, SignatureError> {
             .map(str::to_owned)
             .ok_or(SignatureError::Incomplete(name))
     };
-    Ok(Written {
+    Ok(RawSignature {
         credential: part("Credential")?,
         signed_headers: part("SignedHeaders")?,
         signature: part("Signature")?,
@@ -169,14 +169,16 @@ fn in_headers(request: &Parts) -> Result<Written, SignatureError> {
     })
 }
 
-fn in_query(query: &str) -> Result<Written, SignatureError> {
+fn in_query(query: &str) -> Result<RawSignature, SignatureError> {
     let part = |name: &'static str| {
         let value = parameter(query, name).and_then(|value| decoded(value, false));
         value.ok_or(SignatureError::Incomplete(name))
     };
     let expires = part("X-Amz-Expires")?.parse().map(Duration::from_secs);
-    let expires = expires.ok().filter(|expires| *expires <= LONGEST);
-    Ok(Written {
+    let expires = expires
+        .ok()
+        .filter(|expires| *expires <= MAX_PRESIGNED_LIFETIME);
+    Ok(RawSignature {
         credential: part("X-Amz-Credential")?,
         signed_headers: part("X-Amz-SignedHeaders")?,
         signature: part("X-Amz-Signature")?,

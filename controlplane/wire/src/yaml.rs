@@ -9,10 +9,10 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use saphyr_parser::{Event, Marker, Parser, ScalarStyle, Tag};
 
-use crate::json::{DEEPEST, Value};
+use crate::json::{MAX_NESTING_DEPTH, Value};
 
 /// Maximum number of bytes that aliases may add. Without a limit, a small file could expand enormously.
-const MOST_REPEATED: usize = 8 << 20;
+const MAX_REPEATED: usize = 8 << 20;
 /// The per-value overhead in bytes, in addition to its text.
 const VALUE: usize = 32;
 
@@ -100,7 +100,7 @@ impl Builder {
                 let value = self.anchors.get(&anchor);
                 let value = value.ok_or("this alias refers to a value that contains it")?;
                 self.repeated += weight(value);
-                if self.repeated > MOST_REPEATED {
+                if self.repeated > MAX_REPEATED {
                     return Err("its aliases expand to more than 8 MiB".to_owned());
                 }
                 let value = value.clone();
@@ -119,8 +119,10 @@ impl Builder {
         {
             return Err(format!("the tag {tag} is not supported"));
         }
-        if self.open.len() >= DEEPEST {
-            return Err(format!("values are nested more than {DEEPEST} levels deep"));
+        if self.open.len() >= MAX_NESTING_DEPTH {
+            return Err(format!(
+                "values are nested more than {MAX_NESTING_DEPTH} levels deep"
+            ));
         }
         self.open.push((anchor, key, open));
         Ok(())

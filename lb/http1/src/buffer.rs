@@ -16,23 +16,23 @@ use tokio_util::io::poll_read_buf;
 pub(crate) const JOINED: usize = 2048;
 
 /// The initial read size. It fits most messages, and grows for large ones.
-pub(crate) const LEAST_READ: usize = 8 * 1024;
-const MOST_READ: usize = 128 * 1024;
+pub(crate) const MIN_READ: usize = 8 * 1024;
+const MAX_READ: usize = 128 * 1024;
 
 /// An adaptive read size.
 #[derive(Debug, Clone, Copy)]
-pub(crate) struct Appetite(usize);
+pub(crate) struct ReadSize(usize);
 
-impl Default for Appetite {
+impl Default for ReadSize {
     fn default() -> Self {
-        Self(LEAST_READ)
+        Self(MIN_READ)
     }
 }
 
-impl Appetite {
+impl ReadSize {
     /// Returns the read size for a message of about `last` bytes.
     pub(crate) fn after(last: usize) -> Self {
-        Self(last.clamp(LEAST_READ, MOST_READ).next_power_of_two())
+        Self(last.clamp(MIN_READ, MAX_READ).next_power_of_two())
     }
 
     /// Returns the read size given the remaining length, if known. It includes one spare byte, because a short read
@@ -40,8 +40,8 @@ impl Appetite {
     pub(crate) fn room(self, left: Option<u64>) -> usize {
         let left = left.filter(|left| *left > 0);
         left.map_or(self.0, |left| {
-            usize::try_from(left).map_or(MOST_READ, |left| {
-                left.saturating_add(1).clamp(LEAST_READ, MOST_READ)
+            usize::try_from(left).map_or(MAX_READ, |left| {
+                left.saturating_add(1).clamp(MIN_READ, MAX_READ)
             })
         })
     }
@@ -49,14 +49,14 @@ impl Appetite {
     /// Doubles the read size after a read fills the buffer.
     pub(crate) fn has_read(&mut self, read: usize, room: usize) {
         if read >= room {
-            self.0 = (2 * room).min(MOST_READ);
+            self.0 = (2 * room).min(MAX_READ);
         }
     }
 }
 
 /// The size of a block that holds several connections' input. Any reference keeps the block alive, so it is no larger
 /// than a per-connection buffer would be.
-const SHARED: usize = LEAST_READ;
+const SHARED: usize = MIN_READ;
 
 /// Where a small read is kept.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -79,7 +79,7 @@ struct Memory {
 impl Default for Memory {
     fn default() -> Self {
         Self {
-            read: vec![0; LEAST_READ].into(),
+            read: vec![0; MIN_READ].into(),
             kept: BytesMut::with_capacity(SHARED),
         }
     }
@@ -114,7 +114,7 @@ impl Memory {
     }
 }
 
-/// Appends up to `room` bytes to `input`. Returns the count, or zero at EOF. Reads of up to [`LEAST_READ`] allocate
+/// Appends up to `room` bytes to `input`. Returns the count, or zero at EOF. Reads of up to [`MIN_READ`] allocate
 /// nothing until data arrives.
 pub(crate) fn poll_read_into(
     stream: &mut (impl AsyncRead + Unpin),
@@ -124,7 +124,7 @@ pub(crate) fn poll_read_into(
     cx: &mut Context<'_>,
 ) -> Poll<io::Result<usize>> {
     let stream = Pin::new(stream);
-    if room > LEAST_READ {
+    if room > MIN_READ {
         // The rest of a buffer is used first, because any part that is still held keeps all of it alive.
         if input.capacity() - input.len() < room / 4 {
             input.reserve(room);
@@ -159,32 +159,32 @@ mod tests {
 
     #[test]
     fn a_read_has_room_for_one_byte_more_than_is_to_come() {
-        let appetite = Appetite::default();
-        assert_eq!(appetite.room(None), LEAST_READ);
-        assert_eq!(appetite.room(Some(0)), LEAST_READ);
+        let appetite = ReadSize::default();
+        assert_eq!(appetite.room(None), MIN_READ);
+        assert_eq!(appetite.room(Some(0)), MIN_READ);
         assert_eq!(appetite.room(Some(100_000)), 100_001);
-        assert_eq!(appetite.room(Some(u64::MAX)), MOST_READ);
+        assert_eq!(appetite.room(Some(u64::MAX)), MAX_READ);
     }
 
     #[test]
     fn the_next_message_is_expected_to_be_as_long_as_the_last() {
         for (last, room) in [
-            (0, LEAST_READ),
-            (LEAST_READ + 1, 2 * LEAST_READ),
-            (100_000, MOST_READ),
-            (usize::MAX, MOST_READ),
+            (0, MIN_READ),
+            (MIN_READ + 1, 2 * MIN_READ),
+            (100_000, MAX_READ),
+            (usize::MAX, MAX_READ),
         ] {
-            assert_eq!(Appetite::after(last).room(None), room, "{last}");
+            assert_eq!(ReadSize::after(last).room(None), room, "{last}");
         }
     }
 
     #[test]
     fn what_several_connections_keep_lies_side_by_side_and_is_their_own() {
         let (mut one, mut other) = (BytesMut::new(), BytesMut::new());
-        assert_eq!(read(b"hello", &mut one, LEAST_READ), 5);
-        assert_eq!(read(b"world", &mut other, LEAST_READ), 5);
+        assert_eq!(read(b"hello", &mut one, MIN_READ), 5);
+        assert_eq!(read(b"world", &mut other, MIN_READ), 5);
         assert_eq!(one.as_ptr().addr() + 5, other.as_ptr().addr());
-        assert_eq!(read(b", and more", &mut one, LEAST_READ), 10);
+        assert_eq!(read(b", and more", &mut one, MIN_READ), 10);
         assert_eq!(
             (&one[..], &other[..]),
             (&b"hello, and more"[..], &b"world"[..])
@@ -203,11 +203,11 @@ mod tests {
 
     #[test]
     fn more_than_one_piece_of_memory_is_used_if_need_be() {
-        let part = [7; LEAST_READ];
+        let part = [7; MIN_READ];
         let kept: Vec<BytesMut> = (0..10)
             .map(|_| {
                 let mut input = BytesMut::new();
-                assert_eq!(read(&part, &mut input, LEAST_READ), LEAST_READ);
+                assert_eq!(read(&part, &mut input, MIN_READ), MIN_READ);
                 input
             })
             .collect();
@@ -216,11 +216,11 @@ mod tests {
 
     #[test]
     fn a_large_room_is_filled_at_once_and_the_end_is_nothing() {
-        let long = vec![7; 3 * LEAST_READ];
+        let long = vec![7; 3 * MIN_READ];
         let mut input = BytesMut::from("x");
         assert_eq!(read(&long, &mut input, long.len()), long.len());
         assert_eq!(input.len(), 1 + long.len());
-        assert_eq!(read(b"", &mut input, LEAST_READ), 0);
+        assert_eq!(read(b"", &mut input, MIN_READ), 0);
     }
 
     #[test]
@@ -239,10 +239,10 @@ mod tests {
     #[test]
     fn who_has_nothing_left_holds_on_to_nothing() {
         let (mut input, mut other) = (BytesMut::new(), BytesMut::new());
-        read(b"hello", &mut input, LEAST_READ);
-        read(b"world", &mut other, LEAST_READ);
+        read(b"hello", &mut input, MIN_READ);
+        read(b"world", &mut other, MIN_READ);
         bytes::Buf::advance(&mut input, 5);
-        read(b"", &mut input, LEAST_READ);
+        read(b"", &mut input, MIN_READ);
         MEMORY.with_borrow_mut(|memory| memory.kept = BytesMut::new());
         assert!(other.freeze().is_unique());
     }
@@ -250,7 +250,7 @@ mod tests {
     #[test]
     fn a_buffer_goes_with_the_last_bytes_of_it_and_one_with_room_stays() {
         let mut input = BytesMut::new();
-        read(b"hello, world", &mut input, LEAST_READ);
+        read(b"hello, world", &mut input, MIN_READ);
         assert_eq!(cut(&mut input, 7), "hello, ");
         assert_eq!(cut(&mut input, 5), "world");
         assert_eq!(input.capacity(), 0);

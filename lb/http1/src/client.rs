@@ -10,11 +10,10 @@ mod outgoing;
 mod request;
 mod upgrade;
 
-use std::fmt;
-use std::io;
 use std::pin::Pin;
 use std::task::{Context, Poll, ready};
 use std::time::Instant;
+use std::{fmt, io};
 
 use bytes::{Bytes, BytesMut};
 use http::header::{CONNECTION, UPGRADE};
@@ -24,9 +23,9 @@ use tokio::io::{AsyncRead, AsyncWrite};
 
 use crate::ResponseHead;
 use crate::body::Body;
-use crate::buffer::{Appetite, Keep, LEAST_READ, poll_read_into};
+use crate::buffer::{Keep, MIN_READ, ReadSize, poll_read_into};
 pub use answer::Malformed;
-use answer::{Head, Taken, take_head};
+use answer::{Head, ParsedResponseHead, take_head};
 pub use outgoing::{Incomplete, Outgoing, RequestBody};
 use outgoing::{Rest, SendError};
 pub use request::{Additions, write_header};
@@ -71,7 +70,7 @@ pub struct Connection<T, B> {
     transport: T,
     /// Unconsumed input.
     input: BytesMut,
-    appetite: Appetite,
+    appetite: ReadSize,
     /// Bytes read since the connection last became idle.
     read: usize,
     /// The unsent request body, which is written while the response is read.
@@ -90,7 +89,7 @@ impl<T: Transport, B: RequestBody> Connection<T, B> {
         Self {
             transport,
             input: BytesMut::new(),
-            appetite: Appetite::default(),
+            appetite: ReadSize::default(),
             read: 0,
             rest: Rest::default(),
             body: Body::NONE,
@@ -128,9 +127,9 @@ impl<T: Transport, B: RequestBody> Connection<T, B> {
     }
 
     /// Marks the connection idle and frees its buffer. Sizes the next read to fit a response as large as the last one.
-    pub fn set_aside(&mut self, now: Instant) {
+    pub fn mark_idle(&mut self, now: Instant) {
         self.unused_since = Some(now);
-        self.appetite = Appetite::after(std::mem::take(&mut self.read));
+        self.appetite = ReadSize::after(std::mem::take(&mut self.read));
         self.input = BytesMut::new();
     }
 
@@ -212,8 +211,8 @@ impl<T: Transport, B: RequestBody> Connection<T, B> {
         }
         loop {
             match take_head(&mut self.input, &outgoing.method)? {
-                Some(Taken::Final(head)) => return Poll::Ready(Ok(head)),
-                Some(Taken::Interim(head)) => {
+                Some(ParsedResponseHead::Final(head)) => return Poll::Ready(Ok(head)),
+                Some(ParsedResponseHead::Interim(head)) => {
                     announce(*head);
                     continue;
                 }
@@ -304,7 +303,7 @@ impl<T: Transport, B: RequestBody> Connection<T, B> {
     /// Reads available input. Returns the byte count, or zero at EOF.
     fn poll_fill(&mut self, cx: &mut Context<'_>) -> Poll<io::Result<usize>> {
         let room = self.appetite.room(self.length());
-        if room > LEAST_READ {
+        if room > MIN_READ {
             // Wait for readiness before allocating a buffer.
             ready!(self.transport.poll_read_ready(cx))?;
         }
@@ -319,10 +318,10 @@ impl<T: Transport, B: RequestBody> Connection<T, B> {
         let read = ready!(polled)?;
         self.appetite.has_read(read, room);
         self.read = self.read.saturating_add(read);
-        if room > 2 * LEAST_READ && read <= LEAST_READ {
+        if room > 2 * MIN_READ && read <= MIN_READ {
             // Copy an unexpectedly short read, so that a slow client does not keep a large buffer alive.
             self.input = BytesMut::from(&self.input[..]);
-            self.appetite = Appetite::default();
+            self.appetite = ReadSize::default();
         }
         Poll::Ready(Ok(read))
     }

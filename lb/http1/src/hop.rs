@@ -48,7 +48,9 @@ pub fn private(headers: &HeaderMap) -> Vec<HeaderName> {
 
 /// Returns the request headers to forward, for any HTTP version. Omits `Expect`, because the proxy requests the body
 /// itself once it has a target.
-pub fn going_on(headers: &HeaderMap) -> impl Iterator<Item = (&HeaderName, &HeaderValue)> {
+pub fn end_to_end_headers(
+    headers: &HeaderMap,
+) -> impl Iterator<Item = (&HeaderName, &HeaderValue)> {
     let private = private(headers);
     let stays =
         move |name: &HeaderName| is_hop_by_hop(name) || private.contains(name) || *name == EXPECT;
@@ -66,7 +68,7 @@ pub fn may_trail(name: &HeaderName) -> bool {
 }
 
 /// Trims trailers of HTTP/2, as [`trim`] does, and removes those that are not allowed.
-pub fn mend_trailers(trailers: &mut HeaderMap) {
+pub fn sanitize_trailers(trailers: &mut HeaderMap) {
     for name in never_trailing() {
         trailers.remove(name);
     }

@@ -8,9 +8,9 @@ use parking_lot::Mutex;
 use crate::ResponseHead;
 
 /// Maximum bytes of interim responses forwarded per request, because the client might not read them. Each counts as at
-/// least `LEAST_BYTES`.
-const MOST_BYTES: u64 = 16 * 1024;
-const LEAST_BYTES: u64 = 1024;
+/// least `MIN_BYTES`.
+const MAX_BYTES: u64 = 16 * 1024;
+const MIN_BYTES: u64 = 1024;
 
 /// A queue of interim responses to forward.
 #[derive(Debug, Default)]
@@ -39,8 +39,8 @@ impl Interim {
         let mut bytes = 0;
         head.headers
             .each(|name, value| bytes += (name.len() + value.len()) as u64);
-        let all = self.bytes.load(Relaxed) + bytes.max(LEAST_BYTES);
-        if all <= MOST_BYTES {
+        let all = self.bytes.load(Relaxed) + bytes.max(MIN_BYTES);
+        if all <= MAX_BYTES {
             self.bytes.store(all, Relaxed);
             self.push(head);
         }

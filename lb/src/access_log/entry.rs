@@ -12,7 +12,7 @@ use super::{AccessLog, span};
 use crate::reason::Reason;
 use crate::tls::Handshake;
 use crate::trace::Span;
-use crate::traffic::By;
+use crate::traffic::ResponseOrigin;
 
 /// The status that ALB logs when the client disconnects before the response.
 const CLIENT_CLOSED: u16 = 460;
@@ -137,12 +137,12 @@ impl Entry {
     }
 
     /// Records the response status, from a target or from the load balancer itself.
-    pub(crate) fn status(&mut self, status: StatusCode, by: By) {
+    pub(crate) fn status(&mut self, status: StatusCode, by: ResponseOrigin) {
         let Some(line) = &mut self.line else {
             return;
         };
         line.status = status.as_u16();
-        if by == By::Target {
+        if by == ResponseOrigin::Target {
             line.target_status = Some(line.status);
             line.target_took = self.entered.map(|entered| entered.elapsed());
         }

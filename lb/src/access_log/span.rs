@@ -6,14 +6,15 @@ use crate::routing::host_of;
 use crate::trace::{Outcome, Value};
 
 /// The maximum attribute size, so that the span queue is also bounded in bytes.
-const LONGEST_TEXT: usize = 512;
+const MAX_TEXT_LENGTH: usize = 512;
 /// Methods allowed in span names. Collectors index these names, so clients must not control them.
 const METHODS: [&str; 9] = [
     "GET", "HEAD", "POST", "PUT", "PATCH", "DELETE", "OPTIONS", "TRACE", "CONNECT",
 ];
 
 pub(super) fn outcome(line: &Line) -> Outcome {
-    let text = |text: &str| Value::Text(text[..text.floor_char_boundary(LONGEST_TEXT)].to_owned());
+    let text =
+        |text: &str| Value::Text(text[..text.floor_char_boundary(MAX_TEXT_LENGTH)].to_owned());
     let method = METHODS.into_iter().find(|method| *method == line.method);
     // The query may have secrets.
     let path = line.path.split('?').next().unwrap_or_default();

@@ -10,7 +10,7 @@ use std::time::{Duration, Instant};
 use tracing::{info, warn};
 
 use super::line::Line;
-use super::{Lost, Message, alb};
+use super::{DroppedLines, Message, alb};
 use crate::config::AccessLogFormat;
 
 /// Queued lines are batched up to this size.
@@ -45,7 +45,7 @@ pub(super) struct Output {
     /// Whole lines, so that another process that appends to the file, such as a successor, cannot split one.
     buffer: Vec<u8>,
     lines: u64,
-    lost: Lost,
+    lost: DroppedLines,
     /// When losses were last logged.
     told: Option<Instant>,
     healthy: bool,
@@ -57,7 +57,7 @@ impl Output {
         path: &Path,
         format: AccessLogFormat,
         file: Option<File>,
-        lost: Lost,
+        lost: DroppedLines,
     ) -> Self {
         Self {
             path: path.to_owned(),
@@ -138,7 +138,7 @@ impl Output {
     }
 
     fn tell(&mut self) {
-        let lost = self.lost.since_the_last_time();
+        let lost = self.lost.take_unreported();
         if lost > 0 {
             self.told = Some(Instant::now());
             warn!(

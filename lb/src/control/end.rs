@@ -6,9 +6,9 @@ use tokio::pin;
 use tokio::time::{interval_at, timeout};
 use tracing::warn;
 
-use super::{Control, LONGEST_SAVE, REPORT_INTERVAL, sleep_until_some};
+use super::{Control, MAX_SAVE, REPORT_INTERVAL, sleep_until_some};
 use crate::handover::Readiness;
-use crate::worker::{LAST_REQUEST, Worker};
+use crate::worker::{HANDOVER_IDLE_GRACE, Worker};
 
 impl Control {
     /// Closes all listeners and returns the worker threads, which exit after their last request.
@@ -26,7 +26,7 @@ impl Control {
     pub(crate) async fn finish<T>(&self, ended: impl Future<Output = T>) -> T {
         pin!(ended);
         // By then, requests that were in transit have arrived.
-        let last_begin = self.shared.config.stop_timeout.max(LAST_REQUEST);
+        let last_begin = self.shared.config.stop_timeout.max(HANDOVER_IDLE_GRACE);
         let mut tick = interval_at((Instant::now() + last_begin).into(), REPORT_INTERVAL);
         loop {
             let deadline = self.registry.next_deadline(Instant::now());
@@ -47,7 +47,7 @@ impl Control {
     pub(crate) async fn until_saved(&mut self) {
         let number = self.disk.newest.borrow().number;
         let saved = self.disk.saved.wait_for(|saved| *saved >= number);
-        if timeout(LONGEST_SAVE, saved).await.is_err() {
+        if timeout(MAX_SAVE, saved).await.is_err() {
             warn!(
                 "the newest routing table is not on disk: the next start begins with an older one"
             );

@@ -9,7 +9,7 @@ use tracing::{info, warn};
 use crate::shared::{OpenListener, Shared};
 use crate::worker::{BindError, listener};
 
-const MOST_HOST_ADDRESSES: usize = 16;
+const MAX_HOST_ADDRESSES: usize = 16;
 
 /// A listener of the newest table.
 #[derive(Debug)]
@@ -57,7 +57,7 @@ pub(super) fn host_addresses() -> Vec<String> {
     let interfaces = interfaces.into_iter().flatten();
     let all = interfaces.filter_map(|one| Some(one.address?.as_sockaddr_in()?.ip()));
     let sorted: BTreeSet<_> = all.filter(|address| !address.is_loopback()).collect();
-    let first = sorted.iter().take(MOST_HOST_ADDRESSES);
+    let first = sorted.iter().take(MAX_HOST_ADDRESSES);
     first.map(ToString::to_string).collect()
 }
 

@@ -53,7 +53,7 @@ pub(super) fn interim(head: ResponseHead) -> Response<()> {
 }
 
 /// A response body being sent.
-pub(super) struct Sending<'a, B: Body> {
+pub(super) struct BodySender<'a, B: Body> {
     clock: &'a Clock,
     stream: SendStream<Bytes>,
     body: B,
@@ -65,7 +65,7 @@ pub(super) struct Sending<'a, B: Body> {
     broken: Option<B::Error>,
 }
 
-impl<'a, B: AnswerBody> Sending<'a, B> {
+impl<'a, B: AnswerBody> BodySender<'a, B> {
     pub(super) fn new(clock: &'a Clock, stream: SendStream<Bytes>, body: B) -> Self {
         Self {
             clock,

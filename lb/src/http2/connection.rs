@@ -14,12 +14,12 @@ use tokio::task::unconstrained;
 use tokio::time::{Instant, Sleep, sleep};
 use tracing::debug;
 
-use super::gathered::Gathered;
+use super::gathered::CoalescingStream;
 
-const MOST_STREAMS: u32 = 128;
+const MAX_STREAMS: u32 = 128;
 /// The maximum number of streams that a client may reset before they are accepted (rapid reset). Exceeding it closes
 /// the connection.
-const MOST_RESETS: usize = 20;
+const MAX_RESETS: usize = 20;
 /// How much of a request body may be buffered before a target reads it. The connection window fits sixteen of these. A
 /// client with more stalled requests blocks only itself.
 const STREAM_WINDOW: u32 = 128 * 1024;
@@ -32,14 +32,17 @@ const PING_TIMEOUT: Duration = Duration::from_secs(20);
 
 /// An HTTP/2 connection, including its handshake.
 pub(super) struct Connection<S> {
-    stream: Gathered<S>,
+    stream: CoalescingStream<S>,
     stage: Stage<S>,
     closing: bool,
 }
 
 enum Stage<S> {
-    Begins(Handshake<Gathered<S>, Bytes>),
-    Serves(server::Connection<Gathered<S>, Bytes>, Pulse),
+    Begins(Handshake<CoalescingStream<S>, Bytes>),
+    Serves(
+        server::Connection<CoalescingStream<S>, Bytes>,
+        KeepAlivePinger,
+    ),
 }
 
 impl<S> Connection<S>
@@ -47,10 +50,10 @@ where
     S: AsyncRead + AsyncWrite + Unpin,
 {
     /// Creates a connection that limits header lists to `most_header_bytes`.
-    pub(super) fn new(stream: Gathered<S>, most_header_bytes: usize) -> Self {
+    pub(super) fn new(stream: CoalescingStream<S>, most_header_bytes: usize) -> Self {
         let handshake = Builder::new()
-            .max_concurrent_streams(MOST_STREAMS)
-            .max_pending_accept_reset_streams(MOST_RESETS)
+            .max_concurrent_streams(MAX_STREAMS)
+            .max_pending_accept_reset_streams(MAX_RESETS)
             .max_header_list_size(u32::try_from(most_header_bytes).unwrap_or(u32::MAX))
             .max_send_buffer_size(SEND_BUFFER)
             .initial_window_size(STREAM_WINDOW)
@@ -64,7 +67,7 @@ where
     }
 
     /// Starts a graceful shutdown (GOAWAY). Returns false if one was already started.
-    pub(super) fn say_goodbye(&mut self) -> bool {
+    pub(super) fn begin_shutdown(&mut self) -> bool {
         if std::mem::replace(&mut self.closing, true) {
             return false;
         }
@@ -92,7 +95,7 @@ where
             }
             let pings = connection.ping_pong();
             let pings = pings.expect("nobody else has taken them of a new connection");
-            self.stage = Stage::Serves(connection, Pulse::new(pings));
+            self.stage = Stage::Serves(connection, KeepAlivePinger::new(pings));
         }
         let Stage::Serves(connection, pulse) = &mut self.stage else {
             return Poll::Pending;
@@ -110,7 +113,7 @@ where
 }
 
 /// Sends keepalive pings when the client has been silent for a while.
-struct Pulse {
+struct KeepAlivePinger {
     pings: PingPong,
     timer: Pin<Box<Sleep>>,
     is_asked: bool,
@@ -118,7 +121,7 @@ struct Pulse {
     heard: u64,
 }
 
-impl Pulse {
+impl KeepAlivePinger {
     fn new(pings: PingPong) -> Self {
         Self {
             pings,
@@ -171,7 +174,7 @@ mod tests {
     /// Waits for the keepalive to time out. `heard` returns the total bytes received.
     async fn silence(server: DuplexStream, heard: impl Fn() -> u64) {
         let mut connection = server::handshake(server).await.unwrap();
-        let mut pulse = Pulse::new(connection.ping_pong().unwrap());
+        let mut pulse = KeepAlivePinger::new(connection.ping_pong().unwrap());
         poll_fn(|cx| {
             let gone = pulse.poll(heard(), cx);
             // Drive the connection to exchange pings and pongs.

@@ -12,17 +12,17 @@ use parking_lot::Mutex;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 
 /// The buffer limit, equal to the maximum TLS record size. Larger writes are sent immediately.
-const MOST: usize = 16 * 1024;
+const MAX_BUFFERED_BYTES: usize = 16 * 1024;
 
 /// The largest buffer retained for reuse.
-const KEPT: usize = 4 * 1024;
+const MAX_RETAINED_CAPACITY: usize = 4 * 1024;
 
 /// A stream that h2 writes to, and that its driver flushes. The two share it, on one thread.
 #[derive(Debug)]
-pub(super) struct Gathered<S>(Arc<Mutex<Gathering<S>>>);
+pub(super) struct CoalescingStream<S>(Arc<Mutex<CoalescingState<S>>>);
 
 #[derive(Debug)]
-struct Gathering<S> {
+struct CoalescingState<S> {
     stream: S,
     waiting: Vec<u8>,
     sent: usize,
@@ -30,15 +30,15 @@ struct Gathering<S> {
     read: u64,
 }
 
-impl<S> Clone for Gathered<S> {
+impl<S> Clone for CoalescingStream<S> {
     fn clone(&self) -> Self {
         Self(Arc::clone(&self.0))
     }
 }
 
-impl<S: AsyncWrite + Unpin> Gathered<S> {
+impl<S: AsyncWrite + Unpin> CoalescingStream<S> {
     pub(super) fn new(stream: S) -> Self {
-        Self(Arc::new(Mutex::new(Gathering {
+        Self(Arc::new(Mutex::new(CoalescingState {
             stream,
             waiting: Vec::new(),
             sent: 0,
@@ -58,7 +58,7 @@ impl<S: AsyncWrite + Unpin> Gathered<S> {
     }
 }
 
-impl<S: AsyncWrite + Unpin> Gathering<S> {
+impl<S: AsyncWrite + Unpin> CoalescingState<S> {
     fn poll_send(&mut self, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
         while self.sent < self.waiting.len() {
             let left = &self.waiting[self.sent..];
@@ -69,7 +69,7 @@ impl<S: AsyncWrite + Unpin> Gathering<S> {
         }
         self.sent = 0;
         self.waiting.clear();
-        if self.waiting.capacity() > KEPT {
+        if self.waiting.capacity() > MAX_RETAINED_CAPACITY {
             self.waiting = Vec::new();
         }
         Poll::Ready(Ok(()))
@@ -77,14 +77,14 @@ impl<S: AsyncWrite + Unpin> Gathering<S> {
 
     /// Makes room for `length` bytes and returns whether they fit in the buffer.
     fn poll_room(&mut self, length: usize, cx: &mut Context<'_>) -> Poll<io::Result<bool>> {
-        if self.waiting.len() + length > MOST {
+        if self.waiting.len() + length > MAX_BUFFERED_BYTES {
             ready!(self.poll_send(cx))?;
         }
-        Poll::Ready(Ok(length <= MOST))
+        Poll::Ready(Ok(length <= MAX_BUFFERED_BYTES))
     }
 }
 
-impl<S: AsyncRead + Unpin> AsyncRead for Gathered<S> {
+impl<S: AsyncRead + Unpin> AsyncRead for CoalescingStream<S> {
     fn poll_read(
         self: Pin<&mut Self>,
         cx: &mut Context<'_>,
@@ -98,7 +98,7 @@ impl<S: AsyncRead + Unpin> AsyncRead for Gathered<S> {
     }
 }
 
-impl<S: AsyncWrite + Unpin> AsyncWrite for Gathered<S> {
+impl<S: AsyncWrite + Unpin> AsyncWrite for CoalescingStream<S> {
     fn poll_write(
         self: Pin<&mut Self>,
         cx: &mut Context<'_>,
@@ -127,7 +127,7 @@ impl<S: AsyncWrite + Unpin> AsyncWrite for Gathered<S> {
         true
     }
 
-    /// Does nothing: see [`Gathered::poll_send`].
+    /// Does nothing: see [`CoalescingStream::poll_send`].
     fn poll_flush(self: Pin<&mut Self>, _cx: &mut Context<'_>) -> Poll<io::Result<()>> {
         Poll::Ready(Ok(()))
     }
@@ -150,7 +150,7 @@ mod tests {
     #[tokio::test]
     async fn what_is_written_waits_until_it_is_sent() {
         let (mut client, server) = duplex(1024);
-        let mut gathered = Gathered::new(server);
+        let mut gathered = CoalescingStream::new(server);
         for part in ["one ", "two "] {
             gathered.write_all(part.as_bytes()).await.unwrap();
             gathered.flush().await.unwrap();
@@ -167,12 +167,17 @@ mod tests {
     #[tokio::test]
     async fn what_is_large_is_sent_in_its_place() {
         let (mut client, server) = duplex(4096);
-        let mut gathered = Gathered::new(server);
-        let all = [&b"first"[..], &[b'x'; MOST + 1], &[b'y'; MOST], b"last"];
+        let mut gathered = CoalescingStream::new(server);
+        let all = [
+            &b"first"[..],
+            &[b'x'; MAX_BUFFERED_BYTES + 1],
+            &[b'y'; MAX_BUFFERED_BYTES],
+            b"last",
+        ];
         let writing = async {
             for part in all {
                 gathered.write_all(part).await.unwrap();
-                assert!(gathered.0.lock().waiting.len() <= MOST);
+                assert!(gathered.0.lock().waiting.len() <= MAX_BUFFERED_BYTES);
             }
             gathered.shutdown().await.unwrap();
         };

@@ -17,8 +17,8 @@ use roadstead_http1::{Due, Progress, Stage, hop};
 use slab::Slab;
 use tracing::debug;
 
-use super::ServiceOfMany;
-use super::answer::{self, Broken, Sending};
+use super::MultiplexedService;
+use super::answer::{self, BodySender, Broken};
 use super::upload::Http2Upload;
 
 /// Starts a task for each request, and keeps track of them. All of them run on the connection's thread.
@@ -82,7 +82,7 @@ impl Streams {
         request: Request<RecvStream>,
         respond: SendResponse<Bytes>,
     ) where
-        V: ServiceOfMany,
+        V: MultiplexedService,
     {
         self.connection.clock.touch();
         self.open.lock().begun += 1;
@@ -100,10 +100,10 @@ impl Streams {
         });
     }
 
-    fn remember(&self, progress: &Arc<Progress>, cx: &Context<'_>) -> UnderWay<'_> {
+    fn remember(&self, progress: &Arc<Progress>, cx: &Context<'_>) -> StreamGuard<'_> {
         let task = (cx.waker().clone(), Arc::clone(progress));
         let place = self.open.lock().tasks.insert(task);
-        UnderWay {
+        StreamGuard {
             streams: self,
             place,
         }
@@ -111,12 +111,12 @@ impl Streams {
 }
 
 /// Unregisters a request when its task ends.
-struct UnderWay<'a> {
+struct StreamGuard<'a> {
     streams: &'a Streams,
     place: usize,
 }
 
-impl Drop for UnderWay<'_> {
+impl Drop for StreamGuard<'_> {
     fn drop(&mut self) {
         let mut open = self.streams.open.lock();
         open.tasks.remove(self.place);
@@ -127,7 +127,7 @@ impl Drop for UnderWay<'_> {
     }
 }
 
-async fn answer<V: ServiceOfMany>(
+async fn answer<V: MultiplexedService>(
     service: &V,
     request: Request<RecvStream>,
     mut respond: SendResponse<Bytes>,
@@ -179,6 +179,6 @@ async fn answer<V: ServiceOfMany>(
     if is_end {
         return Ok(());
     }
-    let mut sending = Sending::new(&progress.clock, stream, body);
+    let mut sending = BodySender::new(&progress.clock, stream, body);
     std::future::poll_fn(|cx| sending.poll(cx)).await
 }

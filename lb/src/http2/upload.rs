@@ -8,7 +8,7 @@ use h2::RecvStream;
 use http::header::CONTENT_LENGTH;
 use http::{HeaderMap, HeaderValue, StatusCode};
 use http_body::{Frame, SizeHint};
-use roadstead_http1::server::{ALL_PARTS, NEXT_PART};
+use roadstead_http1::server::{LINGER_READ_TIMEOUT, LINGER_TIMEOUT};
 use roadstead_http1::{Headers, Progress, ResponseHead, body, hop};
 use tokio::time::timeout;
 
@@ -86,7 +86,7 @@ impl Http2Upload {
         let trailers = ready!(incoming.poll_trailers(cx)).transpose();
         Poll::Ready(trailers.map(|trailers| {
             let mut trailers = trailers?;
-            hop::mend_trailers(&mut trailers);
+            hop::sanitize_trailers(&mut trailers);
             Ok(Frame::trailers(trailers))
         }))
     }
@@ -107,14 +107,18 @@ impl Drop for Http2Upload {
     fn drop(&mut self) {
         let unread = self.incoming.take().filter(|rest| !rest.is_end_stream());
         if let Some(rest) = unread {
-            tokio::spawn(timeout(ALL_PARTS, discard(rest)));
+            tokio::spawn(timeout(LINGER_TIMEOUT, discard(rest)));
         }
     }
 }
 
 async fn discard(mut rest: RecvStream) {
     loop {
-        let next = timeout(NEXT_PART, std::future::poll_fn(|cx| rest.poll_data(cx))).await;
+        let next = timeout(
+            LINGER_READ_TIMEOUT,
+            std::future::poll_fn(|cx| rest.poll_data(cx)),
+        )
+        .await;
         let Ok(Some(Ok(data))) = next else {
             return;
         };

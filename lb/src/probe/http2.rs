@@ -15,7 +15,7 @@ const STATUS: &str = "grpc-status";
 /// An empty, uncompressed gRPC message.
 const NO_MESSAGE: [u8; 5] = [0; 5];
 /// The maximum response body size read before the trailers.
-const MOST_ANSWER: usize = 64 * 1024;
+const MAX_ANSWER: usize = 64 * 1024;
 
 /// A stream that hyper can drive in a task of its own.
 pub(super) trait Duplex: AsyncRead + AsyncWrite + Send + Unpin + 'static {}
@@ -44,7 +44,7 @@ pub(super) async fn call(stream: impl Duplex, url: &str) -> io::Result<Option<u1
     if let Some(status) = status(response.headers()) {
         return Ok(Some(status));
     }
-    let body = Limited::new(response.into_body(), MOST_ANSWER).collect();
+    let body = Limited::new(response.into_body(), MAX_ANSWER).collect();
     let body = body.await.map_err(io::Error::other)?;
     Ok(body.trailers().and_then(status))
 }

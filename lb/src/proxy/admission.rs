@@ -7,13 +7,13 @@ use http::header::{CONTENT_LENGTH, COOKIE, HOST};
 use http::uri::Authority;
 use http::{HeaderMap, HeaderValue, Method, Version, request};
 use roadstead_http1::hop;
-use roadstead_http1::server::MOST_HEADERS;
+use roadstead_http1::server::MAX_HEADERS;
 
 use super::refusal::Refusal;
 use crate::upstream::X_FORWARDED_FOR;
 
 /// The maximum number of addresses in `X-Forwarded-For`, as in ALB.
-const MOST_PROXIES: usize = 30;
+const MAX_PROXIES: usize = 30;
 
 /// Checks that a request may be forwarded.
 pub(super) fn check(head: &request::Parts) -> Result<(), Refusal> {
@@ -37,7 +37,7 @@ fn check_proxies(headers: &HeaderMap) -> Result<(), Refusal> {
     let proxies = headers.iter().filter(|(name, _)| **name == X_FORWARDED_FOR);
     let addresses = proxies.flat_map(|(_, value)| hop::elements(value.as_bytes()));
     // RFC 9110 5.6.1.2: empty elements do not count.
-    if addresses.filter(|address| !address.is_empty()).count() > MOST_PROXIES {
+    if addresses.filter(|address| !address.is_empty()).count() > MAX_PROXIES {
         return Err(Refusal::TooManyProxies);
     }
     Ok(())
@@ -56,7 +56,7 @@ fn check_path(head: &request::Parts) -> Result<(), Refusal> {
 /// Cookies count as one header, although HTTP/2 may split them (RFC 9113 8.2.3).
 fn check_count(headers: &HeaderMap) -> Result<(), Refusal> {
     let further_cookies = headers.get_all(COOKIE).iter().skip(1).count();
-    if headers.len() - further_cookies > MOST_HEADERS {
+    if headers.len() - further_cookies > MAX_HEADERS {
         return Err(Refusal::TooManyHeaders);
     }
     Ok(())
@@ -187,7 +187,7 @@ mod tests {
                 ("x-forwarded-for", addresses),
             ])
         };
-        let most = vec!["192.0.2.1"; MOST_PROXIES - 1].join(", ");
+        let most = vec!["192.0.2.1"; MAX_PROXIES - 1].join(", ");
         assert_eq!(through(&most), Ok(()));
         assert_eq!(
             through(&format!("{most}, ,")),
@@ -231,10 +231,10 @@ mod tests {
             let request = (0..cookies).fold(request, |request, _| request.header("cookie", "a=b"));
             check(&request.body(()).unwrap().into_parts().0)
         };
-        assert_eq!(with(MOST_HEADERS, 0), Ok(()));
-        assert_eq!(with(MOST_HEADERS - 1, 50), Ok(()));
-        assert_eq!(with(MOST_HEADERS + 1, 0), Err(Refusal::TooManyHeaders));
-        assert_eq!(with(MOST_HEADERS, 2), Err(Refusal::TooManyHeaders));
+        assert_eq!(with(MAX_HEADERS, 0), Ok(()));
+        assert_eq!(with(MAX_HEADERS - 1, 50), Ok(()));
+        assert_eq!(with(MAX_HEADERS + 1, 0), Err(Refusal::TooManyHeaders));
+        assert_eq!(with(MAX_HEADERS, 2), Err(Refusal::TooManyHeaders));
     }
 
     #[test]

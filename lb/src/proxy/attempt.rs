@@ -14,7 +14,7 @@ use tracing::debug;
 use super::TargetAnswer;
 use super::kind::Kind;
 use super::refusal::{Failure, Refusal};
-use super::tried::Tried;
+use super::tried::RetryState;
 use crate::client::Responder;
 use crate::protocol::Protocol;
 use crate::request_body::RequestBody;
@@ -22,7 +22,7 @@ use crate::target::{Target, Ticket};
 use crate::upstream::{Http2Answer, Http2Connection, Http2Request, TargetBody, connect};
 
 /// The maximum idle time of a pooled connection used for a request that cannot be retried.
-const FRESH: Duration = Duration::from_secs(1);
+const MAX_IDLE_WITHOUT_RETRY: Duration = Duration::from_secs(1);
 
 /// The attempts to send one request.
 pub(super) struct Attempts<'a> {
@@ -68,7 +68,7 @@ impl<'a> Attempts<'a> {
         &mut self,
         ticket: Ticket,
         now: Instant,
-        tried: &mut Tried,
+        tried: &mut RetryState,
     ) -> Result<Option<TargetAnswer>, Refusal> {
         let clock = &self.responder.progress.clock;
         match self.kind {
@@ -107,7 +107,7 @@ async fn send_http1(
     outgoing: &mut Outgoing<RequestBody>,
     ticket: Ticket,
     now: Instant,
-    tried: &mut Tried,
+    tried: &mut RetryState,
 ) -> Result<Option<TargetAnswer>, Refusal> {
     let Responder { client, progress } = responder;
     let target = ticket.target();
@@ -119,7 +119,7 @@ async fn send_http1(
         let age = if outgoing.is_replayable() {
             pool_timeout
         } else {
-            pool_timeout.min(FRESH)
+            pool_timeout.min(MAX_IDLE_WITHOUT_RETRY)
         };
         let reused = target.pool().take(client.worker, now, age);
         reused.filter(|one| outgoing.is_replayable() || one.transport_ref().is_open())
@@ -156,9 +156,10 @@ async fn send_http1(
         Ok(Err(failure)) => {
             debug!(target = %target.address(), error = &failure.error as &dyn std::error::Error, "no answer");
             let repeatable = outgoing.is_replayable() && !failure.answered;
-            let may_go_on = !failure.sent || (repeatable && tried.may_repeat(target, sent_at));
+            let can_advance_step =
+                !failure.sent || (repeatable && tried.may_repeat(target, sent_at));
             let why = Failure::of(&failure.error);
-            if !may_go_on {
+            if !can_advance_step {
                 return Err(fail(ticket, why));
             }
             tried.give_up(ticket, why);
@@ -175,7 +176,7 @@ async fn send_http2(
     head: &request::Parts,
     outgoing: &mut Http2Request,
     ticket: Ticket,
-    tried: &mut Tried,
+    tried: &mut RetryState,
 ) -> Result<Option<TargetAnswer>, Refusal> {
     let Responder { client, progress } = responder;
     let target = ticket.target();
@@ -215,8 +216,9 @@ async fn send_http2(
                 return Err(Refusal::BadRequest("the request's body is incomplete"));
             }
             let repeatable = outgoing.is_replayable() && !failure.answered;
-            let may_go_on = failure.untouched || (repeatable && tried.may_repeat(target, sent_at));
-            if !may_go_on {
+            let can_advance_step =
+                failure.untouched || (repeatable && tried.may_repeat(target, sent_at));
+            if !can_advance_step {
                 return Err(fail(ticket, Failure::Closed));
             }
             tried.give_up(ticket, Failure::Closed);

@@ -39,7 +39,7 @@ pub(crate) enum BodyError {
 }
 
 impl BodyError {
-    fn for_the_log(&self) -> Reason {
+    fn log_reason(&self) -> Reason {
         match self {
             Self::BrokenOff(_) => Reason::AnswerBrokenOff,
             Self::Client(_) => Reason::ClientClosed,
@@ -223,7 +223,7 @@ impl Body for ResponseBody {
             }
         };
         if let Some(Err(error)) = &frame {
-            this.record.fell_short(error.for_the_log());
+            this.record.fell_short(error.log_reason());
         }
         if let Some(Ok(frame)) = &frame {
             let length = frame.data_ref().map_or(0, Bytes::len);

@@ -9,7 +9,7 @@ use std::time::Instant;
 use http::HeaderMap;
 use http::header::USER_AGENT;
 
-use super::tried::Tried;
+use super::tried::RetryState;
 use crate::balance::drawn;
 use crate::probe;
 use crate::routing::Forward;
@@ -36,7 +36,7 @@ pub(super) fn own_group(
 pub(super) fn failover<'a>(
     table: &'a RoutingTable,
     group: &TargetGroup,
-    tried: &Tried,
+    tried: &RetryState,
     now: Instant,
 ) -> Option<&'a Arc<TargetGroup>> {
     let arn = group.failover.as_ref()?;

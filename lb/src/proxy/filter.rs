@@ -6,15 +6,15 @@ use http::{HeaderValue, request};
 use roadstead_http1::hop;
 use tracing::warn;
 
-use super::OwnAnswer;
+use super::LocalResponse;
 use super::refusal::Refusal;
 use crate::login::{CALLBACK_PATH, LoginError, is_identity_header};
-use crate::routing::{self, Asked, Filters, Rewrite, Rule};
+use crate::routing::{self, Filters, RequestAttributes, Rewrite, Rule};
 
 /// Returns the rule whose login a request completes. Its conditions need not match the callback's path.
 pub(super) fn rule_of_callback<'r, G>(
     rules: &'r [Rule<G>],
-    asked: &Asked<'_>,
+    asked: &RequestAttributes<'_>,
 ) -> Option<&'r Rule<G>> {
     if asked.path != CALLBACK_PATH {
         return None;
@@ -31,7 +31,7 @@ pub(super) async fn run(
     filters: &Filters,
     priority: u32,
     original: &request::Parts,
-) -> Result<Box<request::Parts>, OwnAnswer> {
+) -> Result<Box<request::Parts>, LocalResponse> {
     let mut head = Box::new(original.clone());
     if filters.removes_identity {
         if hop::private(&original.headers)
@@ -52,7 +52,7 @@ pub(super) async fn run(
         match login.authenticate(&mut head).await {
             Ok(None) => {}
             Ok(Some(redirect)) => {
-                return Err(OwnAnswer::Rule(
+                return Err(LocalResponse::Rule(
                     priority,
                     "authenticate",
                     Box::new(redirect),

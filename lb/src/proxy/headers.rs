@@ -7,7 +7,7 @@ use http::uri::PathAndQuery;
 use http::{HeaderValue, Method, Uri, Version, request};
 
 use super::refusal::Refusal;
-use crate::routing::{self, Asked, Readings};
+use crate::routing::{self, Readings, RequestAttributes};
 
 /// Reduces a request target in absolute form to its path and query. Its host replaces the `Host` header (RFC 9112 3.2.2). An HTTP/1.0
 /// request without a host gets an empty one.
@@ -95,8 +95,8 @@ pub(super) fn requested_host(head: &request::Parts) -> &str {
 }
 
 /// Returns the request attributes that rules match on. The request target must be in origin form.
-pub(super) fn asked(head: &request::Parts, source: IpAddr) -> Asked<'_> {
-    Asked {
+pub(super) fn asked(head: &request::Parts, source: IpAddr) -> RequestAttributes<'_> {
+    RequestAttributes {
         method: head.method.as_str(),
         host: host(head),
         path: head.uri.path(),

@@ -32,7 +32,7 @@ impl Kind {
     /// Returns whether targets of this version support the request. ALB responds with 464 if not.
     ///
     /// gRPC needs trailers, which HTTP/1.1 rarely supports. Unlike in ALB, HTTP/1.1 clients can reach HTTP/2 groups.
-    pub(super) fn is_understood_by(self, version: ProtocolVersion) -> bool {
+    pub(super) fn is_compatible_with(self, version: ProtocolVersion) -> bool {
         match (version, self) {
             (_, Self::Connection) | (ProtocolVersion::Http2, _) => true,
             (ProtocolVersion::Http1, kind) => kind != Self::Call,
@@ -90,7 +90,7 @@ mod tests {
             (Kind::Request, [true, true, false]),
             (Kind::Connection, [true, true, true]),
         ] {
-            let by = [Http1, Http2, Grpc].map(|version| kind.is_understood_by(version));
+            let by = [Http1, Http2, Grpc].map(|version| kind.is_compatible_with(version));
             assert_eq!(by, understood, "{kind:?}");
         }
     }

@@ -6,12 +6,12 @@ use std::time::Instant;
 use super::kind::Kind;
 use super::refusal::Refusal;
 use super::stickiness::{self, Sticky};
-use super::tried::Tried;
+use super::tried::RetryState;
 use super::turn::Turn;
-use super::{OwnAnswer, elsewhere, filter, rule, select};
+use super::{LocalResponse, elsewhere, filter, rule, select};
 use crate::balance::{self, Standing, Targets};
 use crate::client::Responder;
-use crate::routing::{self, Action, Asked, Filters};
+use crate::routing::{self, Action, Filters, RequestAttributes};
 use crate::table::TargetGroup;
 use crate::target::{Target, Ticket};
 
@@ -43,12 +43,12 @@ enum Decision {
 /// The search for a target of one request.
 pub(super) struct Search<'a> {
     responder: &'a Responder,
-    asked: Asked<'a>,
+    asked: RequestAttributes<'a>,
     kind: Kind,
     /// A random number, for choices between groups and between targets.
     draw: u32,
     turn: Turn,
-    pub(super) tried: Tried,
+    pub(super) tried: RetryState,
     pub(super) passed_filters: Option<Arc<Filters>>,
 }
 
@@ -56,7 +56,7 @@ impl<'a> Search<'a> {
     /// Starts a search for a request that arrived at `begun`.
     pub(super) fn new(
         responder: &'a Responder,
-        asked: Asked<'a>,
+        asked: RequestAttributes<'a>,
         kind: Kind,
         begun: Instant,
     ) -> Self {
@@ -66,7 +66,7 @@ impl<'a> Search<'a> {
             kind,
             draw: rand::random(),
             turn: Turn::at(begun),
-            tried: Tried::default(),
+            tried: RetryState::default(),
             passed_filters: None,
         }
     }
@@ -77,7 +77,7 @@ impl<'a> Search<'a> {
     }
 
     /// Acquires a ticket for a target, queueing if necessary, unless the rule responds directly.
-    pub(super) async fn next(&mut self) -> Result<Step, OwnAnswer> {
+    pub(super) async fn next(&mut self) -> Result<Step, LocalResponse> {
         loop {
             match self.look() {
                 Ok(Decision::Go(picked)) => {
@@ -104,9 +104,11 @@ impl<'a> Search<'a> {
                 }
                 Ok(Decision::Refuse(group, refusal)) => {
                     self.count_gateway_error(&group);
-                    return Err(self.tried.in_vain(refusal).into());
+                    return Err(self.tried.final_refusal(refusal).into());
                 }
-                Err(OwnAnswer::Refusal(refusal)) => return Err(self.tried.in_vain(refusal).into()),
+                Err(LocalResponse::Refusal(refusal)) => {
+                    return Err(self.tried.final_refusal(refusal).into());
+                }
                 Err(answer) => return Err(answer),
             }
         }
@@ -127,7 +129,7 @@ impl<'a> Search<'a> {
     }
 
     /// Routes the request once and acquires a ticket, unless the rule responds directly or the request must wait.
-    fn look(&mut self) -> Result<Decision, OwnAnswer> {
+    fn look(&mut self) -> Result<Decision, LocalResponse> {
         let client = &self.responder.client;
         let (asked, tried, turn) = (&self.asked, &mut self.tried, &self.turn);
         let now = turn.now();
@@ -194,7 +196,7 @@ impl<'a> Search<'a> {
                 }
                 group = elsewhere::failover(&table, group, tried, now).unwrap_or(group);
             }
-            if !self.kind.is_understood_by(group.protocol_version) {
+            if !self.kind.is_compatible_with(group.protocol_version) {
                 return Err(Refusal::IncompatibleProtocol.into());
             }
             let calls = group.room.calls();
@@ -202,9 +204,9 @@ impl<'a> Search<'a> {
             if may_wait && turn.is_behind(group) {
                 return Ok(Decision::Wait(Arc::clone(group), calls));
             }
-            let tried: &Tried = tried;
-            let seen = Seen { group, tried, now };
-            let enough = tried.is_enough();
+            let tried: &RetryState = tried;
+            let seen = TargetView { group, tried, now };
+            let enough = tried.is_exhausted();
             let chosen = stickiness::target(asked.headers, group)
                 .filter(|index| {
                     [Standing::Healthy, Standing::Far].contains(&seen.usual_standing(*index))
@@ -217,7 +219,7 @@ impl<'a> Search<'a> {
             // A request that may wait takes only a target that is ready.
             let chosen = chosen.filter(|index| !may_wait || seen.is_ready(*index));
             match chosen {
-                Some(_) if tried.spares_the_last() && seen.untouched() < 2 => {
+                Some(_) if tried.must_avoid_last_target() && seen.untouched() < 2 => {
                     return Ok(Decision::Refuse(Arc::clone(group), Refusal::NoTarget));
                 }
                 Some(index) if !enough => {
@@ -258,13 +260,13 @@ impl<'a> Search<'a> {
 }
 
 /// The targets of a group, as one request sees them.
-struct Seen<'a> {
+struct TargetView<'a> {
     group: &'a TargetGroup,
-    tried: &'a Tried,
+    tried: &'a RetryState,
     now: Instant,
 }
 
-impl Seen<'_> {
+impl TargetView<'_> {
     /// Returns the standing of a target for a request that was not sent there yet.
     fn usual_standing(&self, index: usize) -> Standing {
         let target = &self.group.targets[index];
@@ -303,7 +305,7 @@ impl Seen<'_> {
     }
 }
 
-impl Targets for Seen<'_> {
+impl Targets for TargetView<'_> {
     fn count(&self) -> usize {
         self.group.targets.len()
     }

@@ -10,7 +10,7 @@ use crate::access_log::Entry;
 use crate::client::Responder;
 use crate::reason::Reason;
 use crate::target::{Target, Ticket};
-use crate::traffic::{By, CountedAnswer};
+use crate::traffic::{CountedAnswer, ResponseOrigin};
 
 /// Accounting for one request, finalized on drop.
 pub(super) struct Record {
@@ -80,8 +80,8 @@ impl Record {
         let client = &self.responder.client;
         let worker = client.worker;
         let by = match ticket {
-            Some(_) => By::Target,
-            None => By::LoadBalancer,
+            Some(_) => ResponseOrigin::Target,
+            None => ResponseOrigin::LoadBalancer,
         };
         let answer = CountedAnswer::new(by, status, took);
         client.arrival.listener.traffic.answered(worker, answer);

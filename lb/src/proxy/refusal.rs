@@ -105,7 +105,7 @@ fn alb_code(code: u16) -> StatusCode {
 }
 
 /// How a `Refusal` appears in the response, the access log and the metrics.
-struct Terms {
+struct RefusalDetails {
     status: StatusCode,
     /// The reason in the access log and the metrics; `None` if nothing is wrong.
     reason: Option<Reason>,
@@ -114,13 +114,13 @@ struct Terms {
 }
 
 impl Refusal {
-    fn terms(self) -> Terms {
-        let terms = |status, reason| Terms {
+    fn terms(self) -> RefusalDetails {
+        let terms = |status, reason| RefusalDetails {
             status,
             reason: Some(reason),
             explanation: None,
         };
-        let explained = |status, reason, why| Terms {
+        let explained = |status, reason, why| RefusalDetails {
             explanation: Some(why),
             ..terms(status, reason)
         };
@@ -144,7 +144,7 @@ impl Refusal {
             Self::Connect | Self::LastHopOfTrace => {
                 terms(StatusCode::METHOD_NOT_ALLOWED, Reason::MethodNotAllowed)
             }
-            Self::LastHopOfOptions => Terms {
+            Self::LastHopOfOptions => RefusalDetails {
                 status: StatusCode::OK,
                 reason: None,
                 explanation: None,
@@ -196,7 +196,7 @@ impl Refusal {
 
     /// Builds the response, without a `Date` header.
     pub(super) fn response(self) -> Response<Bytes> {
-        let Terms {
+        let RefusalDetails {
             status,
             explanation,
             ..

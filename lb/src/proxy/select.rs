@@ -12,7 +12,7 @@ use super::refusal::Refusal;
 use crate::client::{Accepted, Client};
 use crate::routing::without_root;
 use crate::socket::Socket;
-use crate::table::{Listener, Restrictions, RoutingTable, Speaks};
+use crate::table::{ClientProtocol, Listener, Restrictions, RoutingTable};
 use crate::tls::Tls;
 
 /// Returns the listener whose protocol a new connection uses, or `None` if no listener admits it.
@@ -47,7 +47,7 @@ pub(super) fn for_server_name(accepted: &mut Accepted, name: Option<&str>) -> Op
         Some(&table.listeners_on(port)[position])
     });
     let listener = claimant.unwrap_or(default);
-    let Speaks::Https(tls) = &listener.speaks else {
+    let ClientProtocol::Https(tls) = &listener.speaks else {
         return None;
     };
     arrival.select(&listener.identity);
@@ -118,14 +118,14 @@ fn by_host<'t>(table: &'t RoutingTable, client: &Client, host: &str) -> Option<&
     };
     if client.scheme == "http" {
         let listener = &listeners[claimant.unwrap_or(default)];
-        return matches!(listener.speaks, Speaks::Http).then_some(listener);
+        return matches!(listener.speaks, ClientProtocol::Http).then_some(listener);
     }
     let handshake = table.find(port, &client.arrival.listener)?;
     let listener = claimant.map_or(handshake, |position| &listeners[position]);
     // A client certificate is checked by the listener of the handshake, and means nothing to another.
     let is_verified = std::ptr::eq(listener, handshake)
         || !(listener.verifies_clients || handshake.verifies_clients);
-    (is_verified && matches!(listener.speaks, Speaks::Https(_))).then_some(listener)
+    (is_verified && matches!(listener.speaks, ClientProtocol::Https(_))).then_some(listener)
 }
 
 /// Returns the newest version of a request's listener.

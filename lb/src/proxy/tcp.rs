@@ -19,24 +19,24 @@ use super::attempt::connected;
 use super::kind::Kind;
 use super::pick::{Search, Step};
 use super::tunnel::{Side, Tunnel};
-use super::{OwnAnswer, in_time};
+use super::{LocalResponse, in_time};
 use crate::alarm::unless;
 use crate::client::{Accepted, Client, Responder};
-use crate::routing::{self, Asked};
+use crate::routing::{self, RequestAttributes};
 use crate::socket::Socket;
-use crate::table::Told;
+use crate::table::TcpMatchMode;
 use crate::target::Ticket;
 use crate::tls::Tls;
 use crate::upstream::{self, Http1Connection};
 
 /// The maximum size of a `ClientHello`.
-const MOST_HELLO: usize = 32 * 1024;
+const MAX_HELLO: usize = 32 * 1024;
 /// Enough capacity for a typical `ClientHello`, which arrives in one read.
 const USUAL_HELLO: usize = 2048;
 
 /// Relays a connection until it closes. `told` indicates whether the rules need the server name.
-pub(super) async fn serve(accepted: Accepted, mut stream: Socket, told: Told) {
-    let (name, read) = if told == Told::Name {
+pub(super) async fn serve(accepted: Accepted, mut stream: Socket, told: TcpMatchMode) {
+    let (name, read) = if told == TcpMatchMode::Name {
         match in_time(&accepted, server_name(&mut stream)).await {
             Ok(read) => read,
             Err(error) => {
@@ -130,7 +130,7 @@ async fn connect(
 ) -> Option<(Box<Http1Connection>, Ticket)> {
     let client = &responder.client;
     let headers = HeaderMap::new();
-    let asked = Asked {
+    let asked = RequestAttributes {
         method: "",
         host: routing::without_root(server_name),
         path: "",
@@ -144,18 +144,18 @@ async fn connect(
     loop {
         let mut ticket = match search.next().await {
             Ok(Step::Send(picked)) => picked.ticket,
-            Err(OwnAnswer::Refusal(refusal)) => {
+            Err(LocalResponse::Refusal(refusal)) => {
                 debug!(client = %client.address, ?refusal, "no target for a connection");
                 return None;
             }
             // The table has no such rules on a TCP listener.
-            Ok(Step::Filter(..)) | Err(OwnAnswer::Rule(..)) => return None,
+            Ok(Step::Filter(..)) | Err(LocalResponse::Rule(..)) => return None,
         };
         let target = ticket.target();
         let connecting = upstream::connect(target.address(), target.connector());
         match connected(responder, target, connecting).await {
             Ok(Ok(connection)) => {
-                target.has_a_connection(client.worker);
+                target.count_relayed_connection(client.worker);
                 return Some((connection, ticket));
             }
             Ok(Err(why)) => drop(search.tried.unreachable(ticket, why)),
@@ -182,7 +182,7 @@ async fn server_name<S: AsyncRead + Unpin>(
             taken += acceptor.read_tls(&mut &read[taken..])?;
         }
         match acceptor.accept() {
-            Ok(None) if read.len() < MOST_HELLO => {}
+            Ok(None) if read.len() < MAX_HELLO => {}
             Ok(Some(accepted)) => {
                 let name = accepted.client_hello().server_name().map(str::to_owned);
                 return Ok((name, read));

@@ -8,18 +8,18 @@ use super::refusal::{Failure, Refusal};
 use crate::target::{Target, Ticket};
 
 /// The maximum number of consecutive attempts. Unreachable targets are excluded from later attempts.
-const MOST_ATTEMPTS: usize = 8;
+const MAX_ATTEMPTS: usize = 8;
 
 /// How long a queued request waits before retrying an unreachable target.
 const PAUSE: Duration = Duration::from_millis(250);
 
 /// A request that fails after this long at a target may have crashed it. A target that merely closed an idle connection
 /// fails sooner.
-const LONG: Duration = Duration::from_millis(100);
+const CRASH_SUSPECT_THRESHOLD: Duration = Duration::from_millis(100);
 
 /// The failed attempts of one request.
 #[derive(Debug, Default)]
-pub(super) struct Tried {
+pub(super) struct RetryState {
     /// The priority of the matched rule, if it is a forward rule.
     pub(super) rule: Option<u32>,
     pub(super) attempts: usize,
@@ -36,12 +36,12 @@ pub(super) struct Tried {
     pub(super) declined: bool,
     /// The target that may have processed the request without responding.
     sent_to: Option<Arc<Target>>,
-    /// The request spent at least `LONG` at that target.
+    /// The request spent at least `CRASH_SUSPECT_THRESHOLD` at that target.
     may_be_deadly: bool,
     failure: Option<Failure>,
 }
 
-impl Tried {
+impl RetryState {
     pub(super) fn excludes(&self, target: &Arc<Target>) -> bool {
         self.unreachable
             .iter()
@@ -58,13 +58,13 @@ impl Tried {
     /// Only one is, so that a request that crashes targets cannot reach them all.
     pub(super) fn may_repeat(&mut self, target: &Arc<Target>, sent: Instant) -> bool {
         let is_first = self.sent_to.is_none();
-        self.may_be_deadly = sent.elapsed() >= LONG;
+        self.may_be_deadly = sent.elapsed() >= CRASH_SUSPECT_THRESHOLD;
         self.sent_to = Some(Arc::clone(target));
         is_first
     }
 
     /// Returns whether the request must not go to the last healthy target, so that one request never crashes a whole group.
-    pub(super) fn spares_the_last(&self) -> bool {
+    pub(super) fn must_avoid_last_target(&self) -> bool {
         self.may_be_deadly
     }
 
@@ -110,19 +110,19 @@ impl Tried {
     }
 
     /// Returns whether all attempts are used up.
-    pub(super) fn is_enough(&self) -> bool {
-        self.in_a_row >= MOST_ATTEMPTS
+    pub(super) fn is_exhausted(&self) -> bool {
+        self.in_a_row >= MAX_ATTEMPTS
     }
 
     /// Returns whether the request's own previous ticket may be holding an eligible target at its limit.
     pub(super) fn may_fill_a_target(&self) -> bool {
         let mut last = self.last.iter();
-        !self.is_enough() && last.any(|ticket| !self.excludes(ticket.target()))
+        !self.is_exhausted() && last.any(|ticket| !self.excludes(ticket.target()))
     }
 
     /// Returns the error to send when no target is left: the last target's failure if there was one, otherwise
     /// `refusal`.
-    pub(super) fn in_vain(&mut self, refusal: Refusal) -> Refusal {
+    pub(super) fn final_refusal(&mut self, refusal: Refusal) -> Refusal {
         if let Some(ticket) = &mut self.last {
             ticket.failed();
         }

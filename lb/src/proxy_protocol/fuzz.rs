@@ -37,8 +37,8 @@ fn headers() -> Vec<Vec<u8>> {
         headers.push(v2(0x21, family, &further, further.len()));
         headers.push(v2(0x20, family, &payload, length));
     }
-    headers.push(v2(0x21, 0x11, &[7; MOST_PAYLOAD + 100], MOST_PAYLOAD));
-    headers.push(v2(0x21, 0x11, &[7; MOST_PAYLOAD + 100], MOST_PAYLOAD + 1));
+    headers.push(v2(0x21, 0x11, &[7; MAX_PAYLOAD + 100], MAX_PAYLOAD));
+    headers.push(v2(0x21, 0x11, &[7; MAX_PAYLOAD + 100], MAX_PAYLOAD + 1));
     headers
 }
 
@@ -62,8 +62,8 @@ proptest! {
         prop_assert_eq!(&read_all(first, &bytes[first.len()..]), &whole);
         let (read, taken) = whole;
         let most = match bytes.strip_prefix(SIGNATURE) {
-            None => MOST_TEXT,
-            Some(_) => SIGNATURE.len() + 4 + MOST_PAYLOAD,
+            None => MAX_V1_HEADER_BYTES,
+            Some(_) => SIGNATURE.len() + 4 + MAX_PAYLOAD,
         };
         prop_assert!(taken <= most, "{} of {}", taken, most);
         if read.is_err() {

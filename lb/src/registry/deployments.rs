@@ -8,15 +8,15 @@ use std::sync::Arc;
 
 use roadstead_proto::lb;
 
-use crate::counts::MOST_RETIRED;
+use crate::counts::MAX_RETIRED;
 use crate::traffic::Traffic;
 
 /// The traffic of each deployment, by the ARN of the target group and the id of the deployment.
 #[derive(Debug, Default)]
-pub(super) struct Deployments(BTreeMap<(String, String), Kept>);
+pub(super) struct Deployments(BTreeMap<(String, String), DeploymentTraffic>);
 
 #[derive(Debug)]
-struct Kept {
+struct DeploymentTraffic {
     traffic: Arc<Traffic>,
     /// The number of the last table in which it has a target or is the primary deployment.
     table: u64,
@@ -32,7 +32,7 @@ impl Deployments {
         workers: usize,
     ) -> Arc<Traffic> {
         let kept = self.0.entry((group.to_owned(), deployment.to_owned()));
-        let kept = kept.or_insert_with(|| Kept {
+        let kept = kept.or_insert_with(|| DeploymentTraffic {
             traffic: Arc::new(Traffic::new(workers)),
             table,
         });
@@ -40,14 +40,14 @@ impl Deployments {
         Arc::clone(&kept.traffic)
     }
 
-    /// Forgets the deployments that the table with this number does not name, except the last `MOST_RETIRED`.
+    /// Forgets the deployments that the table with this number does not name, except the last `MAX_RETIRED`.
     pub(super) fn retire(&mut self, table: u64) {
         let retired = self.0.iter().filter(|(_, kept)| kept.table != table);
         let mut retired: Vec<_> = retired
             .map(|(key, kept)| (kept.table, key.clone()))
             .collect();
         retired.sort_unstable();
-        for (_, key) in retired.iter().rev().skip(MOST_RETIRED) {
+        for (_, key) in retired.iter().rev().skip(MAX_RETIRED) {
             self.0.remove(key);
         }
     }
@@ -72,7 +72,7 @@ mod tests {
             deployments.retire(table);
         }
         let report = deployments.report();
-        assert_eq!(report.len(), MOST_RETIRED + 2);
+        assert_eq!(report.len(), MAX_RETIRED + 2);
         assert_eq!(report[0].name, "043");
         assert_eq!(report.last().unwrap().failed, 300);
     }

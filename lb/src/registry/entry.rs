@@ -32,7 +32,7 @@ pub(super) struct Entry {
 }
 
 /// Returns whether a target's address and protocols still match the table.
-pub(super) fn is_spoken_to_as(
+pub(super) fn has_same_endpoint(
     target: &Target,
     draft: &TargetDraft,
     group_context: &GroupContext,

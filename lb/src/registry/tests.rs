@@ -3,7 +3,7 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 use super::*;
 use crate::balance::Algorithm;
 use crate::protocol::Transport;
-use crate::table::{ProtocolVersion, Waiting};
+use crate::table::{ProtocolVersion, QueuePolicy};
 use crate::target::Ticket;
 
 fn registry() -> Registry {
@@ -44,7 +44,7 @@ fn draft(targets: &[(&str, u16, Option<i64>)]) -> Draft {
             protocol_version: ProtocolVersion::Http1,
             transport: Transport::Plain,
             proxy_protocol: None,
-            waiting: Waiting {
+            waiting: QueuePolicy {
                 most: 0,
                 patience: None,
                 paused_until: None,

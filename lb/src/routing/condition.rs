@@ -4,7 +4,7 @@ use http::HeaderName;
 use ipnet::IpNet;
 use regex_lite::Regex;
 
-use super::Asked;
+use super::RequestAttributes;
 use super::path::{PathPattern, Reading};
 use super::pattern::Pattern;
 
@@ -33,7 +33,7 @@ impl Condition {
     /// Returns whether the condition matches under this path interpretation. `absent` caches the last missing header.
     pub(super) fn holds<'a>(
         &'a self,
-        asked: &Asked<'_>,
+        asked: &RequestAttributes<'_>,
         path: Reading<'_>,
         absent: &mut Option<&'a HeaderName>,
     ) -> bool {

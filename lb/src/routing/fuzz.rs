@@ -10,8 +10,8 @@ use proptest::prelude::*;
 use proptest::sample::select;
 
 use super::{
-    Action, Ambiguous, Asked, Condition, Forward, PathPattern, Pattern, QueryParameter, Readings,
-    Redirect, Rule, Weighted, route,
+    Action, Ambiguous, Condition, Forward, PathPattern, Pattern, QueryParameter, Readings,
+    Redirect, RequestAttributes, Rule, Weighted, route,
 };
 
 /// The reference implementation of pattern matching.
@@ -126,8 +126,8 @@ impl Request {
         headers
     }
 
-    fn asked<'a>(&'a self, headers: &'a HeaderMap) -> Asked<'a> {
-        Asked {
+    fn asked<'a>(&'a self, headers: &'a HeaderMap) -> RequestAttributes<'a> {
+        RequestAttributes {
             method: self.method,
             host: &self.host,
             path: &self.spelled_path,
@@ -317,7 +317,7 @@ proptest! {
             query: query_template.concat(),
         };
         let headers = HeaderMap::new();
-        let asked = Asked {
+        let asked = RequestAttributes {
             method: "GET",
             host: &host,
             path: &path,

@@ -2,7 +2,7 @@
 
 use http::{HeaderValue, StatusCode};
 
-use super::Asked;
+use super::RequestAttributes;
 
 /// The components of the redirect URL. A protocol of `None` keeps the request's. The others may refer to the request
 /// with `#{protocol}`, `#{host}`, `#{port}`, `#{path}` and `#{query}`.
@@ -21,7 +21,7 @@ impl Redirect {
     /// value.
     pub(crate) fn location(
         &self,
-        asked: &Asked<'_>,
+        asked: &RequestAttributes<'_>,
         protocol: &str,
         port: u16,
     ) -> Option<HeaderValue> {

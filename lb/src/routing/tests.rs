@@ -1,11 +1,11 @@
 use super::*;
 
-fn asked<'a>(headers: &'a HeaderMap, host: &'a str, path: &'a str) -> Asked<'a> {
+fn asked<'a>(headers: &'a HeaderMap, host: &'a str, path: &'a str) -> RequestAttributes<'a> {
     let (path, query) = match path.split_once('?') {
         Some((path, query)) => (path, Some(query)),
         None => (path, None),
     };
-    Asked {
+    RequestAttributes {
         method: "GET",
         host,
         path,

@@ -51,7 +51,7 @@ pub(crate) fn load(data_dir: &Path) -> Result<Option<Table>, DiskError> {
 /// An applied table. This process assigns its own numbers, because a different control plane could start at lower
 /// revisions.
 #[derive(Debug, Clone, Default)]
-pub(crate) struct InForce {
+pub(crate) struct AppliedTable {
     pub(crate) number: u64,
     pub(crate) table: Arc<Table>,
 }
@@ -60,7 +60,7 @@ pub(crate) struct InForce {
 #[derive(Debug)]
 pub(crate) struct Disk {
     /// The table to save.
-    pub(crate) newest: watch::Sender<InForce>,
+    pub(crate) newest: watch::Sender<AppliedTable>,
     /// The number of the table that is saved.
     pub(crate) saved: watch::Receiver<u64>,
 }
@@ -70,11 +70,11 @@ pub(crate) struct Disk {
 /// Runs separately from the control loop, so that reports never wait for the disk.
 pub(crate) async fn keep_saved(
     data_dir: PathBuf,
-    mut newest: watch::Receiver<InForce>,
+    mut newest: watch::Receiver<AppliedTable>,
     saved: watch::Sender<u64>,
 ) {
     while newest.changed().await.is_ok() {
-        let InForce { number, table } = newest.borrow_and_update().clone();
+        let AppliedTable { number, table } = newest.borrow_and_update().clone();
         let path = data_dir.join(NAME);
         let replaced =
             tokio::task::spawn_blocking(move || durable::replace(&path, &table.encode_to_vec()));
@@ -118,10 +118,10 @@ mod tests {
     async fn only_the_owner_may_read_the_table_because_it_has_keys_in_it() {
         use std::os::unix::fs::PermissionsExt as _;
         let directory = tempfile::tempdir().unwrap();
-        let (newest, to_save) = watch::channel(InForce::default());
+        let (newest, to_save) = watch::channel(AppliedTable::default());
         let (saver, mut saved) = watch::channel(0);
         tokio::spawn(keep_saved(directory.path().to_owned(), to_save, saver));
-        newest.send_replace(InForce {
+        newest.send_replace(AppliedTable {
             number: 1,
             table: Arc::new(Table::default()),
         });

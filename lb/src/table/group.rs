@@ -7,9 +7,9 @@ use std::time::Duration;
 
 use roadstead_proto::lb;
 
-use super::{Stickiness, TableError, Waiting, instant_of, port};
+use super::{QueuePolicy, Stickiness, TableError, instant_of, port};
 use crate::balance::Algorithm;
-use crate::health::{HealthCheck, Question};
+use crate::health::{HealthCheck, ProbeKind};
 use crate::protocol::{Protocol, Transport};
 use crate::proxy_protocol::ProxyProtocol;
 
@@ -28,7 +28,7 @@ pub(crate) struct GroupDraft {
     pub(crate) prefers_own_zone: bool,
     pub(crate) remote: bool,
     pub(crate) failover: Option<String>,
-    pub(crate) waiting: Waiting,
+    pub(crate) waiting: QueuePolicy,
     pub(crate) protocol_version: ProtocolVersion,
     pub(crate) transport: Transport,
     pub(crate) proxy_protocol: Option<ProxyProtocol>,
@@ -123,7 +123,7 @@ pub(super) fn read(group: &lb::TargetGroup) -> Result<GroupDraft, TableError> {
         prefers_own_zone: group.prefers_own_zone,
         remote: group.remote,
         failover: Some(group.failover_arn.clone()).filter(|arn| !arn.is_empty()),
-        waiting: Waiting {
+        waiting: QueuePolicy {
             most: usize::try_from(group.waiting).unwrap_or(usize::MAX),
             patience: seconds(group.waiting_seconds),
             paused_until: (group.paused_until > 0).then(|| instant_of(group.paused_until)),
@@ -182,13 +182,13 @@ fn seconds(seconds: u32) -> Option<Duration> {
 }
 
 /// Returns the probe kind and transport, which default to those used for requests.
-fn read_question(
+fn read_probe_kind(
     group: &lb::TargetGroup,
     check: &lb::HealthCheck,
-) -> Result<(Question, Transport), TableError> {
+) -> Result<(ProbeKind, Transport), TableError> {
     let of_group = read_transport(group)?;
     let transport = match (check.protocol.as_str(), group.protocol.as_str()) {
-        ("TCP", _) | ("", "TCP") => return Ok((Question::Connection, Transport::Plain)),
+        ("TCP", _) | ("", "TCP") => return Ok((ProbeKind::Connection, Transport::Plain)),
         ("", _) => of_group,
         ("HTTP", _) => Transport::Plain,
         ("HTTPS", _) => Transport::Tls,
@@ -201,12 +201,12 @@ fn read_question(
     };
     // If requests use plaintext, the TLS endpoint is a different server, so assume HTTP/1.1.
     if transport == Transport::Tls && transport != of_group {
-        return Ok((Question::Http1, transport));
+        return Ok((ProbeKind::Http1, transport));
     }
     let question = match read_protocol_version(group)? {
-        ProtocolVersion::Http1 => Question::Http1,
-        ProtocolVersion::Http2 => Question::Http2,
-        ProtocolVersion::Grpc => Question::Grpc,
+        ProtocolVersion::Http1 => ProbeKind::Http1,
+        ProtocolVersion::Http2 => ProbeKind::Http2,
+        ProtocolVersion::Grpc => ProbeKind::Grpc,
     };
     Ok((question, transport))
 }
@@ -214,15 +214,15 @@ fn read_question(
 /// Zero and empty values stand for ELB's defaults.
 fn read_check(group: &lb::TargetGroup, check: &lb::HealthCheck) -> Result<HealthCheck, TableError> {
     let arn = &group.target_group_arn;
-    let (question, transport) = read_question(group, check)?;
-    let is_call = question == Question::Grpc;
+    let (question, transport) = read_probe_kind(group, check)?;
+    let is_call = question == ProbeKind::Grpc;
     let (codes, usual) = if is_call {
         (0..=99, 12)
     } else {
         (100..=999, 200)
     };
     // The defaults of NLB and ALB.
-    let usual_timeout = if question == Question::Connection {
+    let usual_timeout = if question == ProbeKind::Connection {
         10
     } else {
         5

@@ -19,7 +19,7 @@ use crate::web_acl::{IpSets, WebAcl};
 #[derive(Debug)]
 pub(crate) struct ListenerDraft {
     pub(crate) arn: String,
-    pub(crate) speaks: Speaks,
+    pub(crate) speaks: ClientProtocol,
     pub(crate) proxy_protocol: bool,
     pub(crate) access: Access,
     pub(crate) idle_timeout_seconds: u32,
@@ -54,7 +54,8 @@ impl ListenerDraft {
     pub(super) fn can_join(&self, earlier: &Self) -> bool {
         let is_same_protocol = matches!(
             (&self.speaks, &earlier.speaks),
-            (Speaks::Http, Speaks::Http) | (Speaks::Https(_), Speaks::Https(_))
+            (ClientProtocol::Http, ClientProtocol::Http)
+                | (ClientProtocol::Https(_), ClientProtocol::Https(_))
         );
         let can_share = is_same_protocol
             && self.proxy_protocol == earlier.proxy_protocol
@@ -65,18 +66,18 @@ impl ListenerDraft {
 
 /// A listener's client-facing protocol.
 #[derive(Debug, Clone)]
-pub(crate) enum Speaks {
+pub(crate) enum ClientProtocol {
     Http,
     Https(Tls),
     /// Relays raw connections.
-    Tcp(Told),
+    Tcp(TcpMatchMode),
     /// Terminates TLS and relays the plaintext.
     Tls(Tls),
 }
 
 /// The connection attributes that a TCP listener's rules match on.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Told {
+pub(crate) enum TcpMatchMode {
     Source,
     /// The source address and the TLS server name (SNI).
     Name,
@@ -127,10 +128,10 @@ pub(super) fn read(
     let draft = ListenerDraft {
         arn: name.clone(),
         speaks: match (listener.protocol.as_str(), tls) {
-            ("HTTP", _) => Speaks::Http,
-            ("HTTPS", Some(tls)) => Speaks::Https(tls),
+            ("HTTP", _) => ClientProtocol::Http,
+            ("HTTPS", Some(tls)) => ClientProtocol::Https(tls),
             ("TCP", _) => tcp(name, &rules, groups)?,
-            ("TLS", Some(tls)) => tcp(name, &rules, groups).and(Ok(Speaks::Tls(tls)))?,
+            ("TLS", Some(tls)) => tcp(name, &rules, groups).and(Ok(ClientProtocol::Tls(tls)))?,
             (protocol, _) => {
                 return Err(TableError::Protocol {
                     listener: name.clone(),
@@ -165,7 +166,7 @@ fn tcp(
     listener: &str,
     rules: &[Rule<String>],
     groups: &BTreeMap<&str, Transport>,
-) -> Result<Speaks, TableError> {
+) -> Result<ClientProtocol, TableError> {
     let listener = || listener.to_owned();
     if !rules.iter().all(is_for_tcp) {
         let listener = listener();
@@ -183,7 +184,11 @@ fn tcp(
         return Err(TableError::TcpTarget { listener, group });
     }
     let by_name = rules.iter().any(asks_for_the_name);
-    Ok(Speaks::Tcp(if by_name { Told::Name } else { Told::Source }))
+    Ok(ClientProtocol::Tcp(if by_name {
+        TcpMatchMode::Name
+    } else {
+        TcpMatchMode::Source
+    }))
 }
 
 fn is_for_tcp(rule: &Rule<String>) -> bool {

@@ -110,7 +110,7 @@ fn a_table_that_cannot_be_followed_is_refused_and_the_error_names_what_is_wrong(
 
 #[test]
 fn targets_are_asked_as_they_are_spoken_to_if_nothing_else_is_said() {
-    use crate::health::Question::{Connection, Grpc, Http1, Http2};
+    use crate::health::ProbeKind::{Connection, Grpc, Http1, Http2};
     use crate::protocol::Transport::{Plain, Tls};
     let asked = |protocol: &str, version: &str, check: &str| {
         let mut table = table();

@@ -7,9 +7,9 @@ use std::time::{Duration, Instant};
 use crate::balance::FULL_WEIGHT;
 
 /// The number of consecutive failures after which a target is temporarily ejected.
-const STRIKES: u32 = 5;
+const EJECTION_THRESHOLD: u32 = 5;
 const FIRST_EJECTION: Duration = Duration::from_secs(10);
-const LONGEST_EJECTION: Duration = Duration::from_secs(300);
+const MAX_EJECTION: Duration = Duration::from_secs(300);
 
 /// How a new target begins ("Slow start mode" of ALB's target groups).
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -90,13 +90,13 @@ impl Performance {
         if self.is_ejected(now) {
             return false;
         }
-        if self.strikes.fetch_add(1, Relaxed) + 1 < STRIKES {
+        if self.strikes.fetch_add(1, Relaxed) + 1 < EJECTION_THRESHOLD {
             return false;
         }
         // Once it is back, one more failure ejects it again.
-        self.strikes.store(STRIKES - 1, Relaxed);
+        self.strikes.store(EJECTION_THRESHOLD - 1, Relaxed);
         let doublings = self.ejections.load(Relaxed).min(8);
-        let pause = (FIRST_EJECTION * 2_u32.pow(doublings)).min(LONGEST_EJECTION);
+        let pause = (FIRST_EJECTION * 2_u32.pow(doublings)).min(MAX_EJECTION);
         let before = self.ejected_until.load(Relaxed);
         let until = self.at(now + pause);
         // If several cores get here at once, only one of them ejects the target.
@@ -152,11 +152,11 @@ mod tests {
     fn failures_in_a_row_eject_a_target_for_longer_each_time() {
         let standing = Performance::new(Start::Full);
         let mut now = standing.born + SECOND;
-        for _ in 1..STRIKES {
+        for _ in 1..EJECTION_THRESHOLD {
             assert!(!standing.failed(now));
         }
         assert!(!standing.answered());
-        for _ in 1..STRIKES {
+        for _ in 1..EJECTION_THRESHOLD {
             assert!(!standing.failed(now));
         }
         assert!(standing.failed(now));

@@ -21,7 +21,7 @@ use super::HTTP_2;
 use crate::protocol::Protocol;
 
 /// How many session tickets rustls keeps for one server.
-const MOST_TICKETS: usize = 8;
+const MAX_TICKETS: usize = 8;
 
 static PROVIDER: LazyLock<Arc<CryptoProvider>> =
     LazyLock::new(|| Arc::new(ring::default_provider()));
@@ -42,7 +42,7 @@ impl Connector {
             .dangerous()
             .with_custom_certificate_verifier(Arc::new(AnyCertificate))
             .with_no_client_auth();
-        config.resumption = Resumption::in_memory_sessions(MOST_TICKETS);
+        config.resumption = Resumption::in_memory_sessions(MAX_TICKETS);
         // HTTP/1.1 does not need ALPN.
         if protocol == Protocol::Http2 {
             config.alpn_protocols = vec![HTTP_2.to_vec()];

@@ -67,7 +67,7 @@ impl TargetBody {
         Poll::Ready(frame.map(|frame| match frame {
             Ok(mut frame) => {
                 if let Some(trailers) = frame.trailers_mut() {
-                    hop::mend_trailers(trailers);
+                    hop::sanitize_trailers(trailers);
                 }
                 Ok(frame)
             }

@@ -48,7 +48,7 @@ impl Additions for Forwarded<'_> {
         *name == X_FORWARDED_FOR
             || *name == X_FORWARDED_PROTO
             || *name == X_FORWARDED_PORT
-            || is_pretended(name)
+            || is_spoofed(name)
     }
 
     fn write(&self, request: &HeaderMap, has_replaced: bool, bytes: &mut Vec<u8>) {
@@ -73,7 +73,7 @@ impl Additions for Forwarded<'_> {
 }
 
 /// Headers that a target trusts because a load balancer sets them, or that frame a message.
-const BELIEVED: [&str; 5] = [
+const TRUSTED_HEADERS: [&str; 5] = [
     "x-forwarded-for",
     "x-forwarded-proto",
     "x-forwarded-port",
@@ -81,11 +81,11 @@ const BELIEVED: [&str; 5] = [
     "transfer-encoding",
 ];
 /// The prefix of client certificate headers, which only the load balancer may set.
-const OF_CERTIFICATES: &str = "x-amzn-mtls-clientcert";
+const CLIENT_CERT_HEADER_PREFIX: &str = "x-amzn-mtls-clientcert";
 
 /// Returns whether a client's header could spoof one set by the load balancer. CGI-style servers treat `_` and `-` as
 /// equal (RFC 3875 4.1.18).
-pub(super) fn is_pretended(name: &HeaderName) -> bool {
+pub(super) fn is_spoofed(name: &HeaderName) -> bool {
     let name = name.as_str().as_bytes();
     let reads_as = |name: &[u8], believed: &str| {
         let read = name
@@ -95,8 +95,13 @@ pub(super) fn is_pretended(name: &HeaderName) -> bool {
     };
     // The length alone rules out most headers.
     match name.len() {
-        14..=17 if name.contains(&b'_') => BELIEVED.iter().any(|believed| reads_as(name, believed)),
-        22.. => reads_as(&name[..OF_CERTIFICATES.len()], OF_CERTIFICATES),
+        14..=17 if name.contains(&b'_') => TRUSTED_HEADERS
+            .iter()
+            .any(|believed| reads_as(name, believed)),
+        22.. => reads_as(
+            &name[..CLIENT_CERT_HEADER_PREFIX.len()],
+            CLIENT_CERT_HEADER_PREFIX,
+        ),
         _ => false,
     }
 }
@@ -148,7 +153,7 @@ mod tests {
             ("x-amzn-mtls-other-thing", false),
         ] {
             assert_eq!(
-                is_pretended(&HeaderName::from_static(name)),
+                is_spoofed(&HeaderName::from_static(name)),
                 pretends,
                 "{name}"
             );

@@ -8,7 +8,8 @@ mod body;
 use std::io;
 use std::net::SocketAddr;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU32, Ordering::Relaxed};
+use std::sync::atomic::AtomicU32;
+use std::sync::atomic::Ordering::Relaxed;
 use std::time::{Duration, Instant};
 
 use http::header::{AUTHORIZATION, COOKIE, HOST, TE};
@@ -24,17 +25,16 @@ use socket2::{SockRef, TcpKeepalive};
 use tokio::time::timeout;
 use tracing::debug;
 
-use body::{OutgoingBody, Supply};
-
-use super::forwarded::{Forwarded, is_pretended};
-use super::pool::Kept;
+use super::forwarded::{Forwarded, is_spoofed};
+use super::pool::PerWorkerPool;
 use super::stream::Stream;
 use crate::request_body::RequestBody;
 use crate::tls::Connector;
+use body::{OutgoingBody, ReplayableBody};
 
 /// The maximum concurrent streams per connection, which most servers allow. If a server allows fewer, h2 queues the
 /// rest.
-const MOST_STREAMS: u32 = 100;
+const MAX_STREAMS: u32 = 100;
 /// The idle timeout. It can be long, because an HTTP/2 server announces when it closes a connection.
 const UNUSED: Duration = Duration::from_secs(60);
 /// A host that acknowledges nothing for this long is gone.
@@ -45,13 +45,13 @@ const END_DEADLINE: Duration = Duration::from_secs(1);
 /// How much of a response may be buffered before the client reads it.
 const STREAM_WINDOW: u32 = 128 * 1024;
 /// Large enough for all streams, so that unread responses do not block the others.
-const CONNECTION_WINDOW: u32 = MOST_STREAMS * STREAM_WINDOW;
+const CONNECTION_WINDOW: u32 = MAX_STREAMS * STREAM_WINDOW;
 /// The same as for targets that speak HTTP/1.1.
-const MOST_HEAD_BYTES: u32 = 64 * 1024;
+const MAX_HEAD_BYTES: u32 = 64 * 1024;
 
 /// The connections to one target, for each worker.
 #[derive(Debug)]
-pub(crate) struct Http2Pool(Kept<Connection>);
+pub(crate) struct Http2Pool(PerWorkerPool<Connection>);
 
 #[derive(Debug, Clone)]
 struct Connection {
@@ -72,14 +72,14 @@ impl Http2Pool {
     pub(crate) fn new(workers: usize) -> Self {
         // The pool needs no limit of its own: it holds only connections needed in the last minute, and requests are
         // limited.
-        Self(Kept::new(workers, usize::MAX))
+        Self(PerWorkerPool::new(workers, usize::MAX))
     }
 
     /// Reserves a stream slot on an open connection with spare capacity.
     pub(crate) fn take(&self, worker: usize) -> Option<Http2Connection> {
         self.0.with(worker, |connections| {
             let mut open = connections.iter().filter(|one| !one.requests.is_closed());
-            let with_room = open.find(|one| one.usage.streams.load(Relaxed) < MOST_STREAMS);
+            let with_room = open.find(|one| one.usage.streams.load(Relaxed) < MAX_STREAMS);
             with_room.map(Connection::enter)
         })
     }
@@ -168,7 +168,7 @@ impl Http2Connection {
             .timer(TokioTimer::new())
             .initial_stream_window_size(STREAM_WINDOW)
             .initial_connection_window_size(CONNECTION_WINDOW)
-            .max_header_list_size(MOST_HEAD_BYTES)
+            .max_header_list_size(MAX_HEAD_BYTES)
             .handshake(TokioIo::new(stream))
             .await
             .map_err(io::Error::other)?;
@@ -205,7 +205,7 @@ impl Http2Connection {
         let request = outgoing.request(head, scheme, forwarded);
         let sent = self.connection.requests.try_send_request(request);
         let answer = sent.await.map(|mut answer| {
-            outgoing.is_acted_upon();
+            outgoing.discard_replay_buffer();
             // Only requests may have `TE` (RFC 9113 8.2.2), but h2 lets it through.
             answer.headers_mut().remove(TE);
             hop::trim(answer.headers_mut());
@@ -246,7 +246,7 @@ fn cause(error: &hyper::Error) -> Option<&h2::Error> {
 /// An outgoing request to an HTTP/2 target.
 #[derive(Debug)]
 pub(crate) struct Http2Request {
-    body: Option<Supply>,
+    body: Option<ReplayableBody>,
     replayable: bool,
 }
 
@@ -254,7 +254,7 @@ impl Http2Request {
     pub(crate) fn new(head: &request::Parts, body: Option<RequestBody>) -> Self {
         Self {
             replayable: head.method.is_safe() && body.is_none(),
-            body: body.map(Supply::new),
+            body: body.map(ReplayableBody::new),
         }
     }
 
@@ -265,20 +265,22 @@ impl Http2Request {
 
     /// Returns whether the body can be replayed from the start.
     fn is_whole(&self) -> bool {
-        self.body.as_ref().is_none_or(Supply::is_whole)
+        self.body.as_ref().is_none_or(ReplayableBody::is_whole)
     }
 
     /// Returns whether sending is blocked on more data from the client.
     pub(crate) fn waits_for_client(&self) -> bool {
-        self.body.as_ref().is_some_and(Supply::waits_for_client)
+        self.body
+            .as_ref()
+            .is_some_and(ReplayableBody::waits_for_client)
     }
 
     /// Returns whether the client aborted the body.
     pub(crate) fn broke_off(&self) -> bool {
-        self.body.as_ref().is_some_and(Supply::broke_off)
+        self.body.as_ref().is_some_and(ReplayableBody::broke_off)
     }
 
-    fn is_acted_upon(&self) {
+    fn discard_replay_buffer(&self) {
         if let Some(body) = &self.body {
             body.forget();
         }
@@ -291,14 +293,15 @@ impl Http2Request {
         forwarded: Forwarded<'_>,
     ) -> Request<OutgoingBody> {
         let body = self.body.as_ref();
-        let mut request = Request::new(body.map_or_else(OutgoingBody::empty, Supply::body));
+        let mut request = Request::new(body.map_or_else(OutgoingBody::empty, ReplayableBody::body));
         *request.method_mut() = head.method.clone();
         *request.version_mut() = Version::HTTP_2;
         *request.uri_mut() = uri(head, scheme);
         let headers = request.headers_mut();
         // The host is in the URI.
-        let stays = |name: &HeaderName| *name == HOST || is_pretended(name);
-        for (name, value) in hop::going_on(&head.headers).filter(|(name, _)| !stays(name)) {
+        let stays = |name: &HeaderName| *name == HOST || is_spoofed(name);
+        for (name, value) in hop::end_to_end_headers(&head.headers).filter(|(name, _)| !stays(name))
+        {
             let mut value = value.clone();
             if [AUTHORIZATION, COOKIE].contains(name) {
                 // Must not be indexed, by later hops either (RFC 7541 6.2.3 and 7.1.3).
@@ -338,7 +341,7 @@ pub(crate) struct Http2Answer {
     /// The response must have no body (RFC 9110 6.4.1), which h2 does not enforce.
     pub(super) is_bodiless: bool,
     /// The request body, which may still be streaming.
-    request: Option<Supply>,
+    request: Option<ReplayableBody>,
     /// Holds the stream slot until the response is finished.
     _connection: Http2Connection,
 }
@@ -359,7 +362,7 @@ impl Http2Answer {
     }
 
     pub(super) fn request_broke_off(&self) -> bool {
-        self.request.as_ref().is_some_and(Supply::broke_off)
+        self.request.as_ref().is_some_and(ReplayableBody::broke_off)
     }
 
     /// Finishes a complete response. Without a body, end-of-stream may arrive in a separate frame. The stream stays

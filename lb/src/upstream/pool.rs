@@ -10,12 +10,12 @@ use super::Http1Connection;
 
 /// A bounded list of connections for each worker.
 #[derive(Debug)]
-pub(super) struct Kept<T> {
+pub(super) struct PerWorkerPool<T> {
     most: usize,
     workers: Box<[Mutex<Vec<T>>]>,
 }
 
-impl<T> Kept<T> {
+impl<T> PerWorkerPool<T> {
     /// Creates a pool that holds up to `most` connections per worker.
     pub(super) fn new(workers: usize, most: usize) -> Self {
         Self {
@@ -50,12 +50,12 @@ impl<T> Kept<T> {
 
 /// The unused connections to one target that speaks HTTP/1.1. Boxed, because each request takes one out and puts it back.
 #[derive(Debug)]
-pub(crate) struct Pool(Kept<Box<Http1Connection>>);
+pub(crate) struct Pool(PerWorkerPool<Box<Http1Connection>>);
 
 impl Pool {
     /// Returns a pool that keeps at most `most` connections for each worker.
     pub(crate) fn new(workers: usize, most: usize) -> Self {
-        Self(Kept::new(workers, most))
+        Self(PerWorkerPool::new(workers, most))
     }
 
     /// Returns the most recently used connection that has been idle for less than `age`.
@@ -90,7 +90,7 @@ impl Pool {
         now: Instant,
         closed: impl Fn() -> bool,
     ) {
-        one.set_aside(now);
+        one.mark_idle(now);
         self.0.put(worker, one, closed);
     }
 
@@ -118,7 +118,7 @@ mod tests {
 
     #[test]
     fn nothing_is_kept_for_a_target_that_drains_or_beyond_the_bound() {
-        let kept = Kept::new(2, 1);
+        let kept = PerWorkerPool::new(2, 1);
         kept.put(0, 'a', || false);
         kept.put(0, 'b', || false);
         kept.put(1, 'c', || true);

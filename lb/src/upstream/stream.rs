@@ -16,7 +16,7 @@ use crate::socket::Socket;
 use crate::tls::Connector;
 
 /// The maximum TLS record size (RFC 8446 5.1). The peer cannot read a partial record.
-const MOST_OF_A_RECORD: usize = 16 * 1024;
+const MAX_TLS_RECORD_BYTES: usize = 16 * 1024;
 
 /// A connection to a target.
 #[derive(Debug)]
@@ -86,7 +86,7 @@ impl Transport for Stream {
     fn is_all_or_nothing(&self, length: usize) -> bool {
         match self {
             Self::Plain(_) => true,
-            Self::Tls(_) => length <= MOST_OF_A_RECORD,
+            Self::Tls(_) => length <= MAX_TLS_RECORD_BYTES,
         }
     }
 

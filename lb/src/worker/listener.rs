@@ -21,7 +21,7 @@ use crate::socket::Socket;
 const BACKLOG: i32 = 4096;
 /// Limits unsent response data in the kernel. Without a limit, the kernel buffers megabytes and the socket stays
 /// unwritable for minutes, so a slow client would appear stalled.
-const MOST_UNSENT: u32 = 128 * 1024;
+const MAX_UNSENT: u32 = 128 * 1024;
 
 /// A listener cannot be opened.
 #[derive(Debug, thiserror::Error)]
@@ -75,7 +75,7 @@ pub(crate) fn watch(
 ) -> Result<Vec<TcpListener>, BindError> {
     let watched = sockets.into_iter().map(|socket| {
         // The connections that it accepts inherit this.
-        SockRef::from(&socket).set_tcp_notsent_lowat(MOST_UNSENT)?;
+        SockRef::from(&socket).set_tcp_notsent_lowat(MAX_UNSENT)?;
         TcpListener::from_std(socket)
     });
     let watched = watched.collect::<io::Result<_>>();
@@ -127,7 +127,7 @@ pub(super) async fn accept(
                     proxy::serve(accepted, stream).await;
                 });
             }
-            Err(error) if is_the_clients(&error) => {}
+            Err(error) if is_connection_error(&error) => {}
             Err(error) => {
                 warn!(
                     port = listener.port,
@@ -141,7 +141,7 @@ pub(super) async fn accept(
 }
 
 /// Returns whether one connection failed, and not the listener (accept(2)).
-fn is_the_clients(error: &io::Error) -> bool {
+fn is_connection_error(error: &io::Error) -> bool {
     matches!(
         error.kind(),
         io::ErrorKind::ConnectionAborted

@@ -14,17 +14,22 @@ use super::{Entry, Zone, Zones};
 use crate::balance::drawn;
 
 /// The maximum number of addresses in a response, as in Route 53.
-const MOST_ADDRESSES: usize = 8;
+const MAX_ADDRESSES: usize = 8;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Over {
+pub(crate) enum DnsTransport {
     Udp,
     Tcp,
 }
 
 impl Zones {
     /// Returns `None` for anything but a query, so that two servers never reply to each other in a loop.
-    pub(crate) fn respond(&self, query: &[u8], client: IpAddr, over: Over) -> Option<Vec<u8>> {
+    pub(crate) fn respond(
+        &self,
+        query: &[u8],
+        client: IpAddr,
+        over: DnsTransport,
+    ) -> Option<Vec<u8>> {
         let query = Message::from_vec(query).ok()?;
         if query.metadata.message_type != MessageType::Query {
             return None;
@@ -40,7 +45,7 @@ impl Zones {
         response.metadata.response_code = self.fill(&mut response, &query, client.to_canonical());
         let bytes = response.to_vec().ok()?;
         let room = query.max_payload().min(DEFAULT_MAX_PAYLOAD_LEN);
-        if over == Over::Udp && bytes.len() > usize::from(room) {
+        if over == DnsTransport::Udp && bytes.len() > usize::from(room) {
             return response.truncate().to_vec().ok();
         }
         Some(bytes)
@@ -138,7 +143,7 @@ fn choose(entries: &[Entry], asked: RecordType, client: IpAddr) -> Vec<&Entry> {
         return Vec::from_iter(drawn(rand::random(), weighted));
     }
     best.shuffle(&mut rand::rng());
-    best.truncate(MOST_ADDRESSES);
+    best.truncate(MAX_ADDRESSES);
     best
 }
 

@@ -8,7 +8,7 @@ use tokio::sync::watch;
 use tokio_util::task::AbortOnDropHandle;
 use tracing::info;
 
-use crate::health::{Health, HealthCheck, Question, State};
+use crate::health::{Health, HealthCheck, ProbeKind, State};
 use crate::probe::{connector, probe};
 use crate::protocol::Transport;
 
@@ -23,9 +23,9 @@ impl Check {
     pub(super) fn start(address: IpAddr, url: &Url) -> Self {
         let address = SocketAddr::new(address, url.port_or_known_default().unwrap_or_default());
         let (question, transport) = match url.scheme() {
-            "http" => (Question::Http1, Transport::Plain),
-            "https" => (Question::Http1, Transport::Tls),
-            _ => (Question::Connection, Transport::Plain),
+            "http" => (ProbeKind::Http1, Transport::Plain),
+            "https" => (ProbeKind::Http1, Transport::Tls),
+            _ => (ProbeKind::Connection, Transport::Plain),
         };
         let query = url.query().map(|query| format!("?{query}"));
         let check = HealthCheck {

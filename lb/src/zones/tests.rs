@@ -29,13 +29,13 @@ fn query(asked: &str, kind: RecordType) -> Vec<u8> {
     Message::query().add_query(question).to_vec().unwrap()
 }
 
-fn ask(zones: &Zones, asked: &str, kind: RecordType, over: Over) -> Message {
+fn ask(zones: &Zones, asked: &str, kind: RecordType, over: DnsTransport) -> Message {
     let answer = zones.respond(&query(asked, kind), CLIENT.into(), over);
     Message::from_vec(&answer.unwrap()).unwrap()
 }
 
 fn addresses(zones: &Zones) -> Vec<String> {
-    let answers = ask(zones, "www.shop.test", RecordType::A, Over::Udp).answers;
+    let answers = ask(zones, "www.shop.test", RecordType::A, DnsTransport::Udp).answers;
     answers.iter().map(|one| one.data.to_string()).collect()
 }
 
@@ -87,7 +87,7 @@ fn what_is_missing_is_told_from_what_is_not_ours() {
         ("workshop.test", A, (Refused, 0, 0)),
         ("shop.test", AXFR, (Refused, 0, 0)),
     ] {
-        let got = ask(&zones, asked, kind, Over::Udp);
+        let got = ask(&zones, asked, kind, DnsTransport::Udp);
         assert_eq!(got.queries[0].name().to_ascii(), format!("{asked}."));
         let got = (
             got.metadata.response_code,
@@ -102,8 +102,8 @@ fn what_is_missing_is_told_from_what_is_not_ours() {
 fn a_long_answer_needs_tcp() {
     let zones = zones(&["a", "b", "c"].map(|one| json!({"type": "TXT", "value": one.repeat(255)})));
     let over = |over| ask(&zones, "www.shop.test", RecordType::TXT, over);
-    assert!(over(Over::Udp).metadata.truncation);
-    assert_eq!(over(Over::Tcp).answers.len(), 3);
+    assert!(over(DnsTransport::Udp).metadata.truncation);
+    assert_eq!(over(DnsTransport::Tcp).answers.len(), 3);
 }
 
 proptest! {
@@ -111,9 +111,9 @@ proptest! {
     fn the_answer_to_a_damaged_query_is_small_and_gets_no_answer(at in 0..31_usize, byte: u8) {
         let (zones, mut query) = (zones(&[json!({})]), query("www.shop.test", RecordType::A));
         query[at] = byte;
-        if let Some(answer) = zones.respond(&query, CLIENT.into(), Over::Udp) {
+        if let Some(answer) = zones.respond(&query, CLIENT.into(), DnsTransport::Udp) {
             prop_assert!(answer.len() <= 512);
-            prop_assert_eq!(zones.respond(&answer, CLIENT.into(), Over::Udp), None);
+            prop_assert_eq!(zones.respond(&answer, CLIENT.into(), DnsTransport::Udp), None);
         }
     }
 }
@@ -121,7 +121,7 @@ proptest! {
 #[test]
 fn a_delegated_name_gets_a_referral() {
     let zones = zones(&[json!({"name": "eu.shop.test", "type": "NS", "value": "ns.other.test"})]);
-    let response = ask(&zones, "www.eu.shop.test", RecordType::A, Over::Udp);
+    let response = ask(&zones, "www.eu.shop.test", RecordType::A, DnsTransport::Udp);
     assert!(!response.metadata.authoritative && response.answers.is_empty());
     assert_eq!(response.authorities[0].data.to_string(), "ns.other.test.");
 }
@@ -130,7 +130,7 @@ fn a_delegated_name_gets_a_referral() {
 fn a_long_text_is_served_whole() {
     let text = "k".repeat(600);
     let zones = zones(&[json!({"type": "TXT", "value": text})]);
-    let response = ask(&zones, "www.shop.test", RecordType::TXT, Over::Tcp);
+    let response = ask(&zones, "www.shop.test", RecordType::TXT, DnsTransport::Tcp);
     assert_eq!(response.answers[0].data.to_string(), text);
 }
 
@@ -144,10 +144,13 @@ fn fuzz_zone_queries() {
     let seeds = ["www.shop.test", "a.b.apps.shop.test", "a.eu.shop.test"]
         .map(|name| query(name, RecordType::ANY));
     roadstead_fuzz::run(&seeds, |input| {
-        if let Some(response) = zones.respond(input, CLIENT.into(), Over::Udp) {
+        if let Some(response) = zones.respond(input, CLIENT.into(), DnsTransport::Udp) {
             assert_eq!(response[..2], input[..2]);
             assert!(response.len() <= hickory_proto::op::DEFAULT_MAX_PAYLOAD_LEN.into());
-            assert_eq!(zones.respond(&response, CLIENT.into(), Over::Udp), None);
+            assert_eq!(
+                zones.respond(&response, CLIENT.into(), DnsTransport::Udp),
+                None
+            );
         }
     });
 }

@@ -296,7 +296,7 @@ async fn who_waits_to_be_told_to_go_on_is_told_and_nobody_else() {
     let mut recorder = Recorder::of_parts().await;
     let lb = Lb::start(&[target("b", recorder.address())]).await;
     let mut failures = Vec::new();
-    for (name, head, sent, is_told) in bodies::EXPECTATIONS {
+    for (name, head, sent, is_supported_key) in bodies::EXPECTATIONS {
         let _rule = Rule(name);
         recorder.forget();
         let mut connection = lb.connect().await;
@@ -308,13 +308,13 @@ async fn who_waits_to_be_told_to_go_on_is_told_and_nobody_else() {
         // Any unexpected 100 (Continue) has been sent by the time the target has the head.
         let head = recorder.next().await;
         let mut statuses = Vec::new();
-        if is_told {
+        if is_supported_key {
             statuses.push(connection.head().await.map(|answer| answer.status));
         }
         connection.send(rest).await;
         statuses.push(connection.head().await.map(|answer| answer.status));
         let expected = [Some(100), Some(204)];
-        if statuses != expected[usize::from(!is_told)..] {
+        if statuses != expected[usize::from(!is_supported_key)..] {
             failures.push(format!("{name}: {statuses:?}"));
             continue;
         }

@@ -73,12 +73,12 @@ async fn what_a_guess_could_find_out_is_never_indexed() {
     connection
         .send("GET / HTTP/1.1\r\nHost: lb\r\nAuthorization: Basic a\r\nCookie: b=c\r\n\r\n")
         .await;
-    let is_there = |bytes: &Vec<u8>| {
+    let is_stored = |bytes: &Vec<u8>| {
         [AUTHORIZATION, COOKIE]
             .iter()
             .all(|begin| bytes.windows(2).any(|two| two == *begin))
     };
-    within(bytes.wait_for(is_there)).await.unwrap();
+    within(bytes.wait_for(is_stored)).await.unwrap();
 }
 
 #[tokio::test]

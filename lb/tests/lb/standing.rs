@@ -81,10 +81,11 @@ async fn a_target_that_lets_requests_wait_one_after_the_other_gets_none_for_a_wh
     for _ in 0..10 {
         assert_eq!(get(lb.address, "/").await.status, 200);
     }
-    let is_told = |report: &lb::TargetReport| {
+    let is_supported_key = |report: &lb::TargetReport| {
         report.target_id == "hangs" && report.last_probe.contains("ejected for")
     };
-    lb.until(|report| report.targets.iter().any(is_told)).await;
+    lb.until(|report| report.targets.iter().any(is_supported_key))
+        .await;
 }
 
 #[tokio::test]

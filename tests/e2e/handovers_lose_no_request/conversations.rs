@@ -30,7 +30,7 @@ const GRPC: HeaderValue = HeaderValue::from_static("application/grpc");
 const PREFIX: [u8; 5] = [0, 0, 0, 0, 1];
 
 /// One stream of each kind through the same load balancer. Every read must return the most recently sent message.
-pub(crate) struct Conversations {
+pub(crate) struct LongLivedStreams {
     /// The byte that the targets send. Dropping the sender ends their responses.
     words: watch::Sender<u8>,
     answer: Incoming,
@@ -39,7 +39,7 @@ pub(crate) struct Conversations {
     connection: TcpStream,
 }
 
-impl Conversations {
+impl LongLivedStreams {
     /// Starts a load balancer with these settings, and opens one stream of each kind.
     pub(crate) async fn start(name: &str, settings: &str) -> anyhow::Result<(Alone, Self)> {
         let (http, tcp) = (free_port()?, free_port()?);

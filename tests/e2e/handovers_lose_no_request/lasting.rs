@@ -12,7 +12,7 @@ use tokio::net::TcpStream;
 use tokio::time::timeout;
 
 use super::alone::{Alone, DEADLINE, TAKEN_OVER};
-use super::conversations::Conversations;
+use super::conversations::LongLivedStreams;
 
 /// The message that a worker logs when it closes connections with requests in flight.
 const CUT: &str = "closing connections that still have requests in flight";
@@ -35,7 +35,7 @@ async fn asked_once(alone: &Alone) -> anyhow::Result<TcpStream> {
 #[tokio::test]
 async fn what_lasts_goes_on_after_stop_timeout_and_ends_in_order() -> anyhow::Result<()> {
     let settings = "stop_timeout = \"1s\"\nhandover_timeout = \"60s\"";
-    let (mut alone, mut lasting) = Conversations::start("rs-handover-lasts", settings).await?;
+    let (mut alone, mut lasting) = LongLivedStreams::start("rs-handover-lasts", settings).await?;
     let mut unused = asked_once(&alone).await?;
     let old = alone.balancer.pid()?;
     alone.balancer.begin_handover()?;
@@ -55,7 +55,7 @@ async fn what_lasts_goes_on_after_stop_timeout_and_ends_in_order() -> anyhow::Re
 #[tokio::test]
 async fn what_lasts_longer_than_handover_timeout_is_cut() -> anyhow::Result<()> {
     let settings = "handover_timeout = \"1s\"";
-    let (mut alone, lasting) = Conversations::start("rs-handover-cut", settings).await?;
+    let (mut alone, lasting) = LongLivedStreams::start("rs-handover-cut", settings).await?;
     alone.balancer.begin_handover()?;
     lasting.are_cut().await?;
     alone.balancer.end_handover().await?;
@@ -68,7 +68,7 @@ async fn what_lasts_longer_than_handover_timeout_is_cut() -> anyhow::Result<()> 
 /// processes must exit promptly.
 async fn stops(name: &str, both: bool) -> anyhow::Result<()> {
     let settings = "stop_timeout = \"1s\"\nhandover_timeout = \"60s\"";
-    let (mut alone, lasting) = Conversations::start(name, settings).await?;
+    let (mut alone, lasting) = LongLivedStreams::start(name, settings).await?;
     alone.balancer.begin_handover()?;
     alone.has_said(TAKEN_OVER, 1).await?;
     let successor = alone.successor()?;

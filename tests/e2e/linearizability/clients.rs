@@ -5,7 +5,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use anyhow::Context;
-use roadstead_client::did_nothing;
+use roadstead_client::is_safe_to_retry;
 use roadstead_tests::proto::ecs::{
     CreateServiceRequest, DescribeServicesRequest, UpdateServiceRequest,
 };
@@ -143,7 +143,7 @@ async fn write(client: &Client, service: &str, value: Value) -> Outcome {
     };
     match ecs.update_service(request).await {
         Ok(_) => Outcome::Done(Operation::Write(value)),
-        Err(status) if did_nothing(&status) => Outcome::Nothing,
+        Err(status) if is_safe_to_retry(&status) => Outcome::Nothing,
         Err(_) => Outcome::Unknown,
     }
 }

@@ -11,7 +11,7 @@ use roadstead_tests::web::free_port;
 use roadstead_tests::{Cluster, Process, binaries, eventually};
 use serde_json::json;
 
-const WORDS: &str = r#"
+const SHELL_PRELUDE: &str = r#"
 WEST=127.0.0.2 EAST=127.0.0.3
 ctl() { "$CTL" "$@"; }
 west() { ctl --region west "$@"; }
@@ -85,7 +85,7 @@ impl World {
     /// Runs shell commands and returns their stdout. On failure, the error contains their stderr.
     pub(crate) fn run(&self, lines: &str) -> anyhow::Result<String> {
         let output = Command::new("timeout")
-            .args(["60", "bash", "-ec", &format!("{WORDS}{lines}")])
+            .args(["60", "bash", "-ec", &format!("{SHELL_PRELUDE}{lines}")])
             .current_dir(self.west.directory())
             .env_clear()
             .env("PATH", "/usr/bin:/bin")

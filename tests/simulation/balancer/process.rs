@@ -29,7 +29,7 @@ const CUT_GRACE: Duration = Duration::from_millis(500);
 type Key = (String, String);
 
 #[derive(Debug)]
-enum Due {
+enum ScheduledEvent {
     /// A client sends a request to a group.
     Ask(String),
     /// A request reaches its target, or fails to connect.
@@ -73,7 +73,7 @@ pub(super) struct Process {
     targets: BTreeMap<Key, Target>,
     requests: BTreeMap<u64, Request>,
     counts: BTreeMap<String, DeploymentCounts>,
-    due: BTreeMap<(Instant, u64), Due>,
+    due: BTreeMap<(Instant, u64), ScheduledEvent>,
     next: u64,
     turn: usize,
     changed: bool,
@@ -108,12 +108,12 @@ impl Process {
         if let Some(table) = saved {
             process.receive(table);
         }
-        process.plan(Duration::ZERO, Due::Report);
+        process.plan(Duration::ZERO, ScheduledEvent::Report);
         process.report();
         process
     }
 
-    fn plan(&mut self, after: Duration, what: Due) {
+    fn plan(&mut self, after: Duration, what: ScheduledEvent) {
         self.next += 1;
         self.due.insert((Instant::now() + after, self.next), what);
     }
@@ -138,19 +138,19 @@ impl Process {
         }
     }
 
-    fn happen(&mut self, what: Due) {
+    fn happen(&mut self, what: ScheduledEvent) {
         match what {
-            Due::Ask(group) => self.ask(group),
-            Due::Arrive(request) => self.arrive(request),
-            Due::Answer(request) => self.answer(request),
-            Due::Probe(key, prober) => self.probe(key, prober),
-            Due::Probed(key, prober, answer) => self.probed(key, prober, answer),
-            Due::Report => {
+            ScheduledEvent::Ask(group) => self.ask(group),
+            ScheduledEvent::Arrive(request) => self.arrive(request),
+            ScheduledEvent::Answer(request) => self.answer(request),
+            ScheduledEvent::Probe(key, prober) => self.probe(key, prober),
+            ScheduledEvent::Probed(key, prober, answer) => self.probed(key, prober, answer),
+            ScheduledEvent::Report => {
                 self.changed = true;
-                self.plan(REPORT_INTERVAL, Due::Report);
+                self.plan(REPORT_INTERVAL, ScheduledEvent::Report);
             }
-            Due::Deadline => self.cut_overdue(),
-            Due::Save(table) => {
+            ScheduledEvent::Deadline => self.cut_overdue(),
+            ScheduledEvent::Save(table) => {
                 self.saved = self.saved.max(table.revision);
                 self.world.balancers.save(self.number, *table);
                 self.changed = true;
@@ -176,7 +176,7 @@ impl Process {
                     .any(|one| one.target_group_arn == *arn)
             };
             if !self.table.as_ref().is_some_and(known) {
-                self.plan(Duration::from_millis(10), Due::Ask(arn.clone()));
+                self.plan(Duration::from_millis(10), ScheduledEvent::Ask(arn.clone()));
             }
             for target in &group.targets {
                 let key = (arn.clone(), target.target_id.clone());
@@ -189,7 +189,7 @@ impl Process {
         // Saving is sometimes slow, as on a busy disk, and reports do not wait for it.
         let slow = if self.random.chance(10) { 2_000 } else { 100 };
         let later = self.random.milliseconds(1, slow);
-        self.plan(later, Due::Save(Box::new(table.clone())));
+        self.plan(later, ScheduledEvent::Save(Box::new(table.clone())));
         self.table = Some(table);
         self.changed = true;
     }
@@ -218,7 +218,10 @@ impl Process {
         // Restart probing immediately.
         if begins || target.suspect != wanted.suspect || target.check != check {
             target.prober += 1;
-            self.plan(Duration::ZERO, Due::Probe(key.clone(), target.prober));
+            self.plan(
+                Duration::ZERO,
+                ScheduledEvent::Probe(key.clone(), target.prober),
+            );
         }
         target.suspect = wanted.suspect;
         target.check = check;
@@ -228,8 +231,8 @@ impl Process {
             target.draining = true;
             target.draining_since = revision;
             target.deadline = Some(Instant::now() + left);
-            self.plan(left, Due::Deadline);
-            self.plan(left + CUT_GRACE, Due::Deadline);
+            self.plan(left, ScheduledEvent::Deadline);
+            self.plan(left + CUT_GRACE, ScheduledEvent::Deadline);
         }
         target
     }
@@ -242,16 +245,18 @@ impl Process {
             return;
         }
         let (answer, after) = match self.look(&target.address, target.port, &key.1) {
-            Look::Container(Image::Sick) => (Answer::Bad, self.random.milliseconds(2, 40)),
-            Look::Container(_) => (Answer::Good, self.random.milliseconds(2, 40)),
-            Look::Nobody => (Answer::Unreachable, self.random.milliseconds(1, 5)),
-            Look::Silence if target.suspect => (Answer::Unreachable, Duration::from_millis(500)),
-            Look::Silence => {
+            ConnectResult::Container(Image::Sick) => (Answer::Bad, self.random.milliseconds(2, 40)),
+            ConnectResult::Container(_) => (Answer::Good, self.random.milliseconds(2, 40)),
+            ConnectResult::Nobody => (Answer::Unreachable, self.random.milliseconds(1, 5)),
+            ConnectResult::Silence if target.suspect => {
+                (Answer::Unreachable, Duration::from_millis(500))
+            }
+            ConnectResult::Silence => {
                 let timeout = u64::from(target.check.timeout_seconds);
                 (Answer::Bad, Duration::from_secs(timeout))
             }
         };
-        self.plan(after, Due::Probed(key, prober, answer));
+        self.plan(after, ScheduledEvent::Probed(key, prober, answer));
     }
 
     fn probed(&mut self, key: Key, prober: u64, answer: Answer) {
@@ -265,18 +270,18 @@ impl Process {
             self.changed = true;
         }
         let pause = target.health.pause(&target.check, target.suspect);
-        self.plan(pause, Due::Probe(key, prober));
+        self.plan(pause, ScheduledEvent::Probe(key, prober));
     }
 
     /// Returns the result of connecting to an address now.
-    fn look(&self, address: &str, port: u32, task: &str) -> Look {
+    fn look(&self, address: &str, port: u32, task: &str) -> ConnectResult {
         let Some(host) = self
             .world
             .hosts
             .iter()
             .find(|one| one.machine().address == address)
         else {
-            return Look::Silence;
+            return ConnectResult::Silence;
         };
         let peer = Peer::Host(host.number());
         if !self
@@ -284,13 +289,13 @@ impl Process {
             .network
             .connects(Peer::Balancer(self.number), peer)
         {
-            return Look::Silence;
+            return ConnectResult::Silence;
         }
         let machine = host.machine();
         let container = machine.containers.get(task);
         match container.filter(|one| u32::from(one.host_port) == port) {
-            Some(container) => Look::Container(container.image),
-            None => Look::Nobody,
+            Some(container) => ConnectResult::Container(container.image),
+            None => ConnectResult::Nobody,
         }
     }
 
@@ -338,7 +343,7 @@ impl Process {
 }
 
 /// The result of connecting to an address.
-enum Look {
+enum ConnectResult {
     Container(Image),
     /// The connection is refused.
     Nobody,

@@ -17,7 +17,7 @@ use crate::world::World;
 const CPU_UNITS: u32 = 1024;
 const MEMORY_MIB: u32 = 1000;
 /// The retry interval while waiting for a port to be released.
-const AGAIN: Duration = Duration::from_millis(100);
+const RETRY_INTERVAL: Duration = Duration::from_millis(100);
 
 /// An image's behavior, which its name determines.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -55,7 +55,7 @@ pub(crate) struct Container {
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Wanted {
+enum DesiredPhase {
     Running,
     Stopped,
     Gone,
@@ -72,7 +72,7 @@ enum Phase {
 #[derive(Debug)]
 struct Record {
     definition: DesiredTask,
-    wanted: Wanted,
+    wanted: DesiredPhase,
     phase: Phase,
     /// The stop code and its reason, for a task that stopped by itself.
     cause: Option<(&'static str, &'static str)>,
@@ -151,13 +151,15 @@ impl Machine {
         for desired in set.tasks {
             gone.retain(|task| *task != desired.task_id);
             let wanted = match desired.desired_status.as_str() {
-                "STOPPED" => Wanted::Stopped,
-                _ => Wanted::Running,
+                "STOPPED" => DesiredPhase::Stopped,
+                _ => DesiredPhase::Running,
             };
             if let Some(record) = self.records.get_mut(&desired.task_id) {
                 // A stop is final.
                 record.wanted = match (record.wanted, wanted) {
-                    (Wanted::Stopped | Wanted::Gone, Wanted::Running) => Wanted::Stopped,
+                    (DesiredPhase::Stopped | DesiredPhase::Gone, DesiredPhase::Running) => {
+                        DesiredPhase::Stopped
+                    }
                     (_, wanted) => wanted,
                 };
             } else {
@@ -172,31 +174,31 @@ impl Machine {
             let is_disputed =
                 generation.is_some_and(|generation| self.volumes.disputed.contains(&generation));
             if let Some(record) = self.records.get_mut(&task).filter(|_| !is_disputed) {
-                record.wanted = Wanted::Gone;
+                record.wanted = DesiredPhase::Gone;
             }
         }
     }
 
     /// A task that is past PENDING and not on record is lost, and never started again.
-    fn admit(&mut self, world: &World, desired: DesiredTask, wanted: Wanted, now: Instant) {
+    fn admit(&mut self, world: &World, desired: DesiredTask, wanted: DesiredPhase, now: Instant) {
         let fresh = matches!(
             desired.known_status.as_str(),
             "" | "PENDING" | "PROVISIONING"
         ) || world.plan.plant == Plant::AgentForgets;
         let slow = if self.random.chance(5) { 5_000 } else { 1_500 };
         let (phase, cause) = match (wanted, fresh) {
-            (Wanted::Running, true) => {
+            (DesiredPhase::Running, true) => {
                 let due = now + self.random.milliseconds(100, slow);
                 (Phase::Pending { due }, None)
             }
-            (Wanted::Running, false) => {
+            (DesiredPhase::Running, false) => {
                 let lost = (
                     "EssentialContainerExited",
                     "The container instance has lost the task",
                 );
                 (Phase::Stopped, Some(lost))
             }
-            (Wanted::Stopped | Wanted::Gone, _) => (Phase::Stopped, None),
+            (DesiredPhase::Stopped | DesiredPhase::Gone, _) => (Phase::Stopped, None),
         };
         let record = Record {
             wanted,
@@ -219,7 +221,7 @@ impl Machine {
             self.step_task(world, task, now);
         }
         self.records
-            .retain(|_, one| one.wanted != Wanted::Gone || one.phase != Phase::Stopped);
+            .retain(|_, one| one.wanted != DesiredPhase::Gone || one.phase != Phase::Stopped);
         let pending = self
             .records
             .values()
@@ -234,7 +236,7 @@ impl Machine {
         let Some(record) = self.records.get_mut(task) else {
             return;
         };
-        let ending = record.wanted != Wanted::Running;
+        let ending = record.wanted != DesiredPhase::Running;
         match record.phase {
             Phase::Pending { .. } if ending => record.stop(world),
             Phase::Pending { due } if due <= now => self.launch(world, task, now),
@@ -273,7 +275,7 @@ impl Machine {
         let unknown = self.containers.iter().filter(|(other, _)| {
             self.records
                 .get(*other)
-                .is_some_and(|record| record.wanted == Wanted::Gone)
+                .is_some_and(|record| record.wanted == DesiredPhase::Gone)
         });
         let held = Vec::from_iter(unknown.map(|(_, container)| container.generation));
         let Some(record) = self.records.get_mut(task) else {
@@ -282,7 +284,9 @@ impl Machine {
         let generation = record.definition.volume_generations.get(VOLUME).copied();
         // A restarted agent mounts no volume before its first desired set, and no agent mounts one that an unknown task still has.
         if generation.is_some() && (self.revision == 0 || held.contains(&generation)) {
-            record.phase = Phase::Pending { due: now + AGAIN };
+            record.phase = Phase::Pending {
+                due: now + RETRY_INTERVAL,
+            };
             return;
         }
         let definition = record
@@ -304,7 +308,9 @@ impl Machine {
             .and_then(|mapping| mapping.host_port);
         let fixed = u16::try_from(fixed.unwrap_or(0)).unwrap_or(0);
         if fixed != 0 && self.containers.values().any(|one| one.host_port == fixed) {
-            record.phase = Phase::Pending { due: now + AGAIN };
+            record.phase = Phase::Pending {
+                due: now + RETRY_INTERVAL,
+            };
             return;
         }
         if fixed == 0 {
@@ -359,7 +365,7 @@ impl Record {
     }
 
     fn observed(&self) -> ObservedTask {
-        let ending = self.wanted != Wanted::Running;
+        let ending = self.wanted != DesiredPhase::Running;
         let (status, container_status) = match self.phase {
             Phase::Stopped => ("STOPPED", "STOPPED"),
             Phase::Running { .. } if ending => ("STOPPING", "RUNNING"),

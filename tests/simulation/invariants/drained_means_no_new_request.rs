@@ -10,11 +10,11 @@ use roadstead_core::state::task::{DesiredStatus, LastStatus};
 use roadstead_core::{ClusterState, Command};
 
 use super::Name::DrainedMeansNoNewRequest;
-use crate::plan::Trouble;
+use crate::plan::FaultScope;
 use crate::world::{World, lock};
 
 /// The load balancers that have drained each task.
-pub(crate) type LetGo = BTreeMap<String, BTreeSet<String>>;
+pub(crate) type DrainedBy = BTreeMap<String, BTreeSet<String>>;
 
 pub(crate) fn check(world: &World, before: &ClusterState, command: &Command, after: &ClusterState) {
     if let Command::FinishDrain { task } = command
@@ -73,7 +73,7 @@ pub(crate) fn sends(world: &World, node: &str, task: &str) {
 /// Called when a load balancer fails a client's request.
 pub(crate) fn fails(world: &World, node: &str, group: &str, why: &str) {
     world.note(format_args!("{node} fails a request to {group}: {why}"));
-    if world.plan.trouble == Trouble::Servers {
+    if world.plan.trouble == FaultScope::Servers {
         let text = format!("{node} fails a request to {group}: {why}");
         world.violated(DrainedMeansNoNewRequest, text);
     }

@@ -14,13 +14,13 @@ use crate::host::Machine;
 use crate::world::{World, lock};
 
 /// Where each task was started.
-pub(crate) type Started = BTreeMap<String, String>;
+pub(crate) type StartedTasks = BTreeMap<String, String>;
 /// The last acknowledged state of each service.
-pub(crate) type Wishes = BTreeMap<ServiceId, Wish>;
+pub(crate) type ExpectedServices = BTreeMap<ServiceId, ExpectedService>;
 
 /// The expected state of a service.
 #[derive(Debug, Clone)]
-pub(crate) enum Wish {
+pub(crate) enum ExpectedService {
     Is(Box<ServiceSpec>),
     Deleted,
     /// The last write may or may not have been applied.
@@ -77,11 +77,13 @@ pub(crate) fn wishes_are_kept(world: &World) {
     for (id, wish) in &lock(&world.ledger).wishes {
         let service = state.services.get(id);
         let kept = match wish {
-            Wish::Unknown => true,
-            Wish::Is(spec) => {
+            ExpectedService::Unknown => true,
+            ExpectedService::Is(spec) => {
                 service.is_some_and(|one| one.status == ServiceStatus::Active && one.spec == **spec)
             }
-            Wish::Deleted => service.is_none_or(|one| one.status != ServiceStatus::Active),
+            ExpectedService::Deleted => {
+                service.is_none_or(|one| one.status != ServiceStatus::Active)
+            }
         };
         if !kept {
             let spec = service.map(|service| (service.status, &service.spec));

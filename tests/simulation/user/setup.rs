@@ -13,8 +13,8 @@ use roadstead_core::state::service::{
     RolloutConfiguration, ServiceLoadBalancer, ServiceSettings, ServiceSpec, TrafficStep,
 };
 use roadstead_core::state::target_group::{
-    Algorithm, Capacity, Declared, HealthCheckProtocol, ProtocolVersion, ProxyProtocol, Stickiness,
-    TargetGroupSpec, TargetHealthCheck, TargetProtocol,
+    Algorithm, Capacity, DeclaredTargetSettings, HealthCheckProtocol, ProtocolVersion,
+    ProxyProtocol, Stickiness, TargetGroupSpec, TargetHealthCheck, TargetProtocol,
 };
 use roadstead_core::state::task_definition::{
     AdvancedParameters, ContainerDefinition, ContainerHealthCheck, NetworkMode, NewTaskDefinition,
@@ -87,7 +87,7 @@ fn target_group() -> TargetGroupSpec {
         capacity: Capacity::default(),
         prefers_own_zone: false,
         elsewhere: Default::default(),
-        declared: Declared::default(),
+        declared: DeclaredTargetSettings::default(),
     }
 }
 

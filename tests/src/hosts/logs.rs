@@ -5,16 +5,16 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 /// Text to print when the test's thread exits.
-struct Last(String);
+struct DeferredOutput(String);
 
-impl Drop for Last {
+impl Drop for DeferredOutput {
     fn drop(&mut self) {
         eprint!("{}", self.0);
     }
 }
 
 thread_local! {
-    static LAST: RefCell<Last> = const { RefCell::new(Last(String::new())) };
+    static LAST: RefCell<DeferredOutput> = const { RefCell::new(DeferredOutput(String::new())) };
 }
 
 /// Prints a text after the error that the test returns, so that a report which is cut short still has the cause.

@@ -8,12 +8,12 @@ use roadstead_client::with_causes;
 use serde::Serialize;
 
 use super::histogram::Histogram;
-use crate::http::{Answer, Failure};
+use crate::http::{Failure, HttpResponse};
 
 /// How many failure messages are stored. All failures are counted.
-const KEPT_FAILURES: usize = 20;
+const MAX_STORED_FAILURES: usize = 20;
 /// How many distinct first words of response bodies are tracked.
-const KEPT_ANSWERS: usize = 16;
+const MAX_DISTINCT_RESPONSES: usize = 16;
 
 #[derive(Debug, Default)]
 pub(super) struct Counts {
@@ -27,12 +27,12 @@ pub(super) struct Counts {
 }
 
 impl Counts {
-    pub(super) fn succeeded(&mut self, answer: &Answer, latency: Duration) {
+    pub(super) fn succeeded(&mut self, answer: &HttpResponse, latency: Duration) {
         self.ok += 1;
         self.latency.record(latency);
         let text = answer.text();
         let word = text.split_whitespace().next().unwrap_or("").to_owned();
-        if self.answers.contains_key(&word) || self.answers.len() < KEPT_ANSWERS {
+        if self.answers.contains_key(&word) || self.answers.len() < MAX_DISTINCT_RESPONSES {
             *self.answers.entry(word).or_default() += 1;
         }
     }
@@ -40,7 +40,7 @@ impl Counts {
     pub(super) fn failed(&mut self, failure: &Failure, at: Duration) {
         self.failed += 1;
         *self.kinds.entry(failure.kind()).or_default() += 1;
-        if self.first_failures.len() < KEPT_FAILURES {
+        if self.first_failures.len() < MAX_STORED_FAILURES {
             self.first_failures.push(FailureAt {
                 at_ms: millis(at),
                 what: with_causes(failure),

@@ -10,7 +10,7 @@ use nix::sys::wait::{WaitPidFlag, WaitStatus, waitpid};
 use nix::unistd::Pid;
 
 #[derive(Debug)]
-pub(super) enum Life {
+pub(super) enum ProcessHandle {
     Started(Child),
     /// An orphan that was reparented to this process.
     Adopted(u32),
@@ -21,7 +21,7 @@ pub(super) fn adopt_orphans() -> io::Result<()> {
     Ok(set_child_subreaper(true)?)
 }
 
-impl Life {
+impl ProcessHandle {
     pub(super) fn pid(&self) -> u32 {
         match self {
             Self::Started(child) => child.id(),

@@ -12,10 +12,10 @@ fn mapping(container_port: i32, host_port: i32) -> PortMapping {
     }
 }
 
-fn taken(ports: &[u16]) -> Taken {
-    Taken {
+fn taken(ports: &[u16]) -> Allocations {
+    Allocations {
         ports: ports.iter().map(|port| (Protocol::Tcp, *port)).collect(),
-        ..Taken::default()
+        ..Allocations::default()
     }
 }
 
@@ -45,7 +45,7 @@ fn one_container_gets_different_ports() {
         NetworkMode::Bridge,
         &mappings,
         None,
-        &Taken::default(),
+        &Allocations::default(),
         FREE,
     );
     assert_eq!(ports(got), Ok(vec![100, 101]));
@@ -59,7 +59,7 @@ fn a_port_that_was_given_back_is_used_again_last() {
             NetworkMode::Bridge,
             &[mapping(80, 0)],
             None,
-            &Taken::default(),
+            &Allocations::default(),
             FREE,
         ))
     };
@@ -78,16 +78,16 @@ fn a_range_that_is_used_up_is_an_error() {
 fn a_static_port_is_given_or_refused() {
     let mut pool = pool();
     let wish = [mapping(80, 8080)];
-    let mut attach = |taken: &Taken, is_free: fn(Protocol, u16) -> bool| {
+    let mut attach = |taken: &Allocations, is_free: fn(Protocol, u16) -> bool| {
         ports(pool.attach(NetworkMode::Bridge, &wish, None, taken, is_free))
     };
-    assert_eq!(attach(&Taken::default(), FREE), Ok(vec![8080]));
+    assert_eq!(attach(&Allocations::default(), FREE), Ok(vec![8080]));
     assert_eq!(
         attach(&taken(&[8080]), FREE),
         Err(AllocationError::Held(8080))
     );
     assert_eq!(
-        attach(&Taken::default(), |_, _| false),
+        attach(&Allocations::default(), |_, _| false),
         Err(AllocationError::InUse(8080))
     );
 }
@@ -103,7 +103,7 @@ fn host_mode_has_the_container_s_ports_and_no_address() {
 
 #[test]
 fn addresses_run_out_after_the_last_one() {
-    let mut taken = Taken::default();
+    let mut taken = Allocations::default();
     let mut pool = pool();
     for _ in 0..5 {
         let got = pool
@@ -120,7 +120,13 @@ fn addresses_run_out_after_the_last_one() {
 #[test]
 fn a_mapping_that_makes_no_sense_is_refused() {
     for wish in [mapping(0, 0), mapping(70000, 0), mapping(80, -1)] {
-        let got = pool().attach(NetworkMode::Bridge, &[wish], None, &Taken::default(), FREE);
+        let got = pool().attach(
+            NetworkMode::Bridge,
+            &[wish],
+            None,
+            &Allocations::default(),
+            FREE,
+        );
         assert!(matches!(got, Err(AllocationError::Invalid(..))));
     }
 }

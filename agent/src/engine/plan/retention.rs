@@ -7,11 +7,11 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use super::{Action, Plan};
-use crate::logs::logger::LARGEST_LOG;
+use crate::logs::logger::MAX_LOG_SIZE;
 use crate::task::{Now, Task, TaskId};
 
 /// The maximum number of stopped tasks to retain. The oldest are deleted first.
-const MOST: usize = 200;
+const MAX_STOPPED_TASKS: usize = 200;
 
 /// Plans the deletion of stopped tasks that are older than `retention` or exceed the limits. Each log counts against
 /// `bytes` at its maximum size, which avoids measuring it.
@@ -22,12 +22,15 @@ pub(super) fn forget(
     now: Now,
     plan: &mut Plan,
 ) {
-    let mut removed: Vec<&Task> = tasks.values().filter(|task| task.is_only_kept()).collect();
+    let mut removed: Vec<&Task> = tasks
+        .values()
+        .filter(|task| task.is_record_only())
+        .collect();
     removed.sort_by_key(|task| std::cmp::Reverse(task.times.stopped_at));
     let mut logs = 0;
     for (newer, task) in removed.into_iter().enumerate() {
         logs += task.containers.len() as u64;
-        let left = if newer < MOST && logs * LARGEST_LOG <= bytes {
+        let left = if newer < MAX_STOPPED_TASKS && logs * MAX_LOG_SIZE <= bytes {
             retention.saturating_sub(age(task, now))
         } else {
             Duration::ZERO
@@ -47,7 +50,7 @@ fn age(task: &Task, now: Now) -> Duration {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::task::Wanted;
+    use crate::task::DesiredTaskState;
     use crate::task::fixture::{now, task};
 
     const HOUR: Duration = Duration::from_secs(3600);
@@ -55,7 +58,7 @@ mod tests {
     /// Returns a task that has been removed from the runtime. `stopped_at` is in milliseconds.
     fn removed(number: usize, stopped_at: i64) -> (TaskId, Task) {
         let mut task = task(&format!("a{number}"), &["web"]);
-        task.want(Wanted::Gone, now());
+        task.want(DesiredTaskState::Gone, now());
         task.released(0);
         task.removed();
         task.times.stopped_at = stopped_at;
@@ -75,7 +78,7 @@ mod tests {
             BTreeMap::from([removed(1, 400), removed(2, 500)]),
             Plan::default(),
         );
-        forget(&tasks, HOUR, LARGEST_LOG, now(), &mut plan);
+        forget(&tasks, HOUR, MAX_LOG_SIZE, now(), &mut plan);
         let ids = plan.actions.iter().map(|action| action.task().to_string());
         assert_eq!(Vec::from_iter(ids), ["a1"]);
     }
@@ -98,7 +101,7 @@ mod tests {
 
     #[test]
     fn only_the_newest_are_kept() {
-        let tasks: BTreeMap<_, _> = (0..MOST + 2)
+        let tasks: BTreeMap<_, _> = (0..MAX_STOPPED_TASKS + 2)
             .map(|number| removed(number, i64::try_from(number).unwrap()))
             .collect();
         let (mut ids, _) = forgotten(&tasks, now());
@@ -109,7 +112,7 @@ mod tests {
     #[test]
     fn a_task_that_is_still_wanted_is_not_counted() {
         let (id, mut task) = removed(1, 0);
-        task.want(Wanted::Stopped, now());
+        task.want(DesiredTaskState::Stopped, now());
         let tasks = BTreeMap::from([(id, task)]);
         let later = Now {
             wall: i64::MAX,

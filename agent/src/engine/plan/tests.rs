@@ -66,7 +66,7 @@ fn a_stop_is_asked_for_and_then_enforced() {
     let mut task = task("a1", &["web"]);
     task.pulled(vec![Ok(image())], now);
     run(&mut task, 0, now);
-    task.want(Wanted::Stopped, now);
+    task.want(DesiredTaskState::Stopped, now);
     assert_eq!(actions(&task, now), ["watch 0", "signal 0 3"]);
     task.signalled(0, now);
     assert_eq!(actions(&task, now), ["watch 0"]);
@@ -89,7 +89,7 @@ fn a_definition_s_own_stop_timeout_is_kept() {
     task.containers[0].definition.stop_timeout = Some(2);
     task.pulled(vec![Ok(image())], now);
     run(&mut task, 0, now);
-    task.want(Wanted::Stopped, now);
+    task.want(DesiredTaskState::Stopped, now);
     task.signalled(0, now);
     let later = Now {
         monotonic: now.monotonic + Duration::from_secs(2),
@@ -102,11 +102,11 @@ fn a_definition_s_own_stop_timeout_is_kept() {
 fn a_stopped_container_is_released_and_a_task_removed_when_it_left_the_set() {
     let now = now();
     let mut task = task("a1", &["web"]);
-    task.want(Wanted::Stopped, now);
+    task.want(DesiredTaskState::Stopped, now);
     assert_eq!(actions(&task, now), ["release 0"]);
     task.released(0);
     assert!(actions(&task, now).is_empty());
-    task.want(Wanted::Gone, now);
+    task.want(DesiredTaskState::Gone, now);
     assert_eq!(actions(&task, now), ["remove"]);
     task.removed();
     assert!(actions(&task, now).is_empty(), "its log may still be read");
@@ -123,7 +123,7 @@ fn a_stop_signal_that_is_refused_for_good_ends_in_a_kill() {
     let mut task = task("a1", &["web"]);
     task.pulled(vec![Ok(image())], now);
     run(&mut task, 0, now);
-    task.want(Wanted::Stopped, now);
+    task.want(DesiredTaskState::Stopped, now);
     let at = |seconds| Now {
         monotonic: now.monotonic + Duration::from_secs(seconds),
         ..now
@@ -140,7 +140,7 @@ fn nothing_is_launched_for_a_task_that_ends() {
     let mut task = task("a1", &["web", "side"]);
     task.pulled(vec![Ok(image()), Ok(image())], now);
     run(&mut task, 0, now);
-    task.want(Wanted::Gone, now);
+    task.want(DesiredTaskState::Gone, now);
     assert_eq!(actions(&task, now), ["watch 0", "signal 0 3", "release 1"]);
 }
 
@@ -202,7 +202,7 @@ fn a_task_waits_until_the_previous_user_of_its_gpu_has_stopped() {
     };
     let mut old = with_gpu("a1", "GPU-a");
     run(&mut old, 0, now);
-    old.want(Wanted::Gone, now);
+    old.want(DesiredTaskState::Gone, now);
     assert!(!launches(&old, "GPU-a"));
     assert!(launches(&old, "GPU-b"));
     old.containers[0].phase = Phase::Stopped;

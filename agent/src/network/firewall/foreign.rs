@@ -3,7 +3,7 @@
 use roadstead_client::with_causes;
 use tracing::{info, warn};
 
-use super::ruleset::{self, Chain, Seen};
+use super::ruleset::{self, Chain, RulesetAnalysis};
 use super::script::{deletion, guard, passage};
 use super::{Firewall, State, firewalld, input};
 use crate::network::{NetworkError, TASK_ENDPOINT_PORT, program};
@@ -63,7 +63,7 @@ impl Firewall {
     async fn keep_policy(
         &self,
         state: &mut State,
-        seen: &Seen,
+        seen: &RulesetAnalysis,
     ) -> Result<(), firewalld::PolicyError> {
         let subnets = firewalld::Subnets {
             bridge: state.subnets.clone(),
@@ -89,7 +89,7 @@ impl Firewall {
     }
 
     /// A failure is only logged, because the operator's own rules may already admit these ports.
-    async fn open_inputs(&self, state: &mut State, seen: &Seen) {
+    async fn open_inputs(&self, state: &mut State, seen: &RulesetAnalysis) {
         let openings = input::openings(&self.bridge, &self.tasks, self.gateway, state.name_server);
         let logged = std::mem::take(&mut state.closed_inputs);
         for input in &seen.inputs {
@@ -134,7 +134,7 @@ impl Firewall {
     }
 
     /// Analyses the host's ruleset for the bridge and for the task network's interfaces.
-    async fn read_ruleset(&self) -> Result<[Seen; 2], NetworkError> {
+    async fn read_ruleset(&self) -> Result<[RulesetAnalysis; 2], NetworkError> {
         let listing = program::run("nft", &["--terse", "--json", "list", "ruleset"], "").await?;
         let read = |table, interface| {
             ruleset::read(&listing, table, interface).map_err(NetworkError::NftListing)

@@ -11,11 +11,11 @@ use serde_json::{Value, json};
 use super::firewalld;
 
 /// The nft keys for both directions through the bridge. A dropping chain needs a rule for each.
-pub(super) const WAYS: [&str; 2] = ["iifname", "oifname"];
+pub(super) const DIRECTIONS: [&str; 2] = ["iifname", "oifname"];
 
 /// The result of analysing the ruleset.
 #[derive(Debug, Default, PartialEq, Eq)]
-pub(super) struct Seen {
+pub(super) struct RulesetAnalysis {
     /// Whether the agent's own table guards the bridge already.
     pub(super) guarded: bool,
     /// Foreign chains that drop forwarded traffic and lack the agent's rules.
@@ -78,9 +78,13 @@ struct Ruleset {
 ///
 /// The agent's rules in foreign chains have that name as their comment. `iptables-restore` recreates them with an
 /// iptables comment, whose text nft does not show, so those rules are recognised by their expressions.
-pub(super) fn read(listing: &[u8], own: &str, bridge: &str) -> Result<Seen, serde_json::Error> {
+pub(super) fn read(
+    listing: &[u8],
+    own: &str,
+    bridge: &str,
+) -> Result<RulesetAnalysis, serde_json::Error> {
     let Ruleset { nftables } = serde_json::from_slice(listing)?;
-    let (mut seen, mut chains, mut rules) = (Seen::default(), Vec::new(), Vec::new());
+    let (mut seen, mut chains, mut rules) = (RulesetAnalysis::default(), Vec::new(), Vec::new());
     for object in nftables {
         let chain = object.chain;
         chains.extend(chain.filter(|chain| chain.table != own));
@@ -105,7 +109,7 @@ pub(super) fn read(listing: &[u8], own: &str, bridge: &str) -> Result<Seen, serd
         let within: Vec<&Rule> = rules.iter().filter(|rule| rule.is_in(chain)).collect();
         let passes = |way: &&str| within.iter().any(|rule| rule.accepts(way, bridge));
         let open = within.iter().any(|rule| named(rule))
-            || WAYS.iter().all(passes)
+            || DIRECTIONS.iter().all(passes)
             || are_restored(&within, bridge);
         if chain.drops(&within) && !open {
             seen.closed.push(chain.clone());
@@ -117,7 +121,7 @@ pub(super) fn read(listing: &[u8], own: &str, bridge: &str) -> Result<Seen, serd
     });
     let restored: Vec<&Chain> = restored.collect();
     let is_ours = |rule: &Rule| {
-        let says_the_same = WAYS
+        let says_the_same = DIRECTIONS
             .iter()
             .any(|way| rule.accepts_with_comment(way, bridge));
         named(rule) || (says_the_same && restored.iter().any(|chain| rule.is_in(chain)))
@@ -132,11 +136,11 @@ pub(super) fn read(listing: &[u8], own: &str, bridge: &str) -> Result<Seen, serd
 /// Returns whether a chain contains both of the agent's rules as recreated by `iptables-restore`. A single one could be
 /// a foreign rule with a match that nft lists like a comment.
 fn are_restored(rules: &[&Rule], bridge: &str) -> bool {
-    let is_there = |way: &&str| {
+    let is_stored = |way: &&str| {
         let mut rules = rules.iter();
         rules.any(|rule| rule.accepts_with_comment(way, bridge))
     };
-    WAYS.iter().all(is_there)
+    DIRECTIONS.iter().all(is_stored)
 }
 
 /// Formats the chain for use in an nft script.
@@ -237,7 +241,7 @@ mod tests {
         json!({"rule": {"family": "ip", "table": table, "chain": "c", "handle": 7, "comment": comment, "expr": expr}})
     }
 
-    fn seen(objects: &[Value]) -> Seen {
+    fn seen(objects: &[Value]) -> RulesetAnalysis {
         let listing = json!({"nftables": objects}).to_string();
         read(listing.as_bytes(), "dev-agent", "dev0").unwrap()
     }
@@ -270,7 +274,7 @@ mod tests {
             )
         };
         for comment in [json!(null), json!({"type": "match", "name": "comment"})] {
-            let [into, out] = WAYS.map(|way| restored(way, &comment));
+            let [into, out] = DIRECTIONS.map(|way| restored(way, &comment));
             let one = seen(&[drops.clone(), into.clone()]);
             assert_eq!((one.closed.len(), one.rules.len()), (1, 0));
             let both = seen(&[drops.clone(), into, out]);
@@ -290,7 +294,7 @@ mod tests {
             expr.push(json!({"accept": null}));
             rule("filter", "", &json!(expr))
         };
-        let [into, out] = WAYS.map(|way| accept(way, None));
+        let [into, out] = DIRECTIONS.map(|way| accept(way, None));
         let theirs = seen(&[drops.clone(), into.clone(), out]);
         assert_eq!((theirs.closed.len(), theirs.rules.len()), (0, 0));
         // This is how nft 1.0.6 lists `-m conntrack --ctstate ESTABLISHED`.

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::fmt::Write as _;
 use std::net::Ipv4Addr;
 
-use super::ruleset::{Chain, Rule, WAYS};
+use super::ruleset::{Chain, DIRECTIONS, Rule};
 use crate::network::{TASK_ENDPOINT, TASK_ENDPOINT_PORT};
 use crate::subnet::Subnet;
 use crate::task::{Binding, Protocol};
@@ -159,7 +159,8 @@ add rule ip {table} forwarded iifname != \"{bridge}\" iifname != \"{tasks}\" oif
 
 /// Inserts rules that accept bridge traffic at the top of a foreign chain.
 pub(super) fn passage(table: &str, bridge: &str, chain: &Chain) -> String {
-    WAYS.map(|way| format!("insert rule {chain} {way} \"{bridge}\" accept comment \"{table}\"\n"))
+    DIRECTIONS
+        .map(|way| format!("insert rule {chain} {way} \"{bridge}\" accept comment \"{table}\"\n"))
         .concat()
 }
 

@@ -15,7 +15,7 @@ use super::private_zone;
 use super::upstream::Protocol;
 
 /// Small enough to avoid fragmentation.
-const LARGEST_DATAGRAM: u16 = 1232;
+const MAX_DATAGRAM: u16 = 1232;
 const MAX_CNAMES: usize = 8;
 
 #[derive(Debug)]
@@ -99,7 +99,7 @@ pub(super) fn to(
     let max_bytes = if protocol == Protocol::Tcp {
         u16::MAX
     } else {
-        question.max_payload().min(LARGEST_DATAGRAM)
+        question.max_payload().min(MAX_DATAGRAM)
     };
     let mut draft = Draft {
         message,
@@ -181,7 +181,7 @@ fn empty_answer(question: &Message) -> Message {
         answer
             .edns
             .insert(Edns::new())
-            .set_max_payload(LARGEST_DATAGRAM);
+            .set_max_payload(MAX_DATAGRAM);
     }
     answer
 }
@@ -433,7 +433,7 @@ mod tests {
             for question in [input, &followed] {
                 if let Some(response) = respond(question, input) {
                     assert_eq!(response[..2], question[..2]);
-                    assert!(response.len() <= LARGEST_DATAGRAM.into());
+                    assert!(response.len() <= MAX_DATAGRAM.into());
                 }
             }
         });

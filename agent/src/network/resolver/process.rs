@@ -18,7 +18,7 @@ use tokio::time::{Instant, sleep, timeout};
 const DEADLINE: Duration = Duration::from_secs(20);
 const POLL: Duration = Duration::from_millis(10);
 /// How often a resolver checks whether it should exit.
-const LOOK: Duration = Duration::from_millis(250);
+const PID_CHECK_INTERVAL: Duration = Duration::from_millis(250);
 /// How long a replaced resolver waits for its upstream queries to finish.
 const LINGER: Duration = Duration::from_secs(5);
 
@@ -118,12 +118,12 @@ impl Process {
 }
 
 /// Registers this process as the current resolver, and returns when it should exit.
-pub(super) async fn hold_place(files: &Files) -> io::Result<()> {
+pub(super) async fn wait_until_replaced(files: &Files) -> io::Result<()> {
     let own = std::process::id();
     durable::replace(&files.pid_file(), own.to_string().as_bytes())?;
     let mut was_newest = Instant::now();
     loop {
-        sleep(LOOK).await;
+        sleep(PID_CHECK_INTERVAL).await;
         match files.newest() {
             Ok(newest) if newest != own && was_newest.elapsed() > LINGER => return Ok(()),
             Ok(newest) if newest == own => was_newest = Instant::now(),

@@ -14,7 +14,7 @@ use tokio::time::{sleep, timeout};
 use tracing::debug;
 
 /// How long to wait for a server before also querying the next.
-const PATIENCE: Duration = Duration::from_millis(500);
+const NEXT_SERVER_DELAY: Duration = Duration::from_millis(500);
 /// The C library gives up after 5 s.
 const DEADLINE: Duration = Duration::from_millis(4500);
 
@@ -43,7 +43,7 @@ pub(super) async fn ask(
                     Ok(answer) => return Some(answer),
                     Err(error) => debug!(%error, "a name server has no answer"),
                 },
-                () = sleep(PATIENCE) => {}
+                () = sleep(NEXT_SERVER_DELAY) => {}
             }
         }
     };

@@ -133,7 +133,9 @@ impl Prober {
     async fn receive(&mut self, topology: &Topology, arrivals: &mut Arrivals, until: Instant) {
         let (mut one, mut other) = (vec![0; 1 << 16], vec![0; 1 << 16]);
         while Instant::now() < until {
-            let wake = self.tell_silence().map_or(until, |next| next.min(until));
+            let wake = self
+                .publish_silent_peers()
+                .map_or(until, |next| next.min(until));
             let (length, from) = tokio::select! {
                 () = sleep_until(wake) => continue,
                 Ok(received) = self.routes.recv_from(&mut one) => received,
@@ -150,7 +152,7 @@ impl Prober {
     }
 
     /// Publishes the set of silent peers, and returns when the next peer would become silent.
-    fn tell_silence(&self) -> Option<Instant> {
+    fn publish_silent_peers(&self) -> Option<Instant> {
         let now = Instant::now();
         let silent = self
             .silent_from

@@ -21,7 +21,7 @@ use crate::network::link::{Links, failed, has_errno};
 
 /// Marks the agent's routes, as in `ip route show proto 82`. No routing daemon has this number.
 const PROTOCOL: u8 = 82;
-const MOST_NETWORKS: usize = 256;
+const MAX_NETWORKS: usize = 256;
 
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct Route {
@@ -115,7 +115,7 @@ impl Routes {
     /// Returns the networks that this host reaches without a router, each with its interface.
     pub(super) fn on_link(&self) -> Vec<(Ipv4Net, u32)> {
         let direct = self.others.iter().filter(|route| {
-            route.via.is_none() && route.interface != 0 && !is_way_out(route.destination)
+            route.via.is_none() && route.interface != 0 && !is_default_route(route.destination)
         });
         direct
             .map(|route| (route.destination, route.interface))
@@ -131,14 +131,14 @@ impl Routes {
             .find(|route| Some(route.interface) == own_interface);
         let all = self.others.iter().map(|route| route.destination);
         let all = all.filter(|one| {
-            !is_way_out(*one) && !own.is_some_and(|own| own.destination.contains(one))
+            !is_default_route(*one) && !own.is_some_and(|own| own.destination.contains(one))
         });
         let mut networks: Vec<Ipv4Net> = all.chain([bridge]).collect();
         networks.sort_by_key(|one| (one.addr(), one.prefix_len()));
         networks.dedup();
         // A /32 route within a listed network is redundant.
         networks.dedup_by(|later, earlier| earlier.contains(&*later) && later.prefix_len() == 32);
-        networks.truncate(MOST_NETWORKS);
+        networks.truncate(MAX_NETWORKS);
         networks
     }
 
@@ -229,7 +229,7 @@ pub(super) async fn holder(
 }
 
 /// A route broader than /8 is treated as a default route, which subnets may overlap.
-fn is_way_out(destination: Ipv4Net) -> bool {
+fn is_default_route(destination: Ipv4Net) -> bool {
     destination.prefix_len() < 8
 }
 

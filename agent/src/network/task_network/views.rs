@@ -18,13 +18,13 @@ const DEADLINE: Duration = Duration::from_secs(30);
 pub(crate) struct Views {
     wanted: watch::Sender<Option<Arc<NetworkView>>>,
     attempted: watch::Sender<bool>,
-    in_force: watch::Sender<Option<InForce>>,
+    in_force: watch::Sender<Option<AppliedView>>,
     report: watch::Sender<NetworkReport>,
 }
 
 /// The parts of the applied view that a launch needs.
 #[derive(Debug, Clone)]
-pub(crate) struct InForce {
+pub(crate) struct AppliedView {
     pub(crate) gateway: Ipv4Addr,
     pub(crate) resolver: Option<Resolver>,
     pub(super) view: Arc<NetworkView>,
@@ -41,12 +41,12 @@ impl Views {
 
     /// Waits until a task may start. A task with an address waits until its security groups are enforced. Other tasks
     /// wait for the first attempt to start the resolver. Returns `None` outside the task network.
-    pub(crate) async fn in_force_for(
+    pub(crate) async fn wait_for_applied_view(
         &self,
         address: Option<Ipv4Addr>,
-    ) -> Result<Option<InForce>, NetworkError> {
+    ) -> Result<Option<AppliedView>, NetworkError> {
         if let Some(address) = address {
-            let guards = |one: &Option<InForce>| {
+            let guards = |one: &Option<AppliedView>| {
                 one.iter()
                     .flat_map(|one| &one.view.tasks)
                     .any(|task| task.address == address.to_bits())
@@ -72,7 +72,7 @@ impl Views {
         self.attempted.send_replace(true);
     }
 
-    pub(super) fn put_in_force(&self, in_force: InForce) {
+    pub(super) fn put_in_force(&self, in_force: AppliedView) {
         self.report(|report| report.issued_at = in_force.view.issued_at);
         self.in_force.send_replace(Some(in_force));
     }

@@ -11,13 +11,13 @@ use roadstead_client::{Backoff, with_causes};
 use tokio_util::sync::CancellationToken;
 use tracing::warn;
 
-use super::{ClusterRegistry, SILENCE_DEADLINE, within};
+use super::{ClusterRegistry, SOURCE_IDLE_TIMEOUT, within};
 use crate::runtime::containerd::Images;
 
 /// Advertises prefetch support to the control plane.
 pub(crate) const CAPABILITY: &str = "roadstead.capability.prefetch";
 const FIRST_PAUSE: Duration = Duration::from_secs(2);
-const LONGEST_PAUSE: Duration = Duration::from_secs(30);
+const MAX_PAUSE: Duration = Duration::from_secs(30);
 
 /// Prefetches images until the future is dropped.
 pub(crate) async fn run(registry: Arc<ClusterRegistry>, images: Arc<Images>) {
@@ -54,7 +54,7 @@ async fn fetch(
     prefetch: Prefetch,
     unwanted: CancellationToken,
 ) {
-    let mut backoff = Backoff::new(FIRST_PAUSE, LONGEST_PAUSE);
+    let mut backoff = Backoff::new(FIRST_PAUSE, MAX_PAUSE);
     while !unwanted.is_cancelled() {
         let pulls: Vec<_> = prefetch
             .images
@@ -71,7 +71,7 @@ async fn fetch(
                 .find_map(Result::err)
                 .map(|error| with_causes(&error)),
         };
-        match within(SILENCE_DEADLINE, async {
+        match within(SOURCE_IDLE_TIMEOUT, async {
             ImageSourcesClient::new(registry.server().await?)
                 .report_prefetch(report)
                 .await

@@ -12,7 +12,7 @@ const ROOT: &str = "/sys/fs/cgroup";
 /// The period of the CPU quota in microseconds (ecs-agent: 100 ms).
 const PERIOD: u64 = 100_000;
 /// The minimum quota that the kernel accepts.
-const SMALLEST_QUOTA: u64 = 1_000;
+const MIN_QUOTA: u64 = 1_000;
 
 /// An error setting a cgroup limit.
 #[derive(Debug, thiserror::Error)]
@@ -231,7 +231,7 @@ fn weight(shares: u64) -> u64 {
 }
 
 fn quota(cpu_units: u32) -> u64 {
-    (u64::from(cpu_units) * PERIOD / 1024).max(SMALLEST_QUOTA)
+    (u64::from(cpu_units) * PERIOD / 1024).max(MIN_QUOTA)
 }
 
 fn bytes(mib: u32) -> String {

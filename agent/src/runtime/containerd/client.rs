@@ -27,7 +27,7 @@ const CONNECT_DEADLINE: Duration = Duration::from_secs(5);
 
 /// The maximum response size, sized for host-wide listings. The default is 16 MiB in containerd and 4 MiB in gRPC
 /// clients.
-const LARGEST_ANSWER: usize = 64 << 20;
+const MAX_RESPONSE_BYTES: usize = 64 << 20;
 
 const NAMESPACE_HEADER: &str = "containerd-namespace";
 const LEASE_HEADER: &str = "containerd-lease";
@@ -174,19 +174,19 @@ impl Client {
     }
 
     pub(super) fn containers(&self) -> ContainersClient<Channel> {
-        ContainersClient::new(self.channel()).max_decoding_message_size(LARGEST_ANSWER)
+        ContainersClient::new(self.channel()).max_decoding_message_size(MAX_RESPONSE_BYTES)
     }
 
     pub(super) fn tasks(&self) -> TasksClient<Channel> {
-        TasksClient::new(self.channel()).max_decoding_message_size(LARGEST_ANSWER)
+        TasksClient::new(self.channel()).max_decoding_message_size(MAX_RESPONSE_BYTES)
     }
 
     pub(super) fn images(&self) -> ImagesClient<Channel> {
-        ImagesClient::new(self.channel()).max_decoding_message_size(LARGEST_ANSWER)
+        ImagesClient::new(self.channel()).max_decoding_message_size(MAX_RESPONSE_BYTES)
     }
 
     pub(super) fn leases(&self) -> LeasesClient<Channel> {
-        LeasesClient::new(self.channel()).max_decoding_message_size(LARGEST_ANSWER)
+        LeasesClient::new(self.channel()).max_decoding_message_size(MAX_RESPONSE_BYTES)
     }
 
     /// Applies `part` to each container record and collects the results. Records are streamed, because with their

@@ -22,7 +22,7 @@ const WRITE_DEADLINE: Duration = Duration::from_secs(2 * 3600);
 /// The number of chunks queued for containerd. Bounds a pull's memory use.
 const QUEUE: usize = 4;
 /// The maximum size of a manifest or configuration. Matches the 4 MiB limit of registries.
-pub(super) const LARGEST_DOCUMENT: usize = 4 << 20;
+pub(super) const MAX_DOCUMENT_SIZE: usize = 4 << 20;
 
 impl Client {
     pub(super) async fn has_blob(&self, digest: &str) -> Result<bool, ContainerdError> {
@@ -52,7 +52,7 @@ impl Client {
         let mut document = Vec::new();
         while let Some(chunk) = chunks.message().await.map_err(ContainerdError::from)? {
             document.extend_from_slice(&chunk.data);
-            if document.len() > LARGEST_DOCUMENT {
+            if document.len() > MAX_DOCUMENT_SIZE {
                 return Err(ImageError::TooLarge(digest.to_owned()));
             }
         }

@@ -238,7 +238,7 @@ impl Containerd {
     }
 
     /// Kills the exec commands left running by a killed agent.
-    pub(super) async fn end_commands_of_before(&self) {
+    pub(super) async fn kill_leftover_commands(&self) {
         let left = pipes::left(&self.commands);
         // Do this first, because a shim may be blocked opening its pipe.
         probe::forget(&self.commands);

@@ -42,9 +42,9 @@ pub(super) use signal::stop_signal;
 pub use stock::StoredImage;
 
 /// How long a pull's result is cached for tasks that requested the image before the pull but get here late.
-const REMEMBERED: Duration = Duration::from_secs(10);
+const PULL_RESULT_TTL: Duration = Duration::from_secs(10);
 /// The maximum number of image configurations cached in memory.
-const KEPT: usize = 64;
+const MAX_CACHED_CONFIGS: usize = 64;
 
 /// An error obtaining or managing an image.
 #[derive(Debug, thiserror::Error)]
@@ -350,7 +350,7 @@ impl Images {
 
     fn remember(&self, image: &Arc<Ready>) {
         let mut ready = self.ready.lock();
-        if ready.len() >= KEPT {
+        if ready.len() >= MAX_CACHED_CONFIGS {
             ready.clear();
         }
         ready.insert(image.digest.clone(), Arc::clone(image));
@@ -366,6 +366,6 @@ pub(crate) fn complete_name(name: &str) -> Option<String> {
 fn is_fresh(flight: &Flight) -> bool {
     flight.try_lock().is_ok_and(|answer| {
         let ended = answer.as_ref().map(|answer| answer.ended);
-        ended.is_some_and(|ended| ended.elapsed() < REMEMBERED)
+        ended.is_some_and(|ended| ended.elapsed() < PULL_RESULT_TTL)
     })
 }

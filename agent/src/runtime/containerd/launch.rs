@@ -26,7 +26,7 @@ use super::client::{ContainerdError, Tolerate, answer};
 use super::files::{self, Names};
 use super::image::Ready;
 use super::snapshot::{SNAPSHOTTER, layers};
-use super::spec::{Ingredients, Network, Shared, spec};
+use super::spec::{Network, Shared, SpecInputs, spec};
 use super::tmpfs::{self, Underlay};
 use super::user::{self, User};
 use super::{Containerd, capability, device, efs, volume};
@@ -71,7 +71,7 @@ impl Containerd {
         let hostname = definition.hostname.clone();
         let hostname = hostname.unwrap_or_else(|| hostname_of(id, network != Network::Host));
         let assigned = launch.task.assigned_address;
-        let in_force = self.network.views.in_force_for(assigned).await;
+        let in_force = self.network.views.wait_for_applied_view(assigned).await;
         let in_force = in_force.map_err(|error| at(Step::Network)(error.into()))?;
         let names = Names {
             resolver: in_force.as_ref().and_then(|one| one.resolver.as_ref()),
@@ -111,7 +111,7 @@ impl Containerd {
         let underlays = self.underlays(launch).await.map_err(at(Step::Create))?;
         let wanted_user = wanted_user(launch, &ready);
         let ingredients = |user: &User| {
-            spec(&Ingredients {
+            spec(&SpecInputs {
                 definition,
                 image: &ready.config,
                 user,

@@ -39,7 +39,7 @@ const UPGRADE_POLL: Duration = Duration::from_secs(1);
 
 /// An error starting or stopping the managed containerd.
 #[derive(Debug, thiserror::Error)]
-pub enum OwnError {
+pub enum ManagedContainerdError {
     #[error("cannot {operation} {path}")]
     File {
         operation: &'static str,
@@ -67,13 +67,13 @@ pub enum OwnError {
 
 /// A containerd daemon managed by the agent.
 #[derive(Debug, Clone)]
-pub struct Own {
+pub struct ManagedContainerd {
     directory: PathBuf,
     run_dir: PathBuf,
     namespace: String,
 }
 
-impl Own {
+impl ManagedContainerd {
     /// Returns a handle to an agent's containerd, without starting it.
     #[must_use]
     pub fn of(config: &Config) -> Self {
@@ -93,7 +93,7 @@ impl Own {
     ///
     /// # Errors
     /// Fails if it cannot be started or does not respond in time.
-    pub async fn ensure(&self) -> Result<(), OwnError> {
+    pub async fn ensure(&self) -> Result<(), ManagedContainerdError> {
         let _lock = self.lock().await?;
         if self.answers().await.is_ok() {
             return Ok(());
@@ -102,7 +102,7 @@ impl Own {
     }
 
     /// Like `ensure`, but also replaces an outdated daemon. Only the agent does this: other commands have another environment.
-    async fn ensure_current(&self) -> Result<(), OwnError> {
+    async fn ensure_current(&self) -> Result<(), ManagedContainerdError> {
         let Some(reason) = self.restart_reason().await else {
             return self.ensure().await;
         };
@@ -136,7 +136,7 @@ impl Own {
         }
     }
 
-    async fn lock(&self) -> Result<Flock<fs::File>, OwnError> {
+    async fn lock(&self) -> Result<Flock<fs::File>, ManagedContainerdError> {
         for directory in [&self.directory, &self.run_dir] {
             fs::create_dir_all(directory).map_err(failed("create", directory))?;
         }
@@ -152,7 +152,7 @@ impl Own {
     }
 
     /// The caller holds the lock.
-    async fn restart(&self) -> Result<(), OwnError> {
+    async fn restart(&self) -> Result<(), ManagedContainerdError> {
         // A hung daemon would lock the new one out of its root directory.
         self.stop().await?;
         let reaper = self.spawn()?;
@@ -160,14 +160,14 @@ impl Own {
         while let Err(cause) = self.answers().await {
             if reaper.is_finished() {
                 return Err(if selinux_is_enforcing() {
-                    OwnError::ExitedUnderSelinux(self.log())
+                    ManagedContainerdError::ExitedUnderSelinux(self.log())
                 } else {
-                    OwnError::Exited(self.log())
+                    ManagedContainerdError::Exited(self.log())
                 });
             }
             if started.elapsed() > START_DEADLINE {
                 let log = self.log();
-                return Err(OwnError::Silent { log, cause });
+                return Err(ManagedContainerdError::Silent { log, cause });
             }
             sleep(POLL).await;
         }
@@ -203,7 +203,7 @@ impl Own {
     ///
     /// # Errors
     /// Fails if neither SIGTERM nor SIGKILL stops it.
-    pub async fn stop(&self) -> Result<(), OwnError> {
+    pub async fn stop(&self) -> Result<(), ManagedContainerdError> {
         let Some(pid) = self.running().await else {
             return Ok(());
         };
@@ -211,7 +211,7 @@ impl Own {
             match kill(pid, signal) {
                 Ok(()) => {}
                 Err(Errno::ESRCH) => return Ok(()),
-                Err(_) => return Err(OwnError::Stuck(pid.as_raw())),
+                Err(_) => return Err(ManagedContainerdError::Stuck(pid.as_raw())),
             }
             let asked = Instant::now();
             while asked.elapsed() < STOP_DEADLINE {
@@ -221,7 +221,7 @@ impl Own {
                 sleep(POLL).await;
             }
         }
-        Err(OwnError::Stuck(pid.as_raw()))
+        Err(ManagedContainerdError::Stuck(pid.as_raw()))
     }
 
     /// Returns the daemon's PID. Prefers the socket's peer credentials, and falls back to the PID file if nothing is
@@ -248,7 +248,7 @@ impl Own {
     }
 
     /// Returns a thread that finishes when the daemon exits.
-    fn spawn(&self) -> Result<JoinHandle<io::Result<ExitStatus>>, OwnError> {
+    fn spawn(&self) -> Result<JoinHandle<io::Result<ExitStatus>>, ManagedContainerdError> {
         let config_file = self.config_file();
         fs::write(&config_file, self.config()).map_err(failed("write", &config_file))?;
         let log = self.log();
@@ -277,7 +277,7 @@ impl Own {
         unsafe {
             command.pre_exec(|| setsid().map(drop).map_err(io::Error::from));
         }
-        let mut child = command.spawn().map_err(OwnError::Spawn)?;
+        let mut child = command.spawn().map_err(ManagedContainerdError::Spawn)?;
         let pid_file = self.pid_file();
         fs::write(&pid_file, child.id().to_string()).map_err(failed("write", &pid_file))?;
         // Reap containerd if it exits before the agent. A blocked thread is cheap.
@@ -285,7 +285,7 @@ impl Own {
             .name("containerd".to_owned())
             .stack_size(64 << 10)
             .spawn(move || child.wait())
-            .map_err(OwnError::Spawn)
+            .map_err(ManagedContainerdError::Spawn)
     }
 
     /// Waits for containerd to exit, by subscribing to an event topic that never fires.
@@ -364,9 +364,12 @@ fn selinux_is_enforcing() -> bool {
     fs::read_to_string("/sys/fs/selinux/enforce").is_ok_and(|mode| mode.trim() == "1")
 }
 
-fn failed(operation: &'static str, path: &Path) -> impl FnOnce(io::Error) -> OwnError + use<> {
+fn failed(
+    operation: &'static str,
+    path: &Path,
+) -> impl FnOnce(io::Error) -> ManagedContainerdError + use<> {
     let path = path.to_owned();
-    move |cause| OwnError::File {
+    move |cause| ManagedContainerdError::File {
         operation,
         path,
         cause,

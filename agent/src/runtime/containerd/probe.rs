@@ -33,7 +33,7 @@ use output::Output;
 pub(super) use output::forget;
 
 /// How long to keep reading output after a check exits. Its background processes may hold the pipe open indefinitely.
-const REST: Duration = Duration::from_millis(500);
+const OUTPUT_DRAIN_TIMEOUT: Duration = Duration::from_millis(500);
 pub(super) const PROCESS_TYPE: &str = "types.containerd.io/opencontainers/runtime-spec/1/Process";
 
 /// How the command of a health check ended.
@@ -133,7 +133,11 @@ impl Containerd {
         };
         // Use the check's timeout: if the agent dies now, the shim blocks waiting for a reader until the request
         // expires.
-        match answer(tasks.start(self.client.long(start, limit + REST)).await) {
+        match answer(
+            tasks
+                .start(self.client.long(start, limit + OUTPUT_DRAIN_TIMEOUT))
+                .await,
+        ) {
             Ok(_) => {}
             // A command that cannot be run counts as a failed check.
             Err(ContainerdError::Refused { message, .. }) => return Ok(End::Refused(message)),
@@ -149,7 +153,7 @@ impl Containerd {
             never = output.read_for_ever() => match never {},
         };
         // Drain the remaining output. A timeout is not an error.
-        let _ = timeout(REST, output.read()).await;
+        let _ = timeout(OUTPUT_DRAIN_TIMEOUT, output.read()).await;
         Ok(End::Exited(answer(ended)?.exit_status))
     }
 
@@ -240,7 +244,7 @@ impl Containerd {
 }
 
 /// Runs an HTTP, TCP or gRPC probe against a container's port.
-pub(super) async fn ask_port(
+pub(super) async fn probe_port(
     probe: &Probe,
     namespace: Option<PathBuf>,
     limit: Duration,

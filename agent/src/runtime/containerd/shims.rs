@@ -16,7 +16,7 @@ use tracing::warn;
 
 use crate::task::ContainerId;
 
-const PATIENCE: Duration = Duration::from_secs(5);
+const SHIM_EXIT_TIMEOUT: Duration = Duration::from_secs(5);
 const POLL: Duration = Duration::from_millis(10);
 /// The directory of shim sockets, regardless of containerd's state directory (containerd's `shim.SocketAddress`).
 const SOCKETS: &str = "/run/containerd/s";
@@ -39,7 +39,7 @@ impl Shims {
     /// Waits for all shims to exit, and kills any that remain after the timeout.
     pub(crate) async fn end(&self) {
         let began = Instant::now();
-        while began.elapsed() < PATIENCE {
+        while began.elapsed() < SHIM_EXIT_TIMEOUT {
             if self.running().is_empty() {
                 return;
             }

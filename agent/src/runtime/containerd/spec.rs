@@ -80,7 +80,7 @@ pub(super) enum Shared {
 
 /// The inputs for a container's OCI spec.
 #[derive(Debug, Clone)]
-pub(super) struct Ingredients<'a> {
+pub(super) struct SpecInputs<'a> {
     pub(super) definition: &'a ContainerDefinition,
     pub(super) image: &'a ImageConfiguration,
     pub(super) user: &'a User,
@@ -108,7 +108,7 @@ pub(super) struct Ingredients<'a> {
     pub(super) files: &'a Path,
 }
 
-impl Ingredients<'_> {
+impl SpecInputs<'_> {
     fn privileged(&self) -> bool {
         self.definition.privileged == Some(true)
     }
@@ -128,7 +128,7 @@ impl Ingredients<'_> {
 }
 
 /// Returns the specification of a container.
-pub(super) fn spec(of: &Ingredients) -> Result<Spec, SpecError> {
+pub(super) fn spec(of: &SpecInputs) -> Result<Spec, SpecError> {
     let readonly = of.has_readonly_root();
     let root = RootBuilder::default().path("rootfs").readonly(readonly);
     let spec = SpecBuilder::default()
@@ -143,7 +143,7 @@ pub(super) fn spec(of: &Ingredients) -> Result<Spec, SpecError> {
     Ok(spec)
 }
 
-fn linux(of: &Ingredients) -> Result<Linux, SpecError> {
+fn linux(of: &SpecInputs) -> Result<Linux, SpecError> {
     let mut linux = LinuxBuilder::default()
         .namespaces(namespaces(of)?)
         .cgroups_path(PathBuf::from(of.cgroup))
@@ -176,7 +176,7 @@ fn linux(of: &Ingredients) -> Result<Linux, SpecError> {
     Ok(linux.build()?)
 }
 
-fn namespaces(of: &Ingredients) -> Result<Vec<LinuxNamespace>, SpecError> {
+fn namespaces(of: &SpecInputs) -> Result<Vec<LinuxNamespace>, SpecError> {
     let own = |kind| LinuxNamespaceBuilder::default().typ(kind);
     let mut namespaces = vec![own(LinuxNamespaceType::Mount)];
     for (kind, name, shared) in [
@@ -215,7 +215,7 @@ const NETWORK_SYSCTLS: [(&str, &str); 2] = [
     ("net.ipv4.ping_group_range", "0 2147483647"),
 ];
 
-fn sysctls(of: &Ingredients) -> HashMap<String, String> {
+fn sysctls(of: &SpecInputs) -> HashMap<String, String> {
     let own = NETWORK_SYSCTLS.iter().filter(|_| of.has_own_network());
     let own = own.map(|(key, value)| ((*key).to_owned(), (*value).to_owned()));
     let asked = of.definition.system_controls.iter().map(|control| {

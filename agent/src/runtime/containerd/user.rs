@@ -34,7 +34,7 @@ pub(super) enum UserError {
 }
 
 /// The maximum number of bytes read from `passwd` or `group`.
-const LARGEST_FILE: u64 = 1 << 20;
+const MAX_FILE_SIZE: u64 = 1 << 20;
 
 /// Resolves `name`, `uid`, `name:group` or `uid:gid`. Searches the layers in order.
 ///
@@ -113,7 +113,7 @@ fn read(layers: &[PathBuf], file: &'static str) -> Result<String, UserError> {
         match open(layer, file) {
             Ok(file) => {
                 let mut text = Vec::new();
-                let read = file.take(LARGEST_FILE).read_to_end(&mut text);
+                let read = file.take(MAX_FILE_SIZE).read_to_end(&mut text);
                 if read.is_ok() {
                     return Ok(String::from_utf8_lossy(&text).into_owned());
                 }

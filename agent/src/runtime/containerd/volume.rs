@@ -23,7 +23,7 @@ use crate::runtime::Launch;
 use crate::volumes::Source;
 
 /// The timeout for accessing a host path, which may be on an unreachable file server.
-const PATIENCE: Duration = Duration::from_secs(30);
+const HOST_PATH_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// The mode of a volume at a path that the image does not have.
 const DEFAULT_MODE: u32 = 0o755;
@@ -93,7 +93,7 @@ pub(super) async fn prepare(launch: &Launch, rootfs: &[Mount]) -> Result<(), Vol
                     }
                     fs::create_dir_all(&there).map_err(failed("create", &there))
                 });
-                match timeout(PATIENCE, made).await {
+                match timeout(HOST_PATH_TIMEOUT, made).await {
                     Ok(made) => made?,
                     Err(elapsed) => return Err(failed("reach", path)(elapsed.into())),
                 }

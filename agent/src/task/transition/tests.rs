@@ -81,8 +81,11 @@ fn the_end_of_another_container_does_not_until_it_is_the_last() {
 #[test]
 fn a_stop_that_was_asked_for_has_no_cause() {
     let mut task = running(&["web"]);
-    assert!(task.want(Wanted::Stopped, now()));
-    assert!(!task.want(Wanted::Running, now()), "a stop is final");
+    assert!(task.want(DesiredTaskState::Stopped, now()));
+    assert!(
+        !task.want(DesiredTaskState::Running, now()),
+        "a stop is final"
+    );
     assert_eq!(last_status(&task), "STOPPING");
     task.exited(0, EXITED, now());
     assert_eq!((last_status(&task), &task.cause), ("STOPPED", &None));
@@ -91,17 +94,17 @@ fn a_stop_that_was_asked_for_has_no_cause() {
 #[test]
 fn a_task_that_left_and_is_named_again_is_not_started_again() {
     let mut task = running(&["web"]);
-    task.want(Wanted::Gone, now());
+    task.want(DesiredTaskState::Gone, now());
     task.exited(0, EXITED, now());
     task.released(0);
     task.removed();
-    assert!(task.is_only_kept());
-    assert!(task.want(Wanted::Running, now()));
+    assert!(task.is_record_only());
+    assert!(task.want(DesiredTaskState::Running, now()));
     assert_eq!(
         (task.wanted, last_status(&task)),
-        (Wanted::Stopped, "STOPPED")
+        (DesiredTaskState::Stopped, "STOPPED")
     );
-    assert!(!task.is_only_kept(), "it would not be reported");
+    assert!(!task.is_record_only(), "it would not be reported");
 }
 
 #[test]
@@ -195,7 +198,7 @@ fn what_the_runtime_has_begun_is_adopted_and_the_rest_begins_again() {
 #[test]
 fn images_that_come_after_the_stop_change_nothing() {
     let mut task = task("a1", &["web"]);
-    task.want(Wanted::Stopped, now());
+    task.want(DesiredTaskState::Stopped, now());
     task.released(0);
     task.pulled(vec![Err("CannotPullContainerError: no".into())], now());
     assert_eq!(task.containers[0].phase, Phase::Released);

@@ -4,12 +4,12 @@ use std::error::Error as _;
 use std::pin::Pin;
 use std::time::Duration;
 
-use roadstead_client::{Backoff, did_nothing};
+use roadstead_client::{Backoff, is_safe_to_retry};
 use tokio::time::{Instant, sleep, timeout_at};
 use tonic::Status;
 use tonic::transport::Channel;
 
-use super::{Connection, PATIENCE, is_final};
+use super::{CALL_TIMEOUT, Connection, is_final};
 use crate::error::Error;
 
 /// Selects a call's retry and deadline behavior.
@@ -40,8 +40,8 @@ impl CallKind {
 
     fn timeout(self) -> Duration {
         match self {
-            Self::Read | Self::Write => PATIENCE,
-            Self::VolumeWrite => 2 * PATIENCE,
+            Self::Read | Self::Write => CALL_TIMEOUT,
+            Self::VolumeWrite => 2 * CALL_TIMEOUT,
         }
     }
 }
@@ -59,7 +59,7 @@ impl<'a> Attempts<'a> {
     pub(super) fn new(connection: &'a Connection, kind: CallKind) -> Self {
         Self {
             connection,
-            deadline: Instant::now() + PATIENCE,
+            deadline: Instant::now() + CALL_TIMEOUT,
             backoff: Backoff::new(Duration::from_millis(50), Duration::from_secs(1)),
             kind,
             last_error: None,
@@ -70,7 +70,7 @@ impl<'a> Attempts<'a> {
         let connect = Box::pin(self.connection.control_plane.connect());
         match timeout_at(self.deadline, connect).await {
             Ok(channel) => Ok(channel?),
-            Err(_) => Err(self.timed_out(PATIENCE)),
+            Err(_) => Err(self.timed_out(CALL_TIMEOUT)),
         }
     }
 
@@ -80,16 +80,16 @@ impl<'a> Attempts<'a> {
         call: Pin<Box<dyn Future<Output = Result<(), Status>> + '_>>,
     ) -> Result<(), Error> {
         let timeout = self.kind.timeout();
-        match timeout_at(self.deadline - PATIENCE + timeout, call).await {
+        match timeout_at(self.deadline - CALL_TIMEOUT + timeout, call).await {
             Ok(Ok(())) => Ok(()),
             Ok(Err(status))
-                if did_nothing(&status)
+                if is_safe_to_retry(&status)
                     || self.kind == CallKind::Read && has_broken_off(&status) =>
             {
                 self.connection.control_plane.learn(&status);
                 self.last_error = Some(status);
                 let pause = timeout_at(self.deadline, sleep(self.backoff.pause())).await;
-                pause.map_err(|_| self.timed_out(PATIENCE))
+                pause.map_err(|_| self.timed_out(CALL_TIMEOUT))
             }
             Ok(Err(status)) if has_broken_off(&status) => Err(Error::ConnectionLost(status.code())),
             Ok(Err(status)) => Err(self.connection.with_cluster(status.into())),

@@ -62,7 +62,7 @@ fn typed(name: &str) -> io::Result<Vec<u8>> {
     io::stderr().flush()?;
     let mut line = Vec::new();
     let has_more = {
-        let _silent = Silent::make(&stdin)?;
+        let _silent = NoEchoGuard::make(&stdin)?;
         stdin.lock().read_until(b'\n', &mut line)?;
         // Restoring the terminal discards unread input.
         let mut input = [PollFd::new(stdin.as_fd(), PollFlags::POLLIN)];
@@ -85,12 +85,12 @@ fn drop_line_end(value: &mut Vec<u8>) {
 }
 
 /// A guard that disables terminal echo until dropped.
-struct Silent<'a, T: AsFd> {
+struct NoEchoGuard<'a, T: AsFd> {
     terminal: &'a T,
     before: Termios,
 }
 
-impl<'a, T: AsFd> Silent<'a, T> {
+impl<'a, T: AsFd> NoEchoGuard<'a, T> {
     fn make(terminal: &'a T) -> io::Result<Self> {
         let before = tcgetattr(terminal)?;
         let mut silent = before.clone();
@@ -100,7 +100,7 @@ impl<'a, T: AsFd> Silent<'a, T> {
     }
 }
 
-impl<T: AsFd> Drop for Silent<'_, T> {
+impl<T: AsFd> Drop for NoEchoGuard<'_, T> {
     fn drop(&mut self) {
         // Nothing can be done about a terminal that is gone.
         let _ = tcsetattr(self.terminal, SetArg::TCSAFLUSH, &self.before);

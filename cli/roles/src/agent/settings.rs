@@ -5,7 +5,7 @@ use std::net::{IpAddr, Ipv4Addr};
 use std::ops::RangeInclusive;
 use std::path::PathBuf;
 
-use roadstead_agent::{Config, Containerd, EndNotice, MetadataAccess};
+use roadstead_agent::{Config, Containerd, MetadataAccess, TerminationNotice};
 use roadstead_base::config::{self, ConfigError};
 use roadstead_base::context::ContextFile;
 use serde::{Deserialize, Serialize};
@@ -283,13 +283,16 @@ impl Settings {
         Ok(config)
     }
 
-    fn end_notices(&self) -> Result<Vec<EndNotice>, ConfigError> {
+    fn end_notices(&self) -> Result<Vec<TerminationNotice>, ConfigError> {
         let mut sources = Vec::new();
         if let Some(file) = &self.end_notice_file {
-            sources.push(EndNotice::File(absolute("end_notice_file", file)?));
+            sources.push(TerminationNotice::File(absolute("end_notice_file", file)?));
         }
         if let Some(program) = &self.end_notice_command {
-            sources.push(EndNotice::Command(absolute("end_notice_command", program)?));
+            sources.push(TerminationNotice::Command(absolute(
+                "end_notice_command",
+                program,
+            )?));
         }
         if let Some(text) = self.end_notice_ec2.as_ref().or(self.ec2_metadata.as_ref()) {
             let refused = |_| {
@@ -299,13 +302,13 @@ impl Settings {
                     "it must be an IP address and a port",
                 )
             };
-            sources.push(EndNotice::Spot(text.parse().map_err(refused)?));
+            sources.push(TerminationNotice::Spot(text.parse().map_err(refused)?));
         }
         // `end_notice_ec2` selects only the notices that are certain to end the instance.
         if self.end_notice_ec2.is_none() {
             sources.extend(
                 config::ec2_metadata(self.ec2_metadata.as_deref())?
-                    .map(|metadata| EndNotice::Rebalance(metadata.0)),
+                    .map(|metadata| TerminationNotice::Rebalance(metadata.0)),
             );
         }
         Ok(sources)

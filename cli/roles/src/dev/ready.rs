@@ -12,7 +12,7 @@ use roadstead_client::proto::ecs::{
     CreateClusterRequest, DescribeContainerInstancesRequest, ecs_rpc,
 };
 
-use super::PATIENCE;
+use super::STARTUP_TIMEOUT;
 
 /// This host's container instance.
 pub(super) struct Instance {
@@ -114,11 +114,11 @@ async fn until<T>(what: &str, ask: impl AsyncFn() -> Result<Option<T>, Error>) -
             tokio::time::sleep(backoff.pause()).await;
         }
     };
-    match tokio::time::timeout(PATIENCE, asking).await {
+    match tokio::time::timeout(STARTUP_TIMEOUT, asking).await {
         Ok(outcome) => outcome,
         Err(_) => Err(Error::NotReady(format!(
             "{what} is not ready after {}",
-            humantime::format_duration(PATIENCE)
+            humantime::format_duration(STARTUP_TIMEOUT)
         ))),
     }
 }

@@ -12,10 +12,10 @@ use tracing::info;
 /// One message from each role.
 const ROLES: usize = 3;
 /// Longer than a load balancer takes to finish its requests.
-const ENDING: Duration = Duration::from_secs(40);
+const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(40);
 
 /// A role's exit result.
-struct End {
+struct RoleExit {
     role: &'static str,
     outcome: Result<(), Error>,
 }
@@ -23,17 +23,17 @@ struct End {
 /// Starts roles. Dropped when the last one has been started.
 pub(super) struct Roles {
     stop: CancellationToken,
-    report: mpsc::Sender<End>,
+    report: mpsc::Sender<RoleExit>,
 }
 
 /// Receives the roles' exit results.
-pub(super) struct Ends(mpsc::Receiver<End>);
+pub(super) struct RoleExits(mpsc::Receiver<RoleExit>);
 
 impl Roles {
     /// Returns a launcher for roles that run until `stop` is cancelled, and a receiver for their exit results.
-    pub(super) fn new(stop: CancellationToken) -> (Self, Ends) {
+    pub(super) fn new(stop: CancellationToken) -> (Self, RoleExits) {
         let (report, ends) = mpsc::channel(ROLES);
-        (Self { stop, report }, Ends(ends))
+        (Self { stop, report }, RoleExits(ends))
     }
 
     /// Starts a role.
@@ -47,7 +47,7 @@ impl Roles {
         let (stop, report) = (self.stop.clone(), self.report.clone());
         let body = move || {
             let outcome = runtime::block_on(async { run(stop).await.map_err(Error::from) });
-            let lost = report.blocking_send(End { role, outcome });
+            let lost = report.blocking_send(RoleExit { role, outcome });
             if lost.is_err() {
                 info!(role, "role exited after the process stopped waiting for it");
             }
@@ -60,15 +60,15 @@ impl Roles {
     }
 }
 
-impl Ends {
+impl RoleExits {
     /// Waits for a role to exit unexpectedly, and returns the cause.
     pub(super) async fn next(&mut self) -> Error {
         match self.0.recv().await {
-            Some(End {
+            Some(RoleExit {
                 role,
                 outcome: Err(error),
             }) => named(role, error),
-            Some(End {
+            Some(RoleExit {
                 role,
                 outcome: Ok(()),
             }) => Error::Daemon(anyhow::anyhow!("{role} exited unexpectedly")),
@@ -83,12 +83,12 @@ impl Ends {
     pub(super) async fn all(mut self) -> Result<(), Error> {
         let mut first = Ok(());
         let every = async {
-            while let Some(End { role, outcome }) = self.0.recv().await {
+            while let Some(RoleExit { role, outcome }) = self.0.recv().await {
                 first = std::mem::replace(&mut first, Ok(()))
                     .and(outcome.map_err(|error| named(role, error)));
             }
         };
-        match tokio::time::timeout(ENDING, every).await {
+        match tokio::time::timeout(SHUTDOWN_TIMEOUT, every).await {
             Ok(()) => first,
             Err(_) => Err(Error::Daemon(anyhow::anyhow!("a role did not stop"))),
         }

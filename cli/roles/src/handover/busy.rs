@@ -12,18 +12,18 @@ use tokio::net::UnixStream;
 use tokio::sync::mpsc;
 
 /// The maximum line length, enough for the names of all of a host's targets.
-const MOST_BYTES: u64 = 16 * 1024 * 1024;
+const MAX_BYTES: u64 = 16 * 1024 * 1024;
 
 /// One JSON line on the link. Older and newer versions read it, so new fields need a default and unknown fields are
 /// ignored.
 #[derive(Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(super) struct Word {
+pub(super) struct BusyReport {
     /// Targets with requests in flight. `None` while new requests may still go to any target.
     #[serde(default)]
     pub(super) busy: Option<BTreeSet<TargetName>>,
 }
 
-impl Word {
+impl BusyReport {
     /// Encodes the message as a JSON line.
     pub(super) fn line(&self) -> serde_json::Result<Vec<u8>> {
         let mut line = serde_json::to_vec(self)?;
@@ -33,13 +33,13 @@ impl Word {
 }
 
 /// Reads and forwards messages until the link closes. An unparsable line means that any target may be busy.
-pub(super) async fn hear(link: impl AsyncRead + Unpin, heard: mpsc::Sender<Word>) {
+pub(super) async fn hear(link: impl AsyncRead + Unpin, heard: mpsc::Sender<BusyReport>) {
     let mut link = BufReader::new(link);
     let mut line = Vec::new();
     loop {
         line.clear();
         let read = (&mut link)
-            .take(MOST_BYTES)
+            .take(MAX_BYTES)
             .read_until(b'\n', &mut line)
             .await;
         if matches!(read, Ok(0) | Err(_)) {
@@ -72,7 +72,7 @@ pub(super) async fn say(link: &UnixStream, line: &[u8]) -> bool {
 mod tests {
     use super::*;
 
-    async fn heard(said: &[u8]) -> Vec<Word> {
+    async fn heard(said: &[u8]) -> Vec<BusyReport> {
         let (sender, mut words) = mpsc::channel(16);
         hear(said, sender).await;
         let mut heard = Vec::new();
@@ -82,14 +82,14 @@ mod tests {
 
     #[tokio::test]
     async fn what_is_said_is_heard_until_the_end() {
-        let busy = |ids: &[&str]| Word {
+        let busy = |ids: &[&str]| BusyReport {
             busy: Some(
                 ids.iter()
                     .map(|id| ("web".to_owned(), (*id).to_owned()))
                     .collect(),
             ),
         };
-        let words = [Word::default(), busy(&["a", "b"]), busy(&[])];
+        let words = [BusyReport::default(), busy(&["a", "b"]), busy(&[])];
         let said: Vec<u8> = words.iter().flat_map(|word| word.line().unwrap()).collect();
         assert_eq!(heard(&said).await, words);
     }
@@ -97,9 +97,9 @@ mod tests {
     #[tokio::test]
     async fn of_what_is_not_understood_nothing_is_known() {
         let said = b"{\"busy\": [], \"weather\": 1}\n{\"busy\": 7}\n";
-        let nothing = Word {
+        let nothing = BusyReport {
             busy: Some(BTreeSet::new()),
         };
-        assert_eq!(heard(said).await, [nothing, Word::default()]);
+        assert_eq!(heard(said).await, [nothing, BusyReport::default()]);
     }
 }

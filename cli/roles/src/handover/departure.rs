@@ -12,7 +12,7 @@ use tokio::signal::unix::Signal;
 use tokio::time::{Instant, sleep, timeout};
 use tracing::{error, info, warn};
 
-use super::busy::{Word, say};
+use super::busy::{BusyReport, say};
 use super::either;
 use super::successor::Successor;
 
@@ -20,7 +20,7 @@ use super::successor::Successor;
 const GRACE: Duration = Duration::from_secs(10);
 
 /// The timeout for writing a message to the successor.
-const PATIENCE: Duration = Duration::from_secs(1);
+const REPORT_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// The reason that a predecessor exits immediately, dropping its in-flight requests.
 #[derive(Debug, thiserror::Error)]
@@ -106,13 +106,15 @@ impl Departure {
     }
 
     /// Sends the busy targets to the successor if they have changed, with a short timeout.
-    async fn tell(&mut self, busy: Option<BTreeSet<TargetName>>, told: &mut Option<Word>) {
-        let word = Word { busy };
+    async fn tell(&mut self, busy: Option<BTreeSet<TargetName>>, told: &mut Option<BusyReport>) {
+        let word = BusyReport { busy };
         if !self.successor.hears() || told.as_ref() == Some(&word) {
             return;
         }
         let said = match word.line() {
-            Ok(line) => timeout(PATIENCE, say(self.successor.link(), &line)).await == Ok(true),
+            Ok(line) => {
+                timeout(REPORT_TIMEOUT, say(self.successor.link(), &line)).await == Ok(true)
+            }
             Err(error) => {
                 let error = &error as &dyn std::error::Error;
                 warn!(error, "cannot report in-flight requests");
@@ -122,7 +124,7 @@ impl Departure {
         if !said {
             // The successor falls back to waiting for this process to exit.
             warn!("the successor is not receiving reports of in-flight requests");
-            self.successor.is_deaf();
+            self.successor.disable_reports();
         }
         *told = Some(word);
     }

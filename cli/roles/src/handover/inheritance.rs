@@ -1,13 +1,12 @@
 //! Passes open file descriptors to a successor, with an environment variable that identifies them.
 
-use std::env;
 use std::fs::File;
-use std::io;
 use std::net::TcpListener;
 use std::os::fd::{AsFd, AsRawFd as _, OwnedFd, RawFd};
 use std::os::unix::net::UnixStream;
 use std::os::unix::process::parent_id;
 use std::sync::Arc;
+use std::{env, io};
 
 use nix::unistd::dup;
 use serde::{Deserialize, Serialize};
@@ -43,7 +42,7 @@ pub(crate) enum InheritanceError {
 
 /// The variable's value.
 #[derive(Debug, Serialize, Deserialize)]
-struct Will {
+struct DescriptorManifest {
     /// The predecessor's PID. The variable is ignored unless this is the parent process.
     predecessor: u32,
     link: RawFd,
@@ -62,7 +61,7 @@ impl Inheritance {
         let Some(text) = env::var_os(VARIABLE) else {
             return Ok(None);
         };
-        let will: Will =
+        let will: DescriptorManifest =
             serde_json::from_slice(text.as_encoded_bytes()).map_err(InheritanceError::Malformed)?;
         if will.predecessor != parent_id() {
             return Ok(None);
@@ -84,12 +83,12 @@ impl Inheritance {
 
 /// The descriptors that the next spawned process inherits, and the variable that describes them.
 #[derive(Debug)]
-pub(super) struct Legacy {
+pub(super) struct InheritableFds {
     pub(super) variable: String,
     _open: Vec<OwnedFd>,
 }
 
-impl Legacy {
+impl InheritableFds {
     pub(super) fn new(
         link: &UnixStream,
         lock: Option<&File>,
@@ -103,7 +102,7 @@ impl Legacy {
             open.push(duplicate);
             Ok(number)
         };
-        let will = Will {
+        let will = DescriptorManifest {
             predecessor: std::process::id(),
             link: leave(link)?,
             lock: lock.map(|lock| leave(lock)).transpose()?,
@@ -129,7 +128,7 @@ mod tests {
 
     #[test]
     fn a_will_that_knows_more_or_less_than_this_version_is_read() {
-        let will: Will =
+        let will: DescriptorManifest =
             serde_json::from_str(r#"{"predecessor": 7, "link": 3, "weather": "fine"}"#).unwrap();
         assert_eq!((will.predecessor, will.link), (7, 3));
         assert_eq!((will.lock, will.listeners.len()), (None, 0));
@@ -139,8 +138,8 @@ mod tests {
     fn what_is_left_is_named_and_stays_open_over_exec() {
         let (link, _other) = UnixStream::pair().unwrap();
         let socket = Arc::new(TcpListener::bind("127.0.0.1:0").unwrap());
-        let legacy = Legacy::new(&link, None, &[Arc::clone(&socket)]).unwrap();
-        let will: Will = serde_json::from_str(&legacy.variable).unwrap();
+        let legacy = InheritableFds::new(&link, None, &[Arc::clone(&socket)]).unwrap();
+        let will: DescriptorManifest = serde_json::from_str(&legacy.variable).unwrap();
         assert_eq!(will.predecessor, std::process::id());
         assert_eq!(will.listeners.len(), 1);
         for descriptor in &legacy._open {

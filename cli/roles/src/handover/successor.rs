@@ -1,14 +1,13 @@
 //! The process that a load balancer starts to take its place.
 
-use std::env;
 use std::ffi::OsStr;
 use std::fs::File;
-use std::io;
 use std::net::TcpListener;
 use std::os::unix::net::UnixStream as Link;
 use std::process::ExitStatus;
 use std::sync::Arc;
 use std::time::Duration;
+use std::{env, io};
 
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
@@ -17,11 +16,11 @@ use tokio::net::UnixStream;
 use tokio::process::{Child, Command};
 use tokio::time::timeout;
 
-use super::inheritance::{Legacy, VARIABLE};
-use super::{GO, HEARS, HandoverError, READY};
+use super::inheritance::{InheritableFds, VARIABLE};
+use super::{ACCEPTS_BUSY_REPORTS, GO, HandoverError, READY};
 
 /// How long to wait for a successor to exit after it closes its link.
-const LAST_WORDS: Duration = Duration::from_secs(2);
+const EXIT_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// A running successor. Closing the link tells it that this process has no more requests.
 #[derive(Debug)]
@@ -57,11 +56,12 @@ impl Successor {
             Ok(READY) => {
                 // HEARS is sent in the same write as READY, or not at all.
                 let mut next = [0];
-                self.hears = matches!(self.link.try_read(&mut next), Ok(1)) && next == [HEARS];
+                self.hears = matches!(self.link.try_read(&mut next), Ok(1))
+                    && next == [ACCEPTS_BUSY_REPORTS];
                 Ok(())
             }
             Ok(_) | Err(_) => {
-                let ended = timeout(LAST_WORDS, self.child.wait()).await;
+                let ended = timeout(EXIT_TIMEOUT, self.child.wait()).await;
                 Err(match ended {
                     Ok(Ok(status)) => HandoverError::Ended(status),
                     Ok(Err(_)) | Err(_) => HandoverError::Silent,
@@ -76,7 +76,7 @@ impl Successor {
     }
 
     /// Stops sending reports to the successor.
-    pub(super) fn is_deaf(&mut self) {
+    pub(super) fn disable_reports(&mut self) {
         self.hears = false;
     }
 
@@ -119,7 +119,7 @@ fn start(
     let (link, theirs) = Link::pair()?;
     link.set_nonblocking(true)?;
     let link = UnixStream::from_std(link)?;
-    let legacy = Legacy::new(&theirs, lock, sockets)?;
+    let legacy = InheritableFds::new(&theirs, lock, sockets)?;
     let child = Command::new(program)
         .args(arguments)
         .env(VARIABLE, &legacy.variable)

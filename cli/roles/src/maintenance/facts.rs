@@ -17,7 +17,7 @@ use crate::program::Programs;
 
 const CONNECT_DEADLINE: Duration = Duration::from_secs(2);
 /// More servers than any control plane has.
-const MOST_SERVERS: usize = 32;
+const MAX_SERVERS: usize = 32;
 
 impl Maintenance {
     pub(super) async fn facts(&self, inspect: &Inspect) -> anyhow::Result<RoleFacts> {
@@ -28,7 +28,7 @@ impl Maintenance {
             ),
             Some(_) | None => None,
         };
-        let servers = inspect.servers.iter().take(MOST_SERVERS);
+        let servers = inspect.servers.iter().take(MAX_SERVERS);
         let tried =
             join_all(servers.map(async |server| (server.clone(), reach(server).await))).await;
         let disk = statvfs(&self.data_dir)

@@ -16,11 +16,11 @@ use crate::program::{self, Programs};
 
 /// Time for the response to be sent before an action that breaks the connection.
 const HEAD_START: Duration = Duration::from_millis(200);
-const LONGEST_FAULT: Duration = Duration::from_mins(2);
-const LONGEST_TRIAL: Duration = Duration::from_hours(1);
+const MAX_FAULT: Duration = Duration::from_mins(2);
+const MAX_TRIAL: Duration = Duration::from_hours(1);
 
 /// The outcome of a successful command.
-enum Done {
+enum CommandOutcome {
     Nothing,
     Facts(Box<RoleFacts>),
     /// This action and the following ones run after the response is sent.
@@ -39,9 +39,9 @@ impl Maintenance {
             .await
             .unwrap_or_else(|refusal| {
                 answer.refusal = format!("{refusal:#}");
-                Done::Nothing
+                CommandOutcome::Nothing
             });
-        if let Done::Facts(facts) = &mut done {
+        if let CommandOutcome::Facts(facts) = &mut done {
             answer.facts = Some(std::mem::take(facts));
         }
         // Ignore the error if the leader has disconnected.
@@ -49,17 +49,17 @@ impl Maintenance {
         drop(answers);
         sleep(HEAD_START).await;
         match done {
-            Done::Nothing | Done::Facts(_) => {}
-            Done::Restart => self.restart(),
-            Done::Crash(pause) => {
+            CommandOutcome::Nothing | CommandOutcome::Facts(_) => {}
+            CommandOutcome::Restart => self.restart(),
+            CommandOutcome::Crash(pause) => {
                 warn!(?pause, "restarting this process for a drill");
-                let Err(failure) = program::start_anew(pause);
+                let Err(failure) = program::exec_installed(pause);
                 error!(
                     error = roadstead_client::with_causes(&failure),
                     "the drill failed to restart this process"
                 );
             }
-            Done::CutNetwork(time) => {
+            CommandOutcome::CutNetwork(time) => {
                 warn!(?time, "isolating this host for a drill");
                 if let Err(error) = roadstead_agent::diagnostics::cut_network(time).await {
                     error!(
@@ -71,34 +71,36 @@ impl Maintenance {
         }
     }
 
-    async fn begin_order(&self, kind: Option<Kind>) -> anyhow::Result<Done> {
+    async fn begin_order(&self, kind: Option<Kind>) -> anyhow::Result<CommandOutcome> {
         let restart_if = |restarts| {
             if restarts {
-                Done::Restart
+                CommandOutcome::Restart
             } else {
-                Done::Nothing
+                CommandOutcome::Nothing
             }
         };
         Ok(
             match kind.context("its version is too old to support this command")? {
-                Kind::Inspect(inspect) => Done::Facts(Box::new(self.facts(&inspect).await?)),
+                Kind::Inspect(inspect) => {
+                    CommandOutcome::Facts(Box::new(self.facts(&inspect).await?))
+                }
                 Kind::RenewCertificate(_) => {
                     self.renew_now.notify_one();
-                    Done::Nothing
+                    CommandOutcome::Nothing
                 }
                 Kind::SendProgram(part) => {
                     self.with_programs(move |programs| programs.receive(part.offset, &part.data))
                         .await?;
-                    Done::Nothing
+                    CommandOutcome::Nothing
                 }
                 Kind::TryProgram(trial) => {
-                    let seconds = within(trial.seconds, LONGEST_TRIAL)?.as_secs();
+                    let seconds = within(trial.seconds, MAX_TRIAL)?.as_secs();
                     info!(digest = trial.digest, seconds, "trying another program");
                     self.with_programs(move |programs| {
                         programs.begin_trial(&trial.digest, seconds)
                     })
                     .await?;
-                    Done::Restart
+                    CommandOutcome::Restart
                 }
                 Kind::KeepProgram(keep) => {
                     let was_on_trial = self
@@ -117,7 +119,7 @@ impl Maintenance {
                         !matches!(self.role, Role::LoadBalancer),
                         "load balancers do not take part in drills"
                     );
-                    Done::Crash(within(crash.seconds, LONGEST_FAULT)?)
+                    CommandOutcome::Crash(within(crash.seconds, MAX_FAULT)?)
                 }
                 Kind::KillTask(kill) => {
                     warn!(task = kill.task_id, "a drill kills a task");
@@ -127,11 +129,11 @@ impl Maintenance {
                     ))
                     .await
                     .map_err(|error| anyhow!(error))?;
-                    Done::Nothing
+                    CommandOutcome::Nothing
                 }
                 Kind::CutNetwork(cut) => {
                     self.agent().and(self.programs())?;
-                    Done::CutNetwork(within(cut.seconds, LONGEST_FAULT)?)
+                    CommandOutcome::CutNetwork(within(cut.seconds, MAX_FAULT)?)
                 }
             },
         )

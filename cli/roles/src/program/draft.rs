@@ -12,7 +12,7 @@ use parking_lot::Mutex;
 use ring::digest::{Context, SHA256};
 use roadstead_base::checksum::digest_of;
 
-const LARGEST: u64 = 1 << 30;
+const MAX_BINARY_BYTES: u64 = 1 << 30;
 
 pub(super) struct Draft {
     path: PathBuf,
@@ -40,9 +40,9 @@ impl Draft {
     pub(super) fn receive(&self, offset: u64, data: &[u8]) -> anyhow::Result<()> {
         let end = offset.saturating_add(data.len() as u64);
         ensure!(
-            end <= LARGEST,
+            end <= MAX_BINARY_BYTES,
             "the binary must be at most {} MiB",
-            LARGEST >> 20
+            MAX_BINARY_BYTES >> 20
         );
         let mut hashed = self.hashed.lock();
         let before = match hashed.take() {

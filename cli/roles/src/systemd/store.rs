@@ -17,7 +17,7 @@ use super::notify;
 use crate::descriptor::inherited;
 
 /// The maximum number of descriptors per message (the kernel's SCM_MAX_FD is 253).
-const OF_A_MESSAGE: usize = 128;
+const MAX_FDS_PER_MESSAGE: usize = 128;
 
 /// The socket information passed by systemd is invalid.
 #[derive(Debug, thiserror::Error)]
@@ -95,7 +95,7 @@ impl Store {
                     );
                 }
                 Change::Keep(name, sockets) => {
-                    for some in sockets.chunks(OF_A_MESSAGE) {
+                    for some in sockets.chunks(MAX_FDS_PER_MESSAGE) {
                         let descriptors: Vec<_> =
                             some.iter().map(|socket| socket.as_fd()).collect();
                         notify(

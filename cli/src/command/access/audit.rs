@@ -30,11 +30,11 @@ pub(crate) struct Audit {
     /// Number of recent events to show, up to 10000 [default: 50].
     ///
     /// With --since, the default is 10000.
-    #[arg(long, value_name = "COUNT", value_parser = clap::value_parser!(u32).range(1..=i64::from(MOST)))]
+    #[arg(long, value_name = "COUNT", value_parser = clap::value_parser!(u32).range(1..=i64::from(MAX_EVENTS)))]
     tail: Option<u32>,
 }
 
-const MOST: u32 = 10_000;
+const MAX_EVENTS: u32 = 10_000;
 
 pub(crate) async fn run(connection: &Connection, audit: Audit) -> Result<(), Error> {
     let seconds = |time: SystemTime| {
@@ -43,7 +43,7 @@ pub(crate) async fn run(connection: &Connection, audit: Audit) -> Result<(), Err
             .as_secs_f64()
     };
     let request = ReadAuditRequest {
-        max_results: audit.tail.or(audit.since.map(|_| MOST)),
+        max_results: audit.tail.or(audit.since.map(|_| MAX_EVENTS)),
         since: audit.since.map(seconds),
         until: audit.until.map(seconds),
         who: audit.who,
@@ -56,9 +56,9 @@ pub(crate) async fn run(connection: &Connection, audit: Audit) -> Result<(), Err
             "warning: {server} is not responding; entries stored only on that server are missing"
         );
     }
-    if read.events.len() == MOST as usize {
+    if read.events.len() == MAX_EVENTS as usize {
         eprintln!(
-            "warning: showing only the newest {MOST} entries; use --until to see earlier ones"
+            "warning: showing only the newest {MAX_EVENTS} entries; use --until to see earlier ones"
         );
     }
     connection.show(&read, |read| views::people::audit(&read.events))

@@ -30,7 +30,7 @@ Examples:
 
 /// The user's access key, as stored on disk.
 #[derive(Debug, Serialize, Deserialize)]
-struct Kept {
+struct StoredAccessKey {
     access_key_id: String,
     secret_access_key: String,
 }
@@ -71,7 +71,7 @@ const SYSTEM_AUTHORITIES: [&str; 3] = [
 ];
 
 /// Writes the CA bundle next to the context file and returns its path.
-fn keep_authority(control_plane: &str, authority: &str) -> Result<String, Error> {
+fn write_ca_bundle(control_plane: &str, authority: &str) -> Result<String, Error> {
     let path = path(control_plane)?.with_extension("pem");
     let mut system = SYSTEM_AUTHORITIES.iter();
     let system = system.find_map(|path| fs::read_to_string(path).ok());
@@ -108,12 +108,12 @@ pub(crate) async fn run(command: &Command, connection: &Connection) -> Result<()
     let bundle = connection
         .host
         .as_ref()
-        .map(|_| keep_authority(control_plane_id, endpoint.authority()))
+        .map(|_| write_ca_bundle(control_plane_id, endpoint.authority()))
         .transpose()?;
     let key = key(connection, control_plane_id).await?;
     let region = endpoint
         .region
-        .filter(|name| is_of_aws(name))
+        .filter(|name| is_aws_region(name))
         .unwrap_or_else(|| REGION.to_owned());
     let variables = Variables {
         aws_endpoint_url: url,
@@ -153,7 +153,7 @@ fn exports(variables: &Variables) -> String {
 }
 
 /// Returns whether `region` looks like an AWS region name, such as `eu-west-1`.
-fn is_of_aws(region: &str) -> bool {
+fn is_aws_region(region: &str) -> bool {
     let parts: Vec<&str> = region.split('-').collect();
     let letters =
         |part: &&str| !part.is_empty() && part.bytes().all(|one| one.is_ascii_lowercase());
@@ -171,10 +171,10 @@ fn is_of_aws(region: &str) -> bool {
 }
 
 /// Returns the user's saved access key for a control plane. Creates one if none is saved or it was deleted.
-async fn key(connection: &Connection, control_plane: &str) -> Result<Kept, Error> {
+async fn key(connection: &Connection, control_plane: &str) -> Result<StoredAccessKey, Error> {
     let path = path(control_plane)?;
     let kept = fs::read_to_string(&path).ok();
-    let kept = kept.and_then(|text| serde_json::from_str::<Kept>(&text).ok());
+    let kept = kept.and_then(|text| serde_json::from_str::<StoredAccessKey>(&text).ok());
     if let Some(kept) = kept {
         let all = access_key::all(connection).await?;
         let mut ids = all.iter().filter_map(|key| key.access_key_id.as_ref());
@@ -195,7 +195,7 @@ async fn key(connection: &Connection, control_plane: &str) -> Result<Kept, Error
         .access_key
         .and_then(access_key::parts)
         .ok_or_else(|| Error::Unfit("the server's response contains no access key".to_owned()))?;
-    let key = Kept {
+    let key = StoredAccessKey {
         access_key_id,
         secret_access_key,
     };
@@ -216,7 +216,7 @@ fn path(control_plane: &str) -> Result<PathBuf, Error> {
     Ok(directory.join(format!("aws-{control_plane}.json")))
 }
 
-fn keep(path: &Path, key: &Kept) -> std::io::Result<()> {
+fn keep(path: &Path, key: &StoredAccessKey) -> std::io::Result<()> {
     let text = serde_json::to_string_pretty(key).map_err(std::io::Error::other)?;
     write(path, text.as_bytes())
 }
@@ -236,10 +236,10 @@ mod tests {
     #[test]
     fn only_regions_that_terraform_takes_are_passed_on() {
         for region in ["us-east-1", "ap-southeast-2", "us-gov-west-1"] {
-            assert!(is_of_aws(region), "{region}");
+            assert!(is_aws_region(region), "{region}");
         }
         for region in ["local", "", "home-1", "eu-west", "eu--1", "eu-west-1a"] {
-            assert!(!is_of_aws(region), "{region}");
+            assert!(!is_aws_region(region), "{region}");
         }
     }
 }

@@ -32,7 +32,7 @@ Examples:
 
 /// The effective context.
 #[derive(Debug, Serialize)]
-struct Shown {
+struct EffectiveContext {
     file: String,
     endpoints: Vec<String>,
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -86,7 +86,7 @@ fn list(format: Format, environment: &Environment) -> Result<(), Error> {
 fn show(globals: &Globals, environment: &Environment) -> Result<(), Error> {
     let (path, _) = context::file_path(environment)?;
     let context = context::find(globals, environment)?;
-    let shown = Shown {
+    let shown = EffectiveContext {
         file: path.display().to_string(),
         endpoints: context.endpoints.iter().map(ToString::to_string).collect(),
         cluster: context.cluster,
@@ -97,7 +97,7 @@ fn show(globals: &Globals, environment: &Environment) -> Result<(), Error> {
     }
 }
 
-fn view(shown: &Shown) -> String {
+fn view(shown: &EffectiveContext) -> String {
     let cluster = shown.cluster.as_deref().unwrap_or("default");
     let endpoints = shown.endpoints.join(", ");
     format!(

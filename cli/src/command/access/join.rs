@@ -7,7 +7,7 @@ use roadstead_base::connection::Connection;
 use roadstead_base::context::{self, ContextFile, Environment};
 use roadstead_base::error::Error;
 use roadstead_base::{config, join, output, runtime};
-use roadstead_client::join::{Applicant, Joined, authority_digest, login as log_in, read_digest};
+use roadstead_client::join::{Applicant, Joined, authority_digest, decode_digest, login as log_in};
 use roadstead_client::renewal::{self, RenewalError};
 use roadstead_client::{Credentials, Endpoint, durable};
 use tracing::debug;
@@ -69,7 +69,7 @@ pub(crate) fn login(args: &Login, environment: &Environment) -> Result<(), Error
     let digest = args
         .authority
         .as_deref()
-        .map_or_else(|| known.as_ref().and_then(authority_digest), read_digest);
+        .map_or_else(|| known.as_ref().and_then(authority_digest), decode_digest);
     let servers: Vec<Endpoint> = context::endpoints(
         &args
             .server

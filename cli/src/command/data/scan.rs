@@ -9,7 +9,7 @@ use tokio::time::{Instant, sleep};
 
 use crate::views;
 
-const BETWEEN_LOOKS: Duration = Duration::from_millis(500);
+const POLL_INTERVAL: Duration = Duration::from_millis(500);
 const DEADLINE: Duration = Duration::from_mins(15);
 const SEVERITIES: [&str; 4] = ["critical", "high", "medium", "low"];
 
@@ -54,7 +54,7 @@ pub(crate) async fn run(
         if request.retry.take().is_some() {
             eprintln!("scanning {image}");
         }
-        sleep(BETWEEN_LOOKS).await;
+        sleep(POLL_INTERVAL).await;
     };
     if let Some(failed) = response.scans.iter().find(|scan| scan.status() == "FAILED") {
         return Err(Error::Unfit(format!(

@@ -34,7 +34,7 @@ pub(crate) struct Placement {
 }
 
 #[derive(Debug, Default, Clone, clap::Args)]
-pub(crate) struct OfNewService {
+pub(crate) struct CreatePlacementArgs {
     #[command(flatten)]
     placement: Placement,
     /// Run one task on each eligible instance, instead of a desired count.
@@ -46,7 +46,7 @@ pub(crate) struct OfNewService {
 }
 
 #[derive(Debug, Default, Clone, clap::Args)]
-pub(crate) struct OfUpdate {
+pub(crate) struct UpdatePlacementArgs {
     #[command(flatten)]
     placement: Placement,
     /// Remove all of the service's placement constraints.
@@ -110,7 +110,7 @@ impl Placement {
     }
 }
 
-impl OfNewService {
+impl CreatePlacementArgs {
     /// Overrides the file's settings with the flags.
     pub(crate) fn over(&self, mut file: CreateServiceRequest) -> CreateServiceRequest {
         self.placement.replace(
@@ -129,7 +129,7 @@ impl OfNewService {
     }
 }
 
-impl OfUpdate {
+impl UpdatePlacementArgs {
     /// Returns an update request that sets only these flags.
     pub(crate) fn request(&self) -> UpdateServiceRequest {
         let mut request = UpdateServiceRequest {

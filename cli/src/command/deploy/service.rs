@@ -23,7 +23,7 @@ use crate::command::show_found;
 use crate::views;
 
 /// The maximum number of services per DescribeServices call (an ECS limit).
-const AT_ONCE: usize = 10;
+const DESCRIBE_BATCH_SIZE: usize = 10;
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum Command {
@@ -233,7 +233,7 @@ pub(crate) async fn describe(
     services: &[String],
 ) -> Result<DescribeServicesResponse, Error> {
     let mut all = DescribeServicesResponse::default();
-    for some in services.chunks(AT_ONCE) {
+    for some in services.chunks(DESCRIBE_BATCH_SIZE) {
         let cluster = connection.cluster.clone();
         let request = DescribeServicesRequest {
             cluster,

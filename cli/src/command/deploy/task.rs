@@ -18,7 +18,7 @@ use crate::command::show_found;
 use crate::views;
 
 /// The maximum number of tasks per DescribeTasks call (an ECS limit).
-pub(crate) const AT_ONCE: usize = 100;
+pub(crate) const DESCRIBE_BATCH_SIZE: usize = 100;
 const STOPPED: &str = "STOPPED";
 
 #[derive(Debug, Subcommand)]
@@ -167,7 +167,7 @@ async fn list(connection: &Connection, mut filters: List) -> Result<(), Error> {
         return output::write_json(&all);
     }
     let mut tasks = Vec::with_capacity(task_arns.len());
-    for some in task_arns.chunks(AT_ONCE) {
+    for some in task_arns.chunks(DESCRIBE_BATCH_SIZE) {
         tasks.extend(describe(connection, some.to_vec()).await?.tasks);
     }
     let stopped = filters.desired_status.as_deref() == Some(STOPPED);
@@ -178,7 +178,7 @@ async fn list(connection: &Connection, mut filters: List) -> Result<(), Error> {
     })
 }
 
-/// Returns at most [`AT_ONCE`] tasks.
+/// Returns at most [`DESCRIBE_BATCH_SIZE`] tasks.
 pub(crate) async fn describe(
     connection: &Connection,
     tasks: Vec<String>,

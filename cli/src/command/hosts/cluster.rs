@@ -16,7 +16,7 @@ use crate::command::show_found;
 use crate::views;
 
 /// The maximum number of clusters per DescribeClusters call (an ECS limit).
-const AT_ONCE: usize = 100;
+const DESCRIBE_BATCH_SIZE: usize = 100;
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum Command {
@@ -174,7 +174,7 @@ async fn list(connection: &Connection) -> Result<(), Error> {
         return output::write_json(&all);
     }
     let mut clusters = Vec::with_capacity(cluster_arns.len());
-    for some in cluster_arns.chunks(AT_ONCE) {
+    for some in cluster_arns.chunks(DESCRIBE_BATCH_SIZE) {
         clusters.extend(describe(connection, some.to_vec()).await?.clusters);
     }
     output::write_line(&views::cluster::clusters(&clusters))

@@ -247,7 +247,7 @@ async fn carry_out(
     let trouble = async || {
         let roles = role_reports::inspect(connection, InspectHostsRequest::default()).await?;
         Ok(plan::trouble(&roles, &all_services(connection).await?)
-            .or_else(|| step.is_still_to_come(&roles)))
+            .or_else(|| step.pending_reason(&roles)))
     };
     let well = role_reports::until_well(limit.saturating_sub(step.lasts), SETTLE, trouble).await;
     let seconds = well

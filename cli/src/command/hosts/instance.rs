@@ -20,7 +20,7 @@ use crate::command::show_found;
 use crate::views;
 
 /// The maximum number of instances per DescribeContainerInstances call (an ECS limit).
-const AT_ONCE: usize = 100;
+const DESCRIBE_BATCH_SIZE: usize = 100;
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum Command {
@@ -243,7 +243,7 @@ pub(crate) async fn describe_all(
     arns: &[String],
 ) -> Result<Vec<ContainerInstance>, Error> {
     let mut instances = Vec::with_capacity(arns.len());
-    for some in arns.chunks(AT_ONCE) {
+    for some in arns.chunks(DESCRIBE_BATCH_SIZE) {
         instances.extend(
             describe(connection, some.to_vec())
                 .await?

@@ -9,7 +9,7 @@ use roadstead_client::proto::maintenance::order::Kind;
 use roadstead_client::proto::maintenance::{Order, orders_rpc};
 use tokio::time::{Instant, sleep};
 
-const BETWEEN_LOOKS: Duration = Duration::from_millis(250);
+const POLL_INTERVAL: Duration = Duration::from_millis(250);
 
 pub(crate) async fn inspect(
     connection: &Connection,
@@ -81,6 +81,6 @@ pub(crate) async fn until_well(
                 }
             }
         }
-        sleep(BETWEEN_LOOKS).await;
+        sleep(POLL_INTERVAL).await;
     }
 }

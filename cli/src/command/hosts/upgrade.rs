@@ -24,12 +24,12 @@ use tokio::time::{Instant, sleep};
 
 use super::role_reports::{self, name};
 use binaries::Binary;
-use order::{has, plan, why_it_stays};
+use order::{has, plan, rollback_blocker};
 
 const PART: u64 = 1 << 20;
 /// How long after this command's own timeout a role rolls back automatically.
 const MARGIN: Duration = Duration::from_secs(15);
-const BETWEEN_LOOKS: Duration = Duration::from_secs(2);
+const POLL_INTERVAL: Duration = Duration::from_secs(2);
 /// Time for roles to find the leader after a restart or election, as after a rolled-back upgrade.
 const TIME_TO_RECONNECT: Duration = Duration::from_secs(15);
 
@@ -98,7 +98,7 @@ pub(crate) async fn run(connection: &Connection, upgrade: Upgrade) -> Result<(),
         eprintln!("[{}/{}] {}", number + 1, planned.len(), name(role));
         if let Err(why) = Box::pin(run.upgrade(role, binary)).await {
             eprintln!("{} failed: {why}", name(role));
-            let left = Box::pin(run.go_back(&planned[..=number])).await;
+            let left = Box::pin(run.roll_back_roles(&planned[..=number])).await;
             return Err(Error::Unfit(format!(
                 "the upgrade stopped at {}: {why}. {left}",
                 name(role)
@@ -122,7 +122,7 @@ pub(crate) async fn run(connection: &Connection, upgrade: Upgrade) -> Result<(),
 /// more than one poll.
 async fn inspect(connection: &Connection, timeout: Duration) -> Result<Vec<RoleReport>, Error> {
     let limit = timeout.min(TIME_TO_RECONNECT);
-    let roles = inspect_until_well(connection, InspectHostsRequest::default(), limit).await?;
+    let roles = inspect_until_healthy(connection, InspectHostsRequest::default(), limit).await?;
     if roles
         .iter()
         .any(|role| role_reports::trouble(role).is_some())
@@ -133,11 +133,11 @@ async fn inspect(connection: &Connection, timeout: Duration) -> Result<Vec<RoleR
         program: Some(true),
         ..Default::default()
     };
-    inspect_until_well(connection, request, timeout).await
+    inspect_until_healthy(connection, request, timeout).await
 }
 
 /// Polls until all roles are healthy or `limit` expires, and returns the last result.
-async fn inspect_until_well(
+async fn inspect_until_healthy(
     connection: &Connection,
     request: InspectHostsRequest,
     limit: Duration,
@@ -149,7 +149,7 @@ async fn inspect_until_well(
             Some(trouble) if Instant::now() < deadline => eprintln!("waiting for {trouble}"),
             Some(_) | None => return Ok(roles),
         }
-        sleep(BETWEEN_LOOKS).await;
+        sleep(POLL_INTERVAL).await;
     }
 }
 
@@ -266,14 +266,14 @@ impl Run<'_> {
     }
 
     /// Rolls roles back to their previous binaries in reverse order, and describes the result.
-    async fn go_back(&self, touched: &[(&RoleReport, &Binary)]) -> String {
+    async fn roll_back_roles(&self, touched: &[(&RoleReport, &Binary)]) -> String {
         // If this fails, no server is known to use the older data format, so no server is rolled back.
         let now = role_reports::inspect(self.connection, InspectHostsRequest::default())
             .await
             .unwrap_or_default();
         let (mut left, mut is_server_away) = (Vec::new(), false);
         for (role, binary) in touched.iter().rev() {
-            let outcome = if let Some(why) = why_it_stays(role, &now, is_server_away) {
+            let outcome = if let Some(why) = rollback_blocker(role, &now, is_server_away) {
                 Err(why.to_owned())
             } else {
                 eprintln!("rolling back: {}", name(role));

@@ -33,7 +33,7 @@ use self::merge::Merge;
 use self::printed::Printed;
 
 /// How often `--follow` checks for new tasks and disconnected streams.
-const LOOK: Duration = Duration::from_secs(2);
+const DISCOVERY_INTERVAL: Duration = Duration::from_secs(2);
 
 /// Parses a timestamp, or a duration before now.
 pub(crate) fn since(text: &str) -> Result<SystemTime, String> {
@@ -88,12 +88,12 @@ struct Source {
 }
 
 /// The result of reading a log's next line, with the stream to continue from.
-struct Answer {
+struct LogReadResult {
     source: usize,
     next: Result<Option<(LogChunk, Streaming<LogChunk>)>, Error>,
 }
 
-type Asked<'a> = Pin<Box<dyn Future<Output = Answer> + 'a>>;
+type PendingLogRead<'a> = Pin<Box<dyn Future<Output = LogReadResult> + 'a>>;
 
 /// Prints the lines of all selected containers in time order, and follows new output if requested.
 ///
@@ -150,19 +150,22 @@ async fn print(connection: &Connection, logs: Logs) -> Result<(), Error> {
     if let left_out @ 1.. = found.left_out.unwrap_or_default() {
         eprintln!("{left_out} older logs are not shown; use `ctl logs TASK` to print one of them");
     }
-    let mut reading = Reading::new(connection, &logs, matcher);
+    let mut reading = MergedLogReader::new(connection, &logs, matcher);
     reading.open_new(found.log_streams);
-    let mut look = interval(LOOK);
+    let mut look = interval(DISCOVERY_INTERVAL);
     look.set_missed_tick_behavior(MissedTickBehavior::Delay);
     loop {
-        reading.print_what_is_due().await?;
+        reading.print_ready_lines().await?;
         if reading.merge.is_done() && !logs.follow {
             return reading.all_read();
         }
-        let due = reading.merge.due(Instant::now()).unwrap_or(LOOK);
+        let due = reading
+            .merge
+            .due(Instant::now())
+            .unwrap_or(DISCOVERY_INTERVAL);
         tokio::select! {
             Some(answer) = reading.asked.next() => reading.take(answer),
-            () = sleep(due.min(LOOK)) => {}
+            () = sleep(due.min(DISCOVERY_INTERVAL)) => {}
             _ = look.tick(), if logs.follow => {
                 // If the control plane is briefly unavailable, retry on the next tick.
                 match find(connection, &logs).await {
@@ -186,7 +189,7 @@ async fn find(connection: &Connection, logs: &Logs) -> Result<ListLogStreamsResp
 }
 
 /// The open logs and their read positions.
-struct Reading<'a> {
+struct MergedLogReader<'a> {
     connection: &'a Connection,
     logs: &'a Logs,
     matcher: Matcher,
@@ -194,10 +197,10 @@ struct Reading<'a> {
     /// Indexes into `sources`, keyed by stream name.
     known: BTreeMap<String, usize>,
     merge: Merge<Streaming<LogChunk>>,
-    asked: FuturesUnordered<Asked<'a>>,
+    asked: FuturesUnordered<PendingLogRead<'a>>,
 }
 
-impl<'a> Reading<'a> {
+impl<'a> MergedLogReader<'a> {
     fn new(connection: &'a Connection, logs: &'a Logs, matcher: Matcher) -> Self {
         Self {
             matcher,
@@ -263,7 +266,7 @@ impl<'a> Reading<'a> {
                 .await;
             match opened {
                 Ok(log) => next(source, log).await,
-                Err(error) => Answer {
+                Err(error) => LogReadResult {
                     source,
                     next: Err(error),
                 },
@@ -271,7 +274,7 @@ impl<'a> Reading<'a> {
         }));
     }
 
-    fn take(&mut self, Answer { source, next }: Answer) {
+    fn take(&mut self, LogReadResult { source, next }: LogReadResult) {
         let closed = match next {
             Ok(Some((chunk, log))) => {
                 return self.merge.add(source, chunk, log, Instant::now());
@@ -283,7 +286,7 @@ impl<'a> Reading<'a> {
         self.sources[source].closed = Some(closed);
     }
 
-    async fn print_what_is_due(&mut self) -> Result<(), Error> {
+    async fn print_ready_lines(&mut self) -> Result<(), Error> {
         loop {
             // Printing can be slow, and lines that arrived meanwhile may be older than the next one.
             yield_now().await;
@@ -337,12 +340,12 @@ impl<'a> Reading<'a> {
     }
 }
 
-async fn next(source: usize, mut log: Streaming<LogChunk>) -> Answer {
+async fn next(source: usize, mut log: Streaming<LogChunk>) -> LogReadResult {
     let next = match log.message().await {
         Ok(chunk) => Ok(chunk.map(|chunk| (chunk, log))),
         Err(status) => Err(status.into()),
     };
-    Answer { source, next }
+    LogReadResult { source, next }
 }
 
 #[expect(

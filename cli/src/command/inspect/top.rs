@@ -18,7 +18,7 @@ use roadstead_client::proto::console::{DescribeUsageRequest, InstanceUsage, cons
 use tokio::time::{Instant, sleep_until};
 
 /// CPU time has a resolution of a hundredth of a second.
-const SHORTEST_INTERVAL: Duration = Duration::from_secs(1);
+const MIN_INTERVAL: Duration = Duration::from_secs(1);
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum Command {
@@ -32,18 +32,18 @@ Examples:
         #[arg(value_name = "TASK|SERVICE")]
         name: Option<String>,
         #[command(flatten)]
-        looking: Looking,
+        looking: SamplingArgs,
     },
     /// Show each host's CPU, memory, network and disk usage.
     #[command(after_help = "Examples:\n  ctl top instances --interval 5s")]
     Instances {
         #[command(flatten)]
-        looking: Looking,
+        looking: SamplingArgs,
     },
 }
 
 #[derive(Debug, clap::Args)]
-pub(crate) struct Looking {
+pub(crate) struct SamplingArgs {
     /// Time between samples, at least 1s.
     #[arg(long, value_name = "DURATION", default_value = "2s")]
     interval: String,
@@ -61,7 +61,7 @@ pub(crate) struct Looking {
 pub(crate) async fn run(command: Command, connection: &Connection) -> Result<(), Error> {
     let (Command::Tasks { looking, .. } | Command::Instances { looking }) = &command;
     let interval = config::duration("interval", &looking.interval)?;
-    if interval < SHORTEST_INTERVAL {
+    if interval < MIN_INTERVAL {
         return Err(Error::Unfit(format!(
             "--interval {} is too short to measure CPU usage: use 1s or more",
             looking.interval

@@ -8,11 +8,11 @@ use crate::command::hosts::instance;
 use crate::views::arn::last_part;
 
 /// The maximum number of matches listed in an ambiguity error.
-const MOST_CANDIDATES: usize = 10;
+const MAX_CANDIDATES: usize = 10;
 /// The minimum prefix length. Shorter text may be the name of something else.
-const SHORTEST: usize = 4;
+const MIN_PREFIX_LEN: usize = 4;
 /// The length of a full ID.
-const WHOLE: usize = 32;
+const FULL_ID_LEN: usize = 32;
 
 /// Resolves a task ID prefix.
 pub(crate) async fn task(connection: &Connection, given: String) -> Result<String, Error> {
@@ -43,7 +43,7 @@ pub(crate) async fn instances(
 ) -> Result<Vec<String>, Error> {
     let is_complete = |one: &String| {
         one.starts_with("arn:")
-            || (one.len() == WHOLE && one.bytes().all(|byte| byte.is_ascii_hexdigit()))
+            || (one.len() == FULL_ID_LEN && one.bytes().all(|byte| byte.is_ascii_hexdigit()))
     };
     if given.iter().all(is_complete) {
         return Ok(given);
@@ -77,7 +77,8 @@ pub(crate) async fn instances(
 }
 
 fn may_be_short(text: &str) -> bool {
-    (SHORTEST..WHOLE).contains(&text.len()) && text.bytes().all(|one| one.is_ascii_hexdigit())
+    (MIN_PREFIX_LEN..FULL_ID_LEN).contains(&text.len())
+        && text.bytes().all(|one| one.is_ascii_hexdigit())
 }
 
 /// Returns the only ID that starts with `given`. An unmatched prefix is passed through, because the control plane may
@@ -92,7 +93,7 @@ fn only(kind: &str, given: String, arns: &[String]) -> Result<String, Error> {
         [] => Ok(given),
         [only] => Ok((*only).to_owned()),
         several => {
-            let shown = several[..several.len().min(MOST_CANDIDATES)].join("\n  ");
+            let shown = several[..several.len().min(MAX_CANDIDATES)].join("\n  ");
             Err(Error::Unfit(format!(
                 "{kind} {given} is ambiguous ({} matches); use a longer ID prefix:\n  {shown}",
                 several.len()

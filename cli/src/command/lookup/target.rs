@@ -6,7 +6,7 @@ use roadstead_base::connection::{Connection, every_page};
 use roadstead_base::error::Error;
 
 use super::short_id;
-use crate::command::deploy::task::{AT_ONCE, describe};
+use crate::command::deploy::task::{DESCRIBE_BATCH_SIZE, describe};
 use crate::views::task::replica_name;
 
 /// Returns the ID of the task that `name` selects. A service takes precedence over a replica with the same name.
@@ -69,7 +69,7 @@ async fn service_tasks(connection: &Connection, name: &str) -> Result<Option<Vec
         listed => listed?,
     };
     let mut tasks = Vec::with_capacity(arns.len());
-    for some in arns.chunks(AT_ONCE) {
+    for some in arns.chunks(DESCRIBE_BATCH_SIZE) {
         tasks.extend(describe(connection, some.to_vec()).await?.tasks);
     }
     Ok(Some(tasks))

@@ -19,10 +19,10 @@ use roadstead_client::proto::console::{
 };
 use tokio::time::sleep_until;
 
-use rates::{Look, Rates};
+use rates::{CounterSample, Rates};
 
 /// Load balancers report once a second, so with a shorter interval two samples could see the same report.
-const SHORTEST_INTERVAL: Duration = Duration::from_secs(2);
+const MIN_INTERVAL: Duration = Duration::from_secs(2);
 
 #[derive(Debug, clap::Args)]
 pub(crate) struct Args {
@@ -43,7 +43,7 @@ pub(crate) struct Args {
 pub(crate) fn run(args: &Args, globals: &Globals, environment: &Environment) -> Result<(), Error> {
     logging::start(logging::Level::WARN)?;
     let interval = config::duration("interval", &args.interval)?;
-    if interval < SHORTEST_INTERVAL {
+    if interval < MIN_INTERVAL {
         return Err(Error::Unfit(format!(
             "--interval {} is too short, because load balancers report once a second: use 2s or more",
             args.interval
@@ -51,10 +51,10 @@ pub(crate) fn run(args: &Args, globals: &Globals, environment: &Environment) -> 
     }
     let connection = Connection::new(context::find(globals, environment)?, globals.output);
     let live = connection.format == Format::Table && std::io::stdout().is_terminal() && !args.once;
-    runtime::block_on(keep_looking(&connection, interval, live))
+    runtime::block_on(refresh_loop(&connection, interval, live))
 }
 
-async fn keep_looking(
+async fn refresh_loop(
     connection: &Connection,
     interval: Duration,
     live: bool,
@@ -73,13 +73,13 @@ async fn keep_looking(
     }
 }
 
-async fn look(connection: &Connection) -> Result<Look, Error> {
+async fn look(connection: &Connection) -> Result<CounterSample, Error> {
     let DescribeTrafficResponse {
         load_balancer_nodes,
     } = connection
         .call(console_rpc::DescribeTraffic, &DescribeTrafficRequest {})
         .await?;
-    Ok(Look {
+    Ok(CounterSample {
         at: Instant::now(),
         nodes: load_balancer_nodes,
     })

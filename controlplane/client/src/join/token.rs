@@ -25,7 +25,7 @@ pub struct TokenError;
 impl fmt::Display for Token {
     /// Writes the full token, including its secret.
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let digest = written_digest(self.authority_digest);
+        let digest = encode_digest(self.authority_digest);
         write!(formatter, "{PREFIX}.{}.{}.{digest}", self.id, self.secret)
     }
 }
@@ -49,7 +49,7 @@ impl FromStr for Token {
         else {
             return Err(TokenError);
         };
-        let digest = read_digest(digest).ok_or(TokenError)?;
+        let digest = decode_digest(digest).ok_or(TokenError)?;
         if parts.next().is_some() {
             return Err(TokenError);
         }
@@ -63,13 +63,13 @@ impl FromStr for Token {
 
 /// Encodes a CA digest as base64.
 #[must_use]
-pub fn written_digest(digest: [u8; 32]) -> String {
+pub fn encode_digest(digest: [u8; 32]) -> String {
     BASE64.encode(digest)
 }
 
-/// Decodes the output of [`written_digest`].
+/// Decodes the output of [`encode_digest`].
 #[must_use]
-pub fn read_digest(text: &str) -> Option<[u8; 32]> {
+pub fn decode_digest(text: &str) -> Option<[u8; 32]> {
     BASE64.decode(text).ok()?.try_into().ok()
 }
 

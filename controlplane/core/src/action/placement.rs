@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 use crate::display::{self, short};
 use crate::fitness::{Fitness, fitness};
 use crate::id::TaskDefinitionId;
-use crate::scheduler::{Demand, Nowhere, Scratch, Unfit};
+use crate::scheduler::{Demand, NoPlacement, Scratch, Unfit};
 use crate::state::container_instance::InstanceStatus;
 use crate::state::service::Service;
 use crate::state::task::{DesiredStatus, Task};
@@ -109,7 +109,7 @@ fn need(state: &ClusterState, service: &Service, new: &Task) -> String {
 
 /// Reports how many instances had room, and groups the rejected ones by reason.
 fn choice(state: &ClusterState, task: &Task) -> Option<String> {
-    let Nowhere(unfit) = unfit(state, task)?;
+    let NoPlacement(unfit) = unfit(state, task)?;
     let (all, cluster) = (
         state.container_instances.values(),
         state.host_cluster(&task.cluster),
@@ -155,7 +155,7 @@ fn choice(state: &ClusterState, task: &Task) -> Option<String> {
     Some(text + ".")
 }
 
-fn unfit(state: &ClusterState, task: &Task) -> Option<Nowhere> {
+fn unfit(state: &ClusterState, task: &Task) -> Option<NoPlacement> {
     let demand = Demand::of_task(state, task)?;
     Some(Scratch::new(state).unfit(&demand))
 }

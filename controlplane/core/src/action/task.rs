@@ -101,7 +101,7 @@ fn checks(old: &Task, new: &Task) -> Vec<String> {
 
 fn stop(old: &Task, new: &Task) -> Option<String> {
     if new.stopped() && !old.stopped() {
-        let reason = new.reworded(&new.why_it_ended());
+        let reason = new.reworded(&new.detailed_stop_reason());
         Some(format!("stopped{}", because(Some(&reason))))
     } else if old.desired_status != new.desired_status {
         Some(format!("was asked to stop{}", because_stopped(new)))

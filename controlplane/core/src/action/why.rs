@@ -14,7 +14,7 @@ use crate::state::service::Service;
 use crate::{ClusterState, Timestamp, arn, wording};
 
 /// Minimum length of an ID prefix.
-const SHORTEST_ID: usize = 4;
+const MIN_ID_PREFIX: usize = 4;
 
 fn service_summary(state: &ClusterState, id: &ServiceId) -> Option<String> {
     let service = state.services.get(id)?;
@@ -37,7 +37,7 @@ fn service_summary(state: &ClusterState, id: &ServiceId) -> Option<String> {
             " Tasks on hosts whose agent is not connected: {unreachable}."
         ));
     }
-    match service.deployment_under_way().map(|one| &one.progress) {
+    match service.deployment_in_progress().map(|one| &one.progress) {
         Some(progress) if progress.paused => text.push_str(" Its deployment is paused."),
         Some(progress) if progress.activity().is_some() => {
             text.push_str(&format!(" Its deployment {}.", progress.describe()));
@@ -141,7 +141,7 @@ impl Name {
             && match subject {
                 Subject::Service(name) => name.as_str() == self.text,
                 Subject::Task(_) | Subject::Instance(_) => {
-                    self.text.len() >= SHORTEST_ID && subject.id().starts_with(&self.text)
+                    self.text.len() >= MIN_ID_PREFIX && subject.id().starts_with(&self.text)
                 }
             }
     }
@@ -220,13 +220,13 @@ pub fn causes(
     own: &[Action],
 ) -> Vec<Query> {
     /// Upper bound on the actions of one kind that a command produces for one subject.
-    const OF_A_COMMAND: usize = 8;
+    const MAX_ACTIONS_PER_COMMAND: usize = 8;
     let (Some(first), Some(last)) = (own.first(), own.last()) else {
         return Vec::new();
     };
     let newest = |kind, subject: &Subject| Query {
         kind: Some(kind),
-        ..Query::new(cluster.clone(), OF_A_COMMAND).about(subject)
+        ..Query::new(cluster.clone(), MAX_ACTIONS_PER_COMMAND).about(subject)
     };
     match subject {
         Subject::Service(_) => vec![

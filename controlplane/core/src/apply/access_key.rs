@@ -1,17 +1,18 @@
 //! Creates, enables, disables and deletes access keys.
 
+use std::sync::Arc;
+
 use crate::id::AccessKeyId;
 use crate::state::ClusterState;
 use crate::state::access_key::AccessKey;
 use crate::state::document::{DocumentId, DocumentKind};
 use crate::state::sealed::Sealed;
 use crate::{Event, Exception, Rejection, Timestamp};
-use std::sync::Arc;
 
 /// Enough to give each application and machine its own key.
-const MOST_OF_A_USER: usize = 50;
-const MOST: usize = 5_000;
-const LONGEST_USER: usize = 64;
+const MAX_KEYS_PER_USER: usize = 50;
+const MAX_ACCESS_KEYS: usize = 5_000;
+const MAX_USER_LENGTH: usize = 64;
 
 impl ClusterState {
     pub(super) fn create_access_key(
@@ -22,9 +23,9 @@ impl ClusterState {
         at: Timestamp,
     ) -> Result<Vec<Event>, Rejection> {
         let letter = |byte: u8| byte.is_ascii_alphanumeric() || b"_+=,.@-".contains(&byte);
-        if !(1..=LONGEST_USER).contains(&user.len()) || !user.bytes().all(letter) {
+        if !(1..=MAX_USER_LENGTH).contains(&user.len()) || !user.bytes().all(letter) {
             return Err(Rejection::validation(format!(
-                "UserName must have 1 to {LONGEST_USER} letters, digits and _+=,.@-, not '{user}'."
+                "UserName must have 1 to {MAX_USER_LENGTH} letters, digits and _+=,.@-, not '{user}'."
             )));
         }
         let of_user = self.documents.contains_key(&DocumentId {
@@ -39,11 +40,11 @@ impl ClusterState {
         }
         self.check_room_for(&secret, None)?;
         let own = self.access_keys.values().filter(|key| key.user == user);
-        if own.count() >= MOST_OF_A_USER || self.access_keys.len() >= MOST {
+        if own.count() >= MAX_KEYS_PER_USER || self.access_keys.len() >= MAX_ACCESS_KEYS {
             return Err(Rejection::new(
                 Exception::LimitExceeded,
                 format!(
-                    "User {user} has {MOST_OF_A_USER} access keys, or all users together have {MOST}; delete some."
+                    "User {user} has {MAX_KEYS_PER_USER} access keys, or all users together have {MAX_ACCESS_KEYS}; delete some."
                 ),
             ));
         }

@@ -1,16 +1,17 @@
 //! Imports and deletes certificates, and names the key that encrypts them.
 
+use std::sync::Arc;
+
 use crate::id::CertificateId;
 use crate::state::ClusterState;
 use crate::state::certificate::{
-    Certificate, MOST_CHAIN_BYTES, MOST_KEY_BYTES, certificate_not_found,
+    Certificate, MAX_CHAIN_BYTES, MAX_KEY_BYTES, certificate_not_found,
 };
 use crate::state::document::{DocumentId, DocumentKind};
 use crate::{Event, Exception, Rejection};
-use std::sync::Arc;
 
 /// ACM: 2,500 imported certificates in a region.
-const MOST_CERTIFICATES: usize = 2_500;
+const MAX_CERTIFICATES: usize = 2_500;
 
 impl ClusterState {
     /// Records the sealing key, provided the current one is `replaces`. The first of several concurrent attempts wins.
@@ -41,9 +42,9 @@ impl ClusterState {
             (
                 "certificate chain",
                 certificate.chain.len(),
-                MOST_CHAIN_BYTES,
+                MAX_CHAIN_BYTES,
             ),
-            ("private key", certificate.sealed_key.len(), MOST_KEY_BYTES),
+            ("private key", certificate.sealed_key.len(), MAX_KEY_BYTES),
         ] {
             if length > most {
                 return Err(Rejection::validation(format!(
@@ -55,11 +56,11 @@ impl ClusterState {
         if replaces && !known {
             return Err(certificate_not_found(&certificate.id));
         }
-        if !known && self.certificates.len() >= MOST_CERTIFICATES {
+        if !known && self.certificates.len() >= MAX_CERTIFICATES {
             return Err(Rejection::new(
                 Exception::LimitExceeded,
                 format!(
-                    "the limit of {MOST_CERTIFICATES} certificates has been reached; delete some"
+                    "the limit of {MAX_CERTIFICATES} certificates has been reached; delete some"
                 ),
             ));
         }

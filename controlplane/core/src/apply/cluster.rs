@@ -1,5 +1,7 @@
 //! Creates, updates and deletes clusters.
 
+use std::sync::Arc;
+
 use crate::id::ClusterName;
 use crate::state::ClusterState;
 use crate::state::cluster::Cluster;
@@ -10,9 +12,8 @@ use crate::state::task::DesiredStatus;
 use crate::state::task_definition::tag;
 use crate::state::task_definition::validate::is_name;
 use crate::{Event, Exception, Rejection};
-use std::sync::Arc;
 
-const MOST_PROVIDERS: usize = 20;
+const MAX_PROVIDERS: usize = 20;
 
 /// ECS's only cluster setting, and its valid values.
 const SETTING: (&str, [&str; 3]) = ("containerInsights", ["disabled", "enabled", "enhanced"]);
@@ -55,19 +56,19 @@ impl ClusterState {
     ) -> Result<Vec<Event>, Rejection> {
         let before = self.active_cluster(name)?;
         check_capacity(None, &default_strategy)?;
-        if providers.len() > MOST_PROVIDERS {
+        if providers.len() > MAX_PROVIDERS {
             return Err(Rejection::invalid(format!(
-                "capacityProviders may have at most {MOST_PROVIDERS} entries."
+                "capacityProviders may have at most {MAX_PROVIDERS} entries."
             )));
         }
-        let is_there = |provider: &String| {
+        let is_stored = |provider: &String| {
             let id = DocumentId {
                 kind: DocumentKind::CapacityProvider,
                 name: provider.clone(),
             };
             provider.starts_with("FARGATE") || self.documents.contains_key(&id)
         };
-        if let Some(unknown) = providers.iter().find(|one| !is_there(one)) {
+        if let Some(unknown) = providers.iter().find(|one| !is_stored(one)) {
             return Err(Rejection::invalid(format!(
                 "The specified capacity provider '{unknown}' was not found."
             )));

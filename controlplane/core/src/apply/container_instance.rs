@@ -1,7 +1,6 @@
 //! Registers, updates and deregisters container instances.
 
-use std::collections::BTreeMap;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use crate::advice::DELETE_AGENT;
@@ -13,31 +12,34 @@ use crate::state::container_instance::{
 use crate::state::task::StopCode;
 use crate::{Event, Rejection, Timestamp};
 
-const MOST_ATTRIBUTES: usize = 50;
-const LONGEST_ATTRIBUTE: usize = 128;
+const MAX_ATTRIBUTES: usize = 50;
+const MAX_ATTRIBUTE_LENGTH: usize = 128;
 /// Attribute prefixes reserved for agents to describe a host and its capabilities.
-const OF_AGENTS: [&str; 2] = ["ecs.", "roadstead."];
+const RESERVED_ATTRIBUTE_PREFIXES: [&str; 2] = ["ecs.", "roadstead."];
 
 fn check_attributes(attributes: &[(String, String)]) -> Result<(), Rejection> {
     let named = |name: &str| {
         let fits = |one: char| one.is_ascii_alphanumeric() || "-_./\\".contains(one);
-        (1..=LONGEST_ATTRIBUTE).contains(&name.len()) && name.chars().all(fits)
+        (1..=MAX_ATTRIBUTE_LENGTH).contains(&name.len()) && name.chars().all(fits)
     };
     for (name, value) in attributes {
         if !named(name) {
             return Err(Rejection::invalid(format!(
-                "The name of an attribute must have 1 to {LONGEST_ATTRIBUTE} letters, digits or any of -_./\\; '{name}' is not valid."
+                "The name of an attribute must have 1 to {MAX_ATTRIBUTE_LENGTH} letters, digits or any of -_./\\; '{name}' is not valid."
             )));
         }
-        if OF_AGENTS.iter().any(|begin| name.starts_with(begin)) {
+        if RESERVED_ATTRIBUTE_PREFIXES
+            .iter()
+            .any(|begin| name.starts_with(begin))
+        {
             return Err(Rejection::invalid(format!(
                 "Only the agent can set {name}: choose a name that does not begin with {}.",
-                OF_AGENTS.join(" or ")
+                RESERVED_ATTRIBUTE_PREFIXES.join(" or ")
             )));
         }
-        if value.len() > LONGEST_ATTRIBUTE || value.chars().any(char::is_control) {
+        if value.len() > MAX_ATTRIBUTE_LENGTH || value.chars().any(char::is_control) {
             return Err(Rejection::invalid(format!(
-                "The value of attribute {name} may have at most {LONGEST_ATTRIBUTE} characters, on one line."
+                "The value of attribute {name} may have at most {MAX_ATTRIBUTE_LENGTH} characters, on one line."
             )));
         }
     }
@@ -166,9 +168,9 @@ impl ClusterState {
         }
         attributes.extend(added);
         attributes.retain(|name, _| !removed.contains(name));
-        if attributes.len() > MOST_ATTRIBUTES {
+        if attributes.len() > MAX_ATTRIBUTES {
             return Err(Rejection::invalid(format!(
-                "A container instance may be given at most {MOST_ATTRIBUTES} attributes."
+                "A container instance may be given at most {MAX_ATTRIBUTES} attributes."
             )));
         }
         if attributes == instance.given_attributes {

@@ -1,15 +1,15 @@
 //! Writes and deletes documents, provided that the writer saw the current text.
 
-use crate::state::ClusterState;
 use std::sync::Arc;
 
+use crate::state::ClusterState;
 use crate::state::document::{DocumentId, DocumentKind};
 use crate::state::service::scaling::service_of;
 use crate::{Event, Exception, Rejection};
 
 /// Maximum number of documents of each kind.
-const MOST: usize = 5_000;
-const LONGEST: usize = 64 * 1024;
+const MAX_DOCUMENTS_PER_KIND: usize = 5_000;
+const MAX_DOCUMENT_BYTES: usize = 64 * 1024;
 
 impl ClusterState {
     /// Clears history, so that an alarm or scalable target recreated with the same name starts fresh.
@@ -48,20 +48,20 @@ impl ClusterState {
         if now.is_none() && id.kind == DocumentKind::Project {
             self.enforce_project_limit(&after)?;
         }
-        if now.is_none() && self.documents_of(id.kind).count() >= MOST {
+        if now.is_none() && self.documents_of(id.kind).count() >= MAX_DOCUMENTS_PER_KIND {
             return Err(Rejection::new(
                 Exception::LimitExceeded,
                 format!(
-                    "Cannot create {}: the control plane has reached its limit of {MOST} resources of type {:?}. Delete one first.",
+                    "Cannot create {}: the control plane has reached its limit of {MAX_DOCUMENTS_PER_KIND} resources of type {:?}. Delete one first.",
                     id.name, id.kind
                 ),
             ));
         }
-        if after.len() > LONGEST {
+        if after.len() > MAX_DOCUMENT_BYTES {
             return Err(Rejection::new(
                 Exception::LimitExceeded,
                 format!(
-                    "Cannot store {:?} {}: it has {} bytes, and the limit is {LONGEST} bytes.",
+                    "Cannot store {:?} {}: it has {} bytes, and the limit is {MAX_DOCUMENT_BYTES} bytes.",
                     id.kind,
                     id.name,
                     after.len()
@@ -120,7 +120,7 @@ mod tests {
         let late = change("web", None, Some("2")).unwrap_err();
         assert_eq!(late.exception, Exception::Stale);
         assert!(change("web", Some("1"), Some("1")).unwrap().is_empty());
-        let long = "x".repeat(LONGEST + 1);
+        let long = "x".repeat(MAX_DOCUMENT_BYTES + 1);
         let refused = change("api", None, Some(&long)).unwrap_err();
         assert_eq!(refused.exception, Exception::LimitExceeded);
         change("web", Some("1"), None).unwrap();

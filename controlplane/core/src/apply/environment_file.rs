@@ -1,14 +1,15 @@
 //! Stores and deletes environment files.
 
+use std::sync::Arc;
+
 use crate::state::ClusterState;
 use crate::state::environment_file::EnvironmentFile;
 use crate::state::sealed::Sealed;
 use crate::{Event, Exception, Rejection, Timestamp};
-use std::sync::Arc;
 
-const MOST_FILES: usize = 1_000;
+const MAX_FILES: usize = 1_000;
 /// A bucket's name, a slash and a key.
-const LONGEST_OBJECT: usize = 63 + 1 + 1024;
+const MAX_OBJECT_LENGTH: usize = 63 + 1 + 1024;
 
 impl ClusterState {
     pub(crate) fn put_environment_file(
@@ -17,20 +18,20 @@ impl ClusterState {
         content: Sealed,
         at: Timestamp,
     ) -> Result<Vec<Event>, Rejection> {
-        if object.len() > LONGEST_OBJECT {
+        if object.len() > MAX_OBJECT_LENGTH {
             return Err(Rejection::invalid(format!(
-                "The name of an environment file may have at most {LONGEST_OBJECT} bytes."
+                "The name of an environment file may have at most {MAX_OBJECT_LENGTH} bytes."
             )));
         }
         let before = self.environment_files.get(&object);
         self.check_room_for(&content, before.map(|before| &before.content))?;
-        if self.environment_files.len() >= MOST_FILES
+        if self.environment_files.len() >= MAX_FILES
             && !self.environment_files.contains_key(&object)
         {
             return Err(Rejection::new(
                 Exception::LimitExceeded,
                 format!(
-                    "The limit of {MOST_FILES} environment files has been reached; delete some."
+                    "The limit of {MAX_FILES} environment files has been reached; delete some."
                 ),
             ));
         }

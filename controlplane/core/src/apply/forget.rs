@@ -17,7 +17,7 @@ impl ClusterState {
         let mut events = Vec::new();
         for id in tasks {
             if let Some(task) = self.tasks.get(id).filter(|task| task.stopped()).cloned() {
-                self.keep_scheduled_end(&task);
+                self.record_scheduled_outcome(&task);
                 self.task_index.forget(&task);
                 self.tasks.remove(id);
                 events.push(Event::TaskForgotten(id.clone()));

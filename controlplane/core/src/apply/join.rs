@@ -1,7 +1,8 @@
 //! Creates and deletes join tokens, and admits and dismisses servers.
 
-use imbl::OrdMap;
 use std::sync::Arc;
+
+use imbl::OrdMap;
 
 use crate::advice::DELETE_TOKENS;
 use crate::id::JoinTokenId;
@@ -10,7 +11,7 @@ use crate::state::join::{JoinToken, Server};
 use crate::{Event, Rejection, Timestamp};
 
 /// Sanity limit on the number of live tokens.
-const MOST_TOKENS: usize = 1_000;
+const MAX_TOKENS: usize = 1_000;
 
 impl ClusterState {
     pub(crate) fn create_join_token(
@@ -25,7 +26,7 @@ impl ClusterState {
         let mut live: OrdMap<_, _> = live
             .map(|(id, one)| (id.clone(), Arc::clone(one)))
             .collect();
-        if live.len() >= MOST_TOKENS {
+        if live.len() >= MAX_TOKENS {
             return Err(Rejection::client(format!(
                 "There are 1000 join tokens already. {DELETE_TOKENS}"
             )));

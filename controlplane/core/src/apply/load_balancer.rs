@@ -134,7 +134,7 @@ impl ClusterState {
             tags: Vec::new(),
         };
         self.take_port(&mut listener, port)?;
-        self.check_fits(&listener)?;
+        self.check_listener_compatibility(&listener)?;
         self.store_listener(listener)
     }
 
@@ -226,7 +226,7 @@ impl ClusterState {
         force: bool,
     ) -> Result<Vec<Event>, Rejection> {
         changed.sort_rules()?;
-        self.check_fits(&changed)?;
+        self.check_listener_compatibility(&changed)?;
         let mut remaining = self.listeners_but(&changed.id);
         remaining.push(&changed);
         self.check_traffic_remains(&remaining, force)?;

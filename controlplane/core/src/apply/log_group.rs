@@ -11,11 +11,11 @@ const RETENTIONS: [u32; 22] = [
     1, 3, 5, 7, 14, 30, 60, 90, 120, 150, 180, 365, 400, 545, 731, 1096, 1827, 2192, 2557, 2922,
     3288, 3653,
 ];
-const LONGEST_NAME: usize = 512;
+const MAX_NAME_LENGTH: usize = 512;
 /// Higher than any manually managed setup needs.
-const MOST_GROUPS: usize = 10_000;
+const MAX_GROUPS: usize = 10_000;
 /// How long a deleted group's tombstone is kept. A server that is offline for longer keeps the group's logs.
-const REMEMBERED_MS: i64 = 30 * 24 * 3600 * 1000;
+const TOMBSTONE_RETENTION_MS: i64 = 30 * 24 * 3600 * 1000;
 
 impl ClusterState {
     /// Sets a group's retention period. With `None`, logs are kept for as long as there is space.
@@ -51,10 +51,10 @@ impl ClusterState {
 
     fn check_room_for_log_group(&self, group: &str) -> Result<(), Rejection> {
         let said = self.log_groups.values().filter(|one| !one.says_nothing());
-        if said.count() < MOST_GROUPS || self.log_groups.contains_key(group) {
+        if said.count() < MAX_GROUPS || self.log_groups.contains_key(group) {
             return Ok(());
         }
-        let message = format!("There are {MOST_GROUPS} log groups already; delete some.");
+        let message = format!("There are {MAX_GROUPS} log groups already; delete some.");
         Err(Rejection::new(Exception::LimitExceeded, message))
     }
 
@@ -97,7 +97,7 @@ impl ClusterState {
             one.says_nothing()
                 && one
                     .deleted_at
-                    .is_some_and(|one| one.0 + REMEMBERED_MS < at.0)
+                    .is_some_and(|one| one.0 + TOMBSTONE_RETENTION_MS < at.0)
         });
         let over: Vec<String> = over.map(|(name, _)| name.clone()).collect();
         for name in over {
@@ -122,10 +122,10 @@ impl ClusterState {
 
 fn check_name(group: &str) -> Result<(), Rejection> {
     let letters = |byte: u8| byte.is_ascii_alphanumeric() || b"_-/.#".contains(&byte);
-    if (1..=LONGEST_NAME).contains(&group.len()) && group.bytes().all(letters) {
+    if (1..=MAX_NAME_LENGTH).contains(&group.len()) && group.bytes().all(letters) {
         return Ok(());
     }
     Err(Rejection::invalid(format!(
-        "logGroupName must have 1 to {LONGEST_NAME} letters, digits or any of _-/.# and not be {group:?}."
+        "logGroupName must have 1 to {MAX_NAME_LENGTH} letters, digits or any of _-/.# and not be {group:?}."
     )))
 }

@@ -1,16 +1,19 @@
 //! Stores and deletes parameters.
 
+use std::sync::Arc;
+
 use crate::apply::secret::check_description;
 use crate::id::ParameterName;
 use crate::state::ClusterState;
-use crate::state::parameter::{Declared, NewParameter, Parameter, ParameterKind, ParameterVersion};
+use crate::state::parameter::{
+    DeclaredParameterSettings, NewParameter, Parameter, ParameterKind, ParameterVersion,
+};
 use crate::state::secret::check;
 use crate::{Event, Exception, Rejection, Timestamp};
-use std::sync::Arc;
 
-const MOST_PARAMETERS: usize = 10_000;
-const LONGEST_NAME: usize = 1011;
-const LONGEST_DESCRIPTION: usize = 1024;
+const MAX_PARAMETERS: usize = 10_000;
+const MAX_NAME_LENGTH: usize = 1011;
+const MAX_DESCRIPTION_LENGTH: usize = 1024;
 /// With the current one, this makes AWS's 100 versions.
 const MAX_EARLIER_VERSIONS: usize = 99;
 /// Limit on the total history of all parameters. Above it, updating a parameter drops its oldest versions.
@@ -52,11 +55,11 @@ impl ClusterState {
         check(
             "Name",
             name.as_str(),
-            1..=LONGEST_NAME,
+            1..=MAX_NAME_LENGTH,
             "letters, digits and /_.-",
             |byte| byte.is_ascii_alphanumeric() || b"/_.-".contains(&byte),
         )?;
-        check_description(new.description.as_deref(), LONGEST_DESCRIPTION)?;
+        check_description(new.description.as_deref(), MAX_DESCRIPTION_LENGTH)?;
         let before = self.parameters.get(&name);
         self.check_room_for(&new.value, before.map(|before| &before.value))?;
         if before.is_some() && !overwrite {
@@ -65,14 +68,16 @@ impl ClusterState {
                 format!("There is a parameter {name} already; set Overwrite to replace its value."),
             ));
         }
-        if before.is_none() && self.parameters.len() >= MOST_PARAMETERS {
+        if before.is_none() && self.parameters.len() >= MAX_PARAMETERS {
             return Err(Rejection::new(
                 Exception::LimitExceeded,
-                format!("The limit of {MOST_PARAMETERS} parameters has been reached; delete some."),
+                format!("The limit of {MAX_PARAMETERS} parameters has been reached; delete some."),
             ));
         }
         let kind = new.kind.or(before.map(|before| before.kind));
-        let known = before.map_or_else(Declared::default, |before| before.declared.clone());
+        let known = before.map_or_else(DeclaredParameterSettings::default, |before| {
+            before.declared.clone()
+        });
         let description = new
             .description
             .or_else(|| before.and_then(|before| before.description.clone()));
@@ -87,7 +92,7 @@ impl ClusterState {
                 .filter(|_| new.keeps_history)
                 .map_or_else(Vec::new, |before| self.history_after(before)),
             tags: before.map_or_else(Vec::new, |before| before.tags.clone()),
-            declared: Declared {
+            declared: DeclaredParameterSettings {
                 tier: new.declared.tier.or(known.tier),
                 key_id: new.declared.key_id.or(known.key_id),
             },

@@ -1,9 +1,8 @@
 //! Applies changes to the image registry.
 
 use crate::state::ClusterState;
-use crate::state::registry::Reference;
 use crate::state::registry::scan::Advisories;
-use crate::state::registry::{Edit, RegistryChange, RepositoryChange, document};
+use crate::state::registry::{Edit, Reference, RegistryChange, RepositoryChange, document};
 use crate::{Event, Rejection, Timestamp};
 
 impl ClusterState {
@@ -17,7 +16,7 @@ impl ClusterState {
         let mut pushed = None;
         match change {
             RegistryChange::Configure { before, after } => {
-                self.check_addresses_stay(&after)?;
+                self.check_removed_addresses_unused(&after)?;
                 registry.configure(&before, after)?;
             }
             RegistryChange::ReserveBlob { digest, size } => registry.reserve(digest, size, at),

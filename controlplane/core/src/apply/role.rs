@@ -1,12 +1,13 @@
 //! Creates, changes and deletes IAM roles.
 
+use std::sync::Arc;
+
 use crate::id::RoleName;
 use crate::state::ClusterState;
 use crate::state::role::{Role, RoleChange};
 use crate::{Event, Exception, Rejection};
-use std::sync::Arc;
 
-const MOST_ROLES: usize = 5_000;
+const MAX_ROLES: usize = 5_000;
 
 impl ClusterState {
     pub(super) fn create_role(&mut self, role: Role) -> Result<Vec<Event>, Rejection> {
@@ -18,10 +19,10 @@ impl ClusterState {
                 format!("Role with name {name} already exists."),
             ));
         }
-        if self.roles.len() >= MOST_ROLES {
+        if self.roles.len() >= MAX_ROLES {
             return Err(Rejection::new(
                 Exception::LimitExceeded,
-                format!("The limit of {MOST_ROLES} roles has been reached; delete some."),
+                format!("The limit of {MAX_ROLES} roles has been reached; delete some."),
             ));
         }
         self.roles.insert(name.clone(), Arc::new(role));

@@ -10,10 +10,10 @@ use crate::state::task::Task;
 use crate::state::task_definition::validate::is_name;
 use crate::{Event, Exception, Rejection};
 
-const MOST_SCHEDULES: usize = 1000;
-const MOST_RUNS: usize = 20;
-const LONGEST_NAME: usize = 64;
-const LARGEST_REQUEST: usize = 32 * 1024;
+const MAX_SCHEDULES: usize = 1000;
+const MAX_RUNS: usize = 20;
+const MAX_NAME_LENGTH: usize = 64;
+const MAX_REQUEST_SIZE: usize = 32 * 1024;
 
 impl ClusterState {
     pub(super) fn put_schedule(
@@ -23,16 +23,16 @@ impl ClusterState {
         before: Option<u64>,
     ) -> Result<Vec<Event>, Rejection> {
         self.active_cluster(&id.cluster)?;
-        if !is_name(&id.name) || id.name.len() > LONGEST_NAME {
+        if !is_name(&id.name) || id.name.len() > MAX_NAME_LENGTH {
             return Err(Rejection::invalid(format!(
-                "The name of a schedule must have 1 to {LONGEST_NAME} letters, digits, hyphens or underscores."
+                "The name of a schedule must have 1 to {MAX_NAME_LENGTH} letters, digits, hyphens or underscores."
             )));
         }
         self.check_schedule_version(&id, before)?;
-        let is_full = before.is_none() && self.schedules.len() >= MOST_SCHEDULES;
-        if is_full || schedule.request.len() > LARGEST_REQUEST {
+        let is_full = before.is_none() && self.schedules.len() >= MAX_SCHEDULES;
+        if is_full || schedule.request.len() > MAX_REQUEST_SIZE {
             let text = format!(
-                "The limit is {MOST_SCHEDULES} schedules, with requests of at most {LARGEST_REQUEST} bytes each."
+                "The limit is {MAX_SCHEDULES} schedules, with requests of at most {MAX_REQUEST_SIZE} bytes each."
             );
             return Err(Rejection::new(Exception::LimitExceeded, text));
         }
@@ -70,7 +70,7 @@ impl ClusterState {
             ends: BTreeMap::new(),
             failed: None,
         });
-        if let Some(oldest) = schedule.runs.get(MOST_RUNS) {
+        if let Some(oldest) = schedule.runs.get(MAX_RUNS) {
             let report = outcome::run_report(self, &schedule, oldest);
             if report.needs_attention() {
                 schedule.older_failure = Some(Box::new(FailedRun {
@@ -80,7 +80,7 @@ impl ClusterState {
                 }));
             }
         }
-        schedule.runs.truncate(MOST_RUNS);
+        schedule.runs.truncate(MAX_RUNS);
         schedule.next = run.next;
         schedule.version = self.version;
         self.schedules.insert(id, Arc::new(schedule));
@@ -88,7 +88,7 @@ impl ClusterState {
     }
 
     /// Records the outcome of a task that is being removed from the state, so it stays in the run history.
-    pub(super) fn keep_scheduled_end(&mut self, task: &Task) {
+    pub(super) fn record_scheduled_outcome(&mut self, task: &Task) {
         let Some(id) = task.schedule_id() else { return };
         let has_failed = outcome::has_failed_job(self, task);
         let Some(schedule) = self.schedules.get_mut(&id).map(Arc::make_mut) else {
@@ -96,8 +96,10 @@ impl ClusterState {
         };
         let has_it = |run: &&mut Run| run.tasks.iter().flatten().any(|one| *one == task.id);
         if let Some(run) = schedule.runs.iter_mut().find(has_it) {
-            run.ends
-                .insert(task.id.clone(), format!("{:.255}", task.why_it_ended()));
+            run.ends.insert(
+                task.id.clone(),
+                format!("{:.255}", task.detailed_stop_reason()),
+            );
             if has_failed {
                 run.failed = Some(task.id.clone());
             }

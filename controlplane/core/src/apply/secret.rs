@@ -8,9 +8,9 @@ use crate::state::ClusterState;
 use crate::state::secret::{CURRENT, Secret, SecretProtection, SecretVersion, check};
 use crate::{Event, Exception, Rejection, Timestamp};
 
-const MOST_SECRETS: usize = 5_000;
-const LONGEST_NAME: usize = 512;
-const LONGEST_DESCRIPTION: usize = 2048;
+const MAX_SECRETS: usize = 5_000;
+const MAX_NAME_LENGTH: usize = 512;
+const MAX_DESCRIPTION_LENGTH: usize = 2048;
 
 impl ClusterState {
     pub(super) fn create_secret(
@@ -23,11 +23,11 @@ impl ClusterState {
         check(
             "Name",
             name.as_str(),
-            1..=LONGEST_NAME,
+            1..=MAX_NAME_LENGTH,
             "letters, digits and /_+=.@-",
             |byte| byte.is_ascii_alphanumeric() || b"/_+=.@-".contains(&byte),
         )?;
-        check_description(description.as_deref(), LONGEST_DESCRIPTION)?;
+        check_description(description.as_deref(), MAX_DESCRIPTION_LENGTH)?;
         if let Some(secret) = self.secrets.get(&name) {
             secret.check_name_is_free()?;
             return Err(Rejection::new(
@@ -35,10 +35,10 @@ impl ClusterState {
                 format!("There is a secret {name} already; PutSecretValue gives it a new value."),
             ));
         }
-        if self.secrets.len() >= MOST_SECRETS {
+        if self.secrets.len() >= MAX_SECRETS {
             return Err(Rejection::new(
                 Exception::LimitExceeded,
-                format!("The limit of {MOST_SECRETS} secrets has been reached; delete some."),
+                format!("The limit of {MAX_SECRETS} secrets has been reached; delete some."),
             ));
         }
         let mut secret = Secret {
@@ -141,7 +141,7 @@ impl ClusterState {
         description: Option<String>,
         at: Timestamp,
     ) -> Result<Vec<Event>, Rejection> {
-        check_description(description.as_deref(), LONGEST_DESCRIPTION)?;
+        check_description(description.as_deref(), MAX_DESCRIPTION_LENGTH)?;
         self.change_secret(name, |secret| {
             secret.description = description;
             secret.changed_at = at;
@@ -180,7 +180,7 @@ impl ClusterState {
     ) -> Result<Vec<Event>, Rejection> {
         // Work on a copy, so a change that fails partway leaves the state untouched.
         let mut secret = Secret::clone(self.secret(name)?);
-        secret.check_is_there()?;
+        secret.check_not_pending_deletion()?;
         change(&mut secret)?;
         self.secrets.insert(name.clone(), Arc::new(secret));
         Ok(vec![Event::SecretChanged(name.clone())])

@@ -1,44 +1,51 @@
 //! Adds and removes tags.
 
-use crate::state::ClusterState;
-use crate::state::tagged::{Tagged, Tags};
-use crate::state::task_definition::tag;
-use crate::{Event, Rejection};
 use std::sync::Arc;
 
+use crate::state::ClusterState;
+use crate::state::tagged::{TaggedResource, Tags};
+use crate::state::task_definition::tag;
+use crate::{Event, Rejection};
+
 impl ClusterState {
-    fn tags_to_change(&mut self, resource: &Tagged) -> Option<&mut Tags> {
+    fn tags_to_change(&mut self, resource: &TaggedResource) -> Option<&mut Tags> {
         Some(match resource {
-            Tagged::Cluster(name) => &mut Arc::make_mut(self.clusters.get_mut(name)?).tags,
-            Tagged::Service(id) => {
+            TaggedResource::Cluster(name) => &mut Arc::make_mut(self.clusters.get_mut(name)?).tags,
+            TaggedResource::Service(id) => {
                 let service = Arc::make_mut(self.services.get_mut(id)?);
                 &mut service.spec.settings.tags
             }
-            Tagged::TaskDefinition(id) => {
+            TaggedResource::TaskDefinition(id) => {
                 let definition = Arc::make_mut(self.task_definitions.get_mut(id)?);
                 &mut definition.content.tags
             }
-            Tagged::LogGroup(name) => &mut self.log_groups.get_mut(name)?.tags,
-            Tagged::LoadBalancer(name) => {
+            TaggedResource::LogGroup(name) => &mut self.log_groups.get_mut(name)?.tags,
+            TaggedResource::LoadBalancer(name) => {
                 &mut Arc::make_mut(self.load_balancers.get_mut(name)?).tags
             }
-            Tagged::TargetGroup(name) => &mut Arc::make_mut(self.target_groups.get_mut(name)?).tags,
-            Tagged::Listener(id) => &mut Arc::make_mut(self.listeners.get_mut(id)?).tags,
-            Tagged::Rule(listener, id) => {
+            TaggedResource::TargetGroup(name) => {
+                &mut Arc::make_mut(self.target_groups.get_mut(name)?).tags
+            }
+            TaggedResource::Listener(id) => &mut Arc::make_mut(self.listeners.get_mut(id)?).tags,
+            TaggedResource::Rule(listener, id) => {
                 let listener = Arc::make_mut(self.listeners.get_mut(listener)?);
                 let mut rules = listener.rules.iter_mut();
                 &mut rules.find(|(other, _)| other == id)?.1.tags
             }
-            Tagged::Secret(name) => &mut Arc::make_mut(self.secrets.get_mut(name)?).tags,
-            Tagged::Parameter(name) => &mut Arc::make_mut(self.parameters.get_mut(name)?).tags,
-            Tagged::Certificate(id) => &mut Arc::make_mut(self.certificates.get_mut(id)?).tags,
+            TaggedResource::Secret(name) => &mut Arc::make_mut(self.secrets.get_mut(name)?).tags,
+            TaggedResource::Parameter(name) => {
+                &mut Arc::make_mut(self.parameters.get_mut(name)?).tags
+            }
+            TaggedResource::Certificate(id) => {
+                &mut Arc::make_mut(self.certificates.get_mut(id)?).tags
+            }
         })
     }
 
     /// Adds and removes tags. Added tags overwrite those with the same key.
     pub(super) fn tag(
         &mut self,
-        resource: Tagged,
+        resource: TaggedResource,
         added: Tags,
         removed: &[String],
     ) -> Result<Vec<Event>, Rejection> {

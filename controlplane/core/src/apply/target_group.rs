@@ -1,14 +1,13 @@
 //! Creates, modifies and deletes target groups.
 
-use crate::Cause;
 use std::sync::Arc;
 
 use crate::id::TargetGroupName;
 use crate::state::ClusterState;
 use crate::state::target_group::{TargetGroup, TargetGroupSpec, group_not_found};
-use crate::{Event, Exception, Rejection};
+use crate::{Cause, Event, Exception, Rejection};
 
-const LONGEST_NAME: usize = 32;
+const MAX_NAME_LENGTH: usize = 32;
 
 impl ClusterState {
     pub(crate) fn create_target_group(
@@ -18,7 +17,7 @@ impl ClusterState {
     ) -> Result<Vec<Event>, Rejection> {
         check_name(name.as_str())?;
         spec.check()?;
-        self.check_elsewhere(&name, &spec)?;
+        self.check_external_targets(&name, &spec)?;
         match self.target_groups.get(&name) {
             Some(known) if known.spec == spec => return Ok(Vec::new()),
             Some(_) => {
@@ -45,7 +44,7 @@ impl ClusterState {
         before: Option<&TargetGroupSpec>,
     ) -> Result<Vec<Event>, Rejection> {
         spec.check()?;
-        self.check_elsewhere(name, &spec)?;
+        self.check_external_targets(name, &spec)?;
         let group = self
             .target_groups
             .get_mut(name)
@@ -85,7 +84,7 @@ impl ClusterState {
 /// ELB: at most 32 letters, digits and hyphens, none at either end.
 pub(super) fn check_name(name: &str) -> Result<(), Rejection> {
     let allowed = |character: char| character.is_ascii_alphanumeric() || character == '-';
-    if (1..=LONGEST_NAME).contains(&name.len())
+    if (1..=MAX_NAME_LENGTH).contains(&name.len())
         && name.chars().all(allowed)
         && !name.starts_with('-')
         && !name.ends_with('-')

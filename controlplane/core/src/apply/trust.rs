@@ -1,12 +1,13 @@
 //! Changes the trusted authorities, and revokes certificates.
 
+use std::sync::Arc;
+
 use crate::state::ClusterState;
 use crate::state::trust::{Predecessor, Revocation, Rotation, TrustChange};
 use crate::{Event, Exception, Rejection, Timestamp};
-use std::sync::Arc;
 
 /// A revocation is kept for good, because an expired certificate can be readmitted.
-const MOST_REVOCATIONS: usize = 100_000;
+const MAX_REVOCATIONS: usize = 100_000;
 
 impl ClusterState {
     pub(crate) fn change_trust(
@@ -45,8 +46,8 @@ impl ClusterState {
                 ))
             }
             TrustChange::Revoke { holder } => {
-                if self.trust.revocations.len() >= MOST_REVOCATIONS {
-                    let text = format!("{MOST_REVOCATIONS} holders are revoked already.");
+                if self.trust.revocations.len() >= MAX_REVOCATIONS {
+                    let text = format!("{MAX_REVOCATIONS} holders are revoked already.");
                     return Err(Rejection::new(Exception::LimitExceeded, text));
                 }
                 Ok(vec![self.revoke(holder, at)])

@@ -95,7 +95,7 @@ impl ClusterState {
                 definition.content.docker_volume(declared),
             );
             // A second cluster must not get an empty copy of a local file system. Its task fails instead.
-            let is_taken = document::is_there::<FileSystem>(self, &id.name)
+            let is_taken = document::is_stored::<FileSystem>(self, &id.name)
                 && self.volumes.keys().any(|other| other.name == id.name);
             if !is_taken && !self.volumes.contains_key(&id) {
                 self.replace_files(&id, task.container_instance.clone(), self.version, at);

@@ -12,7 +12,7 @@ const MEMORY_HEADROOM: f64 = 1.25;
 /// Rounding granularity, for both CPU units and MiB.
 const STEP: u32 = 16;
 /// ECS's minimum task-level `cpu`.
-const LEAST_TASK_CPU: u32 = 128;
+const MIN_TASK_CPU: u32 = 128;
 
 /// Returns a resized definition, or `None` if the new sizes are within 20% of the current ones.
 pub(super) fn propose(definition: &TaskDefinition, peak: Amount) -> Option<TaskDefinition> {
@@ -22,7 +22,7 @@ pub(super) fn propose(definition: &TaskDefinition, peak: Amount) -> Option<TaskD
         rounded(peak.cpu_units * CPU_HEADROOM),
         rounded(peak.memory_mib * MEMORY_HEADROOM),
     );
-    content.cpu_units = content.cpu_units.map(|_| cpu.max(LEAST_TASK_CPU));
+    content.cpu_units = content.cpu_units.map(|_| cpu.max(MIN_TASK_CPU));
     content.memory_mib = content.memory_mib.map(|_| memory);
     if content
         .requires_compatibilities

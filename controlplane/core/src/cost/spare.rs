@@ -12,14 +12,14 @@ use crate::state::container_instance::{ContainerInstance, InstanceStatus};
 use crate::state::task::{DesiredStatus, Task};
 
 /// The search is at least quadratic in the number of hosts.
-const MOST_HOSTS: usize = 200;
+const MAX_HOSTS: usize = 200;
 
 /// Why no host can be removed.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum NoSpare {
     #[error("the cluster needs two hosts to survive the loss of one")]
     TooFew,
-    #[error("clusters of more than {MOST_HOSTS} hosts are not searched")]
+    #[error("clusters of more than {MAX_HOSTS} hosts are not searched")]
     TooMany,
     #[error("each host has a volume")]
     Volumes,
@@ -42,7 +42,7 @@ pub fn spare<'a>(
     let mut all = hosts(state, cluster);
     match all.len() {
         ..3 => return Err(NoSpare::TooFew),
-        3..=MOST_HOSTS => {}
+        3..=MAX_HOSTS => {}
         _ => return Err(NoSpare::TooMany),
     }
     // Try the worst host failure first, so that an unsuccessful search ends early.

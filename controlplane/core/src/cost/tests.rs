@@ -81,7 +81,7 @@ fn amount(cpu_units: f64, memory_mib: f64) -> Amount {
 #[test]
 fn tasks_pay_for_their_shares_of_their_hosts() {
     let state = cluster(&[("32", 2), ("64", 1), ("$5", 1)]);
-    let used = Use {
+    let used = MeasuredUsage {
         mean: amount(200.0, 64.0),
         peak: Some(amount(85.0, 100.0)),
     };

@@ -7,7 +7,7 @@ use super::owner;
 use crate::id::{CertificateId, ClusterName, ListenerRef, LoadBalancerName, TargetGroupName};
 use crate::network::zones::names_pointing_to_balancers;
 use crate::state::load_balancer::{Action, Condition, Listener, LoadBalancer, Rule};
-use crate::state::tagged::Tagged;
+use crate::state::tagged::TaggedResource;
 use crate::{ClusterState, Command, wildcard};
 
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
@@ -126,7 +126,7 @@ fn overreaches(
     cluster: &ClusterName,
 ) -> BTreeSet<Overreach> {
     let is_foreign = |group: &&TargetGroupName| {
-        owner(state, &Tagged::TargetGroup((*group).clone())).as_ref() != Some(cluster)
+        owner(state, &TaggedResource::TargetGroup((*group).clone())).as_ref() != Some(cluster)
     };
     let mut found = BTreeSet::from_iter(
         target_groups(state, &balancer.name)

@@ -12,16 +12,16 @@ use crate::state::service::comparison::{Comparison, Summary, Verdict};
 
 const SLOT: Duration = Duration::from_secs(15);
 /// Five minutes.
-const MOST_SLOTS: usize = 20;
+const MAX_SLOTS: usize = 20;
 /// Minimum requests per revision for a verdict.
-const FEWEST_REQUESTS: u64 = 30;
-const FEWEST_ERRORS: u64 = 5;
+const MIN_REQUESTS: u64 = 30;
+const MIN_ERRORS: u64 = 5;
 /// If the old revision now gets little or no traffic, up to this many of its earlier requests form the baseline.
 const BASELINE_REQUESTS: u64 = 1000;
 /// Log-likelihood ratio threshold. Identical revisions reach it in about one of 250,000 comparisons.
 const SIGNIFICANT: f64 = 10.0;
 /// Minimum observation time for a latency verdict. Slow responses come in bursts, especially while caches are cold.
-const SHORTEST_FOR_LATENCY: Duration = Duration::from_secs(15);
+const MIN_LATENCY_WINDOW: Duration = Duration::from_secs(15);
 /// Smaller latency increases are ignored, regardless of the ratio.
 const NOTICEABLE_MICROSECONDS: u64 = 5_000;
 const DEFAULT_ERROR_PERMILLE: u32 = 10;
@@ -30,7 +30,7 @@ const DEFAULT_LATENCY_PERCENT: u32 = 180;
 
 /// Response statistics for one deployment's tasks.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct Answers {
+pub struct ResponseStats {
     pub requests: u64,
     /// Requests that got a 5xx response or no response.
     pub errors: u64,
@@ -42,13 +42,13 @@ pub struct Answers {
 #[derive(Debug, Clone, Default)]
 pub struct Window {
     /// Newest first, each with the time of its first report.
-    slots: VecDeque<(Timestamp, Answers)>,
+    slots: VecDeque<(Timestamp, ResponseStats)>,
     newest: Timestamp,
 }
 
 impl Window {
     /// Adds the counts since the last report.
-    pub fn add(&mut self, answers: &Answers, now: Timestamp) {
+    pub fn add(&mut self, answers: &ResponseStats, now: Timestamp) {
         if answers.requests == 0 {
             return;
         }
@@ -57,7 +57,7 @@ impl Window {
             Some((began, slot)) if now.distance(*began) < SLOT => slot.add(answers),
             Some(_) | None => self.slots.push_front((now, answers.clone())),
         }
-        self.slots.truncate(MOST_SLOTS);
+        self.slots.truncate(MAX_SLOTS);
     }
 }
 
@@ -65,22 +65,21 @@ impl Window {
 #[must_use]
 pub fn compare(new: &Window, old: &Window, analysis: TrafficAnalysis) -> Option<Comparison> {
     let (began, _) = new.slots.back()?;
-    let (mut ours, mut theirs) = (Answers::default(), Answers::default());
+    let (mut ours, mut theirs) = (ResponseStats::default(), ResponseStats::default());
     for (_, slot) in &new.slots {
         ours.add(slot);
     }
-    let wanted = ours.requests.clamp(FEWEST_REQUESTS, BASELINE_REQUESTS);
+    let wanted = ours.requests.clamp(MIN_REQUESTS, BASELINE_REQUESTS);
     for (at, slot) in &old.slots {
         if at.after(SLOT) > *began || theirs.requests < wanted {
             theirs.add(slot);
         }
     }
-    let verdict = if ours.requests.min(theirs.requests) < FEWEST_REQUESTS {
+    let verdict = if ours.requests.min(theirs.requests) < MIN_REQUESTS {
         Verdict::TooFewRequests
     } else if has_more_errors(&ours, &theirs, analysis) {
         Verdict::MoreErrors
-    } else if new.newest.since(*began) >= SHORTEST_FOR_LATENCY
-        && is_slower(&ours, &theirs, analysis)
+    } else if new.newest.since(*began) >= MIN_LATENCY_WINDOW && is_slower(&ours, &theirs, analysis)
     {
         Verdict::Slower
     } else {
@@ -93,16 +92,16 @@ pub fn compare(new: &Window, old: &Window, analysis: TrafficAnalysis) -> Option<
     })
 }
 
-fn has_more_errors(new: &Answers, old: &Answers, analysis: TrafficAnalysis) -> bool {
+fn has_more_errors(new: &ResponseStats, old: &ResponseStats, analysis: TrafficAnalysis) -> bool {
     let margin = f64::from(analysis.error_permille.unwrap_or(DEFAULT_ERROR_PERMILLE)) / 1000.0;
     let [ours, theirs] = [new, old].map(|one| Rate {
         count: one.errors,
         of: one.requests,
     });
-    new.errors >= FEWEST_ERRORS && ours.share() - theirs.share() >= margin && ours.exceeds(theirs)
+    new.errors >= MIN_ERRORS && ours.share() - theirs.share() >= margin && ours.exceeds(theirs)
 }
 
-fn is_slower(new: &Answers, old: &Answers, analysis: TrafficAnalysis) -> bool {
+fn is_slower(new: &ResponseStats, old: &ResponseStats, analysis: TrafficAnalysis) -> bool {
     let percent = u64::from(analysis.latency_percent.unwrap_or(DEFAULT_LATENCY_PERCENT));
     let usual = old.p95();
     let limit = (usual.saturating_mul(percent) / 100).max(usual + NOTICEABLE_MICROSECONDS);
@@ -110,7 +109,7 @@ fn is_slower(new: &Answers, old: &Answers, analysis: TrafficAnalysis) -> bool {
     usual > 0 && new.p95() >= limit && new.slower_than(usual).exceeds(old.slower_than(usual))
 }
 
-impl Answers {
+impl ResponseStats {
     fn add(&mut self, more: &Self) {
         self.requests += more.requests;
         self.errors += more.errors;

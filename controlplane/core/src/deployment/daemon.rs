@@ -11,10 +11,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use super::pass::{Member, Pass};
-use super::{Outside, Rest, Step, conclude, new_task, steps};
+use super::{PassInputs, Rest, Step, conclude, new_task, steps};
 use crate::fitness::Fitness;
 use crate::id::{ContainerInstanceId, TaskId};
-use crate::scheduler::daemon::Reach;
+use crate::scheduler::daemon::DaemonScope;
 use crate::scheduler::{Kind, Scratch, Unfit};
 use crate::state::container_instance::ContainerInstance;
 use crate::state::service::{RolloutState, Scheduling};
@@ -25,16 +25,16 @@ use crate::{Command, Timestamp};
 
 /// Caps the backoff after failed starts. It is lower than for replica services, because one bad instance delays all the
 /// others.
-const LONGEST_PAUSE: Duration = Duration::from_secs(30);
+const MAX_PAUSE: Duration = Duration::from_secs(30);
 
 /// Runs one reconciliation pass over a daemon.
 pub(super) fn advance(
     scratch: &mut Scratch<'_>,
     pass: &Pass<'_>,
-    reach: &Reach<'_>,
-    outside: &mut impl Outside,
+    reach: &DaemonScope<'_>,
+    outside: &mut impl PassInputs,
 ) -> Step {
-    let mut look = Look {
+    let mut look = DaemonPass {
         pass,
         reach,
         commands: Vec::new(),
@@ -59,9 +59,9 @@ pub(super) fn advance(
     look.finish(outside)
 }
 
-struct Look<'p, 'a> {
+struct DaemonPass<'p, 'a> {
     pass: &'p Pass<'a>,
-    reach: &'p Reach<'a>,
+    reach: &'p DaemonScope<'a>,
     commands: Vec<Command>,
     /// Tasks to stop, grouped by stop reason.
     stops: BTreeMap<String, Vec<TaskId>>,
@@ -71,8 +71,8 @@ struct Look<'p, 'a> {
     waits: bool,
 }
 
-impl Look<'_, '_> {
-    fn start(&mut self, scratch: &mut Scratch<'_>, outside: &mut impl Outside) {
+impl DaemonPass<'_, '_> {
+    fn start(&mut self, scratch: &mut Scratch<'_>, outside: &mut impl PassInputs) {
         let Pass {
             state,
             service,
@@ -87,12 +87,8 @@ impl Look<'_, '_> {
             (true, Some(incumbent)) => (incumbent, service.older_starts.retry_at),
             (true, None) => return,
         };
-        let latest = deployment.failed_at.map(|at| at.after(LONGEST_PAUSE));
-        if self.sleeps_until(
-            retry_at
-                .min(latest)
-                .filter(|at| now.awaits(*at, LONGEST_PAUSE)),
-        ) {
+        let latest = deployment.failed_at.map(|at| at.after(MAX_PAUSE));
+        if self.sleeps_until(retry_at.min(latest).filter(|at| now.awaits(*at, MAX_PAUSE))) {
             return;
         }
         let Some(definition) = state.task_definitions.get(&deployment.task_definition) else {
@@ -224,7 +220,7 @@ impl Look<'_, '_> {
                 .service
                 .as_ref()
                 .is_some_and(|of| of.deployment != service.primary().id);
-            self.waits |= is_old && state.will_tell(task);
+            self.waits |= is_old && state.can_report_stop(task);
             if task.desired_status == DesiredStatus::Stopped {
                 continue;
             }
@@ -316,7 +312,7 @@ impl Look<'_, '_> {
         });
     }
 
-    fn finish(self, outside: &mut impl Outside) -> Step {
+    fn finish(self, outside: &mut impl PassInputs) -> Step {
         let (service, at) = (self.pass.service, self.pass.now);
         let mut commands = self.commands;
         let code = StopCode::ServiceSchedulerInitiated;

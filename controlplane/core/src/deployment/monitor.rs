@@ -1,7 +1,7 @@
 //! Monitors deployments using alarms and load balancer reports: fails them, reports regressions, confirms traffic
 //! weights and records receipts.
 
-use super::{Outside, steps};
+use super::{PassInputs, steps};
 use crate::id::DeploymentId;
 use crate::state::service::comparison::Comparison;
 use crate::state::service::{
@@ -10,7 +10,7 @@ use crate::state::service::{
 use crate::{ClusterState, Command, Timestamp};
 
 /// Access to the load balancers' reports.
-pub trait Reported: Outside {
+pub trait BalancerReports: PassInputs {
     /// Compares a deployment's responses with those of its source deployment.
     fn compare(&self, deployment: &Deployment, analysis: TrafficAnalysis) -> Option<Comparison>;
     /// Returns whether every load balancer has applied this routing table version or a newer one.
@@ -22,7 +22,7 @@ pub fn monitor(
     state: &ClusterState,
     service: &Service,
     now: Timestamp,
-    reported: &mut impl Reported,
+    reported: &mut impl BalancerReports,
 ) -> Vec<Command> {
     let receipts = service.awaiting_receipts(now).filter_map(|past| {
         let deployment = &past.deployment;
@@ -51,11 +51,11 @@ fn change(
     state: &ClusterState,
     service: &Service,
     now: Timestamp,
-    reported: &mut impl Reported,
+    reported: &mut impl BalancerReports,
 ) -> Option<DeploymentChange> {
     // Skip rollbacks: symptoms of the original failure may linger, and are not the rollback's fault.
     let deployment = service
-        .deployment_under_way()
+        .deployment_in_progress()
         .filter(|one| !one.rolls_back)?;
     if let Some(failed) = alarm(state, service, || reported.deployment_id()) {
         return Some(failed);
@@ -63,7 +63,7 @@ fn change(
     let rollout = &service.spec.rollout;
     let comparison = reported.compare(deployment, rollout.analysis);
     if let Some(worse) = comparison.filter(|one| one.verdict.is_worse()) {
-        if rollout.rolls_back_when_worse() {
+        if rollout.rolls_back_on_regression() {
             return Some(DeploymentChange::Fail {
                 failure: Failure::Worse(worse),
                 rollback: Some(reported.deployment_id()),
@@ -78,9 +78,11 @@ fn change(
         progress.activity(),
         Some(Activity::ShiftTest | Activity::Shift { .. })
     ) && reported.is_routed(progress.routing_version);
-    (has_shifted && steps::may_go_on(state, service, now)).then_some(DeploymentChange::FinishStep {
-        step: progress.step,
-    })
+    (has_shifted && steps::can_advance_step(state, service, now)).then_some(
+        DeploymentChange::FinishStep {
+            step: progress.step,
+        },
+    )
 }
 
 /// Ignores alarms that were already firing when the deployment began, because the deployment may be the fix.

@@ -10,7 +10,7 @@ use super::{Rest, floor_and_ceiling, sides};
 use crate::Timestamp;
 use crate::fitness::{Fitness, judge};
 use crate::id::TaskId;
-use crate::scheduler::daemon::Reach;
+use crate::scheduler::daemon::DaemonScope;
 use crate::scheduler::{Demand, Scratch};
 use crate::state::ClusterState;
 use crate::state::container_instance::InstanceStatus;
@@ -80,13 +80,13 @@ pub(super) struct Pass<'a> {
     /// When this evaluation expires if the state does not change, or `None` if it never does.
     pub(super) until: Option<Timestamp>,
     /// The instances that a daemon should run on. Its tasks elsewhere are not members.
-    pub(super) reach: Option<Reach<'a>>,
+    pub(super) reach: Option<DaemonScope<'a>>,
 }
 
 impl<'a> Pass<'a> {
     pub(super) fn new(state: &'a ClusterState, service: &'a Service, now: Timestamp) -> Self {
         let primary = service.primary().id;
-        let reach = Reach::of(state, service);
+        let reach = DaemonScope::of(state, service);
         let is_old = |task: &Task| {
             task.service
                 .as_ref()
@@ -114,7 +114,7 @@ impl<'a> Pass<'a> {
                 continue;
             }
             if task.desired_status == DesiredStatus::Stopped {
-                leaving += usize::from(state.will_tell(task));
+                leaving += usize::from(state.can_report_stop(task));
                 continue;
             }
             if !sides::is_member(service, task) {
@@ -250,7 +250,7 @@ impl<'a> Pass<'a> {
     /// Returns whether a hook or a pause keeps the primary deployment from replacing older tasks.
     pub(super) fn is_held(&self) -> bool {
         self.service
-            .deployment_under_way()
+            .deployment_in_progress()
             .is_some_and(|deployment| {
                 let progress = &deployment.progress;
                 progress.stage() < Stage::ScaleUp

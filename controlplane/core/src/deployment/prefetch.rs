@@ -15,7 +15,7 @@ const CAPABILITY: &str = "roadstead.capability.prefetch";
 pub fn begin(state: &ClusterState, service: &Service, now: Timestamp) -> Option<Command> {
     // Skip rollbacks, which are urgent, and side-by-side deployments, which keep the old tasks until all new ones run.
     let deployment = service
-        .deployment_under_way()
+        .deployment_in_progress()
         .filter(|one| one.prefetch.is_none() && !one.rolls_back && !one.progress.side_by_side)?;
     let definition = state.task_definitions.get(&deployment.task_definition)?;
     let is_capable = |host: &_| {

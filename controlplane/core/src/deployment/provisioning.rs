@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::{Outside, Pass, new_task, sides, stop};
+use super::{Pass, PassInputs, new_task, sides, stop};
 use crate::id::{ContainerInstanceId, DeploymentId, ServiceId};
 use crate::scheduler::capacity::can_wait;
 use crate::scheduler::{Demand, Scratch};
@@ -18,7 +18,7 @@ pub(crate) fn reconcile(
     state: &ClusterState,
     scratch: &mut Scratch<'_>,
     now: Timestamp,
-    outside: &mut impl Outside,
+    outside: &mut impl PassInputs,
 ) -> Vec<Command> {
     let all = state.provisioning_tasks();
     let mut room = MAX_PROVISIONING.saturating_sub(all.len());

@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use super::pass::{Member, Pass};
 use super::resting::next_sweep;
-use super::{Outside, Rest, Step, new_task};
+use super::{PassInputs, Rest, Step, new_task};
 use crate::Command;
 use crate::fitness::Fitness;
 use crate::id::ContainerInstanceId;
@@ -22,7 +22,7 @@ const SETTLING: Duration = Duration::from_secs(10);
 /// How long rebalancing pauses after a task failure. An instance may be empty precisely because tasks fail there.
 const AFTER_FAILURE: Duration = Duration::from_secs(5 * 60);
 /// A quarter of a service's tasks moves at once, but no more than this.
-const MOST_AT_ONCE: usize = 20;
+const MAX_CONCURRENT_MOVES: usize = 20;
 
 /// For each move in progress, decides which of its two tasks to stop.
 pub(super) fn mark_moves(members: &mut [Member<'_>]) {
@@ -46,7 +46,7 @@ pub(super) fn advance(
     scratch: &mut Scratch<'_>,
     pass: &Pass<'_>,
     rest: Rest,
-    outside: &mut impl Outside,
+    outside: &mut impl PassInputs,
 ) -> Step {
     let Pass {
         state,
@@ -88,7 +88,10 @@ pub(super) fn advance(
         task.settings.replaces = movable.get_mut(from)?.pop().cloned();
         Some(task)
     };
-    let most = pass.room().min(pass.desired.div_ceil(4)).min(MOST_AT_ONCE);
+    let most = pass
+        .room()
+        .min(pass.desired.div_ceil(4))
+        .min(MAX_CONCURRENT_MOVES);
     let tasks: Vec<_> = std::iter::from_fn(next).take(most).collect();
     if tasks.is_empty() {
         // Wake at the service's own sweep offset, so that services do not all wake at once when an instance settles.

@@ -6,7 +6,7 @@
 use std::collections::BTreeSet;
 
 use super::pass::{Member, Pass};
-use super::{Outside, new_task, stop};
+use super::{PassInputs, new_task, stop};
 use crate::Command;
 use crate::fitness::Fitness;
 use crate::scheduler::{Demand, Scratch};
@@ -16,7 +16,7 @@ use crate::volumes::writers;
 pub(super) fn start_and_stop(
     scratch: &mut Scratch<'_>,
     pass: &Pass<'_>,
-    outside: &mut impl Outside,
+    outside: &mut impl PassInputs,
 ) -> (Vec<Command>, Option<String>) {
     let (state, service) = (pass.state, pass.service);
     let mut commands = Vec::from_iter(

@@ -1,7 +1,7 @@
 //! Advances a deployment to its next step once the current step is over, it is not paused, and its tasks are healthy.
 
 use super::pass::Pass;
-use super::{Outside, sides};
+use super::{PassInputs, sides};
 use crate::state::service::{DeploymentChange, Failure, HookStatus, Progress, Service, Stage};
 use crate::{ClusterState, Command, Timestamp};
 
@@ -10,9 +10,9 @@ pub(super) fn next(
     state: &ClusterState,
     service: &Service,
     now: Timestamp,
-    outside: &mut impl Outside,
+    outside: &mut impl PassInputs,
 ) -> Option<Command> {
-    let deployment = service.deployment_under_way()?;
+    let deployment = service.deployment_in_progress()?;
     let progress = &deployment.progress;
     let step = progress.step;
     let change = if let Some(failure) = failed_hook(progress) {
@@ -28,7 +28,7 @@ pub(super) fn next(
             status: HookStatus::TimedOut,
             reason: None,
         }
-    } else if may_go_on(state, service, now) {
+    } else if can_advance_step(state, service, now) {
         DeploymentChange::FinishStep { step }
     } else {
         return None;
@@ -42,7 +42,7 @@ pub(super) fn next(
 }
 
 /// Returns whether the primary deployment is ready for its next step, ignoring the current step's deadline.
-pub(crate) fn may_go_on(state: &ClusterState, service: &Service, now: Timestamp) -> bool {
+pub(crate) fn can_advance_step(state: &ClusterState, service: &Service, now: Timestamp) -> bool {
     let progress = &service.primary().progress;
     if progress.activity().is_none()
         || progress.paused

@@ -11,7 +11,7 @@ use crate::id::ServiceId;
 use crate::state::service::Service;
 
 /// A pass accepts no more services once it has this many tasks. This bounds its duration and the commands it proposes.
-const TASKS_OF_A_PASS: u64 = 10_000;
+const MAX_TASKS_PER_PASS: u64 = 10_000;
 /// A service is due again after this many other tasks have been visited for each of its own.
 const OTHERS_PER_TASK: u64 = 200;
 
@@ -30,7 +30,7 @@ impl Turns {
         awake: Vec<&'a Arc<Service>>,
     ) -> Vec<&'a Arc<Service>> {
         let size = |service: &Service| u64::from(service.spec.desired_count.max(1));
-        if awake.iter().map(|one| size(one)).sum::<u64>() <= TASKS_OF_A_PASS {
+        if awake.iter().map(|one| size(one)).sum::<u64>() <= MAX_TASKS_PER_PASS {
             return awake;
         }
         if self.due.len() > state.services.len() {
@@ -40,7 +40,7 @@ impl Turns {
             .into_iter()
             .partition(|one| one.spec.settings.is_daemon());
         others.sort_by_cached_key(|one| (self.due.get(&one.id).copied(), size(one)));
-        let full = self.looked_at + TASKS_OF_A_PASS;
+        let full = self.looked_at + MAX_TASKS_PER_PASS;
         for service in others {
             if self.looked_at >= full {
                 break;

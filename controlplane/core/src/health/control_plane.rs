@@ -1,6 +1,6 @@
 //! Health of shared resources: servers, load balancers, certificates, alarms, the task network and the registry.
 
-use super::{Health, Kind, Observed, Row, sentence};
+use super::{Health, HealthObservations, Kind, Row, sentence};
 use crate::host_scaling::report;
 use crate::network::nodes;
 use crate::state::alarm::AlarmState;
@@ -12,9 +12,13 @@ use crate::{ClusterState, Timestamp};
 
 /// Days before expiry at which a certificate is reported. ACME renews a month early, so it has then been failing for
 /// two weeks.
-const FEWEST_DAYS: u64 = 14;
+const EXPIRY_WARNING_DAYS: u64 = 14;
 
-pub(super) fn rows(state: &ClusterState, observed: &Observed, now: Timestamp) -> Vec<Row> {
+pub(super) fn rows(
+    state: &ClusterState,
+    observed: &HealthObservations,
+    now: Timestamp,
+) -> Vec<Row> {
     let problems = observed
         .problems
         .iter()
@@ -47,7 +51,7 @@ fn capacity_provider(group: &HostGroup) -> Option<Row> {
     Some(row.unless(Health::Degraded, Some(report::problems(group)?)))
 }
 
-fn servers(observed: &Observed) -> impl Iterator<Item = Row> {
+fn servers(observed: &HealthObservations) -> impl Iterator<Item = Row> {
     let voters = observed.servers.iter().filter(|one| one.votes);
     let (all, present) = (
         voters.clone().count(),
@@ -79,7 +83,10 @@ fn servers(observed: &Observed) -> impl Iterator<Item = Row> {
     })
 }
 
-fn load_balancers(state: &ClusterState, observed: &Observed) -> impl Iterator<Item = Row> {
+fn load_balancers(
+    state: &ClusterState,
+    observed: &HealthObservations,
+) -> impl Iterator<Item = Row> {
     let is_needed = state.load_balancer_nodes.len() == 1 && !state.listeners.is_empty();
     state.load_balancer_nodes.values().map(move |node| {
         let address = nodes::client_address(state, node);
@@ -128,7 +135,7 @@ fn certificate(state: &ClusterState, certificate: &Certificate, now: Timestamp) 
             Health::Down,
             "It has expired; `ctl certificate` imports or requests a new one.",
         )
-    } else if days < FEWEST_DAYS {
+    } else if days < EXPIRY_WARNING_DAYS {
         (
             Health::Degraded,
             "It expires soon; `ctl certificate` imports or requests a new one.",
@@ -177,9 +184,9 @@ mod tests {
                 trouble: (id < lost).then(String::new),
                 ..Server::default()
             };
-            let observed = Observed {
+            let observed = HealthObservations {
                 servers: (0..all).map(server).collect(),
-                ..Observed::default()
+                ..HealthObservations::default()
             };
             servers(&observed).filter(|row| row.risk.is_some()).count()
         };

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use super::{Health, Kind, Observed, Row};
+use super::{Health, HealthObservations, Kind, Row};
 use crate::id::ContainerInstanceId;
 use crate::id::subject::Subject;
 use crate::state::container_instance::{ContainerInstance, InstanceStatus};
@@ -12,7 +12,7 @@ use crate::{ClusterState, Timestamp, cost};
 pub(super) fn row(
     state: &ClusterState,
     host: &ContainerInstance,
-    observed: &Observed,
+    observed: &HealthObservations,
     now: Timestamp,
 ) -> Option<Row> {
     let conditions = conditions(state, host, observed, now);
@@ -64,7 +64,7 @@ pub(super) fn row(
 fn conditions(
     state: &ClusterState,
     host: &ContainerInstance,
-    observed: &Observed,
+    observed: &HealthObservations,
     now: Timestamp,
 ) -> Vec<String> {
     let disk = host.disk_pressure.then(|| {
@@ -93,12 +93,12 @@ fn conditions(
 #[must_use]
 pub fn without_room(state: &ClusterState) -> BTreeMap<ContainerInstanceId, String> {
     /// Kept low because each simulation scans all other instances, and this runs every few seconds.
-    const MOST_TRIED: usize = 3;
+    const MAX_TRIED: usize = 3;
     let mut found = BTreeMap::new();
     for cluster in state.clusters.keys() {
         let mut hosts = cost::hosts(state, cluster);
         hosts.sort_by_key(|host| (host.reserved.memory_mib, host.reserved.cpu_units));
-        let fullest = hosts.into_iter().rev().take(MOST_TRIED);
+        let fullest = hosts.into_iter().rev().take(MAX_TRIED);
         found.extend(
             fullest.filter_map(|host| Some((host.id.clone(), cost::unplaced(state, &[host])?))),
         );

@@ -12,7 +12,7 @@ use crate::state::volume::Phase;
 use crate::{ClusterState, Timestamp, wording};
 
 /// Fewer errors in a minute are noise.
-const FEWEST_ERRORS: f64 = 5.0;
+const MIN_ERRORS: f64 = 5.0;
 const DEGRADED_FROM_PERCENT: f64 = 1.0;
 const DOWN_FROM_PERCENT: f64 = 90.0;
 const MAX_MOVE: Duration = Duration::from_mins(30);
@@ -113,7 +113,7 @@ pub(super) fn row(
         .primary()
         .failed_at
         .is_some_and(|at| now.distance(at) < RECENT);
-    let deploys = service.deployment_under_way().is_some();
+    let deploys = service.deployment_in_progress().is_some();
     let facts = Facts {
         desired: (spec.desired_count + service.dormancy.failed) as usize,
         serving,
@@ -200,7 +200,7 @@ fn restarts_with_volume(state: &ClusterState, service: &Service, now: Timestamp)
 
 fn error_percent(Traffic { requests, errors }: Traffic) -> Option<f64> {
     let percent = 100.0 * errors / requests.max(errors);
-    (errors >= FEWEST_ERRORS && percent >= DEGRADED_FROM_PERCENT).then_some(percent)
+    (errors >= MIN_ERRORS && percent >= DEGRADED_FROM_PERCENT).then_some(percent)
 }
 
 /// Reports deployment problems. An automatic rollback ends in a steady state, but must not look like a success.
@@ -214,7 +214,7 @@ fn trouble_of_deployments(service: &Service, now: Timestamp) -> Option<String> {
     }
     if let Some(comparison) = primary.comparison
         && comparison.verdict.is_worse()
-        && (service.deployment_under_way().is_some() || now.distance(primary.updated_at) < RECENT)
+        && (service.deployment_in_progress().is_some() || now.distance(primary.updated_at) < RECENT)
     {
         return Some(format!("{} {comparison}.", primary.task_definition));
     }

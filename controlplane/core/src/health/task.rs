@@ -3,8 +3,7 @@
 use super::{Health, Kind, Row, sentence};
 use crate::fitness::{Fitness, fitness, passes_checks};
 use crate::state::task::{DesiredStatus, HealthStatus, LastStatus, StopCode, TargetHealth, Task};
-use crate::wording;
-use crate::{ClusterState, Timestamp};
+use crate::{ClusterState, Timestamp, wording};
 
 /// Evaluates a task, which may be stopped.
 #[must_use]
@@ -17,7 +16,7 @@ pub fn row(state: &ClusterState, task: &Task, now: Timestamp) -> Row {
             } else {
                 Health::Idle
             },
-            Some(sentence(&task.reworded(&task.why_it_ended()))),
+            Some(sentence(&task.reworded(&task.detailed_stop_reason()))),
         )
     } else if let Some(trouble) = trouble(state, task, now) {
         (Health::Down, Some(trouble))

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use crate::deployment::{Outside, provisioning};
+use crate::deployment::{PassInputs, provisioning};
 use crate::id::ContainerInstanceId;
 use crate::scheduler::{Demand, Scratch, architecture};
 use crate::state::document::DocumentKind;
@@ -11,7 +11,7 @@ use crate::{ClusterState, Command, Timestamp};
 
 const TIMEOUT_MINUTES: u64 = 30;
 
-pub fn decide(state: &ClusterState, now: Timestamp, outside: &mut impl Outside) -> Vec<Command> {
+pub fn decide(state: &ClusterState, now: Timestamp, outside: &mut impl PassInputs) -> Vec<Command> {
     let waiting = state.provisioning_tasks();
     if waiting.is_empty() && state.documents_of(DocumentKind::HostGroup).next().is_none() {
         return Vec::new();

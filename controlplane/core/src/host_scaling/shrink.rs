@@ -176,5 +176,5 @@ fn is_deploying(state: &ClusterState, host: &ContainerInstance) -> bool {
     let mut services = state
         .live_tasks_on(&host.id)
         .filter_map(|task| state.service_of(task));
-    services.any(|service| service.deployment_under_way().is_some())
+    services.any(|service| service.deployment_in_progress().is_some())
 }

@@ -21,12 +21,12 @@ const ROUNDS: u32 = 4;
 const MAX_REPORT_GAP: Duration = Duration::from_secs(2);
 
 /// Size of the largest probe recently received, by sender and transport.
-pub type Received = BTreeMap<(ContainerInstanceId, Transport), u32>;
+pub type ReceivedProbes = BTreeMap<(ContainerInstanceId, Transport), u32>;
 
 /// The probe results of one agent session.
 #[derive(Debug, Clone, Default)]
 pub struct Report {
-    received: Received,
+    received: ReceivedProbes,
     updated_at: Timestamp,
     /// Start of the agent's current run of uninterrupted reports.
     steady_since: Timestamp,
@@ -34,7 +34,7 @@ pub struct Report {
 
 impl Report {
     /// Records a heartbeat, which only includes results if they have changed.
-    pub fn update(&mut self, received: Option<Received>, now: Timestamp) {
+    pub fn update(&mut self, received: Option<ReceivedProbes>, now: Timestamp) {
         if !self.is_fresh(now) {
             self.steady_since = now;
         }
@@ -57,11 +57,11 @@ pub fn probe_interval(state: &ClusterState) -> Duration {
 
 /// Tracks how long links have been probing worse than their recorded state.
 #[derive(Debug, Default)]
-pub struct Judge {
+pub struct LinkEvaluator {
     worse_since: BTreeMap<(ContainerInstanceId, ContainerInstanceId), Timestamp>,
 }
 
-impl Judge {
+impl LinkEvaluator {
     /// Returns the link changes implied by the connected agents' reports.
     pub fn decide(
         &mut self,

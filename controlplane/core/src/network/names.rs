@@ -14,7 +14,7 @@ pub const TTL: Duration = Duration::from_secs(1);
 /// Extra time for an in-flight DNS answer and the request that follows it.
 const MARGIN: Duration = Duration::from_millis(500);
 /// The longest that a host can delay a task's stop by failing to apply DNS updates.
-const LONGEST_WAIT: Duration = Duration::from_secs(10);
+const MAX_WAIT: Duration = Duration::from_secs(10);
 
 /// Returns the tasks that a service's names resolve to: those that are running, pass their checks, and have a connected
 /// agent. In a side-by-side deployment, a revision without production traffic is excluded.
@@ -95,7 +95,7 @@ pub(crate) fn has_left(
     now: Timestamp,
 ) -> bool {
     let since = task.stopping_at.filter(|_| leaves_first(state, task));
-    since.is_none_or(|since| in_force.since(since) >= MARGIN || now.distance(since) >= LONGEST_WAIT)
+    since.is_none_or(|since| in_force.since(since) >= MARGIN || now.distance(since) >= MAX_WAIT)
 }
 
 /// Finishes draining tasks that were only waiting for DNS. `verdict` handles tasks in a target group.

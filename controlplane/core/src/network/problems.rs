@@ -4,7 +4,7 @@ use super::Member;
 use crate::ClusterState;
 use crate::id::ContainerInstanceId;
 use crate::state::container_instance::{ContainerInstance, InstanceStatus};
-use crate::state::network::{Link, MOST_HOSTS, Mode};
+use crate::state::network::{Link, MAX_HOSTS, Mode};
 
 /// Returns the problems that concern any of the hosts that `wanted` selects.
 pub fn of_hosts(
@@ -37,7 +37,7 @@ fn of_host(
         let host = state.network.hosts.get(&instance.id);
         if host.is_some_and(|host| host.facts.is_some()) {
             return Some(format!(
-                "Host {name} has no subnet, so it gets no tasks in awsvpc mode: no range is free on all hosts, or the network has its {MOST_HOSTS} hosts. Name a range with `ctl network update --range`, or deregister hosts that are gone."
+                "Host {name} has no subnet, so it gets no tasks in awsvpc mode: no range is free on all hosts, or the network has its {MAX_HOSTS} hosts. Name a range with `ctl network update --range`, or deregister hosts that are gone."
             ));
         }
         return (!members.is_empty()).then(|| format!("Host {name} is not in the task network, so it gets no tasks in awsvpc mode: upgrade its agent."));

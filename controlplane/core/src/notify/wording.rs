@@ -21,7 +21,7 @@ pub(super) fn with_task(state: &ClusterState, row: &Row) -> Alert {
         .failed_task
         .as_ref()
         .and_then(|id| state.tasks.get(id))
-        .map(|task| task.why_it_ended());
+        .map(|task| task.detailed_stop_reason());
     if let Some(end) = end
         .as_deref()
         .map(|end| end.trim_end_matches('.'))

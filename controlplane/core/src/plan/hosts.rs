@@ -82,7 +82,7 @@ fn observed(task: &Task, last_status: LastStatus, at: Timestamp) -> Command {
 /// Returns the confirmation that a deployment is waiting for: its hook succeeded, or the load balancers applied its
 /// weights.
 pub(super) fn consent(service: &Service, at: Timestamp) -> Option<Command> {
-    let deployment = service.deployment_under_way()?;
+    let deployment = service.deployment_in_progress()?;
     let step = deployment.progress.step;
     let change = match deployment.progress.activity()? {
         Activity::Hook(_) if deployment.progress.awaited_hook().is_some() => {

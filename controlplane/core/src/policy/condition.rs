@@ -48,15 +48,15 @@ type Compare = fn(&str, &str) -> bool;
 const OPERATORS: [(&str, Compare, bool); 20] = [
     ("StringEquals", |found, wanted| found == wanted, false),
     ("StringNotEquals", |found, wanted| found == wanted, true),
-    ("StringEqualsIgnoreCase", same_letters, false),
-    ("StringNotEqualsIgnoreCase", same_letters, true),
+    ("StringEqualsIgnoreCase", equals_ignore_case, false),
+    ("StringNotEqualsIgnoreCase", equals_ignore_case, true),
     ("StringLike", like, false),
     ("StringNotLike", like, true),
     ("ArnEquals", like, false),
     ("ArnNotEquals", like, true),
     ("ArnLike", like, false),
     ("ArnNotLike", like, true),
-    ("Bool", same_letters, false),
+    ("Bool", equals_ignore_case, false),
     ("IpAddress", is_within, false),
     ("NotIpAddress", is_within, true),
     (
@@ -88,7 +88,7 @@ const OPERATORS: [(&str, Compare, bool); 20] = [
     ("DateGreaterThan", |one, other| one > other, false),
 ];
 
-fn same_letters(found: &str, wanted: &str) -> bool {
+fn equals_ignore_case(found: &str, wanted: &str) -> bool {
     found.eq_ignore_ascii_case(wanted)
 }
 
@@ -163,8 +163,8 @@ fn read(operator: &str) -> Option<(Quantity, bool, Compare, bool)> {
 
 /// Returns whether the context includes this key whenever it applies. For other keys, absence from the context proves
 /// nothing.
-fn is_told(key: &str) -> bool {
-    const OF_SERVICES: [&str; 7] = [
+fn is_supported_key(key: &str) -> bool {
+    const SERVICE_KEYS: [&str; 7] = [
         "iam:permissionsboundary",
         "kms:viaservice",
         "ecs:cluster",
@@ -177,7 +177,7 @@ fn is_told(key: &str) -> bool {
     let is_global = key.starts_with("aws:") && !key.starts_with("aws:resource");
     let of_token = [":aud", ":sub", ":amr", ":azp"];
     is_global
-        || OF_SERVICES.contains(&key.as_str())
+        || SERVICE_KEYS.contains(&key.as_str())
         || of_token.iter().any(|end| key.ends_with(end))
 }
 
@@ -185,7 +185,7 @@ fn holds(operator: &str, key: &str, wanted: &OneOrMany<Scalar>, context: &Contex
     // Keys are case-insensitive.
     let mut all = context.iter();
     let found = all.find(|(name, _)| name.eq_ignore_ascii_case(key));
-    if found.is_none() && !is_told(key) {
+    if found.is_none() && !is_supported_key(key) {
         return None;
     }
     let found = found.map_or(&[][..], |(_, values)| values.as_slice());
@@ -196,7 +196,7 @@ fn holds(operator: &str, key: &str, wanted: &OneOrMany<Scalar>, context: &Contex
     let (quantity, if_exists, compare, contrary) = read(operator)?;
     let wanted: Vec<String> = wanted
         .iter()
-        .map(|one| filled_in(&one.text(), context))
+        .map(|one| substitute_variables(&one.text(), context))
         .collect();
     let fits =
         |value: &String| wanted.iter().any(|one| matches_filled(one, value, compare)) != contrary;
@@ -211,7 +211,7 @@ fn holds(operator: &str, key: &str, wanted: &OneOrMany<Scalar>, context: &Contex
 const LITERAL_STAR: &str = "\u{fdd0}";
 const LITERAL_QUESTION_MARK: &str = "\u{fdd1}";
 
-/// Compares a value with a result of [`filled_in`].
+/// Compares a value with a result of [`substitute_variables`].
 pub(super) fn matches_filled(pattern: &str, value: &str, compare: Compare) -> bool {
     let mut value = Cow::from(value);
     for (character, literal) in [('*', LITERAL_STAR), ('?', LITERAL_QUESTION_MARK)] {
@@ -223,7 +223,7 @@ pub(super) fn matches_filled(pattern: &str, value: &str, compare: Compare) -> bo
 }
 
 /// Substitutes context values for policy variables such as `${aws:username}`.
-pub(super) fn filled_in(text: &str, context: &Context) -> String {
+pub(super) fn substitute_variables(text: &str, context: &Context) -> String {
     let (mut filled, mut rest) = (String::new(), text);
     while let Some((before, after)) = rest.split_once("${") {
         let Some((name, behind)) = after.split_once('}') else {

@@ -148,7 +148,7 @@ fn a_role_is_taken_only_by_whom_it_trusts() {
     trust.check(true).unwrap();
     let trusts = |kind: &str, name: &str, action: &str, sub: &str| {
         let names = [name.to_owned()];
-        let taker = Taker {
+        let taker = RequestPrincipal {
             kind,
             names: &names,
         };

@@ -46,8 +46,8 @@ pub fn corrections(
 ) -> Vec<RegistryChange> {
     let correction = |(digest, blob): (&Digest, &Blob)| {
         let id = blob.id(digest);
-        let is_there = files.get(&id) == Some(&blob.size) && !has_moved(blob, location);
-        match (blob.copies.contains(&location), is_there) {
+        let is_stored = files.get(&id) == Some(&blob.size) && !has_moved(blob, location);
+        match (blob.copies.contains(&location), is_stored) {
             (true, false) => Some(RegistryChange::RemoveCopy { blob: id, location }),
             (false, true) if blob.references > 0 => Some(RegistryChange::AddCopies {
                 blob: id,

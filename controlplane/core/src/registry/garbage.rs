@@ -10,7 +10,7 @@ use crate::{ClusterState, Timestamp};
 /// How long an untagged cached image is kept after it is fetched.
 const CACHED_FOR: Duration = Duration::from_hours(7 * 24);
 /// Maximum items per command. The next pass handles the rest.
-const AT_ONCE: usize = 1_000;
+const MAX_ITEMS_PER_COMMAND: usize = 1_000;
 
 /// Returns the changes that remove expired images, and links and blobs whose grace period is over.
 #[must_use]
@@ -69,5 +69,5 @@ fn orphans(contents: &Contents, now: Timestamp) -> BTreeSet<&Digest> {
 }
 
 fn some<T>(all: impl Iterator<Item = T>) -> Option<Vec<T>> {
-    Some(all.take(AT_ONCE).collect::<Vec<_>>()).filter(|some| !some.is_empty())
+    Some(all.take(MAX_ITEMS_PER_COMMAND).collect::<Vec<_>>()).filter(|some| !some.is_empty())
 }

@@ -10,7 +10,7 @@ use crate::state::registry::{Contents, Digest};
 use crate::{Timestamp, wildcard};
 
 /// ECR's limit.
-const MOST_RULES: usize = 50;
+const MAX_RULES: usize = 50;
 
 /// A lifecycle policy, in ECR's JSON.
 #[derive(Debug, Clone, Default, Deserialize)]
@@ -53,12 +53,12 @@ impl LifecyclePolicy {
     /// Describes the first rule that ECR would reject.
     pub fn check(&self) -> Result<(), String> {
         let priorities: BTreeSet<_> = self.rules.iter().map(|rule| rule.rule_priority).collect();
-        if !(1..=MOST_RULES).contains(&self.rules.len())
+        if !(1..=MAX_RULES).contains(&self.rules.len())
             || priorities.len() < self.rules.len()
             || priorities.contains(&0)
         {
             return Err(format!(
-                "it must have 1 to {MOST_RULES} rules, each with a unique rulePriority of 1 or more"
+                "it must have 1 to {MAX_RULES} rules, each with a unique rulePriority of 1 or more"
             ));
         }
         for rule in &self.rules {

@@ -145,7 +145,7 @@ impl Stalls {
             let Some(service) = state.services.get(&release.id.service(name)) else {
                 continue;
             };
-            let Some(deployment) = service.deployment_under_way() else {
+            let Some(deployment) = service.deployment_in_progress() else {
                 continue;
             };
             let (own, older): (Vec<_>, Vec<_>) = state

@@ -14,9 +14,9 @@ use crate::state::service::scaling::service_of;
 use crate::{ClusterState, Rejection};
 
 /// Prefix of Roadstead's own actions. They look like ARNs because Terraform accepts nothing else.
-pub const OWN: &str = "arn:aws:roadstead:::";
-const MOST_PERIODS: u32 = 1440;
-const LONGEST_WINDOW: u32 = 7 * 24 * 60 * 60;
+pub const ROADSTEAD_ACTION_PREFIX: &str = "arn:aws:roadstead:::";
+const MAX_PERIODS: u32 = 1440;
+const MAX_WINDOW: u32 = 7 * 24 * 60 * 60;
 
 /// Returns every alarm.
 pub fn rules(state: &ClusterState) -> Result<Vec<alarm::Alarm>, Rejection> {
@@ -108,18 +108,13 @@ impl PutMetricAlarmRequest {
             .metrics
             .iter()
             .filter_map(|one| one.metric_stat.as_ref()?.period);
-        let period_seconds = number(
-            "Period",
-            self.period.or(of_queries.max()),
-            60,
-            LONGEST_WINDOW,
-        )?;
+        let period_seconds = number("Period", self.period.or(of_queries.max()), 60, MAX_WINDOW)?;
         if period_seconds % 10 != 0 {
             return Err(Rejection::validation(
                 "Period must be a multiple of 10 seconds",
             ));
         }
-        let most = MOST_PERIODS.min(LONGEST_WINDOW / period_seconds);
+        let most = MAX_PERIODS.min(MAX_WINDOW / period_seconds);
         let periods = number("EvaluationPeriods", self.evaluation_periods, 1, most)?;
         let comparisons = [
             ("GreaterThanThreshold", Comparison::Greater),
@@ -186,7 +181,10 @@ fn metric(
 /// Parses an alarm action. An unrecognized ARN becomes a call, which fails unless it names an SNS topic. The alarm's
 /// history shows the failure.
 pub fn action(text: &str) -> Action {
-    let known = match text.strip_prefix(OWN).and_then(|own| own.split_once('/')) {
+    let known = match text
+        .strip_prefix(ROADSTEAD_ACTION_PREFIX)
+        .and_then(|own| own.split_once('/'))
+    {
         Some(("rollback", resource)) => service_of(resource).map(Action::RollBack),
         Some(("call", url)) => Some(Action::Call(url.to_owned())),
         _ => policy_of(text),

@@ -14,8 +14,8 @@ use crate::state::service::scaling::service_of;
 use crate::{ClusterState, Rejection, Timestamp};
 
 pub const TRACKING_PREFIX: &str = "TargetTracking-";
-const USUAL_COOLDOWN: i32 = 300;
-const MOST_STEPS: usize = 20;
+const DEFAULT_COOLDOWN: i32 = 300;
+const MAX_STEPS: usize = 20;
 
 /// An alarm of a target tracking policy. It is derived on demand, so it cannot drift from the policy.
 #[derive(Debug)]
@@ -96,7 +96,7 @@ impl ScalingPolicy {
 }
 
 fn cooldown(seconds: Option<i32>) -> Result<Duration, &'static str> {
-    let seconds = u64::try_from(seconds.unwrap_or(USUAL_COOLDOWN));
+    let seconds = u64::try_from(seconds.unwrap_or(DEFAULT_COOLDOWN));
     seconds
         .map(Duration::from_secs)
         .map_err(|_| "A cooldown must be 0 seconds or more")
@@ -218,8 +218,8 @@ impl StepScalingPolicyConfiguration {
                 )?,
             });
         }
-        if !(1..=MOST_STEPS).contains(&steps.len()) {
-            return Err(format!("StepAdjustments must have 1 to {MOST_STEPS} steps"));
+        if !(1..=MAX_STEPS).contains(&steps.len()) {
+            return Err(format!("StepAdjustments must have 1 to {MAX_STEPS} steps"));
         }
         steps.sort_by(|one, other| one.lower.total_cmp(&other.lower));
         let adjoin = steps.windows(2).all(|pair| pair[0].upper == pair[1].lower);

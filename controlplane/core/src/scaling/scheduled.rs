@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use super::Bounds;
 use crate::Timestamp;
-use crate::calendar::{Calendar, LATEST};
+use crate::calendar::{Calendar, MAX_SCHEDULE_DELAY};
 use crate::state::document::scalable_target::check_bounds;
 use crate::state::document::scheduled_action;
 
@@ -24,7 +24,7 @@ impl ScheduledAction {
     /// Returns the first occurrence that has not run and is not too late to run.
     #[must_use]
     pub fn next(&self, now: Timestamp) -> Option<Timestamp> {
-        let oldest = Timestamp(now.0 - Timestamp(0).after(LATEST).0);
+        let oldest = Timestamp(now.0 - Timestamp(0).after(MAX_SCHEDULE_DELAY).0);
         self.calendar
             .next_after(self.after.max(oldest))
             .filter(|next| *next <= self.end)

@@ -9,7 +9,7 @@ use super::policy::{Policy, Signal};
 use crate::id::ServiceId;
 use crate::state::document::scalable_target::ScalableTarget;
 use crate::state::service::RolloutState;
-use crate::state::service::scaling::{MOST_TASKS, ScalingActivity, ScalingChange};
+use crate::state::service::scaling::{MAX_TASKS, ScalingActivity, ScalingChange};
 use crate::{ClusterState, Command, Timestamp};
 
 /// The minimum and the maximum of a desired count.
@@ -21,7 +21,7 @@ pub struct Bounds {
 
 impl Bounds {
     fn nearest(self, count: u32) -> u32 {
-        count.max(self.least).min(self.most).min(MOST_TASKS)
+        count.max(self.least).min(self.most).min(MAX_TASKS)
     }
 
     /// Returns a command that brings a service's desired count within the bounds, if needed. `who` names the source of
@@ -123,7 +123,7 @@ impl Target {
 
 /// The count that one policy asks for.
 #[derive(Clone, Copy)]
-struct Wish<'a> {
+struct ScalingProposal<'a> {
     count: u32,
     base: u32,
     signal: &'a Signal<'a>,
@@ -145,7 +145,7 @@ struct Situation<'a> {
 impl<'a> Situation<'a> {
     /// Returns the largest scale-out request. Tasks that are starting, or were added during the cooldown, count towards
     /// it.
-    fn out(&self) -> Option<Wish<'a>> {
+    fn out(&self) -> Option<ScalingProposal<'a>> {
         let last = self.last.map(|one| &one.change);
         let wishes = self.signals.iter().filter_map(|&(policy, signal)| {
             let since = signal.evaluation.since;
@@ -164,7 +164,7 @@ impl<'a> Situation<'a> {
             let base = self
                 .loaded_since(since)
                 .min(cooling.and_then(|last| last.base).unwrap_or(self.desired));
-            Some(Wish {
+            Some(ScalingProposal {
                 count: policy.wanted(base, signal)?,
                 base,
                 signal,
@@ -176,7 +176,7 @@ impl<'a> Situation<'a> {
     }
 
     /// Returns the most conservative scale-in request.
-    fn inward(&self) -> Option<Wish<'a>> {
+    fn inward(&self) -> Option<ScalingProposal<'a>> {
         let running = self.running_at(Timestamp(i64::MAX));
         let mut lower_alarms = self
             .signals
@@ -194,7 +194,7 @@ impl<'a> Situation<'a> {
             if !self.has_settled(policy, signal) {
                 return None;
             }
-            wishes.extend(policy.wanted(base, signal).map(|count| Wish {
+            wishes.extend(policy.wanted(base, signal).map(|count| ScalingProposal {
                 count,
                 base,
                 signal,
@@ -206,7 +206,7 @@ impl<'a> Situation<'a> {
             .iter()
             .filter_map(|(_, signal)| signal.quiet_with(running));
         let count = quiet.fold(wish.count, u32::max);
-        (count < self.desired).then_some(Wish { count, ..wish })
+        (count < self.desired).then_some(ScalingProposal { count, ..wish })
     }
 
     /// Returns whether the cooldown of the last change is over, and the datapoint is from after that change and the last deployment.

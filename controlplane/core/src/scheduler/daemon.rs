@@ -14,7 +14,7 @@ use crate::state::task_definition::Requirement;
 
 /// The set of instances that a daemon should run on.
 #[derive(Debug)]
-pub(crate) struct Reach<'a> {
+pub(crate) struct DaemonScope<'a> {
     state: &'a ClusterState,
     id: &'a ServiceId,
     spec: &'a ServiceSpec,
@@ -23,7 +23,7 @@ pub(crate) struct Reach<'a> {
     deleted: bool,
 }
 
-impl<'a> Reach<'a> {
+impl<'a> DaemonScope<'a> {
     /// Returns `None` for a replica service.
     pub(crate) fn of(state: &'a ClusterState, service: &'a Service) -> Option<Self> {
         let mut reach = Self::of_spec(state, &service.id, &service.spec)?;
@@ -102,7 +102,7 @@ impl<'a> Reach<'a> {
 pub(super) fn awaiting(state: &ClusterState) -> BTreeSet<&ContainerInstanceId> {
     let mut awaiting = BTreeSet::new();
     let critical = state.services.values().filter(|one| one.is_critical());
-    for reach in critical.filter_map(|one| Reach::of(state, one)) {
+    for reach in critical.filter_map(|one| DaemonScope::of(state, one)) {
         let tasks = state
             .live_tasks_of(reach.id)
             .filter(|task| is_up(state, task));

@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-use crate::resources::{Lack, Resources};
+use crate::resources::{ResourceShortage, Resources};
 use crate::state::ClusterState;
 use crate::state::container_instance::{ContainerInstance, InstanceStatus};
 use crate::state::limits::MAX_VOLUMES;
@@ -36,7 +36,7 @@ pub enum Unfit {
     MissingAttribute(Requirement),
     /// It has a task of the same service or group already.
     DistinctInstance,
-    Lacks(Lack),
+    Lacks(ResourceShortage),
     /// A load balancer on the same host listens on a port that the task needs.
     PortOfListener(u16),
     /// A critical daemon has to run there first.
@@ -61,10 +61,10 @@ impl Unfit {
             Self::MemberOf => "MemberOf placement constraint unsatisfied.",
             Self::DistinctInstance => "DistinctInstance placement constraint unsatisfied.",
             Self::AwaitsDaemon => "DAEMON",
-            Self::Lacks(Lack::Gpu) => "RESOURCE:GPU",
-            Self::Lacks(Lack::Cpu) => "RESOURCE:CPU",
-            Self::Lacks(Lack::Memory) => "RESOURCE:MEMORY",
-            Self::Lacks(Lack::Ports) | Self::PortOfListener(_) => "RESOURCE:PORTS",
+            Self::Lacks(ResourceShortage::Gpu) => "RESOURCE:GPU",
+            Self::Lacks(ResourceShortage::Cpu) => "RESOURCE:CPU",
+            Self::Lacks(ResourceShortage::Memory) => "RESOURCE:MEMORY",
+            Self::Lacks(ResourceShortage::Ports) | Self::PortOfListener(_) => "RESOURCE:PORTS",
         }
     }
 
@@ -125,10 +125,10 @@ impl fmt::Display for Unfit {
             Self::AwaitsDaemon => "is waiting for a critical daemon to run",
             Self::AgentDisconnected => AGENT_ERROR,
             Self::MissingAttribute(_) => "is missing an attribute required by your task",
-            Self::Lacks(Lack::Gpu) => "has insufficient GPU resource available",
-            Self::Lacks(Lack::Cpu) => "has insufficient CPU units available",
-            Self::Lacks(Lack::Memory) => "has insufficient memory available",
-            Self::Lacks(Lack::Ports) => "is already using a port required by your task",
+            Self::Lacks(ResourceShortage::Gpu) => "has insufficient GPU resource available",
+            Self::Lacks(ResourceShortage::Cpu) => "has insufficient CPU units available",
+            Self::Lacks(ResourceShortage::Memory) => "has insufficient memory available",
+            Self::Lacks(ResourceShortage::Ports) => "is already using a port required by your task",
             Self::PortOfListener(port) => {
                 return write!(
                     formatter,

@@ -12,7 +12,7 @@ use std::hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher};
 use std::sync::Arc;
 
 use super::zone::{Tally, Zone};
-use super::{Demand, Kind, Nowhere, Scratch, Unfit, capacity, filter};
+use super::{Demand, Kind, NoPlacement, Scratch, Unfit, capacity, filter};
 use crate::id::ContainerInstanceId;
 use crate::network::vpc::SubnetPlacement;
 use crate::state::container_instance::{ContainerInstance, InstanceStatus};
@@ -100,7 +100,7 @@ impl<'p, 'a> Places<'p, 'a> {
     ///
     /// # Errors
     /// If no instance fits, returns the reason for each.
-    pub fn take(&mut self) -> Result<ContainerInstanceId, Nowhere> {
+    pub fn take(&mut self) -> Result<ContainerInstanceId, NoPlacement> {
         match self.heads().min() {
             Some((_, zone)) => Ok(self.take_in(zone).clone()),
             None => Err(self.nowhere()),
@@ -274,7 +274,7 @@ impl<'p, 'a> Places<'p, 'a> {
         }
     }
 
-    pub(crate) fn nowhere(&self) -> Nowhere {
+    pub(crate) fn nowhere(&self) -> NoPlacement {
         let reasons = self.members().filter_map(|one| {
             // Omit deregistered instances.
             let reason = self
@@ -282,7 +282,7 @@ impl<'p, 'a> Places<'p, 'a> {
                 .filter(|reason| *reason != Unfit::Inactive)?;
             Some((one.id.clone(), reason))
         });
-        Nowhere(reasons.collect())
+        NoPlacement(reasons.collect())
     }
 
     fn on(&self, instance: &ContainerInstance) -> usize {

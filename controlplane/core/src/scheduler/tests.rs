@@ -4,7 +4,7 @@ use std::sync::Arc;
 use super::*;
 use crate::Timestamp;
 use crate::id::VolumeId;
-use crate::resources::{Lack, Protocol};
+use crate::resources::{Protocol, ResourceShortage};
 use crate::state::container_instance::{ContainerInstance, InstanceStatus};
 use crate::state::placement::{BinpackField, default_strategy};
 use crate::state::service::CapacityProvider;
@@ -59,7 +59,7 @@ fn place(
     count: usize,
     needed: &Resources,
     strategy: &[Strategy],
-) -> Vec<Result<String, Nowhere>> {
+) -> Vec<Result<String, NoPlacement>> {
     let mut scratch = Scratch::new(state);
     let cluster = ClusterName::new("default");
     let demand = Demand {
@@ -80,7 +80,7 @@ fn place(
         .collect()
 }
 
-fn placed(placements: Vec<Result<String, Nowhere>>) -> Vec<String> {
+fn placed(placements: Vec<Result<String, NoPlacement>>) -> Vec<String> {
     placements
         .into_iter()
         .map(|one| one.expect("it fits"))
@@ -123,7 +123,10 @@ fn a_task_goes_only_where_the_instance_has_the_attributes_that_it_requires() {
     let nowhere = places.take().unwrap_err();
     let reasons: Vec<_> = nowhere.0.iter().map(|(_, unfit)| *unfit).collect();
     let missing = Unfit::MissingAttribute(demand.required[0]);
-    assert_eq!(reasons, [Unfit::Lacks(Lack::Cpu), missing, missing]);
+    assert_eq!(
+        reasons,
+        [Unfit::Lacks(ResourceShortage::Cpu), missing, missing]
+    );
     assert_eq!(missing.failure_reason(), "ATTRIBUTE");
     let detail = "there is no attribute ecs.capability.task-eni";
     assert_eq!(missing.detail().as_deref(), Some(detail));
@@ -175,7 +178,10 @@ fn the_choices_of_one_pass_count_each_other() {
         .expect_err("250 MiB hold two tasks of 100");
     assert_eq!(
         nowhere.0,
-        [(ContainerInstanceId::new("one"), Unfit::Lacks(Lack::Memory))]
+        [(
+            ContainerInstanceId::new("one"),
+            Unfit::Lacks(ResourceShortage::Memory)
+        )]
     );
 }
 
@@ -204,7 +210,7 @@ fn a_port_that_the_instance_reserves_for_itself_is_not_given_away() {
     let placements = place(&state(vec![host]), 1, &needed, &[]);
     assert_eq!(
         placements[0].as_ref().unwrap_err().0[0].1,
-        Unfit::Lacks(Lack::Ports)
+        Unfit::Lacks(ResourceShortage::Ports)
     );
 }
 

@@ -8,8 +8,8 @@ use super::ClusterState;
 use crate::Timestamp;
 use crate::id::ServiceId;
 
-const MOST_HISTORY: usize = 30;
-const MOST_CALLS: usize = 20;
+const MAX_HISTORY: usize = 30;
+const MAX_CALLS: usize = 20;
 
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub enum AlarmState {
@@ -92,13 +92,13 @@ pub struct AlarmStatus {
 impl AlarmStatus {
     pub(crate) fn note(&mut self, kind: HistoryKind, summary: String, at: Timestamp) {
         self.history.push_front(HistoryItem { kind, summary, at });
-        self.history.truncate(MOST_HISTORY);
+        self.history.truncate(MAX_HISTORY);
     }
 
     pub(crate) fn owe(&mut self, call: AlarmCall) {
-        if self.calls.len() == MOST_CALLS {
+        if self.calls.len() == MAX_CALLS {
             self.calls.pop_front();
-            let summary = format!("Dropped the oldest of {MOST_CALLS} calls that were waiting");
+            let summary = format!("Dropped the oldest of {MAX_CALLS} calls that were waiting");
             self.note(HistoryKind::Action, summary, call.transition.at);
         }
         self.calls.push_back(call);

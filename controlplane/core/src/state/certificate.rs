@@ -10,9 +10,9 @@ use crate::id::CertificateId;
 use crate::{Exception, Rejection, Timestamp};
 
 /// Maximum size of a certificate and its chain. Ten certificates with large RSA keys take a third of this.
-pub const MOST_CHAIN_BYTES: usize = 64 * 1024;
+pub const MAX_CHAIN_BYTES: usize = 64 * 1024;
 /// Maximum size of a sealed private key.
-pub const MOST_KEY_BYTES: usize = 16 * 1024;
+pub const MAX_KEY_BYTES: usize = 16 * 1024;
 
 /// An imported or requested certificate.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]

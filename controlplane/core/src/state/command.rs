@@ -38,7 +38,7 @@ use crate::state::service::{
     CapacityProvider, Counts, DeploymentChange, ServiceSpec, ServiceUpdate,
 };
 use crate::state::settings::SettingChange;
-use crate::state::tagged::Tagged;
+use crate::state::tagged::TaggedResource;
 use crate::state::target_group::TargetGroupSpec;
 pub use crate::state::task::TaskStateChange;
 use crate::state::task::{NewTask, StopCode, TargetHealth};
@@ -637,7 +637,7 @@ pub enum Command {
 
     // Tags and documents of any resource
     Tag {
-        resource: Tagged,
+        resource: TaggedResource,
         added: Vec<(String, String)>,
         /// Keys of tags.
         removed: Vec<String>,

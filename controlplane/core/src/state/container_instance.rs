@@ -189,7 +189,7 @@ impl ClusterState {
     }
 
     /// Returns the instances whose agents need an update, skipping structure that the two states share.
-    pub fn instances_to_tell_since<'a>(
+    pub fn instances_to_notify_since<'a>(
         &'a self,
         before: &'a Self,
     ) -> impl Iterator<Item = &'a ContainerInstanceId> {

@@ -68,7 +68,7 @@ pub fn find<T: Document>(state: &ClusterState, name: &str) -> Result<Option<T>, 
 }
 
 /// Returns whether a document with this name exists.
-pub fn is_there<T: Document>(state: &ClusterState, name: &str) -> bool {
+pub fn is_stored<T: Document>(state: &ClusterState, name: &str) -> bool {
     state.documents.contains_key(&id::<T>(name))
 }
 

@@ -8,7 +8,7 @@ use crate::id::{
 };
 use crate::state::document::DocumentId;
 use crate::state::schedule::ScheduleId;
-use crate::state::tagged::Tagged;
+use crate::state::tagged::TaggedResource;
 use crate::state::task::LastStatus;
 use crate::state::volume::VolumeFiles;
 
@@ -74,7 +74,7 @@ pub enum Event {
     AccessKeyChanged(AccessKeyId),
     RoleChanged(RoleName),
     ClusterChanged(ClusterName),
-    TagsChanged(Tagged),
+    TagsChanged(TaggedResource),
     TaskProtectionChanged(TaskId),
     DocumentChanged(DocumentId),
     AlarmChanged(String),

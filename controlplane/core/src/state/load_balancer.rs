@@ -33,7 +33,7 @@ pub use tls_policy::TlsPolicy;
 pub use transform::{Transform, TransformKind, check_regex};
 
 /// The zone of internal load balancers.
-pub const OF_LOAD_BALANCERS: &str = "elb.internal";
+pub const LOAD_BALANCER_ZONE: &str = "elb.internal";
 
 /// A named set of listeners.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -127,5 +127,5 @@ impl Listener {
 /// Returns the name by which containers reach a load balancer.
 #[must_use]
 pub fn of_load_balancer(name: &crate::id::LoadBalancerName) -> String {
-    format!("{name}.{OF_LOAD_BALANCERS}").to_ascii_lowercase()
+    format!("{name}.{LOAD_BALANCER_ZONE}").to_ascii_lowercase()
 }

@@ -19,7 +19,7 @@ use crate::{Rejection, Timestamp};
 pub use subnet::Subnet;
 
 /// Each host probes every other one, and the state has a link for each pair.
-pub const MOST_HOSTS: usize = 256;
+pub const MAX_HOSTS: usize = 256;
 
 /// The task network of all clusters of this control plane.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]

@@ -19,7 +19,7 @@ pub enum ParameterKind {
 
 /// Settings as the client wrote them.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Declared {
+pub struct DeclaredParameterSettings {
     pub tier: Option<String>,
     pub key_id: Option<String>,
 }
@@ -35,7 +35,7 @@ pub struct NewParameter {
     pub description: Option<String>,
     pub value: Sealed,
     #[serde(default)]
-    pub declared: Declared,
+    pub declared: DeclaredParameterSettings,
     /// False while a server of version 0.2.0 is a member, because it stores only the newest value.
     #[serde(default)]
     pub keeps_history: bool,
@@ -54,7 +54,7 @@ pub struct Parameter {
     #[serde(default)]
     pub tags: Vec<(String, String)>,
     #[serde(default)]
-    pub declared: Declared,
+    pub declared: DeclaredParameterSettings,
     /// Earlier versions, the oldest first.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub history: Vec<ParameterVersion>,

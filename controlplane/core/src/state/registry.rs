@@ -25,7 +25,7 @@ use crate::advice::CREATE_REPOSITORY;
 use crate::{Exception, Rejection, Timestamp};
 pub use blob::{Blob, BlobId, Link, Location};
 pub use image::{Child, Image};
-pub(crate) use name::usual_address;
+pub(crate) use name::canonical_address;
 pub use name::{Digest, ImageName, Reference, check_address, check_repository_name, is_at_ecr};
 pub use scan::{Advisories, Scan, Severity};
 pub use settings::{Bucket, CacheRule, RegistrySettings};

@@ -10,12 +10,12 @@ use super::task_definition::tag;
 use crate::id::RoleName;
 use crate::{Exception, Rejection, Timestamp};
 
-const LONGEST_NAME: usize = 64;
-const LONGEST_DESCRIPTION: usize = 1_000;
+const MAX_NAME_LENGTH: usize = 64;
+const MAX_DESCRIPTION_LENGTH: usize = 1_000;
 /// AWS's limits, in characters.
-const LONGEST_TRUST: usize = 4_096;
-const LONGEST_POLICIES: usize = 10_240;
-const MOST_ATTACHED: usize = 20;
+const MAX_TRUST_POLICY_LENGTH: usize = 4_096;
+const MAX_INLINE_POLICIES_LENGTH: usize = 10_240;
+const MAX_ATTACHED: usize = 20;
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Role {
@@ -63,9 +63,9 @@ impl Role {
     pub(crate) fn check(&self) -> Result<(), Rejection> {
         let name = self.name.as_str();
         let letter = |byte: u8| byte.is_ascii_alphanumeric() || b"_+=,.@-".contains(&byte);
-        if !(1..=LONGEST_NAME).contains(&name.len()) || !name.bytes().all(letter) {
+        if !(1..=MAX_NAME_LENGTH).contains(&name.len()) || !name.bytes().all(letter) {
             return Err(Rejection::validation(format!(
-                "RoleName must have 1 to {LONGEST_NAME} letters, digits and _+=,.@-, not '{name}'."
+                "RoleName must have 1 to {MAX_NAME_LENGTH} letters, digits and _+=,.@-, not '{name}'."
             )));
         }
         if !(3600..=43_200).contains(&self.max_session_seconds) {
@@ -76,21 +76,25 @@ impl Role {
         let policies = self.inline_policies.iter();
         let policies = policies.map(|(name, document)| name.len() + document.len());
         for (what, length, most) in [
-            ("The trust policy", self.trust_policy.len(), LONGEST_TRUST),
+            (
+                "The trust policy",
+                self.trust_policy.len(),
+                MAX_TRUST_POLICY_LENGTH,
+            ),
             (
                 "The description",
                 self.description.as_ref().map_or(0, String::len),
-                LONGEST_DESCRIPTION,
+                MAX_DESCRIPTION_LENGTH,
             ),
             (
                 "All inline policies together",
                 policies.sum(),
-                LONGEST_POLICIES,
+                MAX_INLINE_POLICIES_LENGTH,
             ),
             (
                 "The list of attached policies",
                 self.attached_policies.len(),
-                MOST_ATTACHED,
+                MAX_ATTACHED,
             ),
         ] {
             if length > most {
@@ -204,7 +208,7 @@ mod tests {
         assert_eq!(twice.exception, Exception::NoSuchEntity);
         let long = change(RoleChange::PutPolicy {
             name: "p".into(),
-            document: "x".repeat(LONGEST_POLICIES),
+            document: "x".repeat(MAX_INLINE_POLICIES_LENGTH),
         });
         assert_eq!(
             state.apply(long).unwrap_err().exception,

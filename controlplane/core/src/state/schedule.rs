@@ -14,7 +14,7 @@ use serde::{Deserialize, Serialize};
 use super::ClusterState;
 use super::task::{NewTask, Task};
 use crate::advice::SKIP_IF_RUNNING;
-use crate::calendar::{Calendar, LATEST};
+use crate::calendar::{Calendar, MAX_SCHEDULE_DELAY};
 use crate::id::{ClusterName, TaskId};
 use crate::{Cause, Exception, Rejection, Timestamp};
 
@@ -106,7 +106,7 @@ impl Run {
     #[must_use]
     pub fn end_of(&self, state: &ClusterState, id: &TaskId) -> Option<String> {
         match state.tasks.get(id) {
-            Some(task) => task.stopped().then(|| task.why_it_ended()),
+            Some(task) => task.stopped().then(|| task.detailed_stop_reason()),
             None => self.ends.get(id).cloned(),
         }
     }
@@ -172,7 +172,7 @@ impl Schedule {
         let next = self.next_after(now).ok().flatten();
         let tried = self.runs.front().filter(|run| run.due == due);
         let trouble = tried.and_then(|run| run.tasks.as_ref().err());
-        if now.since(due) > LATEST {
+        if now.since(due) > MAX_SCHEDULE_DELAY {
             let why = trouble.map_or("the control plane had no leader", String::as_str);
             return run(due, Err(format!("given up after an hour: {why}")), next);
         }
@@ -194,7 +194,7 @@ impl Schedule {
             .find(|run| run.due.since(now) > CLOCK_CORRECTION && Some(run.due) <= self.next)?;
         let due = self.calendar().ok()?.last_until(now)?;
         let is_new = self.runs.iter().all(|run| run.due != due);
-        (is_new && self.origin <= due && now.since(due) <= LATEST).then_some(due)
+        (is_new && self.origin <= due && now.since(due) <= MAX_SCHEDULE_DELAY).then_some(due)
     }
 
     /// Returns an extra run that starts now and leaves the next scheduled run in place.

@@ -11,12 +11,12 @@ use super::ClusterState;
 use crate::{Exception, Rejection};
 
 /// Matches Secrets Manager's limit.
-pub const MOST_VALUE_BYTES: usize = 64 * 1024;
+pub const MAX_VALUE_BYTES: usize = 64 * 1024;
 /// Encryption overhead: a nonce and an authentication tag.
 const SEAL_BYTES: usize = 28;
 /// Maximum total size of secrets, parameters and environment files. Every server holds them in memory and in each
 /// snapshot.
-const MOST_BYTES: usize = 32 * 1024 * 1024;
+const MAX_BYTES: usize = 32 * 1024 * 1024;
 
 /// An encrypted value. Store it as this type, so that a key rotation finds it.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -49,13 +49,13 @@ impl ClusterState {
             return Err(Rejection::stale("the sealing key is not available yet"));
         }
         let length = value.bytes.len().saturating_sub(SEAL_BYTES);
-        if length > MOST_VALUE_BYTES {
+        if length > MAX_VALUE_BYTES {
             return Err(Rejection::invalid(format!(
-                "The value has {length} bytes; at most {MOST_VALUE_BYTES} are allowed."
+                "The value has {length} bytes; at most {MAX_VALUE_BYTES} are allowed."
             )));
         }
         let replaced = before.map_or(0, |before| before.bytes.len());
-        if self.sealed_bytes() - replaced + value.bytes.len() > MOST_BYTES {
+        if self.sealed_bytes() - replaced + value.bytes.len() > MAX_BYTES {
             return Err(Rejection::new(
                 Exception::LimitExceeded,
                 "Secrets, parameters and environment files are limited to 32 MiB in total; delete some.",

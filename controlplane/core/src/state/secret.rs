@@ -11,17 +11,17 @@ use super::ClusterState;
 use super::sealed::Sealed;
 use crate::id::SecretName;
 use crate::{Exception, Rejection, Timestamp};
-pub use reference::{Missing, Source};
+pub use reference::{Source, ValueSourceError};
 
 /// The stage used by default.
 pub const CURRENT: &str = "AWSCURRENT";
 /// The version that was current before.
 const PREVIOUS: &str = "AWSPREVIOUS";
 /// Above this limit, the oldest version without a stage is dropped.
-const MOST_VERSIONS: usize = 20;
+const MAX_VERSIONS: usize = 20;
 /// Lower than the version limit, so there is always room for a new version.
-const MOST_STAGES: usize = 10;
-const LONGEST_STAGE: usize = 256;
+const MAX_STAGES: usize = 10;
+const MAX_STAGE_LENGTH: usize = 256;
 
 /// One value of a secret.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -95,8 +95,8 @@ impl Secret {
     ///
     /// # Errors
     /// `InvalidRequestException`, with the message that AWS clients match on.
-    pub fn check_is_there(&self) -> Result<(), Rejection> {
-        self.check_stays(
+    pub fn check_not_pending_deletion(&self) -> Result<(), Rejection> {
+        self.reject_if_pending_deletion(
             "You can't perform this operation on the secret because it was marked for deletion",
         )
     }
@@ -106,12 +106,12 @@ impl Secret {
     /// # Errors
     /// `InvalidRequestException`, with the message that AWS clients match on.
     pub fn check_name_is_free(&self) -> Result<(), Rejection> {
-        self.check_stays(
+        self.reject_if_pending_deletion(
             "You can't create this secret because a secret with this name is already scheduled for deletion",
         )
     }
 
-    fn check_stays(&self, words: &str) -> Result<(), Rejection> {
+    fn reject_if_pending_deletion(&self, words: &str) -> Result<(), Rejection> {
         if self.delete_at.is_none() {
             return Ok(());
         }
@@ -139,7 +139,7 @@ impl Secret {
         for stage in stages {
             self.point(stage, &id)?;
         }
-        if self.versions.len() > MOST_VERSIONS {
+        if self.versions.len() > MAX_VERSIONS {
             let stages = &self.stages;
             let unused = |one: &SecretVersion| stages.values().all(|id| *id != one.id);
             if let Some(oldest) = self.versions.iter().position(unused) {
@@ -154,7 +154,7 @@ impl Secret {
         check(
             "VersionStage",
             &stage,
-            1..=LONGEST_STAGE,
+            1..=MAX_STAGE_LENGTH,
             "letters, digits and /_+=.@-",
             |byte| byte.is_ascii_alphanumeric() || b"/_+=.@-".contains(&byte),
         )?;
@@ -166,11 +166,11 @@ impl Secret {
         {
             self.stages.insert(PREVIOUS.to_owned(), before);
         }
-        if self.stages.len() > MOST_STAGES {
+        if self.stages.len() > MAX_STAGES {
             return Err(Rejection::new(
                 Exception::LimitExceeded,
                 format!(
-                    "Secret {} may have at most {MOST_STAGES} stages; remove one.",
+                    "Secret {} may have at most {MAX_STAGES} stages; remove one.",
                     self.name
                 ),
             ));

@@ -57,7 +57,7 @@ pub use settings::{
 };
 
 /// 5000 tasks per service is ECS's quota.
-pub const MOST_TASKS: u32 = 5000;
+pub const MAX_TASKS: u32 = 5000;
 
 /// Whether a service keeps tasks running.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
@@ -332,7 +332,7 @@ impl Service {
 
     /// Returns the primary deployment while it is in progress.
     #[must_use]
-    pub fn deployment_under_way(&self) -> Option<&Deployment> {
+    pub fn deployment_in_progress(&self) -> Option<&Deployment> {
         let primary = self.primary();
         (self.status == ServiceStatus::Active && primary.rollout_state == RolloutState::InProgress)
             .then_some(primary)
@@ -366,7 +366,8 @@ impl Service {
 
     /// Returns the minimum ready time of the deployment in progress. A rollback has none, because its revision has worked.
     pub(crate) fn min_ready(&self) -> Option<Duration> {
-        self.deployment_under_way().filter(|one| !one.rolls_back)?;
+        self.deployment_in_progress()
+            .filter(|one| !one.rolls_back)?;
         let seconds = self.spec.rollout.min_ready_seconds?;
         (seconds > 0).then(|| Duration::from_secs(seconds.into()))
     }

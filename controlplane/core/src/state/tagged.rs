@@ -13,7 +13,7 @@ use crate::{Exception, Rejection};
 
 /// A taggable resource.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Tagged {
+pub enum TaggedResource {
     Cluster(ClusterName),
     Service(ServiceId),
     TaskDefinition(TaskDefinitionId),
@@ -34,29 +34,29 @@ impl ClusterState {
     ///
     /// # Errors
     /// Fails if the resource does not exist.
-    pub fn tags(&self, resource: &Tagged) -> Result<&[(String, String)], Rejection> {
+    pub fn tags(&self, resource: &TaggedResource) -> Result<&[(String, String)], Rejection> {
         let found = match resource {
-            Tagged::Cluster(name) => self.clusters.get(name).map(|one| &one.tags),
-            Tagged::Service(id) => self.services.get(id).map(|one| &one.spec.settings.tags),
-            Tagged::TaskDefinition(id) => {
+            TaggedResource::Cluster(name) => self.clusters.get(name).map(|one| &one.tags),
+            TaggedResource::Service(id) => self.services.get(id).map(|one| &one.spec.settings.tags),
+            TaggedResource::TaskDefinition(id) => {
                 let definition = self.task_definitions.get(id);
                 definition.map(|one| &one.content.tags)
             }
-            Tagged::LogGroup(name) => self.log_groups.get(name).map(|one| &one.tags),
-            Tagged::LoadBalancer(name) => Some(&self.load_balancer(name)?.tags),
-            Tagged::TargetGroup(name) => {
+            TaggedResource::LogGroup(name) => self.log_groups.get(name).map(|one| &one.tags),
+            TaggedResource::LoadBalancer(name) => Some(&self.load_balancer(name)?.tags),
+            TaggedResource::TargetGroup(name) => {
                 let group = self.target_groups.get(name);
                 Some(&group.ok_or_else(|| group_not_found(name))?.tags)
             }
-            Tagged::Listener(id) => Some(&self.listener(id)?.tags),
-            Tagged::Rule(listener, id) => {
+            TaggedResource::Listener(id) => Some(&self.listener(id)?.tags),
+            TaggedResource::Rule(listener, id) => {
                 let mut rules = self.listener(listener)?.rules.iter();
                 let rule = rules.find(|(other, _)| other == id);
                 Some(&rule.ok_or_else(|| rule_not_found(id))?.1.tags)
             }
-            Tagged::Secret(name) => Some(&self.secret(name)?.tags),
-            Tagged::Parameter(name) => Some(&self.parameter(name)?.tags),
-            Tagged::Certificate(id) => Some(&self.certificate(id)?.tags),
+            TaggedResource::Secret(name) => Some(&self.secret(name)?.tags),
+            TaggedResource::Parameter(name) => Some(&self.parameter(name)?.tags),
+            TaggedResource::Certificate(id) => Some(&self.certificate(id)?.tags),
         };
         found.map(Vec::as_slice).ok_or_else(|| {
             Rejection::new(
@@ -80,7 +80,7 @@ mod tests {
             cluster: cluster.clone(),
         };
         state.apply(create).unwrap();
-        let resource = Tagged::Cluster(cluster);
+        let resource = TaggedResource::Cluster(cluster);
         let pair = |key: &str, value: &str| (key.to_owned(), value.to_owned());
         let mut tag = |added: Vec<(String, String)>, removed: &[&str]| {
             let change = Command::Tag {
@@ -95,7 +95,7 @@ mod tests {
         tag(vec![pair("a", "1"), pair("b", "2")], &[]).unwrap();
         assert_eq!(tag(vec![pair("a", "3")], &["b"]).unwrap(), [pair("a", "3")]);
         assert!(tag(vec![pair("aws:a", "1")], &[]).is_err());
-        let nowhere = Tagged::LogGroup("none".into());
+        let nowhere = TaggedResource::LogGroup("none".into());
         assert!(state.tags(&nowhere).is_err());
     }
 }

@@ -12,11 +12,11 @@ use serde::{Deserialize, Serialize};
 use crate::id::TargetGroupName;
 use crate::{Exception, Rejection};
 pub use capacity::Capacity;
-pub use elsewhere::Elsewhere;
+pub use elsewhere::ExternalTargets;
 pub use protocol::{HealthCheckProtocol, ProtocolVersion, ProxyProtocol, TargetProtocol};
-pub(super) use stickiness::LONGEST_STICKINESS;
+pub(super) use stickiness::MAX_STICKINESS;
 pub use stickiness::Stickiness;
-const MOST_CODE_RANGES: usize = 20;
+const MAX_CODE_RANGES: usize = 20;
 
 /// How targets are probed. Times are seconds.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -84,14 +84,14 @@ pub struct TargetGroupSpec {
     #[serde(default)]
     pub prefers_own_zone: bool,
     #[serde(default)]
-    pub declared: Declared,
+    pub declared: DeclaredTargetSettings,
     #[serde(default)]
-    pub elsewhere: Elsewhere,
+    pub elsewhere: ExternalTargets,
 }
 
 /// The ports, VPC and target type that AWS's clients declare. Traffic goes to each task's own port.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Declared {
+pub struct DeclaredTargetSettings {
     pub port: Option<u16>,
     pub vpc: Option<String>,
     /// `instance` or `ip`.
@@ -100,7 +100,7 @@ pub struct Declared {
     pub health_check_port: Option<u16>,
 }
 
-impl Declared {
+impl DeclaredTargetSettings {
     /// Returns the container port for health checks. The group's own port stands for each target's traffic port.
     #[must_use]
     pub fn separate_health_check_port(&self) -> Option<u16> {
@@ -180,16 +180,16 @@ impl TargetGroupSpec {
         }
         self.stickiness.check()?;
         self.capacity.check()?;
-        let (matcher, least, most) = if self.is_asked_in_grpc() {
+        let (matcher, least, most) = if self.uses_grpc_health_check() {
             ("grpcCode", 0, 99)
         } else {
             ("httpCode", 200, 499)
         };
         let ordered =
             |(from, to): &(u16, u16)| (least..=most).contains(from) && from <= to && *to <= most;
-        if check.success_codes.len() > MOST_CODE_RANGES {
+        if check.success_codes.len() > MAX_CODE_RANGES {
             return Err(Rejection::validation(format!(
-                "matcher.{matcher} must name at most {MOST_CODE_RANGES} codes or ranges"
+                "matcher.{matcher} must name at most {MAX_CODE_RANGES} codes or ranges"
             )));
         }
         if check.success_codes.is_empty() || !check.success_codes.iter().all(ordered) {
@@ -202,7 +202,7 @@ impl TargetGroupSpec {
 
     /// Returns whether health checks use gRPC.
     #[must_use]
-    pub fn is_asked_in_grpc(&self) -> bool {
+    pub fn uses_grpc_health_check(&self) -> bool {
         self.protocol_version == ProtocolVersion::Grpc
             && match self.health_check.protocol {
                 HealthCheckProtocol::Http => true,

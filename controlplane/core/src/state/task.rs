@@ -326,7 +326,7 @@ impl NewTask {
 
 impl ClusterState {
     /// Returns `false` if the task has been told to stop but its agent is disconnected and cannot report the stop.
-    pub(crate) fn will_tell(&self, task: &Task) -> bool {
+    pub(crate) fn can_report_stop(&self, task: &Task) -> bool {
         let instance = self.container_instances.get(&task.container_instance);
         task.instruction() == DesiredStatus::Running
             || instance.is_some_and(|instance| instance.agent_connected)

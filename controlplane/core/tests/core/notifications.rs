@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use roadstead_core::Timestamp;
-use roadstead_core::health::{self, Observed};
+use roadstead_core::health::{self, HealthObservations};
 use roadstead_core::notify::rate::{self, Limit, Usage};
 use roadstead_core::notify::{self, Tracker};
 use roadstead_core::state::document::notification::{Alert, Channel, Incident, Phase, Silence};
@@ -47,9 +47,9 @@ impl Leader {
     /// Lets time pass with the host connected or not, while the cluster repairs itself.
     fn run(&mut self, is_connected: bool, seconds: u32) -> &mut Self {
         self.world.take(&Step::Connect(self.host, is_connected));
-        let observed = Observed {
+        let observed = HealthObservations {
             load_balancers: [("lb".to_owned(), None)].into(),
-            ..Observed::default()
+            ..HealthObservations::default()
         };
         for index in 0..seconds as usize / 5 {
             for step in [

@@ -17,16 +17,15 @@ mod volume_jobs;
 
 use std::num::NonZeroU32;
 
-use roadstead_core::deployment::{self, Outside, Resting};
+use roadstead_core::deployment::{self, PassInputs, Resting};
 use roadstead_core::id::{
     ClusterName, ContainerInstanceId, DeploymentId, Family, ServiceId, ServiceName,
     TargetGroupName, TaskDefinitionId, TaskId,
 };
-use roadstead_core::msgpack;
 use roadstead_core::scheduler::Scratch;
 use roadstead_core::state::service::{Counts, Service};
 use roadstead_core::state::task::Task;
-use roadstead_core::{ClusterState, Command, Exception, Timestamp};
+use roadstead_core::{ClusterState, Command, Exception, Timestamp, msgpack};
 
 use crate::invariants;
 pub(crate) use agents::digest;
@@ -49,7 +48,7 @@ pub(crate) struct World {
 
 struct Ids<'a>(&'a mut u64);
 
-impl Outside for Ids<'_> {
+impl PassInputs for Ids<'_> {
     fn task_id(&mut self) -> TaskId {
         *self.0 += 1;
         TaskId::new(format!("{:032x}", *self.0))

@@ -217,7 +217,7 @@ fn moves_once(waits: bool) {
     reject_on(&mut fleet, "x86_64");
     assert!(
         fleet.state.tasks[&id]
-            .why_it_ended()
+            .detailed_stop_reason()
             .contains("no manifest")
     );
 }

@@ -2,7 +2,7 @@
 
 use roadstead_core::Timestamp;
 use roadstead_core::fitness::{Fitness, fitness};
-use roadstead_core::health::{self, Kind, Observed};
+use roadstead_core::health::{self, HealthObservations, Kind};
 use roadstead_core::state::schedule::{Run, Schedule};
 use roadstead_core::state::service::ServiceUpdate;
 use roadstead_core::state::task::{HealthStatus, LastStatus};
@@ -34,7 +34,11 @@ fn a_crashed_task_is_replaced_and_its_service_recovers() {
     fleet.report(&task, LastStatus::Stopped, HealthStatus::Unknown);
     fleet.correct_clock();
     assert_eq!(fleet.wanted("web").len(), 1);
-    let problems = health::problems(health::rows(&fleet.state, &Observed::default(), fleet.now));
+    let problems = health::problems(health::rows(
+        &fleet.state,
+        &HealthObservations::default(),
+        fleet.now,
+    ));
     assert!(
         problems.iter().all(|row| row.kind != Kind::Service),
         "{problems:?}"
@@ -65,7 +69,7 @@ fn a_rollout_without_health_checks_completes() {
     fleet.correct_clock();
     assert!(
         fleet.state.services[&service("web")]
-            .deployment_under_way()
+            .deployment_in_progress()
             .is_none()
     );
 }

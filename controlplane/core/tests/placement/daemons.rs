@@ -1,7 +1,7 @@
 //! Daemons run one task per host, start first and stop last. A failed critical daemon drains its host.
 
 use roadstead_core::Command;
-use roadstead_core::deployment::Outside as _;
+use roadstead_core::deployment::PassInputs as _;
 use roadstead_core::id::ContainerInstanceId;
 use roadstead_core::state::container_instance::InstanceStatus::{self, Active, Draining};
 use roadstead_core::state::service::{

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use roadstead_core::deployment::{self, Outside, Resting};
+use roadstead_core::deployment::{self, PassInputs, Resting};
 use roadstead_core::id::{
     ClusterName, ContainerInstanceId, DeploymentId, Family, ServiceId, ServiceName,
     TaskDefinitionId, TaskId,
@@ -214,7 +214,7 @@ impl Fleet {
 
 pub(crate) struct Ids(u64);
 
-impl Outside for Ids {
+impl PassInputs for Ids {
     /// Scatters IDs like real ones. Sequential IDs would be adjacent in every map.
     fn task_id(&mut self) -> TaskId {
         self.0 += 1;

@@ -1,6 +1,6 @@
 //! Clusters that borrow hosts, and hosts that move between clusters.
 
-use roadstead_core::deployment::Outside as _;
+use roadstead_core::deployment::PassInputs as _;
 use roadstead_core::id::{ClusterName, ContainerInstanceId, ServiceId};
 use roadstead_core::state::container_instance::InstanceStatus;
 use roadstead_core::state::service::ServiceUpdate;

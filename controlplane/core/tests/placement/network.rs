@@ -5,7 +5,7 @@ use std::net::Ipv4Addr;
 use std::time::Duration;
 
 use roadstead_core::id::{ContainerInstanceId, DeploymentId, NodeId, TaskId};
-use roadstead_core::network::links::{Judge, Received, Report};
+use roadstead_core::network::links::{LinkEvaluator, ReceivedProbes, Report};
 use roadstead_core::network::{names, nodes, problems};
 use roadstead_core::state::network::{HostFacts, Link, NetworkChange, NetworkSettings, Transport};
 use roadstead_core::state::node::{LoadBalancerNode, Location};
@@ -66,13 +66,13 @@ impl Fleet {
         at_a: &[(Transport, u32)],
         at_b: &[(Transport, u32)],
     ) -> Option<Link> {
-        let received = |from, sizes: &[(Transport, u32)]| -> Received {
+        let received = |from, sizes: &[(Transport, u32)]| -> ReceivedProbes {
             sizes
                 .iter()
                 .map(|(by, size)| ((id(from), *by), *size))
                 .collect()
         };
-        let (mut judge, mut reports) = (Judge::default(), BTreeMap::new());
+        let (mut judge, mut reports) = (LinkEvaluator::default(), BTreeMap::new());
         for _ in 0..seconds {
             let heartbeats = [("a", received("b", at_a)), ("b", received("a", at_b))];
             self.pass_a_second(&mut judge, &mut reports, &heartbeats);
@@ -82,9 +82,9 @@ impl Fleet {
 
     fn pass_a_second(
         &mut self,
-        judge: &mut Judge,
+        judge: &mut LinkEvaluator,
         reports: &mut BTreeMap<ContainerInstanceId, Report>,
-        heartbeats: &[(&str, Received)],
+        heartbeats: &[(&str, ReceivedProbes)],
     ) {
         self.now = self.now.after(Duration::from_secs(1));
         for (host, received) in heartbeats {
@@ -109,8 +109,8 @@ fn a_link_stays_up_while_an_agent_stalls_or_keeps_restarting() {
     let up = fleet.probe(1, &routes, &routes);
     assert!(matches!(up, Some(Link::Up { .. })));
     let link = |fleet: &Fleet| fleet.state.network.link(&id("a"), &id("b")).cloned();
-    let (mut judge, mut reports) = (Judge::default(), BTreeMap::new());
-    let no_probes = [("a", Received::new()), ("b", Received::new())];
+    let (mut judge, mut reports) = (LinkEvaluator::default(), BTreeMap::new());
+    let no_probes = [("a", ReceivedProbes::new()), ("b", ReceivedProbes::new())];
 
     // The agent of b stalls for 8 s, and its first probes take 3 s to be reported.
     for (seconds, agents) in [(1, 2), (8, 1), (3, 2)] {

@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use roadstead_core::Command;
-use roadstead_core::deployment::{Outside as _, prefetch};
+use roadstead_core::deployment::{PassInputs as _, prefetch};
 use roadstead_core::id::ContainerInstanceId;
 use roadstead_core::state::service::{
     CircuitBreaker, DeploymentChange, PrefetchChange, ServiceUpdate,

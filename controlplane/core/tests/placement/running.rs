@@ -1,7 +1,7 @@
 //! Runs a fleet second by second.
 
 use roadstead_core::Command;
-use roadstead_core::deployment::Outside as _;
+use roadstead_core::deployment::PassInputs as _;
 use roadstead_core::state::service::ServiceUpdate;
 use roadstead_core::state::task::{DesiredStatus, HealthStatus, LastStatus, Task};
 

@@ -205,7 +205,7 @@ fn a_failed_add_is_a_health_problem_until_a_retry_succeeds() {
     let problems = |cloud: &Cloud| {
         health::problems(health::rows(
             &cloud.fleet.state,
-            &health::Observed::default(),
+            &health::HealthObservations::default(),
             cloud.fleet.now,
         ))
     };

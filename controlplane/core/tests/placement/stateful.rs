@@ -1,7 +1,7 @@
 //! Services that depend on one host, and hosts that must get no tasks.
 
 use roadstead_core::Command;
-use roadstead_core::health::{self, Health, Observed};
+use roadstead_core::health::{self, Health, HealthObservations};
 use roadstead_core::id::ContainerInstanceId;
 use roadstead_core::state::container_instance::{InstanceCondition, RejectedClone};
 use roadstead_core::state::placement::Constraint;
@@ -39,7 +39,11 @@ fn connect(fleet: &mut Fleet, host: &str, connected: bool) {
 }
 
 fn problems(fleet: &Fleet) -> Vec<(String, Health, String)> {
-    let rows = health::problems(health::rows(&fleet.state, &Observed::default(), fleet.now));
+    let rows = health::problems(health::rows(
+        &fleet.state,
+        &HealthObservations::default(),
+        fleet.now,
+    ));
     rows.into_iter()
         .map(|row| {
             (

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use roadstead_core::health::{self, Health, Observed};
+use roadstead_core::health::{self, Health, HealthObservations};
 use roadstead_core::id::ContainerInstanceId;
 use roadstead_core::state::task::{HealthStatus, LastStatus};
 use roadstead_core::state::volume::{HostCopy, VolumeChange, VolumeFiles};
@@ -66,7 +66,11 @@ impl Fleet {
     }
 
     fn reasons(&self) -> Vec<String> {
-        let rows = health::problems(health::rows(&self.state, &Observed::default(), self.now));
+        let rows = health::problems(health::rows(
+            &self.state,
+            &HealthObservations::default(),
+            self.now,
+        ));
         rows.into_iter().filter_map(|row| row.reason).collect()
     }
 }
@@ -102,7 +106,7 @@ fn a_task_that_was_stopped_after_the_backup_has_not_failed() {
     );
     assert!(
         fleet.state.tasks[&task]
-            .why_it_ended()
+            .detailed_stop_reason()
             .contains("restored backup")
     );
 }

@@ -1,6 +1,6 @@
 //! The messages that the loss, move and failover of a volume cause.
 
-use roadstead_core::health::{self, Health, Observed};
+use roadstead_core::health::{self, Health, HealthObservations};
 use roadstead_core::notify::{self, Tracker};
 use roadstead_core::state::registry::Bucket;
 use roadstead_core::state::volume::{Cause, Phase, VolumeChange};
@@ -13,8 +13,11 @@ fn observe(fleet: &mut Fleet, seconds: u32, step: fn(&mut Fleet)) -> Vec<String>
     let mut tracker = Tracker::default();
     for _ in 0..seconds {
         step(fleet);
-        let problems =
-            health::problems(health::rows(&fleet.state, &Observed::default(), fleet.now));
+        let problems = health::problems(health::rows(
+            &fleet.state,
+            &HealthObservations::default(),
+            fleet.now,
+        ));
         for command in tracker.decide(&fleet.state, problems, &[], fleet.now) {
             fleet.apply(command);
         }

@@ -258,7 +258,11 @@ fn the_notification_of_a_lost_host_advises_a_failover() {
     fleet.set_agent_connected("a", false);
     for _ in 0..12 {
         fleet.skip_seconds(5);
-        let rows = health::rows(&fleet.state, &health::Observed::default(), fleet.now);
+        let rows = health::rows(
+            &fleet.state,
+            &health::HealthObservations::default(),
+            fleet.now,
+        );
         for command in tracker.decide(&fleet.state, health::problems(rows), &[], fleet.now) {
             fleet.apply(command);
         }

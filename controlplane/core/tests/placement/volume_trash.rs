@@ -1,7 +1,7 @@
 //! A deleted volume can be recovered for a week.
 
 use roadstead_core::Command;
-use roadstead_core::health::{self, Observed};
+use roadstead_core::health::{self, HealthObservations};
 use roadstead_core::state::container_instance::InstanceCondition;
 use roadstead_core::state::volume::{VolumeChange, VolumeFiles};
 
@@ -115,7 +115,7 @@ fn a_full_disk_names_the_deleted_volumes_on_it() {
         id: files.container_instance,
         condition: InstanceCondition::DiskPressure(true),
     });
-    let rows = health::rows(&fleet.state, &Observed::default(), fleet.now);
+    let rows = health::rows(&fleet.state, &HealthObservations::default(), fleet.now);
     assert!(
         format!("{rows:?}").contains("deleted volumes: data."),
         "{rows:?}"

@@ -17,7 +17,7 @@ use crate::spec::{LoadBalancer, Spec};
 pub(super) fn plan(project: &Spec, current: &Current) -> Vec<Change> {
     let mut changes = created_since(project, current);
     if project.prunes {
-        let services = unnamed_services(project, current);
+        let services = services_not_in_file(project, current);
         changes.extend(
             services.map(|(name, _)| Change::of(Kind::Service, name, Action::DeleteService)),
         );
@@ -71,7 +71,7 @@ pub(super) fn protect_kept_services(project: &Spec, current: &Current, changes: 
     if project.prunes || !project.is_compose {
         return;
     }
-    let kept = Vec::from_iter(unnamed_services(project, current));
+    let kept = Vec::from_iter(services_not_in_file(project, current));
     for change in changes {
         let abandoned = abandoned_groups(current, change);
         if let Some((name, _)) = kept
@@ -91,7 +91,7 @@ pub(super) fn listeners<'a>(
     project: &'a Spec,
     current: &'a Current,
 ) -> impl Iterator<Item = (String, &'a Listener)> {
-    let deleted: BTreeSet<&String> = unnamed_services(project, current)
+    let deleted: BTreeSet<&String> = services_not_in_file(project, current)
         .map(|(name, _)| name)
         .collect();
     let balancers = current.load_balancers.iter();
@@ -192,7 +192,7 @@ pub(super) fn abandoned_groups(current: &Current, change: &Change) -> BTreeSet<S
 }
 
 /// Returns services that have the project's tag but are not in its file.
-pub(super) fn unnamed_services<'a>(
+pub(super) fn services_not_in_file<'a>(
     project: &'a Spec,
     current: &'a Current,
 ) -> impl Iterator<Item = (&'a String, &'a Service)> {

@@ -62,8 +62,8 @@ fn leftovers(project: &Spec, current: &Current, changes: &[Change]) -> Vec<Strin
     if project.rollback.is_some() || !project.only.is_empty() {
         return Vec::new();
     }
-    let services =
-        prune::unnamed_services(project, current).map(|(name, _)| (Kind::Service, name.clone()));
+    let services = prune::services_not_in_file(project, current)
+        .map(|(name, _)| (Kind::Service, name.clone()));
     let schedules = project
         .record
         .names(ResourceKind::Schedule)

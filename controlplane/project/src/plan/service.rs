@@ -234,7 +234,11 @@ fn placement(
             request.placement_constraints.push(pin);
         }
     }
-    request.placement_strategy = wanted.placement_strategy.iter().map(as_described).collect();
+    request.placement_strategy = wanted
+        .placement_strategy
+        .iter()
+        .map(normalize_strategy)
+        .collect();
     request
         .capacity_provider_strategy
         .clone_from(&wanted.capacity_provider_strategy);
@@ -281,7 +285,7 @@ fn restore_placement(
 }
 
 /// Normalizes a strategy to the form that describe calls return, so a second run finds no difference.
-fn as_described(strategy: &PlacementStrategy) -> PlacementStrategy {
+fn normalize_strategy(strategy: &PlacementStrategy) -> PlacementStrategy {
     let field = strategy
         .field
         .as_deref()

@@ -39,18 +39,18 @@ pub(crate) use crate::error::DENIED;
 
 const RETENTION: Duration = Duration::from_hours(400 * 24);
 /// Size and disk percentage limits, applied separately to this server's events and to copies from other servers.
-const MOST_BYTES: u64 = 256 << 20;
-const MOST_PERCENT: u8 = 2;
+const MAX_BYTES: u64 = 256 << 20;
+const MAX_PERCENT: u8 = 2;
 /// Maximum number of events queued for writing.
 const QUEUE: usize = 65_536;
-const MOST_RESOURCES: usize = 100;
-const LONGEST_TEXT: usize = 512;
+const MAX_RESOURCES: usize = 100;
+const MAX_TEXT_LENGTH: usize = 512;
 /// Maximum JSON size of an event's resources, so that the event fits in a syslog datagram.
-const MOST_RESOURCE_BYTES: usize = 48 << 10;
+const MAX_RESOURCE_BYTES: usize = 48 << 10;
 /// Maximum JSON size of an event's changes. Further changes continue in the next event.
 const MAX_CHANGE_BYTES: usize = 12 << 10;
 /// Events within this window are written and copied as one batch.
-const GATHER: Duration = Duration::from_millis(50);
+const BATCH_WINDOW: Duration = Duration::from_millis(50);
 const COPY_DEADLINE: Duration = Duration::from_secs(1);
 
 /// This server's audit log.
@@ -157,7 +157,7 @@ fn with_changes(mut event: AuditEvent, mut changes: Vec<Change>) -> Vec<AuditEve
 
 impl Audit {
     pub(crate) fn new(node: &Arc<Node>, config: &Config) -> Self {
-        let bytes = MOST_BYTES.min(disk::share(&config.data_dir, MOST_PERCENT));
+        let bytes = MAX_BYTES.min(disk::share(&config.data_dir, MAX_PERCENT));
         let segments = |name| {
             Arc::new(Segments::new(
                 config.data_dir.join("audit").join(name),
@@ -249,7 +249,7 @@ impl Audit {
                 .await
                 .is_some()
             {
-                sleep(GATHER).await;
+                sleep(BATCH_WINDOW).await;
                 self.flush().await;
             }
         };
@@ -301,18 +301,18 @@ impl Audit {
 }
 
 fn bounded(mut text: String) -> String {
-    text.truncate(text.floor_char_boundary(LONGEST_TEXT));
+    text.truncate(text.floor_char_boundary(MAX_TEXT_LENGTH));
     text
 }
 
 fn first_resources(resources: Vec<String>) -> Vec<String> {
     let mut bytes = 0;
-    let first = resources.into_iter().take(MOST_RESOURCES);
+    let first = resources.into_iter().take(MAX_RESOURCES);
     first
         .map(bounded)
         .take_while(|resource| {
             bytes += serde_json::json!(resource).to_string().len();
-            bytes <= MOST_RESOURCE_BYTES
+            bytes <= MAX_RESOURCE_BYTES
         })
         .collect()
 }

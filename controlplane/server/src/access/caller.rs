@@ -12,7 +12,7 @@ use roadstead_core::state::principal::Principal;
 use tonic::transport::server::{TcpConnectInfo, TlsConnectInfo, UdsConnectInfo};
 use tonic::{Extensions, Request, Status};
 
-use crate::pki::renewal::Refused;
+use crate::pki::renewal::CertificateRejection;
 use crate::pki::{Holder, cluster_label};
 
 /// The identity of a gRPC peer.
@@ -107,7 +107,7 @@ impl Caller {
         };
         if holder.is_revoked(&state.trust) || holder.user.as_ref().is_some_and(is_gone) {
             return Err(Status::permission_denied(
-                Refused::Revoked(self.name()).to_string(),
+                CertificateRejection::Revoked(self.name()).to_string(),
             ));
         }
         let role = if holder.user.is_some() {

@@ -9,7 +9,7 @@ use roadstead_core::state::document::user::OperatorRole::{Admin, Operator};
 use roadstead_core::state::document::{self, DocumentKind};
 use roadstead_core::state::principal::Session;
 use roadstead_core::state::sealed::Sealed;
-use roadstead_core::state::secret::{Missing, Source};
+use roadstead_core::state::secret::{Source, ValueSourceError};
 use roadstead_core::state::task::{Task, TaskSettings};
 use roadstead_core::state::task_definition::{ContainerDefinition, NewTaskDefinition, Reach};
 use roadstead_core::{ClusterState, Rejection, arn};
@@ -246,7 +246,7 @@ fn values(state: &ClusterState, container: &ContainerDefinition) -> Vec<Permissi
                 rights.extend(decrypt(state, Service::Ssm, sealed));
             }
             // The version may exist by the time the task starts.
-            Err(Missing::ParameterVersion { parameter, .. }) => {
+            Err(ValueSourceError::ParameterVersion { parameter, .. }) => {
                 rights.push(value(
                     "ssm:GetParameters",
                     state.arns().parameter(&parameter),
@@ -257,7 +257,7 @@ fn values(state: &ClusterState, container: &ContainerDefinition) -> Vec<Permissi
                     &state.parameters[&parameter].value,
                 ));
             }
-            Err(Missing::Version { secret, .. } | Missing::Deleted(secret)) => {
+            Err(ValueSourceError::Version { secret, .. } | ValueSourceError::Deleted(secret)) => {
                 rights.push(task_secret(state, &secret));
                 rights.extend(
                     state.secrets[&secret]

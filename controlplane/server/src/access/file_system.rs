@@ -1,7 +1,7 @@
 //! Authorizes a task's access to an EFS file system.
 
 use roadstead_core::ClusterState;
-use roadstead_core::policy::{Context, Decision, Request, Taker, evaluate};
+use roadstead_core::policy::{Context, Decision, Request, RequestPrincipal, evaluate};
 use roadstead_core::state::document::file_system::{FileSystem, arn};
 use roadstead_core::state::principal::Principal;
 use roadstead_core::state::task_definition::EfsVolume;
@@ -43,7 +43,7 @@ pub(crate) fn allows(
     };
     let policy = resource_policy::find(state, "elasticfilesystem", &resource);
     let by_resource = |names: &[String]| match &policy {
-        Some(policy) => policy.decide_for(Taker { kind: "AWS", names }, &request),
+        Some(policy) => policy.decide_for(RequestPrincipal { kind: "AWS", names }, &request),
         // EFS's default policy allows every client.
         None => Decision::Allowed,
     };

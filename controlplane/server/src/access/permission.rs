@@ -9,7 +9,7 @@ use std::net::SocketAddr;
 use http::StatusCode;
 use roadstead_core::ClusterState;
 use roadstead_core::id::ClusterName;
-use roadstead_core::policy::{self, Context, Decision, Policy, Request, Taker};
+use roadstead_core::policy::{self, Context, Decision, Policy, Request, RequestPrincipal};
 use roadstead_core::state::author::Author;
 use roadstead_core::state::document::user;
 use roadstead_core::state::principal::{Principal, Session};
@@ -349,7 +349,7 @@ fn evaluate(policies: &[Policy], request: &Request<'_>) -> Decision {
 /// Returns whether a role's trust policy names the caller, and not only the account. No identity policy is needed then.
 fn is_trusted_by_name(state: &ClusterState, caller: &Principal, role: &str) -> bool {
     let names = caller.own_names(state);
-    let taker = Taker {
+    let taker = RequestPrincipal {
         kind: "AWS",
         names: &names,
     };

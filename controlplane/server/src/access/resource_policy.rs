@@ -1,7 +1,7 @@
 //! Applies the policies of repositories, secrets, file systems and KMS keys.
 
 use roadstead_core::ClusterState;
-use roadstead_core::policy::{Decision, Policy, Request, Taker};
+use roadstead_core::policy::{Decision, Policy, Request, RequestPrincipal};
 use roadstead_core::state::document::file_system::FileSystem;
 use roadstead_core::state::document::kms::KmsKey;
 use roadstead_core::state::document::repository::Repository;
@@ -33,7 +33,8 @@ pub(super) fn verdict(state: &ClusterState, caller: &Principal, request: &Reques
         },
         ..request.clone()
     };
-    let decide = |names: &[String]| policy.decide_for(Taker { kind: "AWS", names }, &request);
+    let decide =
+        |names: &[String]| policy.decide_for(RequestPrincipal { kind: "AWS", names }, &request);
     match decide(&caller.names(state)) {
         Decision::Denied => Verdict::Denies,
         Decision::Allowed if decide(&caller.own_names(state)) == Decision::Allowed => {

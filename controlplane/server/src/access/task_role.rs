@@ -2,7 +2,7 @@
 
 use ring::hmac;
 use roadstead_core::id::{ContainerInstanceId, RoleName, TaskId};
-use roadstead_core::policy::{Context, Decision, Policy, Taker};
+use roadstead_core::policy::{Context, Decision, Policy, RequestPrincipal};
 use roadstead_core::state::role::Role;
 use roadstead_core::state::task::Task;
 use roadstead_core::state::task_definition::{ContainerDefinition, NetworkMode, TaskDefinition};
@@ -76,7 +76,7 @@ pub(crate) fn role_of<'a>(
     task: &Task,
     definition: &TaskDefinition,
 ) -> Option<&'a Role> {
-    role(state, wanted_role(task, definition)?)
+    role(state, requested_task_role(task, definition)?)
 }
 
 /// Returns the ARN of the task's role if the role is in real AWS.
@@ -85,10 +85,10 @@ pub(crate) fn aws_role_of<'a>(
     task: &'a Task,
     definition: &'a TaskDefinition,
 ) -> Option<&'a str> {
-    wanted_role(task, definition).filter(|role| state.is_aws_role(role))
+    requested_task_role(task, definition).filter(|role| state.is_aws_role(role))
 }
 
-fn wanted_role<'a>(task: &'a Task, definition: &'a TaskDefinition) -> Option<&'a str> {
+fn requested_task_role<'a>(task: &'a Task, definition: &'a TaskDefinition) -> Option<&'a str> {
     let own = task.settings.task_role_arn.as_deref();
     own.or(definition.content.task_role_arn.as_deref())
 }
@@ -110,7 +110,7 @@ pub(crate) fn role<'a>(state: &'a ClusterState, wanted: &str) -> Option<&'a Role
     let is_meant = state.arns().role(&role.path, &role.name) == role_arn(state, wanted);
     let trust: Policy = serde_json::from_str(&state.localise_policy(&role.trust_policy)).ok()?;
     let names = [TASKS.to_owned()];
-    let tasks = Taker {
+    let tasks = RequestPrincipal {
         kind: "Service",
         names: &names,
     };

@@ -16,9 +16,9 @@ use crate::webhook::{self, body_of, failed};
 
 const DEADLINE: Duration = Duration::from_secs(10);
 /// A CA may reject any nonce, and sends a new one with the error.
-const MOST_NONCES: usize = 10;
+const MAX_NONCES: usize = 10;
 const FIRST_PAUSE: Duration = Duration::from_millis(100);
-const LONGEST_PAUSE: Duration = Duration::from_secs(3);
+const MAX_PAUSE: Duration = Duration::from_secs(3);
 
 /// Why a signed request failed.
 #[derive(Debug, thiserror::Error)]
@@ -157,7 +157,7 @@ impl Client {
                     return Err(format!("the authority says: {}", why.unwrap_or(status)));
                 }
             }
-            pause = (pause * 2).min(LONGEST_PAUSE);
+            pause = (pause * 2).min(MAX_PAUSE);
         }
     }
 
@@ -167,7 +167,7 @@ impl Client {
         url: &str,
         payload: Option<Value>,
     ) -> Result<Response, RequestError> {
-        for _ in 0..MOST_NONCES {
+        for _ in 0..MAX_NONCES {
             let nonce = self.take_nonce().await?;
             let request = self.http.post(self.own(url)?);
             let request = request.header(CONTENT_TYPE, "application/jose+json");
@@ -185,7 +185,7 @@ impl Client {
             }
         }
         Err(RequestError::Other(format!(
-            "the authority has refused {MOST_NONCES} nonces"
+            "the authority has refused {MAX_NONCES} nonces"
         )))
     }
 

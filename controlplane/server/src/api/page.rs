@@ -29,14 +29,14 @@ impl From<String> for Item {
 }
 
 /// The pagination parameters of a request.
-pub(super) struct Wanted<'a> {
+pub(super) struct PaginationParams<'a> {
     pub(super) token: Option<&'a str>,
     pub(super) most: Option<i32>,
     pub(super) default: usize,
     pub(super) descending: bool,
 }
 
-impl<'a> Wanted<'a> {
+impl<'a> PaginationParams<'a> {
     /// Uses ascending order and a default page size of 100.
     pub(super) fn hundred(token: Option<&'a str>, most: Option<i32>) -> Self {
         Self {
@@ -51,7 +51,7 @@ impl<'a> Wanted<'a> {
 /// Returns the requested page of `items`.
 pub(super) fn page<T: Into<Item>>(
     items: impl IntoIterator<Item = T>,
-    wanted: &Wanted<'_>,
+    wanted: &PaginationParams<'_>,
 ) -> Result<Page, Rejection> {
     let size = match wanted.most {
         None => wanted.default,
@@ -93,8 +93,8 @@ mod tests {
         ["b", "c", "a"].map(str::to_owned).to_vec()
     }
 
-    fn wanted(token: Option<&str>, most: Option<i32>) -> Wanted<'_> {
-        Wanted {
+    fn wanted(token: Option<&str>, most: Option<i32>) -> PaginationParams<'_> {
+        PaginationParams {
             token,
             most,
             default: 100,
@@ -118,7 +118,7 @@ mod tests {
 
     #[test]
     fn a_list_can_descend() {
-        let wanted = Wanted {
+        let wanted = PaginationParams {
             descending: true,
             ..wanted(Some("after:c"), None)
         };

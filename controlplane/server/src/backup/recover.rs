@@ -1,17 +1,16 @@
 //! Recovery from permanent quorum loss: makes this server the only member, using the state on its own disk.
 
 use std::collections::BTreeMap;
-use std::fs;
-use std::io;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
+use std::{fs, io};
 
 use roadstead_client::Endpoint;
 use roadstead_core::Command;
 use roadstead_core::state::registry::Location;
 
 use crate::convert::seconds;
-use crate::raft::offline::{self, Stored};
+use crate::raft::offline::{self, OfflineState};
 use crate::{clock, sealing};
 
 /// The on-disk state that a recovery starts from.
@@ -19,7 +18,7 @@ use crate::{clock, sealing};
 pub struct Recovery {
     data_dir: PathBuf,
     id: u64,
-    stored: Stored,
+    stored: OfflineState,
 }
 
 impl Recovery {

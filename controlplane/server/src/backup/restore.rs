@@ -23,7 +23,7 @@ use serde::Serialize;
 use super::{Manifest, NamedImage, coverage, named_images, volumes};
 use crate::config::SavedSettings;
 use crate::convert::seconds;
-use crate::raft::offline::{self, Stored};
+use crate::raft::offline::{self, OfflineState};
 use crate::{clock, container_logs, id, sealing};
 
 /// A summary of a backup's contents.
@@ -120,7 +120,11 @@ pub fn restore(
     Ok(Restored { contents, id })
 }
 
-fn unpack(file: impl Read, key: &Key, data_dir: Option<&Path>) -> io::Result<(Contents, Stored)> {
+fn unpack(
+    file: impl Read,
+    key: &Key,
+    data_dir: Option<&Path>,
+) -> io::Result<(Contents, OfflineState)> {
     let mut unpacking = Unpacking {
         data_dir,
         logs: data_dir
@@ -187,11 +191,11 @@ fn unpack(file: impl Read, key: &Key, data_dir: Option<&Path>) -> io::Result<(Co
         .collect();
     Ok((
         contents,
-        Stored {
+        OfflineState {
             state,
             term: manifest.term,
             index: manifest.index,
-            ..Stored::default()
+            ..OfflineState::default()
         },
     ))
 }

@@ -26,9 +26,9 @@ use crate::raft::Node;
 use crate::raft::log::Leadership;
 use crate::{Config, clock};
 
-const BETWEEN_LOOKS: Duration = Duration::from_secs(1);
+const RESUME_POLL_INTERVAL: Duration = Duration::from_secs(1);
 /// How long to wait for unresponsive hosts.
-const PATIENCE: Duration = Duration::from_secs(30);
+const HOST_RECONNECT_TIMEOUT: Duration = Duration::from_secs(30);
 /// How long announcements continue, to reach hosts that were off during the restore.
 const ANNOUNCED_FOR: Duration = Duration::from_hours(7 * 24);
 
@@ -81,7 +81,7 @@ impl Resumption {
                 }
             }
             drop(state);
-            sleep(BETWEEN_LOOKS).await;
+            sleep(RESUME_POLL_INTERVAL).await;
         }
     }
 
@@ -98,7 +98,8 @@ impl Resumption {
         let unknown_tasks =
             Vec::from_iter(agents.iter().flat_map(|agent| unknown_tasks(&state, agent)));
         let silent = agents.iter().filter(|agent| agent.facts.is_none()).count();
-        let may_finish = restore.may_finish(waited, PATIENCE, silent, unknown_tasks.len());
+        let may_finish =
+            restore.may_finish(waited, HOST_RECONNECT_TIMEOUT, silent, unknown_tasks.len());
         {
             let mut known = self.0.lock();
             for task in unknown_tasks

@@ -25,7 +25,7 @@ use crate::{clock, disk};
 
 /// Document name of the only schedule.
 pub(crate) const NAME: &str = "backup-schedule";
-const BETWEEN_LOOKS: Duration = Duration::from_secs(1);
+const SCHEDULE_POLL_INTERVAL: Duration = Duration::from_secs(1);
 const EXTENSION: &str = ".tar.age";
 const DRAFT: &str = ".tar.new";
 
@@ -56,7 +56,7 @@ pub(crate) fn described(state: &ClusterState) -> Option<wire::BackupSchedule> {
 /// Writes backups while this server leads, for as long as it is polled.
 pub(crate) async fn run(sources: Sources) {
     loop {
-        sleep(BETWEEN_LOOKS).await;
+        sleep(SCHEDULE_POLL_INTERVAL).await;
         let (state, at) = (sources.store.newest(), clock::now());
         let leads = matches!(sources.store.node.leadership(), Leadership::Here { .. })
             && !state.is_being_restored();

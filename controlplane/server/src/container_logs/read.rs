@@ -31,7 +31,7 @@ const PIECE_BYTES: u64 = 256 << 10;
 pub(crate) type Lines = mpsc::Receiver<Result<LogChunk, Status>>;
 
 #[derive(Debug, Clone)]
-pub(crate) struct Wanted {
+pub(crate) struct LogReadOptions {
     pub(crate) task: TaskId,
     pub(crate) container: String,
     /// Return only the last N lines, or all lines if 0.
@@ -46,7 +46,7 @@ pub(crate) struct Wanted {
     pub(crate) goes_on: Option<Status>,
 }
 
-impl Wanted {
+impl LogReadOptions {
     /// Returns an offset at or before the first wanted line.
     fn start(&self, spans: impl Iterator<Item = Span>) -> u64 {
         let mut spans = Vec::from_iter(spans.filter(|span| span.begin < self.end));
@@ -238,7 +238,10 @@ impl ContainerLogs {
     }
 
     /// Streams a log from wherever it is stored. Returns `None` if no server has it.
-    pub(crate) async fn open(self: &Arc<Self>, wanted: Wanted) -> Result<Option<Lines>, Status> {
+    pub(crate) async fn open(
+        self: &Arc<Self>,
+        wanted: LogReadOptions,
+    ) -> Result<Option<Lines>, Status> {
         let mut from = 0;
         if !self.has_old_server()
             && (wanted.tail > 0 || wanted.since > 0 || wanted.max_bytes < u64::MAX)
@@ -279,7 +282,7 @@ impl ContainerLogs {
 
     async fn send(
         &self,
-        wanted: &Wanted,
+        wanted: &LogReadOptions,
         first: Part,
         to: &mpsc::Sender<Result<LogChunk, Status>>,
     ) -> Result<(), Status> {
@@ -323,7 +326,11 @@ impl ContainerLogs {
         Ok(())
     }
 
-    async fn next_part(&self, wanted: &Wanted, previous: &Part) -> Result<Option<Part>, Status> {
+    async fn next_part(
+        &self,
+        wanted: &LogReadOptions,
+        previous: &Part,
+    ) -> Result<Option<Part>, Status> {
         match previous.begin + previous.lines.len() as u64 {
             from if from < wanted.end => {
                 let next = self

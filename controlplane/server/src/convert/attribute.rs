@@ -34,7 +34,7 @@ const REMOTE: &str = "roadstead.remote.addresses";
 const CHECK_HOST: &str = "roadstead.health_check.host";
 const FAILOVER: &str = "roadstead.failover.target_group";
 /// Attributes with only one supported value.
-const ALWAYS: [(&str, &str); 9] = [
+const FIXED_ATTRIBUTES: [(&str, &str); 9] = [
     ("load_balancing.algorithm.anomaly_mitigation", "off"),
     ("lambda.multi_value_headers.enabled", "false"),
     (
@@ -144,7 +144,7 @@ pub(crate) fn change(
             FAILOVER if value.is_empty() => spec.elsewhere.failover = None,
             FAILOVER => spec.elsewhere.failover = Some(TargetGroupName::new(value)),
             // Clients send these defaults even if the user did not set them.
-            other if ALWAYS.contains(&(other, value)) => {}
+            other if FIXED_ATTRIBUTES.contains(&(other, value)) => {}
             other => {
                 return Err(Rejection::validation(format!(
                     "target group attribute key '{other}' is not supported"

@@ -14,8 +14,8 @@ use roadstead_proto::ecs;
 use super::number::unsigned;
 use crate::convert::within;
 
-const MOST_CONSTRAINTS: usize = 10;
-const MOST_STRATEGIES: usize = 5;
+const MAX_CONSTRAINTS: usize = 10;
+const MAX_STRATEGIES: usize = 5;
 
 /// Parses a query expression. `field` is used in the error message.
 pub(crate) fn query(text: &str, field: &str) -> Result<Query, Rejection> {
@@ -26,7 +26,7 @@ pub(crate) fn query(text: &str, field: &str) -> Result<Query, Rejection> {
 pub(crate) fn constraints(
     given: &[ecs::PlacementConstraint],
 ) -> Result<Vec<Constraint>, Rejection> {
-    within(given.len(), MOST_CONSTRAINTS, "placementConstraints")?;
+    within(given.len(), MAX_CONSTRAINTS, "placementConstraints")?;
     let constraint = |(at, one): (usize, &ecs::PlacementConstraint)| match (
         one.r#type(),
         one.expression(),
@@ -63,7 +63,7 @@ pub(crate) fn strategies(given: &[ecs::PlacementStrategy]) -> Result<Vec<Strateg
     if given.is_empty() {
         return Ok(default_strategy());
     }
-    within(given.len(), MOST_STRATEGIES, "placementStrategy")?;
+    within(given.len(), MAX_STRATEGIES, "placementStrategy")?;
     given.iter().map(strategy).collect()
 }
 

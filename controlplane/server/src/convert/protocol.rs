@@ -14,7 +14,7 @@ use crate::certificate;
 
 /// The protocol settings in a listener request.
 #[derive(Debug, Clone, Copy)]
-pub(crate) struct Wanted<'a> {
+pub(crate) struct ProtocolSettings<'a> {
     pub(crate) protocol: Option<&'a str>,
     pub(crate) certificates: &'a [elb::Certificate],
     pub(crate) mutual_authentication: Option<&'a elb::MutualAuthenticationAttributes>,
@@ -63,7 +63,7 @@ pub(crate) fn certificates(given: &[elb::Certificate]) -> Result<Vec<Certificate
     ids.collect()
 }
 
-impl Wanted<'_> {
+impl ProtocolSettings<'_> {
     /// Returns the protocol of a new listener.
     pub(crate) fn create(self) -> Result<ListenerProtocol, Rejection> {
         match self.protocol {
@@ -196,8 +196,11 @@ mod tests {
         })
     }
 
-    fn wanted<'a>(protocol: Option<&'a str>, certificates: &'a [elb::Certificate]) -> Wanted<'a> {
-        Wanted {
+    fn wanted<'a>(
+        protocol: Option<&'a str>,
+        certificates: &'a [elb::Certificate],
+    ) -> ProtocolSettings<'a> {
+        ProtocolSettings {
             protocol,
             certificates,
             mutual_authentication: None,
@@ -250,7 +253,7 @@ mod tests {
                 client_authority: pem.map(str::to_owned),
             };
             let certificates = [arn("a")];
-            let wanted = Wanted {
+            let wanted = ProtocolSettings {
                 mutual_authentication: Some(&attributes),
                 ..wanted(Some("HTTPS"), &certificates)
             };

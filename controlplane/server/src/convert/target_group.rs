@@ -1,8 +1,8 @@
 //! Target groups.
 
 use roadstead_core::state::target_group::{
-    Algorithm, Capacity, Declared, HealthCheckProtocol, ProtocolVersion, ProxyProtocol, Stickiness,
-    TargetGroup, TargetGroupSpec, TargetHealthCheck, TargetProtocol,
+    Algorithm, Capacity, DeclaredTargetSettings, HealthCheckProtocol, ProtocolVersion,
+    ProxyProtocol, Stickiness, TargetGroup, TargetGroupSpec, TargetHealthCheck, TargetProtocol,
 };
 use roadstead_core::state::task::TargetHealth;
 use roadstead_core::targets::Target;
@@ -76,7 +76,7 @@ pub(crate) fn default_spec(protocol_version: ProtocolVersion) -> TargetGroupSpec
         capacity: Capacity::default(),
         prefers_own_zone: false,
         elsewhere: Default::default(),
-        declared: Declared::default(),
+        declared: DeclaredTargetSettings::default(),
     }
 }
 
@@ -106,7 +106,7 @@ pub(crate) fn changed(
         }
         spec.declared.health_check_port = own;
     }
-    let was_asked_in_grpc = spec.is_asked_in_grpc();
+    let was_asked_in_grpc = spec.uses_grpc_health_check();
     let check = &mut spec.health_check;
     if let Some(protocol) = &changes.health_check_protocol {
         check.protocol = health_check_protocol(protocol)?;
@@ -141,12 +141,12 @@ pub(crate) fn changed(
         changes.unhealthy_threshold_count,
         "unhealthyThresholdCount",
     )?;
-    let is_asked_in_grpc = spec.is_asked_in_grpc();
+    let uses_grpc_health_check = spec.uses_grpc_health_check();
     let matcher = changes.matcher.clone().unwrap_or_default();
-    let codes = match (is_asked_in_grpc, matcher.http_code, matcher.grpc_code) {
-        (_, None, None) if was_asked_in_grpc == is_asked_in_grpc => None,
+    let codes = match (uses_grpc_health_check, matcher.http_code, matcher.grpc_code) {
+        (_, None, None) if was_asked_in_grpc == uses_grpc_health_check => None,
         // The check switched between HTTP and gRPC, so the old codes no longer apply.
-        (_, None, None) => Some(default_codes(is_asked_in_grpc)),
+        (_, None, None) => Some(default_codes(uses_grpc_health_check)),
         (true, None, Some(codes)) => Some(success_codes("grpcCode", "0,12 or 0-99", &codes)?),
         (false, Some(codes), None) => {
             Some(success_codes("httpCode", "200,202 or 200-299", &codes)?)
@@ -211,7 +211,7 @@ pub(crate) fn to_proto(state: &ClusterState, group: &TargetGroup) -> elb::Target
         }
     });
     let codes = Some(codes.collect::<Vec<String>>().join(","));
-    let (http_code, grpc_code) = if group.spec.is_asked_in_grpc() {
+    let (http_code, grpc_code) = if group.spec.uses_grpc_health_check() {
         (None, codes)
     } else {
         (codes, None)

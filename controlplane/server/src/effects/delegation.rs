@@ -9,7 +9,7 @@ use roadstead_core::network::zones::names_pointing_to_balancers;
 use roadstead_core::policy::Context;
 use roadstead_core::state::document::user::OperatorRole::Operator;
 use roadstead_core::state::service::{ServiceLoadBalancer, ServiceStatus};
-use roadstead_core::state::tagged::Tagged;
+use roadstead_core::state::tagged::TaggedResource;
 use roadstead_core::state::target_group::TargetGroupSpec;
 use roadstead_core::state::task_definition::host_access::HOST_FOLDER;
 use roadstead_core::state::task_definition::{NewTaskDefinition, VolumeSource};
@@ -43,7 +43,7 @@ pub(super) fn check(
         Command::CreateLoadBalancer { name, .. } => Vec::from_iter(to_take_dns_name(state, name)),
         // `CreateTargetGroup` also succeeds, and tags the group, if an equal one exists.
         Command::Tag {
-            resource: Tagged::TargetGroup(name),
+            resource: TaggedResource::TargetGroup(name),
             added,
             ..
         } => {
@@ -118,7 +118,7 @@ fn check_service(
         .iter()
         .flat_map(ServiceLoadBalancer::target_groups)
     {
-        let owner = delegation::owner(state, &Tagged::TargetGroup(group.clone()));
+        let owner = delegation::owner(state, &TaggedResource::TargetGroup(group.clone()));
         if let Some(cluster) = owner.filter(|cluster| *cluster != id.cluster) {
             let message = format!(
                 "Target group {group} is delegated to cluster {cluster}. Use another name, or remove its tag {TAG}."

@@ -10,7 +10,7 @@ use std::net::SocketAddr;
 use http::request::Parts;
 use http::{HeaderMap, Response};
 use roadstead_wire::json::Value;
-use roadstead_wire::{Answer, Fault, protocol};
+use roadstead_wire::{Fault, WireResponse, protocol};
 use tracing::info;
 
 use super::credentials;
@@ -20,7 +20,7 @@ use crate::api::{Api, Dialect, RequestContext, table};
 use crate::id;
 
 /// Maximum logged length of an access key ID. AWS's have 20 characters.
-const LONGEST_KEY: usize = 32;
+const MAX_KEY_LENGTH: usize = 32;
 
 /// Handles a request. Errors are returned as responses.
 pub(crate) async fn respond(
@@ -88,12 +88,12 @@ pub(super) async fn respond_to(
     };
     let outcome = outcome.await;
     if let (false, Err(fault)) = (is_logged, &outcome) {
-        log_stranger(head, from.address, fault);
+        log_unauthenticated(head, from.address, fault);
     }
     let operation = call
         .as_ref()
         .map(|call| (call.service, call.operation.as_str()));
-    let answer = Answer {
+    let answer = WireResponse {
         protocol,
         operation,
         outcome,
@@ -111,12 +111,12 @@ pub(super) fn address(headers: &HeaderMap, from: Origin) -> String {
 }
 
 /// Logs a request rejected before its caller was identified, for example for an invalid or expired signature.
-fn log_stranger(head: &Parts, from: SocketAddr, fault: &Fault) {
+fn log_unauthenticated(head: &Parts, from: SocketAddr, fault: &Fault) {
     let header = head.headers.get(http::header::AUTHORIZATION);
     let header = header.and_then(|header| header.to_str().ok());
     let key = header.and_then(|header| header.split_once("Credential="));
     let key = key.map_or("", |(_, key)| key.split('/').next().unwrap_or_default());
-    let access_key: String = key.chars().take(LONGEST_KEY).collect();
+    let access_key: String = key.chars().take(MAX_KEY_LENGTH).collect();
     let outcome = fault.code.as_str();
     info!(access_key, %from, outcome, "refused by AWS's protocols");
 }

@@ -30,9 +30,9 @@ use crate::front::aws;
 use monitor::Monitor;
 
 const PREFIX: &str = "/console/";
-const MOST_TABS: usize = 256;
+const MAX_TABS: usize = 256;
 /// Several times the size of a task definition.
-const LARGEST_MESSAGE: usize = 512 << 10;
+const MAX_MESSAGE_SIZE: usize = 512 << 10;
 
 pub(super) struct Console {
     monitor: Arc<Monitor>,
@@ -52,7 +52,7 @@ impl Console {
     pub(super) fn new(api: &Api, socket: &Path, stop: &CancellationToken) -> Self {
         Self {
             monitor: Arc::new(Monitor::new(api, socket)),
-            tabs: WebSockets::new(MOST_TABS, LARGEST_MESSAGE, stop),
+            tabs: WebSockets::new(MAX_TABS, MAX_MESSAGE_SIZE, stop),
         }
     }
 

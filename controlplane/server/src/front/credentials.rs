@@ -33,7 +33,7 @@ pub(super) enum Caller {
 }
 
 /// Size limit for an unsigned body, which only needs a token and a role name.
-const LARGEST_UNSIGNED: usize = 32 * 1024;
+const MAX_UNSIGNED_SIZE: usize = 32 * 1024;
 
 impl Caller {
     pub(super) fn region(&self) -> Option<&str> {
@@ -95,7 +95,7 @@ pub(super) async fn identify(
         Ok(signature) => signature,
         // Only small form-encoded requests may be unsigned.
         Err(SignatureError::Missing)
-            if protocol == Protocol::Query && body.len() <= LARGEST_UNSIGNED =>
+            if protocol == Protocol::Query && body.len() <= MAX_UNSIGNED_SIZE =>
         {
             return Ok(Caller::Nobody);
         }
@@ -108,7 +108,7 @@ pub(super) async fn identify(
             return Err(refuse(Reason::Incomplete, &text));
         }
     };
-    let Some(Found {
+    let Some(ResolvedAccessKey {
         principal,
         secret,
         seen,
@@ -168,18 +168,18 @@ pub(super) async fn of_access_key(
 }
 
 /// An access key's principal and secret.
-struct Found {
+struct ResolvedAccessKey {
     /// `None` if the session has expired.
     principal: Option<Principal>,
     secret: String,
     seen: Option<Arc<ClusterState>>,
 }
 
-async fn find(api: &Api, signature: &Signature) -> Result<Option<Found>, Fault> {
+async fn find(api: &Api, signature: &Signature) -> Result<Option<ResolvedAccessKey>, Fault> {
     let id = AccessKeyId::new(&signature.access_key);
     if let Some(token) = &signature.session_token {
         let opened = sts::open(api, &id, token).await;
-        return Ok(opened.map(|opened: Opened| Found {
+        return Ok(opened.map(|opened: Opened| ResolvedAccessKey {
             principal: (!opened.is_over).then_some(Principal::Session(opened.session)),
             secret: opened.secret,
             seen: None,
@@ -191,7 +191,7 @@ async fn find(api: &Api, signature: &Signature) -> Result<Option<Found>, Fault> 
         return Ok(None);
     };
     let secret = api.open_access_key(&id, key).await?;
-    Ok(Some(Found {
+    Ok(Some(ResolvedAccessKey {
         principal: Some(Principal::of_key(&state, key)),
         secret,
         seen: Some(state),

@@ -32,13 +32,13 @@ use crate::registry::Address;
 use tls::Tls;
 
 /// Body size limit for everything except layer parts. A secret is at most 64 KiB.
-pub(super) const LARGEST_BODY: usize = 1 << 20;
+pub(super) const MAX_BODY_SIZE: usize = 1 << 20;
 /// ECR's 20 MiB limit, plus Base64 overhead.
-const LARGEST_LAYER_PART: usize = 28 << 20;
+const MAX_LAYER_PART_SIZE: usize = 28 << 20;
 const LAYER_PARTS_AT_ONCE: usize = 8;
-const MOST_CONNECTIONS: usize = 1024;
+const MAX_CONNECTIONS: usize = 1024;
 /// Terminal connections do not count toward the connection limit.
-const MOST_TERMINALS: usize = 256;
+const MAX_TERMINALS: usize = 256;
 /// Timeout for reading the request head, and again for the body.
 pub(super) const READ_TIMEOUT: Duration = Duration::from_secs(30);
 /// Grace period for in-flight requests at shutdown.
@@ -91,7 +91,7 @@ pub(crate) async fn run(at: SocketAddr, address: Address, server: Server) {
         let _ = address.set(local);
     }
     let tls = Tls::new(crate::pki::host_names(at.ip(), server.host.as_deref()));
-    let terminals = WebSockets::new(MOST_TERMINALS, terminal::LARGEST, &server.stop);
+    let terminals = WebSockets::new(MAX_TERMINALS, terminal::MAX_PLUGIN_MESSAGE, &server.stop);
     let served = Served {
         console: Console::new(&server.api, &server.socket, &server.stop),
         server,
@@ -103,7 +103,7 @@ pub(crate) async fn run(at: SocketAddr, address: Address, server: Server) {
 }
 
 async fn serve(listener: TcpListener, served: Arc<Served>) {
-    let places = Arc::new(Semaphore::new(MOST_CONNECTIONS));
+    let places = Arc::new(Semaphore::new(MAX_CONNECTIONS));
     let connections = TaskTracker::new();
     loop {
         let place = Arc::clone(&places).acquire_owned();
@@ -226,9 +226,9 @@ async fn answer(served: &Served, from: Origin, request: Request<Incoming>) -> Re
     // Limit concurrent layer parts: each must be fully buffered before its signature can be verified.
     let place = is_layer.then(|| served.layer_parts.try_acquire());
     let largest = if is_layer {
-        LARGEST_LAYER_PART
+        MAX_LAYER_PART_SIZE
     } else {
-        LARGEST_BODY
+        MAX_BODY_SIZE
     };
     let body = if let Some(Err(_)) = place {
         Err(Fault::new(

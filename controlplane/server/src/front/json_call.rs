@@ -82,7 +82,7 @@ impl JsonCall {
             .unwrap_or_default();
         let call = actions::trail::recording(changes, operation.call_json(&api, check.input()));
         let response = actions::by(peer.clone(), call).await;
-        let response = response.map_err(|fault| in_words_of(operation.service, fault));
+        let response = response.map_err(|fault| with_service_error_code(operation.service, fault));
         let outcome = response
             .as_ref()
             .map_or_else(|fault| fault.code.as_str(), |_| audit::DONE);
@@ -99,7 +99,7 @@ impl JsonCall {
 }
 
 /// Maps an error code to the one that the AWS service uses.
-fn in_words_of(service: Option<Service>, fault: Fault) -> Fault {
+fn with_service_error_code(service: Option<Service>, fault: Fault) -> Fault {
     let code = match (service, fault.code.as_str()) {
         (Some(Service::Acm), "CertificateNotFound") => "ResourceNotFoundException",
         (

@@ -65,7 +65,7 @@ pub(super) async fn respond(api: &Api, from: Origin, request: Request<Incoming>)
         } = Route::of(head.uri.path())?;
         let (caller, state) = identify(api, &head).await?;
         user = Some(caller.arn(&state));
-        let asked = Asked {
+        let asked = OciRequest {
             registry: &api.services.registry,
             head: &head,
             repository,
@@ -178,7 +178,7 @@ async fn identify(api: &Api, head: &Parts) -> Result<(Principal, Arc<ClusterStat
 }
 
 /// An authenticated registry request.
-struct Asked<'a> {
+struct OciRequest<'a> {
     registry: &'a Arc<Registry>,
     head: &'a Parts,
     /// Empty for a request about the registry as a whole.
@@ -189,7 +189,7 @@ struct Asked<'a> {
     from: Origin,
 }
 
-impl Asked<'_> {
+impl OciRequest<'_> {
     async fn carry_out(&self, resource: Resource<'_>, body: &mut Incoming) -> Answer {
         let may = |operation| self.check(operation, self.repository).map(|()| self);
         match (resource, self.head.method.clone()) {

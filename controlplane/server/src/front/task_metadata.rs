@@ -28,13 +28,13 @@ const CREDENTIALS_VALID: u64 = 6 * 60 * 60;
 const END_OF_CALENDAR: i64 = 253_402_300_800_000;
 
 /// The task that made a request.
-struct Asking<'a> {
+struct CallingTask<'a> {
     task: &'a Task,
     definition: &'a TaskDefinition,
     id: &'a str,
 }
 
-impl<'a> Asking<'a> {
+impl<'a> CallingTask<'a> {
     /// Finds the task for an endpoint ID, if it is on the host that relayed the request.
     fn find(state: &'a ClusterState, instance: &ContainerInstanceId, id: &'a str) -> Option<Self> {
         let (task, _) = id.split_once('-')?;
@@ -82,7 +82,7 @@ pub(crate) async fn answer(
     } else {
         parts.get(1)
     };
-    let asking = id.and_then(|id| Asking::find(&state, instance, id));
+    let asking = id.and_then(|id| CallingTask::find(&state, instance, id));
     let Some(asking) = asking else {
         return json_response(StatusCode::NOT_FOUND, &json!("there is no such container"));
     };
@@ -115,7 +115,7 @@ pub(super) fn json_response(status: StatusCode, value: &Value) -> Response<Vec<u
     response
 }
 
-async fn credentials(api: &Api, state: &ClusterState, asking: &Asking<'_>) -> Option<Value> {
+async fn credentials(api: &Api, state: &ClusterState, asking: &CallingTask<'_>) -> Option<Value> {
     let role = role_of(state, asking.task, asking.definition)?;
     let session = Session::new(role, asking.task.id.to_string());
     let made = sts::make(api, session, CREDENTIALS_VALID).await.ok()?;
@@ -179,7 +179,7 @@ fn date(at: Option<Timestamp>) -> Option<String> {
 }
 
 /// Describes a container or its task, as version 4 of ECS's endpoint does.
-fn metadata(state: &ClusterState, asking: &Asking<'_>, rest: &[&str]) -> Option<Value> {
+fn metadata(state: &ClusterState, asking: &CallingTask<'_>, rest: &[&str]) -> Option<Value> {
     let own = asking.container(state)?;
     let (task, definition) = (asking.task, asking.definition);
     match rest {
@@ -312,18 +312,23 @@ fn without_nothing(mut value: Value) -> Value {
 
 #[derive(Deserialize)]
 #[serde(rename_all = "PascalCase")]
-struct Wanted {
+struct SetProtectionBody {
     protection_enabled: bool,
     expires_in_minutes: Option<u32>,
 }
 
 /// Gets or sets the task's scale-in protection.
-async fn protection(api: &Api, asking: &Asking<'_>, method: &Method, body: &[u8]) -> Option<Value> {
+async fn protection(
+    api: &Api,
+    asking: &CallingTask<'_>,
+    method: &Method,
+    body: &[u8],
+) -> Option<Value> {
     let id = &asking.task.id;
     let failure =
         |text: &str| Some(json!({"error": {"Code": "InvalidParameterException", "Message": text}}));
     if method == Method::PUT {
-        let Ok(wanted) = serde_json::from_slice::<Wanted>(body) else {
+        let Ok(wanted) = serde_json::from_slice::<SetProtectionBody>(body) else {
             return failure("the body must have ProtectionEnabled, and may have ExpiresInMinutes");
         };
         let minutes = wanted.expires_in_minutes.unwrap_or(120);

@@ -13,7 +13,7 @@ use roadstead_proto::stream::purpose::Purpose as Wanted;
 use roadstead_proto::stream::to_agent::Message as ToThere;
 use roadstead_proto::stream::to_client::Message as FromThere;
 use roadstead_proto::stream::{Execute, Open, Purpose, TerminalSize, ToAgent, ToClient};
-use roadstead_wire::data_channel::{DataChannel, Said};
+use roadstead_wire::data_channel::{ClientEvent, DataChannel};
 use serde::Deserialize;
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::sync::{Mutex, mpsc};
@@ -34,13 +34,13 @@ const PREFIX: &str = "/v1/data-channel/";
 /// Timeout for the plugin to authenticate and complete its handshake.
 const DEADLINE: Duration = Duration::from_secs(10);
 /// Message size limit, above anything that the plugin sends.
-pub(super) const LARGEST: usize = 64 * 1024;
+pub(super) const MAX_PLUGIN_MESSAGE: usize = 64 * 1024;
 const QUEUE: usize = 16;
 const BETWEEN_PINGS: Duration = Duration::from_secs(30);
 /// Idle timeout, which spans two pings.
-const SILENCE: Duration = Duration::from_secs(75);
+const PLUGIN_IDLE_TIMEOUT: Duration = Duration::from_secs(75);
 /// The terminal size until the plugin reports one.
-const USUAL: TerminalSize = TerminalSize {
+const DEFAULT_TERMINAL_SIZE: TerminalSize = TerminalSize {
     columns: 80,
     rows: 24,
 };
@@ -86,12 +86,12 @@ fn now() -> u64 {
 }
 
 /// The sending half of a session, with the channel state that both halves share.
-struct Speaker<S> {
+struct PluginSender<S> {
     plugin: Mutex<SplitSink<WebSocketStream<S>, Message>>,
     channel: parking_lot::Mutex<DataChannel>,
 }
 
-impl<S: AsyncRead + AsyncWrite + Unpin> Speaker<S> {
+impl<S: AsyncRead + AsyncWrite + Unpin> PluginSender<S> {
     async fn send(&self, frame: Vec<u8>) -> Result<(), SessionError> {
         self.say(Message::binary(frame)).await
     }
@@ -104,10 +104,12 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Speaker<S> {
     async fn hear(
         &self,
         plugin: &mut SplitStream<WebSocketStream<S>>,
-    ) -> Result<Option<Said>, SessionError> {
+    ) -> Result<Option<ClientEvent>, SessionError> {
         loop {
             let silent = SessionError::Message("the plugin stopped responding");
-            let frame = timeout(SILENCE, plugin.next()).await.map_err(|_| silent)?;
+            let frame = timeout(PLUGIN_IDLE_TIMEOUT, plugin.next())
+                .await
+                .map_err(|_| silent)?;
             let frame = match frame.transpose()? {
                 None | Some(Message::Close(_)) => return Ok(None),
                 Some(Message::Binary(frame)) => frame,
@@ -132,7 +134,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Speaker<S> {
         self.send(request).await?;
         let ready = async {
             while let Some(said) = self.hear(plugin).await? {
-                if said == Said::Ready {
+                if said == ClientEvent::Ready {
                     return Ok(());
                 }
             }
@@ -166,7 +168,7 @@ async fn serve<S: AsyncRead + AsyncWrite + Unpin>(
         None => None,
     };
     let (to_plugin, mut plugin) = plugin.split();
-    let speaker = Speaker {
+    let speaker = PluginSender {
         plugin: Mutex::new(to_plugin),
         channel: parking_lot::Mutex::default(),
     };
@@ -204,7 +206,7 @@ async fn until_withdrawn(api: &Api, allowed: &Allowed) -> String {
 }
 
 /// Pings the plugin regularly, so that a dead connection is detected.
-async fn keep_awake<S: AsyncRead + AsyncWrite + Unpin>(speaker: &Speaker<S>) -> SessionError {
+async fn keep_awake<S: AsyncRead + AsyncWrite + Unpin>(speaker: &PluginSender<S>) -> SessionError {
     loop {
         sleep(BETWEEN_PINGS).await;
         if let Err(error) = speaker.say(Message::Ping(Bytes::new())).await {
@@ -226,7 +228,7 @@ pub(super) async fn open(
     let execute = Execute {
         command: allowed.command,
         input: true,
-        terminal: Some(USUAL),
+        terminal: Some(DEFAULT_TERMINAL_SIZE),
         ..Execute::default()
     };
     let open = ToThere::Open(Open {
@@ -253,16 +255,16 @@ pub(super) fn to_agent(message: ToThere) -> ToAgent {
 
 /// Forwards the plugin's input until it disconnects. Returns the closing message for the user.
 async fn pass_input<S: AsyncRead + AsyncWrite + Unpin>(
-    speaker: &Speaker<S>,
+    speaker: &PluginSender<S>,
     plugin: &mut SplitStream<WebSocketStream<S>>,
     there: mpsc::Sender<ToAgent>,
 ) -> Result<String, SessionError> {
     loop {
         let message = match speaker.hear(plugin).await? {
-            None | Some(Said::Terminate) => return Ok(String::new()),
-            Some(Said::Ready) => continue,
-            Some(Said::Input(data)) => ToThere::Data(data),
-            Some(Said::Size { columns, rows }) => {
+            None | Some(ClientEvent::Terminate) => return Ok(String::new()),
+            Some(ClientEvent::Ready) => continue,
+            Some(ClientEvent::Input(data)) => ToThere::Data(data),
+            Some(ClientEvent::Size { columns, rows }) => {
                 ToThere::TerminalSize(TerminalSize { columns, rows })
             }
         };
@@ -273,7 +275,7 @@ async fn pass_input<S: AsyncRead + AsyncWrite + Unpin>(
 
 /// Forwards the command's output until it exits. Returns the closing message for the user.
 async fn pass_output<S: AsyncRead + AsyncWrite + Unpin>(
-    speaker: &Speaker<S>,
+    speaker: &PluginSender<S>,
     mut from_there: Streaming<ToClient>,
 ) -> Result<String, SessionError> {
     loop {

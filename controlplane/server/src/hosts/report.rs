@@ -16,14 +16,14 @@ use tonic::Status;
 use super::Hosts;
 use crate::clock;
 use crate::convert::seconds;
-use crate::pki::Details;
+use crate::pki::CertificateDetails;
 
 const AT_ONCE: usize = 256;
 const DEADLINE: Duration = Duration::from_secs(3);
 /// Allows time to hash a binary or probe unresponsive ports.
 const LONG_DEADLINE: Duration = Duration::from_secs(10);
 /// A server that is further behind is still catching up.
-const MOST_ENTRIES_BEHIND: u64 = 100;
+const MAX_ENTRIES_BEHIND: u64 = 100;
 
 impl Hosts {
     /// Returns the servers, then the load balancers, then the agents.
@@ -61,7 +61,7 @@ impl Hosts {
             .map(|(member, progress)| {
                 let trouble = match progress {
                     Err(why) => Some(why),
-                    Ok(index) if !member.votes || index + MOST_ENTRIES_BEHIND < applied => {
+                    Ok(index) if !member.votes || index + MAX_ENTRIES_BEHIND < applied => {
                         Some("it is behind the leader".to_owned())
                     }
                     Ok(_) => None,
@@ -156,7 +156,7 @@ impl Hosts {
         if let Some(details) = facts
             .certificate
             .take()
-            .and_then(|pem| Details::of(&pem).ok())
+            .and_then(|pem| CertificateDetails::of(&pem).ok())
         {
             role.certificate_expires_at = Some(seconds(details.ends));
             role.certificate_is_late =

@@ -24,7 +24,7 @@ fn issuer() -> (Issuers, impl Fn(&str, &str, Value) -> String) {
     issuers
         .kept
         .lock()
-        .insert(ISSUER.into(), (Instant::now() + KEPT_FOR, keys));
+        .insert(ISSUER.into(), (Instant::now() + KEY_CACHE_TTL, keys));
     let sign = move |algorithm: &str, claim: &str, value: Value| {
         let mut claims = json!({"iss": URL, "sub": "repo:a", "exp": now() + 600});
         claims[claim] = value;

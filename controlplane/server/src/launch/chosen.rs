@@ -7,9 +7,9 @@ use roadstead_core::state::task::NewTask;
 use roadstead_core::state::task_definition::TaskDefinition;
 use roadstead_proto::ecs::Failure;
 
-use super::{Wanted, failures};
+use super::{TaskLaunchRequest, failures};
 
-impl Wanted {
+impl TaskLaunchRequest {
     /// Places a task on each requested instance that has room, ignoring strategies, constraints and capacity providers.
     pub(super) fn place_where_chosen(
         &self,

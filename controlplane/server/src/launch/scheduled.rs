@@ -8,7 +8,7 @@ use roadstead_core::state::task_definition::TaskDefinition;
 use roadstead_core::{ClusterState, Rejection};
 use roadstead_proto::ecs::{Failure, RunTaskRequest};
 
-use super::{Wanted, check_instances, resolve};
+use super::{TaskLaunchRequest, check_instances, resolve};
 use crate::convert::name;
 
 /// Validates a request as `RunTask` would, and serializes it for storage.
@@ -68,8 +68,8 @@ pub(crate) fn revision<'a>(
 fn checked(
     state: &ClusterState,
     request: RunTaskRequest,
-) -> Result<(Wanted, &TaskDefinition), Rejection> {
-    let wanted = Wanted::read(request)?;
+) -> Result<(TaskLaunchRequest, &TaskDefinition), Rejection> {
+    let wanted = TaskLaunchRequest::read(request)?;
     state.active_cluster(&wanted.cluster)?;
     let definition = revision(state, &wanted.cluster, wanted.definition.as_deref())?;
     wanted.check(state, definition)?;

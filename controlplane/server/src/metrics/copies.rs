@@ -28,8 +28,8 @@ use super::{Metrics, now};
 const COPY_DEADLINE: Duration = Duration::from_secs(2);
 const PAGE_DEADLINE: Duration = Duration::from_secs(30);
 /// The interval of routine store comparisons, and the minimum interval when a batch may have been missed.
-const SELDOM: Duration = Duration::from_secs(3600);
-const OFTEN: Duration = Duration::from_secs(30);
+const MAX_SYNC_INTERVAL: Duration = Duration::from_secs(3600);
+const MIN_SYNC_INTERVAL: Duration = Duration::from_secs(30);
 /// Gives a starting server time to discover its peers.
 const AFTER_START: Duration = Duration::from_secs(2);
 
@@ -63,13 +63,13 @@ impl Metrics {
     }
 
     async fn copy_to(self: Arc<Self>, member: Endpoint, request: CopyMetricsRequest) {
-        let is_told = request.missed;
+        let is_supported_key = request.missed;
         let copy = async { self.client(&member).await?.copy_metrics(request).await };
         if let Err(status) = within(COPY_DEADLINE, Box::pin(copy)).await {
             debug!(%member, reason = status.message(), "it takes no metrics");
             self.copies.channels.lock().remove(&member);
             self.copies.missed.lock().insert(member);
-        } else if is_told {
+        } else if is_supported_key {
             self.copies.missed.lock().remove(&member);
         }
     }
@@ -87,11 +87,11 @@ impl Metrics {
                     }
                 }
             }
-            sleep(OFTEN).await;
+            sleep(MIN_SYNC_INTERVAL).await;
             if has_compared {
                 tokio::select! {
                     () = self.copies.behind.notified() => {}
-                    () = sleep(SELDOM) => {}
+                    () = sleep(MAX_SYNC_INTERVAL) => {}
                 }
             }
         }

@@ -7,7 +7,7 @@ use roadstead_core::id::ClusterName;
 use roadstead_core::network::Member;
 use roadstead_core::network::names::{TTL, address, named_tasks, registered_port};
 use roadstead_core::state::document::cloud_map::{self, DnsName};
-use roadstead_core::state::load_balancer::{OF_LOAD_BALANCERS, of_load_balancer};
+use roadstead_core::state::load_balancer::{LOAD_BALANCER_ZONE, of_load_balancer};
 use roadstead_core::state::service::{Service, ServiceStatus};
 use roadstead_core::state::task::Task;
 use roadstead_core::{ClusterState, Rejection};
@@ -16,7 +16,7 @@ use tracing::warn;
 
 /// Unknown names in other clusters' zones are forwarded, because the operator may also use a domain such as
 /// `prod.internal`.
-const OWN_ZONES: [&str; 2] = ["default.internal", OF_LOAD_BALANCERS];
+const OWN_ZONES: [&str; 2] = ["default.internal", LOAD_BALANCER_ZONE];
 
 /// Returns the names that are the same on every host.
 pub(super) fn of(state: &ClusterState) -> Names {

@@ -7,16 +7,16 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use ipnet::Ipv4Net;
 use roadstead_core::id::{ContainerInstanceId, NodeId};
-use roadstead_core::network::links::Received;
-use roadstead_core::state::network::{HostFacts, MOST_HOSTS, NetworkChange, Transport};
+use roadstead_core::network::links::ReceivedProbes;
+use roadstead_core::state::network::{HostFacts, MAX_HOSTS, NetworkChange, Transport};
 use roadstead_core::state::node::Location;
 use roadstead_core::{ClusterState, Command};
 use roadstead_proto::agent::{self, Cidr, NetworkReport};
 use roadstead_proto::lb::NodeReport;
 
-const MOST_NETWORKS: usize = 256;
-const MOST_ADDRESSES: usize = 16;
-const LONGEST_TEXT: usize = 512;
+const MAX_NETWORKS: usize = 256;
+const MAX_ADDRESSES: usize = 16;
+const MAX_TEXT_LENGTH: usize = 512;
 const KEY_BYTES: usize = 32;
 
 /// Returns a command that records the changes in an agent's report. An agent without a report is not in the task
@@ -30,7 +30,7 @@ pub(crate) fn of_host(
         networks: report
             .networks
             .iter()
-            .take(MOST_NETWORKS)
+            .take(MAX_NETWORKS)
             .filter_map(|one| network(*one))
             .collect(),
         mtu: report.mtu.min(u16::MAX.into()),
@@ -52,8 +52,12 @@ pub(crate) fn of_host(
 }
 
 /// Returns a command that records the changes in a load balancer's report.
-pub(crate) fn of_node(state: &ClusterState, id: &NodeId, report: &NodeReport) -> Option<Command> {
-    let addresses = report.host_addresses.iter().take(MOST_ADDRESSES);
+pub(crate) fn node_report_command(
+    state: &ClusterState,
+    id: &NodeId,
+    report: &NodeReport,
+) -> Option<Command> {
+    let addresses = report.host_addresses.iter().take(MAX_ADDRESSES);
     let location = Location {
         addresses: addresses.filter_map(|one| one.parse().ok()).collect(),
         bind: report
@@ -72,11 +76,11 @@ pub(crate) fn of_node(state: &ClusterState, id: &NodeId, report: &NodeReport) ->
     })
 }
 
-pub(super) fn received(report: &NetworkReport) -> Received {
+pub(super) fn received(report: &NetworkReport) -> ReceivedProbes {
     let probes = report
         .probes
         .iter()
-        .take(3 * MOST_HOSTS)
+        .take(3 * MAX_HOSTS)
         .filter_map(|probe| {
             let transport = match probe.transport() {
                 agent::Transport::None => return None,
@@ -101,7 +105,7 @@ pub(super) fn network(cidr: Cidr) -> Option<Ipv4Net> {
 
 fn text(said: &str) -> String {
     said.chars()
-        .take(LONGEST_TEXT)
+        .take(MAX_TEXT_LENGTH)
         .map(|one| if one.is_control() { ' ' } else { one })
         .collect()
 }

@@ -24,10 +24,10 @@ const STRAGGLERS_RETRIED_FOR: Duration = Duration::from_mins(15);
 
 /// The mails that are still being retried for some of their recipients, by channel and message ID.
 #[derive(Debug, Default)]
-pub(super) struct Progress(Mutex<BTreeMap<(String, String), Served>>);
+pub(super) struct Progress(Mutex<BTreeMap<(String, String), DeliveredRecipients>>);
 
 /// The time of a mail's first delivery, and the recipients reached so far.
-type Served = (Instant, BTreeSet<Address>);
+type DeliveredRecipients = (Instant, BTreeSet<Address>);
 
 pub(super) struct Mail<'a> {
     pub(super) id: String,

@@ -8,7 +8,7 @@ use std::collections::BTreeSet;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use roadstead_core::event_bus::Pattern;
-use roadstead_core::policy::{Context, Decision, Policy, Request, Taker};
+use roadstead_core::policy::{Context, Decision, Policy, Request, RequestPrincipal};
 use roadstead_core::state::document::DocumentKind;
 use roadstead_core::state::document::kms::{self, KmsKey};
 use roadstead_core::state::document::sns::{Subscription, Topic, TopicMessage, topic_name};
@@ -86,11 +86,11 @@ impl Notifier {
                 context: &context,
             };
             let takers = [
-                Taker {
+                RequestPrincipal {
                     kind: "Service",
                     names: std::slice::from_ref(&service),
                 },
-                Taker {
+                RequestPrincipal {
                     kind: "AWS",
                     names: &[],
                 },

@@ -9,15 +9,15 @@ use roadstead_core::{ClusterState, Timestamp};
 use rustls::pki_types::pem::PemObject as _;
 use rustls::pki_types::{CertificateDer, UnixTime};
 
-use super::{Details, Holder, PkiError, authority, sign};
+use super::{CertificateDetails, Holder, PkiError, authority, sign};
 
 /// Lifetime multiplier for people's certificates, which are only renewed when they run `ctl`.
-const FOR_PEOPLE: u32 = 4;
-const LONGEST_PAUSE: Duration = Duration::from_hours(1);
+const USER_LIFETIME_FACTOR: u32 = 4;
+const MAX_PAUSE: Duration = Duration::from_hours(1);
 
 /// Why a certificate is not renewed.
 #[derive(Debug, thiserror::Error)]
-pub(crate) enum Refused {
+pub(crate) enum CertificateRejection {
     #[error(
         "this certificate was not issued by an authority that the control plane trusts; join again, with a token from `ctl token create`"
     )]
@@ -38,31 +38,31 @@ pub(crate) enum Refused {
 pub(crate) fn lifetime(role: Role, of_hosts: Duration) -> Duration {
     match role {
         Role::Server | Role::Agent | Role::LoadBalancer => of_hosts,
-        Role::Operator | Role::User => of_hosts * FOR_PEOPLE,
+        Role::Operator | Role::User => of_hosts * USER_LIFETIME_FACTOR,
     }
 }
 
 /// Returns the interval between renewal checks.
 pub(crate) fn pause(of_hosts: Duration) -> Duration {
-    (of_hosts / 30).min(LONGEST_PAUSE)
+    (of_hosts / 30).min(MAX_PAUSE)
 }
 
 /// A certificate of a trusted authority whose holder is not revoked. It may have expired.
 #[derive(Debug)]
-pub(crate) struct Shown<'a> {
+pub(crate) struct PresentedCertificate<'a> {
     pem: &'a str,
     pub(crate) holder: Holder,
-    details: Details,
+    details: CertificateDetails,
     is_of_predecessor: bool,
 }
 
-impl<'a> Shown<'a> {
-    pub(crate) fn check(state: &ClusterState, pem: &'a str) -> Result<Self, Refused> {
-        let details = Details::of(pem).map_err(|_| Refused::Foreign)?;
+impl<'a> PresentedCertificate<'a> {
+    pub(crate) fn check(state: &ClusterState, pem: &'a str) -> Result<Self, CertificateRejection> {
+        let details = CertificateDetails::of(pem).map_err(|_| CertificateRejection::Foreign)?;
         let chain: Vec<_> = CertificateDer::pem_slice_iter(pem.as_bytes())
             .flatten()
             .collect();
-        let (own, others) = chain.split_first().ok_or(Refused::Foreign)?;
+        let (own, others) = chain.split_first().ok_or(CertificateRejection::Foreign)?;
         let current = authority(state)?;
         let is_of_predecessor = !has_signed(current, own, &[], details.ends);
         // Use `others` as intermediates: a restored state may predate the issuing CA.
@@ -73,11 +73,11 @@ impl<'a> Shown<'a> {
             .into_iter()
             .chain([current]);
         if is_of_predecessor && !trusted.any(|one| has_signed(one, own, others, details.ends)) {
-            return Err(Refused::Foreign);
+            return Err(CertificateRejection::Foreign);
         }
-        let holder = Holder::of(own).ok_or(Refused::Foreign)?;
+        let holder = Holder::of(own).ok_or(CertificateRejection::Foreign)?;
         if holder.is_revoked(&state.trust) {
-            return Err(Refused::Revoked(holder.name()));
+            return Err(CertificateRejection::Revoked(holder.name()));
         }
         Ok(Self {
             pem,
@@ -92,11 +92,17 @@ impl<'a> Shown<'a> {
     }
 
     /// Rejects an expired certificate, unless an operator has enabled readmission.
-    pub(crate) fn check_time(&self, state: &ClusterState, now: Timestamp) -> Result<(), Refused> {
+    pub(crate) fn check_time(
+        &self,
+        state: &ClusterState,
+        now: Timestamp,
+    ) -> Result<(), CertificateRejection> {
         let is_readmitted = state.trust.readmits_until.is_some_and(|until| now < until);
         match (now > self.details.ends, self.holder.has_logged_in) {
-            (true, true) => Err(Refused::LoggedOut),
-            (true, false) if !is_readmitted => Err(Refused::Expired(self.holder.name())),
+            (true, true) => Err(CertificateRejection::LoggedOut),
+            (true, false) if !is_readmitted => {
+                Err(CertificateRejection::Expired(self.holder.name()))
+            }
             _ => Ok(()),
         }
     }
@@ -173,11 +179,11 @@ mod tests {
     fn an_expired_certificate_is_renewed_only_while_an_operator_readmits() {
         let mut state = state();
         let (pem, later) = (of_agent(&state), clock::now().after(YEAR));
-        let shown = Shown::check(&state, &pem).unwrap();
+        let shown = PresentedCertificate::check(&state, &pem).unwrap();
         assert_eq!(shown.renewed(&state, LIFETIME, clock::now()).unwrap(), pem);
         assert!(matches!(
             shown.check_time(&state, later),
-            Err(Refused::Expired(_))
+            Err(CertificateRejection::Expired(_))
         ));
         change(
             &mut state,
@@ -200,10 +206,10 @@ mod tests {
             },
         );
         assert!(matches!(
-            Shown::check(&state, &old),
-            Err(Refused::Revoked(_))
+            PresentedCertificate::check(&state, &old),
+            Err(CertificateRejection::Revoked(_))
         ));
-        Shown::check(&state, &of_agent(&state)).unwrap();
+        PresentedCertificate::check(&state, &of_agent(&state)).unwrap();
     }
 
     #[test]
@@ -211,16 +217,19 @@ mod tests {
         let mut rotated = state();
         let (before, old) = (rotated.clone(), of_agent(&rotated));
         change(&mut rotated, rotation(&before, YEAR).unwrap());
-        let new = Shown::check(&rotated, &old)
+        let new = PresentedCertificate::check(&rotated, &old)
             .unwrap()
             .renewed(&rotated, LIFETIME, clock::now())
             .unwrap();
-        assert_eq!(Details::of(&new).unwrap().authority, 2);
-        Shown::check(&before, &new).unwrap();
+        assert_eq!(CertificateDetails::of(&new).unwrap().authority, 2);
+        PresentedCertificate::check(&before, &new).unwrap();
         change(&mut rotated, TrustChange::Retire { number: 2 });
-        Shown::check(&rotated, &new).unwrap();
+        PresentedCertificate::check(&rotated, &new).unwrap();
         for (state, pem) in [(&rotated, &old), (&state(), &new)] {
-            assert!(matches!(Shown::check(state, pem), Err(Refused::Foreign)));
+            assert!(matches!(
+                PresentedCertificate::check(state, pem),
+                Err(CertificateRejection::Foreign)
+            ));
         }
     }
 }

@@ -5,14 +5,14 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use roadstead_core::Timestamp;
-use roadstead_core::deployment::analysis::{self, Answers, Window};
+use roadstead_core::deployment::analysis::{self, ResponseStats, Window};
 use roadstead_core::id::DeploymentId;
 use roadstead_core::state::service::comparison::Comparison;
 use roadstead_core::state::service::{Deployment, TrafficAnalysis};
 use roadstead_proto::lb::{NodeReport, Traffic};
 
 /// A deployment is forgotten when no load balancer has reported it for this long.
-const KEPT_FOR: Duration = Duration::from_secs(600);
+const WINDOW_RETENTION: Duration = Duration::from_secs(600);
 /// The index of 5xx among the status classes.
 const SERVER_ERRORS: usize = 4;
 
@@ -37,7 +37,7 @@ impl Windows {
             window.add(&growth(before, traffic, &report.bucket_bounds), now);
         }
         self.0
-            .retain(|_, (reported, _)| now.since(*reported) < KEPT_FOR);
+            .retain(|_, (reported, _)| now.since(*reported) < WINDOW_RETENTION);
     }
 
     pub(super) fn compare(
@@ -55,7 +55,7 @@ impl Windows {
     }
 }
 
-fn growth(before: &Traffic, after: &Traffic, bounds: &[u64]) -> Answers {
+fn growth(before: &Traffic, after: &Traffic, bounds: &[u64]) -> ResponseStats {
     let grown = |before: &[u64], after: &[u64]| -> Vec<u64> {
         let before = before.iter().chain(std::iter::repeat(&0));
         after
@@ -73,7 +73,7 @@ fn growth(before: &Traffic, after: &Traffic, bounds: &[u64]) -> Answers {
     );
     let buckets = starts.zip(ends).map(|(from, to)| (*from, *to.max(from)));
     let latencies = buckets.zip(grown(&before.buckets, &after.buckets));
-    Answers {
+    ResponseStats {
         requests: answered.iter().sum::<u64>() + failed,
         errors: answered.get(SERVER_ERRORS).unwrap_or(&0) + failed,
         latencies: latencies.filter(|(_, count)| *count > 0).collect(),
@@ -94,7 +94,7 @@ mod tests {
         };
         let before = traffic([0, 10, 0, 0, 1], 1, [11, 0, 0]);
         let after = traffic([0, 15, 0, 4, 3], 2, [11, 10, 1]);
-        let expected = Answers {
+        let expected = ResponseStats {
             requests: 12,
             errors: 3,
             latencies: [((100, 200), 10), ((200, 200), 1)].into(),

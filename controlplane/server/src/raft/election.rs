@@ -28,7 +28,7 @@ use super::network::{PeerError, Peers};
 use super::{MemberId, TypeConfig, decode, encode};
 
 /// The election delay for a sole voter, which has no other leader to wait for.
-const ALONE: Duration = Duration::from_millis(20);
+const SOLE_VOTER_DELAY: Duration = Duration::from_millis(20);
 /// A sole voter wins once its vote is persisted. Starting another election before then would cancel the first.
 const LONE_ELECTION_TIMEOUT: Duration = Duration::from_secs(30);
 /// The time allowed to persist a vote, in election timeouts.
@@ -40,7 +40,7 @@ const WRITES_OF_A_WINNER: u32 = 4;
 const STALLED_LEADER_TIMEOUTS: u32 = 8;
 
 type Metrics = RaftMetrics<MemberId, BasicNode>;
-type Voted = Result<VoteResponse<MemberId>, RaftError<MemberId>>;
+type VoteResult = Result<VoteResponse<MemberId>, RaftError<MemberId>>;
 
 /// Asks whether a member would vote for the candidate.
 #[derive(Debug, Serialize, Deserialize)]
@@ -102,7 +102,7 @@ impl Elections {
     }
 
     /// Handles a vote request. If it is granted, extends the election timer in proportion to the local disk's latency.
-    pub(super) async fn vote(&self, request: VoteRequest<MemberId>) -> Voted {
+    pub(super) async fn vote(&self, request: VoteRequest<MemberId>) -> VoteResult {
         let (_voting, began) = (self.voting.read().await, Instant::now());
         let voted = self.raft.vote(request).await?;
         if voted.vote_granted {
@@ -159,7 +159,11 @@ impl Elections {
             let voters = voters(&metrics);
             let leads = metrics.state == ServerState::Leader;
             let alone = voters.iter().flatten().all(|voter| *voter == self.id);
-            let patience = if alone && !leads { ALONE } else { drawn };
+            let patience = if alone && !leads {
+                SOLE_VOTER_DELAY
+            } else {
+                drawn
+            };
             let due = self.heard().max(tried) + patience;
             if due > Instant::now() {
                 // Check again after sleeping: a leader may have made contact, or the membership may have changed.
@@ -300,7 +304,7 @@ impl Elections {
         let mut member = self.peers.client(&node.addr.parse()?)?;
         let body = encode(request)?;
         let answer = member.vote(Payload { body }).await?;
-        Ok(decode::<Voted>(&answer.into_inner().body)?.is_ok())
+        Ok(decode::<VoteResult>(&answer.into_inner().body)?.is_ok())
     }
 }
 

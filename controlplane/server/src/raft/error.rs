@@ -79,7 +79,7 @@ impl Leader {
 
 /// Converts a failed call to the leader. It is retryable only if it certainly had no effect.
 pub(super) fn leader_refusal(status: &Status) -> RaftError {
-    if roadstead_client::did_nothing(status) {
+    if roadstead_client::is_safe_to_retry(status) {
         RaftError::NoLeader
     } else {
         RaftError::Leader(status.message().into())

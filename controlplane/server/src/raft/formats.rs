@@ -20,7 +20,7 @@ use super::network::Peers;
 use super::{MemberId, TypeConfig};
 use crate::raft::log::Endpoints;
 
-const BETWEEN_QUESTIONS: Duration = Duration::from_secs(1);
+const FORMAT_POLL_INTERVAL: Duration = Duration::from_secs(1);
 
 /// The formats of the other members that have answered. Clones share them.
 #[derive(Debug, Clone, Default)]
@@ -59,7 +59,7 @@ impl Formats {
                         .collect();
                 }
                 if let Ok(Err(_raft_has_stopped)) =
-                    timeout(BETWEEN_QUESTIONS, servers.changed()).await
+                    timeout(FORMAT_POLL_INTERVAL, servers.changed()).await
                 {
                     return;
                 }
@@ -96,6 +96,6 @@ impl Formats {
 pub(super) async fn ask(peers: &Peers, node: &BasicNode) -> Option<ProgressResponse> {
     let endpoint: roadstead_client::Endpoint = node.addr.parse().ok()?;
     let mut client = peers.client(&endpoint).ok()?;
-    let answer = timeout(BETWEEN_QUESTIONS, client.progress(ProgressRequest {})).await;
+    let answer = timeout(FORMAT_POLL_INTERVAL, client.progress(ProgressRequest {})).await;
     Some(answer.ok()?.ok()?.into_inner())
 }

@@ -8,11 +8,11 @@ use tracing::{info, warn};
 use super::MemberId;
 
 /// Shorter outages are not logged, because a slow disk causes an occasional missed heartbeat.
-const WORTH_A_LINE: Duration = Duration::from_secs(1);
+const MIN_LOGGED_OUTAGE: Duration = Duration::from_secs(1);
 
 /// The reachability of one member.
 #[derive(Debug)]
-pub(super) struct Hearing {
+pub(super) struct PeerReachability {
     member: MemberId,
     /// Whether a request is outstanding. openraft drops a request on timeout, so one still open when the next starts
     /// has failed.
@@ -21,7 +21,7 @@ pub(super) struct Hearing {
     told: bool,
 }
 
-impl Hearing {
+impl PeerReachability {
     pub(super) fn of(member: MemberId) -> Self {
         Self {
             member,
@@ -53,7 +53,7 @@ impl Hearing {
     pub(super) fn missed(&mut self, reason: &str, now: Instant) -> bool {
         self.open = false;
         let since = *self.silent_since.get_or_insert(now);
-        let tells = !self.told && now - since >= WORTH_A_LINE;
+        let tells = !self.told && now - since >= MIN_LOGGED_OUTAGE;
         if tells {
             self.told = true;
             let member = self.member;
@@ -73,7 +73,7 @@ mod tests {
     #[test]
     fn one_line_tells_that_a_member_is_away() {
         let begin = Instant::now();
-        let mut hearing = Hearing::of(2);
+        let mut hearing = PeerReachability::of(2);
         let told = (0..40).filter(|step| {
             let now = begin + Duration::from_millis(100) * *step;
             hearing.asks(now);
@@ -91,7 +91,7 @@ mod tests {
     #[test]
     fn a_question_that_was_dropped_was_not_answered() {
         let now = Instant::now();
-        let mut hearing = Hearing::of(2);
+        let mut hearing = PeerReachability::of(2);
         hearing.asks(now);
         hearing.asks(now);
         assert!(hearing.silent_since.is_some());

@@ -16,12 +16,11 @@ use openraft::{
 };
 use tokio::sync::watch;
 
-use super::proposer::ENTRY;
+use super::proposer::MAX_ENTRY_BYTES;
 use super::{MemberId, TypeConfig, decode, encode};
 use crate::blocking::blocking;
-use file::{Change, Entries, LogFile};
-
 pub(crate) use file::LogError;
+use file::{Change, Entries, LogFile};
 
 const VOTE: &str = "vote";
 const PURGED: &str = "purged";
@@ -166,7 +165,7 @@ impl RaftLogReader<TypeConfig> for LogStore {
         start: u64,
         end: u64,
     ) -> Result<Vec<Entry<TypeConfig>>, StorageError<MemberId>> {
-        let first = self.file.first_entries(start..end, ENTRY);
+        let first = self.file.first_entries(start..end, MAX_ENTRY_BYTES);
         first
             .and_then(|entries| decoded(&entries))
             .map_err(|error| StorageIOError::read_logs(&error).into())

@@ -27,9 +27,9 @@ const CATCH_UP: Duration = Duration::from_secs(60);
 const SURVEY: Duration = Duration::from_secs(1);
 /// Elections take less than a second.
 const HANDOVER: Duration = Duration::from_secs(5);
-const BETWEEN_LOOKS: Duration = Duration::from_millis(50);
+const PROGRESS_POLL_INTERVAL: Duration = Duration::from_millis(50);
 const FIRST_PAUSE: Duration = Duration::from_millis(100);
-const LONGEST_PAUSE: Duration = Duration::from_secs(2);
+const MAX_PAUSE: Duration = Duration::from_secs(2);
 
 impl Node {
     /// Adds a server as a voter. Succeeds if it already is one. On a follower, the inner error identifies the leader.
@@ -79,7 +79,7 @@ impl Node {
                 Ok(_) | Err(_) => {}
             }
             wanted = own;
-            sleep(BETWEEN_LOOKS).await;
+            sleep(PROGRESS_POLL_INTERVAL).await;
         }
     }
 
@@ -104,7 +104,10 @@ impl Node {
     /// Applies the changes in order, even if the caller is cancelled.
     ///
     /// openraft commits a joint membership and then the final one. Stopping between the two would leave the joint one until the next term.
-    async fn change_membership(&self, changes: Vec<ChangeMembers<MemberId, BasicNode>>) -> Changed {
+    async fn change_membership(
+        &self,
+        changes: Vec<ChangeMembers<MemberId, BasicNode>>,
+    ) -> MembershipChangeResult {
         let raft = self.raft.clone();
         let task = roadstead_client::spawn(async move {
             for change in changes {
@@ -120,7 +123,7 @@ impl Node {
     /// Pauses heartbeats until the others elect a new leader, which can then remove this server. openraft shuts down if
     /// a leader removes itself.
     async fn step_down(&self) {
-        let _quiet = Quiet::keep(&self.raft);
+        let _quiet = HeartbeatPause::keep(&self.raft);
         let id = self.id();
         let mut metrics = self.raft.metrics();
         let led_by_another = |metrics: &RaftMetrics<MemberId, BasicNode>| {
@@ -139,7 +142,7 @@ impl Node {
         servers: &[Endpoint],
         stop: &CancellationToken,
     ) {
-        let mut pauses = Backoff::new(FIRST_PAUSE, LONGEST_PAUSE);
+        let mut pauses = Backoff::new(FIRST_PAUSE, MAX_PAUSE);
         let mut contacts = servers.iter().cycle();
         let mut named = None;
         while !self.is_voter() {
@@ -289,25 +292,28 @@ fn is_left_over(metrics: &RaftMetrics<MemberId, BasicNode>) -> bool {
         && !membership.log_id().as_ref().is_some_and(of_this_term)
 }
 
-type Changed = Result<(), OpenraftError<MemberId, ClientWriteError<MemberId, BasicNode>>>;
+type MembershipChangeResult =
+    Result<(), OpenraftError<MemberId, ClientWriteError<MemberId, BasicNode>>>;
 
 /// Suppresses this server's heartbeats until dropped.
-struct Quiet<'a>(&'a openraft::Raft<TypeConfig>);
+struct HeartbeatPause<'a>(&'a openraft::Raft<TypeConfig>);
 
-impl<'a> Quiet<'a> {
+impl<'a> HeartbeatPause<'a> {
     fn keep(raft: &'a openraft::Raft<TypeConfig>) -> Self {
         raft.runtime_config().heartbeat(false);
         Self(raft)
     }
 }
 
-impl Drop for Quiet<'_> {
+impl Drop for HeartbeatPause<'_> {
     fn drop(&mut self) {
         self.0.runtime_config().heartbeat(true);
     }
 }
 
-fn outcome(changed: Result<Changed, Elapsed>) -> Result<Result<(), Leader>, RaftError> {
+fn outcome(
+    changed: Result<MembershipChangeResult, Elapsed>,
+) -> Result<Result<(), Leader>, RaftError> {
     match changed {
         Ok(Ok(())) => Ok(Ok(())),
         Ok(Err(OpenraftError::APIError(ClientWriteError::ForwardToLeader(leader)))) => {

@@ -27,7 +27,7 @@ use tonic::transport::Channel;
 use tonic::{Code, Request, Response, Status};
 use tracing::warn;
 
-use super::hearing::Hearing;
+use super::hearing::PeerReachability;
 use super::{MemberId, Node, TypeConfig, decode, encode, size};
 
 /// The largest message between members: a chunk of a snapshot or a batch of entries.
@@ -61,7 +61,7 @@ impl Peers {
             return Ok(channel.clone());
         }
         let _there = self.thread.enter();
-        let channel = endpoint.connect_when_needed(self.credentials.lock().as_deref())?;
+        let channel = endpoint.connect_lazily(self.credentials.lock().as_deref())?;
         channels.insert(endpoint.clone(), channel.clone());
         Ok(channel)
     }
@@ -116,7 +116,7 @@ impl RaftNetworkFactory<TypeConfig> for Peers {
     async fn new_client(&mut self, target: MemberId, node: &BasicNode) -> Peer {
         Peer {
             target,
-            hearing: Hearing::of(target),
+            hearing: PeerReachability::of(target),
             endpoint: node.addr.parse(),
             peers: self.clone(),
             large: None,
@@ -130,7 +130,7 @@ pub(crate) struct Peer {
     target: MemberId,
     endpoint: Result<Endpoint, EndpointError>,
     peers: Peers,
-    hearing: Hearing,
+    hearing: PeerReachability,
     large: Option<LargeAppend>,
 }
 
@@ -138,12 +138,12 @@ pub(crate) struct Peer {
 /// call instead. If each retry started over, the entries would never arrive.
 #[derive(Debug)]
 struct LargeAppend {
-    entries: Appended,
+    entries: AppendKey,
     call: AbortOnDropHandle<Result<Response<Payload>, Status>>,
 }
 
 /// Identifies a batch of entries: the leader's vote, the preceding log id and the last log id.
-type Appended = (Vote<MemberId>, Option<LogId<MemberId>>, LogId<MemberId>);
+type AppendKey = (Vote<MemberId>, Option<LogId<MemberId>>, LogId<MemberId>);
 
 /// An error calling another member.
 #[derive(Debug, thiserror::Error)]
@@ -160,7 +160,7 @@ pub(super) enum PeerError {
     Encode(#[from] msgpack::EncodeError),
 }
 
-type Answer<T, E> = Result<T, RPCError<MemberId, BasicNode, E>>;
+type RpcResult<T, E> = Result<T, RPCError<MemberId, BasicNode, E>>;
 
 impl Peer {
     fn client(&self) -> Result<RaftClient, PeerError> {
@@ -169,7 +169,12 @@ impl Peer {
     }
 
     /// Sends a request with openraft's deadline. The response encodes the member's entire `Result`.
-    async fn ask<Q, T, E, F>(&mut self, question: &Q, option: &RPCOption, call: F) -> Answer<T, E>
+    async fn ask<Q, T, E, F>(
+        &mut self,
+        question: &Q,
+        option: &RPCOption,
+        call: F,
+    ) -> RpcResult<T, E>
     where
         Q: Serialize,
         T: DeserializeOwned,
@@ -191,7 +196,7 @@ impl Peer {
 
     async fn append_large(
         &mut self,
-        entries: Appended,
+        entries: AppendKey,
         rpc: &AppendEntriesRequest<TypeConfig>,
     ) -> Result<Payload, PeerError> {
         let large = match &mut self.large {
@@ -218,7 +223,7 @@ impl Peer {
     fn conclude<T, E: std::error::Error>(
         &mut self,
         answered: Result<Result<T, E>, PeerError>,
-    ) -> Answer<T, E> {
+    ) -> RpcResult<T, E> {
         match &answered {
             Ok(_) => self.hearing.heard(Instant::now()),
             Err(error) => drop(self.hearing.missed(&error.to_string(), Instant::now())),
@@ -242,7 +247,7 @@ impl RaftNetwork<TypeConfig> for Peer {
         &mut self,
         rpc: AppendEntriesRequest<TypeConfig>,
         option: RPCOption,
-    ) -> Answer<AppendEntriesResponse<MemberId>, RaftError<MemberId>> {
+    ) -> RpcResult<AppendEntriesResponse<MemberId>, RaftError<MemberId>> {
         if let Some(last) = rpc.entries.last() {
             let entries = (rpc.vote, rpc.prev_log_id, last.log_id);
             self.large.take_if(|large| large.entries != entries);
@@ -262,7 +267,8 @@ impl RaftNetwork<TypeConfig> for Peer {
         &mut self,
         rpc: InstallSnapshotRequest<TypeConfig>,
         option: RPCOption,
-    ) -> Answer<InstallSnapshotResponse<MemberId>, RaftError<MemberId, InstallSnapshotError>> {
+    ) -> RpcResult<InstallSnapshotResponse<MemberId>, RaftError<MemberId, InstallSnapshotError>>
+    {
         self.ask(&rpc, &option, async |mut client, request| {
             client.install_snapshot(request).await
         })
@@ -273,7 +279,7 @@ impl RaftNetwork<TypeConfig> for Peer {
         &mut self,
         rpc: VoteRequest<MemberId>,
         option: RPCOption,
-    ) -> Answer<VoteResponse<MemberId>, RaftError<MemberId>> {
+    ) -> RpcResult<VoteResponse<MemberId>, RaftError<MemberId>> {
         self.ask(&rpc, &option, async |mut client, request| {
             client.vote(request).await
         })

@@ -24,7 +24,7 @@ use super::error::{Leader, leader_error, leader_refusal, log_error};
 use super::formats::Formats;
 use super::log_store::{LogError, LogStore};
 use super::network::Peers;
-use super::proposer::{Answer, Proposer, Written};
+use super::proposer::{CommittedProposal, ProposeResult, Proposer};
 use super::snapshot::SnapshotError;
 use super::state_machine::StateMachine;
 use super::thread::Thread;
@@ -38,7 +38,7 @@ use crate::raft::log::{Endpoints, Leadership};
 pub(super) const DEADLINE: Duration = Duration::from_secs(5);
 /// The initial retry delay while no leader is known.
 pub(super) const FIRST_PAUSE: Duration = Duration::from_millis(20);
-pub(super) const LONGEST_PAUSE: Duration = Duration::from_millis(200);
+pub(super) const MAX_PAUSE: Duration = Duration::from_millis(200);
 
 /// A server of the control plane.
 #[derive(Debug, Clone)]
@@ -200,7 +200,7 @@ impl Node {
                 return Ok(vec![Err(rejection); commands.len()]);
             }
             let before = self.newest();
-            let mut pauses = Backoff::new(FIRST_PAUSE, LONGEST_PAUSE);
+            let mut pauses = Backoff::new(FIRST_PAUSE, MAX_PAUSE);
             let mut proposed = true;
             let written = timeout(DEADLINE, async {
                 loop {
@@ -234,7 +234,10 @@ impl Node {
         })
     }
 
-    async fn propose_anywhere(&self, commands: Vec<Command>) -> Result<Written, RaftError> {
+    async fn propose_anywhere(
+        &self,
+        commands: Vec<Command>,
+    ) -> Result<CommittedProposal, RaftError> {
         match self.propose_here(commands.clone(), author()).await? {
             Ok(written) => Ok(written),
             Err(leader) => {
@@ -260,7 +263,7 @@ impl Node {
         &self,
         commands: Vec<Command>,
         author: Option<String>,
-    ) -> Answer {
+    ) -> ProposeResult {
         let silence = quorum_silence(&self.raft.metrics().borrow());
         if silence.is_some_and(|silence| silence >= self.forsaken()) {
             return Ok(Err(Leader(ForwardToLeader::empty())));
@@ -337,7 +340,7 @@ impl Node {
     }
 
     /// Like `leadership_changed`, but does not wake on every log entry, so it suits many concurrent waiters.
-    pub(crate) async fn until_led_otherwise(&self, known: &Leadership) {
+    pub(crate) async fn wait_for_leader_change(&self, known: &Leadership) {
         let mut metrics = self.raft.server_metrics();
         while self.leadership() == *known && metrics.changed().await.is_ok() {}
     }

@@ -20,7 +20,7 @@ pub(crate) const FILES: [&str; 2] = ["log.redb", "snapshot"];
 
 /// The state recovered from one server's disk.
 #[derive(Debug, Default)]
-pub(crate) struct Stored {
+pub(crate) struct OfflineState {
     /// Includes every log entry, even those not known to be committed.
     pub(crate) state: ClusterState,
     pub(crate) members: BTreeMap<MemberId, String>,
@@ -32,8 +32,8 @@ pub(crate) struct Stored {
 }
 
 /// Reads a data directory. Fails if entries are missing between the snapshot and the end of the log.
-pub(crate) fn read(directory: &Path) -> Result<Stored, RaftError> {
-    let mut stored = Stored::default();
+pub(crate) fn read(directory: &Path) -> Result<OfflineState, RaftError> {
+    let mut stored = OfflineState::default();
     let (mut last, mut membership) = (None, Membership::default());
     if let Some(snapshot) =
         snapshot::load(directory).map_err(|error| log_error(directory, error))?
@@ -74,7 +74,7 @@ pub(crate) fn read(directory: &Path) -> Result<Stored, RaftError> {
 /// commit point, because raft discards a log that ends before it.
 pub(crate) fn replace(
     directory: &Path,
-    stored: &Stored,
+    stored: &OfflineState,
     id: MemberId,
     endpoint: &Endpoint,
 ) -> Result<(), RaftError> {

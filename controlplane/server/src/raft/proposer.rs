@@ -15,21 +15,21 @@ use crate::clock;
 /// Queue capacity. Further writers wait for space.
 const QUEUE: usize = 1024;
 /// Maximum number of writes per entry.
-const TOGETHER: usize = 256;
+const MAX_WRITES_PER_ENTRY: usize = 256;
 
 /// A committed proposal's log index and the result of each command.
-pub(super) type Written = (u64, Vec<Result<(), Rejection>>);
+pub(super) type CommittedProposal = (u64, Vec<Result<(), Rejection>>);
 /// On a follower, nothing is proposed and the inner error identifies the leader.
-pub(super) type Answer = Result<Result<Written, Leader>, RaftError>;
+pub(super) type ProposeResult = Result<Result<CommittedProposal, Leader>, RaftError>;
 
 /// Maximum entry size in bytes, unless a single write is larger.
-pub(super) const ENTRY: usize = 256 << 10;
+pub(super) const MAX_ENTRY_BYTES: usize = 256 << 10;
 
 struct Write {
     commands: Vec<Command>,
     size: usize,
     author: Option<String>,
-    answer: oneshot::Sender<Answer>,
+    answer: oneshot::Sender<ProposeResult>,
 }
 
 /// A handle to the proposer task, which exits when the last handle is dropped.
@@ -41,7 +41,7 @@ impl Proposer {
         let (sender, mut writes) = mpsc::channel(QUEUE);
         roadstead_client::spawn(async move {
             let mut together = Vec::new();
-            while writes.recv_many(&mut together, TOGETHER).await > 0 {
+            while writes.recv_many(&mut together, MAX_WRITES_PER_ENTRY).await > 0 {
                 for entry in entries(std::mem::take(&mut together), |write: &Write| write.size) {
                     propose(&raft, entry).await;
                 }
@@ -51,7 +51,11 @@ impl Proposer {
     }
 
     /// Writes as the leader. Dropping the call does not undo the write.
-    pub(super) async fn propose(&self, commands: Vec<Command>, author: Option<String>) -> Answer {
+    pub(super) async fn propose(
+        &self,
+        commands: Vec<Command>,
+        author: Option<String>,
+    ) -> ProposeResult {
         let (answer, answered) = oneshot::channel();
         let stopped = || RaftError::Stopped("the proposer has ended".into());
         let size = size(&commands);
@@ -69,11 +73,11 @@ impl Proposer {
 }
 
 /// Splits independent commands into entries of limited size.
-pub(crate) fn in_entries(commands: &[Command]) -> Vec<Vec<Command>> {
+pub(crate) fn split_into_entries(commands: &[Command]) -> Vec<Vec<Command>> {
     entries(commands.to_vec(), size)
 }
 
-/// Splits writes, in order, into entries of at most [`ENTRY`] bytes.
+/// Splits writes, in order, into entries of at most [`MAX_ENTRY_BYTES`] bytes.
 fn entries<T>(writes: Vec<T>, size: impl Fn(&T) -> usize) -> Vec<Vec<T>> {
     let mut entries: Vec<Vec<T>> = Vec::new();
     let mut room = 0;
@@ -83,7 +87,7 @@ fn entries<T>(writes: Vec<T>, size: impl Fn(&T) -> usize) -> Vec<Vec<T>> {
             Some(entry) => entry.push(write),
             None => {
                 entries.push(vec![write]);
-                room = ENTRY;
+                room = MAX_ENTRY_BYTES;
             }
         }
         room = room.saturating_sub(needed);
@@ -121,7 +125,9 @@ async fn propose(raft: &Raft<TypeConfig>, writes: Vec<Write>) {
     }
 }
 
-fn refusal(error: &OpenraftError<MemberId, ClientWriteError<MemberId, BasicNode>>) -> Answer {
+fn refusal(
+    error: &OpenraftError<MemberId, ClientWriteError<MemberId, BasicNode>>,
+) -> ProposeResult {
     match error {
         OpenraftError::APIError(ClientWriteError::ForwardToLeader(leader)) => {
             Ok(Err(Leader(leader.clone())))
@@ -137,9 +143,14 @@ mod tests {
 
     #[test]
     fn what_is_large_goes_in_several_entries_in_order() {
-        let sizes = [1, ENTRY - 1, 1, 2 * ENTRY, 5, 5];
+        let sizes = [1, MAX_ENTRY_BYTES - 1, 1, 2 * MAX_ENTRY_BYTES, 5, 5];
         let parted = entries(sizes.to_vec(), |size| *size);
-        let expected = [vec![1, ENTRY - 1], vec![1], vec![2 * ENTRY], vec![5, 5]];
+        let expected = [
+            vec![1, MAX_ENTRY_BYTES - 1],
+            vec![1],
+            vec![2 * MAX_ENTRY_BYTES],
+            vec![5, 5],
+        ];
         assert_eq!(parted, expected);
     }
 }

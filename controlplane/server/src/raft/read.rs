@@ -13,14 +13,14 @@ use tokio::time::{sleep, timeout};
 use tonic::Request;
 
 use super::error::{Leader, leader_refusal};
-use super::node::{DEADLINE, FIRST_PAUSE, LONGEST_PAUSE, Node};
+use super::node::{DEADLINE, FIRST_PAUSE, MAX_PAUSE, Node};
 use super::{MemberId, RaftError};
 
 impl Node {
     /// Returns a state that holds every write acknowledged before the call.
     pub(crate) fn read(&self) -> BoxFuture<'_, Result<Arc<ClusterState>, RaftError>> {
         Box::pin(async move {
-            let mut pauses = Backoff::new(FIRST_PAUSE, LONGEST_PAUSE);
+            let mut pauses = Backoff::new(FIRST_PAUSE, MAX_PAUSE);
             let index = timeout(DEADLINE, async {
                 loop {
                     match self.read_index().await {

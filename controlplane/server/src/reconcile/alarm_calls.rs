@@ -16,12 +16,12 @@ use serde_json::{Value, json};
 use tokio::time::sleep;
 use tracing::warn;
 
-use super::SELDOM;
+use super::SLOW_TICK;
 use crate::leader::Reign;
 use crate::raft::log::Log;
 use crate::{clock, sealed_url, webhook};
 
-const MOST_AT_ONCE: usize = 64;
+const MAX_AT_ONCE: usize = 64;
 const SECONDS_BEFORE_RETRIES: [u64; 3] = [1, 10, 60];
 
 pub(super) async fn run<L: Log>(log: Arc<L>, reign: Arc<Reign>, client: sealed_url::Client) {
@@ -32,7 +32,7 @@ pub(super) async fn run<L: Log>(log: Arc<L>, reign: Arc<Reign>, client: sealed_u
             biased;
             () = reign.ended.cancelled() => return,
             Some(done) = under_way.next() => { busy.remove(&done); }
-            () = sleep(SELDOM) => {}
+            () = sleep(SLOW_TICK) => {}
         }
         for (name, status) in &log.newest().alarms {
             // `notify` publishes to topics.
@@ -41,7 +41,7 @@ pub(super) async fn run<L: Log>(log: Arc<L>, reign: Arc<Reign>, client: sealed_u
                 .iter()
                 .filter(|call| document::sns::topic_name(&call.url).is_none())
             {
-                if busy.len() < MOST_AT_ONCE && busy.insert((name.clone(), call.url.clone())) {
+                if busy.len() < MAX_AT_ONCE && busy.insert((name.clone(), call.url.clone())) {
                     under_way.push(make(&*log, &client, name.clone(), call.clone()));
                 }
             }
@@ -87,7 +87,7 @@ async fn make(
     // A rejection means that the call is already marked finished.
     while let Err(error) = log.write(finish.clone()).await {
         warn!(alarm = name, %error, "cannot record that a call was made; trying again");
-        sleep(SELDOM).await;
+        sleep(SLOW_TICK).await;
     }
     (name, call.url)
 }

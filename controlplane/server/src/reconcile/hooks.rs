@@ -20,7 +20,7 @@ use crate::{clock, sealed_url};
 /// The default delay after IN_PROGRESS, as in ECS.
 const CALL_BACK_SECONDS: u64 = 30;
 /// The hook fails after this many consecutive calls without a usable response.
-const MOST_ATTEMPTS: u32 = 3;
+const MAX_ATTEMPTS: u32 = 3;
 const RETRY_AFTER: Duration = Duration::from_secs(5);
 
 /// The calls that are under way, by deployment and step.
@@ -39,7 +39,7 @@ struct Call {
     rename_all = "SCREAMING_SNAKE_CASE",
     rename_all_fields = "camelCase"
 )]
-enum Answer {
+enum HookResponse {
     Succeeded,
     Failed,
     InProgress {
@@ -57,7 +57,7 @@ impl Calls {
         let mut before = std::mem::take(&mut self.0);
         let mut commands = Vec::new();
         for service in state.services.values() {
-            let Some(deployment) = service.deployment_under_way() else {
+            let Some(deployment) = service.deployment_in_progress() else {
                 continue;
             };
             let Some(hook @ Hook { url: Some(url), .. }) = deployment.progress.awaited_hook()
@@ -123,9 +123,9 @@ async fn ask(client: &sealed_url::Client, url: &str, mut event: Value) -> Result
         attempts += 1;
         let answer = client.post(url, &event).await;
         let pause = match answer.and_then(|body| serde_json::from_slice(&body).map_err(unfit)) {
-            Ok(Answer::Succeeded) => return Ok(()),
-            Ok(Answer::Failed) => return Err("its URL answered FAILED".to_owned()),
-            Ok(Answer::InProgress {
+            Ok(HookResponse::Succeeded) => return Ok(()),
+            Ok(HookResponse::Failed) => return Err("its URL answered FAILED".to_owned()),
+            Ok(HookResponse::InProgress {
                 call_back_delay,
                 hook_details,
             }) => {
@@ -135,7 +135,7 @@ async fn ask(client: &sealed_url::Client, url: &str, mut event: Value) -> Result
                 }
                 Duration::from_secs(call_back_delay.unwrap_or(CALL_BACK_SECONDS).max(1))
             }
-            Err(error) if attempts == MOST_ATTEMPTS => return Err(error),
+            Err(error) if attempts == MAX_ATTEMPTS => return Err(error),
             Err(_) => RETRY_AFTER,
         };
         tokio::time::sleep(pause).await;

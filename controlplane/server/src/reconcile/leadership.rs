@@ -18,10 +18,10 @@ use crate::leader::{Reign, Reigns};
 use crate::presence::Presence;
 use crate::raft::log::{Leadership, Log};
 use crate::{Config, id, network, pki};
-use unrest::Unrest;
+use unrest::FlapDetector;
 
 const FIRST_PAUSE: Duration = Duration::from_millis(50);
-const LONGEST_PAUSE: Duration = Duration::from_secs(1);
+const MAX_PAUSE: Duration = Duration::from_secs(1);
 
 /// Spawns a task on `tasks` that follows leadership changes until `stop` is cancelled.
 pub(crate) fn follow<L: Log>(
@@ -38,7 +38,7 @@ pub(crate) fn follow<L: Log>(
     tasks.spawn(stop.clone().run_until_cancelled_owned(outages));
     tasks.spawn(async move {
         let mut leadership = log.leadership();
-        let mut unrest = Unrest::default();
+        let mut unrest = FlapDetector::default();
         loop {
             // Count each election once: it appears first as no leader, then as a new leader.
             if !matches!(leadership, Leadership::Elsewhere(None)) && unrest.grows(Instant::now()) {
@@ -145,6 +145,6 @@ async fn name_control_plane(log: &impl Log, config: &Config) {
             "cannot take over as leader; trying again"
         );
         tokio::time::sleep(pause).await;
-        pause = (pause * 2).min(LONGEST_PAUSE);
+        pause = (pause * 2).min(MAX_PAUSE);
     }
 }

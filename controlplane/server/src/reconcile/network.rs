@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use roadstead_core::network::links::Judge;
+use roadstead_core::network::links::LinkEvaluator;
 use roadstead_core::network::names;
 use roadstead_core::state::network::NetworkChange;
 use roadstead_core::{ClusterState, Command};
@@ -16,13 +16,17 @@ use crate::network::Views;
 use crate::raft::log::Log;
 
 /// Coalesces bursts of changes.
-const SHORTEST_PAUSE: Duration = Duration::from_millis(20);
+const MIN_PAUSE: Duration = Duration::from_millis(20);
 /// The pause after a pass, as a multiple of its duration. Limits view building to a quarter of a core.
 const PAUSE_FACTOR: u32 = 3;
 /// How long a silent load balancer stays in its security groups.
 const TRUSTED_WHILE_SILENT: Duration = Duration::from_hours(24);
 
-pub(super) fn decide(state: &ClusterState, reign: &Reign, links: &mut Judge) -> Vec<Command> {
+pub(super) fn decide(
+    state: &ClusterState,
+    reign: &Reign,
+    links: &mut LinkEvaluator,
+) -> Vec<Command> {
     let now = clock::now();
     let mut commands = links.decide(state, &reign.network.probes(), now);
     commands.extend(names::finish_drains(state, reign.network.in_force(), now));
@@ -66,7 +70,7 @@ pub(super) async fn issue_views<L: Log>(log: Arc<L>, reign: Arc<Reign>) {
                 issued = current;
             }
             reign.network.note_issued(&state, now, clock::now());
-            sleep(SHORTEST_PAUSE.max(began.elapsed() * PAUSE_FACTOR)).await;
+            sleep(MIN_PAUSE.max(began.elapsed() * PAUSE_FACTOR)).await;
             if let Ok(Err(_)) = timeout(TICK, newest.changed()).await {
                 return;
             }

@@ -22,7 +22,7 @@ impl Outages {
     pub(super) async fn observe(self, log: Arc<impl Log>) {
         loop {
             self.update(log.newest().container_instances.values().map(AsRef::as_ref));
-            sleep(super::SELDOM).await;
+            sleep(super::SLOW_TICK).await;
         }
     }
 

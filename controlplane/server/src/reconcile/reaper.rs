@@ -13,7 +13,7 @@ use crate::clock;
 use crate::leader::Reign;
 
 /// Full task scans per retention period. Limited because there may be a million tasks.
-const LOOKS_AT_TASKS: u32 = 60;
+const TASK_SCANS_PER_RETENTION: u32 = 60;
 
 /// State kept between passes during one leader term.
 #[derive(Debug, Default)]
@@ -32,7 +32,7 @@ impl Reaper {
         let (mut tasks, mut uploads) = (Vec::new(), Vec::new());
         if self
             .looked_at_tasks
-            .is_none_or(|at| at.elapsed() >= retention / LOOKS_AT_TASKS)
+            .is_none_or(|at| at.elapsed() >= retention / TASK_SCANS_PER_RETENTION)
         {
             self.looked_at_tasks = Some(Instant::now());
             tasks = long_stopped(state, now, retention);

@@ -14,7 +14,7 @@ use roadstead_core::{ClusterState, Command, Rejection, Timestamp};
 use tokio::time::{MissedTickBehavior, interval};
 use tracing::warn;
 
-use super::{SELDOM, propose};
+use super::{SLOW_TICK, propose};
 use crate::clock;
 use crate::effects::automation::authorize;
 use crate::leader::Reign;
@@ -32,7 +32,7 @@ pub(super) async fn run<L: Log>(log: Arc<L>, reign: Arc<Reign>, metrics: Reader)
 }
 
 async fn repeat(log: &impl Log, metrics: &Reader) {
-    let (mut passes, mut tick) = (Box::<Passes>::default(), interval(SELDOM));
+    let (mut passes, mut tick) = (Box::<Passes>::default(), interval(SLOW_TICK));
     tick.set_missed_tick_behavior(MissedTickBehavior::Delay);
     loop {
         tick.tick().await;
@@ -42,13 +42,13 @@ async fn repeat(log: &impl Log, metrics: &Reader) {
         (commands, passes) = pass.await;
         // A user may have changed bounds or suspended scaling meanwhile, which `apply` cannot see.
         if !passes.seen.documents.ptr_eq(&log.newest().documents) {
-            commands.retain(|one| !is_of_a_policy(one));
+            commands.retain(|one| !is_policy_command(one));
         }
         propose("scaling", log, &commands).await;
     }
 }
 
-fn is_of_a_policy(command: &Command) -> bool {
+fn is_policy_command(command: &Command) -> bool {
     matches!(command, Command::ScaleService { change, .. } if change.base.is_some())
 }
 
@@ -124,7 +124,7 @@ impl Passes {
         commands.extend(
             decided
                 .into_iter()
-                .filter(|one| !(bounds_change && is_of_a_policy(one))),
+                .filter(|one| !(bounds_change && is_policy_command(one))),
         );
         Ok(commands)
     }

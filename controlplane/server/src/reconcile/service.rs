@@ -4,7 +4,7 @@
 //! Changes are found by diffing two snapshots that share unchanged data, so a report does not cause a scan of 50,000
 //! idle tasks.
 
-use roadstead_core::deployment::{self, Outside, Reported, Rest, Resting, Turns};
+use roadstead_core::deployment::{self, BalancerReports, PassInputs, Rest, Resting, Turns};
 use roadstead_core::host_scaling::{self, Policy};
 use roadstead_core::id::{DeploymentId, TaskId};
 use roadstead_core::scheduler::Scratch;
@@ -75,7 +75,7 @@ fn at_a_tick(rest: Rest, now: Timestamp) -> Rest {
 
 struct Edge<'a>(&'a Reign);
 
-impl Outside for Edge<'_> {
+impl PassInputs for Edge<'_> {
     fn task_id(&mut self) -> TaskId {
         id::task()
     }
@@ -89,7 +89,7 @@ impl Outside for Edge<'_> {
     }
 }
 
-impl Reported for Edge<'_> {
+impl BalancerReports for Edge<'_> {
     fn compare(&self, deployment: &Deployment, analysis: TrafficAnalysis) -> Option<Comparison> {
         self.0.presence.compare(deployment, analysis)
     }

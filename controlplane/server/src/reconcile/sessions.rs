@@ -27,15 +27,15 @@ pub(super) async fn wake<L: Log>(log: Arc<L>, reign: Arc<Reign>) {
     let passes = async {
         loop {
             let state = Arc::clone(&newest.borrow_and_update());
-            for instance in state.instances_to_tell_since(&before) {
-                presence.ask_turn(instance);
+            for instance in state.instances_to_notify_since(&before) {
+                presence.queue_task_update(instance);
             }
             // A host may have to inspect an image from the registry before it gets a task.
             if state.registry.settings != before.registry.settings {
                 state
                     .container_instances
                     .keys()
-                    .for_each(|instance| presence.ask_turn(instance));
+                    .for_each(|instance| presence.queue_task_update(instance));
             }
             let mut tasks = 0;
             while tasks < TASKS_AT_ONCE

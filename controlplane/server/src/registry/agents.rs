@@ -32,14 +32,14 @@ use crate::clock;
 use crate::error::Refusal;
 
 #[derive(Debug, Clone)]
-pub(crate) struct ForAgents(pub(crate) Arc<Registry>);
+pub(crate) struct AgentRegistryService(pub(crate) Arc<Registry>);
 
 /// Returns the registry settings and prefetches for a host's agent.
 pub(crate) fn desired_images(state: &ClusterState, host: &ContainerInstanceId) -> DesiredImages {
     let settings = &state.registry.settings;
     let prefetches = state.services.values().filter_map(|service| {
         let deployment = service
-            .deployment_under_way()
+            .deployment_in_progress()
             .filter(|one| one.prefetching_hosts().any(|one| one == host))?;
         let images = prefetch::images(state, deployment).into_iter().collect();
         Some(Prefetch {
@@ -59,7 +59,7 @@ pub(crate) fn desired_images(state: &ClusterState, host: &ContainerInstanceId) -
     }
 }
 
-impl ForAgents {
+impl AgentRegistryService {
     async fn resolve(
         &self,
         ResolveImageRequest {
@@ -149,7 +149,7 @@ fn host(instance: &ContainerInstance) -> Host {
     }
 }
 
-impl ImageSources for ForAgents {
+impl ImageSources for AgentRegistryService {
     type LocateBlobStream = BoxStream<'static, Result<BlobSource, Status>>;
 
     async fn resolve_image(
@@ -269,7 +269,7 @@ impl ImageSources for ForAgents {
     }
 }
 
-impl Blobs for ForAgents {
+impl Blobs for AgentRegistryService {
     type ReadBlobStream = BoxStream<'static, Result<BlobChunk, Status>>;
 
     async fn read_blob(

@@ -19,9 +19,9 @@ use crate::disk;
 use crate::error::Refusal;
 
 /// Roughly ECR's limit.
-const LARGEST_BLOB: u64 = 50 << 30;
+const MAX_BLOB_SIZE: u64 = 50 << 30;
 /// The idle timeout for reads from a source.
-const SILENCE: Duration = Duration::from_secs(30);
+const READ_IDLE_TIMEOUT: Duration = Duration::from_secs(30);
 
 impl Registry {
     /// Stores a draft as a blob that survives the loss of this server.
@@ -202,7 +202,7 @@ impl Registry {
             Location::Server(id) => (!self.peers.is_away(*id), *id == self.node.id()),
             Location::Bucket => (true, false),
         });
-        let reading = Reading {
+        let reading = BlobReader {
             registry: Arc::clone(self),
             blob,
             range,
@@ -210,7 +210,7 @@ impl Registry {
             open: None,
             failures: Vec::new(),
         };
-        stream::try_unfold(reading, Reading::next_chunk).boxed()
+        stream::try_unfold(reading, BlobReader::next_chunk).boxed()
     }
 
     async fn open(&self, source: Location, blob: &BlobId, offset: u64) -> io::Result<Chunks> {
@@ -241,7 +241,7 @@ impl Registry {
 }
 
 /// An in-progress blob read.
-struct Reading {
+struct BlobReader {
     registry: Arc<Registry>,
     blob: BlobId,
     /// The remaining byte range.
@@ -253,14 +253,14 @@ struct Reading {
     failures: Vec<String>,
 }
 
-impl Reading {
+impl BlobReader {
     async fn next_chunk(mut self) -> io::Result<Option<(Bytes, Self)>> {
         if self.range.is_empty() {
             return Ok(None);
         }
         while let Some(source) = self.sources.last().copied() {
             let was_open = self.open.is_some();
-            match timeout(SILENCE, self.next_of(source))
+            match timeout(READ_IDLE_TIMEOUT, self.next_of(source))
                 .await
                 .unwrap_or_else(|elapsed| Err(elapsed.into()))
             {
@@ -322,11 +322,11 @@ fn check_digest(draft: &Draft, expected: &Digest) -> Result<(), Rejection> {
 }
 
 pub(super) fn check_size(size: u64) -> Result<(), Rejection> {
-    if size <= LARGEST_BLOB {
+    if size <= MAX_BLOB_SIZE {
         return Ok(());
     }
     Err(Rejection::new(
         Exception::LimitExceeded,
-        format!("A blob may have {} GiB at most.", LARGEST_BLOB >> 30),
+        format!("A blob may have {} GiB at most.", MAX_BLOB_SIZE >> 30),
     ))
 }

@@ -16,9 +16,9 @@ use super::{Registry, blocking};
 use crate::error::Refusal;
 
 const SCAN_DEADLINE: Duration = Duration::from_mins(10);
-const BETWEEN_LOOKS: Duration = Duration::from_millis(200);
+const SCAN_POLL_INTERVAL: Duration = Duration::from_millis(200);
 /// Maximum number of signatures checked per image.
-const MOST_SIGNATURES: usize = 100;
+const MAX_SIGNATURES: usize = 100;
 
 impl Registry {
     /// Rejects an image that fails the checks or cannot be checked.
@@ -81,7 +81,7 @@ impl Registry {
                 .ask_for_scan(&self.node.newest(), repository, digest, false)
                 .await?
             {
-                Scan::Pending => sleep(BETWEEN_LOOKS).await,
+                Scan::Pending => sleep(SCAN_POLL_INTERVAL).await,
                 scan => return Ok(scan),
             }
         }
@@ -106,8 +106,8 @@ impl Registry {
                     .map(|one| (image, one)),
             );
         }
-        let mut left = MOST_SIGNATURES;
-        for (image, attachment) in attached.into_iter().take(MOST_SIGNATURES) {
+        let mut left = MAX_SIGNATURES;
+        for (image, attachment) in attached.into_iter().take(MAX_SIGNATURES) {
             let mut layers = self.manifest(state, attachment).await?.blobs;
             layers.retain(signature::is_candidate);
             layers.truncate(left);

@@ -13,7 +13,7 @@ use roadstead_store::blobs::{sha256, sha512};
 use serde::Deserialize;
 
 /// The manifest size that the distribution specification asks registries to accept.
-pub(crate) const LARGEST: usize = 4 << 20;
+pub(crate) const MAX_MANIFEST_BYTES: usize = 4 << 20;
 pub(super) const MEDIA_TYPES: [&str; 4] = [
     OCI_IMAGE_MEDIA_TYPE,
     IMAGE_MANIFEST_MEDIA_TYPE,
@@ -21,9 +21,9 @@ pub(super) const MEDIA_TYPES: [&str; 4] = [
     IMAGE_MANIFEST_LIST_MEDIA_TYPE,
 ];
 /// Maximum number of layers in a manifest, or of manifests in an index.
-const MOST_PARTS: usize = 1_000;
+const MAX_PARTS: usize = 1_000;
 /// Maximum length of a media type (RFC 6838) or platform.
-const LONGEST_NAME: usize = 255;
+const MAX_NAME_LENGTH: usize = 255;
 
 pub(crate) type Annotations = BTreeMap<String, String>;
 
@@ -73,7 +73,7 @@ struct Document {
 impl Manifest {
     /// Parses a manifest, given the media type that its sender declared, if any.
     pub(crate) fn parse(bytes: Bytes, said: Option<&str>) -> Result<Self, Rejection> {
-        if bytes.len() > LARGEST {
+        if bytes.len() > MAX_MANIFEST_BYTES {
             return Err(invalid("it has more than 4 MiB"));
         }
         let document: Document =
@@ -83,9 +83,9 @@ impl Manifest {
             document.layers.unwrap_or_default(),
             document.manifests.unwrap_or_default(),
         );
-        if layers.len().max(manifests.len()) > MOST_PARTS {
+        if layers.len().max(manifests.len()) > MAX_PARTS {
             return Err(invalid(&format!(
-                "it has more than {MOST_PARTS} layers or manifests"
+                "it has more than {MAX_PARTS} layers or manifests"
             )));
         }
         let config_type = document
@@ -195,10 +195,10 @@ impl Descriptor {
 
 fn bounded(name: String) -> Result<String, Rejection> {
     Some(name)
-        .filter(|name| name.len() <= LONGEST_NAME)
+        .filter(|name| name.len() <= MAX_NAME_LENGTH)
         .ok_or_else(|| {
             invalid(&format!(
-                "a type or a platform has more than {LONGEST_NAME} bytes"
+                "a type or a platform has more than {MAX_NAME_LENGTH} bytes"
             ))
         })
 }

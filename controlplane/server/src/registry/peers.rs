@@ -238,9 +238,9 @@ async fn within<T>(
 
 /// Serves the other servers.
 #[derive(Debug)]
-pub(crate) struct ForServers(pub(crate) Arc<Registry>);
+pub(crate) struct PeerRegistryService(pub(crate) Arc<Registry>);
 
-impl BlobCopies for ForServers {
+impl BlobCopies for PeerRegistryService {
     type ReadCopyStream = BoxStream<'static, Result<CopyChunk, Status>>;
 
     async fn describe_disk(

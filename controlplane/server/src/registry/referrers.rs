@@ -7,10 +7,10 @@ use roadstead_core::state::registry::{Contents, Digest};
 use serde::Serialize;
 
 use super::Registry;
-use super::manifest::{Annotations, LARGEST};
+use super::manifest::{Annotations, MAX_MANIFEST_BYTES};
 use crate::error::Refusal;
 
-const LONGEST_PAGE: usize = 100;
+const MAX_PAGE_LENGTH: usize = 100;
 
 /// A query for referrers.
 #[derive(Debug)]
@@ -49,7 +49,7 @@ impl Registry {
                 .after
                 .map(|text| text.parse::<Digest>())
                 .transpose()?,
-            wanted.most.unwrap_or(LONGEST_PAGE).min(LONGEST_PAGE),
+            wanted.most.unwrap_or(MAX_PAGE_LENGTH).min(MAX_PAGE_LENGTH),
         );
         let mut found: Vec<_> = contents.referrers(wanted.subject).collect();
         found.retain(|(digest, image)| {
@@ -67,7 +67,7 @@ impl Registry {
             bytes += size;
             if let Some(last) = page
                 .last()
-                .filter(|_| page.len() >= most || bytes > LARGEST as u64)
+                .filter(|_| page.len() >= most || bytes > MAX_MANIFEST_BYTES as u64)
                 .map(|last| last.digest.clone())
             {
                 return Ok((page, Some(last)));

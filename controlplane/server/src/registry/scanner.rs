@@ -34,7 +34,7 @@ struct Report {
 }
 
 /// The advisories that were used last, with their digest.
-type Loaded = Option<(Digest, Arc<Advisories>)>;
+type CachedAdvisories = Option<(Digest, Arc<Advisories>)>;
 
 impl Registry {
     /// Replaces the advisories of a release, and returns its name.
@@ -150,7 +150,7 @@ impl Registry {
         self: &Arc<Self>,
         state: &ClusterState,
         image: &Image,
-        loaded: &mut Loaded,
+        loaded: &mut CachedAdvisories,
     ) -> Result<Scan, Refusal> {
         if !image.is_runnable {
             return Ok(Scan::Failed("it is no image of a container".to_owned()));

@@ -32,7 +32,7 @@ impl Registry {
                 "There is no secret {name}; create it with `ctl secret set`."
             ))
         })?;
-        secret.check_is_there()?;
+        secret.check_not_pending_deletion()?;
         let value = self
             .sealing
             .open(&sealing::secret(&secret.name, &version.id), &version.value)

@@ -20,8 +20,8 @@ const SIGNATURE: &str = "dev.cosignproject.cosign/signature";
 const BUNDLE: &str = "application/vnd.dev.sigstore.bundle";
 /// Other attestations by the same key, such as an SBOM, do not authorize running the image.
 const PREDICATE: &str = "https://sigstore.dev/cosign/sign/v1";
-const LARGEST: u64 = 64 << 10;
-const MOST_KEYS: usize = 10;
+const MAX_SIGNATURE_BYTES: u64 = 64 << 10;
+const MAX_KEYS: usize = 10;
 
 /// Trusted public keys. A signature by any one of them is enough.
 #[derive(Debug)]
@@ -33,8 +33,8 @@ impl Keys {
         let keys: Option<Vec<_>> = pem::parse_many(text)
             .ok()
             .and_then(|all| all.iter().map(key).collect());
-        keys.filter(|keys| (1..=MOST_KEYS).contains(&keys.len())).map(Self).ok_or_else(|| {
-            Rejection::invalid(format!("Signing keys must be 1 to {MOST_KEYS} public keys in PEM, such as cosign.pub: ECDSA P-256, or RSA of 2048 bits or more."))
+        keys.filter(|keys| (1..=MAX_KEYS).contains(&keys.len())).map(Self).ok_or_else(|| {
+            Rejection::invalid(format!("Signing keys must be 1 to {MAX_KEYS} public keys in PEM, such as cosign.pub: ECDSA P-256, or RSA of 2048 bits or more."))
         })
     }
 
@@ -89,7 +89,8 @@ impl Keys {
 
 /// Returns whether a layer can be a signature.
 pub(super) fn is_candidate(layer: &Descriptor) -> bool {
-    layer.size <= LARGEST && (layer.media_type == PAYLOAD || layer.media_type.starts_with(BUNDLE))
+    layer.size <= MAX_SIGNATURE_BYTES
+        && (layer.media_type == PAYLOAD || layer.media_type.starts_with(BUNDLE))
 }
 
 fn key(pem: &pem::Pem) -> Option<UnparsedPublicKey<Vec<u8>>> {

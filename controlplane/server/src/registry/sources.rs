@@ -12,12 +12,12 @@ use parking_lot::Mutex;
 use roadstead_core::state::registry::Digest;
 use tokio::time::{Instant, sleep};
 
-const READERS_OF_A_HOST: usize = 2;
-const BETWEEN_LOOKS: Duration = Duration::from_millis(50);
+const MAX_READERS_PER_HOST: usize = 2;
+const PEER_POLL_INTERVAL: Duration = Duration::from_millis(50);
 /// How long a host waits for a peer, plus one second per 4 MiB.
-const PATIENCE: Duration = Duration::from_secs(15);
+const PEER_WAIT_TIMEOUT: Duration = Duration::from_secs(15);
 /// A host falls back to the servers after this many peers have failed.
-const MOST_FAILURES: usize = 2;
+const MAX_FAILURES: usize = 2;
 
 /// A source has one reader for each clone of its token.
 pub(super) type Token = Arc<()>;
@@ -62,7 +62,7 @@ impl Sources {
         asker: &Host,
         failed: &[SocketAddr],
     ) -> (Option<SocketAddr>, Token) {
-        let until = Instant::now() + PATIENCE + Duration::from_secs(size >> 22);
+        let until = Instant::now() + PEER_WAIT_TIMEOUT + Duration::from_secs(size >> 22);
         loop {
             if let Some(source) = self.0.lock().entry(digest.clone()).or_default().choose(
                 asker,
@@ -71,7 +71,7 @@ impl Sources {
             ) {
                 return source;
             }
-            sleep(BETWEEN_LOOKS).await;
+            sleep(PEER_POLL_INTERVAL).await;
         }
     }
 }
@@ -90,10 +90,10 @@ impl Holders {
             .hosts
             .iter()
             .filter(|(_, (host, _))| host.id != asker.id);
-        if failed.len() < MOST_FAILURES {
+        if failed.len() < MAX_FAILURES {
             let free = others
                 .clone()
-                .filter(|(_, (_, token))| readers(token) < READERS_OF_A_HOST);
+                .filter(|(_, (_, token))| readers(token) < MAX_READERS_PER_HOST);
             if let Some((at, (_, token))) =
                 free.min_by_key(|(_, (host, token))| (host.zone != asker.zone, readers(token)))
             {

@@ -24,20 +24,20 @@ use crate::registry::lifecycle::lifecycle_policy;
 use crate::store::document;
 
 const TICK: Duration = Duration::from_secs(1);
-const LONGEST_PAUSE: Duration = Duration::from_secs(30);
+const MAX_PAUSE: Duration = Duration::from_secs(30);
 /// An upload that is idle for this long is removed.
 const ABANDONED_AFTER: Duration = Duration::from_hours(1);
 /// Maximum number of changes per log entry.
 const CHANGES_AT_ONCE: usize = 64;
 
 /// The error from each loop's last pass, if it failed.
-pub(super) type Troubles = Mutex<BTreeMap<&'static str, String>>;
+pub(super) type LoopErrors = Mutex<BTreeMap<&'static str, String>>;
 
 impl Registry {
     /// Runs the loops until the server stops.
     pub(crate) async fn run(self: Arc<Self>) {
         let often = |settings: &RegistrySettings| {
-            (settings.grace_period.min(settings.repair_after) / 2).min(LONGEST_PAUSE)
+            (settings.grace_period.min(settings.repair_after) / 2).min(MAX_PAUSE)
         };
         let loops = async {
             tokio::join!(

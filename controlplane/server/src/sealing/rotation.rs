@@ -14,7 +14,7 @@ use roadstead_core::{ClusterState, Command, Exception, Rejection};
 use tokio::time::{sleep, timeout};
 use tracing::{info, warn};
 
-use super::{FIRST_PAUSE, LONGEST_PAUSE, Sealing, SealingError};
+use super::{FIRST_PAUSE, MAX_PAUSE, Sealing, SealingError};
 use crate::blocking::blocking;
 use crate::clock;
 use crate::raft::log::Leadership;
@@ -166,7 +166,7 @@ impl Sealing {
     /// Keeps this server's key files in line with the state. Returns when raft stops.
     pub(super) async fn keep_files(&self) {
         let mut newest = self.node.watch();
-        let mut pauses = Backoff::new(FIRST_PAUSE, LONGEST_PAUSE);
+        let mut pauses = Backoff::new(FIRST_PAUSE, MAX_PAUSE);
         loop {
             let seen = key_status(&self.node.newest());
             if let Err(error) = self.update_files().await {
@@ -177,7 +177,7 @@ impl Sealing {
                 sleep(pauses.pause()).await;
                 continue;
             }
-            pauses = Backoff::new(FIRST_PAUSE, LONGEST_PAUSE);
+            pauses = Backoff::new(FIRST_PAUSE, MAX_PAUSE);
             if newest
                 .wait_for(|state| key_status(state) != seen)
                 .await

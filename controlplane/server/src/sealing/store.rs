@@ -13,7 +13,7 @@ use super::cipher::{CipherError, Key};
 
 const FOLDER: &str = "sealing";
 /// Leaves room for the few keys that lose a race to become current.
-const MOST_KEYS: usize = 16;
+const MAX_KEYS: usize = 16;
 
 /// The keys that this server has.
 #[derive(Debug)]
@@ -80,9 +80,9 @@ impl Store {
     pub(crate) fn take(&self, bytes: &[u8]) -> io::Result<()> {
         let key = Key::from_bytes(bytes);
         let key = key.map_err(|error: CipherError| io::Error::other(error))?;
-        if !self.has(key.fingerprint()) && self.count()? >= MOST_KEYS {
+        if !self.has(key.fingerprint()) && self.count()? >= MAX_KEYS {
             return Err(io::Error::other(format!(
-                "there are {MOST_KEYS} sealing keys already"
+                "there are {MAX_KEYS} sealing keys already"
             )));
         }
         self.save(key).map(drop)
@@ -145,7 +145,7 @@ mod tests {
             assert_eq!(store.give(fingerprint).unwrap(), None);
         }
         assert!(store.take(b"short").is_err());
-        for number in 0..MOST_KEYS {
+        for number in 0..MAX_KEYS {
             store.take(&[u8::try_from(number).unwrap(); 32]).unwrap();
         }
         assert!(store.take(&[99; 32]).is_err());

@@ -19,7 +19,7 @@ use crate::serve::tls;
 use crate::serve::{self, ServerError};
 
 /// Stays in standby until the disk has free space or `stop` is cancelled.
-pub(crate) async fn until_there_is_room(config: &Config, full: DiskFull, stop: &CancellationToken) {
+pub(crate) async fn wait_for_disk_space(config: &Config, full: DiskFull, stop: &CancellationToken) {
     error!(
         directory = %config.data_dir.display(),
         error = &full as &dyn std::error::Error,

@@ -114,7 +114,7 @@ impl<L: Log> Agents<L> {
 
     /// Sets the handler for container requests that agents relay.
     #[must_use]
-    pub(crate) fn answering_by(self, containers: Arc<dyn ContainerRequests>) -> Self {
+    pub(crate) fn with_container_requests(self, containers: Arc<dyn ContainerRequests>) -> Self {
         let containers = Some(containers);
         Self { containers, ..self }
     }

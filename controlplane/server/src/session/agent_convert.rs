@@ -23,7 +23,7 @@ use crate::convert::task_definition::{
 };
 
 /// The longest text that an agent may report as a reason.
-const LONGEST_REASON: usize = 1024;
+const MAX_REASON_LENGTH: usize = 1024;
 const MAX_GPU_ID_BYTES: usize = 256;
 
 /// Validates and converts a registration.
@@ -70,7 +70,7 @@ pub(super) fn registration(register: agent::Register) -> Result<InstanceRegistra
 /// Replaces implausibly long input, such as an oversized network namespace id, with an empty string.
 pub(super) fn bounded(namespace: String) -> String {
     match namespace.len() {
-        ..=LONGEST_REASON => namespace,
+        ..=MAX_REASON_LENGTH => namespace,
         _ => String::new(),
     }
 }
@@ -306,7 +306,7 @@ fn unhealthy(output: &str) -> Option<String> {
     let words: Vec<&str> = output.split_whitespace().collect();
     let words = words.join(" ");
     // Keep the end of the output, which describes the failure.
-    let over = words.chars().count().saturating_sub(LONGEST_REASON);
+    let over = words.chars().count().saturating_sub(MAX_REASON_LENGTH);
     let end: String = words.chars().skip(over).collect();
     text(&end).map(|end| format!("Health check failed: {end}"))
 }
@@ -369,7 +369,7 @@ fn text(text: &str) -> Option<String> {
     if text.is_empty() {
         return None;
     }
-    Some(text.chars().take(LONGEST_REASON).collect())
+    Some(text.chars().take(MAX_REASON_LENGTH).collect())
 }
 
 #[cfg(test)]

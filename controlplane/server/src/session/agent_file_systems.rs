@@ -66,7 +66,7 @@ impl Resolver<'_> {
                 self.apply_access_point(&system, mount)
             }
             // Mounting it as a file system of AWS would skip its policy and security groups.
-            None if document::is_there::<FileSystem>(self.state, &self.volume.file_system_id) => {
+            None if document::is_stored::<FileSystem>(self.state, &self.volume.file_system_id) => {
                 Err("cannot be read; run `ctl doctor`".to_owned())
             }
             None if self.volume.is_local => Err("has been deleted".to_owned()),

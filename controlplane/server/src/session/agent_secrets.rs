@@ -26,7 +26,7 @@ use crate::access::container::check_execution_role;
 use crate::sealing::{self, Sealing, SealingError};
 
 /// Waiting longer for a key could make the session's agent appear disconnected.
-const PATIENCE: Duration = Duration::from_secs(1);
+const SECRETS_TIMEOUT: Duration = Duration::from_secs(1);
 
 #[derive(Debug)]
 pub(super) struct SecretSources {
@@ -70,7 +70,7 @@ pub(super) async fn add(
     state: &Arc<ClusterState>,
     sources: &SecretSources,
 ) -> bool {
-    let opened = timeout(PATIENCE, async {
+    let opened = timeout(SECRETS_TIMEOUT, async {
         let mut is_complete = true;
         for task in desired.tasks.iter_mut().filter(|task| begins(task)) {
             match of_task(task, state, sources).await {

@@ -197,7 +197,7 @@ impl<L: Log> Session<L> {
                 .await?
                 .map_err(|rejection| error::rejected(&rejection))?;
         }
-        let moved = network::report::of_node(&self.log.newest(), &self.id, &report);
+        let moved = network::report::node_report_command(&self.log.newest(), &self.id, &report);
         let (view, counts) = convert::report(&report)?;
         self.reign
             .presence

@@ -9,7 +9,7 @@ use roadstead_core::id::ContainerInstanceId;
 use roadstead_proto::agent::agent_instruction::Instruction;
 use roadstead_proto::agent::{AgentInstruction, LogPush, OpenLogs, TakeLogs};
 use roadstead_proto::console::LogChunk;
-use roadstead_proto::container_log::{TAKEN_AT_ONCE, WINDOW, size_on_the_way};
+use roadstead_proto::container_log::{ACK_THRESHOLD, WINDOW, in_flight_size};
 use tokio::sync::{mpsc, oneshot};
 use tokio_stream::StreamExt;
 use tokio_util::sync::CancellationToken;
@@ -127,13 +127,13 @@ impl LogRelay {
         let request_id = first.request_id.clone();
         let (mut next, mut taken) = (Some(first), 0);
         while let Some(chunk) = next {
-            taken += size_on_the_way(&chunk.message);
+            taken += in_flight_size(&chunk.message);
             if let Some(line) = line(chunk)
                 && lines.send(line).await.is_err()
             {
                 return Ok(());
             }
-            if taken >= TAKEN_AT_ONCE {
+            if taken >= ACK_THRESHOLD {
                 let more = TakeLogs {
                     request_id: request_id.clone(),
                     bytes: std::mem::take(&mut taken),

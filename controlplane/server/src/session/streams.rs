@@ -23,7 +23,7 @@ use crate::id;
 use crate::leader::Reign;
 
 /// Maximum number of open streams. Each can have 1 MiB in flight.
-const MOST: usize = 256;
+const MAX_OPEN_STREAMS: usize = 256;
 /// The timeout for the agent to join a stream.
 const DEADLINE: Duration = Duration::from_secs(10);
 
@@ -54,7 +54,7 @@ impl Default for StreamRelay {
     fn default() -> Self {
         Self {
             waiting: Arc::default(),
-            room: Arc::new(Semaphore::new(MOST)),
+            room: Arc::new(Semaphore::new(MAX_OPEN_STREAMS)),
         }
     }
 }
@@ -77,7 +77,7 @@ impl StreamRelay {
         let agent = reign.presence.agent(instance).ok_or_else(away)?;
         let permit = Arc::clone(&self.room).try_acquire_owned().map_err(|_| {
             Status::resource_exhausted(format!(
-                "{MOST} commands, copies and forwarded connections are open already; end some first"
+                "{MAX_OPEN_STREAMS} commands, copies and forwarded connections are open already; end some first"
             ))
         })?;
         let permit = Arc::new(permit);
@@ -90,7 +90,7 @@ impl StreamRelay {
         };
         self.waiting.lock().insert(stream_id.clone(), waiting);
         // The guard also cleans up if the client disconnects while waiting.
-        let _forget = Forget(self, &stream_id);
+        let _forget = PendingStreamGuard(self, &stream_id);
         let open = OpenStream {
             stream_id: stream_id.clone(),
             ..open
@@ -137,9 +137,9 @@ impl StreamRelay {
 }
 
 /// Removes a waiting client's entry on drop.
-struct Forget<'a>(&'a StreamRelay, &'a str);
+struct PendingStreamGuard<'a>(&'a StreamRelay, &'a str);
 
-impl Drop for Forget<'_> {
+impl Drop for PendingStreamGuard<'_> {
     fn drop(&mut self) {
         self.0.waiting.lock().remove(self.1);
     }

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use roadstead_core::ClusterState;
 pub(crate) use roadstead_core::state::document::{
-    Document, find, is_there, readable, removal, replacement,
+    Document, find, is_stored, readable, removal, replacement,
 };
 
 use crate::error::Refusal;

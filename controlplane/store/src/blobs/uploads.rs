@@ -8,7 +8,7 @@ use std::time::Duration;
 use super::{Disk, Draft, blocking, draft, files, if_there};
 
 /// Maximum number of open uploads per server.
-const MOST: usize = 2_000;
+const MAX_OPEN_UPLOADS: usize = 2_000;
 
 /// The result of appending a chunk.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -28,10 +28,10 @@ impl Disk {
         let (directory, path) = (self.uploads.clone(), self.uploads.join(name));
         blocking(move || {
             fs::create_dir_all(&directory)?;
-            if fs::read_dir(directory)?.count() >= MOST {
+            if fs::read_dir(directory)?.count() >= MAX_OPEN_UPLOADS {
                 return Err(io::Error::new(
                     ErrorKind::QuotaExceeded,
-                    format!("{MOST} uploads are open already; try again later"),
+                    format!("{MAX_OPEN_UPLOADS} uploads are open already; try again later"),
                 ));
             }
             File::create_new(path).map(drop)

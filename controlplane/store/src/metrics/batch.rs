@@ -10,7 +10,7 @@ use super::chunk::{self, Chunk};
 use super::{MetricsError, Point, Series};
 
 /// Maximum decompressed size, enough for a million series.
-const MOST_BYTES: u64 = 256 << 20;
+const MAX_BYTES: u64 = 256 << 20;
 
 /// Alternating series and chunks, each length-prefixed, compressed with zlib.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -36,7 +36,7 @@ impl Batch {
     /// Returns the series with their chunks.
     pub(super) fn unpack(&self) -> Result<Vec<(Series, Vec<u8>)>, MetricsError> {
         let mut plain = Vec::new();
-        let mut unpacked = ZlibDecoder::new(self.0.as_slice()).take(MOST_BYTES);
+        let mut unpacked = ZlibDecoder::new(self.0.as_slice()).take(MAX_BYTES);
         unpacked
             .read_to_end(&mut plain)
             .map_err(|_| MetricsError::Malformed)?;
@@ -52,13 +52,13 @@ impl Batch {
 
 pub(super) fn append(plain: &mut Vec<u8>, series: &Series, chunk: &[u8]) {
     for part in [series.0.as_bytes(), chunk] {
-        chunk::put_whole(plain, part.len() as u64);
+        chunk::put_varint(plain, part.len() as u64);
         plain.extend(part);
     }
 }
 
 fn take(rest: &mut &[u8]) -> Result<Vec<u8>, MetricsError> {
-    let length = usize::try_from(chunk::take_whole(rest)?).ok();
+    let length = usize::try_from(chunk::take_varint(rest)?).ok();
     let part = length.and_then(|length| rest.split_off(..length));
     part.map(<[u8]>::to_vec).ok_or(MetricsError::Malformed)
 }

@@ -54,7 +54,7 @@ impl Chunk {
         out.push(0);
         if gap != self.gap {
             out[flags] |= GAP;
-            put_whole(out, gap);
+            put_varint(out, gap);
         }
         if point.count != self.last.count {
             out[flags] |= COUNT;
@@ -89,7 +89,7 @@ pub(super) fn decode(mut bytes: &[u8]) -> Result<Vec<Point>, MetricsError> {
     while let Some(flags) = bytes.split_off_first() {
         let before = point;
         if flags & GAP != 0 {
-            gap = take_whole(&mut bytes)?;
+            gap = take_varint(&mut bytes)?;
         }
         point.at = point.at.wrapping_add(gap);
         if flags & COUNT != 0 {
@@ -119,7 +119,7 @@ fn put_number(out: &mut Vec<u8>, number: f64) {
         )]
         let whole = (number * fraction + 0.5) as u64;
         if whole < 1 << 53 && whole as f64 / fraction == number {
-            return put_whole(out, (whole << 2) | tag);
+            return put_varint(out, (whole << 2) | tag);
         }
     }
     out.push(RAW);
@@ -127,7 +127,7 @@ fn put_number(out: &mut Vec<u8>, number: f64) {
 }
 
 fn take_number(bytes: &mut &[u8]) -> Result<f64, MetricsError> {
-    let whole = take_whole(bytes)?;
+    let whole = take_varint(bytes)?;
     if let Some(fraction) = FRACTIONS.get((whole & 3) as usize) {
         return Ok((whole >> 2) as f64 / fraction);
     }
@@ -137,7 +137,7 @@ fn take_number(bytes: &mut &[u8]) -> Result<f64, MetricsError> {
 }
 
 /// Writes LEB128.
-pub(super) fn put_whole(out: &mut Vec<u8>, mut whole: u64) {
+pub(super) fn put_varint(out: &mut Vec<u8>, mut whole: u64) {
     while whole >= 0x80 {
         out.push((whole & 0x7f) as u8 | 0x80);
         whole >>= 7;
@@ -145,7 +145,7 @@ pub(super) fn put_whole(out: &mut Vec<u8>, mut whole: u64) {
     out.push((whole & 0x7f) as u8);
 }
 
-pub(super) fn take_whole(bytes: &mut &[u8]) -> Result<u64, MetricsError> {
+pub(super) fn take_varint(bytes: &mut &[u8]) -> Result<u64, MetricsError> {
     let mut whole = 0;
     for shift in (0..64).step_by(7) {
         let byte = bytes.split_off_first().ok_or(MetricsError::Malformed)?;

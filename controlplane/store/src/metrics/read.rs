@@ -7,11 +7,11 @@ use std::ops::{ControlFlow, Range};
 use super::{MetricStore, MetricsError, Point, Series, Tier, chunk};
 
 /// 48 MB.
-const MOST_POINTS: usize = 1_000_000;
-const MOST_SERIES: usize = 250_000;
+const MAX_POINTS: usize = 1_000_000;
+const MAX_SERIES: usize = 250_000;
 
 /// Series with their points, oldest first. Each has at least one.
-pub type Found = BTreeMap<Series, Vec<Point>>;
+pub type PointsBySeries = BTreeMap<Series, Vec<Point>>;
 
 /// Selects the points to read.
 #[derive(Clone)]
@@ -55,12 +55,12 @@ impl MetricStore {
     ///
     /// # Errors
     /// Fails when the file cannot be read, or there are more than a million.
-    pub fn read(&self, selection: &Selection<'_>) -> Result<Found, MetricsError> {
-        let (tier, mut found, mut count) = (selection.tier, Found::new(), 0);
+    pub fn read(&self, selection: &Selection<'_>) -> Result<PointsBySeries, MetricsError> {
+        let (tier, mut found, mut count) = (selection.tier, PointsBySeries::new(), 0);
         let mut keep = |series: Series, points: Vec<Point>| {
             count += points.len();
-            if count > MOST_POINTS {
-                return Err(MetricsError::TooManyPoints(MOST_POINTS));
+            if count > MAX_POINTS {
+                return Err(MetricsError::TooManyPoints(MAX_POINTS));
             }
             found.entry(series).or_default().extend(points);
             Ok(())
@@ -92,8 +92,8 @@ impl MetricStore {
         let mut found = BTreeSet::new();
         let mut keep = |series, _| {
             found.insert(series);
-            if found.len() > MOST_SERIES {
-                return Err(MetricsError::TooManySeries(MOST_SERIES));
+            if found.len() > MAX_SERIES {
+                return Err(MetricsError::TooManySeries(MAX_SERIES));
             }
             Ok(())
         };

@@ -173,10 +173,10 @@ fn known_series_take_samples_when_new_ones_are_refused() {
         )
     };
     store
-        .record(&Batch::of(&(0..MOST_ADDED).map(sample).collect::<Vec<_>>()))
+        .record(&Batch::of(&(0..MAX_ADDED).map(sample).collect::<Vec<_>>()))
         .unwrap();
     assert!(matches!(
-        store.add(vec![sample(MOST_ADDED)]),
+        store.add(vec![sample(MAX_ADDED)]),
         Err(MetricsError::TooManyAdded)
     ));
     store.add(vec![sample(0)]).unwrap();

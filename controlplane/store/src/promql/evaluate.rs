@@ -4,17 +4,17 @@ use std::collections::BTreeMap;
 
 use super::function::{Operator, OverTime, quantile};
 use super::parse::{Expression, Grouping, Source};
-use super::{Answer, Kind, Labels, NAME, QueryError, Steps, invalid, labels};
-use crate::metrics::{Found, MetricStore, MetricsError, Point, Selection, Tier};
+use super::{Kind, Labels, NAME, QueryError, QueryOutput, Steps, invalid, labels};
+use crate::metrics::{MetricStore, MetricsError, Point, PointsBySeries, Selection, Tier};
 
 /// A series is stale after this many tier steps without a point. Prometheus uses staleness markers instead.
 const STEPS_UNTIL_STALE: u64 = 2;
 /// Queries over more milliseconds than this read a coarser tier, where their step and range allow it.
 const LONG: u64 = 2 * 3_600_000;
 /// Limit on series × steps, summed over a query's selectors.
-const MOST_VALUES: usize = 1_000_000;
+const MAX_VALUES: usize = 1_000_000;
 /// Limit on the points that functions visit. Ranges longer than the step overlap, so points can be visited repeatedly.
-const MOST_VISITS: usize = 200_000_000;
+const MAX_VISITS: usize = 200_000_000;
 
 /// One value or none for each step.
 type Values = Vec<Option<f64>>;
@@ -38,7 +38,7 @@ pub(super) fn answer(
     expression: &Expression,
     steps: Steps,
     times: Vec<u64>,
-) -> Result<Answer, QueryError> {
+) -> Result<QueryOutput, QueryError> {
     let mut evaluation = Evaluation {
         store,
         steps,
@@ -55,7 +55,7 @@ pub(super) fn answer(
             .iter()
             .map(|(series, points)| (labels(series), points.iter().map(sample).collect()))
             .collect();
-        return Ok(Answer {
+        return Ok(QueryOutput {
             kind: Kind::Matrix,
             series: series.into_iter().collect(),
         });
@@ -74,7 +74,7 @@ pub(super) fn answer(
             .collect();
         (!samples.is_empty()).then_some((labels, samples))
     });
-    Ok(Answer {
+    Ok(QueryOutput {
         kind,
         series: series.collect(),
     })
@@ -119,7 +119,7 @@ impl Evaluation<'_> {
     }
 
     /// Returns the points for all steps, and how many milliseconds each step looks back.
-    fn read(&self, source: &Source) -> Result<(Found, u64), MetricsError> {
+    fn read(&self, source: &Source) -> Result<(PointsBySeries, u64), MetricsError> {
         let Steps {
             start,
             end,
@@ -147,8 +147,8 @@ impl Evaluation<'_> {
     fn over_time(&mut self, function: OverTime, source: &Source) -> Result<Vector, MetricsError> {
         let (found, back) = self.read(source)?;
         self.values += found.len() * self.times.len();
-        if self.values > MOST_VALUES {
-            return Err(MetricsError::TooManyPoints(MOST_VALUES));
+        if self.values > MAX_VALUES {
+            return Err(MetricsError::TooManyPoints(MAX_VALUES));
         }
         let mut vector = Vector::new();
         for (series, points) in found {
@@ -163,8 +163,8 @@ impl Evaluation<'_> {
                     .and_then(|_| function(points, &(start..=end)))
             });
             vector.insert(labels(&series), values.collect());
-            if self.visits > MOST_VISITS {
-                return Err(MetricsError::TooManyPoints(MOST_VISITS));
+            if self.visits > MAX_VISITS {
+                return Err(MetricsError::TooManyPoints(MAX_VISITS));
             }
         }
         Ok(vector)

@@ -3,9 +3,9 @@
 use super::function::{AGGREGATIONS, Aggregation, LEVELS, OVER_TIME, Operator, OverTime};
 use super::{NAME, QueryError, Selector, invalid};
 
-const LONGEST_QUERY: usize = 8192;
+const MAX_QUERY_LENGTH: usize = 8192;
 /// Maximum number of operands and label matchers. This also bounds an expression's depth.
-const MOST_PARTS: usize = 100;
+const MAX_PARTS: usize = 100;
 const DAY: u64 = 86_400_000;
 const UNITS: [(&str, u64); 7] = [
     ("ms", 1),
@@ -43,9 +43,9 @@ pub(super) struct Grouping {
 }
 
 pub(super) fn parse(text: &str) -> Result<Expression, QueryError> {
-    if text.len() > LONGEST_QUERY {
+    if text.len() > MAX_QUERY_LENGTH {
         return Err(invalid(format!(
-            "a query may have at most {LONGEST_QUERY} bytes"
+            "a query may have at most {MAX_QUERY_LENGTH} bytes"
         )));
     }
     let mut parser = Parser {
@@ -308,9 +308,9 @@ impl<'a> Parser<'a> {
 
     fn count_part(&mut self) -> Result<(), QueryError> {
         self.parts += 1;
-        if self.parts > MOST_PARTS {
+        if self.parts > MAX_PARTS {
             return Err(invalid(format!(
-                "a query may have at most {MOST_PARTS} operands and conditions"
+                "a query may have at most {MAX_PARTS} operands and conditions"
             )));
         }
         Ok(())

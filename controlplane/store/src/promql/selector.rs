@@ -9,7 +9,7 @@ use super::{Labels, NAME, QueryError, invalid};
 use crate::metrics::Series;
 
 /// Bytes of a compiled pattern.
-const LARGEST_PATTERN: usize = 256 << 10;
+const MAX_PATTERN_SIZE: usize = 256 << 10;
 
 /// Label matchers, all of which must match.
 #[derive(Debug, Default)]
@@ -33,7 +33,7 @@ impl Selector {
     ) -> Result<(), QueryError> {
         let compile = || {
             RegexBuilder::new(&format!("^(?:{value})$"))
-                .size_limit(LARGEST_PATTERN)
+                .size_limit(MAX_PATTERN_SIZE)
                 .build()
         };
         let pattern = operator.ends_with('~').then(compile).transpose();

@@ -9,9 +9,9 @@ use super::{FramingError, take};
 use crate::hop;
 
 /// Maximum length of a chunk-size line, including extensions.
-const MOST_SIZE_BYTES: usize = 1024;
-const MOST_TRAILER_BYTES: usize = 16 * 1024;
-const MOST_TRAILERS: usize = 64;
+const MAX_SIZE_BYTES: usize = 1024;
+const MAX_TRAILER_BYTES: usize = 16 * 1024;
+const MAX_TRAILERS: usize = 64;
 
 /// A chunked body decoder.
 #[derive(Debug, Default)]
@@ -79,12 +79,12 @@ impl Chunked {
                 Position::Size => match httparse::parse_chunk_size(input) {
                     Err(_) => return Err(FramingError::ChunkSize),
                     Ok(Status::Complete((length, _)))
-                        if length > MOST_SIZE_BYTES
+                        if length > MAX_SIZE_BYTES
                             || memchr::memchr(b'\n', input) < Some(length - 1) =>
                     {
                         return Err(FramingError::ChunkSize);
                     }
-                    Ok(Status::Partial) if input.len() > MOST_SIZE_BYTES => {
+                    Ok(Status::Partial) if input.len() > MAX_SIZE_BYTES => {
                         return Err(FramingError::ChunkSize);
                     }
                     Ok(Status::Partial) => return Ok(None),
@@ -126,12 +126,12 @@ fn trailers(
     input: &mut BytesMut,
     private: &[HeaderName],
 ) -> Result<Option<HeaderMap>, FramingError> {
-    let mut fields = [EMPTY_HEADER; MOST_TRAILERS];
+    let mut fields = [EMPTY_HEADER; MAX_TRAILERS];
     let mut trailers = HeaderMap::new();
     let length = match httparse::parse_headers(input, &mut fields) {
         // `httparse` accepts a bare LF as a line ending.
         Ok(Status::Complete((length, _)))
-            if length > MOST_TRAILER_BYTES || has_bare_lf(&input[..length]) =>
+            if length > MAX_TRAILER_BYTES || has_bare_lf(&input[..length]) =>
         {
             return Err(FramingError::Trailers);
         }
@@ -148,7 +148,7 @@ fn trailers(
             }
             length
         }
-        Ok(Status::Partial) if input.len() <= MOST_TRAILER_BYTES => return Ok(None),
+        Ok(Status::Partial) if input.len() <= MAX_TRAILER_BYTES => return Ok(None),
         Ok(Status::Partial) | Err(_) => return Err(FramingError::Trailers),
     };
     input.advance(length);
@@ -234,8 +234,8 @@ mod tests {
         for piece in [100, usize::MAX] {
             for (excess, is_read) in [(0, true), (1, false), (1000, false)] {
                 for body in [
-                    size(MOST_SIZE_BYTES + excess),
-                    trailer(MOST_TRAILER_BYTES + excess),
+                    size(MAX_SIZE_BYTES + excess),
+                    trailer(MAX_TRAILER_BYTES + excess),
                 ] {
                     assert_eq!(read(body.as_bytes(), piece).is_ok(), is_read);
                 }

@@ -15,7 +15,7 @@ use crate::response::{Headers, Lines, ResponseHead};
 /// The prefix of every response. Checked early, because a target that speaks another protocol may never send a complete
 /// head.
 const PROTOCOL: &[u8] = b"HTTP/1.";
-const MOST_HEAD_BYTES: usize = 64 * 1024;
+const MAX_HEAD_BYTES: usize = 64 * 1024;
 /// Enough for most responses. Larger ones are parsed again after counting their headers.
 const USUAL_HEADERS: usize = 128;
 
@@ -24,7 +24,7 @@ const USUAL_HEADERS: usize = 128;
 pub enum Malformed {
     #[error("the response head is not valid HTTP/1.1")]
     Head,
-    #[error("the response head is longer than {MOST_HEAD_BYTES} bytes")]
+    #[error("the response head is longer than {MAX_HEAD_BYTES} bytes")]
     HeadTooLong,
     #[error(transparent)]
     Framing(#[from] FramingError),
@@ -45,7 +45,7 @@ pub(super) struct Head {
 }
 
 /// An interim or final response head.
-pub(super) enum Taken {
+pub(super) enum ParsedResponseHead {
     /// A 1xx response, which may be forwarded ahead of the final one.
     Interim(Box<ResponseHead>),
     Final(Head),
@@ -53,7 +53,10 @@ pub(super) enum Taken {
 
 /// Parses the next response head from `input`, or returns `None` if more input is needed. Skips 100 (Continue), because
 /// the proxy sends its own to the client.
-pub(super) fn take_head(input: &mut BytesMut, method: &Method) -> Result<Option<Taken>, Malformed> {
+pub(super) fn take_head(
+    input: &mut BytesMut,
+    method: &Method,
+) -> Result<Option<ParsedResponseHead>, Malformed> {
     loop {
         // Byte by byte: right after a system call, a function call to compare so few bytes costs ten times as much.
         let mut begins = input.iter().zip(PROTOCOL);
@@ -61,7 +64,7 @@ pub(super) fn take_head(input: &mut BytesMut, method: &Method) -> Result<Option<
             return Err(Malformed::Head);
         }
         let end = end_of_head(input);
-        if end.unwrap_or(input.len()) > MOST_HEAD_BYTES {
+        if end.unwrap_or(input.len()) > MAX_HEAD_BYTES {
             return Err(Malformed::HeadTooLong);
         }
         let Some(end) = end else {
@@ -70,10 +73,10 @@ pub(super) fn take_head(input: &mut BytesMut, method: &Method) -> Result<Option<
         let head = parse(&cut(input, end), method)?;
         let status = head.response.status;
         if !status.is_informational() || status == StatusCode::SWITCHING_PROTOCOLS {
-            return Ok(Some(Taken::Final(head)));
+            return Ok(Some(ParsedResponseHead::Final(head)));
         }
         if status != StatusCode::CONTINUE {
-            return Ok(Some(Taken::Interim(head.response)));
+            return Ok(Some(ParsedResponseHead::Interim(head.response)));
         }
     }
 }

@@ -9,7 +9,7 @@ use proptest::collection::vec;
 use proptest::prelude::*;
 use proptest::sample::select;
 
-use super::answer::{Malformed, Taken, take_head};
+use super::answer::{Malformed, ParsedResponseHead, take_head};
 use crate::body::Body;
 use crate::hop;
 use crate::mutation::{Cut, any_or_mutated, cut};
@@ -35,8 +35,8 @@ fn read<'a>(parts: impl Iterator<Item = &'a [u8]>, method: &Method) -> Read {
         while head.is_none() {
             match take_head(&mut input, method) {
                 Ok(None) => break,
-                Ok(Some(Taken::Interim(_))) => {}
-                Ok(Some(Taken::Final(mut taken))) => {
+                Ok(Some(ParsedResponseHead::Interim(_))) => {}
+                Ok(Some(ParsedResponseHead::Final(mut taken))) => {
                     read.status = Some(taken.response.status.as_u16());
                     head = Some(std::mem::replace(&mut taken.body, Body::NONE));
                     taken.response.headers.each(|name, value| {

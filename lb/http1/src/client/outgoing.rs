@@ -16,10 +16,10 @@ use super::{Transport, upgrade};
 use crate::buffer::JOINED;
 
 /// Limits on queued body bytes and parts. Reaching either applies backpressure to the client.
-const MOST_WAITING: usize = 64 * 1024;
-const MOST_PARTS: usize = 64;
+const MAX_WAITING: usize = 64 * 1024;
+const MAX_PARTS: usize = 64;
 /// Maximum number of slices per vectored write.
-const MOST_SLICES: usize = 16;
+const MAX_SLICES: usize = 16;
 
 /// The body of a request as its client sends it.
 pub trait RequestBody:
@@ -259,7 +259,7 @@ impl Queue {
     }
 
     fn is_full(&self) -> bool {
-        self.length >= MOST_WAITING || self.parts.len() >= MOST_PARTS
+        self.length >= MAX_WAITING || self.parts.len() >= MAX_PARTS
     }
 
     fn push(&mut self, part: Bytes) {
@@ -281,8 +281,8 @@ impl Queue {
         self.push(bytes.into());
     }
 
-    fn slices(&self) -> [IoSlice<'_>; MOST_SLICES] {
-        let mut slices = [IoSlice::new(&[]); MOST_SLICES];
+    fn slices(&self) -> [IoSlice<'_>; MAX_SLICES] {
+        let mut slices = [IoSlice::new(&[]); MAX_SLICES];
         for (slice, part) in slices.iter_mut().zip(&self.parts) {
             *slice = IoSlice::new(part);
         }
@@ -347,9 +347,9 @@ mod tests {
         while !small.is_full() {
             small.push_chunk(Bytes::from_static(b"x"));
         }
-        assert!(small.parts.len() < MOST_PARTS + 3);
+        assert!(small.parts.len() < MAX_PARTS + 3);
         let mut large = Queue::default();
-        large.push(vec![0; MOST_WAITING].into());
+        large.push(vec![0; MAX_WAITING].into());
         assert!(large.is_full());
     }
 

@@ -56,7 +56,7 @@ pub(super) fn encode(
     bytes.extend_from_slice(b" HTTP/1.1\r\n");
 
     let mut has_replaced = false;
-    for (name, value) in hop::going_on(&head.headers) {
+    for (name, value) in hop::end_to_end_headers(&head.headers) {
         if additions.replace(name) {
             has_replaced = true;
         } else if framing != Framing::Chunked || *name != CONTENT_LENGTH {

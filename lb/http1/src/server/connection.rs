@@ -9,7 +9,7 @@ use tokio::io::{AsyncRead, AsyncWrite};
 
 use super::Opening;
 use super::output::Output;
-use crate::buffer::{Appetite, Keep, LEAST_READ, poll_read_into};
+use crate::buffer::{Keep, MIN_READ, ReadSize, poll_read_into};
 use crate::{Clock, Stage};
 
 /// Whether more data follows the current write.
@@ -27,7 +27,7 @@ pub(super) struct Connection<S> {
     pub(super) output: Output,
     /// The number of requests so far.
     pub(super) requests: u64,
-    appetite: Appetite,
+    appetite: ReadSize,
     opening: Opening,
 }
 
@@ -42,7 +42,7 @@ where
             input,
             output: Output::default(),
             requests,
-            appetite: Appetite::default(),
+            appetite: ReadSize::default(),
             opening,
         }
     }
@@ -55,7 +55,7 @@ where
     /// Begins another request.
     pub(super) fn begin(&mut self) {
         self.requests += 1;
-        self.appetite = Appetite::default();
+        self.appetite = ReadSize::default();
     }
 
     /// Reads more of a request head. Returns the number of bytes read, or zero at EOF.
@@ -64,7 +64,7 @@ where
         clock: &Clock,
         cx: &mut Context<'_>,
     ) -> Poll<io::Result<usize>> {
-        self.poll_fill(clock, LEAST_READ, Keep::Together, cx)
+        self.poll_fill(clock, MIN_READ, Keep::Together, cx)
     }
 
     /// Reads more of a body. `left` is the remaining length, if known.

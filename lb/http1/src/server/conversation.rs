@@ -12,14 +12,14 @@ use tokio::io::{AsyncRead, AsyncWrite};
 use super::answer::{Framing, RequestForm};
 use super::connection::{Connection, Follows};
 use super::exchange::exchange;
-use super::linger::ALL_PARTS;
-use super::request::{self, Head, Refused};
+use super::linger::LINGER_TIMEOUT;
+use super::request::{self, Head, HeadError};
 use super::{Listening, PREFACE, Service};
 use crate::{Headers, ResponseHead};
 
 /// How the request loop ended.
 #[derive(Debug)]
-pub(super) enum Ended<T> {
+pub(super) enum ConversationEnd<T> {
     /// After the last response, or between requests.
     Closed,
     /// After the last response, while the client may still be sending. Input is drained for at most this long.
@@ -32,7 +32,7 @@ pub(super) enum Ended<T> {
 
 /// Why the request loop failed.
 #[derive(Debug, thiserror::Error)]
-pub(super) enum Broken {
+pub(super) enum ConversationError {
     #[error("the connection broke")]
     Connection(#[from] io::Error),
     #[error("the response was interrupted")]
@@ -45,7 +45,7 @@ pub(super) enum Broken {
 pub(super) async fn run<S, V>(
     service: &V,
     connection: &mut Connection<S>,
-) -> Result<Ended<V::Tunnel>, Broken>
+) -> Result<ConversationEnd<V::Tunnel>, ConversationError>
 where
     S: AsyncRead + AsyncWrite + Unpin,
     V: Service,
@@ -56,14 +56,14 @@ where
         let next = std::future::poll_fn(|cx| poll_head(service, connection, &mut looked_at, cx));
         let head = match next.await {
             Ok(head) => head,
-            Err(Stop::Http2) => return Ok(Ended::Http2),
-            Err(Stop::Over) => return Ok(Ended::Closed),
+            Err(Stop::Http2) => return Ok(ConversationEnd::Http2),
+            Err(Stop::Over) => return Ok(ConversationEnd::Closed),
             Err(Stop::Broken(error)) => return Err(error.into()),
             Err(Stop::Refused(refused)) => {
                 refuse(service, connection, refused.status());
                 std::future::poll_fn(|cx| connection.poll_send(clock, Follows::Nothing, cx))
                     .await?;
-                return Ok(Ended::Unread(ALL_PARTS));
+                return Ok(ConversationEnd::Unread(LINGER_TIMEOUT));
             }
         };
         connection.begin();
@@ -80,7 +80,7 @@ where
 /// Why no further request head was read.
 enum Stop {
     Http2,
-    Refused(Refused),
+    Refused(HeadError),
     Over,
     Broken(io::Error),
 }

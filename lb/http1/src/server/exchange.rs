@@ -10,22 +10,22 @@ use tokio::io::{AsyncRead, AsyncWrite};
 
 use super::answer::{Framing, RequestForm};
 use super::connection::{Connection, Follows};
-use super::conversation::{Broken, Ended};
-use super::linger::{ALL_PARTS, LAST_WORD};
+use super::conversation::{ConversationEnd, ConversationError};
+use super::linger::{LINGER_TIMEOUT, SHORT_LINGER_TIMEOUT};
 use super::request::Head;
 use super::upload::Feed;
 use super::{Answer, AnswerBody, Listening, Service};
 use crate::{Clock, Stage, encode};
 
 /// The maximum number of body bytes to read ahead while a request waits for a target.
-const MOST_AHEAD: usize = 64 * 1024;
+const MAX_READ_AHEAD: usize = 64 * 1024;
 
 /// Serves one request. Returns `Some` if the request loop must end.
 pub(super) async fn exchange<S, V>(
     service: &V,
     connection: &mut Connection<S>,
     head: Head,
-) -> Result<Option<Ended<V::Tunnel>>, Broken>
+) -> Result<Option<ConversationEnd<V::Tunnel>>, ConversationError>
 where
     S: AsyncRead + AsyncWrite + Unpin,
     V: Service,
@@ -107,7 +107,7 @@ where
                 continue;
             }
             if body.is_cut() {
-                return Poll::Ready(Err(Broken::Cut));
+                return Poll::Ready(Err(ConversationError::Cut));
             }
             if feed.poll(connection, clock, cx).is_pending() {
                 return poll_end(connection, &feed, clock, cx).map(Err);
@@ -119,17 +119,17 @@ where
         return Err(error);
     }
     Ok(if let Some(tunnel) = tunnel {
-        Some(Ended::Switched(tunnel))
+        Some(ConversationEnd::Switched(tunnel))
     } else if !is_last {
         None
     } else if !keep_alive && feed.is_over() && connection.input.is_empty() {
         // The client asked to close, so it will send nothing more.
-        Some(Ended::Closed)
+        Some(ConversationEnd::Closed)
     } else if feed.is_over() {
         // The client may have sent its next request already.
-        Some(Ended::Unread(LAST_WORD))
+        Some(ConversationEnd::Unread(SHORT_LINGER_TIMEOUT))
     } else {
-        Some(Ended::Unread(ALL_PARTS))
+        Some(ConversationEnd::Unread(LINGER_TIMEOUT))
     })
 }
 
@@ -147,7 +147,7 @@ fn poll_part<S, B>(
     body: &mut B,
     framing: Framing,
     cx: &mut Context<'_>,
-) -> Poll<Result<bool, Broken>>
+) -> Poll<Result<bool, ConversationError>>
 where
     B: AnswerBody,
 {
@@ -159,7 +159,7 @@ where
         }
         return Poll::Ready(Ok(true));
     };
-    let frame = frame.map_err(|error| Broken::Answer(error.into()))?;
+    let frame = frame.map_err(|error| ConversationError::Answer(error.into()))?;
     Poll::Ready(Ok(match frame.into_data() {
         Ok(data) => {
             let is_last = body.is_end_stream();
@@ -184,7 +184,7 @@ fn poll_end<S>(
     feed: &Feed,
     clock: &Clock,
     cx: &mut Context<'_>,
-) -> Poll<Broken>
+) -> Poll<ConversationError>
 where
     S: AsyncRead + AsyncWrite + Unpin,
 {
@@ -196,7 +196,7 @@ where
         // read its body up to a limit to detect a client that sent everything and disconnected. Such a request must not
         // run later, in addition to the client's retry.
         let is_looked_for = match clock.stage() {
-            Stage::Untimed => connection.input.len() < MOST_AHEAD,
+            Stage::Untimed => connection.input.len() < MAX_READ_AHEAD,
             _ => feed.is_over() && connection.input.is_empty(),
         };
         if clock.stage() == Stage::Untimed && clock.is_half_closed() {

@@ -9,11 +9,11 @@ use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWrite, AsyncWriteExt as _};
 use tokio::time::timeout;
 
 /// Per-read and total timeouts for draining a client that is still sending after its last response.
-pub const NEXT_PART: Duration = Duration::from_secs(5);
-pub const ALL_PARTS: Duration = Duration::from_secs(30);
+pub const LINGER_READ_TIMEOUT: Duration = Duration::from_secs(5);
+pub const LINGER_TIMEOUT: Duration = Duration::from_secs(30);
 /// The drain timeout for a client that has already timed out or sent its whole request. Process shutdown waits for
 /// this.
-pub const LAST_WORD: Duration = Duration::from_secs(1);
+pub const SHORT_LINGER_TIMEOUT: Duration = Duration::from_secs(1);
 const BUFFER: usize = 8 * 1024;
 
 /// Closes a connection whose client may still be sending.
@@ -24,7 +24,7 @@ pub async fn linger<S: AsyncRead + AsyncWrite + Unpin>(mut stream: S, longest: D
     let discarding = async {
         stream.shutdown().await?;
         let mut rest = vec![0; BUFFER];
-        while timeout(NEXT_PART, stream.read(&mut rest)).await?? > 0 {}
+        while timeout(LINGER_READ_TIMEOUT, stream.read(&mut rest)).await?? > 0 {}
         io::Result::Ok(())
     };
     // The client has either received the response or is not reading it.

@@ -10,14 +10,14 @@ use http::uri::PathAndQuery;
 use http::{HeaderMap, HeaderValue, Method, Request, StatusCode, Uri, Version, request};
 use httparse::{ParserConfig, Status};
 
-use super::MOST_HEADERS;
+use super::MAX_HEADERS;
 use crate::body::{self, Body};
 use crate::buffer::cut;
 use crate::hop;
 
 /// Why a request head was rejected.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Refused {
+pub(super) enum HeadError {
     Malformed,
     TooLong,
     /// The request line alone is too long (RFC 9112 3).
@@ -27,7 +27,7 @@ pub(super) enum Refused {
     Coding,
 }
 
-impl Refused {
+impl HeadError {
     pub(super) fn status(self) -> StatusCode {
         match self {
             Self::Malformed => StatusCode::BAD_REQUEST,
@@ -56,7 +56,7 @@ pub(super) fn take(
     input: &mut BytesMut,
     looked_at: &mut usize,
     most_bytes: usize,
-) -> Result<Option<Head>, Refused> {
+) -> Result<Option<Head>, HeadError> {
     // RFC 9112 2.2: empty lines before a request are skipped.
     while input.starts_with(b"\r\n") {
         input.advance(2);
@@ -66,8 +66,8 @@ pub(super) fn take(
     if end.unwrap_or(input.len()) > most_bytes {
         let has_a_line = input[..most_bytes].contains(&b'\n');
         return Err(match has_a_line {
-            true => Refused::TooLong,
-            false => Refused::TargetTooLong,
+            true => HeadError::TooLong,
+            false => HeadError::TargetTooLong,
         });
     }
     let Some(end) = end else {
@@ -79,11 +79,11 @@ pub(super) fn take(
 
 /// Returns the offset just past the first empty line. A bare LF is rejected, because parsers disagree on whether it
 /// ends a line (RFC 9112 2.2).
-fn end(input: &[u8], looked_at: &mut usize) -> Result<Option<usize>, Refused> {
+fn end(input: &[u8], looked_at: &mut usize) -> Result<Option<usize>, HeadError> {
     // Reject non-HTTP input at its first byte: such a client may never send a line ending.
     let begins = input.iter().find(|byte| **byte != b'\r');
     if begins.is_some_and(|byte| !byte.is_ascii_graphic()) {
-        return Err(Refused::Malformed);
+        return Err(HeadError::Malformed);
     }
     let from = *looked_at;
     for found in memchr::memchr_iter(b'\n', &input[from..]) {
@@ -91,53 +91,53 @@ fn end(input: &[u8], looked_at: &mut usize) -> Result<Option<usize>, Refused> {
         match &input[..line_feed] {
             [.., b'\n', b'\r'] => return Ok(Some(line_feed + 1)),
             [.., b'\r'] => {}
-            _ => return Err(Refused::Malformed),
+            _ => return Err(HeadError::Malformed),
         }
     }
     *looked_at = input.len();
     Ok(None)
 }
 
-fn parse(bytes: &Bytes) -> Result<Head, Refused> {
-    let mut headers = [MaybeUninit::uninit(); MOST_HEADERS];
+fn parse(bytes: &Bytes) -> Result<Head, HeadError> {
+    let mut headers = [MaybeUninit::uninit(); MAX_HEADERS];
     let mut head = httparse::Request::new(&mut []);
     let parsed =
         ParserConfig::default().parse_request_with_uninit_headers(&mut head, bytes, &mut headers);
     match parsed {
         Ok(Status::Complete(_)) => {}
-        Err(httparse::Error::TooManyHeaders) => return Err(Refused::TooLong),
-        Ok(Status::Partial) | Err(_) => return Err(Refused::Malformed),
+        Err(httparse::Error::TooManyHeaders) => return Err(HeadError::TooLong),
+        Ok(Status::Partial) | Err(_) => return Err(HeadError::Malformed),
     }
     let (Some(minor), Some(method), Some(target)) = (head.version, head.method, head.path) else {
-        return Err(Refused::Malformed);
+        return Err(HeadError::Malformed);
     };
     // `Uri` would truncate the target at `#`, but a front proxy may not have.
     if memchr::memchr(b'#', target.as_bytes()).is_some() {
-        return Err(Refused::Malformed);
+        return Err(HeadError::Malformed);
     }
     let (mut parts, ()) = Request::new(()).into_parts();
-    parts.method = Method::from_bytes(method.as_bytes()).map_err(|_| Refused::Malformed)?;
+    parts.method = Method::from_bytes(method.as_bytes()).map_err(|_| HeadError::Malformed)?;
     parts.uri = Uri::from_maybe_shared(bytes.slice_ref(target.as_bytes()))
-        .map_err(|_| Refused::Malformed)?;
+        .map_err(|_| HeadError::Malformed)?;
     // RFC 9112 3.2.4: OPTIONS without a path is about the server as a whole, and the last proxy must send `*`. `Uri` would make it "/".
     if parts.method == Method::OPTIONS && has_no_path(&parts.uri, target) {
         let mut uri = parts.uri.into_parts();
         uri.path_and_query = Some(PathAndQuery::from_static("*"));
-        parts.uri = Uri::from_parts(uri).map_err(|_| Refused::Malformed)?;
+        parts.uri = Uri::from_parts(uri).map_err(|_| HeadError::Malformed)?;
     }
     parts.version = match minor {
         0 => Version::HTTP_10,
         _ => Version::HTTP_11,
     };
-    if !has_a_form(&parts) {
-        return Err(Refused::Malformed);
+    if !has_valid_target_form(&parts) {
+        return Err(HeadError::Malformed);
     }
     let mut fields = Fields::new(minor, head.headers.len());
     for header in &*head.headers {
         let name = HeaderName::from_bytes(header.name.as_bytes());
         let value = HeaderValue::from_maybe_shared(bytes.slice_ref(header.value));
         let (Ok(name), Ok(value)) = (name, value) else {
-            return Err(Refused::Malformed);
+            return Err(HeadError::Malformed);
         };
         fields.add(name, value)?;
     }
@@ -153,7 +153,7 @@ fn has_no_path(uri: &Uri, target: &str) -> bool {
 }
 
 /// Returns whether the method allows this form of target (RFC 9112 3.2).
-fn has_a_form(parts: &request::Parts) -> bool {
+fn has_valid_target_form(parts: &request::Parts) -> bool {
     let is_authority = parts.uri.scheme().is_none() && parts.uri.authority().is_some();
     let is_asterisk = parts.uri.path() == "*";
     is_authority == (parts.method == Method::CONNECT)
@@ -187,12 +187,12 @@ impl Fields {
         }
     }
 
-    fn add(&mut self, name: HeaderName, value: HeaderValue) -> Result<(), Refused> {
+    fn add(&mut self, name: HeaderName, value: HeaderValue) -> Result<(), HeadError> {
         if name == CONTENT_LENGTH {
-            let length = body::length(value.as_bytes()).map_err(|_| Refused::Malformed)?;
+            let length = body::length(value.as_bytes()).map_err(|_| HeadError::Malformed)?;
             // Identical lengths may be merged (RFC 9110 8.6), but not every parser does so.
             if self.length.replace(length).is_some() {
-                return Err(Refused::Malformed);
+                return Err(HeadError::Malformed);
             }
         } else if name == TRANSFER_ENCODING {
             for coding in hop::elements(value.as_bytes()) {
@@ -211,7 +211,7 @@ impl Fields {
         Ok(())
     }
 
-    fn finish(self, mut parts: request::Parts) -> Result<Head, Refused> {
+    fn finish(self, mut parts: request::Parts) -> Result<Head, HeadError> {
         let is_1_0 = self.minor == 0;
         let body = match (self.codings, self.length) {
             (0, None) => Body::NONE,
@@ -219,8 +219,8 @@ impl Fields {
             // Reject all other combinations (RFC 9112 6.1 and 6.3). Parsers disagree on whether a length or a coding
             // wins, HTTP/1.0 has no transfer codings, and a body whose last coding is not chunked has no delimiter.
             (1, None) if self.is_chunked && !is_1_0 => Body::in_chunks(hop::private(&self.headers)),
-            (_, None) if self.is_chunked && !is_1_0 => return Err(Refused::Coding),
-            (_, _) => return Err(Refused::Malformed),
+            (_, None) if self.is_chunked && !is_1_0 => return Err(HeadError::Coding),
+            (_, _) => return Err(HeadError::Malformed),
         };
         parts.headers = self.headers;
         Ok(Head {

@@ -87,7 +87,7 @@ proptest! {
         for (first, second) in [(first, &stream.bytes[first.len()..]), (&stream.bytes, &[])] {
             let (read, left) = read(first, second);
             let taken = stream.bytes.len() - left.len();
-            prop_assert!(taken <= MOST_HELLO, "{}", taken);
+            prop_assert!(taken <= MAX_HELLO, "{}", taken);
             if let Ok((name, read)) = read {
                 prop_assert_eq!(&read[..], &stream.bytes[..taken]);
                 prop_assert!(name.is_none_or(|name| name.is_ascii()));

@@ -16,14 +16,14 @@ use parking_lot::Mutex;
 use crate::request_body::{ReceiveError, RequestBody};
 
 /// The replay buffer limit, which covers most gRPC calls.
-const MOST_KEPT: usize = 16 * 1024;
+const MAX_REPLAY_BYTES: usize = 16 * 1024;
 
 /// A body, shared by all attempts to send it.
 #[derive(Debug, Clone)]
-pub(super) struct Supply(Arc<Mutex<Stock>>);
+pub(super) struct ReplayableBody(Arc<Mutex<ReplayBuffer>>);
 
 #[derive(Debug)]
-struct Stock {
+struct ReplayBuffer {
     received: RequestBody,
     /// The parts consumed by the current attempt, or `None` once buffering has stopped.
     taken: Option<Vec<Part>>,
@@ -75,9 +75,9 @@ impl Part {
     }
 }
 
-impl Supply {
+impl ReplayableBody {
     pub(super) fn new(received: RequestBody) -> Self {
-        Self(Arc::new(Mutex::new(Stock {
+        Self(Arc::new(Mutex::new(ReplayBuffer {
             received,
             taken: Some(Vec::new()),
             kept_bytes: 0,
@@ -121,7 +121,7 @@ impl Supply {
     }
 }
 
-impl Stock {
+impl ReplayBuffer {
     fn poll_part(&mut self, cx: &mut Context<'_>) -> Poll<Option<Result<Part, ReceiveError>>> {
         if let Some(part) = self.again.pop_front() {
             return Poll::Ready(Some(Ok(part)));
@@ -140,7 +140,7 @@ impl Stock {
 
     fn keep(&mut self, part: &Part) {
         self.kept_bytes += part.size();
-        if self.kept_bytes > MOST_KEPT {
+        if self.kept_bytes > MAX_REPLAY_BYTES {
             self.taken = None;
         }
         if let Some(taken) = &mut self.taken {
@@ -151,7 +151,7 @@ impl Stock {
 
 /// The request body for one attempt, possibly empty.
 #[derive(Debug)]
-pub(crate) struct OutgoingBody(Option<(Arc<Mutex<Stock>>, usize)>);
+pub(crate) struct OutgoingBody(Option<(Arc<Mutex<ReplayBuffer>>, usize)>);
 
 impl OutgoingBody {
     pub(super) fn empty() -> Self {

@@ -5,12 +5,12 @@ use std::time::Duration;
 use roadstead_proto::lb::DeploymentCounts;
 use tokio::time::Instant;
 
-use super::{Due, Key, Look, Process, State};
+use super::{ConnectResult, Key, Process, ScheduledEvent, State};
 use crate::balancer::node_id;
 use crate::invariants::drained_means_no_new_request::fails;
 
 /// As in the real load balancer, a request that cannot have been processed is retried on another target.
-const MOST_ATTEMPTS: usize = 3;
+const MAX_ATTEMPTS: usize = 3;
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// A request that has been assigned to a target.
@@ -34,7 +34,7 @@ impl Process {
         if let Some(chosen) = self.route(&group) {
             self.send(&chosen, deployment, Vec::new());
         }
-        self.plan(pause, Due::Ask(group));
+        self.plan(pause, ScheduledEvent::Ask(group));
     }
 
     /// Draws a target group by the weights of the rule that names `group`, if one does.
@@ -65,7 +65,7 @@ impl Process {
             // Fail open when no target is healthy.
             fit = able(None);
         }
-        if fit.is_empty() || tried.len() >= MOST_ATTEMPTS {
+        if fit.is_empty() || tried.len() >= MAX_ATTEMPTS {
             // It is not a failure if the group has never served a request.
             if !tried.is_empty() || self.counts.contains_key(&deployment) {
                 self.count(&deployment).failed += 1;
@@ -89,7 +89,7 @@ impl Process {
         };
         self.requests.insert(number, request);
         let after = self.random.milliseconds(1, 4);
-        self.plan(after, Due::Arrive(number));
+        self.plan(after, ScheduledEvent::Arrive(number));
     }
 
     pub(super) fn arrive(&mut self, number: u64) {
@@ -99,7 +99,7 @@ impl Process {
         let target = self.targets.get(&request.target);
         let found = target.map(|one| self.look(&one.address, one.port, &request.target.1));
         match found {
-            Some(Look::Container(_)) => {
+            Some(ConnectResult::Container(_)) => {
                 self.world.balancers.arrive(request.flight);
                 let slow = match self.random.between(0, 99) {
                     0..=1 => (2_000, 9_000),
@@ -107,17 +107,19 @@ impl Process {
                     _ => (2, 60),
                 };
                 let after = self.random.milliseconds(slow.0, slow.1);
-                self.plan(after, Due::Answer(number));
+                self.plan(after, ScheduledEvent::Answer(number));
             }
-            Some(Look::Nobody) | None => self.pass_on(number),
-            Some(Look::Silence) if request.tried.contains(&request.target) => self.pass_on(number),
-            Some(Look::Silence) => {
+            Some(ConnectResult::Nobody) | None => self.pass_on(number),
+            Some(ConnectResult::Silence) if request.tried.contains(&request.target) => {
+                self.pass_on(number);
+            }
+            Some(ConnectResult::Silence) => {
                 // Retry elsewhere after the connect timeout.
                 let target = request.target.clone();
                 if let Some(request) = self.requests.get_mut(&number) {
                     request.tried.push(target);
                 }
-                self.plan(CONNECT_TIMEOUT, Due::Arrive(number));
+                self.plan(CONNECT_TIMEOUT, ScheduledEvent::Arrive(number));
             }
         }
     }

@@ -23,12 +23,12 @@ use tonic::transport::Channel;
 const SESSIONS_PER_CHANNEL: usize = 50;
 const HEARTBEAT: Duration = Duration::from_millis(500);
 const FIRST_PAUSE: Duration = Duration::from_millis(100);
-const LONGEST_PAUSE: Duration = Duration::from_secs(5);
+const MAX_PAUSE: Duration = Duration::from_secs(5);
 const DEADLINE: Duration = Duration::from_secs(600);
 /// The sample service's memory reservation.
 const MEMORY_MIB: u32 = 32;
 /// With this attribute of real agents, the server signs an address for each container.
-const ANSWERS_CONTAINERS: &str = "roadstead.capability.task-endpoint";
+const TASK_ENDPOINT_CAPABILITY: &str = "roadstead.capability.task-endpoint";
 
 /// Totals across all agents.
 #[derive(Debug, Clone, Copy, Default)]
@@ -60,7 +60,7 @@ impl Agents {
         for agent in 0..agents {
             if agent % SESSIONS_PER_CHANNEL == 0 {
                 let channel =
-                    |socket: &PathBuf| Endpoint::Unix(socket.clone()).connect_when_needed(None);
+                    |socket: &PathBuf| Endpoint::Unix(socket.clone()).connect_lazily(None);
                 servers = sockets.iter().map(channel).collect::<Result<_, _>>()?;
             }
             let agent = Agent {
@@ -104,7 +104,7 @@ struct Agent {
 
 impl Agent {
     async fn run(mut self, servers: Vec<Channel>) {
-        let mut backoff = Backoff::new(FIRST_PAUSE, LONGEST_PAUSE);
+        let mut backoff = Backoff::new(FIRST_PAUSE, MAX_PAUSE);
         loop {
             for server in &servers {
                 // Followers reject the session, so ignore the error. Lost sessions appear in the counts.
@@ -204,7 +204,7 @@ fn register(agent: usize, tasks: u32) -> Register {
         memory_mib: tasks * MEMORY_MIB,
         reserved_ports: Vec::new(),
         gpu_ids: Vec::new(),
-        attributes: BTreeMap::from([(ANSWERS_CONTAINERS.to_owned(), String::new())]),
+        attributes: BTreeMap::from([(TASK_ENDPOINT_CAPABILITY.to_owned(), String::new())]),
         network_namespace: String::new(),
     }
 }

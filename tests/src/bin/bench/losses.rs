@@ -20,8 +20,8 @@ const LOST: usize = 3;
 const TASKS: usize = 10;
 const DEADLINE: Duration = Duration::from_secs(60);
 /// A slower request must have gone to the lost host. Other requests take a few milliseconds.
-const AT_ONCE: Duration = Duration::from_millis(500);
-const ASKING: usize = 16;
+const SLOW_REQUEST_THRESHOLD: Duration = Duration::from_millis(500);
+const CLIENT_COUNT: usize = 16;
 const BETWEEN_REQUESTS: Duration = Duration::from_millis(20);
 /// Traffic has recovered after this long without a slow request.
 const QUIET: Duration = Duration::from_secs(3);
@@ -34,7 +34,7 @@ pub(crate) async fn measure(rounds: usize) -> anyhow::Result<()> {
     let id = hosts.host(LOST).container_instance_id()?;
     let (mut gone, mut replaced) = (Samples::default(), Samples::default());
     for _ in 0..rounds {
-        let asking = Asking::start(&url);
+        let asking = PollingClients::start(&url);
         let (there, elsewhere) = running(&client, &id).await?;
         ensure!(
             there == elsewhere,
@@ -90,17 +90,17 @@ async fn running(client: &Client, instance: &str) -> anyhow::Result<(usize, usiz
 }
 
 /// Clients that send requests continuously, with a new connection for each.
-struct Asking {
+struct PollingClients {
     /// The start time of the most recent slow request.
     slow: Arc<Mutex<Option<Instant>>>,
     clients: JoinSet<()>,
 }
 
-impl Asking {
+impl PollingClients {
     fn start(url: &Url) -> Self {
         let slow = Arc::default();
         let mut clients = JoinSet::new();
-        for _ in 0..ASKING {
+        for _ in 0..CLIENT_COUNT {
             clients.spawn(ask(url.clone(), Arc::clone(&slow)));
         }
         Self { slow, clients }
@@ -124,7 +124,7 @@ impl Asking {
 async fn ask(url: Url, slow: Arc<Mutex<Option<Instant>>>) {
     loop {
         let begun = Instant::now();
-        let answer = http::get(&url, AT_ONCE).await;
+        let answer = http::get(&url, SLOW_REQUEST_THRESHOLD).await;
         if !answer.is_ok_and(|answer| answer.status == 200) {
             let mut slow = slow.lock().unwrap_or_else(PoisonError::into_inner);
             *slow = (*slow).max(Some(begun));

@@ -19,8 +19,8 @@ use crate::process::{cpu, mebibytes, resident};
 use crate::samples::{Samples, millis};
 
 /// ECS's limit on tasks per service.
-const LARGEST_SERVICE: usize = 5000;
-const FEWEST_SERVICES: usize = 10;
+const MAX_TASKS_PER_SERVICE: usize = 5000;
+const MIN_SERVICES: usize = 10;
 const SERVERS: usize = 3;
 const DEADLINE: Duration = Duration::from_secs(600);
 
@@ -75,7 +75,7 @@ async fn place(
     revision: &str,
     tasks: usize,
 ) -> anyhow::Result<Vec<String>> {
-    let services = tasks.div_ceil(LARGEST_SERVICE).max(FEWEST_SERVICES);
+    let services = tasks.div_ceil(MAX_TASKS_PER_SERVICE).max(MIN_SERVICES);
     let (each, begun) = (tasks / services, Instant::now());
     let names = Vec::from_iter((0..services).map(|number| format!("service-{number}")));
     try_join_all(

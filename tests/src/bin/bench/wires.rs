@@ -22,7 +22,7 @@ use crate::process::cpu;
 
 const SERVICES: usize = 1_000;
 /// The maximum number of services per request.
-const AT_ONCE: usize = 10;
+const SERVICES_PER_REQUEST: usize = 10;
 const AGENTS: usize = 10;
 /// CPU time has a resolution of 10 ms. Rounding errors cancel out over many turns.
 const TURNS: usize = 100;
@@ -112,21 +112,25 @@ pub(crate) async fn measure() -> anyhow::Result<()> {
     let (mut by_grpc, mut by_json) = (Duration::ZERO, Duration::ZERO);
     for _ in 0..TURNS {
         let begun = cpu(server)?;
-        for services in names.chunks(AT_ONCE) {
+        for services in names.chunks(SERVICES_PER_REQUEST) {
             let request = DescribeServicesRequest {
                 services: services.to_vec(),
                 ..DescribeServicesRequest::default()
             };
             let answer = ecs.describe_services(request).await?.into_inner();
-            ensure!(answer.services.len() == AT_ONCE, "{:?}", answer.failures);
+            ensure!(
+                answer.services.len() == SERVICES_PER_REQUEST,
+                "{:?}",
+                answer.failures
+            );
         }
         let between = cpu(server)?;
-        for services in names.chunks(AT_ONCE) {
+        for services in names.chunks(SERVICES_PER_REQUEST) {
             let answer = json
                 .ask("DescribeServices", &json!({"services": services}))
                 .await?;
             ensure!(
-                answer["services"].as_array().map(Vec::len) == Some(AT_ONCE),
+                answer["services"].as_array().map(Vec::len) == Some(SERVICES_PER_REQUEST),
                 "{answer}"
             );
         }

@@ -44,7 +44,7 @@ use tokio_util::task::TaskTracker;
 
 use action::{action, carry_out};
 use answer::answer;
-use tls::{Begun, Tls};
+use tls::{MaybeTlsStream, Tls};
 
 #[derive(Debug, Parser)]
 struct Args {
@@ -172,10 +172,12 @@ async fn meet(
         () = stop.cancelled() => return,
     };
     match begun {
-        Ok((Begun::Plain(stream), proxied)) => {
+        Ok((MaybeTlsStream::Plain(stream), proxied)) => {
             converse(stream, peer, proxied, greeting, stop).await;
         }
-        Ok((Begun::Tls(stream), proxied)) => converse(*stream, peer, proxied, greeting, stop).await,
+        Ok((MaybeTlsStream::Tls(stream), proxied)) => {
+            converse(*stream, peer, proxied, greeting, stop).await;
+        }
         Err(error) => eprintln!("a connection broke at its beginning: {error}"),
     }
 }

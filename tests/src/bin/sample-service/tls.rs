@@ -17,7 +17,7 @@ const HANDSHAKE: u8 = 22;
 pub(crate) struct Tls(TlsAcceptor);
 
 /// A connection after TLS detection.
-pub(crate) enum Begun {
+pub(crate) enum MaybeTlsStream {
     Plain(TcpStream),
     Tls(Box<TlsStream<TcpStream>>),
 }
@@ -37,13 +37,13 @@ impl Tls {
     }
 
     /// Peeks at the client's first byte, and performs a handshake if it indicates TLS.
-    pub(crate) async fn begin(&self, stream: TcpStream) -> io::Result<Begun> {
+    pub(crate) async fn begin(&self, stream: TcpStream) -> io::Result<MaybeTlsStream> {
         let mut first = [0];
         stream.peek(&mut first).await?;
         if first != [HANDSHAKE] {
-            return Ok(Begun::Plain(stream));
+            return Ok(MaybeTlsStream::Plain(stream));
         }
         let stream = self.0.accept(stream).await?;
-        Ok(Begun::Tls(Box::new(stream)))
+        Ok(MaybeTlsStream::Tls(Box::new(stream)))
     }
 }

@@ -19,10 +19,10 @@ use crate::runtime::stream::{CHUNK, Outgoing};
 use crate::task::ContainerId;
 
 /// How long to keep reading output after a command exits. Its background processes may hold the pipe open indefinitely.
-const REST: Duration = Duration::from_millis(500);
+const OUTPUT_DRAIN_TIMEOUT: Duration = Duration::from_millis(500);
 /// The retry interval while waiting for the shim to open its end, which it does soon after the start.
-const LOOK: Duration = Duration::from_millis(2);
-const LOOKS: usize = 2500;
+const OPEN_RETRY_INTERVAL: Duration = Duration::from_millis(2);
+const MAX_OPEN_ATTEMPTS: usize = 2500;
 
 /// The pipes of one command. Deleted on drop.
 #[derive(Debug)]
@@ -104,10 +104,12 @@ impl Pipes {
 
 /// Opens a command's stdin pipe. Returns `None` if the shim does not open the other end.
 pub(super) async fn writer(path: &Path) -> Option<pipe::Sender> {
-    for _ in 0..LOOKS {
+    for _ in 0..MAX_OPEN_ATTEMPTS {
         match pipe::OpenOptions::new().open_sender(path) {
             // The pipe has no reader yet.
-            Err(error) if error.raw_os_error() == Some(Errno::ENXIO as i32) => sleep(LOOK).await,
+            Err(error) if error.raw_os_error() == Some(Errno::ENXIO as i32) => {
+                sleep(OPEN_RETRY_INTERVAL).await;
+            }
             opened => return opened.ok(),
         }
     }
@@ -125,7 +127,7 @@ pub(super) async fn copy(
     // Start the timer only once, because background processes may keep writing.
     let mut silent = std::pin::pin!(async {
         exited.cancelled().await;
-        sleep(REST).await;
+        sleep(OUTPUT_DRAIN_TIMEOUT).await;
     });
     loop {
         let read = tokio::select! {

@@ -22,7 +22,7 @@ use super::manifest::{Document, for_this_machine};
 use super::{ImageError, ImageName, Images};
 
 const CHUNK: usize = 256 << 10;
-const LARGEST_DOCUMENT: u64 = 4 << 20;
+const MAX_DOCUMENT_SIZE: u64 = 4 << 20;
 /// The annotations that hold an image's name, most complete first.
 const NAMES: [&str; 2] = [
     "io.containerd.image.name",
@@ -138,7 +138,7 @@ impl Images {
 impl Archive {
     fn open(path: &Path, room: &Path) -> Result<Self, ImageError> {
         let open = || {
-            let file = spool::readable_anywhere(path, room)?;
+            let file = spool::open_seekable(path, room)?;
             let files = index(&file)?;
             Ok((Arc::new(file), files))
         };
@@ -209,7 +209,7 @@ impl Archive {
 
     fn document(&self, name: &str) -> Result<Vec<u8>, ImageError> {
         let mut part = self.part(name)?;
-        if part.rest.size > LARGEST_DOCUMENT {
+        if part.rest.size > MAX_DOCUMENT_SIZE {
             return Err(ImageError::TooLarge(name.to_owned()));
         }
         let mut document = Vec::new();

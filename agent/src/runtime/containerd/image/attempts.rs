@@ -11,14 +11,14 @@ use super::{ImageError, ImageName};
 use crate::runtime::cluster_registry;
 
 /// The attempt limit (ecs-agent: `maximumPullRetries`) and the backoff between attempts.
-const MOST: u32 = 5;
+const MAX_PULL_ATTEMPTS: u32 = 5;
 const FIRST_PAUSE: Duration = Duration::from_millis(1500);
-const LONGEST_PAUSE: Duration = Duration::from_secs(5);
+const MAX_PAUSE: Duration = Duration::from_secs(5);
 
 /// No retry starts once this long has passed since the first attempt.
-const PATIENCE: Duration = Duration::from_secs(10 * 60);
+const RETRY_WINDOW: Duration = Duration::from_secs(10 * 60);
 /// Shorter if the image is cached, so that a registry outage does not block the task's start.
-const PATIENCE_WITH_COPY: Duration = Duration::from_secs(10);
+const CACHED_RETRY_WINDOW: Duration = Duration::from_secs(10);
 
 /// Fetches an image, retrying transient errors. `copy` is whether a cached copy exists.
 pub(super) async fn patiently<T, Fetch: Future<Output = Result<T, ImageError>>>(
@@ -27,7 +27,7 @@ pub(super) async fn patiently<T, Fetch: Future<Output = Result<T, ImageError>>>(
     fetch: impl Fn() -> Fetch,
 ) -> Result<T, ImageError> {
     let began = Instant::now();
-    let mut backoff = Backoff::new(FIRST_PAUSE, LONGEST_PAUSE);
+    let mut backoff = Backoff::new(FIRST_PAUSE, MAX_PAUSE);
     let mut retries = 0;
     loop {
         let error = match Box::pin(fetch()).await {
@@ -51,11 +51,15 @@ pub(super) async fn patiently<T, Fetch: Future<Output = Result<T, ImageError>>>(
 
 /// Returns whether to retry, given the number of attempts and the total elapsed time.
 fn another(error: &ImageError, attempts: u32, elapsed: Duration, copy: bool) -> bool {
-    let patience = if copy { PATIENCE_WITH_COPY } else { PATIENCE };
-    attempts < MOST && elapsed < patience && may_pass(error)
+    let patience = if copy {
+        CACHED_RETRY_WINDOW
+    } else {
+        RETRY_WINDOW
+    };
+    attempts < MAX_PULL_ATTEMPTS && elapsed < patience && is_retryable(error)
 }
 
-fn may_pass(error: &ImageError) -> bool {
+fn is_retryable(error: &ImageError) -> bool {
     match error {
         ImageError::Registry { cause, .. } => match cause.downcast_ref::<RepositoryError>() {
             Some(error) => !error.is_rejection() && error.handshake_error().is_none(),
@@ -66,8 +70,8 @@ fn may_pass(error: &ImageError) -> bool {
         ImageError::Containerd(error) => !error.is_absence(),
         ImageError::Cluster(status) => !cluster_registry::is_final(status),
         ImageError::EcrLogin(error) => error.is_transient(),
-        ImageError::Shared(error) => may_pass(error),
-        ImageError::Retried { cause, .. } => may_pass(cause),
+        ImageError::Shared(error) => is_retryable(error),
+        ImageError::Retried { cause, .. } => is_retryable(cause),
         ImageError::Name(_)
         | ImageError::Credentials { .. }
         | ImageError::Insecure { .. }
@@ -111,7 +115,7 @@ mod tests {
             (registry(reset), true),
             (ImageError::Platform("linux/arm64".into()), false),
         ] {
-            assert_eq!(may_pass(&error), expected, "{error:?}");
+            assert_eq!(is_retryable(&error), expected, "{error:?}");
         }
     }
 

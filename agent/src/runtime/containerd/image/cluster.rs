@@ -10,7 +10,7 @@ use roadstead_client::with_causes;
 use tracing::{debug, warn};
 
 use super::super::client::Lease;
-use super::super::content::LARGEST_DOCUMENT;
+use super::super::content::MAX_DOCUMENT_SIZE;
 use super::fetch::{CONCURRENT_LAYERS, Documents};
 use super::manifest::{self, Document};
 use super::{ImageError, ImageName, Images, Ready};
@@ -143,7 +143,7 @@ async fn document(cluster: &ClusterRegistry, digest: &str) -> Result<Vec<u8>, Im
         .into());
     }
     let bytes = cluster
-        .read(&BlobSource::default(), digest, LARGEST_DOCUMENT as u64)
+        .read(&BlobSource::default(), digest, MAX_DOCUMENT_SIZE as u64)
         .await?
         .try_concat()
         .await?;

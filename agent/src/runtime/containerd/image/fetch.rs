@@ -15,7 +15,7 @@ use tonic::Code;
 use tracing::warn;
 
 use super::super::client::{ContainerdError, Lease, answer};
-use super::super::content::LARGEST_DOCUMENT;
+use super::super::content::MAX_DOCUMENT_SIZE;
 use super::manifest::{
     Document, chain_ids, config_labels, for_this_machine, manifest_labels, pointer, to_containerd,
 };
@@ -330,7 +330,7 @@ async fn document(
 ) -> Result<Vec<u8>, ImageError> {
     let append = |mut document: Vec<u8>, chunk: Vec<u8>| async move {
         document.extend_from_slice(&chunk);
-        if document.len() > LARGEST_DOCUMENT {
+        if document.len() > MAX_DOCUMENT_SIZE {
             return Err(ImageError::TooLarge(digest.to_owned()));
         }
         Ok(document)

@@ -9,13 +9,13 @@ use crate::task::{Container, Definition};
 /// Label prefixes reserved by the agent and containerd.
 const RESERVED: [&str; 2] = ["roadstead/", "containerd.io/"];
 /// containerd's limit on the combined length of a label's name and value.
-const LONGEST: usize = 4096;
+const MAX_LABEL_BYTES: usize = 4096;
 
 pub(super) fn labels(task: &Definition, container: &Container) -> HashMap<String, String> {
     let asked = container.definition.docker_labels.iter();
     let (possible, refused): (Vec<_>, Vec<_>) = asked.partition(|(name, value)| {
         let reserved = RESERVED.iter().any(|prefix| name.starts_with(prefix));
-        !reserved && name.len() + value.len() <= LONGEST
+        !reserved && name.len() + value.len() <= MAX_LABEL_BYTES
     });
     for (label, _) in refused {
         let (task, container) = (&task.id, container.name());

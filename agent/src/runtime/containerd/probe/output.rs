@@ -13,7 +13,7 @@ use tokio::io::AsyncReadExt;
 use tokio::net::unix::pipe;
 
 /// The number of output bytes retained. Matches Docker.
-const KEPT: usize = 4096;
+const MAX_OUTPUT_BYTES: usize = 4096;
 
 /// The output of one health check.
 #[derive(Debug)]
@@ -44,11 +44,11 @@ impl Output {
 
     /// Reads until EOF. Cancel-safe: output read so far is retained.
     pub(super) async fn read(&mut self) {
-        let mut chunk = [0; KEPT];
+        let mut chunk = [0; MAX_OUTPUT_BYTES];
         // Treat a read error as EOF.
         while let Ok(read @ 1..) = self.pipe.read(&mut chunk).await {
             self.printed.extend_from_slice(&chunk[..read]);
-            let older = self.printed.len().saturating_sub(KEPT);
+            let older = self.printed.len().saturating_sub(MAX_OUTPUT_BYTES);
             self.printed.drain(..older);
         }
     }
@@ -119,7 +119,7 @@ mod tests {
         output.read().await;
         writing.join().unwrap();
         let text = output.text();
-        assert!(text.len() <= KEPT && text.ends_with("much and the end"));
+        assert!(text.len() <= MAX_OUTPUT_BYTES && text.ends_with("much and the end"));
         let path = output.path().to_owned();
         drop(output);
         assert!(!path.exists());

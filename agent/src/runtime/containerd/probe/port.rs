@@ -20,7 +20,7 @@ use crate::task::health::Probe;
 
 const USER_AGENT: &str = "Roadstead-HealthCheck";
 /// The maximum response size in bytes.
-const MOST_ANSWER: usize = 64 << 10;
+const MAX_RESPONSE_BYTES: usize = 64 << 10;
 
 /// `grpc.health.v1.HealthCheckRequest`
 #[derive(Clone, PartialEq, prost::Message)]
@@ -141,7 +141,7 @@ async fn check(stream: tokio::net::TcpStream, port: u16, service: &str) -> io::R
     roadstead_client::spawn(async move { drop(connection.await) });
     let response = requests.send_request(request).await;
     let response: Response<Incoming> = response.map_err(io::Error::other)?;
-    let answer = Limited::new(response.into_body(), MOST_ANSWER).collect();
+    let answer = Limited::new(response.into_body(), MAX_RESPONSE_BYTES).collect();
     let answer = answer.await.map_err(io::Error::other)?.to_bytes();
     // A gRPC error, such as an unknown service, has no body and counts as not serving.
     let message = answer.get(5..).unwrap_or_default();

@@ -5,7 +5,7 @@ use std::path::Path;
 use oci_spec::runtime::{Mount, MountBuilder};
 
 use super::process::INIT;
-use super::{Ingredients, Shared, SpecError};
+use super::{Shared, SpecError, SpecInputs};
 use crate::volumes::{Source, VolumeMount};
 
 /// Destination, type, source, options.
@@ -59,7 +59,7 @@ const SYSTEM: [(&str, &str, &str, &[&str]); 7] = [
 /// The generated files that are mounted under `/etc`.
 pub(in super::super) const FILES: [&str; 3] = ["hosts", "hostname", "resolv.conf"];
 
-pub(super) fn mounts(of: &Ingredients) -> Result<Vec<Mount>, SpecError> {
+pub(super) fn mounts(of: &SpecInputs) -> Result<Vec<Mount>, SpecError> {
     let mut mounts = Vec::with_capacity(SYSTEM.len() + FILES.len() + of.volumes.len());
     for (destination, kind, source, options) in SYSTEM {
         let mut options = owned(options);
@@ -124,7 +124,7 @@ pub(super) fn mounts(of: &Ingredients) -> Result<Vec<Mount>, SpecError> {
     Ok(mounts)
 }
 
-fn shared_memory(of: &Ingredients) -> Option<i32> {
+fn shared_memory(of: &SpecInputs) -> Option<i32> {
     of.definition.linux_parameters.as_ref()?.shared_memory_size
 }
 

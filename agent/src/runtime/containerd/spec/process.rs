@@ -7,7 +7,7 @@ use oci_spec::runtime::{
     PosixRlimitBuilder, PosixRlimitType, Process, ProcessBuilder, UserBuilder,
 };
 
-use super::{Ingredients, SpecError};
+use super::{SpecError, SpecInputs};
 
 /// The path of the init binary in a container with `initProcessEnabled`.
 pub(super) const INIT: &str = "/sbin/docker-init";
@@ -32,7 +32,7 @@ const CAPABILITIES: [Capability; 14] = [
     Capability::SysChroot,
 ];
 
-pub(super) fn process(of: &Ingredients) -> Result<Process, SpecError> {
+pub(super) fn process(of: &SpecInputs) -> Result<Process, SpecError> {
     let config = of.image.config().as_ref();
     let own = of.definition.working_directory.clone();
     let own = own.filter(|directory| !directory.is_empty());
@@ -62,7 +62,7 @@ pub(super) fn process(of: &Ingredients) -> Result<Process, SpecError> {
 }
 
 /// As in Docker, overriding the entry point also discards the image's command.
-fn arguments(of: &Ingredients) -> Result<Vec<String>, SpecError> {
+fn arguments(of: &SpecInputs) -> Result<Vec<String>, SpecError> {
     let config = of.image.config().as_ref();
     let entry_point = &of.definition.entry_point;
     let command = &of.definition.command;
@@ -92,7 +92,7 @@ fn arguments(of: &Ingredients) -> Result<Vec<String>, SpecError> {
 }
 
 /// Merges the environment variables. The container definition overrides the image.
-fn environment(of: &Ingredients) -> Vec<String> {
+fn environment(of: &SpecInputs) -> Vec<String> {
     let config = of.image.config().as_ref();
     let mut variables = vec![PATH.to_owned(), format!("HOSTNAME={}", of.hostname)];
     if of.definition.pseudo_terminal == Some(true) {
@@ -115,7 +115,7 @@ fn environment(of: &Ingredients) -> Vec<String> {
 }
 
 /// Returns the container definition's ulimits, plus the default `nofile` limit if it sets none.
-fn limits(of: &Ingredients) -> Result<Vec<PosixRlimit>, SpecError> {
+fn limits(of: &SpecInputs) -> Result<Vec<PosixRlimit>, SpecError> {
     let own = of.definition.ulimits.iter().filter_map(|limit| {
         let kind = limit_kind(limit.name.as_deref()?)?;
         // A negative value means unlimited.
@@ -157,7 +157,7 @@ fn limit_kind(name: &str) -> Option<PosixRlimitType> {
 
 /// As with execve(2), root gets all allowed capabilities, and other users only have them in the bounding set. The empty
 /// sets are explicit, because runc rejects the defaults.
-fn capabilities(of: &Ingredients) -> Result<LinuxCapabilities, SpecError> {
+fn capabilities(of: &SpecInputs) -> Result<LinuxCapabilities, SpecError> {
     let all = allowed(of);
     let held = if of.user.uid == 0 {
         all.clone()
@@ -174,7 +174,7 @@ fn capabilities(of: &Ingredients) -> Result<LinuxCapabilities, SpecError> {
 }
 
 /// Returns Docker's default capabilities, adjusted by the container definition's `drop` and `add`.
-pub(super) fn allowed(of: &Ingredients) -> Capabilities {
+pub(super) fn allowed(of: &SpecInputs) -> Capabilities {
     if of.privileged() {
         return of.machine_capabilities.iter().copied().collect();
     }

@@ -5,18 +5,18 @@ use oci_spec::runtime::{
     LinuxPidsBuilder, LinuxResources, LinuxResourcesBuilder,
 };
 
-use super::{Ingredients, SpecError};
+use super::{SpecError, SpecInputs};
 use crate::config::MAX_PROCESS_LIMIT;
 
 /// The kernel's minimum. ECS also uses it for the values 0 and 1.
-const LEAST_SHARES: u64 = 2;
+const MIN_SHARES: u64 = 2;
 /// In microseconds.
 const CPU_PERIOD: u32 = 100_000;
 const MIN_CPU_QUOTA: i64 = 1000;
 
-pub(super) fn resources(of: &Ingredients) -> Result<LinuxResources, SpecError> {
+pub(super) fn resources(of: &SpecInputs) -> Result<LinuxResources, SpecError> {
     let shares = of.definition.cpu.and_then(|cpu| u64::try_from(cpu).ok());
-    let mut cpu = LinuxCpuBuilder::default().shares(shares.unwrap_or(0).max(LEAST_SHARES));
+    let mut cpu = LinuxCpuBuilder::default().shares(shares.unwrap_or(0).max(MIN_SHARES));
     if let Some(units) = of
         .definition
         .roadstead
@@ -39,7 +39,7 @@ pub(super) fn resources(of: &Ingredients) -> Result<LinuxResources, SpecError> {
 }
 
 /// Returns the agent's limit, or the hard `nproc` ulimit if that is higher. A negative ulimit means unlimited.
-fn process_limit(of: &Ingredients) -> Option<u32> {
+fn process_limit(of: &SpecInputs) -> Option<u32> {
     if let Some(limit) = of
         .definition
         .roadstead
@@ -57,7 +57,7 @@ fn process_limit(of: &Ingredients) -> Option<u32> {
 }
 
 /// Allows only the requested devices. runc adds the standard ones.
-fn devices(of: &Ingredients) -> Result<Vec<LinuxDeviceCgroup>, SpecError> {
+fn devices(of: &SpecInputs) -> Result<Vec<LinuxDeviceCgroup>, SpecError> {
     let all = LinuxDeviceCgroupBuilder::default()
         .allow(of.privileged())
         .access("rwm");
@@ -70,7 +70,7 @@ fn devices(of: &Ingredients) -> Result<Vec<LinuxDeviceCgroup>, SpecError> {
     Ok(rules)
 }
 
-fn memory(of: &Ingredients) -> Result<LinuxMemory, SpecError> {
+fn memory(of: &SpecInputs) -> Result<LinuxMemory, SpecError> {
     let mut memory = LinuxMemoryBuilder::default();
     let linux = of.definition.linux_parameters.as_ref();
     let max_swap = linux.and_then(|linux| linux.max_swap);

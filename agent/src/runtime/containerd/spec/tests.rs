@@ -17,7 +17,7 @@ fn build(
     uid: u32,
     network: bool,
 ) -> Result<Spec, SpecError> {
-    spec(&Ingredients {
+    spec(&SpecInputs {
         definition,
         image,
         user: &User {

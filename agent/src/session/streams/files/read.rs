@@ -15,7 +15,7 @@ use super::root::{self, Root};
 use crate::runtime::stream::Outgoing;
 
 /// The maximum directory depth. Each level holds a file descriptor.
-const DEEPEST: usize = 256;
+const MAX_DEPTH: usize = 256;
 
 pub(super) fn run(
     root: &Root,
@@ -85,9 +85,9 @@ fn add_directory(
     (top, name): (&Path, &Path),
     depth: usize,
 ) -> io::Result<()> {
-    if depth > DEEPEST {
+    if depth > MAX_DEPTH {
         return Err(io::Error::other(format!(
-            "directories are nested deeper than {DEEPEST}: {name:?}"
+            "directories are nested deeper than {MAX_DEPTH}: {name:?}"
         )));
     }
     let error = |error: io::Error| about(&top.join(name), &error);

@@ -12,12 +12,12 @@ use roadstead_scan::Import;
 use crate::views;
 
 /// The number of records between progress messages.
-const TOLD_AFTER: usize = 10_000;
+const RECORDS_PER_PROGRESS_LINE: usize = 10_000;
 
 pub(super) async fn import(files: &[PathBuf], connection: &Connection) -> Result<(), Error> {
     let mut import = Import::default();
     let mut progress = |records: usize| {
-        if records > 0 && records.is_multiple_of(TOLD_AFTER) {
+        if records > 0 && records.is_multiple_of(RECORDS_PER_PROGRESS_LINE) {
             eprintln!("read {records} records");
         }
     };

@@ -11,7 +11,7 @@ use crate::views::arn::last_part;
 const PAUSE: Duration = Duration::from_millis(500);
 
 /// Bounded so that a nightly backup fails before the next one starts.
-const PATIENCE: Duration = Duration::from_secs(30 * 60);
+const TASK_STOP_TIMEOUT: Duration = Duration::from_secs(30 * 60);
 
 /// Waits until no task uses the volume. Returns early if a task is not stopping, so that the control plane rejects the
 /// operation with a reason.
@@ -29,7 +29,7 @@ pub(super) async fn wait(connection: &Connection, volume: &str) -> Result<(), Er
             }
         }
         let task = last_part(first.task_arn.as_deref().unwrap_or_default());
-        if begun.elapsed() > PATIENCE {
+        if begun.elapsed() > TASK_STOP_TIMEOUT {
             return Err(Error::Unfit(format!(
                 "task {task} uses volume {volume} and did not stop within 30 minutes; see `ctl task describe {task}`"
             )));

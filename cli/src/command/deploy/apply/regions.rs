@@ -12,7 +12,7 @@ use serde_json::json;
 
 use super::{Apply, apply_in, check, prepare};
 
-const LOOK: Duration = Duration::from_secs(1);
+const ALARM_POLL_INTERVAL: Duration = Duration::from_secs(1);
 
 pub(crate) async fn run(
     apply: &Apply,
@@ -104,7 +104,7 @@ async fn apply_and_watch(
         if begun.elapsed() >= bake {
             return Ok(());
         }
-        tokio::time::sleep(LOOK).await;
+        tokio::time::sleep(ALARM_POLL_INTERVAL).await;
     }
 }
 

@@ -61,7 +61,7 @@ pub(crate) struct Create {
     #[command(flatten)]
     wait: Wait,
     #[command(flatten)]
-    placement: placement::OfNewService,
+    placement: placement::CreatePlacementArgs,
 }
 
 pub(super) async fn run(connection: &Connection, create: Create) -> Result<(), Error> {

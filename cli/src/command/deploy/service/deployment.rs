@@ -1,7 +1,7 @@
 //! `ctl service deployments` lists past deployments, and `ctl service deployment` controls the current one.
 
 use clap::Subcommand;
-use roadstead_base::connection::{Connection, PATIENCE, every_page};
+use roadstead_base::connection::{CALL_TIMEOUT, Connection, every_page};
 use roadstead_base::error::Error;
 use roadstead_client::proto::console::{
     PauseDeploymentRequest, ServiceView, WatchServiceRequest, console_rpc,
@@ -17,7 +17,7 @@ use crate::rollout::{self, Follow};
 use crate::views;
 
 /// The maximum number of deployments per DescribeServiceDeployments call (an ECS limit).
-const AT_ONCE: usize = 20;
+const DESCRIBE_BATCH_SIZE: usize = 20;
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum Command {
@@ -124,7 +124,7 @@ pub(super) async fn list(connection: &Connection, service: &str) -> Result<(), E
     })
     .await?;
     let mut all = DescribeServiceDeploymentsResponse::default();
-    for some in arns.chunks(AT_ONCE) {
+    for some in arns.chunks(DESCRIBE_BATCH_SIZE) {
         let request = DescribeServiceDeploymentsRequest {
             service_deployment_arns: some.to_vec(),
         };
@@ -176,12 +176,12 @@ pub(super) async fn view(connection: &Connection, service: &str) -> Result<Servi
         .console(async |mut console| console.watch_service(request.clone()).await)
         .await
         .map_err(|error| error.about(service))?;
-    match tokio::time::timeout(PATIENCE, views.message()).await {
+    match tokio::time::timeout(CALL_TIMEOUT, views.message()).await {
         Ok(Ok(Some(view))) => Ok(view),
         Ok(Ok(None)) => Err(Error::NotReady(format!(
             "the server closed the status stream of service {service}"
         ))),
         Ok(Err(status)) => Err(status.into()),
-        Err(_) => Err(Error::Deadline(PATIENCE)),
+        Err(_) => Err(Error::Deadline(CALL_TIMEOUT)),
     }
 }

@@ -55,7 +55,7 @@ pub(crate) struct Change {
     #[command(flatten)]
     rollout: Rollout,
     #[command(flatten)]
-    placement: placement::OfUpdate,
+    placement: placement::UpdatePlacementArgs,
 }
 
 #[derive(Debug, clap::Args)]

@@ -151,7 +151,7 @@ pub(super) fn step(
 impl Step {
     /// Returns a message until the fault has visibly taken effect, so that the healthy state before it is not mistaken
     /// for recovery.
-    pub(super) fn is_still_to_come(&self, roles: &[RoleReport]) -> Option<String> {
+    pub(super) fn pending_reason(&self, roles: &[RoleReport]) -> Option<String> {
         let now = roles.iter().find(|role| role.id == self.role.id)?;
         let started = |role: &RoleReport| role.facts.as_ref().and_then(|facts| facts.started_at);
         let is_unharmed = match &self.order {

@@ -42,7 +42,7 @@ pub(super) fn plan<'a>(
 }
 
 /// Returns the reason, if any, that a role must not be rolled back to its `before` binary.
-pub(super) fn why_it_stays(
+pub(super) fn rollback_blocker(
     before: &RoleReport,
     now: &[RoleReport],
     is_server_away: bool,
@@ -92,7 +92,7 @@ mod tests {
             ..role("server", "2", "any")
         };
         let goes_back =
-            |now: [_; 3]| why_it_stays(&server(Some(12)), &now.map(server), false).is_none();
+            |now: [_; 3]| rollback_blocker(&server(Some(12)), &now.map(server), false).is_none();
         assert!(goes_back([None, Some(13), Some(12)]));
         assert!(!goes_back([Some(13); 3]));
         assert!(!goes_back([None, Some(13), Some(13)]));
@@ -102,13 +102,13 @@ mod tests {
     #[test]
     fn only_servers_wait_for_a_server_that_has_not_come_back() {
         let now = [role("server", "1", "new"), role("agent", "a", "new")];
-        assert_eq!(why_it_stays(&now[0], &now, false), None);
+        assert_eq!(rollback_blocker(&now[0], &now, false), None);
         assert!(
-            why_it_stays(&now[0], &now, true)
+            rollback_blocker(&now[0], &now, true)
                 .unwrap()
                 .contains("one is down")
         );
-        assert_eq!(why_it_stays(&now[1], &now, true), None);
+        assert_eq!(rollback_blocker(&now[1], &now, true), None);
     }
 
     #[test]

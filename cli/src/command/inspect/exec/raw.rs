@@ -6,7 +6,7 @@ use roadstead_client::proto::stream::TerminalSize;
 use rustix::termios::{OptionalActions, Termios, tcgetattr, tcgetwinsize, tcsetattr};
 
 /// The fallback size, that of a VT100.
-const USUAL: TerminalSize = TerminalSize {
+const DEFAULT_TERMINAL_SIZE: TerminalSize = TerminalSize {
     columns: 80,
     rows: 24,
 };
@@ -43,6 +43,6 @@ pub(super) fn size() -> TerminalSize {
             columns: size.ws_col.into(),
             rows: size.ws_row.into(),
         },
-        Ok(_) | Err(_) => USUAL,
+        Ok(_) | Err(_) => DEFAULT_TERMINAL_SIZE,
     }
 }

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use roadstead_base::connection::{Connection, MOST_BYTES};
+use roadstead_base::connection::{Connection, MAX_BYTES};
 use roadstead_base::error::Error;
 use roadstead_base::output::progress::Progress;
 use roadstead_base::output::{self, Format, grid};
@@ -17,7 +17,7 @@ pub(super) async fn run(connection: &Connection, logs: &Logs) -> Result<(), Erro
     let request = logs.request(connection.cluster.clone());
     let mut responses = connection
         .with_channel(async |channel| {
-            let mut client = LogsClient::new(channel).max_decoding_message_size(MOST_BYTES);
+            let mut client = LogsClient::new(channel).max_decoding_message_size(MAX_BYTES);
             client.search_logs(request.clone()).await
         })
         .await?;

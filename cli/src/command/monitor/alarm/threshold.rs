@@ -11,10 +11,10 @@ use serde_json::{Value, json};
 use super::metric;
 use crate::views::alarm::COMPARISONS;
 
-const LONGEST_METRIC: usize = 128;
+const MAX_METRIC_LENGTH: usize = 128;
 /// The control plane's limits, checked here too so that a command of several calls does not fail halfway.
-const MOST_PERIODS: u64 = 1440;
-const LONGEST_DURATION: u64 = 7 * 24 * 60 * 60;
+const MAX_PERIODS: u64 = 1440;
+const MAX_DURATION: u64 = 7 * 24 * 60 * 60;
 
 #[derive(Debug, Clone, PartialEq)]
 pub(crate) struct Threshold {
@@ -51,9 +51,9 @@ impl FromStr for Threshold {
             .iter()
             .find_map(|(sign, name)| Some((*name, text.split_once(sign)?)));
         let (comparison, (metric, rest)) = found.ok_or(expected)?;
-        if metric.len() > LONGEST_METRIC {
+        if metric.len() > MAX_METRIC_LENGTH {
             return Err(format!(
-                "the metric may have at most {LONGEST_METRIC} characters"
+                "the metric may have at most {MAX_METRIC_LENGTH} characters"
             ));
         }
         let (value, duration) = match rest.split_once(" for ") {
@@ -94,11 +94,11 @@ impl Threshold {
             ));
         }
         if !duration.is_multiple_of(period)
-            || !(1..=MOST_PERIODS).contains(&(duration / period))
-            || duration > LONGEST_DURATION
+            || !(1..=MAX_PERIODS).contains(&(duration / period))
+            || duration > MAX_DURATION
         {
             return Err(Error::Unfit(format!(
-                "`for {duration}s` must be 1 to {MOST_PERIODS} whole periods of {period}s, and at most 7 days; use --period to change the period"
+                "`for {duration}s` must be 1 to {MAX_PERIODS} whole periods of {period}s, and at most 7 days; use --period to change the period"
             )));
         }
         let metric = metric::resolve(&self.metric, &reading.dimensions, service)?;

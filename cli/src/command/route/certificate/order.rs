@@ -15,8 +15,8 @@ use super::describe;
 use crate::command::lookup::name;
 use crate::views;
 
-const LOOK: Duration = Duration::from_millis(200);
-const PATIENCE: Duration = Duration::from_secs(300);
+const POLL_INTERVAL: Duration = Duration::from_millis(200);
+const ISSUE_TIMEOUT: Duration = Duration::from_secs(300);
 /// One attempt per validation method, made back to back.
 const ATTEMPTS: u32 = 2;
 
@@ -162,7 +162,7 @@ pub(in crate::command) async fn until_issued(
         let order = certificate.order.clone().unwrap_or_default();
         if std::mem::take(&mut is_first) && order.failures() > 0 {
             renew(connection, arn).await?;
-        } else if order.failures() >= ATTEMPTS || begun.elapsed() > PATIENCE {
+        } else if order.failures() >= ATTEMPTS || begun.elapsed() > ISSUE_TIMEOUT {
             let (name, why) = (
                 certificate.domain_name(),
                 order.failure.as_deref().unwrap_or("no answer"),
@@ -172,7 +172,7 @@ pub(in crate::command) async fn until_issued(
                 hint(why)
             )));
         }
-        tokio::time::sleep(LOOK).await;
+        tokio::time::sleep(POLL_INTERVAL).await;
     }
 }
 

@@ -10,7 +10,7 @@ use crate::views::arn::target_group_name;
 
 /// A sample of every load balancer's counters.
 #[derive(Debug)]
-pub(crate) struct Look {
+pub(crate) struct CounterSample {
     pub(crate) at: Instant,
     pub(crate) nodes: Vec<NodeReport>,
 }
@@ -83,7 +83,7 @@ impl Rates {
     ///
     /// Load balancers report independently, so each is measured by its own clock. One that is new or has restarted
     /// since the first sample is counted from the next sample on.
-    pub(crate) fn between(before: &Look, after: &Look) -> Self {
+    pub(crate) fn between(before: &CounterSample, after: &CounterSample) -> Self {
         let mut listeners = BTreeMap::new();
         let mut groups = BTreeMap::new();
         let mut targets = BTreeMap::new();
@@ -334,8 +334,8 @@ mod tests {
             node.uptime_milliseconds += 2000;
         }
         let at = Instant::now();
-        let before = Look { at, nodes: before };
-        let after = Look { at, nodes: after };
+        let before = CounterSample { at, nodes: before };
+        let after = CounterSample { at, nodes: after };
         Rates::between(&before, &after)
     }
 

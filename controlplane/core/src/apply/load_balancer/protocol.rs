@@ -2,19 +2,21 @@
 
 use crate::id::{CertificateId, ListenerRef};
 use crate::state::ClusterState;
-use crate::state::load_balancer::Action;
 use crate::state::load_balancer::protocol::ListenerProtocol;
-use crate::state::load_balancer::{Condition, Listener};
+use crate::state::load_balancer::{Action, Condition, Listener};
 use crate::{Event, Exception, Rejection};
 
 /// ALB allows 25 certificates per load balancer, plus the default. Here the limit is per listener.
-const MOST_CERTIFICATES: usize = 26;
+const MAX_CERTIFICATES: usize = 26;
 /// Maximum size of a CA bundle.
-const MOST_AUTHORITY_BYTES: usize = 64 * 1024;
+const MAX_AUTHORITY_BYTES: usize = 64 * 1024;
 
 impl ClusterState {
     /// Checks that a listener's protocol is compatible with its rules and target groups.
-    pub(super) fn check_fits(&self, listener: &Listener) -> Result<(), Rejection> {
+    pub(super) fn check_listener_compatibility(
+        &self,
+        listener: &Listener,
+    ) -> Result<(), Rejection> {
         let is_tcp = !listener.protocol.is_http();
         if !is_tcp
             && self
@@ -122,10 +124,10 @@ impl ClusterState {
                 ),
             ));
         }
-        if tls.certificates.len() > MOST_CERTIFICATES {
+        if tls.certificates.len() > MAX_CERTIFICATES {
             return Err(Rejection::new(
                 Exception::TooManyCertificates,
-                format!("a listener has at most {MOST_CERTIFICATES} certificates"),
+                format!("a listener has at most {MAX_CERTIFICATES} certificates"),
             ));
         }
         for (at, id) in tls.certificates.iter().enumerate() {
@@ -137,9 +139,9 @@ impl ClusterState {
             }
         }
         let authority = tls.client_authority.as_ref();
-        if authority.is_some_and(|pem| pem.len() > MOST_AUTHORITY_BYTES) {
+        if authority.is_some_and(|pem| pem.len() > MAX_AUTHORITY_BYTES) {
             return Err(Rejection::validation(format!(
-                "the client authority must have at most {MOST_AUTHORITY_BYTES} bytes"
+                "the client authority must have at most {MAX_AUTHORITY_BYTES} bytes"
             )));
         }
         Ok(())

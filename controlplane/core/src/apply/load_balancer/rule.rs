@@ -8,7 +8,7 @@ use crate::state::task_definition::tag;
 use crate::{Event, Exception, Rejection};
 
 /// ALB allows 100 rules per load balancer, excluding default rules. Here the limit is per listener.
-const MOST_RULES: usize = 100;
+const MAX_RULES: usize = 100;
 
 impl ClusterState {
     pub(crate) fn create_rule(
@@ -22,11 +22,11 @@ impl ClusterState {
         tag::check(&rule.tags)?;
         self.check_action(&rule.action)?;
         let known = self.listener(listener)?;
-        if known.rules.len() >= MOST_RULES {
+        if known.rules.len() >= MAX_RULES {
             return Err(Rejection::new(
                 Exception::TooManyRules,
                 format!(
-                    "listener '{}' has {MOST_RULES} rules, which is the maximum",
+                    "listener '{}' has {MAX_RULES} rules, which is the maximum",
                     listener.listener
                 ),
             ));

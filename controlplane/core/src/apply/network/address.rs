@@ -10,7 +10,7 @@ use crate::{ClusterState, Rejection, Timestamp};
 
 /// Delay before a stopped task's address is reused. It outlasts the DNS caches of clients that ignore TTLs, and matches
 /// how long the kernel tracks a closed connection.
-const HELD_BACK: Duration = Duration::from_mins(2);
+const ADDRESS_REUSE_DELAY: Duration = Duration::from_mins(2);
 
 impl ClusterState {
     /// Allocates an address for each task that needs one. On failure, allocates none.
@@ -34,7 +34,7 @@ impl ClusterState {
                 Rejection::client(format!(
                     "Every address of subnet {} on container instance {id} is in use or held back. An address is free again {} s after its task has stopped.",
                     member.subnet,
-                    HELD_BACK.as_secs()
+                    ADDRESS_REUSE_DELAY.as_secs()
                 ))
             })
         };
@@ -53,7 +53,7 @@ impl ClusterState {
         {
             Arc::make_mut(host)
                 .taken
-                .insert(address, Some(at.after(HELD_BACK)));
+                .insert(address, Some(at.after(ADDRESS_REUSE_DELAY)));
         }
     }
 }

@@ -1,12 +1,13 @@
 //! Applies a change to a deployment in progress.
 
+use std::sync::Arc;
+
 use crate::deployment::steps;
 use crate::id::{DeploymentId, ServiceId};
 use crate::state::ClusterState;
 use crate::state::service::change::{DeploymentChange, conflict};
 use crate::state::service::{Failure, Service};
 use crate::{Event, Rejection, Timestamp};
-use std::sync::Arc;
 
 impl ClusterState {
     pub(in crate::apply) fn change_deployment(
@@ -18,7 +19,7 @@ impl ClusterState {
     ) -> Result<Vec<Event>, Rejection> {
         let is_under_way = |service: &&Arc<Service>| {
             service
-                .deployment_under_way()
+                .deployment_in_progress()
                 .is_some_and(|one| one.id == deployment)
         };
         let Some(service) = self.services.get(id).filter(is_under_way) else {
@@ -39,7 +40,7 @@ impl ClusterState {
         let mut changed = current.clone();
         let message = match change {
             DeploymentChange::FinishStep { step } => {
-                if step != current.progress.step || !steps::may_go_on(self, service, at) {
+                if step != current.progress.step || !steps::can_advance_step(self, service, at) {
                     return Err(Rejection::stale(format!(
                         "deployment {deployment} cannot take its next step now"
                     )));

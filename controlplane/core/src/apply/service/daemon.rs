@@ -1,9 +1,9 @@
 //! Validates daemons, sets their desired count, and drains hosts whose critical daemon has failed.
 
-use crate::id::{ContainerInstanceId, ServiceId};
 use std::sync::Arc;
 
-use crate::scheduler::daemon::Reach;
+use crate::id::{ContainerInstanceId, ServiceId};
+use crate::scheduler::daemon::DaemonScope;
 use crate::state::ClusterState;
 use crate::state::container_instance::InstanceStatus;
 use crate::state::placement::{Constraint, check_constraints};
@@ -14,7 +14,7 @@ use crate::{Event, Rejection, Timestamp};
 impl ClusterState {
     /// Sets a new daemon's desired count to the number of eligible instances.
     pub(super) fn with_daemon_count(&self, id: &ServiceId, mut spec: ServiceSpec) -> ServiceSpec {
-        if let Some(count) = Reach::of_spec(self, id, &spec).map(|reach| reach.count()) {
+        if let Some(count) = DaemonScope::of_spec(self, id, &spec).map(|reach| reach.count()) {
             spec.desired_count = count;
         }
         spec

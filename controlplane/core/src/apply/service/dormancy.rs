@@ -84,7 +84,7 @@ impl ClusterState {
             return false;
         };
         // A release that exits where its predecessor kept running is broken, and must be rolled back.
-        let replaces_tasks = service.deployment_under_way().is_some_and(|deployment| {
+        let replaces_tasks = service.deployment_in_progress().is_some_and(|deployment| {
             deployment.replaces != Some(0) && deployment.source.is_some()
         });
         let codes = Option::<Vec<i32>>::from_iter(

@@ -1,6 +1,5 @@
 //! Records a service's events, in ECS's wording.
 
-use crate::wording::UNABLE_TO_START;
 use std::sync::Arc;
 
 use super::retry;
@@ -9,11 +8,11 @@ use crate::state::ClusterState;
 use crate::state::service::events::{ServiceEvent, event_id};
 use crate::state::service::{Attempts, Service, ServiceStatus};
 use crate::state::task::{DesiredStatus, LastStatus, StopCode, TargetHealth, Task, TaskService};
-use crate::wording::SEE_TROUBLESHOOTING;
+use crate::wording::{SEE_TROUBLESHOOTING, UNABLE_TO_START};
 use crate::{Event, Rejection, Timestamp};
 
 /// ECS keeps the newest hundred.
-const MOST_EVENTS: usize = 100;
+const MAX_EVENTS: usize = 100;
 
 impl ClusterState {
     pub(in crate::apply) fn note_started(
@@ -58,8 +57,8 @@ impl ClusterState {
             })
             .count();
         if draining > 0 {
-            self.tell_of_targets(&first, &format!("deregistered {draining} targets"), at);
-            self.tell_of_drain(&id, draining, at);
+            self.record_target_events(&first, &format!("deregistered {draining} targets"), at);
+            self.record_drain_event(&id, draining, at);
         }
         self.with_service(&id, |service| service.steady = false);
     }
@@ -67,7 +66,7 @@ impl ClusterState {
     /// Records target registration events for a task that has become RUNNING.
     pub(in crate::apply) fn note_running(&mut self, task: &Task, at: Timestamp) {
         if task.desired_status == DesiredStatus::Running {
-            self.tell_of_targets(task, "registered 1 targets", at);
+            self.record_target_events(task, "registered 1 targets", at);
         }
     }
 
@@ -126,7 +125,7 @@ impl ClusterState {
                 }
                 let ended_early = service.ready_at(task).is_some_and(|ready| at < ready);
                 let counts = failed || !task.was_healthy || ended_early;
-                service.note_failure(task, counts, task.why_it_ended(), at);
+                service.note_failure(task, counts, task.detailed_stop_reason(), at);
             }
             if !failed {
                 if !newest && !asked {
@@ -228,7 +227,7 @@ impl ClusterState {
     }
 
     /// Records a target change event for each of a task's target groups.
-    fn tell_of_targets(&mut self, task: &Task, change: &str, at: Timestamp) {
+    fn record_target_events(&mut self, task: &Task, change: &str, at: Timestamp) {
         let Some(id) = task.service_id() else { return };
         let arns = self.arns();
         let groups = self.target_groups_of(task);
@@ -239,12 +238,12 @@ impl ClusterState {
     }
 
     /// Records a drain event. As in ECS, its subject includes the deployment as a task set.
-    fn tell_of_drain(&mut self, id: &ServiceId, count: usize, at: Timestamp) {
+    fn record_drain_event(&mut self, id: &ServiceId, count: usize, at: Timestamp) {
         let Some(primary) = self.services.get(id).map(|service| service.primary().id) else {
             return;
         };
         let subject = format!("(service {}, taskSet {primary})", id.service);
-        self.tell_as(
+        self.record_event_as(
             id,
             &subject,
             &format!("has begun draining connections on {count} tasks."),
@@ -253,10 +252,10 @@ impl ClusterState {
     }
 
     pub(in crate::apply) fn tell(&mut self, id: &ServiceId, message: &str, at: Timestamp) {
-        self.tell_as(id, &format!("(service {})", id.service), message, at);
+        self.record_event_as(id, &format!("(service {})", id.service), message, at);
     }
 
-    fn tell_as(&mut self, id: &ServiceId, subject: &str, message: &str, at: Timestamp) {
+    fn record_event_as(&mut self, id: &ServiceId, subject: &str, message: &str, at: Timestamp) {
         let version = self.version;
         self.with_service(id, |service| {
             let ordinal = service
@@ -269,7 +268,7 @@ impl ClusterState {
                 message: format!("{subject} {message}"),
             };
             service.events.push_front(Arc::new(event));
-            service.events.truncate(MOST_EVENTS);
+            service.events.truncate(MAX_EVENTS);
         });
     }
 

@@ -1,16 +1,15 @@
 //! Fails a deployment, and rolls it back if the service is configured to.
 
-use crate::wording;
 use std::sync::Arc;
 
 use crate::deployment::incumbent;
 use crate::fitness::healthy_by_time;
 use crate::id::{DeploymentId, ServiceId, TaskId};
 use crate::state::ClusterState;
-use crate::state::service::failure::{Failure, WayBack};
+use crate::state::service::failure::{Failure, RollbackTarget};
 use crate::state::service::{RolloutState, Service, circuit_breaker};
 use crate::state::task::{DesiredStatus, Task};
-use crate::{Event, Rejection, Timestamp};
+use crate::{Event, Rejection, Timestamp, wording};
 
 impl ClusterState {
     /// Fails a deployment whose circuit breaker is open, and starts `rollback` if the service enables rollbacks.
@@ -113,7 +112,7 @@ impl ClusterState {
 
     /// Returns the rollback target: the deployment kept running alongside the primary, or else the last completed one.
     /// A rollback cannot itself be rolled back.
-    pub(super) fn way_back(&self, service: &Service) -> Option<WayBack> {
+    pub(super) fn way_back(&self, service: &Service) -> Option<RollbackTarget> {
         let primary = service.primary();
         if primary.rolls_back {
             return None;
@@ -123,7 +122,7 @@ impl ClusterState {
         if let Some(last) =
             kept.or_else(|| older.find(|one| one.rollout_state == RolloutState::Completed))
         {
-            return Some(WayBack {
+            return Some(RollbackTarget {
                 task_definition: last.task_definition.clone(),
                 images: last.images.clone(),
                 deployment: Some(last.id),
@@ -131,7 +130,7 @@ impl ClusterState {
             });
         }
         let last = service.completed.first()?;
-        (*last != primary.task_definition).then(|| WayBack {
+        (*last != primary.task_definition).then(|| RollbackTarget {
             task_definition: last.clone(),
             images: Vec::new(),
             deployment: None,

@@ -1,7 +1,6 @@
 //! Service creation, update and deletion.
 
-use std::collections::BTreeSet;
-use std::collections::VecDeque;
+use std::collections::{BTreeSet, VecDeque};
 use std::sync::Arc;
 
 use imbl::Vector;
@@ -373,7 +372,7 @@ impl ClusterState {
         };
         let older_lives = self
             .live_tasks_of(id)
-            .any(|task| is_old(task) && self.will_tell(task));
+            .any(|task| is_old(task) && self.can_report_stop(task));
         let Some(service) = self.services.get_mut(id).map(Arc::make_mut) else {
             return Err(Rejection::stale(format!("service {id} is gone")));
         };

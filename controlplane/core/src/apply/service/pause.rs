@@ -8,7 +8,7 @@ use crate::state::ClusterState;
 use crate::{Event, Rejection, Timestamp};
 
 /// Clients will have timed out long before this.
-const LONGEST_PAUSE: Duration = Duration::from_secs(600);
+const MAX_PAUSE: Duration = Duration::from_secs(600);
 
 impl ClusterState {
     /// Pauses a service until the given time, when it resumes automatically. `None` resumes it now.
@@ -25,10 +25,10 @@ impl ClusterState {
                 id.service
             )));
         }
-        if until.is_some_and(|until| until <= at || until > at.after(LONGEST_PAUSE)) {
+        if until.is_some_and(|until| until <= at || until > at.after(MAX_PAUSE)) {
             return Err(Rejection::invalid(format!(
                 "a pause must be 1 to {} seconds.",
-                LONGEST_PAUSE.as_secs()
+                MAX_PAUSE.as_secs()
             )));
         }
         let message = match until {

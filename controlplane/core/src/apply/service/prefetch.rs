@@ -1,7 +1,7 @@
 //! Records which hosts pull a deployment's images in advance.
 
 use crate::id::ServiceId;
-use crate::state::service::prefetch::{LONGEST_WAIT, Prefetch, PrefetchChange};
+use crate::state::service::prefetch::{MAX_WAIT, Prefetch, PrefetchChange};
 use crate::{ClusterState, Event, Rejection, Timestamp};
 
 impl ClusterState {
@@ -27,7 +27,7 @@ impl ClusterState {
                 );
                 let lacking = hosts.into_iter().map(|host| (host, false)).collect();
                 deployment.prefetch = Some(Prefetch {
-                    until: at.after(LONGEST_WAIT),
+                    until: at.after(MAX_WAIT),
                     lacking,
                     has_succeeded: false,
                 });

@@ -1,21 +1,21 @@
 //! Retries the services that are waiting for an image.
 
-use crate::ClusterState;
 use std::time::Duration;
 
+use crate::ClusterState;
 use crate::state::registry::Reference;
 use crate::state::service::Service;
 use crate::state::task::{LastStatus, Task};
 
 /// A task that exits sooner than this counts as a failed start. ECS applies no backoff to tasks that reached RUNNING,
 /// but its restarts are slow enough not to need one.
-const SHORT_LIFE: Duration = Duration::from_secs(10);
+const FAILED_START_WINDOW: Duration = Duration::from_secs(10);
 
 /// Returns whether a stopped task failed to start, using the agent's timestamps. `before` is its previous status.
 pub(super) fn is_failed_start(task: &Task, before: LastStatus) -> bool {
     let times = task.times.started.zip(task.times.stopped);
     let lived = times.map(|(from, to)| to.since(from));
-    before < LastStatus::Running || lived.is_none_or(|lived| lived < SHORT_LIFE)
+    before < LastStatus::Running || lived.is_none_or(|lived| lived < FAILED_START_WINDOW)
 }
 
 impl ClusterState {

@@ -1,14 +1,15 @@
 //! Changes a service's desired count, and records the scaling activity.
 
+use std::sync::Arc;
+
 use crate::id::ServiceId;
 use crate::state::ClusterState;
 use crate::state::document::{DocumentId, DocumentKind};
 use crate::state::service::scaling::{ActivityEnd, ScalingActivity, ScalingChange, runs};
 use crate::state::service::{RolloutState, Service};
 use crate::{Event, Rejection, Timestamp};
-use std::sync::Arc;
 
-const MOST_ACTIVITIES: usize = 50;
+const MAX_ACTIVITIES: usize = 50;
 
 impl ClusterState {
     pub(in crate::apply) fn scale_service(
@@ -61,7 +62,7 @@ impl ClusterState {
             change,
             end: None,
         });
-        activities.truncate(MOST_ACTIVITIES);
+        activities.truncate(MAX_ACTIVITIES);
         Ok(vec![Event::ServiceScaled(id)])
     }
 

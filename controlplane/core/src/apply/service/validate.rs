@@ -1,19 +1,20 @@
 //! Service validation.
 
+use std::collections::BTreeSet;
+
 use crate::Rejection;
 use crate::id::ServiceId;
 use crate::resources::Protocol;
 use crate::state::ClusterState;
 use crate::state::service::rollout::require;
-use crate::state::service::{MOST_TASKS, ServiceSpec, ThresholdType};
+use crate::state::service::{MAX_TASKS, ServiceSpec, ThresholdType};
 use crate::state::task_definition::extensions::NetworkAccess;
-use std::collections::BTreeSet;
 
-const MOST_TARGET_GROUPS: usize = 5;
+const MAX_TARGET_GROUPS: usize = 5;
 /// For a task definition with Roadstead's extensions.
 const MAX_EXTENDED_TARGET_GROUPS: usize = 50;
 /// The longest grace period that the ECS API takes, in seconds.
-const LONGEST_GRACE: u32 = i32::MAX.unsigned_abs();
+const MAX_GRACE: u32 = i32::MAX.unsigned_abs();
 
 impl ClusterState {
     pub(super) fn check_spec(
@@ -26,7 +27,7 @@ impl ClusterState {
         let max_groups = if is_extended {
             MAX_EXTENDED_TARGET_GROUPS
         } else {
-            MOST_TARGET_GROUPS
+            MAX_TARGET_GROUPS
         };
         if spec.load_balancers.len() > max_groups {
             return Err(Rejection::invalid(format!(
@@ -116,10 +117,10 @@ impl ClusterState {
 }
 
 pub(super) fn check_numbers(spec: &ServiceSpec) -> Result<(), Rejection> {
-    if spec.desired_count > MOST_TASKS {
+    if spec.desired_count > MAX_TASKS {
         return Err(Rejection::invalid("desiredCount may be at most 5000."));
     }
-    if spec.health_check_grace_period_seconds > LONGEST_GRACE {
+    if spec.health_check_grace_period_seconds > MAX_GRACE {
         return Err(Rejection::invalid(
             "healthCheckGracePeriodSeconds is too large.",
         ));

@@ -1,12 +1,11 @@
 //! Starts a batch of placed tasks atomically.
 
-use std::collections::BTreeMap;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use crate::deployment::incumbent;
 use crate::id::{ContainerInstanceId, VolumeId};
-use crate::resources::{Lack, Resources};
+use crate::resources::{ResourceShortage, Resources};
 use crate::scheduler::Kind;
 use crate::state::ClusterState;
 use crate::state::service::Service;
@@ -135,10 +134,10 @@ impl ClusterState {
                 .or_insert_with(|| instance.reserved.clone());
             if let Some(lack) = reserved.lack(&instance.registered, &needed) {
                 let resource = match lack {
-                    Lack::Gpu => "GPU",
-                    Lack::Cpu => "CPU",
-                    Lack::Memory => "MEMORY",
-                    Lack::Ports => "PORTS",
+                    ResourceShortage::Gpu => "GPU",
+                    ResourceShortage::Cpu => "CPU",
+                    ResourceShortage::Memory => "MEMORY",
+                    ResourceShortage::Ports => "PORTS",
                 };
                 return Err(Rejection::stale(format!(
                     "container instance {} lacks {resource}",

@@ -5,14 +5,14 @@ use super::*;
 /// Requests per second, errors per thousand requests, and typical latency in microseconds.
 type Revision = (u64, u64, u64);
 
-fn second((requests, errors, usual): Revision, seed: &mut u64) -> Answers {
+fn second((requests, errors, usual): Revision, seed: &mut u64) -> ResponseStats {
     let mut draw = || {
         *seed = seed.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1);
         (*seed >> 33) % 1000
     };
-    let mut answers = Answers {
+    let mut answers = ResponseStats {
         requests,
-        ..Answers::default()
+        ..ResponseStats::default()
     };
     for _ in 0..requests {
         answers.errors += u64::from(draw() < errors);

@@ -14,7 +14,7 @@ const MONTH: Duration = Duration::from_secs(30 * 24 * 3600);
 /// Retry delays in seconds after consecutive failures. The last one repeats. Let's Encrypt allows five failures per
 /// name per hour.
 const PAUSES: [u64; 4] = [1, 60, 600, 3600];
-const LONGEST_FAILURE: usize = 500;
+const MAX_FAILURE_LENGTH: usize = 500;
 /// ACM's name for the key algorithm of all requested certificates.
 pub const KEY_ALGORITHM: &str = "EC_prime256v1";
 
@@ -137,7 +137,7 @@ impl Order {
     /// Returns the number of the cluster's authority, if that issues the next certificate.
     #[must_use]
     pub fn next_cluster_authority(&self, state: &ClusterState) -> Option<u32> {
-        (self.dns.is_some() && !super::is_there::<Account>(state, Account::NAME))
+        (self.dns.is_some() && !super::is_stored::<Account>(state, Account::NAME))
             .then(|| state.trust.number())
     }
 
@@ -199,7 +199,7 @@ impl Order {
         Self {
             due: now.after(Duration::from_secs(pause)),
             failures: self.failures.saturating_add(1),
-            failure: Some(printable.take(LONGEST_FAILURE).collect()),
+            failure: Some(printable.take(MAX_FAILURE_LENGTH).collect()),
             challenges: Vec::new(),
             ..self
         }

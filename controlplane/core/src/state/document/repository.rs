@@ -14,7 +14,7 @@ const MUTABILITIES: [&str; 4] = [
 ];
 
 /// ECR's limit.
-const MOST_EXCLUSIONS: usize = 5;
+const MAX_EXCLUSIONS: usize = 5;
 
 /// A stored repository.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
@@ -96,7 +96,7 @@ impl Repository {
             )));
         }
         let allowed = if mutability.ends_with("_WITH_EXCLUSION") {
-            MOST_EXCLUSIONS
+            MAX_EXCLUSIONS
         } else {
             0
         };

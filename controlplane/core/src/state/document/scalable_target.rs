@@ -4,7 +4,7 @@ use serde::{Deserialize, Serialize};
 
 use super::{Document, DocumentKind};
 use crate::Timestamp;
-use crate::state::service::scaling::MOST_TASKS;
+use crate::state::service::scaling::MAX_TASKS;
 
 pub const NAMESPACE: &str = "ecs";
 
@@ -42,8 +42,8 @@ pub fn check_bounds(least: i32, most: i32) -> Result<(), String> {
             "Minimum capacity cannot be greater than maximum capacity, nor less than 0".to_owned(),
         );
     }
-    if least.unsigned_abs() > MOST_TASKS {
-        return Err(format!("Minimum capacity may be at most {MOST_TASKS}"));
+    if least.unsigned_abs() > MAX_TASKS {
+        return Err(format!("Minimum capacity may be at most {MAX_TASKS}"));
     }
     Ok(())
 }

@@ -54,7 +54,7 @@ pub fn unchanged_defaults(state: &ClusterState) -> impl Iterator<Item = Security
             vpc,
         }
     });
-    groups.filter(|group| !super::is_there::<SecurityGroup>(state, &group.id))
+    groups.filter(|group| !super::is_stored::<SecurityGroup>(state, &group.id))
 }
 
 /// Returns the group with this ID, whether it is stored or not.
@@ -116,7 +116,7 @@ impl Rule {
     }
 
     /// Copies another rule's permissions and description, keeping this rule's ID, tags and direction.
-    pub fn become_like(&mut self, other: &Self) {
+    pub fn copy_permissions_from(&mut self, other: &Self) {
         *self = Self {
             id: self.id.clone(),
             tags: std::mem::take(&mut self.tags),

@@ -36,7 +36,7 @@ impl Document for User {
 
 /// Returns whether the user has been created.
 pub fn exists(state: &ClusterState, name: &str) -> bool {
-    super::is_there::<User>(state, name)
+    super::is_stored::<User>(state, name)
 }
 
 /// Returns the ID that distinguishes a user from an earlier one with the same name.

@@ -5,13 +5,13 @@ use serde::{Deserialize, Deserializer, Serialize};
 use super::Login;
 use crate::Rejection;
 use crate::id::TargetGroupName;
-use crate::state::target_group::LONGEST_STICKINESS;
+use crate::state::target_group::MAX_STICKINESS;
 
 /// ALB: at most five target groups in one forward action, each with a weight of 0 to 999.
-const MOST_FORWARDS: usize = 5;
-const MOST_WEIGHT: u32 = 999;
-const LONGEST_PART: usize = 128;
-const MOST_BODY: usize = 1024;
+const MAX_FORWARDS: usize = 5;
+const MAX_WEIGHT: u32 = 999;
+const MAX_PART_LENGTH: usize = 128;
+const MAX_BODY: usize = 1024;
 const CONTENT_TYPES: [&str; 5] = [
     "text/plain",
     "text/css",
@@ -135,12 +135,12 @@ impl Action {
 }
 
 fn check_forward(groups: &[Forward], stickiness: Option<u32>) -> Result<(), Rejection> {
-    if groups.is_empty() || groups.len() > MOST_FORWARDS {
+    if groups.is_empty() || groups.len() > MAX_FORWARDS {
         return Err(Rejection::validation(
             "a forward action must name 1 to 5 target groups",
         ));
     }
-    if groups.iter().any(|forward| forward.weight > MOST_WEIGHT) {
+    if groups.iter().any(|forward| forward.weight > MAX_WEIGHT) {
         return Err(Rejection::validation("weight must be 0 to 999"));
     }
     for (at, one) in groups.iter().enumerate() {
@@ -151,7 +151,7 @@ fn check_forward(groups: &[Forward], stickiness: Option<u32>) -> Result<(), Reje
             )));
         }
     }
-    if stickiness.is_some_and(|seconds| !(1..=LONGEST_STICKINESS).contains(&seconds)) {
+    if stickiness.is_some_and(|seconds| !(1..=MAX_STICKINESS).contains(&seconds)) {
         return Err(Rejection::validation(
             "target group stickiness duration must be 1 to 604800 seconds",
         ));
@@ -207,7 +207,7 @@ impl Redirect {
 
 /// Returns whether `text` is a valid redirect component. It ends up in a header value.
 fn is_part(text: &str) -> bool {
-    text.len() <= LONGEST_PART && text.bytes().all(|byte| byte.is_ascii_graphic())
+    text.len() <= MAX_PART_LENGTH && text.bytes().all(|byte| byte.is_ascii_graphic())
 }
 
 impl FixedResponse {
@@ -225,9 +225,9 @@ impl FixedResponse {
                 CONTENT_TYPES.join(", ")
             )));
         }
-        if self.body.len() > MOST_BODY {
+        if self.body.len() > MAX_BODY {
             return Err(Rejection::validation(format!(
-                "fixed-response message body must have at most {MOST_BODY} bytes, not {}",
+                "fixed-response message body must have at most {MAX_BODY} bytes, not {}",
                 self.body.len()
             )));
         }

@@ -5,8 +5,8 @@ use serde::{Deserialize, Serialize};
 use super::condition::is_range;
 use crate::Rejection;
 
-const MOST_REQUESTS_PER_SECOND: u32 = 1_000_000;
-const MOST_RANGES: usize = 100;
+const MAX_REQUESTS_PER_SECOND: u32 = 1_000_000;
+const MAX_RANGES: usize = 100;
 
 /// The settings of a listener that ELB does not have.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -63,9 +63,9 @@ impl ListenerAttributes {
             ("requests_per_second", self.requests_per_second),
             ("burst", self.burst),
         ] {
-            if number > MOST_REQUESTS_PER_SECOND {
+            if number > MAX_REQUESTS_PER_SECOND {
                 return Err(Rejection::validation(format!(
-                    "{what} must be at most {MOST_REQUESTS_PER_SECOND}, not {number}"
+                    "{what} must be at most {MAX_REQUESTS_PER_SECOND}, not {number}"
                 )));
             }
         }
@@ -81,9 +81,9 @@ impl ListenerAttributes {
 }
 
 fn check_ranges(what: &str, ranges: &[String]) -> Result<(), Rejection> {
-    if ranges.len() > MOST_RANGES {
+    if ranges.len() > MAX_RANGES {
         return Err(Rejection::validation(format!(
-            "{what} sources must be at most {MOST_RANGES} address ranges"
+            "{what} sources must be at most {MAX_RANGES} address ranges"
         )));
     }
     match ranges.iter().find(|range| !is_range(range)) {
@@ -112,7 +112,7 @@ mod tests {
 
     #[test]
     fn what_no_listener_may_have_is_named() {
-        let many = vec!["10.0.0.0/8".to_owned(); MOST_RANGES + 1];
+        let many = vec!["10.0.0.0/8".to_owned(); MAX_RANGES + 1];
         for (change, names) in [
             (RequestsPerSecond(1_000_001), "1000001"),
             (Burst(1), "requests_per_second"),

@@ -8,10 +8,10 @@ use crate::Rejection;
 use crate::state::token::is_token;
 
 /// ALB: at most five values and five wildcards over the conditions of a rule.
-const MOST_VALUES: usize = 5;
-const MOST_WILDCARDS: usize = 5;
-const LONGEST_VALUE: usize = 128;
-const LONGEST_NAME: usize = 40;
+const MAX_VALUES: usize = 5;
+const MAX_WILDCARDS: usize = 5;
+const MAX_VALUE_LENGTH: usize = 128;
+const MAX_NAME_LENGTH: usize = 40;
 
 /// A query string parameter. Without a key, the value may match any parameter.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -121,10 +121,10 @@ impl Condition {
     fn check(&self) -> Result<(), Rejection> {
         let field = self.field();
         let texts = self.texts();
-        let unfit = |text: &&str| text.is_empty() || text.len() > LONGEST_VALUE;
+        let unfit = |text: &&str| text.is_empty() || text.len() > MAX_VALUE_LENGTH;
         if texts.is_empty() || texts.iter().any(unfit) {
             return Err(Rejection::validation(format!(
-                "a {field} condition must have values of 1 to {LONGEST_VALUE} characters"
+                "a {field} condition must have values of 1 to {MAX_VALUE_LENGTH} characters"
             )));
         }
         match self {
@@ -155,14 +155,14 @@ impl Condition {
 /// Describes the first violation.
 pub fn check(conditions: &[Condition]) -> Result<(), Rejection> {
     let values: usize = conditions.iter().map(Condition::values).sum();
-    if !(1..=MOST_VALUES).contains(&values) {
+    if !(1..=MAX_VALUES).contains(&values) {
         return Err(Rejection::validation(
             "a rule must have 1 to 5 condition values",
         ));
     }
     let patterns = conditions.iter().filter(|one| one.has_wildcards());
     let wildcards = patterns.flat_map(Condition::texts).flat_map(str::bytes);
-    if wildcards.filter(|byte| b"*?".contains(byte)).count() > MOST_WILDCARDS {
+    if wildcards.filter(|byte| b"*?".contains(byte)).count() > MAX_WILDCARDS {
         return Err(Rejection::validation(
             "a rule must have at most 5 wildcards (* and ?)",
         ));
@@ -193,9 +193,9 @@ fn each(
 
 /// Checks that a header name is a token (RFC 9110 5.1). `Host` is rejected because it has its own condition.
 fn check_header(name: &str) -> Result<(), Rejection> {
-    if name.len() > LONGEST_NAME || !is_token(name) {
+    if name.len() > MAX_NAME_LENGTH || !is_token(name) {
         return Err(Rejection::validation(format!(
-            "http-header '{name}' is not a valid header name of 1 to {LONGEST_NAME} characters"
+            "http-header '{name}' is not a valid header name of 1 to {MAX_NAME_LENGTH} characters"
         )));
     }
     if name.eq_ignore_ascii_case("host") {
@@ -208,7 +208,7 @@ fn check_header(name: &str) -> Result<(), Rejection> {
 
 fn is_method(text: &str) -> bool {
     let fits = |byte: u8| byte.is_ascii_uppercase() || b"-_".contains(&byte);
-    text.len() <= LONGEST_NAME && text.bytes().all(fits)
+    text.len() <= MAX_NAME_LENGTH && text.bytes().all(fits)
 }
 
 /// Returns whether `text` is a CIDR range.

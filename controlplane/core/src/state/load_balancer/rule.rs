@@ -112,8 +112,8 @@ mod tests {
     use crate::id::{ListenerId, LoadBalancerName, TargetGroupName};
     use crate::state::ClusterState;
     use crate::state::target_group::{
-        Algorithm, Capacity, Declared, HealthCheckProtocol, ProtocolVersion, ProxyProtocol,
-        Stickiness, TargetGroupSpec, TargetHealthCheck, TargetProtocol,
+        Algorithm, Capacity, DeclaredTargetSettings, HealthCheckProtocol, ProtocolVersion,
+        ProxyProtocol, Stickiness, TargetGroupSpec, TargetHealthCheck, TargetProtocol,
     };
     use crate::{Command, Exception, Timestamp};
 
@@ -159,7 +159,7 @@ mod tests {
             capacity: Capacity::default(),
             prefers_own_zone: false,
             elsewhere: Default::default(),
-            declared: Declared::default(),
+            declared: DeclaredTargetSettings::default(),
         };
         let (load_balancer, at) = (listener().load_balancer, Timestamp(0));
         for command in [

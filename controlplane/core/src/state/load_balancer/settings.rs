@@ -8,9 +8,9 @@ use serde::{Deserialize, Serialize};
 
 use crate::{Exception, Rejection};
 
-const MOST_NAMES: usize = 50;
-const MOST_ATTRIBUTES: usize = 50;
-const LONGEST: usize = 1024;
+const MAX_NAMES: usize = 50;
+const MAX_ATTRIBUTES: usize = 50;
+const MAX_SETTING_LENGTH: usize = 1024;
 const MAX_ADDRESSES: usize = 16;
 const DROP_INVALID_HEADERS: &str = "routing.http.drop_invalid_header_fields.enabled";
 const IDLE_TIMEOUT: &str = "idle_timeout.timeout_seconds";
@@ -46,14 +46,14 @@ impl LoadBalancerSettings {
         let names = self.subnets.iter().chain(&self.security_groups);
         let texts = names.chain(self.attributes.keys());
         let mut texts = texts.chain(self.attributes.values());
-        if self.subnets.len() + self.security_groups.len() > MOST_NAMES
-            || self.attributes.len() > MOST_ATTRIBUTES
-            || texts.any(|text| text.len() > LONGEST)
+        if self.subnets.len() + self.security_groups.len() > MAX_NAMES
+            || self.attributes.len() > MAX_ATTRIBUTES
+            || texts.any(|text| text.len() > MAX_SETTING_LENGTH)
         {
             return Err(Rejection::new(
                 Exception::LimitExceeded,
                 format!(
-                    "A load balancer may have {MOST_NAMES} subnets and security groups, and {MOST_ATTRIBUTES} attributes."
+                    "A load balancer may have {MAX_NAMES} subnets and security groups, and {MAX_ATTRIBUTES} attributes."
                 ),
             ));
         }

@@ -6,7 +6,7 @@ use std::net::Ipv4Addr;
 use ipnet::{IpAdd as _, IpSub as _, Ipv4AddrRange, Ipv4Net};
 use serde::{Deserialize, Serialize};
 
-use super::{MOST_HOSTS, Network};
+use super::{MAX_HOSTS, Network};
 use crate::Rejection;
 
 const PREFIX: u8 = 22;
@@ -94,7 +94,7 @@ pub(super) fn check_range(range: Ipv4Net) -> Result<(), Rejection> {
 impl Network {
     pub(crate) fn free_subnet(&self, hosts: impl Iterator<Item = Ipv4Addr>) -> Option<Subnet> {
         let assigned: Vec<Subnet> = self.hosts.values().filter_map(|host| host.subnet).collect();
-        if assigned.len() >= MOST_HOSTS {
+        if assigned.len() >= MAX_HOSTS {
             return None;
         }
         let facts = self.hosts.values().flat_map(|host| &host.facts);

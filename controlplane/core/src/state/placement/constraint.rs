@@ -6,7 +6,7 @@ use super::Query;
 use crate::Rejection;
 
 /// Combined limit for a service or request and its task definition, as in ECS.
-const MOST: usize = 10;
+const MAX_CONSTRAINTS: usize = 10;
 
 /// A placement constraint. See "Define which container instances Amazon ECS uses for tasks".
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -36,10 +36,10 @@ pub fn check_constraints(
     own: &[Constraint],
     of_definition: &[Constraint],
 ) -> Result<(), Rejection> {
-    if own.len() + of_definition.len() <= MOST {
+    if own.len() + of_definition.len() <= MAX_CONSTRAINTS {
         return Ok(());
     }
     Err(Rejection::invalid(format!(
-        "placementConstraints may have at most {MOST} entries, those of the task definition included; join expressions with 'and'."
+        "placementConstraints may have at most {MAX_CONSTRAINTS} entries, those of the task definition included; join expressions with 'and'."
     )))
 }

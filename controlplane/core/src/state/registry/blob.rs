@@ -10,7 +10,7 @@ use crate::state::registry::Digest;
 use crate::{Exception, Rejection, Timestamp};
 
 /// Minimum time allowed for writing a blob's first copies.
-const TO_BE_WRITTEN: Duration = Duration::from_hours(1);
+const MIN_UPLOAD_GRACE: Duration = Duration::from_hours(1);
 
 /// Where a copy of a blob is.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -93,7 +93,7 @@ impl Blob {
 
     pub(crate) fn is_garbage(&self, grace: Duration, now: Timestamp) -> bool {
         let grace = if self.copies.is_empty() {
-            grace.max(TO_BE_WRITTEN)
+            grace.max(MIN_UPLOAD_GRACE)
         } else {
             grace
         };

@@ -11,9 +11,9 @@ use crate::state::registry::{Digest, Reference, Users};
 use crate::{Exception, Rejection, Timestamp};
 
 /// Per-repository limit on images and, separately, on tags.
-const MOST: usize = 20_000;
+const MAX_IMAGES_OR_TAGS: usize = 20_000;
 /// Limit on references across all of a repository's images. Every server holds them in memory.
-const MOST_REFERENCES: usize = 400_000;
+const MAX_REFERENCES: usize = 400_000;
 
 /// A manifest's metadata and references. As in ECR, indexes and artifacts also count as images.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -154,13 +154,13 @@ impl Edit<'_> {
             ));
         }
         if !self.contents.images.contains_key(digest) {
-            self.check_room(self.contents.images.len(), MOST, "images")?;
+            self.check_room(self.contents.images.len(), MAX_IMAGES_OR_TAGS, "images")?;
             let references = self
                 .contents
                 .images
                 .values()
                 .map(|one| one.blobs.len() + one.children.len());
-            self.check_room(references.sum(), MOST_REFERENCES, "layers in its images")?;
+            self.check_room(references.sum(), MAX_REFERENCES, "layers in its images")?;
             self.registry.add_reference(digest)?;
             for blob in &image.blobs {
                 self.contents.links[blob].references += 1;
@@ -180,7 +180,7 @@ impl Edit<'_> {
         may_move: bool,
     ) -> Result<(), Rejection> {
         match self.contents.tags.get(&tag) {
-            None => self.check_room(self.contents.tags.len(), MOST, "tags")?,
+            None => self.check_room(self.contents.tags.len(), MAX_IMAGES_OR_TAGS, "tags")?,
             Some(known) if may_move || *known == digest => {}
             Some(_) => {
                 let message = format!(

@@ -169,7 +169,7 @@ impl RegistrySettings {
                 .split_once('/')
                 .filter(|(first, _)| looks_like_address(first))
                 .unwrap_or((DOCKER_HUB, name));
-            let address = usual_address(address);
+            let address = canonical_address(address);
             let (prefix, _) = self
                 .cache_rules
                 .iter()
@@ -193,7 +193,7 @@ pub fn is_at_ecr(name: &str) -> bool {
 }
 
 /// Normalizes Docker Hub's three hostnames to one.
-pub(crate) fn usual_address(address: &str) -> &str {
+pub(crate) fn canonical_address(address: &str) -> &str {
     if ["registry-1.docker.io", "index.docker.io"].contains(&address) {
         DOCKER_HUB
     } else {

@@ -10,7 +10,7 @@ use crate::advice::IMPORT_ADVISORIES;
 use crate::state::registry::Digest;
 use crate::{Exception, Rejection, Timestamp};
 
-const MOST_RELEASES: usize = 1_000;
+const MAX_RELEASES: usize = 1_000;
 
 /// ECR's severity levels for findings.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -147,8 +147,8 @@ impl Registry {
         if let Some(before) = self.advisories.insert(release, advisories) {
             self.remove_reference(&before.digest, at);
         }
-        if self.advisories.len() > MOST_RELEASES {
-            let message = format!("There may be advisories for {MOST_RELEASES} releases at most.");
+        if self.advisories.len() > MAX_RELEASES {
+            let message = format!("There may be advisories for {MAX_RELEASES} releases at most.");
             return Err(Rejection::new(Exception::LimitExceeded, message));
         }
         Ok(())

@@ -13,7 +13,7 @@ use crate::state::service::ServiceStatus;
 use crate::{ClusterState, Rejection, Timestamp, bucket_url};
 
 /// Limit on addresses and, separately, on cache rules.
-const MOST: usize = 50;
+const MAX_ADDRESSES_OR_RULES: usize = 50;
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RegistrySettings {
@@ -83,7 +83,7 @@ impl CacheRule {
     pub fn address(&self) -> &str {
         let url = self.upstream.trim_end_matches('/');
         let address = url.strip_prefix("https://").or(url.strip_prefix("http://"));
-        crate::state::registry::usual_address(address.unwrap_or(url))
+        crate::state::registry::canonical_address(address.unwrap_or(url))
     }
 }
 
@@ -104,9 +104,9 @@ impl RegistrySettings {
     }
 
     fn check(&self) -> Result<(), Rejection> {
-        if self.addresses.len().max(self.cache_rules.len()) > MOST {
+        if self.addresses.len().max(self.cache_rules.len()) > MAX_ADDRESSES_OR_RULES {
             return Err(Rejection::invalid(format!(
-                "The registry may have {MOST} addresses and {MOST} cache rules; {DESCRIBE_REGISTRY}"
+                "The registry may have {MAX_ADDRESSES_OR_RULES} addresses and {MAX_ADDRESSES_OR_RULES} cache rules; {DESCRIBE_REGISTRY}"
             )));
         }
         if self.grace_period.min(self.repair_after) < Duration::from_secs(1) {
@@ -134,7 +134,10 @@ impl RegistrySettings {
 impl ClusterState {
     /// Rejects removing an address that is in use: its images could not be pulled and would count as unused. ECR
     /// addresses are exempt, because pulls then go to ECR again.
-    pub(crate) fn check_addresses_stay(&self, after: &RegistrySettings) -> Result<(), Rejection> {
+    pub(crate) fn check_removed_addresses_unused(
+        &self,
+        after: &RegistrySettings,
+    ) -> Result<(), Rejection> {
         let before = &self.registry.settings;
         if before.addresses.is_subset(&after.addresses) {
             return Ok(());

@@ -11,7 +11,7 @@ use crate::state::task::DesiredStatus;
 use crate::{ClusterState, Exception, Rejection};
 
 /// Maximum number of users listed in a message.
-const NAMED: usize = 3;
+const MAX_USERS_LISTED: usize = 3;
 
 /// A resource that depends on an image.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
@@ -32,7 +32,7 @@ pub struct Users {
 }
 
 /// References to the repository, by task definition and container name.
-type Named<'a> = BTreeMap<&'a TaskDefinitionId, BTreeMap<&'a str, Reference>>;
+type ImageReferences<'a> = BTreeMap<&'a TaskDefinitionId, BTreeMap<&'a str, Reference>>;
 
 impl Users {
     /// Finds the users of a repository.
@@ -116,8 +116,12 @@ impl Users {
     #[must_use]
     pub fn describe(&self, reference: &Reference) -> Option<String> {
         let users = self.by_reference.get(reference)?;
-        let named: Vec<_> = users.iter().take(NAMED).map(ToString::to_string).collect();
-        Some(match users.len().saturating_sub(NAMED) {
+        let named: Vec<_> = users
+            .iter()
+            .take(MAX_USERS_LISTED)
+            .map(ToString::to_string)
+            .collect();
+        Some(match users.len().saturating_sub(MAX_USERS_LISTED) {
             0 => named.join(", "),
             more => format!("{} and {more} more", named.join(", ")),
         })
@@ -139,7 +143,12 @@ impl Users {
         }
     }
 
-    fn add_deployment(&mut self, named: &Named<'_>, deployment: &Deployment, user: &User) {
+    fn add_deployment(
+        &mut self,
+        named: &ImageReferences<'_>,
+        deployment: &Deployment,
+        user: &User,
+    ) {
         if let Some(containers) = named.get(&deployment.task_definition) {
             self.add(
                 containers
@@ -179,10 +188,10 @@ impl Users {
     }
 }
 
-fn named<'a>(state: &'a ClusterState, repository: &str) -> Named<'a> {
+fn named<'a>(state: &'a ClusterState, repository: &str) -> ImageReferences<'a> {
     // A cheap filter that skips most definitions: every matching image name contains this.
     let last_part = repository.rsplit('/').next().unwrap_or_default();
-    let mut named = Named::new();
+    let mut named = ImageReferences::new();
     for (id, definition) in &state.task_definitions {
         for container in definition
             .content
@@ -203,7 +212,7 @@ fn named<'a>(state: &'a ClusterState, repository: &str) -> Named<'a> {
 }
 
 /// Returns the digests in this repository that a deployment's tags resolved to.
-fn resolved(named: &Named<'_>, deployment: &Deployment) -> impl Iterator<Item = Digest> {
+fn resolved(named: &ImageReferences<'_>, deployment: &Deployment) -> impl Iterator<Item = Digest> {
     let containers = named.get(&deployment.task_definition);
     let own = deployment.images.iter().filter(move |image| {
         containers.is_some_and(|all| all.contains_key(image.container.as_str()))

@@ -1,12 +1,11 @@
 //! Resolves `valueFrom` to a secret or parameter, by name, local ARN or original AWS ARN.
 
 use super::{CURRENT, Secret};
-use crate::ClusterState;
-use crate::advice;
 use crate::arn::secret_suffix;
 use crate::id::{ParameterName, SecretName};
 use crate::state::sealed::Sealed;
 use crate::state::secret::SecretVersion;
+use crate::{ClusterState, advice};
 
 /// The secret or parameter that holds a value.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -24,10 +23,10 @@ pub enum Source<'a> {
 }
 
 impl Source<'_> {
-    fn unless_deleted(self) -> Result<Self, Missing> {
+    fn unless_deleted(self) -> Result<Self, ValueSourceError> {
         match self {
             Self::Secret { secret, .. } if secret.delete_at.is_some() => {
-                Err(Missing::Deleted(secret.name.clone()))
+                Err(ValueSourceError::Deleted(secret.name.clone()))
             }
             found @ (Self::Secret { .. } | Self::Parameter { .. }) => Ok(found),
         }
@@ -36,7 +35,7 @@ impl Source<'_> {
 
 /// An error resolving `valueFrom`, with a suggested fix.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-pub enum Missing {
+pub enum ValueSourceError {
     #[error("there is no secret {0}; create it with {step}", step = advice::secret("set", .0))]
     Secret(String),
     #[error("there is no parameter {0}; create it with {step}", step = advice::set_parameter(.0))]
@@ -62,7 +61,7 @@ impl ClusterState {
     ///
     /// # Errors
     /// Fails if the reference is malformed or its target is missing.
-    pub fn value_source<'a>(&'a self, value_from: &'a str) -> Result<Source<'a>, Missing> {
+    pub fn value_source<'a>(&'a self, value_from: &'a str) -> Result<Source<'a>, ValueSourceError> {
         let Some(resource) = resource(value_from) else {
             let found = self.parameter_source(value_from)?;
             return found
@@ -74,7 +73,7 @@ impl ClusterState {
                         json_key: None,
                     })
                 })
-                .ok_or_else(|| Missing::Either(value_from.to_owned()))
+                .ok_or_else(|| ValueSourceError::Either(value_from.to_owned()))
                 .and_then(Source::unless_deleted);
         };
         match resource {
@@ -84,7 +83,7 @@ impl ClusterState {
             ("ssm", parameter) => {
                 let name = parameter
                     .strip_prefix("parameter")
-                    .ok_or_else(|| Missing::Reference(value_from.to_owned()))?;
+                    .ok_or_else(|| ValueSourceError::Reference(value_from.to_owned()))?;
                 let found = self.parameter_source(name)?;
                 let name = name.split(':').next().unwrap_or(name);
                 // In an ARN, exactly one slash precedes the name, whether or not the name starts with one.
@@ -93,9 +92,9 @@ impl ClusterState {
                 } else {
                     name.trim_start_matches('/')
                 };
-                found.ok_or_else(|| Missing::Parameter(shown.to_owned()))
+                found.ok_or_else(|| ValueSourceError::Parameter(shown.to_owned()))
             }
-            (_, _) => Err(Missing::Reference(value_from.to_owned())),
+            (_, _) => Err(ValueSourceError::Reference(value_from.to_owned())),
         }
     }
 
@@ -117,17 +116,17 @@ impl ClusterState {
         &'a self,
         resource: &'a str,
         value_from: &str,
-    ) -> Result<Source<'a>, Missing> {
+    ) -> Result<Source<'a>, ValueSourceError> {
         let mut parts = resource.split(':');
         let (kind, name) = (parts.next(), parts.next().unwrap_or_default());
         let mut part = || parts.next().filter(|part| !part.is_empty());
         let (json_key, stage, id) = (part(), part(), part());
         if kind != Some("secret") || name.is_empty() || parts.next().is_some() {
-            return Err(Missing::Reference(value_from.to_owned()));
+            return Err(ValueSourceError::Reference(value_from.to_owned()));
         }
-        let secret = self
-            .secret_by_arn(name)
-            .ok_or_else(|| Missing::Secret(without_suffix(name).unwrap_or(name).to_owned()))?;
+        let secret = self.secret_by_arn(name).ok_or_else(|| {
+            ValueSourceError::Secret(without_suffix(name).unwrap_or(name).to_owned())
+        })?;
         let stage = stage.or_else(|| id.is_none().then_some(CURRENT));
         let staged = stage.map(|stage| (secret.staged(stage), format!("version {stage}")));
         let named = id.map(|id| (secret.version(id), format!("version {id}")));
@@ -137,30 +136,31 @@ impl ClusterState {
             version = found.filter(|_| both);
             if version.is_none() {
                 let secret = secret.name.clone();
-                return Err(Missing::Version { secret, what });
+                return Err(ValueSourceError::Version { secret, what });
             }
         }
         Ok(Source::Secret {
             secret,
-            version: version.ok_or_else(|| Missing::Reference(value_from.to_owned()))?,
+            version: version.ok_or_else(|| ValueSourceError::Reference(value_from.to_owned()))?,
             json_key,
         })
     }
 
     /// Reads `NAME` or `NAME:VERSION`.
-    fn parameter_source(&self, reference: &str) -> Result<Option<Source<'_>>, Missing> {
+    fn parameter_source(&self, reference: &str) -> Result<Option<Source<'_>>, ValueSourceError> {
         let (name, version) = reference.split_once(':').unzip();
         let name = ParameterName::new(name.unwrap_or(reference).trim_start_matches('/'));
         let Some((name, parameter)) = self.parameters.get_key_value(&name) else {
             return Ok(None);
         };
-        let value = parameter
-            .value_at(version)
-            .ok_or_else(|| Missing::ParameterVersion {
-                parameter: name.clone(),
-                version: version.into_iter().collect(),
-                stored: parameter.version_range(),
-            })?;
+        let value =
+            parameter
+                .value_at(version)
+                .ok_or_else(|| ValueSourceError::ParameterVersion {
+                    parameter: name.clone(),
+                    version: version.into_iter().collect(),
+                    stored: parameter.version_range(),
+                })?;
         Ok(Some(Source::Parameter { name, value }))
     }
 

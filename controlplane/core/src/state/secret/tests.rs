@@ -1,7 +1,7 @@
 use super::*;
 use crate::Command;
 use crate::id::ParameterName;
-use crate::state::parameter::{Declared, NewParameter, ParameterKind};
+use crate::state::parameter::{DeclaredParameterSettings, NewParameter, ParameterKind};
 
 fn sealed(length: usize) -> Sealed {
     Sealed {
@@ -43,7 +43,7 @@ fn state() -> ClusterState {
             kind: Some(ParameterKind::String),
             description: None,
             value: sealed(40),
-            declared: Declared::default(),
+            declared: DeclaredParameterSettings::default(),
         },
         overwrite: false,
         at: Timestamp(0),
@@ -98,7 +98,7 @@ fn versions_without_a_stage_make_room_and_those_with_one_stay() {
         put(&mut state, &format!("v{number}"), &[CURRENT]).unwrap();
     }
     let secret = state.secret(&SecretName::new("prod/db")).unwrap();
-    assert_eq!(secret.versions.len(), MOST_VERSIONS);
+    assert_eq!(secret.versions.len(), MAX_VERSIONS);
     assert!(secret.staged(CURRENT).is_some() && secret.staged(PREVIOUS).is_some());
     let many: Vec<String> = (0..11).map(|number| format!("s{number}")).collect();
     let many: Vec<&str> = many.iter().map(String::as_str).collect();

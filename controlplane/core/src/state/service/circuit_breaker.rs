@@ -3,8 +3,8 @@
 use crate::state::service::{CircuitBreaker, Service, ThresholdType};
 
 /// ECS's bounds on the failure threshold, regardless of the desired count.
-const FEWEST: u32 = 3;
-const MOST: u32 = 200;
+const MIN_THRESHOLD: u32 = 3;
+const MAX_THRESHOLD: u32 = 200;
 
 /// Returns whether the newest deployment has reached its failure threshold.
 pub(crate) fn is_open(service: &Service) -> bool {
@@ -13,7 +13,7 @@ pub(crate) fn is_open(service: &Service) -> bool {
         breaker.enable && !(breaker.retry_first_deployment && service.completed.is_empty())
     });
     enabled
-        .zip(service.deployment_under_way())
+        .zip(service.deployment_in_progress())
         .is_some_and(|(breaker, deployment)| {
             deployment.failed_tasks >= threshold(breaker, service.spec.desired_count)
         })
@@ -28,7 +28,7 @@ pub fn threshold(breaker: CircuitBreaker, desired_count: u32) -> u32 {
     let part = || (desired_count * value).div_ceil(100);
     match kind {
         ThresholdType::Count => value,
-        ThresholdType::BoundedPercent => part().clamp(FEWEST, MOST),
+        ThresholdType::BoundedPercent => part().clamp(MIN_THRESHOLD, MAX_THRESHOLD),
         ThresholdType::UnboundedPercent => part().max(1),
     }
 }

@@ -9,7 +9,7 @@ use crate::Rejection;
 use crate::state::task::Task;
 use crate::state::task_definition::{NetworkMode, TaskDefinition};
 
-const MOST_ALIASES: usize = 50;
+const MAX_ALIASES: usize = 50;
 
 /// The Cloud Map service in which tasks are registered as instances.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -160,9 +160,9 @@ impl ServiceSettings {
                 definition.id
             ));
         }
-        if self.aliases().len() > MOST_ALIASES {
+        if self.aliases().len() > MAX_ALIASES {
             return refuse(format!(
-                "serviceConnectConfiguration may have at most {MOST_ALIASES} aliases."
+                "serviceConnectConfiguration may have at most {MAX_ALIASES} aliases."
             ));
         }
         let mappings = definition

@@ -64,7 +64,7 @@ impl Service {
     pub(crate) fn may_sleep(&self) -> bool {
         self.spec.desired_count > 0
             && self.dormancy.sleeping == 0
-            && self.deployment_under_way().is_none()
+            && self.deployment_in_progress().is_none()
             && self.deployments.len() == 1
     }
 }

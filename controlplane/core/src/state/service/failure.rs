@@ -39,7 +39,7 @@ impl fmt::Display for Failure {
 }
 
 /// The target of a rollback.
-pub(crate) struct WayBack {
+pub(crate) struct RollbackTarget {
     pub(crate) task_definition: TaskDefinitionId,
     /// The digests that its tags resolved to. The tags may now point to the failing image.
     pub(crate) images: Vec<ResolvedImage>,
@@ -80,7 +80,12 @@ impl Service {
     }
 
     /// A rollback has no steps: it waits for no hook and no bake time.
-    pub(crate) fn begin_rollback(&mut self, id: DeploymentId, way_back: WayBack, at: Timestamp) {
+    pub(crate) fn begin_rollback(
+        &mut self,
+        id: DeploymentId,
+        way_back: RollbackTarget,
+        at: Timestamp,
+    ) {
         self.spec.task_definition = way_back.task_definition;
         if let Some(connectivity) = way_back.connectivity {
             self.spec.settings = connectivity.within(&self.spec.settings);

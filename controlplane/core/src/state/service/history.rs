@@ -9,9 +9,9 @@ use super::{Deployment, RolloutState, Service, ServiceSpec};
 use crate::Timestamp;
 
 /// As in ECS.
-const KEPT_FOR: Duration = Duration::from_hours(90 * 24);
+const HISTORY_RETENTION: Duration = Duration::from_hours(90 * 24);
 /// Per-service limit. Every server holds the history in memory.
-const MOST_KEPT: usize = 1000;
+const MAX_HISTORY_ENTRIES: usize = 1000;
 
 /// Deadline for writing a receipt. Later counts would cover a different period. It also stops a new leader that has
 /// replayed an old log from writing receipts during an upgrade, when older servers cannot read them.
@@ -71,7 +71,7 @@ impl Service {
         }
         let mut spec = self.spec.clone();
         spec.settings.tags = Vec::new();
-        while self.history.len() >= MOST_KEPT
+        while self.history.len() >= MAX_HISTORY_ENTRIES
             || self
                 .history
                 .back()
@@ -89,6 +89,6 @@ impl Service {
 
 impl PastDeployment {
     fn has_expired(&self, now: Timestamp) -> bool {
-        now.since(self.deployment.updated_at) > KEPT_FOR
+        now.since(self.deployment.updated_at) > HISTORY_RETENTION
     }
 }

@@ -10,7 +10,7 @@ use crate::id::ContainerInstanceId;
 use crate::{ClusterState, Timestamp};
 
 /// After this timeout, the deployment proceeds without waiting for images.
-pub(crate) const LONGEST_WAIT: Duration = Duration::from_mins(10);
+pub(crate) const MAX_WAIT: Duration = Duration::from_mins(10);
 
 /// Which hosts still lack the images of a deployment.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -47,11 +47,11 @@ impl Deployment {
 impl Service {
     /// Returns the prefetch deadline while hosts are still pulling. Healthy tasks are not replaced during this wait.
     pub(crate) fn awaits_images(&self, state: &ClusterState, now: Timestamp) -> Option<Timestamp> {
-        let deployment = self.deployment_under_way()?;
+        let deployment = self.deployment_in_progress()?;
         let until = deployment.prefetch.as_ref()?.until;
         let mut hosts = deployment
             .prefetching_hosts()
             .filter_map(|host| state.container_instances.get(host));
-        (now.awaits(until, LONGEST_WAIT) && hosts.any(|host| host.takes_tasks())).then_some(until)
+        (now.awaits(until, MAX_WAIT) && hosts.any(|host| host.takes_tasks())).then_some(until)
     }
 }

@@ -8,10 +8,10 @@ use super::Service;
 use crate::Timestamp;
 
 /// The initial and maximum backoff.
-const FIRST_PAUSE: Duration = Duration::from_secs(1);
-const LONGEST_PAUSE: Duration = Duration::from_secs(15 * 60);
+const INITIAL_BACKOFF: Duration = Duration::from_secs(1);
+const MAX_BACKOFF: Duration = Duration::from_secs(15 * 60);
 /// Consecutive failures after which the service reports that it cannot start tasks.
-const FAILURES_WORTH_TELLING: u32 = 3;
+const FAILURE_REPORT_THRESHOLD: u32 = 3;
 
 /// Backoff state for task starts.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
@@ -38,7 +38,7 @@ impl Attempts {
         }
         self.failed = self.failed.saturating_add(1);
         self.retry_at = Some(at.after(pause_after(self.failed)));
-        self.failed == FAILURES_WORTH_TELLING
+        self.failed == FAILURE_REPORT_THRESHOLD
     }
 }
 
@@ -67,13 +67,13 @@ impl Service {
 }
 
 fn pause_after(failures: u32) -> Duration {
-    FIRST_PAUSE
+    INITIAL_BACKOFF
         .saturating_mul(
             1_u32
                 .checked_shl(failures.saturating_sub(1))
                 .unwrap_or(u32::MAX),
         )
-        .min(LONGEST_PAUSE)
+        .min(MAX_BACKOFF)
 }
 
 #[cfg(test)]
@@ -84,6 +84,6 @@ mod tests {
     fn pauses_double_up_to_a_quarter_of_an_hour() {
         assert_eq!(pause_after(1), Duration::from_secs(1));
         assert_eq!(pause_after(4), Duration::from_secs(8));
-        assert_eq!(pause_after(40), LONGEST_PAUSE);
+        assert_eq!(pause_after(40), MAX_BACKOFF);
     }
 }

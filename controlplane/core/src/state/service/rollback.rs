@@ -27,7 +27,7 @@ impl Service {
     #[must_use]
     pub fn rollback(&self) -> Option<Rollback<'_>> {
         let in_progress = self
-            .deployment_under_way()
+            .deployment_in_progress()
             .filter(|deployment| !deployment.progress.steps.is_empty());
         let stop = in_progress.and_then(|deployment| {
             let (source, _) = self

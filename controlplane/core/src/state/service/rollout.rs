@@ -7,13 +7,13 @@ use crate::Rejection;
 /// 100% of traffic in permille. ECS accepts shares in tenths of a percent.
 pub const ALL_TRAFFIC: u32 = 1000;
 
-const LONGEST_BAKE_SECONDS: u32 = 24 * 60 * 60;
+const MAX_BAKE_SECONDS: u32 = 24 * 60 * 60;
 const MAX_MIN_READY_SECONDS: u32 = 300;
-const LONGEST_HOOK_MINUTES: u32 = 14 * 24 * 60;
-const MOST_HOOKS: usize = 10;
-const MOST_ALARMS: usize = 100;
-const LONGEST_NAME: usize = 255;
-const LONGEST_HOOK_TEXT: usize = 4096;
+const MAX_HOOK_MINUTES: u32 = 14 * 24 * 60;
+const MAX_HOOKS: usize = 10;
+const MAX_ALARMS: usize = 100;
+const MAX_NAME_LENGTH: usize = 255;
+const MAX_HOOK_TEXT_LENGTH: usize = 4096;
 
 /// How traffic moves from the old revision to the new one.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
@@ -166,7 +166,7 @@ impl RolloutConfiguration {
 
     /// Returns whether a regression triggers a rollback rather than just a report.
     #[must_use]
-    pub fn rolls_back_when_worse(&self) -> bool {
+    pub fn rolls_back_on_regression(&self) -> bool {
         let is_gradual = matches!(
             self.strategy,
             Some(DeploymentStrategy::Canary | DeploymentStrategy::Linear)
@@ -188,7 +188,7 @@ impl RolloutConfiguration {
     /// trigger.
     pub(super) fn final_bake_seconds(&self) -> u32 {
         let for_alarms = self.enabled_alarms().map(|_| 300);
-        let for_analysis = self.rolls_back_when_worse().then_some(60);
+        let for_analysis = self.rolls_back_on_regression().then_some(60);
         // Describe calls return 0 for rolling services, and tools echo it back.
         let asked = self
             .bake_seconds
@@ -219,7 +219,7 @@ impl RolloutConfiguration {
         let steps = [self.canary, self.linear].into_iter().flatten();
         let mut bakes = steps.map(|step| step.bake_seconds).chain(self.bake_seconds);
         require(
-            bakes.all(|seconds| seconds <= LONGEST_BAKE_SECONDS),
+            bakes.all(|seconds| seconds <= MAX_BAKE_SECONDS),
             "A bake time must be 0 to 1440 minutes.",
         )?;
         require(
@@ -260,7 +260,7 @@ impl RolloutConfiguration {
         }
         if let Some(DeploymentAlarms { names, enable, .. }) = &self.alarms {
             let fit =
-                names.len() <= MOST_ALARMS && names.iter().all(|name| name.len() <= LONGEST_NAME);
+                names.len() <= MAX_ALARMS && names.iter().all(|name| name.len() <= MAX_NAME_LENGTH);
             require(
                 fit && !(*enable && names.is_empty()),
                 "alarmNames must have 1 to 100 names of at most 255 characters.",
@@ -268,7 +268,7 @@ impl RolloutConfiguration {
         }
         let hooks = self.hooks.as_deref().unwrap_or_default();
         require(
-            hooks.len() <= MOST_HOOKS,
+            hooks.len() <= MAX_HOOKS,
             "lifecycleHooks may have at most 10 entries.",
         )?;
         hooks.iter().try_for_each(Hook::check)
@@ -282,14 +282,14 @@ impl Hook {
             "A lifecycle hook must name 1 to 8 lifecycleStages.",
         )?;
         require(
-            (1..=LONGEST_HOOK_MINUTES).contains(&self.timeout_minutes),
+            (1..=MAX_HOOK_MINUTES).contains(&self.timeout_minutes),
             "timeoutInMinutes must be 1 to 20160.",
         )?;
         let mut texts = [&self.url, &self.details, &self.role_arn]
             .into_iter()
             .flatten();
         require(
-            texts.all(|text| text.len() <= LONGEST_HOOK_TEXT),
+            texts.all(|text| text.len() <= MAX_HOOK_TEXT_LENGTH),
             "hookTargetArn, hookDetails and roleArn may have at most 4096 bytes each.",
         )
     }

@@ -7,7 +7,7 @@ use std::collections::VecDeque;
 
 use serde::{Deserialize, Serialize};
 
-pub use super::MOST_TASKS;
+pub use super::MAX_TASKS;
 use super::{Service, ServiceStatus};
 use crate::Timestamp;
 use crate::id::{ClusterName, ServiceId, ServiceName};

@@ -9,9 +9,9 @@ use crate::state::placement::Constraint;
 use crate::state::task::TaskSettings;
 use crate::state::task_definition::{TaskDefinition, tag};
 
-const MOST_CAPACITY_PROVIDERS: usize = 20;
-const LARGEST_WEIGHT: u32 = 1_000;
-const LARGEST_BASE: u32 = 100_000;
+const MAX_CAPACITY_PROVIDERS: usize = 20;
+const MAX_WEIGHT: u32 = 1_000;
+const MAX_BASE: u32 = 100_000;
 
 /// The launch type shown to the user. Tasks always run on the cluster's own hosts.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
@@ -198,7 +198,7 @@ pub fn check_capacity(
             "Specifying both a launch type and capacity provider strategy is not supported. Remove one and try again.",
         ));
     }
-    if providers.len() > MOST_CAPACITY_PROVIDERS {
+    if providers.len() > MAX_CAPACITY_PROVIDERS {
         return Err(Rejection::invalid(
             "capacityProviderStrategy may have at most 20 entries.",
         ));
@@ -210,7 +210,7 @@ pub fn check_capacity(
                 "capacityProviderStrategy has an entry without capacityProvider.",
             ));
         }
-        if weight.unwrap_or(0) > LARGEST_WEIGHT || base.unwrap_or(0) > LARGEST_BASE {
+        if weight.unwrap_or(0) > MAX_WEIGHT || base.unwrap_or(0) > MAX_BASE {
             return Err(Rejection::invalid(format!(
                 "The weight of capacity provider {name} may be at most 1000, and its base at most 100000."
             )));

@@ -4,9 +4,9 @@ use serde::{Deserialize, Serialize};
 
 use crate::Rejection;
 
-const MOST: u32 = 1_000_000;
+const MAX_REQUESTS: u32 = 1_000_000;
 /// Clients will have timed out long before this.
-const LONGEST_WAIT: u32 = 300;
+const MAX_WAIT: u32 = 300;
 
 /// Concurrency and queue limits, applied per load balancer process.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -32,9 +32,13 @@ impl Default for Capacity {
 impl Capacity {
     pub(super) fn check(&self) -> Result<(), Rejection> {
         for (what, value, most) in [
-            ("requests_per_target", self.requests_per_target, MOST),
-            ("waiting", self.waiting, MOST),
-            ("waiting_seconds", self.waiting_seconds, LONGEST_WAIT),
+            (
+                "requests_per_target",
+                self.requests_per_target,
+                MAX_REQUESTS,
+            ),
+            ("waiting", self.waiting, MAX_REQUESTS),
+            ("waiting_seconds", self.waiting_seconds, MAX_WAIT),
         ] {
             if value > most {
                 return Err(Rejection::validation(format!(
@@ -54,7 +58,7 @@ mod tests {
     fn a_wait_is_bounded() {
         assert_eq!(Capacity::default().check(), Ok(()));
         let long = Capacity {
-            waiting_seconds: LONGEST_WAIT + 1,
+            waiting_seconds: MAX_WAIT + 1,
             ..Capacity::default()
         };
         let message = long.check().unwrap_err().message;

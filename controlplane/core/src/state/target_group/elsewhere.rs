@@ -10,12 +10,12 @@ use crate::id::TargetGroupName;
 use crate::state::ClusterState;
 use crate::{Exception, Rejection};
 
-const MOST_ADDRESSES: usize = 32;
+const MAX_ADDRESSES: usize = 32;
 const MAX_REGISTERED: usize = 1000;
 
 /// A group's destinations other than its tasks.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Elsewhere {
+pub struct ExternalTargets {
     /// Listeners of another control plane, which are the group's targets.
     pub remote: BTreeSet<SocketAddr>,
     /// The `Host` header for health checks, which remote rules match on. Defaults to the target's address if empty.
@@ -28,7 +28,7 @@ pub struct Elsewhere {
 }
 
 impl ClusterState {
-    pub(crate) fn check_elsewhere(
+    pub(crate) fn check_external_targets(
         &self,
         name: &TargetGroupName,
         spec: &TargetGroupSpec,
@@ -38,7 +38,7 @@ impl ClusterState {
                 "target group '{name}' {why}"
             )))
         };
-        let Elsewhere {
+        let ExternalTargets {
             remote,
             failover,
             registered,
@@ -59,9 +59,9 @@ impl ClusterState {
         if !spec.protocol.is_http() {
             return refuse("uses TCP; remote addresses and failover require HTTP or HTTPS");
         }
-        if remote.len() > MOST_ADDRESSES {
+        if remote.len() > MAX_ADDRESSES {
             return refuse(&format!(
-                "may have at most {MOST_ADDRESSES} remote addresses"
+                "may have at most {MAX_ADDRESSES} remote addresses"
             ));
         }
         let mut used = self.balancers().flat_map(|(_, one)| one.target_groups());

@@ -6,8 +6,8 @@ use crate::Rejection;
 use crate::state::token::is_token;
 
 /// ALB: a week, in seconds.
-pub(crate) const LONGEST_STICKINESS: u32 = 604_800;
-const LONGEST_COOKIE_NAME: usize = 128;
+pub(crate) const MAX_STICKINESS: u32 = 604_800;
+const MAX_COOKIE_NAME_LENGTH: usize = 128;
 
 /// Settings that pin a client to its first target.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -44,9 +44,9 @@ impl Stickiness {
                 self.application_duration,
             ),
         ] {
-            if !(1..=LONGEST_STICKINESS).contains(&seconds) {
+            if !(1..=MAX_STICKINESS).contains(&seconds) {
                 return Err(Rejection::validation(format!(
-                    "{key} must be 1 to {LONGEST_STICKINESS}, not {seconds}"
+                    "{key} must be 1 to {MAX_STICKINESS}, not {seconds}"
                 )));
             }
         }
@@ -57,9 +57,9 @@ impl Stickiness {
             ));
         }
         // The name must be a token (RFC 6265 4.1.1). It is empty when the load balancer's own cookie is used.
-        if name.len() > LONGEST_COOKIE_NAME || !(name.is_empty() || is_token(name)) {
+        if name.len() > MAX_COOKIE_NAME_LENGTH || !(name.is_empty() || is_token(name)) {
             return Err(Rejection::validation(format!(
-                "stickiness.app_cookie.cookie_name '{name}' is not a valid cookie name of at most {LONGEST_COOKIE_NAME} characters"
+                "stickiness.app_cookie.cookie_name '{name}' is not a valid cookie name of at most {MAX_COOKIE_NAME_LENGTH} characters"
             )));
         }
         if name.starts_with("AWSALB") {

@@ -1,4 +1,4 @@
-//! Applies task status reports from agents and load balancers.
+//! An agent's report of a task's status.
 
 use std::net::Ipv4Addr;
 
@@ -42,7 +42,7 @@ impl Task {
 
     /// Returns the stop reason, including each container's exit code and reason.
     #[must_use]
-    pub fn why_it_ended(&self) -> String {
+    pub fn detailed_stop_reason(&self) -> String {
         let reason = self.stopped_reason.as_deref().unwrap_or("Task stopped");
         let left = |container: &Container| {
             let code = container.exit_code.map(|code| format!("exit code {code}"));
@@ -60,7 +60,7 @@ impl Task {
         format!("{reason} ({})", containers.join("; "))
     }
 
-    /// Rewords its stop reason, or [`Self::why_it_ended`], for `ctl` and the console.
+    /// Rewords its stop reason, or [`Self::detailed_stop_reason`], for `ctl` and the console.
     #[must_use]
     pub fn reworded(&self, reason: &str) -> String {
         let deployment = self.service.as_ref().map(|of| of.deployment.to_string());

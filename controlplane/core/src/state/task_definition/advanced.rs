@@ -10,11 +10,11 @@ use super::validate::refuse;
 use super::{IpcMode, LinuxParameters, MountPoint, NetworkMode, NewTaskDefinition, VolumeFrom};
 use crate::Rejection;
 
-const MOST_ENVIRONMENT_FILES: usize = 10;
-const MOST_IGNORED_EXIT_CODES: usize = 50;
+const MAX_ENVIRONMENT_FILES: usize = 10;
+const MAX_IGNORED_EXIT_CODES: usize = 50;
 /// Limit for each of the other lists.
-const MOST_ENTRIES: usize = 100;
-const LONGEST_HOSTNAME: usize = 253;
+const MAX_ENTRIES: usize = 100;
+const MAX_HOSTNAME_LENGTH: usize = 253;
 const ULIMITS: [&str; 15] = [
     "core",
     "cpu",
@@ -162,10 +162,8 @@ impl AdvancedParameters {
             ("ulimits", self.ulimits.len()),
             ("mountPoints", self.mount_points.len()),
         ];
-        if let Some((name, _)) = lists.iter().find(|(_, length)| *length > MOST_ENTRIES) {
-            return invalid(&format!(
-                "'{name}' may have at most {MOST_ENTRIES} entries."
-            ));
+        if let Some((name, _)) = lists.iter().find(|(_, length)| *length > MAX_ENTRIES) {
+            return invalid(&format!("'{name}' may have at most {MAX_ENTRIES} entries."));
         }
         if task.network_mode != NetworkMode::Bridge && !self.links.is_empty() {
             return invalid(
@@ -192,7 +190,7 @@ impl AdvancedParameters {
                 ));
             }
         }
-        if self.environment_files.len() > MOST_ENVIRONMENT_FILES {
+        if self.environment_files.len() > MAX_ENVIRONMENT_FILES {
             return invalid("'environmentFiles' may have at most 10 files.");
         }
         let no_object = |arn: &&String| !arn.starts_with("arn:") || !arn.contains(":s3:");
@@ -205,7 +203,7 @@ impl AdvancedParameters {
             return invalid("'startTimeout' must be at least 2 seconds.");
         }
         if let Some(policy) = &self.restart_policy {
-            if policy.ignored_exit_codes.len() > MOST_IGNORED_EXIT_CODES {
+            if policy.ignored_exit_codes.len() > MAX_IGNORED_EXIT_CODES {
                 return invalid("'restartPolicy.ignoredExitCodes' may have at most 50 codes.");
             }
             let period = policy.restart_attempt_period;
@@ -308,5 +306,5 @@ fn check_system_control(name: &str, task: &NewTaskDefinition) -> Result<(), Stri
 
 pub(super) fn is_hostname(text: &str) -> bool {
     let allowed = |character: char| character.is_ascii_alphanumeric() || "-_.".contains(character);
-    (1..=LONGEST_HOSTNAME).contains(&text.len()) && text.chars().all(allowed)
+    (1..=MAX_HOSTNAME_LENGTH).contains(&text.len()) && text.chars().all(allowed)
 }

@@ -83,7 +83,7 @@ const MOUNT_OPTIONS: [&str; 38] = [
     "nr_blocks",
 ];
 const PERMISSIONS: [&str; 3] = ["read", "write", "mknod"];
-const MOST_DEVICES: usize = 100;
+const MAX_DEVICES: usize = 100;
 
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 #[serde(default)]
@@ -127,7 +127,7 @@ impl LinuxParameters {
                 "'linuxParameters.capabilities' has '{name}', which is not a capability; use names like NET_ADMIN, without CAP_."
             ));
         }
-        if self.devices.len() > MOST_DEVICES || self.tmpfs.len() > MOST_DEVICES {
+        if self.devices.len() > MAX_DEVICES || self.tmpfs.len() > MAX_DEVICES {
             return Err("'linuxParameters' may have at most 100 'devices' and 'tmpfs'.".to_owned());
         }
         for device in &self.devices {

@@ -94,9 +94,10 @@ impl TaskDefinition {
             || !content.volumes.is_empty()
             || content.containers.iter().any(|one| {
                 let check = one.health_check.as_ref();
-                let asks_port = check.and_then(|check| check.command.first());
-                let asks_port = asks_port.is_some_and(|kind| !kind.starts_with("CMD"));
-                asks_port || !one.advanced.is_empty()
+                let is_port_probe_target = check.and_then(|check| check.command.first());
+                let is_port_probe_target =
+                    is_port_probe_target.is_some_and(|kind| !kind.starts_with("CMD"));
+                is_port_probe_target || !one.advanced.is_empty()
             });
         let extended =
             !content.networks().is_empty() || content.container_extensions().next().is_some();

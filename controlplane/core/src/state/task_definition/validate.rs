@@ -7,13 +7,13 @@ use crate::state::placement::{Constraint, check_constraints};
 use crate::{Cause, Rejection};
 
 const MAX_STORAGE_GIB: u32 = 65_536;
-const MOST_CONTAINERS: usize = 10;
-const LONGEST_NAME: usize = 255;
+const MAX_CONTAINERS: usize = 10;
+const MAX_NAME_LENGTH: usize = 255;
 /// The smallest hard limit, in MiB, that a container runtime accepts.
-const LEAST_MEMORY_MIB: u32 = 4;
-const MOST_CPU_UNITS: u32 = 262_144;
+const MIN_MEMORY_MIB: u32 = 4;
+const MAX_CPU_UNITS: u32 = 262_144;
 /// Applies only to Fargate definitions.
-const LONGEST_STOP_TIMEOUT: u32 = 120;
+const MAX_STOP_TIMEOUT: u32 = 120;
 
 impl NewTaskDefinition {
     /// Checks everything that can be known before a task is placed.
@@ -30,7 +30,7 @@ impl NewTaskDefinition {
         if self.containers.is_empty() {
             return refuse("Container definitions should not be null or empty.");
         }
-        if self.containers.len() > MOST_CONTAINERS {
+        if self.containers.len() > MAX_CONTAINERS {
             return refuse("containerDefinitions may have at most 10 containers.");
         }
         if !self.containers.iter().any(|container| container.essential) {
@@ -79,10 +79,10 @@ impl NewTaskDefinition {
         if container.image.is_empty() {
             return refuse("Container.image should not be null or empty.");
         }
-        if container.image.len() > LONGEST_NAME {
+        if container.image.len() > MAX_NAME_LENGTH {
             return invalid("'image' may have at most 255 characters.");
         }
-        if container.cpu_units > MOST_CPU_UNITS {
+        if container.cpu_units > MAX_CPU_UNITS {
             return invalid("'cpu' may be at most 262144 units.");
         }
         match (container.memory_mib, container.memory_reservation_mib) {
@@ -95,7 +95,7 @@ impl NewTaskDefinition {
             (Some(memory), Some(reservation)) if memory < reservation => {
                 return invalid("The 'memory' must be greater than 'memoryReservation'.");
             }
-            (Some(memory), _) if memory < LEAST_MEMORY_MIB => {
+            (Some(memory), _) if memory < MIN_MEMORY_MIB => {
                 return invalid("'memory' must be at least 4 MiB.");
             }
             (Some(_) | None, Some(_) | None) => {}
@@ -103,7 +103,7 @@ impl NewTaskDefinition {
         let fargate = self.requires_compatibilities.iter();
         if container
             .stop_timeout
-            .is_some_and(|seconds| seconds > LONGEST_STOP_TIMEOUT)
+            .is_some_and(|seconds| seconds > MAX_STOP_TIMEOUT)
             && fargate.clone().any(|one| one == "FARGATE")
         {
             return invalid("'stopTimeout' may be at most 120 seconds on Fargate.");
@@ -202,7 +202,7 @@ impl NewTaskDefinition {
             }
         }
         if let Some(memory) = self.memory_mib {
-            if memory < LEAST_MEMORY_MIB {
+            if memory < MIN_MEMORY_MIB {
                 return refuse("Invalid 'memory' setting for task. It must be at least 4 MiB.");
             }
             // On Fargate, hard limits may add up to more than the task's limit, which still applies to all containers together.
@@ -257,7 +257,7 @@ fn check_health_check(
     let sound = match kind {
         Some("CMD") => has_words,
         Some("CMD-SHELL") => check.command.len() == 2,
-        Some("HTTP" | "TCP" | "GRPC") => asks_port(&check.command[1..]),
+        Some("HTTP" | "TCP" | "GRPC") => is_port_probe_target(&check.command[1..]),
         // ECS also accepts a command without `CMD`. Any other word that starts with `CMD` is a typo.
         Some(word) => !word.is_empty() && !word.to_ascii_uppercase().starts_with("CMD"),
         None => false,
@@ -288,7 +288,7 @@ fn check_health_check(
 }
 
 /// `:PORT` or `:PORT/PATH`
-fn asks_port(words: &[String]) -> bool {
+fn is_port_probe_target(words: &[String]) -> bool {
     let [target] = words else { return false };
     let port = target
         .strip_prefix(':')
@@ -300,7 +300,7 @@ fn asks_port(words: &[String]) -> bool {
 /// Returns whether `text` is a name as ECS allows it: 1 to 255 letters, digits, `-` and `_`.
 pub(crate) fn is_name(text: &str) -> bool {
     let allowed = |character: char| character.is_ascii_alphanumeric() || "-_".contains(character);
-    (1..=LONGEST_NAME).contains(&text.len()) && text.chars().all(allowed)
+    (1..=MAX_NAME_LENGTH).contains(&text.len()) && text.chars().all(allowed)
 }
 
 pub(super) fn refuse<T>(message: impl Into<String>) -> Result<T, Rejection> {

@@ -10,7 +10,7 @@ use super::{ContainerDefinition, EfsVolume, NewTaskDefinition};
 use crate::Rejection;
 use crate::state::volume::policy::{self, PER_REPLICA};
 
-const MOST_VOLUMES: usize = 100;
+const MAX_VOLUMES: usize = 100;
 
 /// A volume mount in a container.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -124,7 +124,7 @@ impl NewTaskDefinition {
             .iter()
             .filter_map(|volume| match &volume.source {
                 VolumeSource::Docker(docker)
-                    if docker.shared == Some(true) && !docker.is_elsewhere() =>
+                    if docker.shared == Some(true) && !docker.is_remote_mount() =>
                 {
                     Some(volume.name.as_str())
                 }
@@ -189,7 +189,7 @@ impl NewTaskDefinition {
     }
 
     pub(super) fn check_volumes(&self) -> Result<(), Rejection> {
-        if self.volumes.len() > MOST_VOLUMES {
+        if self.volumes.len() > MAX_VOLUMES {
             return refuse("volumes may have at most 100 volumes.");
         }
         let mut names = BTreeSet::new();
@@ -258,7 +258,7 @@ impl NewTaskDefinition {
 
 impl DockerVolume {
     fn is_per_replica(&self) -> bool {
-        self.shared == Some(true) && !self.is_elsewhere() && policy::is_per_replica(&self.labels)
+        self.shared == Some(true) && !self.is_remote_mount() && policy::is_per_replica(&self.labels)
     }
 
     /// Validates Roadstead's own labels. `apply` does not call this, because older versions accepted any label.
@@ -291,7 +291,7 @@ impl DockerVolume {
     }
 
     /// Returns whether this is a remote volume that every host can mount.
-    fn is_elsewhere(&self) -> bool {
+    fn is_remote_mount(&self) -> bool {
         let options = self.driver_opts.get("o").map_or("", String::as_str);
         let mut options = options.split(',');
         let bound = options.any(|one| one == "bind" || one == "rbind");

@@ -8,7 +8,7 @@ use roadstead_core::state::document::{DocumentId, DocumentKind};
 use roadstead_core::state::load_balancer::LoadBalancerSettings;
 use roadstead_core::state::role::{self, RoleChange};
 use roadstead_core::state::service::CapacityProvider;
-use roadstead_core::state::tagged::Tagged;
+use roadstead_core::state::tagged::TaggedResource;
 
 use super::{World, cluster};
 
@@ -100,7 +100,7 @@ impl World {
             before: LoadBalancerSettings::default(),
         });
         self.must(&Command::Tag {
-            resource: Tagged::LoadBalancer(balancer),
+            resource: TaggedResource::LoadBalancer(balancer),
             added: vec![("team".into(), "a".into())],
             removed: Vec::new(),
         });

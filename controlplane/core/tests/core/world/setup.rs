@@ -25,8 +25,8 @@ use roadstead_core::state::service::{
     ServiceSpec,
 };
 use roadstead_core::state::target_group::{
-    Algorithm, Capacity, Declared, HealthCheckProtocol, ProtocolVersion, ProxyProtocol, Stickiness,
-    TargetGroupSpec, TargetHealthCheck, TargetProtocol,
+    Algorithm, Capacity, DeclaredTargetSettings, HealthCheckProtocol, ProtocolVersion,
+    ProxyProtocol, Stickiness, TargetGroupSpec, TargetHealthCheck, TargetProtocol,
 };
 use roadstead_core::state::task::{ContainerOverride, NewTask, Size, TaskSettings};
 use roadstead_core::state::task_definition::{
@@ -391,7 +391,7 @@ impl World {
                 kind: Some(ParameterKind::String),
                 description: None,
                 value: sealed(),
-                declared: parameter::Declared::default(),
+                declared: parameter::DeclaredParameterSettings::default(),
             },
             overwrite: false,
             at,
@@ -433,7 +433,7 @@ impl World {
             capacity: Capacity::default(),
             prefers_own_zone: false,
             elsewhere: Default::default(),
-            declared: Declared::default(),
+            declared: DeclaredTargetSettings::default(),
         };
         self.must(&Command::CreateTargetGroup {
             name: group(),

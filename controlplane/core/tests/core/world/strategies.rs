@@ -1,6 +1,6 @@
 //! Gives `web` two target groups, and simulates user actions and load balancer reports during its deployments.
 
-use roadstead_core::deployment::{Outside, Reported, monitor};
+use roadstead_core::deployment::{BalancerReports, PassInputs, monitor};
 use roadstead_core::id::{DeploymentId, TargetGroupName, TaskId};
 use roadstead_core::state::service::comparison::{Comparison, Summary, Verdict};
 use roadstead_core::state::service::{
@@ -14,7 +14,7 @@ use super::{Ids, World, group, service_id};
 
 struct Seen<'a>(Ids<'a>, Verdict);
 
-impl Outside for Seen<'_> {
+impl PassInputs for Seen<'_> {
     fn task_id(&mut self) -> TaskId {
         self.0.task_id()
     }
@@ -28,7 +28,7 @@ impl Outside for Seen<'_> {
     }
 }
 
-impl Reported for Seen<'_> {
+impl BalancerReports for Seen<'_> {
     fn compare(&self, _: &Deployment, _: TrafficAnalysis) -> Option<Comparison> {
         let [new, old] = [9, 0].map(|errors| Summary {
             requests: 100,

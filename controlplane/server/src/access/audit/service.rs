@@ -18,7 +18,7 @@ use tonic::{Request, Response, Status};
 use super::Audit;
 
 const DEFAULT_RESULTS: u32 = 50;
-const MOST_RESULTS: u32 = 10_000;
+const MAX_RESULTS: u32 = 10_000;
 const DEADLINE: Duration = Duration::from_secs(8);
 
 impl Audit {
@@ -112,9 +112,9 @@ impl Audit {
 
 fn most(request: &ReadAuditRequest) -> Result<usize, Status> {
     match request.max_results.unwrap_or(DEFAULT_RESULTS) {
-        most @ 1..=MOST_RESULTS => Ok(most as usize),
+        most @ 1..=MAX_RESULTS => Ok(most as usize),
         _ => Err(Status::invalid_argument(format!(
-            "maxResults must be 1 to {MOST_RESULTS}"
+            "maxResults must be 1 to {MAX_RESULTS}"
         ))),
     }
 }

@@ -23,9 +23,9 @@ use super::Audit;
 use crate::config::AuditDestination;
 use crate::webhook;
 
-const AT_ONCE: usize = 1000;
+const BATCH_SIZE: usize = 1000;
 const BETWEEN_BATCHES: Duration = Duration::from_millis(500);
-const LONGEST_PAUSE: Duration = Duration::from_secs(30);
+const MAX_PAUSE: Duration = Duration::from_secs(30);
 const DEADLINE: Duration = Duration::from_secs(10);
 const SYSLOG_PORT: u16 = 514;
 /// Facility 13, "log audit", with severity 6, "informational" (RFC 5424 6.2.1).
@@ -36,10 +36,10 @@ type Failure = Box<dyn Error + Send + Sync>;
 impl Audit {
     /// Ships for as long as it is polled.
     pub(super) async fn ship(&self, destination: &AuditDestination) {
-        let mut pauses = Backoff::new(BETWEEN_BATCHES, LONGEST_PAUSE);
+        let mut pauses = Backoff::new(BETWEEN_BATCHES, MAX_PAUSE);
         loop {
             match self.ship_some(destination).await {
-                Ok(AT_ONCE) => {}
+                Ok(BATCH_SIZE) => {}
                 Ok(_) => {
                     pauses.reset();
                     sleep(BETWEEN_BATCHES).await;
@@ -83,7 +83,7 @@ fn unshipped(directory: &Path, cursor: &Path) -> io::Result<VecDeque<(u64, Strin
             return ControlFlow::Break(());
         }
         events.push_front((position, line.to_owned()));
-        events.truncate(AT_ONCE);
+        events.truncate(BATCH_SIZE);
         ControlFlow::Continue(())
     })?;
     Ok(events)

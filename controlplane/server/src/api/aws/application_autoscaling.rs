@@ -219,7 +219,7 @@ struct DescribeScalableTargetsRequest {
 
 #[derive(Debug, Serialize)]
 #[serde(rename_all = "PascalCase")]
-struct Described {
+struct ScalableTargetDescription {
     service_namespace: &'static str,
     resource_id: String,
     scalable_dimension: &'static str,
@@ -236,7 +236,7 @@ struct Described {
 #[derive(Debug, Serialize)]
 #[serde(rename_all = "PascalCase")]
 struct DescribeScalableTargetsResponse {
-    scalable_targets: Vec<Described>,
+    scalable_targets: Vec<ScalableTargetDescription>,
 }
 
 async fn describe(
@@ -251,7 +251,7 @@ async fn describe(
     let wanted = &request.resource_ids;
     let targets = document::readable::<ScalableTarget>(&state).into_iter();
     let targets = targets.filter(|one| wanted.is_empty() || wanted.contains(&one.resource));
-    let targets = targets.map(|one| Described {
+    let targets = targets.map(|one| ScalableTargetDescription {
         service_namespace: NAMESPACE,
         scalable_dimension: DIMENSION,
         min_capacity: one.least,

@@ -21,7 +21,7 @@ use crate::error::Refusal;
 use crate::store::document;
 
 /// Per-request limit.
-const MOST_NAMES: usize = 100;
+const MAX_NAMES: usize = 100;
 const MAX_RECORDS: i32 = 100;
 /// The name of the previous page's last alarm follows.
 const TOKEN_PREFIX: &str = "after:";
@@ -234,7 +234,7 @@ struct DeleteAlarmsRequest {
 }
 
 async fn delete(api: &Api, request: DeleteAlarmsRequest) -> Result<Nothing, Refusal> {
-    within(request.alarm_names.len(), MOST_NAMES, "AlarmNames")?;
+    within(request.alarm_names.len(), MAX_NAMES, "AlarmNames")?;
     for name in &request.alarm_names {
         // AWS ignores unknown alarm names.
         let deleted = document::change(api, name, |state, _: Option<Alarm>| {

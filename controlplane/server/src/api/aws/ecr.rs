@@ -22,7 +22,7 @@ use serde_json::Value;
 
 use super::without_nulls;
 use crate::api::aws::Nothing;
-use crate::api::page::{Wanted, page};
+use crate::api::page::{PaginationParams, page};
 use crate::api::{Api, operations};
 use crate::clock;
 use crate::convert::tag::{Tag, pairs};
@@ -69,7 +69,7 @@ operations! {
 
 #[derive(Debug, Serialize)]
 #[serde(rename_all = "camelCase")]
-struct Described {
+struct EcrRepositoryDescription {
     repository_arn: String,
     registry_id: String,
     repository_name: String,
@@ -84,12 +84,12 @@ struct Described {
 
 #[derive(Debug, Serialize)]
 struct OneRepository {
-    repository: Described,
+    repository: EcrRepositoryDescription,
 }
 
-fn told(state: &ClusterState, host: &str, repository: &Repository) -> Described {
+fn told(state: &ClusterState, host: &str, repository: &Repository) -> EcrRepositoryDescription {
     let name = &repository.name;
-    Described {
+    EcrRepositoryDescription {
         repository_arn: arn(state, name),
         registry_id: state.identity.account.clone(),
         repository_name: name.clone(),
@@ -130,7 +130,7 @@ fn page_of<T>(
     let mut items: BTreeMap<_, _> = items.collect();
     let (keys, next) = page(
         items.keys().cloned(),
-        &Wanted::hundred(token, most.map(|most| most.min(100))),
+        &PaginationParams::hundred(token, most.map(|most| most.min(100))),
     )?;
     Ok((
         keys.iter().filter_map(|key| items.remove(key)).collect(),
@@ -213,7 +213,7 @@ struct DescribeRepositoriesRequest {
 #[derive(Debug, Serialize)]
 #[serde(rename_all = "camelCase")]
 struct DescribeRepositoriesResponse {
-    repositories: Vec<Described>,
+    repositories: Vec<EcrRepositoryDescription>,
     #[serde(skip_serializing_if = "Option::is_none")]
     next_token: Option<String>,
 }
@@ -227,7 +227,7 @@ async fn describe(
     let (names, next_token) = if request.repository_names.is_empty() {
         let names = state.documents_of(DocumentKind::Repository);
         let most = request.max_results.map(|most| most.min(100));
-        let wanted = Wanted::hundred(request.next_token.as_deref(), most);
+        let wanted = PaginationParams::hundred(request.next_token.as_deref(), most);
         page(names.map(|(name, _)| name.to_owned()), &wanted)?
     } else {
         (request.repository_names, None)
@@ -281,7 +281,7 @@ struct PutImageScanningConfigurationRequest {
 /// The response to reading or changing a repository setting.
 #[derive(Debug, Default, Serialize)]
 #[serde(rename_all = "camelCase")]
-struct Said {
+struct RepositorySettingResponse {
     registry_id: String,
     repository_name: String,
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -294,18 +294,18 @@ struct Said {
     policy_text: Option<String>,
 }
 
-fn said(api: &Api, repository: &Repository) -> Said {
-    Said {
+fn said(api: &Api, repository: &Repository) -> RepositorySettingResponse {
+    RepositorySettingResponse {
         registry_id: api.newest().identity.account.clone(),
         repository_name: repository.name.clone(),
-        ..Said::default()
+        ..RepositorySettingResponse::default()
     }
 }
 
 async fn put_scanning(
     api: &Api,
     request: PutImageScanningConfigurationRequest,
-) -> Result<Said, Refusal> {
+) -> Result<RepositorySettingResponse, Refusal> {
     let name = given(request.repository_name.as_deref(), "repositoryName")?;
     let scanning = request.image_scanning_configuration.unwrap_or_default();
     let changed = change(api, name, |repository| {
@@ -313,7 +313,7 @@ async fn put_scanning(
         Ok(())
     });
     let repository = changed.await?;
-    Ok(Said {
+    Ok(RepositorySettingResponse {
         image_scanning_configuration: Some(repository.scanning.clone()),
         ..said(api, &repository)
     })
@@ -329,7 +329,10 @@ struct PutImageTagMutabilityRequest {
     _registry_id: Option<String>,
 }
 
-async fn put_mutability(api: &Api, request: PutImageTagMutabilityRequest) -> Result<Said, Refusal> {
+async fn put_mutability(
+    api: &Api,
+    request: PutImageTagMutabilityRequest,
+) -> Result<RepositorySettingResponse, Refusal> {
     let name = given(request.repository_name.as_deref(), "repositoryName")?;
     let (mutability, exclusions) = (
         request.image_tag_mutability,
@@ -339,7 +342,7 @@ async fn put_mutability(api: &Api, request: PutImageTagMutabilityRequest) -> Res
         Ok(repository.set_mutability(mutability.as_deref(), &exclusions)?)
     });
     let repository = changed.await?;
-    Ok(Said {
+    Ok(RepositorySettingResponse {
         image_tag_mutability: Some(repository.mutability.clone()),
         ..said(api, &repository)
     })

@@ -11,7 +11,7 @@ mod target_group;
 pub(in crate::api) mod tls_policy;
 
 use roadstead_core::Command;
-use roadstead_core::state::tagged::Tagged;
+use roadstead_core::state::tagged::TaggedResource;
 use roadstead_proto::elb as wire;
 
 use crate::api::operations;
@@ -55,7 +55,7 @@ operations! {
 }
 
 /// Returns the command that tags a new resource, if there are any tags.
-pub(in crate::api) fn tags(resource: Tagged, tags: Vec<wire::Tag>) -> Option<Command> {
+pub(in crate::api) fn tags(resource: TaggedResource, tags: Vec<wire::Tag>) -> Option<Command> {
     let tags = tags.into_iter();
     let pair = |tag: wire::Tag| (tag.key.unwrap_or_default(), tag.value.unwrap_or_default());
     let added: Vec<_> = tags.map(pair).collect();

@@ -12,7 +12,7 @@ use std::collections::BTreeMap;
 
 use roadstead_core::state::document::{Document, DocumentKind};
 use roadstead_core::state::log_group::LogGroup as Kept;
-use roadstead_core::state::tagged::Tagged;
+use roadstead_core::state::tagged::TaggedResource;
 use roadstead_core::{ClusterState, Command, Exception, Rejection};
 use serde::{Deserialize, Serialize};
 
@@ -253,7 +253,7 @@ struct TagResourceRequest {
 
 async fn tag(api: &Api, request: TagResourceRequest) -> Result<Nothing, Refusal> {
     let command = Command::Tag {
-        resource: Tagged::LogGroup(of_arn(request.resource_arn.as_deref())?),
+        resource: TaggedResource::LogGroup(of_arn(request.resource_arn.as_deref())?),
         added: request.tags.into_iter().collect(),
         removed: Vec::new(),
     };
@@ -270,7 +270,7 @@ struct UntagResourceRequest {
 
 async fn untag(api: &Api, request: UntagResourceRequest) -> Result<Nothing, Refusal> {
     let command = Command::Tag {
-        resource: Tagged::LogGroup(of_arn(request.resource_arn.as_deref())?),
+        resource: TaggedResource::LogGroup(of_arn(request.resource_arn.as_deref())?),
         added: Vec::new(),
         removed: request.tag_keys,
     };

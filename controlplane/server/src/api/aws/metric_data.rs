@@ -23,9 +23,9 @@ operations! {
     }
 }
 
-const MOST_DIMENSIONS: usize = 30;
-const LONGEST_NAME: usize = 255;
-const LONGEST_VALUE: usize = 1024;
+const MAX_DIMENSIONS: usize = 30;
+const MAX_NAME_LENGTH: usize = 255;
+const MAX_VALUE_LENGTH: usize = 1024;
 
 #[derive(Debug, Default, Serialize, Deserialize)]
 #[serde(rename_all = "PascalCase", default)]
@@ -63,7 +63,7 @@ async fn list(api: &Api, request: ListMetricsRequest) -> Result<ListMetricsRespo
         Some("PT3H") => 3,
         Some(_) => return Err(invalid("RecentlyActive must be PT3H.")),
     };
-    at_most(request.dimensions.len(), MOST_DIMENSIONS, "Dimensions")?;
+    at_most(request.dimensions.len(), MAX_DIMENSIONS, "Dimensions")?;
     let since = metrics::now().saturating_sub(hours * 3600);
     let listed = api.services.metrics.read(move |store| {
         let fits = |wanted: Option<&str>, text: &str| wanted.is_none_or(|wanted| wanted == text);
@@ -97,20 +97,23 @@ async fn list(api: &Api, request: ListMetricsRequest) -> Result<ListMetricsRespo
 
 /// Checks the name of a metric against CloudWatch's limits.
 fn named(namespace: &str, name: &str, given: &[Dimension]) -> Result<cloudwatch::Metric, Refusal> {
-    at_most(given.len(), MOST_DIMENSIONS, "Dimensions")?;
+    at_most(given.len(), MAX_DIMENSIONS, "Dimensions")?;
     let mut dimensions = cloudwatch::Dimensions::new();
     for Dimension { name, value } in given {
-        let value = text(value, LONGEST_VALUE, "The Value of a dimension")?;
+        let value = text(value, MAX_VALUE_LENGTH, "The Value of a dimension")?;
         if dimensions
-            .insert(text(name, LONGEST_NAME, "The Name of a dimension")?, value)
+            .insert(
+                text(name, MAX_NAME_LENGTH, "The Name of a dimension")?,
+                value,
+            )
             .is_some()
         {
             return Err(invalid(format!("Dimension {name} is given twice.")));
         }
     }
     Ok(cloudwatch::Metric {
-        namespace: text(namespace, LONGEST_NAME, "Namespace")?,
-        name: text(name, LONGEST_NAME, "MetricName")?,
+        namespace: text(namespace, MAX_NAME_LENGTH, "Namespace")?,
+        name: text(name, MAX_NAME_LENGTH, "MetricName")?,
         dimensions,
     })
 }

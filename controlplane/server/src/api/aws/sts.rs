@@ -3,7 +3,7 @@
 mod session;
 
 use roadstead_core::ClusterState;
-use roadstead_core::policy::{Context, Decision, Taker};
+use roadstead_core::policy::{Context, Decision, RequestPrincipal};
 use roadstead_core::state::principal::{Principal, Session};
 use roadstead_core::state::role::Role;
 use roadstead_wire::Fault;
@@ -26,8 +26,8 @@ operations! {
     }
 }
 
-const SHORTEST: i32 = 900;
-const USUAL: i32 = 3600;
+const MIN_SESSION_SECONDS: i32 = 900;
+const DEFAULT_SESSION_SECONDS: i32 = 3600;
 const MAX_POLICY_ARNS: usize = 10;
 /// Limit on the combined size of the session policies, which are embedded in the session token.
 const MAX_POLICY_BYTES: usize = 2048;
@@ -123,7 +123,7 @@ async fn assume_role(api: &Api, request: AssumeRoleRequest) -> Result<AssumeRole
         know("sts:ExternalId", id);
     }
     let names = api.context.caller.names(&state);
-    let taker = Taker {
+    let taker = RequestPrincipal {
         kind: "AWS",
         names: &names,
     };
@@ -175,7 +175,7 @@ fn check_policies(api: &Api, state: &ClusterState, session: &Session) -> Result<
     session
         .policy_arns
         .iter()
-        .try_for_each(|arn| managed_policy::check_there(state, arn))
+        .try_for_each(|arn| managed_policy::check_policy_exists(state, arn))
 }
 
 /// Issues credentials for an already authorized session.
@@ -193,11 +193,11 @@ async fn begin(
         let text = "RoleSessionName must have 2 to 64 letters, digits and _+=,.@-";
         return Err(refuse(text.to_owned()));
     }
-    let duration = duration.unwrap_or(USUAL);
+    let duration = duration.unwrap_or(DEFAULT_SESSION_SECONDS);
     let longest = i32::try_from(role.max_session_seconds).unwrap_or(i32::MAX);
-    if !(SHORTEST..=longest).contains(&duration) {
+    if !(MIN_SESSION_SECONDS..=longest).contains(&duration) {
         return Err(refuse(format!(
-            "The requested DurationSeconds must be {SHORTEST} to the MaxSessionDuration set for this role, {longest}"
+            "The requested DurationSeconds must be {MIN_SESSION_SECONDS} to the MaxSessionDuration set for this role, {longest}"
         )));
     }
     if tags.len() > 50 {
@@ -238,7 +238,7 @@ async fn assume_role_with_web_identity(
     let refuse = || denied("Not authorized to perform sts:AssumeRoleWithWebIdentity".to_owned());
     let (role, policy) = trust(&state, arn).ok_or_else(refuse)?;
     let names = [identity.provider];
-    let taker = Taker {
+    let taker = RequestPrincipal {
         kind: "Federated",
         names: &names,
     };

@@ -23,7 +23,7 @@ use tokio::time::timeout;
 use tonic::Status;
 use tracing::debug;
 
-use crate::actions::Found;
+use crate::actions::ActionPage;
 use crate::api::{Api, operations};
 use crate::raft::Node;
 use crate::{clock, convert, error, network};
@@ -39,10 +39,10 @@ operations! {
 }
 
 const DEFAULT_RESULTS: u32 = 50;
-const MOST_RESULTS: u32 = 1000;
-const LONGEST_NAME: usize = 1024;
+const MAX_RESULTS: u32 = 1000;
+const MAX_NAME_LENGTH: usize = 1024;
 /// A server that exceeds this timeout is skipped for the rest of the request.
-const PATIENCE: Duration = Duration::from_secs(2);
+const PEER_QUERY_TIMEOUT: Duration = Duration::from_secs(2);
 
 async fn list_actions(
     api: &Api,
@@ -136,7 +136,7 @@ async fn read_actions(api: &Api, request: Payload) -> Result<Payload, Status> {
     let query = decode::<Query>(&request.body);
     let mut query =
         query.map_err(|error| invalid(format!("The query cannot be read: {error}.")))?;
-    query.most = query.most.min(MOST_RESULTS as usize);
+    query.most = query.most.min(MAX_RESULTS as usize);
     let found = find_here(&api.node, query).await?;
     let body = encode(&found).map_err(|error| Status::internal(error.to_string()))?;
     Ok(Payload { body })
@@ -145,14 +145,14 @@ async fn read_actions(api: &Api, request: Payload) -> Result<Payload, Status> {
 /// Validates the fields common to both requests. The cluster in an ARN overrides `cluster`.
 fn query(cluster: Option<&str>, name: &str, most: Option<u32>) -> Result<Query, Status> {
     let most = most.unwrap_or(DEFAULT_RESULTS);
-    if !(1..=MOST_RESULTS).contains(&most) {
+    if !(1..=MAX_RESULTS).contains(&most) {
         return Err(invalid(format!(
-            "maxResults must be between 1 and {MOST_RESULTS}."
+            "maxResults must be between 1 and {MAX_RESULTS}."
         )));
     }
-    if name.len() > LONGEST_NAME {
+    if name.len() > MAX_NAME_LENGTH {
         return Err(invalid(format!(
-            "name may have at most {LONGEST_NAME} bytes."
+            "name may have at most {MAX_NAME_LENGTH} bytes."
         )));
     }
     let cluster = match arn::resource(name).as_deref() {
@@ -183,7 +183,7 @@ impl<'a> Search<'a> {
         if meant.is_empty() {
             let query = Query {
                 name: Some(name.clone()),
-                ..Query::new(cluster.clone(), MOST_RESULTS as usize)
+                ..Query::new(cluster.clone(), MAX_RESULTS as usize)
             };
             let found = self.find(&query).await?;
             meant.extend(
@@ -206,13 +206,13 @@ impl<'a> Search<'a> {
     }
 
     /// Returns the newest matching actions.
-    async fn find(&mut self, query: &Query) -> Result<Found, Status> {
+    async fn find(&mut self, query: &Query) -> Result<ActionPage, Status> {
         let node = self.node;
         let mut others = node.members();
         others.retain(|one| one.id != node.id() && !self.unreachable.contains(&one.endpoint));
         let asked = others
             .iter()
-            .map(|one| timeout(PATIENCE, find_at(node, &one.endpoint, query)));
+            .map(|one| timeout(PEER_QUERY_TIMEOUT, find_at(node, &one.endpoint, query)));
         let (here, answers) = tokio::join!(find_here(node, query.clone()), join_all(asked));
         let mut found = here?;
         for (other, answer) in others.into_iter().zip(answers) {
@@ -234,7 +234,7 @@ impl<'a> Search<'a> {
     }
 }
 
-async fn find_here(node: &Node, query: Query) -> Result<Found, Status> {
+async fn find_here(node: &Node, query: Query) -> Result<ActionPage, Status> {
     let found = node.actions.find(query).await;
     found.map_err(|error| {
         Status::internal(format!(
@@ -248,7 +248,7 @@ async fn find_at(
     node: &Node,
     endpoint: &str,
     query: &Query,
-) -> Result<Found, Box<dyn std::error::Error + Send + Sync>> {
+) -> Result<ActionPage, Box<dyn std::error::Error + Send + Sync>> {
     let (endpoint, body) = (endpoint.parse()?, encode(query)?);
     let mut client = ActionsClient::new(node.connect(&endpoint).await?);
     let answer = client.read_actions(Payload { body }).await?;

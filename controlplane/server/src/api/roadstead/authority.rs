@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use roadstead_client::join::written_digest;
+use roadstead_client::join::encode_digest;
 use roadstead_core::id::{ContainerInstanceId, NodeId};
 use roadstead_core::state::container_instance::InstanceStatus;
 use roadstead_core::state::join::Role;
@@ -15,7 +15,7 @@ use crate::api::{Api, operations};
 use crate::clock;
 use crate::convert::seconds;
 use crate::error::Refusal;
-use crate::pki::{self, Details};
+use crate::pki::{self, CertificateDetails};
 
 operations! {
     [grpc(console::authority_rpc)] {
@@ -28,7 +28,7 @@ operations! {
     }
 }
 
-const LONGEST_READMISSION: Duration = Duration::from_hours(7 * 24);
+const MAX_READMISSION: Duration = Duration::from_hours(7 * 24);
 
 pub(in crate::api) fn command(change: TrustChange) -> Command {
     Command::ChangeTrust {
@@ -82,7 +82,7 @@ async fn readmit(
     request: wire::ReadmitRequest,
 ) -> Result<wire::AuthorityDescription, Refusal> {
     let time = Duration::from_secs(request.seconds());
-    if time > LONGEST_READMISSION {
+    if time > MAX_READMISSION {
         return Err(
             Rejection::invalid("Expired certificates are readmitted for 7 days at most.").into(),
         );
@@ -153,7 +153,9 @@ async fn revoke(api: &Api, request: wire::RevokeRequest) -> Result<wire::Revoked
 
 fn description(state: &ClusterState) -> Result<wire::AuthorityDescription, Refusal> {
     let (current, trust) = (pki::authority(state)?, &state.trust);
-    let ends = |certificate: &str| Details::of(certificate).map(|details| seconds(details.ends));
+    let ends = |certificate: &str| {
+        CertificateDetails::of(certificate).map(|details| seconds(details.ends))
+    };
     let revoked = trust
         .revocations
         .iter()
@@ -163,7 +165,7 @@ fn description(state: &ClusterState) -> Result<wire::AuthorityDescription, Refus
         });
     Ok(wire::AuthorityDescription {
         number: Some(trust.number()),
-        digest: Some(written_digest(pki::digest(current)?)),
+        digest: Some(encode_digest(pki::digest(current)?)),
         expires_at: Some(ends(&current.certificate)?),
         predecessor_expires_at: trust
             .predecessor()

@@ -32,7 +32,7 @@ operations! {
 }
 
 const DEFAULT_KEEP: u32 = 14;
-const MOST_KEPT: u32 = 10_000;
+const MAX_KEPT: u32 = 10_000;
 
 async fn put_schedule(
     api: &Api,
@@ -58,9 +58,9 @@ async fn checked(
     request: &wire::PutBackupScheduleRequest,
 ) -> Result<Schedule, Refusal> {
     let keep = request.keep.unwrap_or(DEFAULT_KEEP);
-    if every.is_zero() || !(1..=MOST_KEPT).contains(&keep) {
+    if every.is_zero() || !(1..=MAX_KEPT).contains(&keep) {
         return Err(Rejection::invalid(format!(
-            "The backup interval must be at least 1 second, and the number of backups to keep must be 1 to {MOST_KEPT}."
+            "The backup interval must be at least 1 second, and the number of backups to keep must be 1 to {MAX_KEPT}."
         ))
         .into());
     }

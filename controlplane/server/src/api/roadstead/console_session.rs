@@ -36,7 +36,7 @@ operations! {
 const LINK_VALID: Duration = Duration::from_mins(10);
 const SESSION_VALID: Duration = Duration::from_hours(12);
 /// Per-user session limit. Above it, the sessions closest to expiry are deleted.
-const MOST_OF_A_USER: usize = 50;
+const MAX_SESSIONS_PER_USER: usize = 50;
 
 /// Returns a token's session, if it is still valid.
 pub(crate) fn of_token(state: &ClusterState, token: &str) -> Result<ConsoleSession, Fault> {
@@ -93,7 +93,10 @@ pub(crate) async fn link(
         .partition(|one: &ConsoleSession| holds(one, &state));
     own.retain(|one| one.name == link.name);
     own.sort_by_key(|one| Reverse(one.until));
-    for old in over.iter().chain(own.iter().skip(MOST_OF_A_USER - 1)) {
+    for old in over
+        .iter()
+        .chain(own.iter().skip(MAX_SESSIONS_PER_USER - 1))
+    {
         end(old, api).await?;
     }
     api.write(document::replacement(&state, &link.id, &link)?)

@@ -13,7 +13,7 @@ use crate::convert::within;
 use crate::error::Refusal;
 use crate::store::document::{self, Document};
 
-const MOST_NAME_SERVERS: usize = 8;
+const MAX_NAME_SERVERS: usize = 8;
 
 operations! {
     [grpc(console::dns_rpc)] {
@@ -27,9 +27,9 @@ operations! {
 
 async fn put_zone(api: &Api, request: wire::PutZoneRequest) -> Result<wire::Zone, Refusal> {
     let name = host_name(request.name())?;
-    if !(1..=MOST_NAME_SERVERS).contains(&request.name_servers.len()) {
+    if !(1..=MAX_NAME_SERVERS).contains(&request.name_servers.len()) {
         return Err(Rejection::validation(format!(
-            "a zone needs 1 to {MOST_NAME_SERVERS} name servers"
+            "a zone needs 1 to {MAX_NAME_SERVERS} name servers"
         ))
         .into());
     }

@@ -23,14 +23,14 @@ use crate::access::audit;
 use crate::api::Api;
 use crate::api::roadstead::operator::login::{self, Login};
 use crate::error::Refusal;
-use crate::pki::renewal::{self, Refused, Shown};
-use crate::pki::{Details, Holder};
+use crate::pki::renewal::{self, CertificateRejection, PresentedCertificate};
+use crate::pki::{self, CertificateDetails, Holder};
 use crate::raft::Node;
-use crate::{clock, id, pki};
+use crate::{clock, id};
 
 /// A signing request is about 300 bytes for an elliptic-curve key, and about 2,000 for a large RSA key.
-const MOST_REQUEST_BYTES: usize = 16 * 1024;
-const MOST_AT_ONCE: usize = 16;
+const MAX_REQUEST_BYTES: usize = 16 * 1024;
+const MAX_AT_ONCE: usize = 16;
 
 /// The gRPC service that issues certificates.
 #[derive(Debug)]
@@ -45,7 +45,7 @@ impl Join {
     pub(crate) fn new(api: &Api) -> Self {
         Self {
             api: api.clone(),
-            places: Semaphore::new(MOST_AT_ONCE),
+            places: Semaphore::new(MAX_AT_ONCE),
         }
     }
 
@@ -90,24 +90,25 @@ impl join_server::Join for Join {
             certificate_signing_request,
         } = request.into_inner();
         let key = key_of(&certificate_signing_request)?;
-        if certificate.len() > MOST_REQUEST_BYTES {
+        if certificate.len() > MAX_REQUEST_BYTES {
             return Err(Status::invalid_argument("the certificate is too long"));
         }
         // Renewal needs no quorum, unless this server may be behind.
         let mut state = self.api.newest();
         if state.authority().is_none()
-            || Details::of(&certificate).is_ok_and(|one| one.authority > state.trust.number())
+            || CertificateDetails::of(&certificate)
+                .is_ok_and(|one| one.authority > state.trust.number())
         {
             let _place = self.place()?;
             state = self.api.read().await?;
         }
         let (lifetime, now) = (self.api.services.config.certificate_lifetime, clock::now());
         let renewed = || {
-            let shown =
-                Some(Shown::check(&state, &certificate)?).filter(|shown| shown.is_for(&key));
-            let shown = shown.ok_or(Refused::Foreign)?;
+            let shown = Some(PresentedCertificate::check(&state, &certificate)?)
+                .filter(|shown| shown.is_for(&key));
+            let shown = shown.ok_or(CertificateRejection::Foreign)?;
             shown.check_time(&state, now)?;
-            Ok::<_, Refused>((shown.renewed(&state, lifetime, now)?, shown.holder))
+            Ok::<_, CertificateRejection>((shown.renewed(&state, lifetime, now)?, shown.holder))
         };
         let (renewed, holder) =
             renewed().map_err(|refused| Status::permission_denied(refused.to_string()))?;
@@ -176,7 +177,7 @@ impl join_server::Join for Join {
 }
 
 fn key_of(request: &[u8]) -> Result<PublicKey, Status> {
-    if request.len() > MOST_REQUEST_BYTES {
+    if request.len() > MAX_REQUEST_BYTES {
         return Err(Status::invalid_argument("the signing request is too long"));
     }
     pki::key_of(request).map_err(|error| {

@@ -60,7 +60,7 @@ operations! {
 const QUEUE: usize = 8;
 const DEFAULT_PAUSE_SECONDS: i32 = 60;
 /// Limited because a caller opens all listed streams concurrently.
-const MOST_LOG_STREAMS: usize = 500;
+const MAX_LOG_STREAMS: usize = 500;
 
 async fn watch_service(
     api: &Api,
@@ -110,8 +110,8 @@ async fn list_log_streams(
     streams.sort_by_cached_key(|stream| {
         task_logs::last_status(&state, stream).is_none_or(|status| status == "STOPPED")
     });
-    let left_out = streams.len().saturating_sub(MOST_LOG_STREAMS);
-    streams.truncate(MOST_LOG_STREAMS);
+    let left_out = streams.len().saturating_sub(MAX_LOG_STREAMS);
+    streams.truncate(MAX_LOG_STREAMS);
     let streams = streams.into_iter().map(|stream| LogStream {
         last_status: task_logs::last_status(&state, &stream),
         log_stream_name: Some(stream.name),

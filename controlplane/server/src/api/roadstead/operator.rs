@@ -33,7 +33,7 @@ operations! {
     }
 }
 
-const MOST_GRANTS: usize = 100;
+const MAX_GRANTS: usize = 100;
 
 async fn put(
     api: &Api,
@@ -87,9 +87,9 @@ fn set_role(
     if let Some(cluster) = &cluster {
         state.active_cluster(cluster)?;
     }
-    if grants.len() >= MOST_GRANTS {
+    if grants.len() >= MAX_GRANTS {
         return Err(Rejection::client(format!(
-            "An operator may have roles in at most {MOST_GRANTS} clusters."
+            "An operator may have roles in at most {MAX_GRANTS} clusters."
         )));
     }
     grants.push(Grant { role, cluster });

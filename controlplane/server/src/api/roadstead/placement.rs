@@ -28,9 +28,9 @@ operations! {
 }
 
 /// Well below `ctl`'s timeout.
-const LONGEST_PLANNING: Duration = Duration::from_secs(8);
-const MOST_MOVES: usize = 1000;
-const MOST_INSTANCES: usize = 1000;
+const PLANNING_TIMEOUT: Duration = Duration::from_secs(8);
+const MAX_MOVES: usize = 1000;
+const MAX_INSTANCES: usize = 1000;
 
 pub(crate) async fn foresee(
     api: &Api,
@@ -43,7 +43,7 @@ pub(crate) async fn foresee(
     // A large plan takes seconds and must not block heartbeats.
     let planned = roadstead_client::spawn_blocking(move || {
         let plan = plan::foresee(&state, &cluster, change.clone(), now, || {
-            began.elapsed() < LONGEST_PLANNING
+            began.elapsed() < PLANNING_TIMEOUT
         });
         plan.map(|plan| describe(&state, &change, &plan))
     });
@@ -60,7 +60,7 @@ fn read_change(
     request: wire::PlanRequest,
 ) -> Result<Change, Rejection> {
     let instances = |given: &[String], field| -> Result<Vec<_>, Rejection> {
-        within(given.len(), MOST_INSTANCES, field)?;
+        within(given.len(), MAX_INSTANCES, field)?;
         given
             .iter()
             .map(|one| instance(copy, cluster, Some(one)))
@@ -121,13 +121,13 @@ fn describe(before: &ClusterState, change: &Change, plan: &Plan) -> wire::PlanRe
         service: Some(one.service.service.to_string()),
         ..Default::default()
     });
-    let moves = plan.moves.iter().take(MOST_MOVES);
+    let moves = plan.moves.iter().take(MAX_MOVES);
     let mut moves: Vec<_> = moves
         .map(|one| describe_move(before, &plan.state, one))
         .chain(milestones)
         .collect();
     moves.sort_by_key(|one| one.step);
-    moves.truncate(MOST_MOVES);
+    moves.truncate(MAX_MOVES);
     wire::PlanResponse {
         omitted_moves: Some(count(
             plan.moves.len() + plan.milestones.len() - moves.len(),

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use futures_util::future::join_all;
 use roadstead_core::alarm::Action;
-use roadstead_core::health::{self, Health, Observed, Row, Server, unreadable};
+use roadstead_core::health::{self, Health, HealthObservations, Row, Server, unreadable};
 use roadstead_core::id::{ClusterName, ServiceId, ServiceName};
 use roadstead_core::scaling::alarm_rule;
 use roadstead_core::state::document::DocumentId;
@@ -104,22 +104,22 @@ async fn find_unreadable(api: &Api, state: Arc<ClusterState>) -> Vec<DocumentId>
 ///
 /// `DescribeControlPlane` reports on the servers and load balancers, and asking them again would double the wait for one that is gone.
 pub(super) async fn current(api: &Api) -> Vec<Row> {
-    let mut observed = Observed::default();
+    let mut observed = HealthObservations::default();
     observe_clusters(api, &mut observed).await;
     let state = api.newest();
     blocking(move || health::problems(health::rows(&state, &observed, clock::now()))).await
 }
 
 /// Observes everything. A part that cannot be read becomes a problem itself.
-pub(crate) async fn observe(api: &Api) -> Observed {
-    let mut observed = Observed::default();
+pub(crate) async fn observe(api: &Api) -> HealthObservations {
+    let mut observed = HealthObservations::default();
     let servers = observe_servers(api, &mut observed).await;
     note_failure(&mut observed, "servers", servers);
     observe_clusters(api, &mut observed).await;
     observed
 }
 
-async fn observe_clusters(api: &Api, observed: &mut Observed) {
+async fn observe_clusters(api: &Api, observed: &mut HealthObservations) {
     observed.unreadable = find_unreadable(api, api.newest()).await;
     observed.refused = super::automation::refused(api).await;
     let traffic = observe_traffic(api, observed).await;
@@ -142,7 +142,7 @@ async fn observe_clusters(api: &Api, observed: &mut Observed) {
     Box::pin(observe_deleted_volumes(api, observed)).await;
 }
 
-async fn observe_deleted_volumes(api: &Api, observed: &mut Observed) {
+async fn observe_deleted_volumes(api: &Api, observed: &mut HealthObservations) {
     let (Ok(reign), state) = (api.services.reigns.current(), api.newest()) else {
         return;
     };
@@ -162,14 +162,18 @@ async fn observe_deleted_volumes(api: &Api, observed: &mut Observed) {
     observed.deleted_bytes = join_all(measured).await.into_iter().flatten().collect();
 }
 
-fn note_failure(observed: &mut Observed, part: &'static str, outcome: Result<(), Refusal>) {
+fn note_failure(
+    observed: &mut HealthObservations,
+    part: &'static str,
+    outcome: Result<(), Refusal>,
+) {
     if let Err(refusal) = outcome {
         let problem = format!("They cannot be read: {}", refusal.into_message());
         observed.problems.insert(part, vec![problem]);
     }
 }
 
-async fn observe_servers(api: &Api, observed: &mut Observed) -> Result<(), Refusal> {
+async fn observe_servers(api: &Api, observed: &mut HealthObservations) -> Result<(), Refusal> {
     let status = control_plane::describe(api, DescribeControlPlaneRequest {}).await?;
     let summary = api.services.logs.summary();
     let servers = status.members.into_iter().map(|one| Server {
@@ -196,7 +200,7 @@ async fn observe_servers(api: &Api, observed: &mut Observed) -> Result<(), Refus
     Ok(())
 }
 
-async fn observe_traffic(api: &Api, observed: &mut Observed) -> Result<(), Refusal> {
+async fn observe_traffic(api: &Api, observed: &mut HealthObservations) -> Result<(), Refusal> {
     let request = QueryMetricsRequest {
         query: Some(REQUESTS.to_owned()),
         ..Default::default()
@@ -217,7 +221,7 @@ async fn observe_traffic(api: &Api, observed: &mut Observed) -> Result<(), Refus
     Ok(())
 }
 
-async fn observe_alarms(api: &Api, observed: &mut Observed) -> Result<(), Refusal> {
+async fn observe_alarms(api: &Api, observed: &mut HealthObservations) -> Result<(), Refusal> {
     let state = api.newest();
     let alarms = blocking(move || alarm_rule::rules(&state)).await?;
     let for_people = alarms.into_iter().filter(|alarm| {

@@ -220,7 +220,7 @@ async fn login(
         ),
         username: Some(token::USER.to_owned()),
         password: Some(token::issue(api, token::EVERYTHING).await?),
-        expires_at: Some(seconds(clock::now().after(token::VALID))),
+        expires_at: Some(seconds(clock::now().after(token::REGISTRY_TOKEN_LIFETIME))),
         authority: state.trusted_authorities(),
     })
 }

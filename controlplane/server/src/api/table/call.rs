@@ -11,7 +11,7 @@ use tonic::Status;
 use super::Operation;
 use crate::api::Api;
 use crate::error::Refusal;
-use crate::store::{MOST_DECISIONS, contended};
+use crate::store::{MAX_UPDATE_ATTEMPTS, contended};
 
 impl Operation {
     pub(crate) fn call_json<'a>(
@@ -52,7 +52,7 @@ async fn transaction<'a, T, E: From<Refusal>>(
     api: &Api,
     handler: impl Fn(Api) -> BoxFuture<'a, Result<T, E>>,
 ) -> Result<T, E> {
-    for _ in 0..MOST_DECISIONS {
+    for _ in 0..MAX_UPDATE_ATTEMPTS {
         let staged = api.transaction().await?;
         let response = match handler(staged.clone()).await {
             Err(_) if api.has_overtaken(&staged) => continue,

@@ -6,7 +6,7 @@ use roadstead_core::state::principal::Principal;
 use roadstead_wire::json::{self, Value};
 use roadstead_wire::protocol::Service;
 
-use super::on::{self, Members, Subject};
+use super::on::{self, RequestFields, Subject};
 use super::prelude::{Admin, Global, write};
 use super::spec::{Access, Source};
 use super::{Operation, Spec};
@@ -107,7 +107,7 @@ impl Check {
     }
 
     fn subject<'a>(&'a self, state: &'a ClusterState, caller: &'a Principal) -> Subject<'a> {
-        let (input, members) = (&self.input, Members::of(&self.name, &self.input));
+        let (input, members) = (&self.input, RequestFields::of(&self.name, &self.input));
         Subject {
             state,
             caller,

@@ -24,7 +24,7 @@ pub(crate) struct Subject<'a> {
     pub(super) state: &'a ClusterState,
     pub(super) caller: &'a Principal,
     pub(super) input: &'a Value,
-    pub(super) members: Members<'a>,
+    pub(super) members: RequestFields<'a>,
 }
 
 impl Subject<'_> {
@@ -82,9 +82,9 @@ fn to_arns(texts: Vec<&str>, to_arn: &dyn Fn(&str) -> Option<String>) -> Vec<Str
 
 /// A request's fields as the deserializer sees them: names are case-insensitive, and `describe` output is unwrapped.
 #[derive(Debug)]
-pub(crate) struct Members<'a>(Vec<(&'a str, &'a Value)>);
+pub(crate) struct RequestFields<'a>(Vec<(&'a str, &'a Value)>);
 
-impl<'a> Members<'a> {
+impl<'a> RequestFields<'a> {
     pub(super) fn of(operation: &str, input: &'a Value) -> Self {
         let request = format!("{operation}Request");
         Self(request::members(&request, input))

@@ -125,7 +125,7 @@ async fn a_tail_is_read_from_compressed_blocks_up_to_where_the_host_takes_over()
         (12_000, 0, 2_500_000, 23_000..35_000),
         (0, 34_990, 2_500_000, 34_990..35_000),
     ] {
-        let wanted = crate::container_logs::Wanted {
+        let wanted = crate::container_logs::LogReadOptions {
             task: roadstead_core::id::TaskId::new("0".repeat(32)),
             container: "web".into(),
             tail,

@@ -9,7 +9,7 @@ use crate::convert::name;
 use crate::convert::number::port;
 
 /// As in IAM.
-const LONGEST_ARN: usize = 2048;
+const MAX_ARN_LENGTH: usize = 2048;
 
 pub(super) fn from_proto(given: &ecs::LoadBalancer) -> Result<ServiceLoadBalancer, Rejection> {
     Ok(ServiceLoadBalancer {
@@ -29,7 +29,7 @@ fn advanced(given: &ecs::AdvancedConfiguration) -> Result<AdvancedConfiguration,
         given.alternate_target_group_arn.as_deref(),
         "alternateTargetGroupArn",
     )?;
-    if given.role_arn().len() > LONGEST_ARN {
+    if given.role_arn().len() > MAX_ARN_LENGTH {
         return Err(Rejection::invalid(
             "roleArn may have at most 2048 characters.",
         ));

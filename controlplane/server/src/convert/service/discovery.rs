@@ -12,7 +12,7 @@ use roadstead_proto::ecs;
 use super::request::all;
 use crate::convert::{given, within};
 
-const LARGEST_CONFIGURATION: usize = 16 << 10;
+const MAX_CONFIGURATION_SIZE: usize = 16 << 10;
 
 /// Returns `None` if the request omits `serviceRegistries`.
 pub(crate) fn registries(
@@ -61,7 +61,7 @@ pub(crate) fn service_connect(
     };
     let sent = serde_json::to_string(configuration)
         .ok()
-        .filter(|sent| sent.len() <= LARGEST_CONFIGURATION);
+        .filter(|sent| sent.len() <= MAX_CONFIGURATION_SIZE);
     let sent = sent.ok_or_else(|| {
         Rejection::invalid("serviceConnectConfiguration may have at most 16 KiB.")
     })?;

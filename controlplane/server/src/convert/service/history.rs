@@ -52,7 +52,7 @@ pub(crate) fn entries<'a>(
 impl Entry<'_> {
     pub(super) fn is_under_way(self) -> bool {
         self.service
-            .deployment_under_way()
+            .deployment_in_progress()
             .is_some_and(|one| one.id == self.deployment.id)
     }
 

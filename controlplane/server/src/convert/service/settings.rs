@@ -12,10 +12,10 @@ use crate::convert::number::unsigned;
 use crate::convert::{count, placement};
 
 /// ECS's length limit for a service's `clientToken`.
-const LONGEST_TOKEN: usize = 36;
+const MAX_TOKEN_LENGTH: usize = 36;
 /// AWS's limit per network interface.
-const MOST_SECURITY_GROUPS: usize = 16;
-const LONGEST_ID: usize = 255;
+const MAX_SECURITY_GROUPS: usize = 16;
+const MAX_ID_LENGTH: usize = 255;
 const MAX_SUBNETS: usize = 256;
 
 pub(super) fn from_request(
@@ -23,7 +23,7 @@ pub(super) fn from_request(
 ) -> Result<ServiceSettings, Rejection> {
     // The token is only validated: the service name already identifies a repeated request.
     let token = request.client_token.as_ref();
-    if token.is_some_and(|token| token.len() > LONGEST_TOKEN) {
+    if token.is_some_and(|token| token.len() > MAX_TOKEN_LENGTH) {
         return Err(Rejection::invalid(
             "clientToken may have at most 36 characters.",
         ));
@@ -197,14 +197,15 @@ pub(crate) fn network(
         return Ok(None);
     };
     let groups = &given.security_groups;
-    if groups.len() > MOST_SECURITY_GROUPS || groups.iter().any(|id| id.len() > LONGEST_ID) {
+    if groups.len() > MAX_SECURITY_GROUPS || groups.iter().any(|id| id.len() > MAX_ID_LENGTH) {
         return Err(Rejection::invalid(format!(
-            "securityGroups may have at most {MOST_SECURITY_GROUPS} ids of {LONGEST_ID} characters."
+            "securityGroups may have at most {MAX_SECURITY_GROUPS} ids of {MAX_ID_LENGTH} characters."
         )));
     }
-    if given.subnets.len() > MAX_SUBNETS || given.subnets.iter().any(|id| id.len() > LONGEST_ID) {
+    if given.subnets.len() > MAX_SUBNETS || given.subnets.iter().any(|id| id.len() > MAX_ID_LENGTH)
+    {
         return Err(Rejection::invalid(format!(
-            "subnets can have at most {MAX_SUBNETS} IDs of {LONGEST_ID} characters."
+            "subnets can have at most {MAX_SUBNETS} IDs of {MAX_ID_LENGTH} characters."
         )));
     }
     Ok(Some(NetworkConfiguration {

@@ -16,7 +16,7 @@ use roadstead_wire::shape::Shape;
 use serde::Deserialize;
 
 use crate::api::table;
-use reasons::{ABSENT, ELSEWHERE, INERT, NO_MEMBER};
+use reasons::{ABSENT, ELSEWHERE, INERT, UNSUPPORTED_FIELDS};
 
 #[derive(Deserialize)]
 struct Model {
@@ -26,9 +26,9 @@ struct Model {
 
 /// A request's fields in AWS's model.
 #[derive(Debug, Default)]
-struct Members(BTreeMap<String, Members>);
+struct AdvancedFields(BTreeMap<String, AdvancedFields>);
 
-impl Members {
+impl AdvancedFields {
     fn of(paths: &[String]) -> Self {
         let mut root = Self::default();
         for path in paths {
@@ -45,7 +45,7 @@ impl Members {
 type Notes = Vec<(String, &'static str)>;
 
 /// Collects the fields that are rejected.
-fn refused(wanted: &Members, shape: &Shape, path: &str, notes: &mut Notes) {
+fn refused(wanted: &AdvancedFields, shape: &Shape, path: &str, notes: &mut Notes) {
     let (message, known) = match shape {
         Shape::List(element) => return refused(wanted, element, path, notes),
         Shape::Message(message, known) => (*message, known),
@@ -57,7 +57,7 @@ fn refused(wanted: &Members, shape: &Shape, path: &str, notes: &mut Notes) {
         match (unsupported(message, name), own) {
             (Some(why), _) => notes.push((path, why)),
             (None, None) => {
-                let why = NO_MEMBER
+                let why = UNSUPPORTED_FIELDS
                     .iter()
                     .find(|(member, _)| member.eq_ignore_ascii_case(name));
                 notes.push((path, why.map_or("not supported yet", |(_, why)| why)));
@@ -126,7 +126,7 @@ To update it, run `UPDATE=1 cargo nextest run -p roadstead-server compatibility`
             let paths = known.get(*operation);
             let paths = paths.unwrap_or_else(|| panic!("AWS has no {name}:{operation}"));
             let mut notes = Notes::new();
-            refused(&Members::of(paths), shape, "", &mut notes);
+            refused(&AdvancedFields::of(paths), shape, "", &mut notes);
             let inert = INERT.iter().filter(|(of, operations, ..)| {
                 *of == name
                     && operations

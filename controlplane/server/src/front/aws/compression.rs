@@ -8,7 +8,7 @@ use http::request::Parts;
 use roadstead_wire::Fault;
 
 use crate::front::credentials::Caller;
-use crate::front::http::LARGEST_BODY;
+use crate::front::http::MAX_BODY_SIZE;
 
 /// Decompresses a body. Unsigned requests are never decompressed.
 pub(super) fn unpacked(head: &Parts, caller: &Caller, body: Vec<u8>) -> Result<Vec<u8>, Fault> {
@@ -21,10 +21,10 @@ pub(super) fn unpacked(head: &Parts, caller: &Caller, body: Vec<u8>) -> Result<V
     }
     let mut plain = Vec::new();
     match GzDecoder::new(body.as_slice())
-        .take(LARGEST_BODY as u64 + 1)
+        .take(MAX_BODY_SIZE as u64 + 1)
         .read_to_end(&mut plain)
     {
-        Ok(..=LARGEST_BODY) => Ok(plain),
+        Ok(..=MAX_BODY_SIZE) => Ok(plain),
         Ok(_) => Err(Fault::new(
             "RequestEntityTooLarge",
             "The request body may have at most 1 MiB after decompression.",

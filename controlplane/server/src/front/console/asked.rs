@@ -120,13 +120,13 @@ impl Tab {
 }
 
 /// A call in progress.
-pub(super) struct Asked {
+pub(super) struct ConsoleCall {
     pub(super) tab: Arc<Tab>,
     pub(super) id: u64,
     pub(super) input: String,
 }
 
-impl Asked {
+impl ConsoleCall {
     pub(super) fn api(&self) -> &Api {
         &self.tab.monitor.api
     }

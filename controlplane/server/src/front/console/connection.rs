@@ -24,7 +24,7 @@ use tokio_tungstenite::tungstenite::Message;
 use tokio_util::sync::{CancellationToken, DropGuard};
 use tracing::{debug, info};
 
-use super::asked::{Asked, Tab};
+use super::asked::{ConsoleCall, Tab};
 use super::monitor::Monitor;
 use super::operations;
 use crate::access::permission::Origin;
@@ -39,14 +39,14 @@ use crate::{actions, clock};
 const HEARTBEAT: Duration = Duration::from_secs(1);
 const TIME_TO_LOG_IN: Duration = Duration::from_secs(5);
 /// A browser that stops reading or answering pings is disconnected after this timeout.
-const SILENCE: Duration = Duration::from_secs(30);
+const TAB_IDLE_TIMEOUT: Duration = Duration::from_secs(30);
 /// Maximum concurrent calls per tab.
-const MOST_CALLS: usize = 64;
+const MAX_CALLS: usize = 64;
 /// Number of responses buffered for the browser.
 const ANSWERS: usize = 8;
 /// Number of input messages buffered for a shell.
 const INPUTS: usize = 256;
-const LARGEST_INPUT: usize = 8 << 10;
+const MAX_INPUT_SIZE: usize = 8 << 10;
 
 type Broken = Box<dyn std::error::Error + Send + Sync>;
 
@@ -61,7 +61,7 @@ enum Login {
 /// A message from a tab. `input` is JSON in a string, so that the AWS request parser receives it exactly as typed.
 #[derive(Deserialize)]
 #[serde(rename_all = "camelCase")]
-enum Said {
+enum TabMessage {
     Call {
         id: u64,
         operation: String,
@@ -165,7 +165,7 @@ async fn converse(
                 let state = api.newest();
                 // Close the socket on a change: the tab reconnects immediately, and all its views are authorized again.
                 let has_changed = console_session::of_token(&state, &tab.token).is_err() || policies::rights(&state, principal) != rights;
-                if has_changed || heard.elapsed() > SILENCE {
+                if has_changed || heard.elapsed() > TAB_IDLE_TIMEOUT {
                     return send(socket, Message::Close(None)).await;
                 }
                 send(socket, Message::Ping(Vec::new().into())).await?;
@@ -176,7 +176,7 @@ async fn converse(
 }
 
 /// Handles a message from a tab. Returns the error response if it is rejected.
-fn take(tab: &Arc<Tab>, running: &mut BTreeMap<u64, Running>, said: Said) -> Option<String> {
+fn take(tab: &Arc<Tab>, running: &mut BTreeMap<u64, Running>, said: TabMessage) -> Option<String> {
     let refuse = |id, text: &str| {
         Some(ending(
             Some(id),
@@ -185,22 +185,22 @@ fn take(tab: &Arc<Tab>, running: &mut BTreeMap<u64, Running>, said: Said) -> Opt
     };
     running.retain(|_, call| !call.inputs.is_closed());
     match said {
-        Said::Call { id, .. } if running.len() >= MOST_CALLS || running.contains_key(&id) => {
+        TabMessage::Call { id, .. } if running.len() >= MAX_CALLS || running.contains_key(&id) => {
             return refuse(
                 id,
-                &format!("A tab may have {MOST_CALLS} calls at once; try again."),
+                &format!("A tab may have {MAX_CALLS} calls at once; try again."),
             );
         }
-        Said::Call {
+        TabMessage::Call {
             id,
             operation,
             input,
         } => {
             running.insert(id, start(tab, id, operation, input));
         }
-        Said::Send { id, input } => {
+        TabMessage::Send { id, input } => {
             let call = running.get_mut(&id)?;
-            if input.len() > LARGEST_INPUT || call.inputs.try_send(input).is_err() {
+            if input.len() > MAX_INPUT_SIZE || call.inputs.try_send(input).is_err() {
                 call.wanted = None;
                 return refuse(
                     id,
@@ -208,7 +208,7 @@ fn take(tab: &Arc<Tab>, running: &mut BTreeMap<u64, Running>, said: Said) -> Opt
                 );
             }
         }
-        Said::Cancel(id) => running.get_mut(&id)?.wanted = None,
+        TabMessage::Cancel(id) => running.get_mut(&id)?.wanted = None,
     }
     None
 }
@@ -217,7 +217,7 @@ fn start(tab: &Arc<Tab>, id: u64, operation: String, input: String) -> Running {
     let (inputs, mut more) = mpsc::channel(INPUTS);
     let cancelled = CancellationToken::new();
     let wanted = Some(cancelled.clone().drop_guard());
-    let asked = Asked {
+    let asked = ConsoleCall {
         tab: Arc::clone(tab),
         id,
         input,
@@ -246,5 +246,5 @@ fn read<T: DeserializeOwned>(message: &Message) -> Result<T, Broken> {
 }
 
 async fn send(socket: &mut WebSocket, message: impl Into<Message>) -> Result<(), Broken> {
-    Ok(timeout(SILENCE, socket.send(message.into())).await??)
+    Ok(timeout(TAB_IDLE_TIMEOUT, socket.send(message.into())).await??)
 }

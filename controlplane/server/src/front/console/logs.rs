@@ -15,17 +15,17 @@ use tokio::task::JoinSet;
 use tokio::time::sleep;
 use tonic::{Code, Status};
 
-use super::asked::{Asked, Outcome};
+use super::asked::{ConsoleCall, Outcome};
 use crate::api::roadstead::log_search;
 use crate::convert::name;
 use crate::error::Refusal;
 
 /// Maximum number of followed logs. Running tasks have priority, then the newest.
-const MOST_FOLLOWED: usize = 50;
+const MAX_FOLLOWED: usize = 50;
 const MAX_MATCHES: u32 = 200;
 /// Followed lines are truncated to this length.
 const MAX_LINE_BYTES: usize = 4096;
-const LONGEST_TAIL: i32 = 1000;
+const MAX_TAIL: i32 = 1000;
 /// Browsers apply no backpressure, so noisy containers are throttled here.
 const LINES_AT_ONCE: usize = 500;
 const BETWEEN_LINES: Duration = Duration::from_millis(100);
@@ -34,7 +34,7 @@ const PAUSE: Duration = Duration::from_secs(2);
 
 #[derive(Default, Deserialize)]
 #[serde(default)]
-struct Wanted {
+struct FollowLogsInput {
     cluster: Option<String>,
     /// A service or a task.
     name: String,
@@ -70,7 +70,7 @@ struct Entry {
 }
 
 /// Sends the tail of each log and then follows it, including logs of tasks that start later. The page sorts the lines.
-pub(super) async fn follow(asked: &Asked) -> Outcome {
+pub(super) async fn follow(asked: &ConsoleCall) -> Outcome {
     let (sender, mut receiver) = mpsc::channel(LINES_AT_ONCE);
     let pass_on = async {
         let mut entries = Vec::new();
@@ -82,11 +82,14 @@ pub(super) async fn follow(asked: &Asked) -> Outcome {
         }
         Ok(())
     };
-    tokio::try_join!(open_as_they_come(asked, sender), pass_on).map(drop)
+    tokio::try_join!(follow_new_streams(asked, sender), pass_on).map(drop)
 }
 
-async fn open_as_they_come(asked: &Asked, entries: mpsc::Sender<Entry>) -> Outcome {
-    let (wanted, client) = (asked.read::<Wanted>()?, asked.tab.monitor.client().await?);
+async fn follow_new_streams(asked: &ConsoleCall, entries: mpsc::Sender<Entry>) -> Outcome {
+    let (wanted, client) = (
+        asked.read::<FollowLogsInput>()?,
+        asked.tab.monitor.client().await?,
+    );
     let (mut states, mut readers, mut opened) =
         (asked.api().node.watch(), JoinSet::new(), BTreeSet::new());
     let key = |stream: &LogStream| (stream.task.clone(), stream.container.clone());
@@ -94,12 +97,12 @@ async fn open_as_they_come(asked: &Asked, entries: mpsc::Sender<Entry>) -> Outco
         let (streams, all) = readable(asked, &wanted).await?;
         while readers.try_join_next().is_some() {}
         opened = &opened & &streams.iter().map(key).collect();
-        for stream in streams.iter().take(MOST_FOLLOWED) {
+        for stream in streams.iter().take(MAX_FOLLOWED) {
             // During a deployment, the logs of old tasks are still being read.
-            if readers.len() < 2 * MOST_FOLLOWED && opened.insert(key(stream)) {
+            if readers.len() < 2 * MAX_FOLLOWED && opened.insert(key(stream)) {
                 let request = TaskLogsRequest {
                     follow: Some(true),
-                    tail: Some(wanted.tail.clamp(1, LONGEST_TAIL)),
+                    tail: Some(wanted.tail.clamp(1, MAX_TAIL)),
                     ..request(stream)
                 };
                 readers.spawn(read_on(client.clone(), request, entries.clone()));
@@ -155,7 +158,7 @@ async fn read_on(
 }
 
 /// Sends the newest matches in the groups that the user may read.
-pub(super) async fn search(asked: &Asked) -> Outcome {
+pub(super) async fn search(asked: &ConsoleCall) -> Outcome {
     let request = SearchLogsRequest {
         limit: Some(MAX_MATCHES),
         ..asked.read()?
@@ -178,7 +181,10 @@ pub(super) async fn search(asked: &Asked) -> Outcome {
 }
 
 /// Returns the logs that the user may read, and the total number of logs. Fails if access to all of them is denied.
-async fn readable(asked: &Asked, wanted: &Wanted) -> Result<(Vec<LogStream>, usize), Refusal> {
+async fn readable(
+    asked: &ConsoleCall,
+    wanted: &FollowLogsInput,
+) -> Result<(Vec<LogStream>, usize), Refusal> {
     let (state, cluster) = (
         asked.api().newest(),
         name::cluster(wanted.cluster.as_deref()),

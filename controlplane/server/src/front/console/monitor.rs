@@ -7,7 +7,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use parking_lot::Mutex;
-use roadstead_core::health::{self, Observed, Rows};
+use roadstead_core::health::{self, HealthObservations, Rows};
 use roadstead_proto::console::console_client::ConsoleClient;
 use serde::Serialize;
 use tokio::sync::watch;
@@ -21,7 +21,7 @@ use crate::clock;
 const BETWEEN_OBSERVATIONS: Duration = Duration::from_secs(3);
 /// Longer than an election.
 const TIME_TO_CONFIRM: Duration = Duration::from_secs(3);
-const SHORTEST_REST: Duration = Duration::from_millis(50);
+const MIN_REST: Duration = Duration::from_millis(50);
 
 /// Whether a quorum confirms this server's state.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize)]
@@ -40,7 +40,7 @@ pub(super) struct Overview {
     pub(super) majority: Majority,
 }
 
-type Observation = (Majority, Arc<Observed>);
+type Observation = (Majority, Arc<HealthObservations>);
 
 /// State shared by all tabs on this server.
 pub(super) struct Monitor {
@@ -136,5 +136,5 @@ pub(super) async fn elsewhere<T: Send + 'static>(work: impl FnOnce() -> T + Send
 
 /// Sleeps at least as long as the last pass took, which limits a constantly changing cluster to half a core.
 pub(super) async fn rest(began: Instant) {
-    sleep(began.elapsed().max(SHORTEST_REST)).await;
+    sleep(began.elapsed().max(MIN_REST)).await;
 }

@@ -11,7 +11,7 @@ use tokio::sync::mpsc;
 use tokio::time::sleep;
 use tokio_util::sync::CancellationToken;
 
-use super::asked::{Asked, Outcome, find, parse, to_json};
+use super::asked::{ConsoleCall, Outcome, find, parse, to_json};
 use super::monitor::elsewhere;
 use super::{logs, overview, shell, views};
 use crate::api::roadstead::console_session;
@@ -23,7 +23,7 @@ const BETWEEN_ACTIONS: Duration = Duration::from_millis(400);
 
 /// Handles a call. Only streaming calls can be cancelled, so that no write stops halfway.
 pub(super) async fn carry_out(
-    asked: &Asked,
+    asked: &ConsoleCall,
     operation: &str,
     inputs: &mut mpsc::Receiver<String>,
     cancelled: &CancellationToken,
@@ -43,7 +43,7 @@ pub(super) async fn carry_out(
     cancelled.run_until_cancelled(live).await.unwrap_or(Ok(()))
 }
 
-async fn answer_once(asked: &Asked, operation: &str) -> Outcome {
+async fn answer_once(asked: &ConsoleCall, operation: &str) -> Outcome {
     let (tab, api) = (&asked.tab, asked.api());
     match operation {
         "CheckPermission" => {
@@ -75,7 +75,7 @@ struct Intended {
     input: String,
 }
 
-async fn watch_actions(asked: &Asked) -> Outcome {
+async fn watch_actions(asked: &ConsoleCall) -> Outcome {
     let mut request: ListActionsRequest = asked.read()?;
     let mut states = asked.api().node.watch();
     loop {

@@ -9,11 +9,11 @@ use roadstead_core::state::principal::Principal;
 use serde::Serialize;
 use serde_json::json;
 
-use super::asked::{Asked, Outcome, Tab, to_json};
+use super::asked::{ConsoleCall, Outcome, Tab, to_json};
 use super::monitor::{Majority, Overview, elsewhere};
 
 #[derive(Serialize)]
-struct News<'a> {
+struct OverviewUpdate<'a> {
     /// `None` marks a removed row.
     rows: BTreeMap<&'a String, Option<&'a Row>>,
     #[serde(flatten)]
@@ -34,16 +34,16 @@ struct Clusters {
 
 /// The state last sent to a tab.
 #[derive(Default)]
-struct Known {
+struct SentOverview {
     overview: Overview,
     hidden: BTreeSet<String>,
     clusters: Option<Clusters>,
 }
 
-pub(super) async fn watch(asked: &Asked) -> Outcome {
+pub(super) async fn watch(asked: &ConsoleCall) -> Outcome {
     let mut overviews = asked.tab.monitor.subscribe();
     overviews.mark_changed();
-    let mut known = Known::default();
+    let mut known = SentOverview::default();
     while overviews.changed().await.is_ok() {
         let Some(new) = overviews.borrow_and_update().clone() else {
             continue;
@@ -58,7 +58,7 @@ pub(super) async fn watch(asked: &Asked) -> Outcome {
     Ok(())
 }
 
-impl Known {
+impl SentOverview {
     /// Returns the update to send to the tab, if any.
     fn advance(&mut self, tab: &Tab, new: Overview) -> Option<String> {
         let old = std::mem::replace(&mut self.overview, new);
@@ -72,7 +72,7 @@ impl Known {
             }
         });
         let (rows, clusters) = (seen.collect(), clusters(tab));
-        let news = News {
+        let news = OverviewUpdate {
             rows,
             clusters: &clusters,
             majority: new.majority,

@@ -11,7 +11,7 @@ use serde_json::json;
 use tokio::sync::mpsc;
 use tokio::time::sleep;
 
-use super::asked::{Asked, Outcome};
+use super::asked::{ConsoleCall, Outcome};
 use crate::api::aws::ecs::execute_command::allowed;
 use crate::front::terminal;
 
@@ -31,7 +31,7 @@ enum Input {
     Size { columns: u32, rows: u32 },
 }
 
-pub(super) async fn open(asked: &Asked, inputs: &mut mpsc::Receiver<String>) -> Outcome {
+pub(super) async fn open(asked: &ConsoleCall, inputs: &mut mpsc::Receiver<String>) -> Outcome {
     let allowed = allowed(asked.api(), &asked.read::<Opening>()?.token).await;
     let mut allowed = allowed
         .ok_or_else(|| Rejection::invalid("The token of the shell has expired; open it again."))?;

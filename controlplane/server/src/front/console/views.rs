@@ -19,7 +19,7 @@ use serde::Deserialize;
 use serde_json::{Value, json};
 use tokio::time::{Instant, timeout};
 
-use super::asked::{Asked, Outcome, Tab, to_json};
+use super::asked::{ConsoleCall, Outcome, Tab, to_json};
 use super::monitor::{elsewhere, rest};
 use super::overview::{may_see, require};
 use crate::clock;
@@ -27,27 +27,27 @@ use crate::convert::service::history::{Entry, entries};
 use crate::convert::{self, name, seconds};
 
 /// Maximum tasks per view. Running tasks come first, starting with the unhealthy ones.
-const MOST_TASKS: usize = 500;
-const MOST_DEPLOYMENTS: usize = 100;
+const MAX_TASKS: usize = 500;
+const MAX_DEPLOYMENTS: usize = 100;
 /// Some health states change over time without a state change.
 const REFRESH: Duration = Duration::from_secs(5);
 
 #[derive(Default, Deserialize)]
 #[serde(default)]
-struct Named {
+struct ViewTarget {
     cluster: Option<String>,
     name: String,
     /// The number of a deployment to include regardless of its age.
     deployment: Option<String>,
 }
 
-impl Named {
+impl ViewTarget {
     fn cluster(&self) -> ClusterName {
         name::cluster(self.cluster.as_deref())
     }
 }
 
-pub(super) async fn service(asked: &Asked) -> Outcome {
+pub(super) async fn service(asked: &ConsoleCall) -> Outcome {
     watch(asked, Kind::Service, |tab, state, named| {
         let id = ServiceId {
             cluster: named.cluster(),
@@ -62,7 +62,7 @@ pub(super) async fn service(asked: &Asked) -> Outcome {
         });
         let deployments = entries(state, service, clock::now()).enumerate();
         let deployments = deployments.filter(|(age, one)| {
-            *age < MOST_DEPLOYMENTS || named.deployment == Some(one.deployment.id.0.to_string())
+            *age < MAX_DEPLOYMENTS || named.deployment == Some(one.deployment.id.0.to_string())
         });
         let mut described = convert::service::to_proto(state, service);
         described.events.clear();
@@ -78,7 +78,7 @@ pub(super) async fn service(asked: &Asked) -> Outcome {
     .await
 }
 
-pub(super) async fn task(asked: &Asked) -> Outcome {
+pub(super) async fn task(asked: &ConsoleCall) -> Outcome {
     watch(asked, Kind::Task, |_, state, named| {
         let task = state.tasks.get(&TaskId::new(&named.name)).filter(|task| task.cluster == named.cluster())?;
         Some(json!({"task": convert::task::to_proto(state, task), "row": health::task(state, task, clock::now())}))
@@ -86,7 +86,7 @@ pub(super) async fn task(asked: &Asked) -> Outcome {
     .await
 }
 
-pub(super) async fn instance(asked: &Asked) -> Outcome {
+pub(super) async fn instance(asked: &ConsoleCall) -> Outcome {
     watch(asked, Kind::Instance, |tab, state, named| {
         let id = ContainerInstanceId::new(&named.name);
         let host = state
@@ -104,8 +104,8 @@ pub(super) async fn instance(asked: &Asked) -> Outcome {
 }
 
 /// Streams a service's newest deployments, with the leader's current counts.
-pub(super) async fn deployments(asked: &Asked) -> Outcome {
-    let named: Named = asked.read()?;
+pub(super) async fn deployments(asked: &ConsoleCall) -> Outcome {
+    let named: ViewTarget = asked.read()?;
     require(
         &asked.tab,
         Kind::Service,
@@ -137,22 +137,22 @@ pub(super) fn deployments_in(state: &ClusterState, cluster: &ClusterName) -> Val
         .values()
         .filter(|service| service.id.cluster == *cluster);
     let mut all: Vec<_> = services
-        .flat_map(|service| entries(state, service, clock::now()).take(MOST_DEPLOYMENTS))
+        .flat_map(|service| entries(state, service, clock::now()).take(MAX_DEPLOYMENTS))
         .collect();
     all.sort_by_key(|one| Reverse(one.deployment.created_at));
     all.into_iter()
-        .take(MOST_DEPLOYMENTS)
+        .take(MAX_DEPLOYMENTS)
         .map(deployment)
         .collect()
 }
 
 /// Sends a view whenever it changes. The view is `null` while the resource does not exist.
 async fn watch(
-    asked: &Asked,
+    asked: &ConsoleCall,
     kind: Kind,
-    view: fn(&Tab, &ClusterState, &Named) -> Option<Value>,
+    view: fn(&Tab, &ClusterState, &ViewTarget) -> Option<Value>,
 ) -> Outcome {
-    let named = Arc::new(asked.read::<Named>()?);
+    let named = Arc::new(asked.read::<ViewTarget>()?);
     require(&asked.tab, kind, Some(&named.cluster()), &named.name)?;
     let (mut states, mut sent) = (asked.api().node.watch(), String::new());
     loop {
@@ -178,7 +178,7 @@ fn tasks<'a>(tab: &Tab, state: &ClusterState, tasks: impl Iterator<Item = &'a Ar
     all.sort_by_key(|(task, row)| (task.stopped(), row.health, Reverse(task.created_at)));
     let shown = all
         .iter()
-        .take(MOST_TASKS)
+        .take(MAX_TASKS)
         .filter(|(_, row)| may_see(tab, row));
     let shown: Vec<_> = shown
         .map(|(task, row)| {

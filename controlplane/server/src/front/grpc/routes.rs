@@ -25,7 +25,7 @@ use super::raft::RaftService;
 use crate::api::Api;
 use crate::api::roadstead::join::Join;
 use crate::raft::MAX_MESSAGE;
-use crate::registry::{ForAgents, ForServers};
+use crate::registry::{AgentRegistryService, PeerRegistryService};
 use crate::sealing;
 use crate::session::{Agents, LoadBalancers};
 
@@ -66,7 +66,7 @@ pub(crate) fn routes(api: &Api, sealing_keys: Arc<sealing::Store>) -> Routes {
     let (node, services) = (&api.node, &api.services);
     let (registry, stop) = (&services.registry, &services.stop);
     let agents = Agents::new(node, &services.reigns, &services.log_relay, stop.clone())
-        .answering_by(Arc::<Api>::clone(&api))
+        .with_container_requests(Arc::<Api>::clone(&api))
         .with_logs(&services.logs)
         .with_volume_keys(crate::session::agent_volumes::VolumeKeys {
             sealing: Arc::clone(&services.sealing),
@@ -82,7 +82,7 @@ pub(crate) fn routes(api: &Api, sealing_keys: Arc<sealing::Store>) -> Routes {
         logs: Arc::clone(&services.logs),
     };
     let raft = RaftServer::new(raft).max_encoding_message_size(MAX_MESSAGE);
-    let pulls = ForAgents(Arc::clone(registry));
+    let pulls = AgentRegistryService(Arc::clone(registry));
     // Joining needs no certificate: a token authenticates the caller.
     let routes = Gated(Routes::new(JoinServer::new(Join::new(&api))), &api)
         .allow(
@@ -101,7 +101,7 @@ pub(crate) fn routes(api: &Api, sealing_keys: Arc<sealing::Store>) -> Routes {
         )
         .allow(
             SERVERS,
-            BlobCopiesServer::new(ForServers(Arc::clone(registry)))
+            BlobCopiesServer::new(PeerRegistryService(Arc::clone(registry)))
                 .max_decoding_message_size(MAX_MESSAGE),
         )
         .allow(

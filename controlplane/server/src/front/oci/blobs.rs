@@ -13,7 +13,7 @@ use roadstead_core::state::registry::{Digest, RepositoryChange};
 use roadstead_wire::Fault;
 use tokio::time::timeout;
 
-use super::{Answer, Asked, DIGEST, answer, parameter, route, whole};
+use super::{Answer, DIGEST, OciRequest, answer, parameter, route, whole};
 use crate::error::Refusal;
 use crate::front::http::READ_TIMEOUT;
 use crate::registry::Upload;
@@ -21,7 +21,7 @@ use crate::registry::Upload;
 /// Request bodies are appended to the upload in chunks of about this size.
 const PIECE: usize = 1 << 20;
 
-impl Asked<'_> {
+impl OciRequest<'_> {
     pub(super) async fn get_blob(&self, digest: &Digest) -> Answer {
         let blob = self
             .state

@@ -8,10 +8,10 @@ use roadstead_core::state::registry::Digest;
 use roadstead_wire::{Fault, encoded};
 use serde_json::{Value, json};
 
-use super::{Answer, Asked, JSON, answer, parameter, whole};
+use super::{Answer, JSON, OciRequest, answer, parameter, whole};
 use crate::registry::Referrers;
 
-impl Asked<'_> {
+impl OciRequest<'_> {
     pub(super) fn catalog(&self) -> Answer {
         let names = self
             .state

@@ -9,11 +9,11 @@ use roadstead_core::state::registry::{ImageName, Reference, RepositoryChange};
 use roadstead_core::{Exception, Rejection};
 use roadstead_wire::Fault;
 
-use super::{Answer, Asked, DIGEST, answer, route, whole};
+use super::{Answer, DIGEST, OciRequest, answer, route, whole};
 use crate::error::Refusal;
-use crate::registry::manifest::{LARGEST, Manifest};
+use crate::registry::manifest::{MAX_MANIFEST_BYTES, Manifest};
 
-impl Asked<'_> {
+impl OciRequest<'_> {
     pub(super) async fn get_manifest(&self, reference: &str) -> Answer {
         let name = ImageName {
             repository: self.repository.to_owned(),
@@ -55,7 +55,7 @@ impl Asked<'_> {
     }
 
     pub(super) async fn put_manifest(&self, reference: &str, body: &mut Incoming) -> Answer {
-        let bytes = crate::front::http::read(body, LARGEST)
+        let bytes = crate::front::http::read(body, MAX_MANIFEST_BYTES)
             .await
             .map_err(|fault| Fault {
                 code: "MANIFEST_INVALID".to_owned(),

@@ -12,7 +12,7 @@ use serde_json::json;
 
 use crate::metrics::{INTERVAL, now, parse_time};
 
-const MOST_SELECTORS: usize = 20;
+const MAX_SELECTORS: usize = 20;
 /// Lookback of list queries that have no `start`, in milliseconds.
 const LISTED: u64 = 86_400_000;
 
@@ -61,9 +61,9 @@ impl Parameters {
         read: impl Fn(&Selection<'_>) -> Result<T, MetricsError>,
     ) -> Result<T, Fault> {
         let mut texts: Vec<&str> = self.all("match[]").collect();
-        if texts.len() > MOST_SELECTORS {
+        if texts.len() > MAX_SELECTORS {
             return Err(bad(format!(
-                "match[] may be given at most {MOST_SELECTORS} times"
+                "match[] may be given at most {MAX_SELECTORS} times"
             )));
         }
         if texts.is_empty() {

@@ -129,7 +129,7 @@ impl Notifier {
         if roles(request.clone()) != roles(run_task(target, &Value::Null, rule)?) {
             return Err(Rejection::invalid("An event cannot choose a task's roles.").into());
         }
-        if crate::launch::Wanted::read(request.clone())?
+        if crate::launch::TaskLaunchRequest::read(request.clone())?
             .repeated(&self.store.newest())?
             .is_some()
         {

@@ -4,22 +4,22 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
-/// This many leadership changes within [`WHILE`] count as flapping.
-const MANY: usize = 6;
-const WHILE: Duration = Duration::from_secs(60);
+/// This many leadership changes within [`FLAP_WINDOW`] count as flapping.
+const FLAP_THRESHOLD: usize = 6;
+const FLAP_WINDOW: Duration = Duration::from_secs(60);
 
 /// Recent leadership changes.
 #[derive(Debug, Default)]
-pub(super) struct Unrest {
+pub(super) struct FlapDetector {
     changes: Vec<Instant>,
 }
 
-impl Unrest {
+impl FlapDetector {
     /// Records a change and returns whether leadership is flapping. If so, resets the count to rate-limit the warning.
     pub(super) fn grows(&mut self, now: Instant) -> bool {
-        self.changes.retain(|change| now - *change < WHILE);
+        self.changes.retain(|change| now - *change < FLAP_WINDOW);
         self.changes.push(now);
-        let many = self.changes.len() >= MANY;
+        let many = self.changes.len() >= FLAP_THRESHOLD;
         if many {
             self.changes.clear();
         }
@@ -33,7 +33,7 @@ mod tests {
 
     #[test]
     fn many_changes_within_a_minute_are_told_once() {
-        let mut unrest = Unrest::default();
+        let mut unrest = FlapDetector::default();
         let begin = Instant::now();
         let mut told = |seconds| unrest.grows(begin + Duration::from_secs(seconds));
         assert!((0..5).all(|second| !told(second)));

@@ -44,21 +44,21 @@ impl<L: Log> Session<L> {
     {
         let mut servers = self.log.servers();
         // Wait for a turn, because all agents connect to a new leader at once, each with a full task report.
-        self.reign.presence.ask_turn(&self.id);
+        self.reign.presence.queue_task_update(&self.id);
         let waiting = self.reign.presence.keep_waiting(&self.id);
         self.changed.notified().await;
         drop(waiting);
-        let mut is_told = false;
+        let mut is_supported_key = false;
         loop {
             self.send_view_if_changed().await?;
-            is_told = is_told || self.send_if_changed(&mut servers).await?;
+            is_supported_key = is_supported_key || self.send_if_changed(&mut servers).await?;
             tokio::select! {
                 // Check for changes first, so that a constant stream of messages cannot starve updates.
                 biased;
-                () = self.changed.notified() => is_told = false,
+                () = self.changed.notified() => is_supported_key = false,
                 changed = servers.changed() => {
                     changed.map_err(|_| Status::unavailable("the server stops"))?;
-                    self.reign.presence.ask_turn(&self.id);
+                    self.reign.presence.queue_task_update(&self.id);
                 }
                 Ok(()) = self.views.changed() => self.views.mark_changed(),
                 message = messages.next() => match message.transpose()? {

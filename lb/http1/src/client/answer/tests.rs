@@ -8,10 +8,10 @@ fn take_from(text: &str, method: &Method) -> Result<Option<Head>, Malformed> {
 }
 
 /// Unwraps a final response head.
-fn final_of(taken: Option<Taken>) -> Option<Head> {
+fn final_of(taken: Option<ParsedResponseHead>) -> Option<Head> {
     taken.map(|taken| match taken {
-        Taken::Final(head) => head,
-        Taken::Interim(head) => panic!("{head:?} is interim"),
+        ParsedResponseHead::Final(head) => head,
+        ParsedResponseHead::Interim(head) => panic!("{head:?} is interim"),
     })
 }
 
@@ -66,7 +66,7 @@ fn interim_answers_come_before_and_whether_to_go_on_is_none_of_them() {
     let text = "HTTP/1.1 100 Continue\r\n\r\nHTTP/1.1 103 Early Hints\r\nlink: a\r\ncontent-length: 1\r\n\r\n\
                 HTTP/1.1 204 No Content\r\n\r\n";
     let mut input = BytesMut::from(text);
-    let Ok(Some(Taken::Interim(hints))) = take_head(&mut input, &Method::GET) else {
+    let Ok(Some(ParsedResponseHead::Interim(hints))) = take_head(&mut input, &Method::GET) else {
         panic!("hints are first");
     };
     assert_eq!(hints.status, StatusCode::EARLY_HINTS);
@@ -170,7 +170,7 @@ fn what_could_be_read_in_two_ways_is_refused() {
 
 #[test]
 fn a_head_is_bounded() {
-    let long = format!("HTTP/1.1 200 OK\r\na: {}", "x".repeat(MOST_HEAD_BYTES));
+    let long = format!("HTTP/1.1 200 OK\r\na: {}", "x".repeat(MAX_HEAD_BYTES));
     assert_eq!(refused(&long), Malformed::HeadTooLong);
     assert_eq!(refused(&format!("{long}\r\n\r\n")), Malformed::HeadTooLong);
     let many = "a: b\r\n".repeat(10 * USUAL_HEADERS);

@@ -25,7 +25,7 @@ const REQUESTS: [&str; 12] = [
 ];
 
 /// Parses a head and returns it with the remaining input.
-fn read<'a>(parts: impl Iterator<Item = &'a [u8]>) -> Result<Option<(Head, Vec<u8>)>, Refused> {
+fn read<'a>(parts: impl Iterator<Item = &'a [u8]>) -> Result<Option<(Head, Vec<u8>)>, HeadError> {
     let (mut input, mut looked_at, mut head) = (BytesMut::new(), 0, None);
     for part in parts {
         input.extend_from_slice(part);

@@ -3,7 +3,7 @@ use super::*;
 const MOST: usize = 64 * 1024;
 
 /// Parses a head split in two at every offset. Returns it with the remaining input.
-fn read(text: &str) -> Result<Option<(Head, String)>, Refused> {
+fn read(text: &str) -> Result<Option<(Head, String)>, HeadError> {
     let mut results = (0..=text.len()).map(|cut| {
         let (first, second) = text.as_bytes().split_at(cut);
         let (mut input, mut looked_at) = (BytesMut::from(first), 0);
@@ -26,7 +26,7 @@ fn head(text: &str) -> Head {
     read(text).unwrap().unwrap().0
 }
 
-fn refused(text: &str) -> Refused {
+fn refused(text: &str) -> HeadError {
     read(text)
         .err()
         .unwrap_or_else(|| panic!("{text:?} is refused"))
@@ -65,14 +65,14 @@ fn a_line_that_ends_in_lf_alone_is_refused_at_once() {
         "GET / HTTP/1.1\r\nA: b\r\n\n",
         "GET / HTTP/1.1\r\nA: b\n\n",
     ] {
-        assert_eq!(refused(text), Refused::Malformed);
+        assert_eq!(refused(text), HeadError::Malformed);
     }
 }
 
 #[test]
 fn what_is_not_http_is_refused_before_its_first_line_ends() {
     for text in ["\x16\x03\x01", " GET", "\0", "\r\r\x16"] {
-        assert_eq!(refused(text), Refused::Malformed, "{text:?}");
+        assert_eq!(refused(text), HeadError::Malformed, "{text:?}");
     }
 }
 
@@ -89,7 +89,7 @@ fn a_body_has_one_end() {
         "gzip\r\nTransfer-Encoding: chunked",
     ] {
         let text = with(&format!("Transfer-Encoding: {codings}\r\n"));
-        assert_eq!(refused(&text), Refused::Coding, "{codings:?}");
+        assert_eq!(refused(&text), HeadError::Coding, "{codings:?}");
     }
     for fields in [
         "Content-Length: 7\r\nContent-Length: 8\r\n",
@@ -111,10 +111,10 @@ fn a_body_has_one_end() {
         "a: b\0\r\n",
         "a: b\rc: d\r\n",
     ] {
-        assert_eq!(refused(&with(fields)), Refused::Malformed, "{fields:?}");
+        assert_eq!(refused(&with(fields)), HeadError::Malformed, "{fields:?}");
     }
     let old = "POST / HTTP/1.0\r\nTransfer-Encoding: chunked\r\n\r\n";
-    assert_eq!(refused(old), Refused::Malformed);
+    assert_eq!(refused(old), HeadError::Malformed);
 }
 
 #[test]
@@ -135,7 +135,7 @@ fn a_request_line_has_three_parts_and_its_target_the_form_of_its_method() {
         "PRI * HTTP/2.0",
     ] {
         let text = format!("{line}\r\nHost: a\r\n\r\n");
-        assert_eq!(refused(&text), Refused::Malformed, "{line}");
+        assert_eq!(refused(&text), HeadError::Malformed, "{line}");
     }
     for line in [
         "GET http://a:80/b HTTP/1.1",
@@ -152,11 +152,11 @@ fn a_head_is_bounded() {
     let long = format!("GET / HTTP/1.1\r\na: {}", "x".repeat(MOST));
     for text in [&long, &format!("{long}\r\n\r\n")] {
         let taken = take(&mut BytesMut::from(text.as_str()), &mut 0, MOST);
-        assert!(matches!(taken, Err(Refused::TooLong)));
+        assert!(matches!(taken, Err(HeadError::TooLong)));
     }
     let many = |count: usize| format!("GET / HTTP/1.1\r\n{}\r\n", "a: b\r\n".repeat(count));
-    assert_eq!(head(&many(MOST_HEADERS)).parts.headers.len(), MOST_HEADERS);
-    assert_eq!(refused(&many(MOST_HEADERS + 1)), Refused::TooLong);
+    assert_eq!(head(&many(MAX_HEADERS)).parts.headers.len(), MAX_HEADERS);
+    assert_eq!(refused(&many(MAX_HEADERS + 1)), HeadError::TooLong);
 }
 
 #[test]

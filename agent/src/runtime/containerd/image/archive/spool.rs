@@ -19,7 +19,7 @@ const OTHERS: [(&[u8], &str); 3] = [
 ];
 
 /// Opens an archive as a seekable tar file. If necessary, copies it to an unlinked temporary file in `room`.
-pub(super) fn readable_anywhere(path: &Path, room: &Path) -> io::Result<File> {
+pub(super) fn open_seekable(path: &Path, room: &Path) -> io::Result<File> {
     let mut file = File::open(path)?;
     let mut magic = Vec::new();
     file.by_ref().take(MAGIC as u64).read_to_end(&mut magic)?;
@@ -83,12 +83,12 @@ mod tests {
         gzip.write_all(b"a tar").unwrap();
         gzip.finish().unwrap();
         let mut text = String::new();
-        let mut copy = readable_anywhere(&path, room.path()).unwrap();
+        let mut copy = open_seekable(&path, room.path()).unwrap();
         copy.read_to_string(&mut text).unwrap();
         assert_eq!(text, "a tar");
         assert_eq!(fs::read_dir(room.path()).unwrap().count(), 1);
         fs::write(&path, b"\x28\xb5\x2f\xfd....").unwrap();
-        let error = readable_anywhere(&path, room.path()).unwrap_err();
+        let error = open_seekable(&path, room.path()).unwrap_err();
         assert!(error.to_string().contains("zstd"), "{error}");
     }
 }

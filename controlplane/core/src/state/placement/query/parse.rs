@@ -14,10 +14,10 @@ use regex_lite::{Regex, RegexBuilder};
 use super::{Expression, Subject, Test, version};
 
 /// Maximum query length in characters, as in ECS.
-const LONGEST: usize = 2000;
-const DEEPEST: usize = 32;
+const MAX_QUERY_LENGTH: usize = 2000;
+const MAX_QUERY_DEPTH: usize = 32;
 /// Maximum size of a compiled regex in bytes. The leader runs it against every instance.
-const LARGEST_PATTERN: usize = 32 * 1024;
+const MAX_PATTERN_SIZE: usize = 32 * 1024;
 
 const SUBJECTS: &str = "attribute:NAME, agentConnected, agentVersion, ec2InstanceId, registeredAt, runningTasksCount or task:group";
 
@@ -65,9 +65,9 @@ const OPERATORS: [(&[&str], Operator, bool); 12] = [
 /// An error parsing a query.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum QueryError {
-    #[error("an expression may have at most {LONGEST} characters")]
+    #[error("an expression may have at most {MAX_QUERY_LENGTH} characters")]
     TooLong,
-    #[error("an expression may be nested at most {DEEPEST} levels deep")]
+    #[error("an expression may be nested at most {MAX_QUERY_DEPTH} levels deep")]
     TooDeep,
     #[error("expected {expected}, found {found}")]
     Unexpected {
@@ -79,7 +79,7 @@ pub enum QueryError {
 }
 
 pub(super) fn parse(text: &str) -> Result<Expression, QueryError> {
-    if text.chars().count() > LONGEST {
+    if text.chars().count() > MAX_QUERY_LENGTH {
         return Err(QueryError::TooLong);
     }
     let mut parser = Parser { rest: text.trim() };
@@ -113,7 +113,7 @@ impl<'a> Parser<'a> {
     }
 
     fn one(&mut self, depth: usize) -> Result<Expression, QueryError> {
-        if depth > DEEPEST {
+        if depth > MAX_QUERY_DEPTH {
             return Err(QueryError::TooDeep);
         }
         if self.skip(&["!", "not"]) {
@@ -157,7 +157,7 @@ impl<'a> Parser<'a> {
 
     fn subject(&mut self) -> Result<Subject, QueryError> {
         let before = self.rest;
-        let end = before.find(|one| !is_of_name(one));
+        let end = before.find(|one| !is_name_char(one));
         Ok(match self.take(end.unwrap_or(before.len())) {
             "agentConnected" => Subject::AgentConnected,
             "agentVersion" => Subject::AgentVersion,
@@ -243,7 +243,7 @@ impl<'a> Parser<'a> {
             self.rest
                 .split_at_checked(one.len())
                 .is_some_and(|(head, tail)| {
-                    let goes_on = one.ends_with(is_of_name) && tail.starts_with(is_of_name);
+                    let goes_on = one.ends_with(is_name_char) && tail.starts_with(is_name_char);
                     head.eq_ignore_ascii_case(one) && !goes_on
                 })
         });
@@ -265,7 +265,7 @@ impl<'a> Parser<'a> {
     }
 }
 
-fn is_of_name(letter: char) -> bool {
+fn is_name_char(letter: char) -> bool {
     letter.is_ascii_alphanumeric() || "-_./\\:".contains(letter)
 }
 
@@ -277,7 +277,7 @@ fn unexpected(expected: &'static str, found: &str) -> QueryError {
 
 /// Compiles a pattern that must match the whole value, like Java's `matches`.
 fn pattern(text: &str) -> Result<Regex, QueryError> {
-    let build = |text: &str| RegexBuilder::new(text).size_limit(LARGEST_PATTERN).build();
+    let build = |text: &str| RegexBuilder::new(text).size_limit(MAX_PATTERN_SIZE).build();
     // Compile it unanchored first, to reject patterns such as `a)|(b` that would escape the anchors.
     let whole = build(text).and_then(|_| build(&format!("^(?:{text})$")));
     whole.map_err(|error| QueryError::Pattern {

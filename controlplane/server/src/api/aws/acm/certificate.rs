@@ -4,9 +4,9 @@ pub(in crate::api) mod tag;
 
 use std::collections::BTreeMap;
 
-use roadstead_core::state::certificate::{MOST_CHAIN_BYTES, MOST_KEY_BYTES};
+use roadstead_core::state::certificate::{MAX_CHAIN_BYTES, MAX_KEY_BYTES};
 use roadstead_core::state::document::acme::Order;
-use roadstead_core::state::tagged::Tagged;
+use roadstead_core::state::tagged::TaggedResource;
 use roadstead_core::{Command, Rejection};
 use roadstead_proto::acm::{
     DeleteCertificateRequest, DeleteCertificateResponse, DescribeCertificateRequest,
@@ -16,7 +16,7 @@ use roadstead_proto::acm::{
 use rustls::crypto::ring::default_provider;
 
 use crate::api::Api;
-use crate::api::page::{Wanted, page};
+use crate::api::page::{PaginationParams, page};
 use crate::convert::{certificate as convert, name};
 use crate::error::Refusal;
 use crate::store::document;
@@ -37,9 +37,9 @@ pub(super) async fn import(
     let tags = request.tags.into_iter();
     let tags: Vec<_> = tags.map(|tag| (text(tag.key), text(tag.value))).collect();
     for (field, bytes, most) in [
-        ("certificate", own, MOST_CHAIN_BYTES),
-        ("privateKey", private_key, MOST_KEY_BYTES),
-        ("certificateChain", &chain, MOST_CHAIN_BYTES),
+        ("certificate", own, MAX_CHAIN_BYTES),
+        ("privateKey", private_key, MAX_KEY_BYTES),
+        ("certificateChain", &chain, MAX_CHAIN_BYTES),
     ] {
         if bytes.len() > most {
             return Err(
@@ -55,7 +55,7 @@ pub(super) async fn import(
         // Validate before encrypting the key.
         let state = api.read().await?;
         state.certificate(id)?;
-        if document::is_there::<Order>(&state, id.as_str()) {
+        if document::is_stored::<Order>(&state, id.as_str()) {
             let why = "this certificate is renewed automatically; import yours as a new one";
             return Err(Rejection::validation(why).into());
         }
@@ -73,7 +73,7 @@ pub(super) async fn import(
     }];
     if !tags.is_empty() {
         commands.push(Command::Tag {
-            resource: Tagged::Certificate(id.clone()),
+            resource: TaggedResource::Certificate(id.clone()),
             added: tags,
             removed: Vec::new(),
         });
@@ -111,7 +111,7 @@ pub(super) async fn list(
     let state = api.read().await?;
     // ACM accepts page sizes up to 1000, but a shorter page is valid.
     let most = request.max_items.map(|most| most.min(100));
-    let wanted = Wanted::hundred(request.next_token.as_deref(), most);
+    let wanted = PaginationParams::hundred(request.next_token.as_deref(), most);
     let (now, statuses) = (clock::now(), &request.certificate_statuses);
     let mut fitting = BTreeMap::new();
     for certificate in state.certificates.values() {

@@ -6,7 +6,7 @@ use std::fmt::Display;
 use rcgen::KeyPair;
 use roadstead_core::state::document::acme::{Account, DnsOrder, Order};
 use roadstead_core::state::document::zone::is_in;
-use roadstead_core::state::tagged::Tagged;
+use roadstead_core::state::tagged::TaggedResource;
 use roadstead_core::{Command, Rejection};
 use roadstead_proto::acm::{
     self, DescribeAccountRequest, RegisterAccountRequest, RenewCertificateRequest,
@@ -23,9 +23,9 @@ use crate::error::Refusal;
 use crate::store::document;
 use crate::{certificate, clock, id, sealing};
 
-const MOST_NAMES: usize = 25;
-const LONGEST_BUNDLE: usize = 32 * 1024;
-const LONGEST_EMAIL: usize = 254;
+const MAX_NAMES: usize = 25;
+const MAX_BUNDLE_LENGTH: usize = 32 * 1024;
+const MAX_EMAIL_LENGTH: usize = 254;
 
 pub(super) async fn register(
     api: &Api,
@@ -33,9 +33,9 @@ pub(super) async fn register(
 ) -> Result<acm::Account, Refusal> {
     let directory = given(request.directory.as_deref(), "Directory")?;
     let refused = |why: String| Rejection::validation(format!("cannot create the account: {why}"));
-    if request.ca_bundle().len() > LONGEST_BUNDLE || request.email().len() > LONGEST_EMAIL {
+    if request.ca_bundle().len() > MAX_BUNDLE_LENGTH || request.email().len() > MAX_EMAIL_LENGTH {
         let why = format!(
-            "a CA bundle may have at most {LONGEST_BUNDLE} bytes, and an email address at most {LONGEST_EMAIL}"
+            "a CA bundle may have at most {MAX_BUNDLE_LENGTH} bytes, and an email address at most {MAX_EMAIL_LENGTH}"
         );
         return Err(refused(why).into());
     }
@@ -127,7 +127,7 @@ pub(super) async fn request(
             .map(|tag| (tag.key().to_owned(), tag.value().to_owned()))
             .collect();
         commands.push(Command::Tag {
-            resource: Tagged::Certificate(id),
+            resource: TaggedResource::Certificate(id),
             added,
             removed: Vec::new(),
         });
@@ -199,7 +199,7 @@ pub(super) async fn renew(
 
 fn domains(request: &RequestCertificateRequest) -> Result<Vec<String>, Rejection> {
     let others = &request.subject_alternative_names;
-    within(others.len(), MOST_NAMES - 1, "SubjectAlternativeNames")?;
+    within(others.len(), MAX_NAMES - 1, "SubjectAlternativeNames")?;
     let first = given(request.domain_name.as_deref(), "DomainName")?;
     let mut domains = Vec::new();
     for name in [first].into_iter().chain(others.iter().map(String::as_str)) {

@@ -12,7 +12,7 @@ use crate::api::Api;
 use crate::convert::seconds;
 use crate::error::Refusal;
 
-const LARGEST_PAGE: i32 = 50;
+const MAX_PAGE: i32 = 50;
 
 #[derive(Debug, Default, Deserialize)]
 #[serde(rename_all = "PascalCase", default)]
@@ -29,7 +29,7 @@ pub(super) struct DescribeScalingActivitiesRequest {
 
 #[derive(Debug, Serialize)]
 #[serde(rename_all = "PascalCase")]
-struct Described {
+struct ScalingActivityDescription {
     activity_id: String,
     service_namespace: &'static str,
     resource_id: String,
@@ -46,7 +46,7 @@ struct Described {
 #[derive(Debug, Serialize)]
 #[serde(rename_all = "PascalCase")]
 pub(super) struct DescribeScalingActivitiesResponse {
-    scaling_activities: Vec<Described>,
+    scaling_activities: Vec<ScalingActivityDescription>,
     #[serde(skip_serializing_if = "Option::is_none")]
     next_token: Option<String>,
 }
@@ -59,9 +59,9 @@ pub(super) async fn describe(
         request.service_namespace.as_deref(),
         request.scalable_dimension.as_deref(),
     )?;
-    let size = request.max_results.unwrap_or(LARGEST_PAGE);
-    if !(1..=LARGEST_PAGE).contains(&size) {
-        return Err(invalid(format!("MaxResults must be 1 to {LARGEST_PAGE}")));
+    let size = request.max_results.unwrap_or(MAX_PAGE);
+    if !(1..=MAX_PAGE).contains(&size) {
+        return Err(invalid(format!("MaxResults must be 1 to {MAX_PAGE}")));
     }
     let size = size.unsigned_abs() as usize;
     let first = request
@@ -96,7 +96,11 @@ pub(super) async fn describe(
     })
 }
 
-fn described(state: &ClusterState, id: &ServiceId, activity: &ScalingActivity) -> Described {
+fn described(
+    state: &ClusterState,
+    id: &ServiceId,
+    activity: &ScalingActivity,
+) -> ScalingActivityDescription {
     let to = activity.change.to;
     let problem = state.services.get(id).and_then(|one| one.problem.as_ref());
     let (status_code, progress) = match (activity.end, problem) {
@@ -114,7 +118,7 @@ fn described(state: &ClusterState, id: &ServiceId, activity: &ScalingActivity) -
             "Waiting for change to be fulfilled by ecs.".to_owned(),
         ),
     };
-    Described {
+    ScalingActivityDescription {
         activity_id: format!("00000000-0000-4000-8000-{:012x}", activity.id),
         service_namespace: NAMESPACE,
         resource_id: format!("service/{id}"),

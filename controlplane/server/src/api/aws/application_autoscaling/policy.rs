@@ -136,7 +136,7 @@ pub(super) struct DescribeScalingPoliciesRequest {
 
 #[derive(Debug, Serialize)]
 #[serde(rename_all = "PascalCase")]
-struct Described {
+struct ScalingPolicyDescription {
     #[serde(rename = "PolicyARN")]
     arn: String,
     policy_name: String,
@@ -155,7 +155,7 @@ struct Described {
 #[derive(Debug, Serialize)]
 #[serde(rename_all = "PascalCase")]
 pub(super) struct DescribeScalingPoliciesResponse {
-    scaling_policies: Vec<Described>,
+    scaling_policies: Vec<ScalingPolicyDescription>,
 }
 
 pub(super) async fn describe(
@@ -174,7 +174,7 @@ pub(super) async fn describe(
         is_of && (names.is_empty() || names.contains(&one.name))
     });
     let alarms = rules(&state)?;
-    let policies = policies.map(|one| Described {
+    let policies = policies.map(|one| ScalingPolicyDescription {
         alarms: alarms_of(&state, &alarms, &one),
         arn: arn(&state, &one),
         policy_name: one.name,

@@ -93,7 +93,7 @@ pub(super) struct DescribeScheduledActionsRequest {
 
 #[derive(Debug, Serialize)]
 #[serde(rename_all = "PascalCase")]
-struct Described {
+struct ScheduledActionDescription {
     scheduled_action_name: String,
     #[serde(rename = "ScheduledActionARN")]
     arn: String,
@@ -114,7 +114,7 @@ struct Described {
 #[derive(Debug, Serialize)]
 #[serde(rename_all = "PascalCase")]
 pub(super) struct DescribeScheduledActionsResponse {
-    scheduled_actions: Vec<Described>,
+    scheduled_actions: Vec<ScheduledActionDescription>,
 }
 
 pub(super) async fn describe(
@@ -132,7 +132,7 @@ pub(super) async fn describe(
         let is_of = resource.as_ref().is_none_or(|name| *name == one.resource);
         is_of && (names.is_empty() || names.contains(&one.name))
     });
-    let actions = actions.map(|one| Described {
+    let actions = actions.map(|one| ScheduledActionDescription {
         arn: arn(&state, &one),
         scheduled_action_name: one.name,
         service_namespace: NAMESPACE,

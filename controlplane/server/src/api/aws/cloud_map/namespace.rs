@@ -28,7 +28,7 @@ pub(super) struct CreateNamespaceRequest {
 
 #[derive(Debug, Serialize)]
 #[serde(rename_all = "PascalCase")]
-struct Described {
+struct NamespaceDescription {
     #[serde(flatten)]
     summary: Summary,
     r#type: String,
@@ -159,8 +159,8 @@ pub(super) fn type_name(namespace: &Resource) -> &str {
     }
 }
 
-fn describe(state: &ClusterState, namespace: &Resource) -> Described {
-    Described {
+fn describe(state: &ClusterState, namespace: &Resource) -> NamespaceDescription {
+    NamespaceDescription {
         summary: summary(namespace, state),
         r#type: type_name(namespace).to_owned(),
         properties: json!({"DnsProperties": {}, "HttpProperties": {"HttpName": namespace.name}}),

@@ -56,7 +56,7 @@ pub(super) struct ListInstancesRequest {
 
 #[derive(Debug, Serialize)]
 #[serde(rename_all = "PascalCase")]
-struct Described {
+struct CloudMapServiceDescription {
     #[serde(flatten)]
     summary: Summary,
     #[serde(flatten)]
@@ -218,12 +218,12 @@ fn existing(state: &ClusterState, id: &str) -> Result<Resource, Refusal> {
     })
 }
 
-fn describe(state: &ClusterState, service: &Resource) -> Described {
+fn describe(state: &ClusterState, service: &Resource) -> CloudMapServiceDescription {
     let settings = service.service().cloned();
     let has_records = settings
         .as_ref()
         .is_some_and(|one| one.dns_config.is_some());
-    Described {
+    CloudMapServiceDescription {
         summary: summary(service, state),
         settings,
         r#type: if has_records { "DNS_HTTP" } else { "HTTP" },

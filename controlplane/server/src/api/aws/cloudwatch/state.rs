@@ -4,16 +4,15 @@ use roadstead_core::Rejection;
 use roadstead_core::state::alarm::{AlarmState, HistoryKind, Transition};
 use serde::{Deserialize, Serialize};
 
-use super::{Alarm, MOST_NAMES, Nothing, check_owner, find};
+use super::{Alarm, MAX_NAMES, Nothing, check_owner, find};
 use crate::api::Api;
 use crate::clock;
-use crate::convert::within;
-use crate::convert::{named, seconds};
+use crate::convert::{named, seconds, within};
 use crate::error::Refusal;
 use crate::store::document;
 
-const LONGEST_REASON: usize = 1023;
-const LARGEST_PAGE: i32 = 100;
+const MAX_REASON_LENGTH: usize = 1023;
+const MAX_PAGE: i32 = 100;
 
 #[derive(Debug, Default, Deserialize)]
 #[serde(rename_all = "PascalCase", default)]
@@ -42,9 +41,9 @@ pub(super) async fn set(api: &Api, request: SetAlarmStateRequest) -> Result<Noth
         states.map(|one| (one.name(), one)),
         &request.state_value,
     )?;
-    if request.state_reason.chars().count() > LONGEST_REASON {
+    if request.state_reason.chars().count() > MAX_REASON_LENGTH {
         return Err(Rejection::validation(format!(
-            "StateReason may have at most {LONGEST_REASON} characters"
+            "StateReason may have at most {MAX_REASON_LENGTH} characters"
         ))
         .into());
     }
@@ -89,7 +88,7 @@ pub(super) async fn disable_actions(
 }
 
 async fn switch(api: &Api, names: &[String], enabled: bool) -> Result<Nothing, Refusal> {
-    within(names.len(), MOST_NAMES, "AlarmNames")?;
+    within(names.len(), MAX_NAMES, "AlarmNames")?;
     for name in names {
         let switched = document::change(api, name, |state, mut known: Option<Alarm>| {
             check_owner(state, name)?;
@@ -136,11 +135,9 @@ pub(super) async fn history(
     api: &Api,
     request: DescribeAlarmHistoryRequest,
 ) -> Result<DescribeAlarmHistoryResponse, Refusal> {
-    let size = request.max_records.unwrap_or(LARGEST_PAGE);
-    if !(1..=LARGEST_PAGE).contains(&size) {
-        return Err(
-            Rejection::validation(format!("MaxRecords must be 1 to {LARGEST_PAGE}")).into(),
-        );
+    let size = request.max_records.unwrap_or(MAX_PAGE);
+    if !(1..=MAX_PAGE).contains(&size) {
+        return Err(Rejection::validation(format!("MaxRecords must be 1 to {MAX_PAGE}")).into());
     }
     // The token is an offset from the oldest item, so new items do not shift it.
     let left = request

@@ -2,21 +2,21 @@
 
 use roadstead_core::Rejection;
 use roadstead_core::alarm::{Action, Statistic};
-use roadstead_core::scaling::alarm_rule::{OWN, action};
+use roadstead_core::scaling::alarm_rule::{ROADSTEAD_ACTION_PREFIX, action};
 use roadstead_core::state::alarm::AlarmState;
 use roadstead_core::state::document::alarm::PutMetricAlarmRequest;
 
 use crate::convert::within;
 use crate::webhook;
 
-const MOST_ACTIONS: usize = 5;
-const LONGEST_ACTION: usize = 1024;
-const MOST_QUERIES: usize = 20;
+const MAX_ACTIONS: usize = 5;
+const MAX_ACTION_LENGTH: usize = 1024;
+const MAX_QUERIES: usize = 20;
 
 pub(super) fn check(alarm: &PutMetricAlarmRequest) -> Result<(), Rejection> {
-    within(alarm.metrics.len(), MOST_QUERIES, "Metrics")?;
+    within(alarm.metrics.len(), MAX_QUERIES, "Metrics")?;
     for (state, texts) in alarm.actions() {
-        within(texts.len(), MOST_ACTIONS, "A list of actions")?;
+        within(texts.len(), MAX_ACTIONS, "A list of actions")?;
         for text in texts {
             check_action(state, text).map_err(Rejection::validation)?;
         }
@@ -32,17 +32,17 @@ pub(super) fn check(alarm: &PutMetricAlarmRequest) -> Result<(), Rejection> {
 }
 
 fn check_action(state: AlarmState, text: &str) -> Result<(), String> {
-    if text.len() > LONGEST_ACTION {
+    if text.len() > MAX_ACTION_LENGTH {
         return Err(format!(
-            "An action may have at most {LONGEST_ACTION} characters"
+            "An action may have at most {MAX_ACTION_LENGTH} characters"
         ));
     }
     match action(text) {
         Action::RollBack(_) if state != AlarmState::Alarm => {
             Err("Only AlarmActions can roll back".to_owned())
         }
-        Action::Call(url) if url.starts_with(OWN) => Err(format!(
-            "Action '{url}' must be {OWN}rollback/service/CLUSTER/SERVICE or {OWN}call/URL"
+        Action::Call(url) if url.starts_with(ROADSTEAD_ACTION_PREFIX) => Err(format!(
+            "Action '{url}' must be {ROADSTEAD_ACTION_PREFIX}rollback/service/CLUSTER/SERVICE or {ROADSTEAD_ACTION_PREFIX}call/URL"
         )),
         Action::Call(url) if !url.starts_with("arn:") => webhook::check(&url)
             .map(drop)

@@ -45,7 +45,7 @@ pub(super) async fn create(api: &Api, request: CreateDeploymentRequest) -> Resul
     let service = state.service(&group.service)?;
     // A service's first deployment often has a placeholder image and never completes, so it blocks nothing.
     if let Some(active) = service
-        .deployment_under_way()
+        .deployment_in_progress()
         .filter(|deployment| deployment.progress.keeps_old_tasks())
     {
         return Err(fault(

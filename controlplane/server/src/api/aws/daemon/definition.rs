@@ -8,11 +8,10 @@ use roadstead_proto::ecs::{ContainerDefinition, RegisterTaskDefinitionRequest, T
 use serde::{Deserialize, Serialize, Serializer, ser};
 
 use crate::api::aws::ecs::task_definition::checked;
-use crate::api::page::{Item, Wanted, page};
+use crate::api::page::{Item, PaginationParams, page};
 use crate::api::{Api, operations};
 use crate::clock;
-use crate::convert::given;
-use crate::convert::{name, seconds, task_definition as convert};
+use crate::convert::{given, name, seconds, task_definition as convert};
 use crate::error::Refusal;
 
 operations! {
@@ -133,14 +132,14 @@ fn one_of<'a>(
 
 #[derive(Debug, Serialize)]
 #[serde(rename_all = "camelCase")]
-struct Written {
+struct DaemonDefinitionArnResponse {
     daemon_task_definition_arn: Option<String>,
 }
 
 async fn register(
     api: &Api,
     request: RegisterDaemonTaskDefinitionRequest,
-) -> Result<Written, Refusal> {
+) -> Result<DaemonDefinitionArnResponse, Refusal> {
     let mut content = content(request)?;
     content.resolve_file_systems(&*api.read().await?)?;
     let state = api
@@ -153,7 +152,7 @@ async fn register(
     let found = state
         .revisions(&content.family)
         .rfind(|one| one.content == content);
-    Ok(Written {
+    Ok(DaemonDefinitionArnResponse {
         daemon_task_definition_arn: found.map(|one| arn(&state, &one.id)),
     })
 }
@@ -164,7 +163,10 @@ struct OneDefinitionRequest {
     daemon_task_definition: Option<String>,
 }
 
-async fn delete(api: &Api, request: OneDefinitionRequest) -> Result<Written, Refusal> {
+async fn delete(
+    api: &Api,
+    request: OneDefinitionRequest,
+) -> Result<DaemonDefinitionArnResponse, Refusal> {
     let state = api.read().await?;
     let reference = request.daemon_task_definition.as_deref();
     let (id, at) = (find(&state, reference)?.id.clone(), clock::now());
@@ -178,7 +180,7 @@ async fn delete(api: &Api, request: OneDefinitionRequest) -> Result<Written, Ref
     let deregister = Command::DeregisterTaskDefinition { id: id.clone(), at };
     api.write_all(vec![deregister, Command::DeleteTaskDefinition { id, at }])
         .await?;
-    Ok(Written {
+    Ok(DaemonDefinitionArnResponse {
         daemon_task_definition_arn,
     })
 }
@@ -186,15 +188,15 @@ async fn delete(api: &Api, request: OneDefinitionRequest) -> Result<Written, Ref
 /// Lifecycle fields common to summaries and descriptions.
 #[derive(Debug, Serialize)]
 #[serde(rename_all = "camelCase")]
-struct Life {
+struct DefinitionLifecycle {
     status: &'static str,
     registered_at: f64,
     #[serde(skip_serializing_if = "Option::is_none")]
     delete_requested_at: Option<f64>,
 }
 
-fn life(definition: &TaskDefinition) -> Life {
-    Life {
+fn life(definition: &TaskDefinition) -> DefinitionLifecycle {
+    DefinitionLifecycle {
         status: if definition.active() {
             "ACTIVE"
         } else {
@@ -207,19 +209,19 @@ fn life(definition: &TaskDefinition) -> Life {
 
 #[derive(Debug, Serialize)]
 #[serde(rename_all = "camelCase")]
-struct Described {
+struct DaemonDefinitionDescription {
     daemon_task_definition_arn: String,
     revision: u32,
     #[serde(flatten)]
     content: RegisterDaemonTaskDefinitionRequest,
     #[serde(flatten)]
-    life: Life,
+    life: DefinitionLifecycle,
 }
 
 #[derive(Debug, Serialize)]
 #[serde(rename_all = "camelCase")]
 struct DescribeDaemonTaskDefinitionResponse {
-    daemon_task_definition: Described,
+    daemon_task_definition: DaemonDefinitionDescription,
 }
 
 async fn describe(
@@ -230,7 +232,7 @@ async fn describe(
     let found = find(&state, request.daemon_task_definition.as_deref())?;
     let ordinary = convert::to_proto(&state.arns(), found);
     let mode = |mode: Option<String>| Some(mode.map_or("none", |_| "shared").to_owned());
-    let daemon_task_definition = Described {
+    let daemon_task_definition = DaemonDefinitionDescription {
         daemon_task_definition_arn: arn(&state, &found.id),
         revision: found.id.revision.get(),
         content: RegisterDaemonTaskDefinitionRequest {
@@ -268,7 +270,7 @@ struct ListDaemonTaskDefinitionsRequest {
 struct Summary {
     arn: String,
     #[serde(flatten)]
-    life: Life,
+    life: DefinitionLifecycle,
 }
 
 #[derive(Debug, Serialize)]
@@ -318,9 +320,9 @@ async fn list(
     });
     let (arns, next_token) = page(
         items,
-        &Wanted {
+        &PaginationParams {
             descending,
-            ..Wanted::hundred(request.next_token.as_deref(), request.max_results)
+            ..PaginationParams::hundred(request.next_token.as_deref(), request.max_results)
         },
     )?;
     let summaries = arns.into_iter().map(|arn| {

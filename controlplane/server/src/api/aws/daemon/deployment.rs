@@ -9,12 +9,11 @@ use roadstead_proto::ecs::{DaemonAlarmConfiguration, DaemonDeploymentConfigurati
 use serde::{Deserialize, Serialize};
 
 use super::{DEPLOYMENT, REVISION, arn_within, daemon_arn, named, read};
-use crate::api::page::{Item, Wanted, page};
+use crate::api::page::{Item, PaginationParams, page};
 use crate::api::{Api, missing, operations};
 use crate::clock;
 use crate::convert::service::rollout_state_reason;
-use crate::convert::within;
-use crate::convert::{count, seconds};
+use crate::convert::{count, seconds, within};
 use crate::error::Refusal;
 
 operations! {
@@ -24,11 +23,11 @@ operations! {
     }
 }
 
-pub(super) const MOST_DESCRIBED: usize = 20;
+pub(super) const MAX_DESCRIBED: usize = 20;
 
 /// A deployment, with the daemon configuration that applied to it.
 #[derive(Clone, Copy)]
-pub(super) struct Found<'a> {
+pub(super) struct DaemonDeploymentRef<'a> {
     pub(super) service: &'a Service,
     pub(super) deployment: &'a Deployment,
     pub(super) spec: &'a ServiceSpec,
@@ -36,13 +35,13 @@ pub(super) struct Found<'a> {
 }
 
 /// Returns the deployments of a daemon, newest first.
-fn all(service: &Service) -> impl Iterator<Item = Found<'_>> {
+fn all(service: &Service) -> impl Iterator<Item = DaemonDeploymentRef<'_>> {
     let deployments = service.all_deployments(clock::now());
     deployments.filter_map(move |(deployment, then)| {
         // Settings change without a new deployment.
         let is_current = deployment.id == service.primary().id;
         let spec = if is_current { &service.spec } else { then };
-        Some(Found {
+        Some(DaemonDeploymentRef {
             service,
             deployment,
             spec,
@@ -52,7 +51,11 @@ fn all(service: &Service) -> impl Iterator<Item = Found<'_>> {
 }
 
 /// Finds a deployment by an ARN of this kind.
-pub(super) fn find<'a>(state: &'a ClusterState, kind: &str, text: &str) -> Option<Found<'a>> {
+pub(super) fn find<'a>(
+    state: &'a ClusterState,
+    kind: &str,
+    text: &str,
+) -> Option<DaemonDeploymentRef<'a>> {
     let [of_kind, cluster, name, number] = arn::resource(text)?[..] else {
         return None;
     };
@@ -61,7 +64,7 @@ pub(super) fn find<'a>(state: &'a ClusterState, kind: &str, text: &str) -> Optio
     all(service).find(|one| one.deployment.id == id)
 }
 
-impl Found<'_> {
+impl DaemonDeploymentRef<'_> {
     fn status(self) -> &'static str {
         let newer = all(self.service).take_while(|one| one.deployment.id != self.deployment.id);
         let next = newer.last().map(|one| one.deployment);
@@ -157,13 +160,13 @@ async fn list(
             && request.created_at.before.is_none_or(|before| at < before)
             && request.created_at.after.is_none_or(|after| at > after)
     });
-    let items = wanted.map(|Found { deployment, .. }| Item {
+    let items = wanted.map(|DaemonDeploymentRef { deployment, .. }| Item {
         key: format!("{:020} {}", deployment.created_at.0, deployment.id.0),
         text: arn_within(&state, REVISION, service, deployment.id),
     });
-    let newest_first = Wanted {
+    let newest_first = PaginationParams {
         descending: true,
-        ..Wanted::hundred(request.next_token.as_deref(), request.max_results)
+        ..PaginationParams::hundred(request.next_token.as_deref(), request.max_results)
     };
     let (revisions, next_token) = page(items, &newest_first)?;
     let summaries = revisions.into_iter().filter_map(|revision| {
@@ -201,7 +204,7 @@ struct CircuitBreaker {
 
 #[derive(Debug, Serialize)]
 #[serde(rename_all = "camelCase")]
-struct Described {
+struct DaemonDeploymentDescription {
     #[serde(flatten)]
     head: Head,
     target_daemon_revision: Revision,
@@ -213,7 +216,7 @@ struct Described {
 #[derive(Debug, Default, Serialize)]
 #[serde(rename_all = "camelCase")]
 struct DescribeDaemonDeploymentsResponse {
-    daemon_deployments: Vec<Described>,
+    daemon_deployments: Vec<DaemonDeploymentDescription>,
     failures: Vec<Failure>,
 }
 
@@ -223,7 +226,7 @@ async fn describe(
 ) -> Result<DescribeDaemonDeploymentsResponse, Refusal> {
     within(
         request.daemon_deployment_arns.len(),
-        MOST_DESCRIBED,
+        MAX_DESCRIBED,
         "daemonDeploymentArns",
     )?;
     let state = api.read().await?;
@@ -237,8 +240,8 @@ async fn describe(
     Ok(response)
 }
 
-fn described(state: &ClusterState, found: Found<'_>) -> Described {
-    let Found {
+fn described(state: &ClusterState, found: DaemonDeploymentRef<'_>) -> DaemonDeploymentDescription {
+    let DaemonDeploymentRef {
         service,
         deployment,
         spec,
@@ -252,7 +255,7 @@ fn described(state: &ClusterState, found: Found<'_>) -> Described {
             total_without_daemon_instance_count: counted.total_without_daemon_count(),
         }
     };
-    Described {
+    DaemonDeploymentDescription {
         head: found.head(state),
         target_daemon_revision: revision(deployment.id),
         source_daemon_revisions: deployment.source.into_iter().map(revision).collect(),

@@ -11,12 +11,11 @@ use roadstead_proto::ecs::{
     DescribeDaemonRevisionsResponse, ListDaemonsRequest, ListDaemonsResponse,
 };
 
-use super::deployment::{self, MOST_DESCRIBED};
+use super::deployment::{self, MAX_DESCRIBED};
 use super::{DEPLOYMENT, REVISION, arn_within, as_daemon, daemon_arn, definition, find, named};
-use crate::api::page::{Wanted, page};
+use crate::api::page::{PaginationParams, page};
 use crate::api::{Api, missing};
-use crate::convert::within;
-use crate::convert::{count, name, seconds};
+use crate::convert::{count, name, seconds, within};
 use crate::error::Refusal;
 
 pub(super) fn summary(state: &ClusterState, service: &Service) -> DaemonSummary {
@@ -50,7 +49,7 @@ pub(super) async fn list(
     let names = wanted.map(|(service, _)| service.id.service.to_string());
     let (names, next_token) = page(
         names,
-        &Wanted::hundred(request.next_token.as_deref(), request.max_results),
+        &PaginationParams::hundred(request.next_token.as_deref(), request.max_results),
     )?;
     let listed = names
         .iter()
@@ -149,7 +148,7 @@ pub(super) async fn revisions(
 ) -> Result<DescribeDaemonRevisionsResponse, Refusal> {
     within(
         request.daemon_revision_arns.len(),
-        MOST_DESCRIBED,
+        MAX_DESCRIBED,
         "daemonRevisionArns",
     )?;
     let state = api.read().await?;

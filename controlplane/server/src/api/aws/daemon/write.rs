@@ -21,8 +21,8 @@ use crate::launch::resolve;
 use crate::{clock, id};
 
 const DEFAULT_DRAIN_PERCENT: f64 = 25.0;
-const LONGEST_BAKE_MINUTES: u32 = 1440;
-const MOST_PROVIDERS: usize = 20;
+const MAX_BAKE_MINUTES: u32 = 1440;
+const MAX_PROVIDERS: usize = 20;
 
 pub(super) async fn create(
     api: &Api,
@@ -177,7 +177,7 @@ fn set_providers(
     daemon: &mut ManagedDaemon,
     given: &[String],
 ) -> Result<(), Rejection> {
-    within(given.len(), MOST_PROVIDERS, "capacityProviderArns")?;
+    within(given.len(), MAX_PROVIDERS, "capacityProviderArns")?;
     let names: Vec<String> = given
         .iter()
         .map(|one| arn::short_name(one).to_owned())
@@ -239,10 +239,10 @@ fn bake_minutes(given: &DaemonDeploymentConfiguration) -> Result<Option<u32>, Re
     let checked = given.bake_time_in_minutes.map(|minutes| {
         let minutes = u32::try_from(minutes)
             .ok()
-            .filter(|minutes| *minutes <= LONGEST_BAKE_MINUTES);
+            .filter(|minutes| *minutes <= MAX_BAKE_MINUTES);
         minutes.ok_or_else(|| {
             Rejection::invalid(format!(
-                "bakeTimeInMinutes must be 0 to {LONGEST_BAKE_MINUTES}."
+                "bakeTimeInMinutes must be 0 to {MAX_BAKE_MINUTES}."
             ))
         })
     });

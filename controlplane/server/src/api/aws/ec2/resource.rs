@@ -66,7 +66,7 @@ impl<'a> Context<'a> {
 
 pub(super) fn all<T: Resource>(state: &ClusterState) -> Result<Vec<T>, Refusal> {
     let mut resources = T::implicit(state)?;
-    resources.retain(|resource| !document::is_there::<T>(state, resource.id()));
+    resources.retain(|resource| !document::is_stored::<T>(state, resource.id()));
     resources.extend(document::readable(state));
     Ok(resources)
 }

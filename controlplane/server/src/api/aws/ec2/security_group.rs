@@ -166,8 +166,8 @@ struct DescribedGroup {
     owner_id: String,
     vpc_id: String,
     tag_set: Vec<TagItem>,
-    ip_permissions: Vec<permission::Described>,
-    ip_permissions_egress: Vec<permission::Described>,
+    ip_permissions: Vec<permission::PermissionDescription>,
+    ip_permissions_egress: Vec<permission::PermissionDescription>,
 }
 
 #[derive(Debug, Serialize)]

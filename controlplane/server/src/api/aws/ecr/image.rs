@@ -14,9 +14,9 @@ use crate::error::Refusal;
 use crate::registry::manifest::Manifest;
 use crate::registry::{self, Referrers};
 
-const MOST_IDS: usize = 100;
+const MAX_IDS: usize = 100;
 /// Limit on the total size of the manifests in one response.
-const MOST_BYTES: u64 = 16 << 20;
+const MAX_BYTES: u64 = 16 << 20;
 
 #[derive(Debug, Default, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
@@ -173,14 +173,14 @@ pub(super) struct BatchGetImageRequest {
 }
 
 pub(super) async fn get(api: &Api, request: BatchGetImageRequest) -> Result<Value, Refusal> {
-    within(request.image_ids.len(), MOST_IDS, "imageIds")?;
+    within(request.image_ids.len(), MAX_IDS, "imageIds")?;
     let (state, name) = (api.read().await?, &request.repository_name);
     let (contents, mut images, mut failures) = (state.repository(name)?, Vec::new(), Vec::new());
     let sizes = request
         .image_ids
         .iter()
         .filter_map(|id| Some(state.registry.blobs.get(id.find(&contents).ok()?)?.size));
-    if sizes.sum::<u64>() > MOST_BYTES {
+    if sizes.sum::<u64>() > MAX_BYTES {
         return Err(Rejection::new(
             Exception::LimitExceeded,
             "These manifests exceed 16 MiB in total; request fewer.",
@@ -254,7 +254,7 @@ pub(super) struct DescribeImagesRequest {
 }
 
 pub(super) async fn describe(api: &Api, request: DescribeImagesRequest) -> Result<Value, Refusal> {
-    within(request.image_ids.len(), MOST_IDS, "imageIds")?;
+    within(request.image_ids.len(), MAX_IDS, "imageIds")?;
     let (state, name) = (api.read().await?, &request.repository_name);
     let contents = state.repository(name)?;
     let named = request
@@ -346,7 +346,7 @@ pub(super) async fn delete(
     api: &Api,
     mut request: BatchDeleteImageRequest,
 ) -> Result<Value, Refusal> {
-    within(request.image_ids.len(), MOST_IDS, "imageIds")?;
+    within(request.image_ids.len(), MAX_IDS, "imageIds")?;
     let contents = api.read().await?.repository(&request.repository_name)?;
     let (tags, mut deleted, mut failures) = (contents.tags_by_image(), Vec::new(), Vec::new());
     // Indexes first, so that their children can follow.

@@ -90,7 +90,7 @@ pub(super) async fn authorize(
         "{}:{password}",
         username.as_deref().unwrap_or(token::USER)
     ));
-    let expires_at = seconds(clock::now().after(token::VALID));
+    let expires_at = seconds(clock::now().after(token::REGISTRY_TOKEN_LIFETIME));
     Ok(
         json!({"authorizationData": [{"authorizationToken": token, "expiresAt": expires_at, "proxyEndpoint": endpoint}]}),
     )

@@ -5,7 +5,7 @@ use roadstead_core::policy::Policy;
 use roadstead_wire::Fault;
 use serde::Deserialize;
 
-use super::{Repository, Said, change, found, said};
+use super::{Repository, RepositorySettingResponse, change, found, said};
 use crate::api::Api;
 use crate::convert::given;
 use crate::error::Refusal;
@@ -23,7 +23,7 @@ pub(super) struct PutLifecyclePolicyRequest {
 pub(super) async fn put_lifecycle_policy(
     api: &Api,
     request: PutLifecyclePolicyRequest,
-) -> Result<Said, Refusal> {
+) -> Result<RepositorySettingResponse, Refusal> {
     let name = given(request.repository_name.as_deref(), "repositoryName")?;
     let text = given(
         request.lifecycle_policy_text.as_deref(),
@@ -37,7 +37,10 @@ pub(super) async fn put_lifecycle_policy(
     lifecycle_policy(api, &changed.await?)
 }
 
-fn lifecycle_policy(api: &Api, repository: &Repository) -> Result<Said, Refusal> {
+fn lifecycle_policy(
+    api: &Api,
+    repository: &Repository,
+) -> Result<RepositorySettingResponse, Refusal> {
     let text = repository.lifecycle_policy.clone().ok_or_else(|| {
         let text = format!(
             "Lifecycle policy does not exist for the repository with name '{}'",
@@ -45,7 +48,7 @@ fn lifecycle_policy(api: &Api, repository: &Repository) -> Result<Said, Refusal>
         );
         Fault::new("LifecyclePolicyNotFoundException", text)
     })?;
-    Ok(Said {
+    Ok(RepositorySettingResponse {
         lifecycle_policy_text: Some(text),
         ..said(api, repository)
     })
@@ -62,7 +65,7 @@ pub(super) struct GetLifecyclePolicyRequest {
 pub(super) async fn get_lifecycle_policy(
     api: &Api,
     request: GetLifecyclePolicyRequest,
-) -> Result<Said, Refusal> {
+) -> Result<RepositorySettingResponse, Refusal> {
     let name = given(request.repository_name.as_deref(), "repositoryName")?;
     lifecycle_policy(api, &found(&*api.read().await?, name)?)
 }
@@ -72,7 +75,7 @@ pub(super) type DeleteLifecyclePolicyRequest = GetLifecyclePolicyRequest;
 pub(super) async fn delete_lifecycle_policy(
     api: &Api,
     request: DeleteLifecyclePolicyRequest,
-) -> Result<Said, Refusal> {
+) -> Result<RepositorySettingResponse, Refusal> {
     let name = given(request.repository_name.as_deref(), "repositoryName")?;
     let before = lifecycle_policy(api, &found(&*api.read().await?, name)?)?;
     let changed = change(api, name, |repository| {
@@ -97,7 +100,7 @@ pub(super) struct SetRepositoryPolicyRequest {
 pub(super) async fn set_policy(
     api: &Api,
     request: SetRepositoryPolicyRequest,
-) -> Result<Said, Refusal> {
+) -> Result<RepositorySettingResponse, Refusal> {
     let name = given(request.repository_name.as_deref(), "repositoryName")?;
     let text = given(request.policy_text.as_deref(), "policyText")?;
     let read = serde_json::from_str::<Policy>(text).map_err(|error| error.to_string());
@@ -110,7 +113,7 @@ pub(super) async fn set_policy(
     policy(api, &changed.await?)
 }
 
-fn policy(api: &Api, repository: &Repository) -> Result<Said, Refusal> {
+fn policy(api: &Api, repository: &Repository) -> Result<RepositorySettingResponse, Refusal> {
     let text = repository.policy.clone().ok_or_else(|| {
         let text = format!(
             "Repository policy does not exist for the repository with name '{}'",
@@ -118,7 +121,7 @@ fn policy(api: &Api, repository: &Repository) -> Result<Said, Refusal> {
         );
         Fault::new("RepositoryPolicyNotFoundException", text)
     })?;
-    Ok(Said {
+    Ok(RepositorySettingResponse {
         policy_text: Some(text),
         ..said(api, repository)
     })
@@ -129,7 +132,7 @@ pub(super) type GetRepositoryPolicyRequest = GetLifecyclePolicyRequest;
 pub(super) async fn get_policy(
     api: &Api,
     request: GetRepositoryPolicyRequest,
-) -> Result<Said, Refusal> {
+) -> Result<RepositorySettingResponse, Refusal> {
     let name = given(request.repository_name.as_deref(), "repositoryName")?;
     policy(api, &found(&*api.read().await?, name)?)
 }
@@ -139,7 +142,7 @@ pub(super) type DeleteRepositoryPolicyRequest = GetLifecyclePolicyRequest;
 pub(super) async fn delete_policy(
     api: &Api,
     request: DeleteRepositoryPolicyRequest,
-) -> Result<Said, Refusal> {
+) -> Result<RepositorySettingResponse, Refusal> {
     let name = given(request.repository_name.as_deref(), "repositoryName")?;
     let before = policy(api, &found(&*api.read().await?, name)?)?;
     let changed = change(api, name, |repository| {

@@ -18,7 +18,7 @@ pub(crate) const USER: &str = "AWS";
 /// The scope of a login token. A download token is scoped to its path.
 pub(crate) const EVERYTHING: &str = "*";
 /// Token lifetime, as in ECR.
-pub(crate) const VALID: Duration = Duration::from_hours(12);
+pub(crate) const REGISTRY_TOKEN_LIFETIME: Duration = Duration::from_hours(12);
 
 #[derive(Serialize, Deserialize)]
 struct Token {
@@ -38,7 +38,7 @@ pub(crate) async fn issue(api: &Api, scope: &str) -> Result<String, Refusal> {
     let token = Token {
         access_keys: keys.map(|(id, _)| id.clone()).collect(),
         principal,
-        until: clock::now().after(VALID),
+        until: clock::now().after(REGISTRY_TOKEN_LIFETIME),
     };
     let content = msgpack::encode(&token).expect("a token can be written");
     Ok(URL_SAFE_NO_PAD.encode(

@@ -14,7 +14,7 @@ use crate::convert::within;
 use crate::error::Refusal;
 
 /// ECS's limit on attributes per request.
-const MOST_AT_ONCE: usize = 10;
+const MAX_AT_ONCE: usize = 10;
 
 operations! {
     [aws(Ecs)] {
@@ -129,7 +129,7 @@ async fn change(
     attributes: Vec<Attribute>,
     decide: impl Fn(&Attribute) -> Change,
 ) -> Result<ListAttributesResponse, Refusal> {
-    within(attributes.len(), MOST_AT_ONCE, "attributes")?;
+    within(attributes.len(), MAX_AT_ONCE, "attributes")?;
     let cluster = name::cluster(cluster);
     let state = api.read().await?;
     state.active_cluster(&cluster)?;

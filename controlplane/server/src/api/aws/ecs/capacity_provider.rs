@@ -28,12 +28,12 @@ operations! {
 }
 
 /// Built-in providers, available in every cluster.
-const OWN: [&str; 2] = ["FARGATE", "FARGATE_SPOT"];
+const BUILT_IN_PROVIDERS: [&str; 2] = ["FARGATE", "FARGATE_SPOT"];
 const UPDATED: &str = "UPDATE_COMPLETE";
 
 #[derive(Debug, Serialize)]
 #[serde(rename_all = "camelCase")]
-struct Described {
+struct CapacityProviderDescription {
     capacity_provider_arn: String,
     name: String,
     status: &'static str,
@@ -47,7 +47,7 @@ struct Described {
 #[derive(Debug, Serialize)]
 #[serde(rename_all = "camelCase")]
 struct OneProvider {
-    capacity_provider: Described,
+    capacity_provider: CapacityProviderDescription,
 }
 
 fn arn(api: &Api, name: &str) -> String {
@@ -55,8 +55,8 @@ fn arn(api: &Api, name: &str) -> String {
     api.newest().arns().of("ecs", &resource)
 }
 
-fn told(api: &Api, provider: CapacityProvider) -> Described {
-    Described {
+fn told(api: &Api, provider: CapacityProvider) -> CapacityProviderDescription {
+    CapacityProviderDescription {
         capacity_provider_arn: arn(api, &provider.name),
         name: provider.name,
         status: "ACTIVE",
@@ -146,7 +146,9 @@ pub(in crate::api) async fn set_default_strategy(
         if capacity_providers.contains(&name) {
             continue;
         }
-        if !OWN.contains(&name.as_str()) && !document::is_there::<CapacityProvider>(&state, &name) {
+        if !BUILT_IN_PROVIDERS.contains(&name.as_str())
+            && !document::is_stored::<CapacityProvider>(&state, &name)
+        {
             create(
                 api,
                 CreateCapacityProviderRequest {
@@ -225,7 +227,7 @@ struct DescribeCapacityProvidersRequest {
 #[derive(Debug, Serialize)]
 #[serde(rename_all = "camelCase")]
 struct DescribeCapacityProvidersResponse {
-    capacity_providers: Vec<Described>,
+    capacity_providers: Vec<CapacityProviderDescription>,
     failures: Vec<Failure>,
 }
 
@@ -239,7 +241,7 @@ async fn describe(
         .iter()
         .map(|one| short(one))
         .collect();
-    let own = OWN.map(|name| Described {
+    let own = BUILT_IN_PROVIDERS.map(|name| CapacityProviderDescription {
         capacity_provider_arn: arn(api, name),
         name: name.to_owned(),
         status: "ACTIVE",
@@ -248,12 +250,12 @@ async fn describe(
         tags: Vec::new(),
     });
     let kept = document::readable::<CapacityProvider>(&state).into_iter();
-    let mut all: Vec<Described> = own
+    let mut all: Vec<CapacityProviderDescription> = own
         .into_iter()
         .chain(kept.map(|one| told(api, one)))
         .collect();
-    let is_there = |name: &&str| all.iter().any(|one| one.name == **name);
-    let failures = wanted.iter().filter(|name| !is_there(name));
+    let is_stored = |name: &&str| all.iter().any(|one| one.name == **name);
+    let failures = wanted.iter().filter(|name| !is_stored(name));
     let failures = failures.map(|name| missing(arn(api, name))).collect();
     all.retain(|one| wanted.is_empty() || wanted.contains(&one.name.as_str()));
     Ok(DescribeCapacityProvidersResponse {
@@ -316,7 +318,7 @@ async fn delete(api: &Api, request: DeleteCapacityProviderRequest) -> Result<One
     });
     deleted.await?;
     Ok(OneProvider {
-        capacity_provider: Described {
+        capacity_provider: CapacityProviderDescription {
             status: "INACTIVE",
             ..told(api, provider)
         },

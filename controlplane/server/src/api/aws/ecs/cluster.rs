@@ -12,11 +12,10 @@ use roadstead_proto::ecs::{
 };
 
 use crate::api::aws::cloud_map;
-use crate::api::page::{Wanted, page};
+use crate::api::page::{PaginationParams, page};
 use crate::api::{Api, missing};
 use crate::convert::service::settings as convert;
-use crate::convert::within;
-use crate::convert::{count, name};
+use crate::convert::{count, name, within};
 use crate::error::Refusal;
 
 pub(super) async fn create(
@@ -177,7 +176,7 @@ pub(super) async fn list(
     let all = active.map(|cluster| arns.cluster(&cluster.name));
     let (cluster_arns, next_token) = page(
         all,
-        &Wanted::hundred(request.next_token.as_deref(), request.max_results),
+        &PaginationParams::hundred(request.next_token.as_deref(), request.max_results),
     )?;
     Ok(ListClustersResponse {
         cluster_arns,

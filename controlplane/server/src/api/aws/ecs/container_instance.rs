@@ -10,11 +10,10 @@ use roadstead_proto::ecs::{
     UpdateContainerInstancesStateRequest, UpdateContainerInstancesStateResponse,
 };
 
-use crate::api::page::{Wanted, page};
+use crate::api::page::{PaginationParams, page};
 use crate::api::{Api, missing};
 use crate::clock;
-use crate::convert::within;
-use crate::convert::{container_instance as convert, name, placement};
+use crate::convert::{container_instance as convert, name, placement, within};
 use crate::error::Refusal;
 
 pub(super) async fn list(
@@ -44,7 +43,7 @@ pub(super) async fn list(
     let all = listed.map(|one| arns.container_instance(&cluster, &one.id));
     let (container_instance_arns, next_token) = page(
         all,
-        &Wanted::hundred(request.next_token.as_deref(), request.max_results),
+        &PaginationParams::hundred(request.next_token.as_deref(), request.max_results),
     )?;
     Ok(ListContainerInstancesResponse {
         container_instance_arns,

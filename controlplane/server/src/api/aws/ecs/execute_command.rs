@@ -25,11 +25,11 @@ operations! {
 }
 
 /// Token lifetime. It is short because the plugin connects immediately.
-const VALID: Duration = Duration::from_secs(60);
+const EXEC_TOKEN_LIFETIME: Duration = Duration::from_secs(60);
 /// The name under which tokens are sealed.
 const NAME: &str = "execute-command";
 /// Shell metacharacters.
-const OF_SHELLS: [char; 17] = [
+const SHELL_METACHARACTERS: [char; 17] = [
     '|', '&', ';', '<', '>', '(', ')', '$', '`', '\\', '"', '\'', '*', '?', '[', '#', '~',
 ];
 
@@ -111,7 +111,7 @@ async fn execute(
             Principal::User(name) => user::unique_id(&state, name).map(|id| (name.clone(), id)),
             Principal::Operator(_) | Principal::Session(_) => None,
         },
-        until: clock::now().after(VALID),
+        until: clock::now().after(EXEC_TOKEN_LIFETIME),
     };
     let content = msgpack::encode(&allowed).expect("a token can be written");
     let sealed = api.services.sealing.seal(NAME, &content).await?;
@@ -135,7 +135,7 @@ async fn execute(
 
 /// Runs a plain command without a shell, because some images have none.
 fn arguments(command: &str) -> Vec<String> {
-    if command.contains(OF_SHELLS) {
+    if command.contains(SHELL_METACHARACTERS) {
         return ["sh", "-c", command].map(str::to_owned).into();
     }
     command.split_whitespace().map(str::to_owned).collect()

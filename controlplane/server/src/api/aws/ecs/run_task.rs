@@ -10,16 +10,16 @@ use crate::api::Api;
 use crate::clock;
 use crate::convert::task as convert;
 use crate::error::Refusal;
-use crate::launch::{Wanted, check_instances, resolve};
+use crate::launch::{TaskLaunchRequest, check_instances, resolve};
 
 /// Maximum placement attempts when concurrent writes invalidate a placement.
 const TRIES: usize = 5;
 
 pub(super) async fn run(api: &Api, request: RunTaskRequest) -> Result<RunTaskResponse, Refusal> {
-    carry_out(api, Wanted::read(request)?).await
+    carry_out(api, TaskLaunchRequest::read(request)?).await
 }
 
-async fn carry_out(api: &Api, mut wanted: Wanted) -> Result<RunTaskResponse, Refusal> {
+async fn carry_out(api: &Api, mut wanted: TaskLaunchRequest) -> Result<RunTaskResponse, Refusal> {
     for _ in 1..TRIES {
         match attempt(&mut wanted, api).await {
             Err(Attempt::Overtaken) => {}
@@ -48,7 +48,7 @@ impl<E: Into<Refusal>> From<E> for Attempt {
     }
 }
 
-async fn attempt(wanted: &mut Wanted, api: &Api) -> Result<RunTaskResponse, Attempt> {
+async fn attempt(wanted: &mut TaskLaunchRequest, api: &Api) -> Result<RunTaskResponse, Attempt> {
     let mut state = api.read().await?;
     let has_volumes = |id| !state.task_definitions[&id].content.volumes.is_empty();
     if state.awaits_copies() && resolve(&state, wanted.definition.as_deref()).is_ok_and(has_volumes)

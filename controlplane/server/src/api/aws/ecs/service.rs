@@ -13,7 +13,7 @@ use roadstead_proto::ecs::{
 };
 
 use super::hook_url;
-use crate::api::page::{Wanted, page};
+use crate::api::page::{PaginationParams, page};
 use crate::api::{Api, missing};
 use crate::convert::service::{self as convert, discovery, settings};
 use crate::convert::{name, placement, within};
@@ -259,7 +259,7 @@ pub(super) async fn list(
     let all = listed.map(|service| arns.service(&service.id));
     let (service_arns, next_token) = page(
         all,
-        &Wanted {
+        &PaginationParams {
             token: request.next_token.as_deref(),
             most: request.max_results,
             default: 10,

@@ -7,12 +7,11 @@ use roadstead_proto::ecs as wire;
 
 use super::hook_url;
 use super::service::reference;
-use crate::api::page::{Item, Wanted, page};
+use crate::api::page::{Item, PaginationParams, page};
 use crate::api::{Api, missing, operations};
-use crate::convert::seconds;
 use crate::convert::service::configuration::{ACTIONS, choice};
 use crate::convert::service::history::{Entry, PAUSE, entries, hook_id};
-use crate::convert::{given, within};
+use crate::convert::{given, seconds, within};
 use crate::error::Refusal;
 use crate::{clock, id};
 
@@ -62,7 +61,7 @@ async fn list(
         key: format!("{:020} {}", deployment.created_at.0, deployment.id.0),
         text: deployment.id.0.to_string(),
     });
-    let wanted = Wanted {
+    let wanted = PaginationParams {
         token: request.next_token.as_deref(),
         most: request.max_results,
         default: 20,

@@ -1,16 +1,14 @@
 //! Tagging of ECS resources by ARN. These operations have no gRPC clients, so their messages are defined here.
 
 use roadstead_core::id::{ClusterName, ServiceId, ServiceName, TaskDefinitionId};
-use roadstead_core::state::tagged::Tagged;
+use roadstead_core::state::tagged::TaggedResource;
 use roadstead_core::{ClusterState, Command, Rejection, arn};
 use serde::{Deserialize, Serialize};
 
 use super::capacity_provider;
-use crate::api::aws::Nothing;
-use crate::api::aws::daemon;
+use crate::api::aws::{Nothing, daemon};
 use crate::api::{Api, operations};
-use crate::convert::given;
-use crate::convert::name;
+use crate::convert::{given, name};
 use crate::error::Refusal;
 
 operations! {
@@ -107,22 +105,22 @@ fn provider(arn: Option<&str>) -> Option<&str> {
 }
 
 /// Resolves the ARN of a taggable resource. Tasks and container instances are tagged when they are created.
-fn resource(state: &ClusterState, arn: Option<&str>) -> Result<Tagged, Rejection> {
+fn resource(state: &ClusterState, arn: Option<&str>) -> Result<TaggedResource, Rejection> {
     let arn = given(arn, "resourceArn")?;
     match arn::resource(arn).as_deref() {
-        Some(["cluster", _]) => Ok(Tagged::Cluster(name::cluster(Some(arn)))),
-        Some(["daemon", ..]) => Ok(Tagged::Service(
+        Some(["cluster", _]) => Ok(TaggedResource::Cluster(name::cluster(Some(arn)))),
+        Some(["daemon", ..]) => Ok(TaggedResource::Service(
             daemon::find(state, Some(arn))?.0.id.clone(),
         )),
-        Some(["daemon-task-definition", _]) => Ok(Tagged::TaskDefinition(
+        Some(["daemon-task-definition", _]) => Ok(TaggedResource::TaskDefinition(
             daemon::definition::find(state, Some(arn))?.id.clone(),
         )),
-        Some(["service", cluster, service]) => Ok(Tagged::Service(ServiceId {
+        Some(["service", cluster, service]) => Ok(TaggedResource::Service(ServiceId {
             cluster: ClusterName::new(*cluster),
             service: ServiceName::new(*service),
         })),
         Some(["task-definition", _]) => match name::task_definition(Some(arn))? {
-            (family, Some(revision)) => Ok(Tagged::TaskDefinition(TaskDefinitionId {
+            (family, Some(revision)) => Ok(TaggedResource::TaskDefinition(TaskDefinitionId {
                 family,
                 revision,
             })),

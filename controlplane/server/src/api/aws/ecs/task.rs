@@ -11,20 +11,20 @@ use roadstead_proto::ecs::{
     StopTaskRequest, StopTaskResponse,
 };
 
-use crate::api::page::{Wanted, page};
+use crate::api::page::{PaginationParams, page};
 use crate::api::{Api, missing};
 use crate::clock;
 use crate::convert::service::settings;
 use crate::convert::{name, task as convert, within};
 use crate::error::Refusal;
 
-const LONGEST_REASON: usize = 255;
+const MAX_REASON_LENGTH: usize = 255;
 
 pub(super) async fn stop(api: &Api, request: StopTaskRequest) -> Result<StopTaskResponse, Refusal> {
     let reason = request
         .reason
         .unwrap_or_else(|| "Task stopped by user".to_owned());
-    if reason.chars().count() > LONGEST_REASON {
+    if reason.chars().count() > MAX_REASON_LENGTH {
         return Err(Rejection::invalid("reason may have at most 255 characters.").into());
     }
     let state = api.read().await?;
@@ -88,7 +88,7 @@ pub(super) async fn list(
     let all = found.map(|task| arns.task(&cluster, &task.id));
     let (task_arns, next_token) = page(
         all,
-        &Wanted::hundred(request.next_token.as_deref(), request.max_results),
+        &PaginationParams::hundred(request.next_token.as_deref(), request.max_results),
     )?;
     Ok(ListTasksResponse {
         task_arns,

@@ -17,13 +17,13 @@ use roadstead_proto::ecs::{
 };
 
 use crate::api::Api;
-use crate::api::page::{Item, Wanted, page};
+use crate::api::page::{Item, PaginationParams, page};
 use crate::clock;
 use crate::convert::{name, task_definition as convert};
 use crate::error::Refusal;
 
 /// ECS limits a task definition to 64 KiB.
-const LARGEST_DEFINITION: usize = 64 << 10;
+const MAX_DEFINITION_SIZE: usize = 64 << 10;
 
 pub(super) async fn register(
     api: &Api,
@@ -109,7 +109,7 @@ pub(in crate::api) fn checked(
 }
 
 fn parsed(request: RegisterTaskDefinitionRequest) -> Result<NewTaskDefinition, Rejection> {
-    if request.encoded_len() > LARGEST_DEFINITION {
+    if request.encoded_len() > MAX_DEFINITION_SIZE {
         return Err(Rejection::client(
             "A task definition may have at most 64 KiB.",
         ));
@@ -219,7 +219,7 @@ pub(super) async fn list(
     });
     let (task_definition_arns, next_token) = page(
         all,
-        &Wanted {
+        &PaginationParams {
             token: request.next_token.as_deref(),
             most: request.max_results,
             default: 100,
@@ -258,7 +258,7 @@ pub(super) async fn families(
         .map(ToString::to_string);
     let (families, next_token) = page(
         found,
-        &Wanted::hundred(request.next_token.as_deref(), request.max_results),
+        &PaginationParams::hundred(request.next_token.as_deref(), request.max_results),
     )?;
     Ok(ListTaskDefinitionFamiliesResponse {
         families,

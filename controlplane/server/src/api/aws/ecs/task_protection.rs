@@ -22,7 +22,7 @@ operations! {
 }
 
 const USUAL_MINUTES: i32 = 120;
-const MOST_MINUTES: i32 = 2880;
+const MAX_MINUTES: i32 = 2880;
 
 #[derive(Debug, Default, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
@@ -110,8 +110,8 @@ async fn update(
     request: UpdateTaskProtectionRequest,
 ) -> Result<TaskProtections, Refusal> {
     let minutes = request.expires_in_minutes.unwrap_or(USUAL_MINUTES);
-    if !(1..=MOST_MINUTES).contains(&minutes) {
-        let text = format!("expiresInMinutes must be 1 to {MOST_MINUTES}.");
+    if !(1..=MAX_MINUTES).contains(&minutes) {
+        let text = format!("expiresInMinutes must be 1 to {MAX_MINUTES}.");
         return Err(Rejection::invalid(text).into());
     }
     let state = api.read().await?;

@@ -2,7 +2,7 @@
 
 use roadstead_core::id::ListenerRef;
 use roadstead_core::state::load_balancer::{ListenerAttribute, ListenerAttributes};
-use roadstead_core::state::tagged::Tagged;
+use roadstead_core::state::tagged::TaggedResource;
 use roadstead_core::weights::Weights;
 use roadstead_core::{ClusterState, Command, Exception, Rejection};
 use roadstead_proto::elb::{
@@ -18,8 +18,7 @@ use roadstead_proto::elb::{
 use super::{action, report, tls_policy};
 use crate::api::Api;
 use crate::api::aws::elb::tags;
-use crate::convert::within;
-use crate::convert::{listener as convert, listener_attribute, name, protocol};
+use crate::convert::{listener as convert, listener_attribute, name, protocol, within};
 use crate::error::Refusal;
 use crate::id;
 
@@ -27,7 +26,7 @@ pub(super) async fn create(
     api: &Api,
     request: CreateListenerRequest,
 ) -> Result<CreateListenerResponse, Refusal> {
-    let wanted = protocol::Wanted {
+    let wanted = protocol::ProtocolSettings {
         protocol: request.protocol.as_deref(),
         certificates: &request.certificates,
         mutual_authentication: request.mutual_authentication.as_ref(),
@@ -57,7 +56,7 @@ pub(super) async fn create(
         attributes,
         default,
     }];
-    commands.extend(tags(Tagged::Listener(id.clone()), request.tags));
+    commands.extend(tags(TaggedResource::Listener(id.clone()), request.tags));
     let state = api.write_all(commands).await?;
     let leader = (&*api.node, &api.services.reigns);
     if !api.is_dry_run()
@@ -165,7 +164,7 @@ async fn changed(api: &Api, request: ModifyListenerRequest) -> Result<Listener, 
             Some(action::read(api, &id.load_balancer, actions, current).await?)
         }
     };
-    let wanted = protocol::Wanted {
+    let wanted = protocol::ProtocolSettings {
         protocol: request.protocol.as_deref(),
         certificates: &request.certificates,
         mutual_authentication: request.mutual_authentication.as_ref(),

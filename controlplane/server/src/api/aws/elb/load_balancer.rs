@@ -11,7 +11,7 @@ use roadstead_core::network::vpc::{Subnets, check_one_vpc};
 use roadstead_core::state::document::vpc::Subnet;
 use roadstead_core::state::document::zone::load_balancer_zone_id;
 use roadstead_core::state::load_balancer::LoadBalancerSettings;
-use roadstead_core::state::tagged::Tagged;
+use roadstead_core::state::tagged::TaggedResource;
 use roadstead_core::{ClusterState, Command, Exception, Rejection};
 use roadstead_proto::elb::{
     AvailabilityZone, CreateLoadBalancerRequest, CreateLoadBalancerResponse,
@@ -103,7 +103,10 @@ pub(super) async fn create(
             before: LoadBalancerSettings::default(),
         });
     }
-    commands.extend(tags(Tagged::LoadBalancer(name.clone()), request.tags));
+    commands.extend(tags(
+        TaggedResource::LoadBalancer(name.clone()),
+        request.tags,
+    ));
     let state = api.write_all(commands).await?;
     Ok(CreateLoadBalancerResponse {
         load_balancers: described(&state, &[name])?,

@@ -16,10 +16,10 @@ use crate::leader::forward;
 use crate::raft::Node;
 
 /// Timeout for fetching reports from the leader. After it, the response omits them.
-const PATIENCE: Duration = Duration::from_secs(1);
+const REPORT_TIMEOUT: Duration = Duration::from_secs(1);
 /// How long to wait for a port to open. A healthy load balancer succeeds or fails within milliseconds.
-const OPENING: Duration = Duration::from_secs(1);
-const LOOK: Duration = Duration::from_millis(20);
+const PORT_OPEN_TIMEOUT: Duration = Duration::from_secs(1);
+const REPORT_POLL_INTERVAL: Duration = Duration::from_millis(20);
 
 /// Returns the latest load balancer reports, or none if the leader does not respond in time.
 pub(in crate::api) async fn newest(node: &Node, reigns: &Reigns) -> Vec<NodeReport> {
@@ -33,7 +33,7 @@ pub(in crate::api) async fn newest(node: &Node, reigns: &Reigns) -> Vec<NodeRepo
         let request = forward::passed_on(DescribeTrafficRequest {});
         console.describe_traffic(request).await.ok()
     };
-    let answered = timeout(PATIENCE, asked).await.ok().flatten();
+    let answered = timeout(REPORT_TIMEOUT, asked).await.ok().flatten();
     answered.map_or_else(Vec::new, |answer| answer.into_inner().load_balancer_nodes)
 }
 
@@ -86,7 +86,7 @@ pub(super) async fn refusal(
     };
     let before = before.iter().filter(|report| told(report).is_some());
     let before: BTreeSet<&str> = before.map(|report| &*report.node_id).collect();
-    let until = Instant::now() + OPENING;
+    let until = Instant::now() + PORT_OPEN_TIMEOUT;
     while Instant::now() < until {
         let reports = newest(node, reigns).await;
         let mut news = reports
@@ -98,7 +98,7 @@ pub(super) async fn refusal(
         if reports.iter().all(|one| one.table_revision >= revision) {
             return None;
         }
-        sleep(LOOK).await;
+        sleep(REPORT_POLL_INTERVAL).await;
     }
     None
 }

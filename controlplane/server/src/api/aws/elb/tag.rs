@@ -1,14 +1,13 @@
 //! Tags of load balancers, target groups, listeners and rules, by their ARNs.
 
-use roadstead_core::state::tagged::Tagged;
+use roadstead_core::state::tagged::TaggedResource;
 use roadstead_core::{Command, Rejection, arn};
 use serde::{Deserialize, Serialize};
 
 use crate::api::Api;
 use crate::api::aws::Nothing;
-use crate::convert::name;
 use crate::convert::tag::{self, Tag, pairs};
-use crate::convert::within;
+use crate::convert::{name, within};
 use crate::error::Refusal;
 
 #[derive(Debug, Default, Deserialize)]
@@ -89,14 +88,14 @@ async fn change(
     Ok(Nothing {})
 }
 
-fn resource(text: &str) -> Result<Tagged, Rejection> {
+fn resource(text: &str) -> Result<TaggedResource, Rejection> {
     match arn::resource(text).and_then(|parts| parts.first().copied()) {
-        Some("loadbalancer") => name::load_balancer(Some(text)).map(Tagged::LoadBalancer),
-        Some("targetgroup") => name::target_group(Some(text)).map(Tagged::TargetGroup),
-        Some("listener") => name::listener(Some(text)).map(Tagged::Listener),
+        Some("loadbalancer") => name::load_balancer(Some(text)).map(TaggedResource::LoadBalancer),
+        Some("targetgroup") => name::target_group(Some(text)).map(TaggedResource::TargetGroup),
+        Some("listener") => name::listener(Some(text)).map(TaggedResource::Listener),
         Some("listener-rule") => {
             let (listener, id) = name::rule(Some(text))?;
-            Ok(Tagged::Rule(listener, id))
+            Ok(TaggedResource::Rule(listener, id))
         }
         _ => Err(Rejection::validation(format!(
             "'{text}' is not a valid ARN of a load balancer, target group, listener or rule"

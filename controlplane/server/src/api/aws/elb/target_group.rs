@@ -1,8 +1,8 @@
 //! Operations on target groups, and the health of their targets.
 
 use roadstead_core::id::TargetGroupName;
-use roadstead_core::state::tagged::Tagged;
-use roadstead_core::state::target_group::Declared;
+use roadstead_core::state::tagged::TaggedResource;
+use roadstead_core::state::target_group::DeclaredTargetSettings;
 use roadstead_core::targets::{self, Target};
 use roadstead_core::{ClusterState, Command, Exception, Rejection};
 use roadstead_proto::elb::{
@@ -16,8 +16,7 @@ use roadstead_proto::elb::{
 
 use crate::api::aws::elb::{report, tags};
 use crate::api::{Api, unless_gone};
-use crate::convert::within;
-use crate::convert::{name, target_group as convert};
+use crate::convert::{name, target_group as convert, within};
 use crate::error::Refusal;
 
 pub(super) async fn create(
@@ -42,7 +41,7 @@ pub(super) async fn create(
         request.protocol.as_deref(),
         request.protocol_version.as_deref(),
     )?;
-    default.declared = Declared {
+    default.declared = DeclaredTargetSettings {
         port: port(request.port)?,
         vpc: request.vpc_id,
         target_type: match request.target_type {
@@ -61,7 +60,10 @@ pub(super) async fn create(
         name: name.clone(),
         spec,
     }];
-    commands.extend(tags(Tagged::TargetGroup(name.clone()), request.tags));
+    commands.extend(tags(
+        TaggedResource::TargetGroup(name.clone()),
+        request.tags,
+    ));
     let state = api.write_all(commands).await?;
     Ok(CreateTargetGroupResponse {
         target_groups: told(api, described(&state, &[name])?),

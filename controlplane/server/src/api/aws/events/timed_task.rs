@@ -12,7 +12,7 @@ use crate::convert::name;
 use crate::error::Refusal;
 use crate::launch::scheduled;
 use crate::launch::target::{Kind, kind, run_task};
-use crate::store::MOST_DECISIONS;
+use crate::store::MAX_UPDATE_ATTEMPTS;
 use crate::{clock, effects, id};
 
 #[derive(Debug)]
@@ -126,7 +126,7 @@ type Decide<'a> = &'a (dyn Fn(&ClusterState) -> Result<Vec<Command>, Refusal> + 
 
 /// Writes a document with its schedules, and decides again if another write came first.
 pub(in crate::api) async fn write(api: &Api, decide: Decide<'_>) -> Result<(), Refusal> {
-    let mut attempts = 1..MOST_DECISIONS;
+    let mut attempts = 1..MAX_UPDATE_ATTEMPTS;
     loop {
         match api.write_all(decide(&*api.read().await?)?).await {
             Err(Refusal::Rejected(rejection))

@@ -17,7 +17,7 @@ use crate::{clock, id, sealing};
 const ACTIVE: &str = "Active";
 const INACTIVE: &str = "Inactive";
 const DEFAULT_PAGE: usize = 100;
-const MOST_ON_A_PAGE: usize = 1000;
+const MAX_ON_A_PAGE: usize = 1000;
 
 pub(super) async fn create(
     api: &Api,
@@ -58,9 +58,9 @@ pub(super) async fn list(
         None => DEFAULT_PAGE,
         Some(most) => usize::try_from(most)
             .ok()
-            .filter(|most| (1..=MOST_ON_A_PAGE).contains(most))
+            .filter(|most| (1..=MAX_ON_A_PAGE).contains(most))
             .ok_or_else(|| {
-                Rejection::validation(format!("MaxItems must be 1 to {MOST_ON_A_PAGE}."))
+                Rejection::validation(format!("MaxItems must be 1 to {MAX_ON_A_PAGE}."))
             })?,
     };
     let state = api.read().await?;

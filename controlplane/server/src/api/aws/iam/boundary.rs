@@ -87,7 +87,7 @@ pub(super) async fn checked(
     boundary: Option<String>,
 ) -> Result<Option<String>, Refusal> {
     if let Some(arn) = &boundary {
-        managed_policy::check_there(&*api.read().await?, arn)?;
+        managed_policy::check_policy_exists(&*api.read().await?, arn)?;
     }
     Ok(boundary)
 }

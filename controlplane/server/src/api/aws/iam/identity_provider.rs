@@ -31,7 +31,7 @@ operations! {
     }
 }
 
-const MOST_CLIENTS: usize = 100;
+const MAX_CLIENTS: usize = 100;
 
 /// The identity that a token asserts.
 pub(in crate::api) struct Identity {
@@ -150,10 +150,10 @@ async fn create(
 }
 
 fn check(provider: &Provider) -> Result<(), Rejection> {
-    if provider.clients.len() <= MOST_CLIENTS && provider.thumbprints.len() <= 5 {
+    if provider.clients.len() <= MAX_CLIENTS && provider.thumbprints.len() <= 5 {
         return Ok(());
     }
-    let text = format!("A provider may have {MOST_CLIENTS} client IDs and 5 thumbprints.");
+    let text = format!("A provider may have {MAX_CLIENTS} client IDs and 5 thumbprints.");
     Err(Rejection::new(Exception::LimitExceeded, text))
 }
 

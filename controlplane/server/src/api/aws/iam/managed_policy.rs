@@ -36,10 +36,10 @@ operations! {
     }
 }
 
-const LONGEST: usize = 6_144;
+const MAX_MANAGED_POLICY_LEN: usize = 6_144;
 
 /// Rejects an unknown policy ARN.
-pub(in crate::api) fn check_there(state: &ClusterState, arn: &str) -> Result<(), Refusal> {
+pub(in crate::api) fn check_policy_exists(state: &ClusterState, arn: &str) -> Result<(), Refusal> {
     let of_aws = arn.strip_prefix(of_aws::PREFIX);
     let meant = of_aws.and_then(of_aws::meant);
     if meant.is_none() && policies::managed_policy(state, arn).is_some() {
@@ -79,7 +79,7 @@ pub(super) fn attached(arns: &BTreeSet<String>) -> Attached {
 
 #[derive(Debug, Serialize)]
 #[serde(rename_all = "PascalCase")]
-struct Described {
+struct PolicyDescription {
     policy_name: String,
     policy_id: String,
     arn: String,
@@ -98,7 +98,7 @@ struct Described {
 #[derive(Debug, Serialize)]
 #[serde(rename_all = "PascalCase")]
 struct OnePolicy {
-    policy: Described,
+    policy: PolicyDescription,
 }
 
 #[derive(Debug, Default, Deserialize)]
@@ -113,7 +113,7 @@ async fn list_entities(
     request: ListEntitiesForPolicyRequest,
 ) -> Result<serde_json::Value, Refusal> {
     let (state, arn) = (api.read().await?, &request.policy_arn);
-    check_there(&state, arn)?;
+    check_policy_exists(&state, arn)?;
     let includes = |kind: &str| {
         request
             .entity_filter
@@ -140,9 +140,9 @@ fn attachments(state: &ClusterState, arn: &str) -> usize {
     roles.count() + user::with_policy(state, arn).count()
 }
 
-fn told(state: &ClusterState, policy: ManagedPolicy) -> Described {
+fn told(state: &ClusterState, policy: ManagedPolicy) -> PolicyDescription {
     let arn = arn_of(state, &policy);
-    Described {
+    PolicyDescription {
         attachment_count: attachments(state, &arn),
         arn,
         policy_name: policy.name,
@@ -158,12 +158,12 @@ fn told(state: &ClusterState, policy: ManagedPolicy) -> Described {
 }
 
 /// Describes an AWS-managed policy.
-fn told_of_aws(state: &ClusterState, arn: &str) -> Described {
+fn describe_aws_managed(state: &ClusterState, arn: &str) -> PolicyDescription {
     let name = arn.trim_start_matches(of_aws::PREFIX);
     let path = name
         .rsplit_once('/')
         .map_or("/".to_owned(), |(path, _)| format!("/{path}/"));
-    Described {
+    PolicyDescription {
         policy_name: short(arn).to_owned(),
         policy_id: format!("ANPA{}", short(arn).to_ascii_uppercase()),
         arn: arn.to_owned(),
@@ -221,8 +221,8 @@ struct CreatePolicyRequest {
 fn checked(text: Option<String>) -> Result<String, Rejection> {
     let text = text.unwrap_or_default();
     policy_document::check(&text, false)?;
-    if text.len() > LONGEST {
-        let text = format!("Cannot exceed quota for PolicySize: {LONGEST}");
+    if text.len() > MAX_MANAGED_POLICY_LEN {
+        let text = format!("Cannot exceed quota for PolicySize: {MAX_MANAGED_POLICY_LEN}");
         return Err(Rejection::new(Exception::LimitExceeded, text));
     }
     Ok(text)
@@ -270,7 +270,7 @@ async fn get(api: &Api, request: GetPolicyRequest) -> Result<OnePolicy, Refusal>
     let state = api.read().await?;
     let policy = if arn.starts_with(of_aws::PREFIX) {
         policies::managed_policy(&state, arn).ok_or_else(|| unknown(arn))?;
-        told_of_aws(&state, arn)
+        describe_aws_managed(&state, arn)
     } else {
         told(&state, found(&state, arn)?)
     };
@@ -293,14 +293,14 @@ struct ListPoliciesRequest {
 #[derive(Debug, Serialize)]
 #[serde(rename_all = "PascalCase")]
 struct ListPoliciesResponse {
-    policies: Vec<Described>,
+    policies: Vec<PolicyDescription>,
     is_truncated: bool,
 }
 
 async fn list(api: &Api, request: ListPoliciesRequest) -> Result<ListPoliciesResponse, Refusal> {
     let state = api.read().await?;
     let scope = request.scope.unwrap_or_else(|| "All".to_owned());
-    let mut policies: Vec<Described> = document::readable(&state)
+    let mut policies: Vec<PolicyDescription> = document::readable(&state)
         .into_iter()
         .map(|one| told(&state, one))
         .collect();
@@ -308,7 +308,7 @@ async fn list(api: &Api, request: ListPoliciesRequest) -> Result<ListPoliciesRes
         policies.clear();
     }
     if scope != "Local" {
-        policies.extend(of_aws::arns().map(|arn| told_of_aws(&state, &arn)));
+        policies.extend(of_aws::arns().map(|arn| describe_aws_managed(&state, &arn)));
     }
     let prefix = request.path_prefix.unwrap_or_default();
     let only_attached = request.only_attached.unwrap_or(false);

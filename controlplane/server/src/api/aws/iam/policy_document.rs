@@ -6,7 +6,7 @@ use serde_json::Value;
 
 const VERSIONS: [&str; 2] = ["2012-10-17", "2008-10-17"];
 const TOP: [&str; 3] = ["Version", "Id", "Statement"];
-const OF_STATEMENT: [&str; 9] = [
+const STATEMENT_FIELDS: [&str; 9] = [
     "Sid",
     "Effect",
     "Action",
@@ -71,7 +71,7 @@ fn check_members(document: &Value) -> Result<(), String> {
 }
 
 fn check_statement(statement: &Value) -> Result<(), String> {
-    check_names(statement, &OF_STATEMENT, "a statement")?;
+    check_names(statement, &STATEMENT_FIELDS, "a statement")?;
     if statement.get("NotPrincipal").is_some() {
         return Err(
             "NotPrincipal is not supported; use a condition on aws:PrincipalArn".to_owned(),

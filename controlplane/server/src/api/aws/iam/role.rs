@@ -46,7 +46,7 @@ operations! {
     }
 }
 
-const SHORTEST_SESSION: u32 = 3600;
+const MIN_SESSION: u32 = 3600;
 
 #[derive(Debug, Serialize)]
 #[serde(rename_all = "PascalCase")]
@@ -97,7 +97,7 @@ async fn create(api: &Api, request: CreateRoleRequest) -> Result<OneRole, Refusa
         path,
         description: request.description.filter(|text| !text.is_empty()),
         trust_policy: document(request.assume_role_policy_document)?,
-        max_session_seconds: session(request.max_session_duration)?.unwrap_or(SHORTEST_SESSION),
+        max_session_seconds: session(request.max_session_duration)?.unwrap_or(MIN_SESSION),
         tags: pairs(request.tags),
         created_at: clock::now(),
         inline_policies: BTreeMap::new(),

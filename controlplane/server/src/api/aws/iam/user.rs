@@ -43,8 +43,8 @@ operations! {
 }
 
 /// AWS's limit, in characters.
-const LONGEST_POLICIES: usize = 2_048;
-const MOST_ATTACHED: usize = 20;
+const MAX_INLINE_POLICY_CHARS: usize = 2_048;
+const MAX_ATTACHED: usize = 20;
 
 /// Returns the users that a policy is attached to.
 pub(super) fn with_policy(state: &ClusterState, arn: &str) -> impl Iterator<Item = String> {
@@ -55,7 +55,7 @@ pub(super) fn with_policy(state: &ClusterState, arn: &str) -> impl Iterator<Item
 
 #[derive(Debug, Serialize)]
 #[serde(rename_all = "PascalCase")]
-struct Described {
+struct UserDescription {
     path: String,
     user_name: String,
     user_id: String,
@@ -70,11 +70,11 @@ struct Described {
 #[derive(Debug, Serialize)]
 #[serde(rename_all = "PascalCase")]
 struct OneUser {
-    user: Described,
+    user: UserDescription,
 }
 
-fn told(state: &ClusterState, user: User) -> Described {
-    Described {
+fn told(state: &ClusterState, user: User) -> UserDescription {
+    UserDescription {
         arn: arn(state, &user.name),
         path: user.path,
         user_name: user.name,
@@ -105,9 +105,9 @@ pub(super) async fn change(
         change(&mut user)?;
         let inline = user.inline_policies.iter();
         let length: usize = inline.map(|(name, text)| name.len() + text.len()).sum();
-        if length > LONGEST_POLICIES || user.attached_policies.len() > MOST_ATTACHED {
+        if length > MAX_INLINE_POLICY_CHARS || user.attached_policies.len() > MAX_ATTACHED {
             let text = format!(
-                "User {name} may have at most {LONGEST_POLICIES} characters of inline policies and {MOST_ATTACHED} attached policies."
+                "User {name} may have at most {MAX_INLINE_POLICY_CHARS} characters of inline policies and {MAX_ATTACHED} attached policies."
             );
             return Err(Rejection::new(Exception::LimitExceeded, text).into());
         }
@@ -183,7 +183,7 @@ async fn get(api: &Api, request: GetUserRequest) -> Result<OneUser, Refusal> {
     let name = request.user_name.as_deref().unwrap_or(own);
     let user = match document::find(&state, name)? {
         Some(user) => told(&state, user),
-        None if name == own => Described {
+        None if name == own => UserDescription {
             path: "/".to_owned(),
             user_name: name.to_owned(),
             user_id: api.context.caller.id(),
@@ -211,7 +211,7 @@ struct ListUsersRequest {
 #[derive(Debug, Serialize)]
 #[serde(rename_all = "PascalCase")]
 struct ListUsersResponse {
-    users: Vec<Described>,
+    users: Vec<UserDescription>,
     is_truncated: bool,
 }
 

@@ -101,7 +101,7 @@ pub(super) async fn describe(
     });
     let (names, next_token) = page::page(
         items,
-        &page::Wanted {
+        &page::PaginationParams {
             token: request.next_token.as_deref(),
             most: request.limit,
             default: DEFAULT_PAGE,

@@ -7,15 +7,15 @@ use roadstead_store::metrics::Tier;
 use serde::{Deserialize, Serialize};
 
 use super::math::{Math, Scope};
-use super::{Dimension, LONGEST_NAME, Metric, at_most, invalid, named, text, time};
+use super::{Dimension, MAX_NAME_LENGTH, Metric, at_most, invalid, named, text, time};
 use crate::api::Api;
 use crate::error::Refusal;
 use crate::metrics::{self, MetricQuery, Statistic, cloudwatch};
 
 /// CloudWatch's limits.
-const MOST_QUERIES: usize = 500;
-pub(super) const MOST_DATAPOINTS: usize = 100_800;
-const MOST_PERIODS: u64 = 1440;
+const MAX_QUERIES: usize = 500;
+pub(super) const MAX_DATAPOINTS: usize = 100_800;
+const MAX_PERIODS: u64 = 1440;
 
 #[derive(Debug, Default, Deserialize)]
 #[serde(rename_all = "PascalCase", default)]
@@ -73,7 +73,7 @@ pub(super) async fn data(
 ) -> Result<GetMetricDataResponse, Refusal> {
     at_most(
         request.metric_data_queries.len(),
-        MOST_QUERIES,
+        MAX_QUERIES,
         "MetricDataQueries",
     )?;
     let range = range(&request.start_time, &request.end_time)?;
@@ -87,8 +87,8 @@ pub(super) async fn data(
         }
     };
     let mut room = match request.max_datapoints.map(usize::try_from) {
-        None => MOST_DATAPOINTS,
-        Some(Ok(max @ 1..)) => max.min(MOST_DATAPOINTS),
+        None => MAX_DATAPOINTS,
+        Some(Ok(max @ 1..)) => max.min(MAX_DATAPOINTS),
         Some(_) => return Err(invalid("MaxDatapoints must be at least 1.")),
     };
     let start = request.next_token.as_deref().map(PageStart::parse);
@@ -162,7 +162,7 @@ fn scope<'a>(queries: &'a [MetricDataQuery], range: &Range<u64>) -> Result<Scope
         ..
     } in queries
     {
-        if !ids.insert(text(id, LONGEST_NAME, "Id")?) {
+        if !ids.insert(text(id, MAX_NAME_LENGTH, "Id")?) {
             return Err(invalid(format!("Id {id} is given twice.")));
         }
         match expression {
@@ -257,9 +257,9 @@ pub(super) async fn statistics(
     for name in names {
         let query = query(&metric, &name, request.period, &range)?;
         let periods = (range.end - range.start) / u64::from(query.period);
-        if periods > MOST_PERIODS {
+        if periods > MAX_PERIODS {
             return Err(invalid(format!(
-                "The request asks for {periods} datapoints, and the limit is {MOST_PERIODS}; choose a longer Period or a shorter time."
+                "The request asks for {periods} datapoints, and the limit is {MAX_PERIODS}; choose a longer Period or a shorter time."
             )));
         }
         let (is_extended, unit) = (

@@ -6,7 +6,7 @@ use std::ops::Range;
 use roadstead_core::Timestamp;
 use roadstead_core::alarm::{Expression, Metric, Window};
 
-use super::get::MOST_DATAPOINTS;
+use super::get::MAX_DATAPOINTS;
 use super::invalid;
 use crate::api::Api;
 use crate::error::Refusal;
@@ -75,11 +75,11 @@ impl Math {
         let Range { start, end } = longest.map_or(range, |query| &query.range).clone();
         let periods = u32::try_from((end - start).div_ceil(period.into()))
             .ok()
-            .filter(|periods| *periods as usize * sources.len().max(1) <= 10 * MOST_DATAPOINTS);
+            .filter(|periods| *periods as usize * sources.len().max(1) <= 10 * MAX_DATAPOINTS);
         let periods = periods.ok_or_else(|| {
             invalid(format!(
                 "Expression {id} needs more than {} datapoints. Choose a longer Period.",
-                10 * MOST_DATAPOINTS
+                10 * MAX_DATAPOINTS
             ))
         })?;
         let end = Timestamp(

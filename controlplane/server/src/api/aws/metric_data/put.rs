@@ -11,11 +11,11 @@ use crate::metrics;
 use crate::metrics::cloudwatch::custom;
 
 /// CloudWatch's limits.
-const MOST_DATA: usize = 1000;
-const MOST_VALUES: usize = 150;
-const LARGEST_VALUE: f64 = 2.3e108;
-const MOST_SECONDS_AHEAD: u64 = 2 * 3600;
-const LONGEST_UNIT: usize = 32;
+const MAX_DATA: usize = 1000;
+const MAX_VALUES: usize = 150;
+const MAX_VALUE: f64 = 2.3e108;
+const MAX_SECONDS_AHEAD: u64 = 2 * 3600;
+const MAX_UNIT_LENGTH: usize = 32;
 
 #[derive(Debug, Default, Deserialize)]
 #[serde(rename_all = "PascalCase", default)]
@@ -64,13 +64,13 @@ pub(super) async fn put(
     if request.metric_data.is_empty() {
         return Err(invalid("MetricData is required."));
     }
-    at_most(request.metric_data.len(), MOST_DATA, "MetricData")?;
+    at_most(request.metric_data.len(), MAX_DATA, "MetricData")?;
     let (now, mut samples) = (metrics::now(), Vec::new());
     for datum in &request.metric_data {
         let metric = named(&request.namespace, &datum.metric_name, &datum.dimensions)?;
         let unit = text(
             datum.unit.as_deref().unwrap_or("None"),
-            LONGEST_UNIT,
+            MAX_UNIT_LENGTH,
             "Unit",
         )?;
         samples.push((
@@ -89,10 +89,10 @@ impl MetricDatum {
             .timestamp
             .as_ref()
             .map_or(Ok(now), |text| time(text, "Timestamp"))?;
-        if at + Tier::SECONDS.retention < now || at > now + MOST_SECONDS_AHEAD {
+        if at + Tier::SECONDS.retention < now || at > now + MAX_SECONDS_AHEAD {
             return refuse("needs a Timestamp from a day ago to two hours ahead");
         }
-        at_most(self.values.len(), MOST_VALUES, "Values")?;
+        at_most(self.values.len(), MAX_VALUES, "Values")?;
         if !self.counts.is_empty() && self.counts.len() != self.values.len() {
             return refuse("needs as many Counts as Values");
         }
@@ -122,7 +122,7 @@ impl MetricDatum {
         for part in parts {
             if [part.count, part.sum, part.minimum, part.maximum]
                 .iter()
-                .any(|number| number.abs() > LARGEST_VALUE)
+                .any(|number| number.abs() > MAX_VALUE)
             {
                 return refuse("needs numbers between -2.3e108 and 2.3e108");
             }

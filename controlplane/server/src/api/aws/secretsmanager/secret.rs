@@ -9,9 +9,9 @@ use std::time::Duration;
 
 use roadstead_core::id::SecretName;
 use roadstead_core::state::document::kms::KmsKey;
-use roadstead_core::state::sealed::MOST_VALUE_BYTES;
+use roadstead_core::state::sealed::MAX_VALUE_BYTES;
 use roadstead_core::state::secret::{CURRENT, Secret, SecretProtection, SecretVersion};
-use roadstead_core::state::tagged::Tagged;
+use roadstead_core::state::tagged::TaggedResource;
 use roadstead_core::{ClusterState, Command, Exception, Rejection};
 use roadstead_proto::secretsmanager::{
     CreateSecretRequest, CreateSecretResponse, DeleteSecretRequest, DeleteSecretResponse,
@@ -23,13 +23,13 @@ use roadstead_proto::secretsmanager::{
 
 use crate::api::Api;
 use crate::api::aws::kms;
-use crate::api::page::{Wanted, page};
+use crate::api::page::{PaginationParams, page};
 use crate::convert::{given, seconds, secret as convert};
 use crate::error::Refusal;
 use crate::{clock, id, sealing};
 
 /// The default recovery window of a deleted secret, in days.
-const LONGEST_RECOVERY: i64 = 30;
+const DEFAULT_RECOVERY_DAYS: i64 = 30;
 
 /// A plaintext value from a request.
 struct Value {
@@ -79,7 +79,7 @@ pub(super) async fn create(
     let added: Vec<_> = tags.map(|tag| (text(tag.key), text(tag.value))).collect();
     if !added.is_empty() {
         commands.push(Command::Tag {
-            resource: Tagged::Secret(name.clone()),
+            resource: TaggedResource::Secret(name.clone()),
             added,
             removed: Vec::new(),
         });
@@ -101,7 +101,7 @@ pub(super) async fn put_value(
     let id = version_id(request.client_request_token)?;
     let state = api.read().await?;
     let secret = found(&state, request.secret_id.as_deref())?;
-    secret.check_is_there()?;
+    secret.check_not_pending_deletion()?;
     let name = secret.name.clone();
     let mut stages = request.version_stages;
     if stages.is_empty() {
@@ -147,7 +147,7 @@ async fn value_in(
     request: GetSecretValueRequest,
 ) -> Result<GetSecretValueResponse, Refusal> {
     let secret = found(state, request.secret_id.as_deref())?;
-    secret.check_is_there()?;
+    secret.check_not_pending_deletion()?;
     let id = request.version_id.filter(|id| !id.is_empty());
     let stage = request.version_stage.filter(|stage| !stage.is_empty());
     let (version, what) = match (&id, &stage) {
@@ -198,7 +198,7 @@ pub(super) async fn list(
     request: ListSecretsRequest,
 ) -> Result<ListSecretsResponse, Refusal> {
     let state = api.read().await?;
-    let wanted = Wanted::hundred(request.next_token.as_deref(), request.max_results);
+    let wanted = PaginationParams::hundred(request.next_token.as_deref(), request.max_results);
     let mut there = Vec::new();
     for secret in state.secrets.values() {
         if secret.delete_at.is_none() && filter::fits(&request.filters, secret)? {
@@ -243,13 +243,13 @@ pub(super) async fn delete(
             (Command::DeleteSecret { name, due }, clock::now())
         }
         (false, days) => {
-            let days = days.unwrap_or(LONGEST_RECOVERY);
+            let days = days.unwrap_or(DEFAULT_RECOVERY_DAYS);
             let days = u64::try_from(days)
                 .ok()
                 .filter(|days| (7..=30).contains(days));
             let days = days
                 .ok_or_else(|| Rejection::invalid("RecoveryWindowInDays must be 7 to 30 days."))?;
-            secret.check_is_there()?;
+            secret.check_not_pending_deletion()?;
             let at = clock::now().after(Duration::from_secs(days * 24 * 60 * 60));
             let delete_at = Some(at);
             let name = name.clone();
@@ -339,11 +339,11 @@ fn value(text: Option<String>, binary: Option<Vec<u8>>) -> Result<Option<Value>,
 /// Rejects an empty or oversized value.
 pub(in crate::api) fn check_value(value: &[u8]) -> Result<(), Rejection> {
     let length = value.len();
-    if (1..=MOST_VALUE_BYTES).contains(&length) {
+    if (1..=MAX_VALUE_BYTES).contains(&length) {
         return Ok(());
     }
     Err(Rejection::invalid(format!(
-        "The value has {length} bytes; it must have 1 to {MOST_VALUE_BYTES}."
+        "The value has {length} bytes; it must have 1 to {MAX_VALUE_BYTES}."
     )))
 }
 

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use base64::prelude::{BASE64_STANDARD, Engine as _};
 use roadstead_core::state::document::kms::KmsKey;
 use roadstead_core::state::secret::{Secret, SecretProtection};
-use roadstead_core::state::tagged::Tagged;
+use roadstead_core::state::tagged::TaggedResource;
 use roadstead_core::{Command, Rejection};
 use roadstead_proto::secretsmanager::PutSecretValueRequest;
 use serde::{Deserialize, Serialize};
@@ -57,7 +57,7 @@ async fn update(api: &Api, request: UpdateSecretRequest) -> Result<UpdateSecretR
         .map_err(|_| Rejection::invalid("SecretBinary must be in base64."))?;
     let state = api.read().await?;
     let known = secret::found(&state, request.secret_id.as_deref())?;
-    known.check_is_there()?;
+    known.check_not_pending_deletion()?;
     let name = known.name.clone();
     if let Some(reference) = request.kms_key_id {
         change_key(
@@ -158,7 +158,7 @@ async fn change_tags(
     let state = api.read().await?;
     let name = secret::found(&state, secret)?.name.clone();
     let command = Command::Tag {
-        resource: Tagged::Secret(name),
+        resource: TaggedResource::Secret(name),
         added,
         removed,
     };

@@ -8,9 +8,9 @@ use base64::prelude::{BASE64_STANDARD, Engine as _};
 use roadstead_core::id::ParameterName;
 use roadstead_core::state::document::kms::KmsKey;
 use roadstead_core::state::parameter::{
-    Declared, NewParameter, Parameter, ParameterKind, ParameterVersion,
+    DeclaredParameterSettings, NewParameter, Parameter, ParameterKind, ParameterVersion,
 };
-use roadstead_core::state::tagged::Tagged;
+use roadstead_core::state::tagged::TaggedResource;
 use roadstead_core::{ClusterState, Command, Rejection};
 use roadstead_proto::ssm::{
     self, DeleteParameterRequest, DeleteParameterResponse, DescribeParametersRequest,
@@ -23,13 +23,13 @@ use serde::{Deserialize, Serialize};
 use crate::api::Api;
 use crate::api::aws::kms;
 use crate::api::aws::secretsmanager::secret::check_value;
-use crate::api::page::{Wanted, page};
+use crate::api::page::{PaginationParams, page};
 use crate::convert::{parameter as convert, within};
 use crate::error::Refusal;
 use crate::{clock, sealing};
 
-const MOST_NAMES: usize = 10;
-const MOST_NAMES_ON_A_PAGE: i32 = 10;
+const MAX_NAMES: usize = 10;
+const MAX_NAMES_ON_A_PAGE: i32 = 10;
 
 pub(super) async fn put(
     api: &Api,
@@ -53,7 +53,7 @@ pub(super) async fn put(
         description: request.description,
         value: kms::seal(api, key.as_ref(), &sealed_as, value.as_bytes()).await?,
         keeps_history: !api.node.has_member_before_format(12),
-        declared: Declared {
+        declared: DeclaredParameterSettings {
             tier: request.tier,
             key_id: request.key_id,
         },
@@ -74,7 +74,7 @@ pub(super) async fn put(
             return Err(Rejection::validation(what).into());
         }
         commands.push(Command::Tag {
-            resource: Tagged::Parameter(name.clone()),
+            resource: TaggedResource::Parameter(name.clone()),
             added,
             removed: Vec::new(),
         });
@@ -145,7 +145,7 @@ pub(super) async fn get_several(
     api: &Api,
     request: GetParametersRequest,
 ) -> Result<GetParametersResponse, Refusal> {
-    within(request.names.len(), MOST_NAMES, "Names")?;
+    within(request.names.len(), MAX_NAMES, "Names")?;
     let state = api.read().await?;
     let decrypt = request.with_decryption.unwrap_or(false);
     let mut response = GetParametersResponse::default();
@@ -175,10 +175,10 @@ pub(super) async fn describe(
     request: DescribeParametersRequest,
 ) -> Result<DescribeParametersResponse, Refusal> {
     let state = api.read().await?;
-    let wanted = Wanted::hundred(request.next_token.as_deref(), request.max_results);
+    let wanted = PaginationParams::hundred(request.next_token.as_deref(), request.max_results);
     let mut fitting = Vec::new();
     for (name, parameter) in &state.parameters {
-        let tags = state.tags(&Tagged::Parameter(name.clone()))?;
+        let tags = state.tags(&TaggedResource::Parameter(name.clone()))?;
         if filter::fits(&request.parameter_filters, parameter, tags)? {
             fitting.push(name.to_string());
         }
@@ -226,8 +226,8 @@ pub(super) async fn get_by_path(
     let deep = request.recursive.unwrap_or(false);
     let below = state.parameters.keys();
     let below = below.filter(|name| filter::is_below(name.as_str(), path, deep));
-    let most = request.max_results.or(Some(MOST_NAMES_ON_A_PAGE));
-    let wanted = Wanted::hundred(request.next_token.as_deref(), most);
+    let most = request.max_results.or(Some(MAX_NAMES_ON_A_PAGE));
+    let wanted = PaginationParams::hundred(request.next_token.as_deref(), most);
     let (names, next_token) = page(below.map(ToString::to_string), &wanted)?;
     let mut parameters = Vec::new();
     for name in names.into_iter().map(ParameterName::new) {

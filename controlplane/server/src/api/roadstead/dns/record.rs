@@ -11,7 +11,7 @@ use roadstead_proto::console::DnsRecord;
 use crate::convert::dns::{host_name, require, wildcard_name};
 use crate::webhook;
 
-const USUAL_TTL: u32 = 30;
+const DEFAULT_RECORD_TTL: u32 = 30;
 
 pub(super) fn read(record: DnsRecord) -> Result<Record, Rejection> {
     let address = record.value().parse::<IpAddr>().ok();
@@ -61,7 +61,7 @@ pub(super) fn read(record: DnsRecord) -> Result<Record, Rejection> {
         name: wildcard_name(record.name())?,
         r#type: kind.to_owned(),
         value,
-        ttl: record.ttl.or(Some(USUAL_TTL)),
+        ttl: record.ttl.or(Some(DEFAULT_RECORD_TTL)),
         weight: record.weight,
         standby: record.standby,
         region: record.region,

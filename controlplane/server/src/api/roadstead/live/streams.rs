@@ -25,8 +25,8 @@ use crate::error::Refusal;
 use crate::session::Half;
 
 /// Ample for a typed command. Scripts can use standard input.
-const LONGEST_COMMAND: usize = 128 << 10;
-const LONGEST_PATH: usize = 4096;
+const MAX_COMMAND_LENGTH: usize = 128 << 10;
+const MAX_PATH_LENGTH: usize = 4096;
 
 const INSPECT_IMAGE: Spec = read(InCluster(Operator)).on(&[on::clusters]);
 const READ_VOLUME: Spec = write(InCluster(Operator)).on(&[on::clusters]);
@@ -77,7 +77,7 @@ pub(super) async fn open(api: &Api, mut client: Half<ToAgent>) -> Result<Half<To
     })?;
     check(purpose).map_err(Refusal::from)?;
     let state = api.read().await?;
-    if let Some(asked) = volume_files::Asked::of(purpose) {
+    if let Some(asked) = volume_files::VolumeTransfer::of(purpose) {
         return volume_files::open_volume(
             api,
             &reign,
@@ -147,9 +147,9 @@ fn inspecting_host(
 
 fn check(purpose: &Wanted) -> Result<(), Rejection> {
     let path = |path: &str| match path.len() {
-        1..=LONGEST_PATH => Ok(()),
+        1..=MAX_PATH_LENGTH => Ok(()),
         _ => Err(Rejection::invalid(format!(
-            "a path in a container must have 1 to {LONGEST_PATH} bytes."
+            "a path in a container must have 1 to {MAX_PATH_LENGTH} bytes."
         ))),
     };
     match purpose {
@@ -160,17 +160,19 @@ fn check(purpose: &Wanted) -> Result<(), Rejection> {
             let texts = execute.command.iter().chain(&execute.environment);
             let texts = texts.chain([&execute.user, &execute.working_directory]);
             let length: usize = texts.map(String::len).sum();
-            if length > LONGEST_COMMAND {
+            if length > MAX_COMMAND_LENGTH {
                 return Err(Rejection::invalid(format!(
                     "command and environment may have at most {} KiB; pass larger data on standard input.",
-                    LONGEST_COMMAND >> 10
+                    MAX_COMMAND_LENGTH >> 10
                 )));
             }
             Ok(())
         }
-        Wanted::InspectImage(image) if image.name.len() > LONGEST_PATH => Err(Rejection::invalid(
-            format!("an image name can have at most {LONGEST_PATH} bytes."),
-        )),
+        Wanted::InspectImage(image) if image.name.len() > MAX_PATH_LENGTH => {
+            Err(Rejection::invalid(format!(
+                "an image name can have at most {MAX_PATH_LENGTH} bytes."
+            )))
+        }
         Wanted::ReadVolume(_) | Wanted::WriteVolume(_) | Wanted::InspectImage(_) => Ok(()),
         Wanted::ReadFiles(read) => path(&read.path),
         Wanted::WriteFiles(write) => path(&write.path),

@@ -15,7 +15,7 @@ use tonic::Status;
 
 use crate::api::Api;
 use crate::api::aws::ecs::task;
-use crate::container_logs::{Lines, Wanted};
+use crate::container_logs::{Lines, LogReadOptions};
 use crate::convert::{self, name};
 use crate::error::Refusal;
 
@@ -62,7 +62,7 @@ pub(super) async fn open(
             Ok(mut host) => match host.hello.await {
                 Ok(hello) if hello.error.is_empty() => {
                     let has_history = hello.history_end > 0 && wanted.max_bytes == u64::MAX;
-                    let history = Wanted {
+                    let history = LogReadOptions {
                         end: hello.history_end,
                         tail: hello.history_lines,
                         ..wanted
@@ -88,7 +88,9 @@ pub(super) async fn open(
         let goes_on = (follow && !is_stopped).then(|| away.clone());
         Ok::<_, Status>(joined(
             None,
-            logs.open(Wanted { goes_on, ..wanted }).await?.ok_or(away)?,
+            logs.open(LogReadOptions { goes_on, ..wanted })
+                .await?
+                .ok_or(away)?,
         ))
     };
     Ok(if is_stopped || is_disconnected {
@@ -121,14 +123,14 @@ async fn forgotten(
         .await
 }
 
-fn wanted(request: &TaskLogsRequest, task: TaskId, container: String) -> Wanted {
+fn wanted(request: &TaskLogsRequest, task: TaskId, container: String) -> LogReadOptions {
     let (tail, since) = (request.tail().try_into().unwrap_or(0), since(request));
     let max_bytes = if request.follow() && tail == 0 && since == 0 {
         FOLLOWED_BYTES
     } else {
         u64::MAX
     };
-    Wanted {
+    LogReadOptions {
         task,
         container,
         tail,

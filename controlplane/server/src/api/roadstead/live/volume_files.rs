@@ -25,12 +25,12 @@ use crate::{clock, id};
 
 /// A request to read or write a volume.
 #[derive(Debug, Clone, Copy)]
-pub(super) enum Asked<'a> {
+pub(super) enum VolumeTransfer<'a> {
     Read(&'a ReadVolume),
     Write(&'a WriteVolume),
 }
 
-impl<'a> Asked<'a> {
+impl<'a> VolumeTransfer<'a> {
     pub(super) fn of(purpose: &'a Wanted) -> Option<Self> {
         match purpose {
             Wanted::ReadVolume(read) => Some(Self::Read(read)),
@@ -45,19 +45,19 @@ pub(super) async fn open_volume(
     api: &Api,
     reign: &Reign,
     state: &ClusterState,
-    asked: Asked<'_>,
+    asked: VolumeTransfer<'_>,
     (cluster, caller): (&str, String),
     client: Half<ToAgent>,
 ) -> Result<Half<ToClient>, Status> {
     let cluster = name::cluster(Some(cluster));
     let (volume, purpose) = match asked {
-        Asked::Read(read) => reading(state, cluster, read),
-        Asked::Write(write) => writing(state, cluster, write, id::volume_generation()),
+        VolumeTransfer::Read(read) => reading(state, cluster, read),
+        VolumeTransfer::Write(write) => writing(state, cluster, write, id::volume_generation()),
     }
     .map_err(Refusal::from)?;
-    let in_use = matches!(asked, Asked::Read(read) if read.in_use);
+    let in_use = matches!(asked, VolumeTransfer::Read(read) if read.in_use);
     let instance = &volume.files.container_instance;
-    let writes = matches!(asked, Asked::Write(_));
+    let writes = matches!(asked, VolumeTransfer::Write(_));
     info!(caller, volume = volume.files.name, %instance, writes, "copying volume files");
     let request = OpenStream {
         purpose: Some(Purpose {
@@ -73,7 +73,7 @@ pub(super) async fn open_volume(
     let opened = opened.await?;
     let (node, volume) = (Arc::clone(&api.node), Arc::new(volume));
     let unsettled = writes.then(|| {
-        Arc::new(Unsettled {
+        Arc::new(PendingVolumeFiles {
             node: Arc::clone(&node),
             files: volume.files.clone(),
         })
@@ -106,12 +106,12 @@ pub(super) async fn open_volume(
 
 /// A guard for files that a host may have received. When the stream ends for any reason, the host deletes them unless
 /// they have become the volume's contents.
-struct Unsettled {
+struct PendingVolumeFiles {
     node: Arc<Node>,
     files: VolumeFiles,
 }
 
-impl Drop for Unsettled {
+impl Drop for PendingVolumeFiles {
     fn drop(&mut self) {
         let (node, volume) = (Arc::clone(&self.node), self.files.clone());
         roadstead_client::spawn(async move {

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use roadstead_core::cost::{self, Amount, Group, Use};
+use roadstead_core::cost::{self, Amount, Group, MeasuredUsage};
 use roadstead_core::id::ServiceId;
 use roadstead_core::state::container_instance::ContainerInstance;
 use roadstead_core::state::task_definition::TaskDefinition;
@@ -14,13 +14,12 @@ use roadstead_proto::console::{
 use roadstead_store::metrics::{MetricStore, MetricsError, Point, Selection, Series, Tier};
 
 use crate::api::Api;
-use crate::convert::name;
-use crate::convert::within;
+use crate::convert::{name, within};
 use crate::error::Refusal;
 use crate::metrics::{INTERVAL, now};
 
 const DAY: u64 = 86_400;
-const MOST_HOSTS: usize = 100;
+const MAX_HOSTS: usize = 100;
 
 pub(super) async fn describe(
     api: &Api,
@@ -64,7 +63,11 @@ pub(super) async fn describe(
 
 /// Reads a service's usage. Peaks use the busiest task in each step: the maximum for memory, and the 95th percentile
 /// for CPU, since a CPU shortage only slows a task. They require samples covering half the period, or one day.
-fn used(store: &MetricStore, service: &ServiceId, since: u64) -> Result<Option<Use>, MetricsError> {
+fn used(
+    store: &MetricStore,
+    service: &ServiceId,
+    since: u64,
+) -> Result<Option<MeasuredUsage>, MetricsError> {
     let tier = if since > 3600 {
         Tier::MINUTES
     } else {
@@ -90,14 +93,14 @@ fn used(store: &MetricStore, service: &ServiceId, since: u64) -> Result<Option<U
     let (mut steps, cpu) = read("roadstead_service_cpu_units")?;
     let (_, memory) = read("roadstead_service_memory_bytes")?;
     steps.sort_by(|one, other| one.maximum.total_cmp(&other.maximum));
-    let is_enough = steps.len() as u64 * tier.step >= DAY.min(since / 2);
+    let is_exhausted = steps.len() as u64 * tier.step >= DAY.min(since / 2);
     let amount = |cpu_units, bytes: f64| Amount {
         cpu_units,
         memory_mib: bytes / 1_048_576.0,
     };
-    Ok(steps.get(steps.len() * 95 / 100).map(|busy| Use {
+    Ok(steps.get(steps.len() * 95 / 100).map(|busy| MeasuredUsage {
         mean: amount(cpu.mean(), memory.mean()),
-        peak: is_enough.then(|| amount(busy.maximum, memory.maximum)),
+        peak: is_exhausted.then(|| amount(busy.maximum, memory.maximum)),
     }))
 }
 
@@ -155,7 +158,7 @@ pub(super) async fn put_price(
         )
     };
     let price = cost::parse_price(request.price()).ok_or_else(unfit)?;
-    within(request.hosts.len(), MOST_HOSTS, "hosts")?;
+    within(request.hosts.len(), MAX_HOSTS, "hosts")?;
     let (state, cluster) = (api.read().await?, name::cluster(request.cluster.as_deref()));
     state.active_cluster(&cluster)?;
     let mut hosts = cost::hosts(&state, &cluster);

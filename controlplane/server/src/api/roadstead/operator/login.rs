@@ -6,7 +6,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use roadstead_client::join::written_digest;
+use roadstead_client::join::encode_digest;
 use roadstead_core::state::document::login_provider::{NAME, Provider, group_grants};
 use roadstead_core::{ClusterState, Rejection};
 use roadstead_proto::console as wire;
@@ -140,7 +140,7 @@ fn described(api: &Api, state: &ClusterState) -> Result<wire::LoginProvider, Ref
             .remote
             .as_ref()
             .map(|remote| remote.endpoint.to_string()),
-        authority_digest: Some(written_digest(pki::digest(pki::authority(state)?)?)),
+        authority_digest: Some(encode_digest(pki::digest(pki::authority(state)?)?)),
     })
 }
 

@@ -2,7 +2,7 @@
 
 use roadstead_core::delegation;
 use roadstead_core::id::ClusterName;
-use roadstead_core::state::tagged::Tagged;
+use roadstead_core::state::tagged::TaggedResource;
 
 use super::Subject;
 use crate::convert::name;
@@ -23,7 +23,7 @@ pub(crate) fn switched_group(subject: &Subject<'_>) -> Option<ClusterName> {
         subject.state,
         name::target_group(subject.members.text(&["targetGroupArn"])).ok()?,
     );
-    let cluster = delegation::owner(state, &Tagged::TargetGroup(group.clone()))?;
+    let cluster = delegation::owner(state, &TaggedResource::TargetGroup(group.clone()))?;
     let mut listeners = state
         .listeners
         .values()

@@ -79,7 +79,7 @@ pub(super) const ABSENT: [(&str, &[&str], &str); 23] = [
 ];
 
 /// Fields that no request accepts, at any nesting level.
-pub(super) const NO_MEMBER: [(&str, &str); 11] = [
+pub(super) const UNSUPPORTED_FIELDS: [(&str, &str); 11] = [
     ("DryRun", "dry runs are not supported"),
     ("NextToken", "results are not paginated"),
     ("SourceIdentity", "the session name identifies the caller"),

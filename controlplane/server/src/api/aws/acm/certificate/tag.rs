@@ -1,7 +1,7 @@
 //! Certificate tags and retrieval of the public certificate chain. These operations are not served over gRPC, so their
 //! messages are defined here.
 
-use roadstead_core::state::tagged::Tagged;
+use roadstead_core::state::tagged::TaggedResource;
 use roadstead_core::{Command, Rejection};
 use serde::{Deserialize, Serialize};
 
@@ -98,6 +98,6 @@ async fn remove(api: &Api, request: RemoveTagsFromCertificateRequest) -> Result<
     Ok(Nothing {})
 }
 
-fn resource(arn: Option<&str>) -> Result<Tagged, Rejection> {
-    name::certificate(arn).map(Tagged::Certificate)
+fn resource(arn: Option<&str>) -> Result<TaggedResource, Rejection> {
+    name::certificate(arn).map(TaggedResource::Certificate)
 }

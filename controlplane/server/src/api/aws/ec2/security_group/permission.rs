@@ -14,7 +14,7 @@ use crate::id;
 /// A rule as returned by the per-rule operations.
 #[derive(Debug, Serialize)]
 #[serde(rename_all = "camelCase")]
-pub(in crate::api::aws::ec2) struct TargetRule {
+pub(in crate::api::aws::ec2) struct SecurityGroupRuleItem {
     security_group_rule_id: String,
     security_group_rule_arn: String,
     group_id: String,
@@ -31,7 +31,7 @@ pub(in crate::api::aws::ec2) struct TargetRule {
     tag_set: Vec<TagItem>,
 }
 
-impl TargetRule {
+impl SecurityGroupRuleItem {
     pub(super) fn is(&self, id: &str) -> bool {
         self.security_group_rule_id == id
     }
@@ -228,7 +228,7 @@ struct DescribedPrefixList {
 /// A permission in a response.
 #[derive(Debug, Default, Serialize)]
 #[serde(rename_all = "camelCase")]
-pub(super) struct Described {
+pub(super) struct PermissionDescription {
     ip_protocol: String,
     from_port: Option<i32>,
     to_port: Option<i32>,
@@ -239,18 +239,22 @@ pub(super) struct Described {
 }
 
 /// Groups the rules of one direction into permissions by protocol and port range.
-pub(super) fn permissions(rules: &[Rule], egress: bool, account: &str) -> Vec<Described> {
-    let mut told: Vec<Described> = Vec::new();
+pub(super) fn permissions(
+    rules: &[Rule],
+    egress: bool,
+    account: &str,
+) -> Vec<PermissionDescription> {
+    let mut told: Vec<PermissionDescription> = Vec::new();
     for rule in rules.iter().filter(|rule| rule.egress == egress) {
-        let same = |one: &Described| {
+        let same = |one: &PermissionDescription| {
             (&one.ip_protocol, one.from_port, one.to_port) == (&rule.protocol, rule.from, rule.to)
         };
         let at = told.iter().position(same).unwrap_or_else(|| {
-            told.push(Described {
+            told.push(PermissionDescription {
                 ip_protocol: rule.protocol.clone(),
                 from_port: rule.from,
                 to_port: rule.to,
-                ..Described::default()
+                ..PermissionDescription::default()
             });
             told.len() - 1
         });
@@ -280,11 +284,15 @@ pub(super) fn permissions(rules: &[Rule], egress: bool, account: &str) -> Vec<De
     told
 }
 
-pub(super) fn describe_rule(rule: &Rule, group: &str, state: &ClusterState) -> TargetRule {
+pub(super) fn describe_rule(
+    rule: &Rule,
+    group: &str,
+    state: &ClusterState,
+) -> SecurityGroupRuleItem {
     let peer = |wanted: fn(&Peer) -> Option<&String>| wanted(&rule.peer).cloned();
     let arn = format!("security-group-rule/{}", rule.id);
     let account = &state.identity.account;
-    TargetRule {
+    SecurityGroupRuleItem {
         security_group_rule_arn: state.arns().of("ec2", &arn),
         security_group_rule_id: rule.id.clone(),
         group_id: group.to_owned(),

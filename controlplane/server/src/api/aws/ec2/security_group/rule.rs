@@ -6,7 +6,7 @@ use roadstead_core::state::document::security_group::Rule;
 use roadstead_wire::Fault;
 use serde::{Deserialize, Serialize};
 
-use super::permission::{Permission, TargetRule, describe_rule};
+use super::permission::{Permission, SecurityGroupRuleItem, describe_rule};
 use super::{TagSpecification, change, groups, named};
 use crate::api::Api;
 use crate::api::aws::ec2::filter::{Filter, fits};
@@ -15,7 +15,7 @@ use crate::api::aws::ec2::tag::Done;
 use crate::convert::tag;
 use crate::error::Refusal;
 
-const MOST_RULES: usize = 200;
+const MAX_RULES: usize = 200;
 
 fn missing() -> Refusal {
     let text = "The specified rule does not exist in this security group.";
@@ -34,7 +34,7 @@ pub(in crate::api::aws::ec2) struct DescribeSecurityGroupRulesRequest {
 #[derive(Debug, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub(in crate::api::aws::ec2) struct DescribeSecurityGroupRulesResponse {
-    security_group_rule_set: Vec<TargetRule>,
+    security_group_rule_set: Vec<SecurityGroupRuleItem>,
 }
 
 pub(in crate::api::aws::ec2) async fn describe_rules(
@@ -110,7 +110,7 @@ impl AuthorizeSecurityGroupIngressRequest {
 pub(in crate::api::aws::ec2) struct AuthorizeResponse {
     #[serde(rename = "return")]
     done: bool,
-    security_group_rule_set: Vec<TargetRule>,
+    security_group_rule_set: Vec<SecurityGroupRuleItem>,
 }
 
 pub(in crate::api::aws::ec2) async fn authorize_ingress(
@@ -146,8 +146,8 @@ async fn authorize(
             }
             group.rules.push(rule.clone());
         }
-        if group.rules.len() > MOST_RULES {
-            let text = format!("A security group may have {MOST_RULES} rules");
+        if group.rules.len() > MAX_RULES {
+            let text = format!("A security group may have {MAX_RULES} rules");
             return Err(Fault::new("RulesPerSecurityGroupLimitExceeded", text).into());
         }
         Ok(())
@@ -256,7 +256,7 @@ pub(in crate::api::aws::ec2) async fn modify(
             };
             let mut known = group.rules.iter_mut();
             let known = known.find(|one| one.id == *id).ok_or_else(missing)?;
-            known.become_like(rule);
+            known.copy_permissions_from(rule);
         }
         Ok(())
     });
@@ -312,7 +312,7 @@ async fn update_descriptions(
         for rule in &rules {
             let mut known = group.rules.iter_mut();
             let known = known.find(|one| one.allows_the_same(rule));
-            known.ok_or_else(missing)?.become_like(rule);
+            known.ok_or_else(missing)?.copy_permissions_from(rule);
         }
         for one in &by_id {
             let mut known = group.rules.iter_mut();

@@ -18,7 +18,7 @@ pub(super) fn set(
     let Some(exec) =
         configuration.and_then(|configuration| configuration.execute_command_configuration)
     else {
-        return Ok(document::is_there::<ExecLogging>(state, name)
+        return Ok(document::is_stored::<ExecLogging>(state, name)
             .then(|| document::removal::<ExecLogging>(state, name)));
     };
     if !["", "NONE", "DEFAULT", "OVERRIDE"].contains(&exec.logging()) {

@@ -9,10 +9,9 @@ use serde::Deserialize;
 
 use crate::api::aws::ecs::run_task::carry_out;
 use crate::api::{Api, operations};
-use crate::convert::name;
-use crate::convert::within;
+use crate::convert::{name, within};
 use crate::error::Refusal;
-use crate::launch::Wanted;
+use crate::launch::TaskLaunchRequest;
 
 operations! {
     [aws(Ecs)] {
@@ -20,7 +19,7 @@ operations! {
     }
 }
 
-const MOST_INSTANCES: usize = 10;
+const MAX_INSTANCES: usize = 10;
 
 #[derive(Debug, Default, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
@@ -42,7 +41,7 @@ struct StartTaskRequest {
 async fn start(api: &Api, request: StartTaskRequest) -> Result<RunTaskResponse, Refusal> {
     within(
         request.container_instances.len(),
-        MOST_INSTANCES,
+        MAX_INSTANCES,
         "containerInstances",
     )?;
     let instances = request.container_instances.iter();
@@ -52,7 +51,7 @@ async fn start(api: &Api, request: StartTaskRequest) -> Result<RunTaskResponse, 
         let text = "containerInstances must name 1 to 10 container instances.";
         return Err(Rejection::invalid(text).into());
     }
-    let wanted = Wanted::read(RunTaskRequest {
+    let wanted = TaskLaunchRequest::read(RunTaskRequest {
         cluster: request.cluster,
         task_definition: request.task_definition,
         group: request.group,
@@ -67,7 +66,7 @@ async fn start(api: &Api, request: StartTaskRequest) -> Result<RunTaskResponse, 
     })?;
     carry_out(
         api,
-        Wanted {
+        TaskLaunchRequest {
             instances,
             ..wanted
         },

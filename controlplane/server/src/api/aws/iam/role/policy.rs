@@ -116,7 +116,7 @@ pub(super) async fn attach(
     request: AttachRolePolicyRequest,
 ) -> Result<Nothing, Refusal> {
     let arn = given(request.policy_arn.as_deref(), "PolicyArn")?;
-    managed_policy::check_there(&*api.read().await?, arn)?;
+    managed_policy::check_policy_exists(&*api.read().await?, arn)?;
     let change = RoleChange::AttachPolicy(arn.to_owned());
     changed(api, request.role_name, change).await
 }

@@ -123,7 +123,7 @@ pub(super) async fn attach(
     request: AttachUserPolicyRequest,
 ) -> Result<Nothing, Refusal> {
     let arn = given(request.policy_arn.as_deref(), "PolicyArn")?;
-    managed_policy::check_there(&*api.read().await?, arn)?;
+    managed_policy::check_policy_exists(&*api.read().await?, arn)?;
     let attached = change(api, request.user_name.as_deref(), |user| {
         user.attached_policies.insert(arn.to_owned());
         Ok(())

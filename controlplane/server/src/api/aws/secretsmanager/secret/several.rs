@@ -21,7 +21,7 @@ operations! {
     }
 }
 
-const MOST_SECRETS: usize = 20;
+const MAX_SECRETS: usize = 20;
 
 #[derive(Debug, Default, Deserialize)]
 #[serde(rename_all = "PascalCase", default)]
@@ -48,7 +48,7 @@ async fn get_values(
     api: &Api,
     request: BatchGetSecretValueRequest,
 ) -> Result<BatchGetSecretValueResponse, Refusal> {
-    within(request.secret_id_list.len(), MOST_SECRETS, "SecretIdList")?;
+    within(request.secret_id_list.len(), MAX_SECRETS, "SecretIdList")?;
     if request.secret_id_list.is_empty() {
         return Err(Rejection::invalid("SecretIdList must name 1 to 20 secrets.").into());
     }
@@ -129,7 +129,7 @@ async fn list_versions(
     })
 }
 
-const LONGEST_PASSWORD: usize = 4096;
+const MAX_PASSWORD_LENGTH: usize = 4096;
 const USUAL_PASSWORD: i32 = 32;
 const PUNCTUATION: &str = r##"!"#$%&'()*+,-./:;<=>?@[\]^_`{|}~"##;
 
@@ -165,7 +165,7 @@ fn password(request: &GetRandomPasswordRequest) -> Result<String, Rejection> {
     let length = usize::try_from(request.password_length.unwrap_or(USUAL_PASSWORD));
     let length = length
         .ok()
-        .filter(|one| (1..=LONGEST_PASSWORD).contains(one));
+        .filter(|one| (1..=MAX_PASSWORD_LENGTH).contains(one));
     let length = length.ok_or_else(|| Rejection::invalid("PasswordLength must be 1 to 4096."))?;
     let kinds: [(bool, Vec<char>); 5] = [
         (!request.exclude_lowercase, ('a'..='z').collect()),

@@ -1,11 +1,11 @@
 //! AWS Systems Manager operations that have no gRPC clients, and their messages.
 
 use roadstead_core::id::ParameterName;
-use roadstead_core::state::tagged::Tagged;
+use roadstead_core::state::tagged::TaggedResource;
 use roadstead_core::{Command, Rejection};
 use serde::{Deserialize, Serialize};
 
-use super::{MOST_NAMES, convert, get_by_path};
+use super::{MAX_NAMES, convert, get_by_path};
 use crate::api::aws::Nothing;
 use crate::api::{Api, operations};
 use crate::convert::tag::{self, Tag, pairs};
@@ -40,7 +40,7 @@ async fn delete_several(
     api: &Api,
     request: DeleteParametersRequest,
 ) -> Result<DeleteParametersResponse, Refusal> {
-    within(request.names.len(), MOST_NAMES, "Names")?;
+    within(request.names.len(), MAX_NAMES, "Names")?;
     let commands = request.names.iter().map(|written| {
         let (name, _) = convert::name(Some(written))?;
         Ok(Command::DeleteParameter { name })
@@ -90,7 +90,7 @@ async fn list(
     )?;
     let state = api.read().await?;
     Ok(ListTagsForResourceResponse {
-        tag_list: tag::told(state.tags(&Tagged::Parameter(name))?),
+        tag_list: tag::told(state.tags(&TaggedResource::Parameter(name))?),
     })
 }
 
@@ -133,7 +133,7 @@ async fn change(
     removed: Vec<String>,
 ) -> Result<Nothing, Refusal> {
     let command = Command::Tag {
-        resource: Tagged::Parameter(name),
+        resource: TaggedResource::Parameter(name),
         added,
         removed,
     };

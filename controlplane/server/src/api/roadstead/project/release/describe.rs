@@ -150,7 +150,7 @@ fn step(state: &ClusterState, release: &Release, index: usize, step: &Step) -> w
     let under_way = state
         .services
         .get(&release.id.service(&step.name))
-        .and_then(|service| service.deployment_under_way());
+        .and_then(|service| service.deployment_in_progress());
     let is_running = release
         .job
         .as_ref()

@@ -189,7 +189,7 @@ async fn services(
             .written_volumes
             .insert(name.clone(), volumes.map(str::to_owned).collect());
         if in_file.contains(name.as_str())
-            && document::is_there::<ScalableTarget>(state, &format!("service/{}", service.id))
+            && document::is_stored::<ScalableTarget>(state, &format!("service/{}", service.id))
         {
             current.scaled.insert(name);
         }
