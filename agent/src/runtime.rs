@@ -27,7 +27,8 @@ use tokio_util::sync::CancellationToken;
 use self::stream::{Incoming, Outgoing};
 use crate::task::health::{Probe, ProbeResult};
 use crate::task::{
-    Attachment, Container, ContainerId, Definition, Exit, Found, Image, NetworkMode, TaskId,
+    Attachment, Container, ContainerId, ContainerProgress, Definition, Exit, Image, NetworkMode,
+    TaskId,
 };
 use crate::volumes::VolumeMount;
 
@@ -125,7 +126,7 @@ pub trait Runtime: Send + Sync + 'static {
     fn restore(
         &self,
         kept: &BTreeMap<ContainerId, Attachment>,
-    ) -> impl Future<Output = Result<BTreeMap<ContainerId, Found>, RuntimeError>> + Send;
+    ) -> impl Future<Output = Result<BTreeMap<ContainerId, ContainerProgress>, RuntimeError>> + Send;
 
     /// Prepares a container's image, from its registry or the local store. Registry responses from before `asked` are
     /// considered stale.

@@ -30,7 +30,7 @@ use serde::{Deserialize, Serialize};
 
 use self::health::Health;
 use self::health::ports::PortCheck;
-pub(crate) use container::{ContainerId, Exit, Found};
+pub(crate) use container::{ContainerId, ContainerProgress, Exit};
 pub(crate) use definition::{Definition, LOG_DRIVERS, NetworkMode, Sharing, TaskId};
 pub(crate) use transition::Now;
 

@@ -77,7 +77,7 @@ fn run(cli: Cli) -> Result<(), Error> {
         #[cfg(feature = "roles")]
         Some(_) if !takes_region(&command) => {
             let why = "this command takes no --region; a new control plane is named by `region` in its servers' configuration";
-            return Err(Error::Unfit(why.to_owned()));
+            return Err(Error::InvalidInput(why.to_owned()));
         }
         // The flag names the AWS region of the source.
         Some(_) if matches!(command, Command::Import(_)) => Environment::read(),

@@ -109,7 +109,7 @@ pub(crate) struct QueuePolicy {
     /// The maximum queue length.
     pub(crate) most: usize,
     /// The queue timeout. If `None`, a request without a target is rejected immediately.
-    pub(crate) patience: Option<Duration>,
+    pub(crate) max_wait: Option<Duration>,
     /// Until then every request waits, even if there are targets.
     pub(crate) paused_until: Option<Instant>,
 }

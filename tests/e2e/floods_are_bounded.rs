@@ -127,17 +127,18 @@ async fn each_connection_of_a_flood_costs_little_memory() -> anyhow::Result<()> 
 /// Connections over the limit wait in the kernel's backlog until others close.
 #[tokio::test]
 async fn no_more_connections_are_open_than_there_may_be() -> anyhow::Result<()> {
-    const MOST: usize = 100;
-    let answering = FixedResponseLb::start(&["--max-connections", &MOST.to_string()]).await?;
+    const MAX_CONNECTIONS: usize = 100;
+    let answering =
+        FixedResponseLb::start(&["--max-connections", &MAX_CONNECTIONS.to_string()]).await?;
     let mut flood = answering.flood(answering.plain, b"").await?;
-    answering.has(MOST).await?;
+    answering.has(MAX_CONNECTIONS).await?;
     let request = b"GET / HTTP/1.1\r\nHost: localhost\r\n\r\n";
     let mut last = flood.pop().context("there was a flood")?;
     last.write_all(request).await?;
     let mut answer = [0; 12];
     let too_early = timeout(NO_RESPONSE_WAIT, last.read_exact(&mut answer)).await;
     ensure!(too_early.is_err(), "it has its turn already: {answer:?}");
-    answering.has(MOST).await?;
+    answering.has(MAX_CONNECTIONS).await?;
     drop(flood);
     timeout(DEADLINE, last.read_exact(&mut answer)).await??;
     ensure!(&answer == b"HTTP/1.1 200", "{answer:?}");

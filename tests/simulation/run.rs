@@ -113,7 +113,7 @@ async fn rest(world: &Arc<World>) -> Option<Duration> {
         sleep(Duration::from_millis(500)).await;
         replicas_agree::same_state(world);
         nothing_lost::wishes_are_kept(world);
-        at_rest = if everything_converges::unrest(world).is_empty() {
+        at_rest = if everything_converges::flapping(world).is_empty() {
             at_rest + 1
         } else {
             0
@@ -124,7 +124,7 @@ async fn rest(world: &Arc<World>) -> Option<Duration> {
             return Some(rested);
         }
     }
-    for line in everything_converges::unrest(world) {
+    for line in everything_converges::flapping(world) {
         world.violated(Name::EverythingConverges, line);
     }
     None

@@ -189,18 +189,18 @@ fn stop(task: &Task, stop_timeout: Duration, now: Instant, plan: &mut Plan) {
         };
         let own = state.definition.stop_timeout;
         let own = own.and_then(|seconds| u64::try_from(seconds).ok());
-        let patience = own.map_or(stop_timeout, Duration::from_secs);
+        let max_wait = own.map_or(stop_timeout, Duration::from_secs);
         let kill = Action::Kill { task, container };
         match state.stop {
             Stop::NotBegun => plan.actions.push(signal),
             Stop::Refused(at) => {
                 // Kill the container after the timeout even if sending the signal keeps failing.
-                if now < at + patience {
+                if now < at + max_wait {
                     plan.actions.push(signal);
                 }
-                plan.at(at + patience, now, kill);
+                plan.at(at + max_wait, now, kill);
             }
-            Stop::Signalled(at) => plan.at(at + patience, now, kill),
+            Stop::Signalled(at) => plan.at(at + max_wait, now, kill),
             Stop::Killed => {}
         }
     }

@@ -9,13 +9,13 @@ use super::{EngineError, FIRST_PAUSE, MAX_PAUSE};
 use crate::engine::plan::strays;
 use crate::records::{LoadedRecords, Unreadable};
 use crate::runtime::{Runtime, RuntimeError};
-use crate::task::{Attachment, ContainerId, Found, Phase, TaskId};
+use crate::task::{Attachment, ContainerId, ContainerProgress, Phase, TaskId};
 
 /// Returns each container's runtime state, and removes containers that have no record.
 pub(super) async fn restore<R: Runtime>(
     runtime: &R,
     kept: &LoadedRecords,
-) -> Result<BTreeMap<ContainerId, Found>, EngineError> {
+) -> Result<BTreeMap<ContainerId, ContainerProgress>, EngineError> {
     let places = places(kept);
     let mut backoff = Backoff::new(FIRST_PAUSE, MAX_PAUSE);
     loop {
@@ -36,7 +36,7 @@ async fn restore_once<R: Runtime>(
     runtime: &R,
     kept: &LoadedRecords,
     places: &BTreeMap<ContainerId, Attachment>,
-) -> Result<BTreeMap<ContainerId, Found>, RuntimeError> {
+) -> Result<BTreeMap<ContainerId, ContainerProgress>, RuntimeError> {
     let found = runtime.restore(places).await?;
     let recorded: BTreeSet<&TaskId> = kept.tasks.keys().chain(kept.unreadable.keys()).collect();
     for (task, containers) in strays(found.keys(), &recorded) {
@@ -71,7 +71,7 @@ fn places(kept: &LoadedRecords) -> BTreeMap<ContainerId, Attachment> {
 /// without containers is lost, which is reported when the control plane next sends it.
 pub(super) fn left_alone(
     unreadable: BTreeMap<TaskId, Unreadable>,
-    found: &BTreeMap<ContainerId, Found>,
+    found: &BTreeMap<ContainerId, ContainerProgress>,
 ) -> BTreeMap<TaskId, Unreadable> {
     let runs = |task: &TaskId| found.keys().any(|container| container.task() == task);
     let (left, lost): (BTreeMap<_, _>, BTreeMap<_, _>) =

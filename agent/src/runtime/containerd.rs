@@ -47,7 +47,7 @@ use crate::runtime::secrets::Secrets;
 use crate::runtime::stream::{Incoming, Outgoing};
 use crate::runtime::{Launch, Runtime, RuntimeError, Usage};
 use crate::task::health::{Probe, ProbeResult};
-use crate::task::{Attachment, ContainerId, Found, Image, TaskId};
+use crate::task::{Attachment, ContainerId, ContainerProgress, Image, TaskId};
 use cgroup::Cgroups;
 pub use client::ContainerdError;
 use client::{Client, answer};
@@ -208,7 +208,7 @@ impl Runtime for Containerd {
     async fn restore(
         &self,
         kept: &BTreeMap<ContainerId, Attachment>,
-    ) -> Result<BTreeMap<ContainerId, Found>, RuntimeError> {
+    ) -> Result<BTreeMap<ContainerId, ContainerProgress>, RuntimeError> {
         let error = |error: ContainerdError| {
             if error.is_absence() || error.is_timeout() {
                 RuntimeError::Unavailable(error.into())
@@ -228,9 +228,9 @@ impl Runtime for Containerd {
             // Preserve the namespaces of unexpected containers too.
             places.entry(id.clone()).or_default();
             let state = match states.get(&id) {
-                Some(Status::Created | Status::Unknown) | None => Found::Prepared,
+                Some(Status::Created | Status::Unknown) | None => ContainerProgress::Prepared,
                 Some(Status::Running | Status::Stopped | Status::Paused | Status::Pausing) => {
-                    Found::Begun
+                    ContainerProgress::Begun
                 }
             };
             found.insert(id, state);

@@ -17,7 +17,7 @@ use super::{Launch, Runtime, RuntimeError};
 use crate::runtime::Usage;
 use crate::runtime::stream::{Incoming, Outgoing, failed};
 use crate::task::health::{Probe, ProbeResult};
-use crate::task::{Attachment, ContainerId, Exit, Found, Image, TaskId};
+use crate::task::{Attachment, ContainerId, ContainerProgress, Exit, Image, TaskId};
 
 const SIGTERM: i32 = 15;
 const SIGKILL: i32 = 9;
@@ -115,10 +115,12 @@ impl Runtime for Fake {
     async fn restore(
         &self,
         _kept: &BTreeMap<ContainerId, Attachment>,
-    ) -> Result<BTreeMap<ContainerId, Found>, RuntimeError> {
+    ) -> Result<BTreeMap<ContainerId, ContainerProgress>, RuntimeError> {
         let machine = self.ask()?;
         let found = machine.containers.keys();
-        Ok(found.map(|id| (id.clone(), Found::Begun)).collect())
+        Ok(found
+            .map(|id| (id.clone(), ContainerProgress::Begun))
+            .collect())
     }
 
     async fn pull(

@@ -47,7 +47,7 @@ impl fmt::Display for ContainerId {
 
 /// A container's runtime state after an agent restart.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Found {
+pub enum ContainerProgress {
     /// Created, but never started.
     Prepared,
     /// Running, or exited with a status that has not been collected.

@@ -11,7 +11,7 @@ use super::{
 use crate::task::definition::DefinitionError;
 use crate::task::health::ports::PortCheck;
 use crate::task::health::{Check, Health, ProbeResult};
-use crate::task::{Exit, Found};
+use crate::task::{ContainerProgress, Exit};
 
 const ESSENTIAL_EXITED: &str = "Essential container in task exited";
 const OUT_OF_MEMORY: &str = "OutOfMemoryError: Container killed due to memory usage";
@@ -252,9 +252,9 @@ impl Task {
     /// Reconciles a stored record with the runtime's current state. `found` looks up a container by index.
     ///
     /// Any container that has started is treated as running. Waiting on it reveals whether it has exited.
-    pub(crate) fn adopt(&mut self, found: impl Fn(usize) -> Option<Found>, now: Now) {
+    pub(crate) fn adopt(&mut self, found: impl Fn(usize) -> Option<ContainerProgress>, now: Now) {
         for index in 0..self.containers.len() {
-            let begun = matches!(found(index), Some(Found::Begun));
+            let begun = matches!(found(index), Some(ContainerProgress::Begun));
             let container = &mut self.containers[index];
             match container.phase {
                 // A restarting container still has its old, exited process.

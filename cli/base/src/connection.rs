@@ -128,7 +128,7 @@ impl Connection {
 
     /// Adds the cluster's name to a not-found error, because the name often comes implicitly from the context.
     fn with_cluster(&self, error: Error) -> Error {
-        let unknown = matches!(&error, Error::Refused { exception, .. } if exception == "ClusterNotFoundException");
+        let unknown = matches!(&error, Error::Rejected { exception, .. } if exception == "ClusterNotFoundException");
         if unknown {
             return error.about(self.cluster.as_deref().unwrap_or("default"));
         }

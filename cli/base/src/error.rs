@@ -40,7 +40,7 @@ pub enum Error {
     #[error("the connection to the server broke before the response was complete")]
     IncompleteResponse,
     #[error("{message} ({exception})")]
-    Refused {
+    Rejected {
         message: String,
         exception: String,
         cause: Option<Cause>,
@@ -50,7 +50,7 @@ pub enum Error {
     Failures(Vec<Failure>),
     /// An unknown name, or an option that is invalid for the resource.
     #[error("{0}")]
-    Unfit(String),
+    InvalidInput(String),
     /// A name was not found, but a similar one exists.
     #[error("{error}")]
     Misspelt { error: Box<Error>, meant: String },
@@ -119,9 +119,9 @@ impl Error {
             | Self::ConnectionLost(_)
             | Self::IncompleteResponse
             | Self::Join(_)
-            | Self::Refused { .. }
+            | Self::Rejected { .. }
             | Self::Failures(_)
-            | Self::Unfit(_)
+            | Self::InvalidInput(_)
             | Self::Misspelt { .. }
             | Self::WrongCluster { .. }
             | Self::UnknownName { .. }
@@ -140,19 +140,19 @@ impl Error {
 
     /// Returns whether access was denied, in which case retrying is pointless.
     pub fn is_denial(&self) -> bool {
-        matches!(self, Self::Refused { exception, .. } if ["PermissionDenied", "AccessDeniedException"].contains(&exception.as_str()))
+        matches!(self, Self::Rejected { exception, .. } if ["PermissionDenied", "AccessDeniedException"].contains(&exception.as_str()))
     }
 
     /// Appends a resource's name to a control plane error that does not mention it.
     pub fn about(self, name: &str) -> Self {
         match self {
-            Self::Refused {
+            Self::Rejected {
                 message,
                 exception,
                 cause,
             } if !message.contains(name) => {
                 let words = message.trim_end_matches('.');
-                Self::Refused {
+                Self::Rejected {
                     message: format!("{words}: {name}"),
                     exception,
                     cause,
@@ -207,7 +207,7 @@ impl Error {
                 let (kind, _) = failures.iter().find_map(missing)?;
                 Some(format!("see `ctl {} list`", kind.trim_start_matches("container-")))
             }
-            Self::Refused { cause, exception, .. } => {
+            Self::Rejected { cause, exception, .. } => {
                 advice::about(*cause, exception).map(str::to_owned)
             }
             Self::Rollout { service, .. } => Some(format!(
@@ -228,13 +228,13 @@ impl From<Status> for Error {
         let cause = metadata(Cause::METADATA).map(Cause::from_name);
         let message = status.message().to_owned();
         match metadata(EXCEPTION_METADATA) {
-            Some(exception) => Self::Refused {
+            Some(exception) => Self::Rejected {
                 message,
                 cause,
                 exception: exception.to_owned(),
             },
             None if status.code() == Code::Unavailable => Self::NotReady(message),
-            None => Self::Refused {
+            None => Self::Rejected {
                 message,
                 cause,
                 exception: format!("{:?}", status.code()),

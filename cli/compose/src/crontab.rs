@@ -16,7 +16,7 @@ pub fn to_expression(when: &str) -> Result<String, Error> {
     if when.contains('(') {
         return Ok(when.to_owned());
     }
-    let invalid = |why: &str| Error::Unfit(format!("--when `{when}`: {why}"));
+    let invalid = |why: &str| Error::InvalidInput(format!("--when `{when}`: {why}"));
     let fields = match when.trim() {
         "@hourly" => "0 * * * *",
         "@daily" | "@midnight" => "0 0 * * *",

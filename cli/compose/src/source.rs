@@ -45,7 +45,7 @@ pub struct Dockerfile {
 
 impl Files {
     pub fn require(&self) -> Result<Source, Error> {
-        self.find()?.ok_or_else(|| Error::Unfit("this folder has no compose.yaml, roadstead.yaml or Dockerfile; change to the project's folder, or name a file with -f".to_owned()))
+        self.find()?.ok_or_else(|| Error::InvalidInput("this folder has no compose.yaml, roadstead.yaml or Dockerfile; change to the project's folder, or name a file with -f".to_owned()))
     }
 
     pub fn find(&self) -> Result<Option<Source>, Error> {
@@ -63,7 +63,7 @@ impl Files {
             profiles: self.profile.clone(),
             project_name: self.project.clone(),
             working_dir: std::env::current_dir().map_err(|error| {
-                Error::Unfit(format!("cannot find the current folder: {error}"))
+                Error::InvalidInput(format!("cannot find the current folder: {error}"))
             })?,
             environment: environment.collect(),
         };
@@ -77,7 +77,7 @@ impl Files {
                 .clone()
                 .map_or_else(|| input::read_text(file), Ok)?;
             if text.trim().is_empty() {
-                return Err(Error::Unfit(format!("{file} is empty")));
+                return Err(Error::InvalidInput(format!("{file} is empty")));
             }
             if !load::is_compose(&text) {
                 return self.project_file(file, &text).map(Some);
@@ -103,7 +103,7 @@ impl Files {
 
     fn project_file(&self, file: &str, text: &str) -> Result<Source, Error> {
         if !self.env_file.is_empty() || !self.profile.is_empty() {
-            return Err(Error::Unfit(format!(
+            return Err(Error::InvalidInput(format!(
                 "--env-file and --profile need a Compose file, and {file} is a project file"
             )));
         }
@@ -148,7 +148,7 @@ impl Source {
     }
 
     pub fn require_name(&self) -> Result<String, Error> {
-        self.name().ok_or_else(|| Error::Unfit("the project has no name; add `name: NAME` at the top of the file, or pass --project".to_owned()))
+        self.name().ok_or_else(|| Error::InvalidInput("the project has no name; add `name: NAME` at the top of the file, or pass --project".to_owned()))
     }
 
     pub fn cluster(&self) -> Option<String> {

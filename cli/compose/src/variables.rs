@@ -46,7 +46,7 @@ pub fn load(
                 secrets.insert(name, SecretValue(value.as_bytes().to_vec()));
             }
             [] if is_requested => {
-                return Err(Error::Unfit(format!(
+                return Err(Error::InvalidInput(format!(
                     "{subject}: the variable is not set in your environment, in .env or in a service"
                 )));
             }
@@ -57,7 +57,7 @@ pub fn load(
                 unset.push((variable.to_owned(), String::new()));
             }
             _ => {
-                return Err(Error::Unfit(format!(
+                return Err(Error::InvalidInput(format!(
                     "{subject}: the variable has several values, or contains another secret; store it with `ctl secret set {name}`"
                 )));
             }

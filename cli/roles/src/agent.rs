@@ -239,7 +239,7 @@ fn remove(data_dir: &Path, name: Option<String>, with_volumes: bool) -> Result<(
     let config = removable(data_dir, name)?.resolve()?;
     let volumes = roadstead_agent::kept_volumes(&config);
     if !volumes.is_empty() && !with_volumes {
-        return Err(Error::Unfit(format!(
+        return Err(Error::InvalidInput(format!(
             "agent {} has volumes that outlive their tasks: {}. Copy what you need from {}/volumes/shared, then remove \
              it with --with-volumes",
             config.name,
@@ -271,14 +271,14 @@ fn removable(data_dir: &Path, name: Option<String>) -> Result<Settings, Error> {
         let recorded: Settings = config::read_file(&record)?;
         let owner = recorded.name.as_deref().unwrap_or(settings::DEFAULT_NAME);
         if name.is_some_and(|name| name != owner) {
-            return Err(Error::Unfit(format!(
+            return Err(Error::InvalidInput(format!(
                 "{} belongs to agent {owner}: leave --name out to remove that one",
                 data_dir.display(),
             )));
         }
         recorded
     } else if data_dir.exists() {
-        return Err(Error::Unfit(format!(
+        return Err(Error::InvalidInput(format!(
             "{} is not an agent's data directory: {} is missing",
             data_dir.display(),
             record.display()
@@ -289,7 +289,7 @@ fn removable(data_dir: &Path, name: Option<String>) -> Result<Settings, Error> {
             ..Settings::default()
         }
     } else {
-        return Err(Error::Unfit(format!(
+        return Err(Error::InvalidInput(format!(
             "{} does not exist: use --name to choose which agent's network to remove, or specify its data directory",
             data_dir.display()
         )));

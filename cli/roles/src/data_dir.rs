@@ -129,7 +129,7 @@ pub(super) fn take_over(directory: &Path) -> Result<Claim, ClaimError> {
     // Wait on the lock, which is released when the process exits.
     let (sender, freed) = sync_channel(1);
     thread::spawn(move || sender.send(file.lock().map(|()| file)));
-    for (signal, patience) in [(Signal::SIGTERM, AFTER_TERM), (Signal::SIGKILL, AFTER_KILL)] {
+    for (signal, max_wait) in [(Signal::SIGTERM, AFTER_TERM), (Signal::SIGKILL, AFTER_KILL)] {
         match kill(Pid::from_raw(pid), signal) {
             Ok(()) | Err(Errno::ESRCH) => {}
             Err(errno) => {
@@ -139,7 +139,7 @@ pub(super) fn take_over(directory: &Path) -> Result<Claim, ClaimError> {
                 });
             }
         }
-        match freed.recv_timeout(patience) {
+        match freed.recv_timeout(max_wait) {
             Ok(Ok(lock)) => return owned(lock, path),
             Ok(Err(cause)) => return Err(ClaimError::Lock { path, cause }),
             Err(_) => {}

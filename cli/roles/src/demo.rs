@@ -44,7 +44,9 @@ pub fn run(args: &Args) -> Result<(), Error> {
         Ok(())
     } else {
         // The script has already printed the cause.
-        Err(Error::Unfit(format!("the demo exited with {status}")))
+        Err(Error::InvalidInput(format!(
+            "the demo exited with {status}"
+        )))
     }
 }
 
@@ -55,7 +57,7 @@ fn folder(program: &Path) -> Option<PathBuf> {
 }
 
 fn missing() -> Error {
-    Error::Unfit(
+    Error::InvalidInput(
         "this ctl was installed without the demo's sample service and load client: install the Roadstead package (built by `make \
          package`), or run `make demo` in a checkout"
             .to_owned(),

@@ -211,7 +211,7 @@ fn meant(
         ),
         None => {
             let places: Vec<_> = places.iter().map(|one| one.display().to_string()).collect();
-            return Err(Error::Unfit(format!(
+            return Err(Error::InvalidInput(format!(
                 "no agent has been started in {}: start one first (`ctl dev` or `ctl agent run`), or select one with --data-dir, or \
                  with --name and --containerd",
                 places.join(" or ")

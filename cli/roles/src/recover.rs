@@ -52,7 +52,7 @@ pub fn run(args: &Args) -> Result<(), Error> {
     let mut record = Record::load(&directory)?;
     let member = record.member.clone();
     let mut member = member.ok_or_else(|| {
-        Error::Unfit(format!(
+        Error::InvalidInput(format!(
             "{} is not the data directory of a server that has joined others",
             directory.display()
         ))
@@ -69,7 +69,7 @@ pub fn run(args: &Args) -> Result<(), Error> {
         .with_context(|| format!("cannot recover server {}", member.id))?;
     let others = recovery.others();
     if others.is_empty() && args.address.is_none() {
-        return Err(Error::Unfit(format!(
+        return Err(Error::InvalidInput(format!(
             "server {} is the only member and needs no recovery; start it normally",
             member.id
         )));
@@ -83,7 +83,7 @@ pub fn run(args: &Args) -> Result<(), Error> {
         }
     }
     if !alive.is_empty() {
-        return Err(Error::Unfit(format!(
+        return Err(Error::InvalidInput(format!(
             "server {} is still responding. If the running servers and this one form a majority, start this server: no data is lost. \
              Otherwise, stop them too, and recover the one with the latest log entry",
             alive.join(" and ")

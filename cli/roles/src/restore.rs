@@ -55,7 +55,7 @@ pub fn run(backup: &Opened, target: &Target) -> Result<(), Error> {
         }
         (None, Some(directory)) => for_dev(backup, target, &absolute("data_dir", directory)?)?,
         (None, None) => {
-            return Err(Error::Unfit(format!(
+            return Err(Error::InvalidInput(format!(
                 "specify the restore target: --address HOST for a server that other hosts connect to, or --data-dir {} for `ctl dev`",
                 roadstead_base::context::dev::DEFAULT_DATA_DIR
             )));
@@ -157,7 +157,7 @@ fn fill(
 ) -> Result<backup::Restored, Error> {
     let before = entries(directory)?;
     if !before.is_empty() && !target.replace {
-        return Err(Error::Unfit(format!(
+        return Err(Error::InvalidInput(format!(
             "{} already contains a control plane; pass --replace to move it aside",
             directory.display()
         )));

@@ -73,7 +73,7 @@ async fn exists(connection: &Connection, command: &Command, name: &str) -> Optio
         };
         match connection.call(schedules_rpc::GetSchedule, &request).await {
             Ok(_) => return Some(true),
-            Err(error @ roadstead_base::error::Error::Refused { .. }) if !error.is_denial() => {}
+            Err(error @ roadstead_base::error::Error::Rejected { .. }) if !error.is_denial() => {}
             Err(_) => return None,
         }
     }

@@ -94,7 +94,7 @@ async fn aside<T: Send + 'static>(
 ) -> Result<T, Error> {
     let (send, receive) = oneshot::channel();
     std::thread::spawn(move || drop(send.send(work())));
-    let died = |_| Err(Error::Unfit("the copy was interrupted".to_owned()));
+    let died = |_| Err(Error::InvalidInput("the copy was interrupted".to_owned()));
     receive.await.unwrap_or_else(died)
 }
 

@@ -1,8 +1,7 @@
 //! Text output for DNS zones.
 
-use roadstead_client::proto::console::{AddressHealth, DnsRecord, ListZonesResponse};
-
 use roadstead_base::output::grid::{ABSENT, grid, joined, number, text};
+use roadstead_client::proto::console::{AddressHealth, DnsRecord, ListZonesResponse};
 
 /// Returns one row for each name server and each record.
 pub(crate) fn zones(listed: &ListZonesResponse) -> String {
@@ -37,14 +36,15 @@ fn health(record: &DnsRecord, all: &[AddressHealth]) -> String {
     let is_own = |one: &&AddressHealth| {
         one.address == record.value && one.health_check == record.health_check
     };
-    let (well, unwell): (Vec<_>, Vec<_>) = all.iter().filter(is_own).partition(|one| one.healthy());
-    match unwell.first() {
+    let (well, unhealthy): (Vec<_>, Vec<_>) =
+        all.iter().filter(is_own).partition(|one| one.healthy());
+    match unhealthy.first() {
         Some(first) => {
             let why = first.last_probe.as_deref().unwrap_or("not probed yet");
             format!(
                 "unhealthy for {} of {}: {why}",
-                unwell.len(),
-                well.len() + unwell.len()
+                unhealthy.len(),
+                well.len() + unhealthy.len()
             )
         }
         None if record.health_check.is_none() => ABSENT.to_owned(),

@@ -31,7 +31,7 @@ use crate::state::service::{CapacityProvider, Service};
 use crate::state::task::{DesiredStatus, Task};
 use crate::state::task_definition::{Requirement, TaskDefinition};
 use crate::wording::{NO_INSTANCES, SEE_TROUBLESHOOTING};
-pub use filter::Unfit;
+pub use filter::Ineligible;
 pub(crate) use filter::lacks_subnet;
 pub use places::Places;
 
@@ -180,7 +180,7 @@ impl<'a> Demand<'a> {
 
 /// A placement failure, listing each of the cluster's instances and why it does not fit.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct NoPlacement(pub Vec<(ContainerInstanceId, Unfit)>);
+pub struct NoPlacement(pub Vec<(ContainerInstanceId, Ineligible)>);
 
 impl fmt::Display for NoPlacement {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -247,12 +247,12 @@ impl<'a> Scratch<'a> {
         instance: &ContainerInstanceId,
         kind: Kind<'_>,
         needed: &Resources,
-    ) -> Result<(), Unfit> {
+    ) -> Result<(), Ineligible> {
         let instance = self
             .state
             .container_instances
             .get(instance)
-            .ok_or(Unfit::Inactive)?;
+            .ok_or(Ineligible::Inactive)?;
         self.fits_in_place(instance, &Resources::default(), needed)?;
         self.take(instance, kind.group(), needed);
         Ok(())
@@ -264,7 +264,7 @@ impl<'a> Scratch<'a> {
         instance: &ContainerInstance,
         freed: &Resources,
         needed: &Resources,
-    ) -> Result<(), Unfit> {
+    ) -> Result<(), Ineligible> {
         let mut reserved = self.reserved(instance).clone();
         reserved.release(freed);
         filter::lack(self.state, instance, &reserved, needed).map_or(Ok(()), Err)

@@ -2,8 +2,7 @@
 //!
 //! The state stores ECS's wording, and the AWS API and `ctl -o json` return it, because tools match on it.
 
-use std::fmt::Write as _;
-use std::fmt::{self, Debug};
+use std::fmt::{self, Debug, Write as _};
 
 /// The start of such a task's stopped reason.
 pub const EXCEEDED: &str = "Task exceeded its maximum run time";
@@ -119,7 +118,7 @@ pub fn local_caller(uid: u32) -> String {
 mod tests {
     use super::*;
     use crate::id::ContainerInstanceId;
-    use crate::scheduler::{NoPlacement, Unfit};
+    use crate::scheduler::{Ineligible, NoPlacement};
 
     #[test]
     fn a_scheduler_stop_says_whether_a_deployment_replaced_the_task() {
@@ -147,7 +146,7 @@ mod tests {
 
     #[test]
     fn problems_point_to_the_troubleshooting_guide() {
-        let host = (ContainerInstanceId::new("a"), Unfit::AgentDisconnected);
+        let host = (ContainerInstanceId::new("a"), Ineligible::AgentDisconnected);
         let placement = event(&NoPlacement(vec![host]).to_string());
         assert!(
             placement.ends_with(&format!("has no connected agent.{SEE_PLACEMENT}")),

@@ -20,8 +20,8 @@ use tokio_util::sync::CancellationToken;
 use tonic::Status;
 use tracing::{info, warn};
 
-use crate::error::Refusal;
-use crate::leader::{Reign, Reigns};
+use crate::error::ApiError;
+use crate::leader::{LeaderTerm, LeaderTerms};
 use crate::sealing::{self, Sealing};
 use crate::store::{Store, document};
 use crate::{certificate, clock, pki};
@@ -43,36 +43,41 @@ type Failure = Box<dyn std::error::Error + Send + Sync>;
 pub(crate) struct Orders {
     store: Store,
     sealing: Arc<Sealing>,
-    reigns: Reigns,
+    leader_terms: LeaderTerms,
 }
 
 impl Orders {
-    pub(crate) fn new(store: Store, sealing: &Arc<Sealing>, reigns: &Reigns) -> Self {
+    pub(crate) fn new(store: Store, sealing: &Arc<Sealing>, leader_terms: &LeaderTerms) -> Self {
         Self {
             store,
             sealing: Arc::clone(sealing),
-            reigns: reigns.clone(),
+            leader_terms: leader_terms.clone(),
         }
     }
 
     pub(crate) async fn run(self, stop: CancellationToken) {
         while stop.run_until_cancelled(sleep(TICK)).await.is_some() {
-            if let Ok(reign) = self.reigns.current() {
-                reign.ended.run_until_cancelled(self.pass(&reign)).await;
+            if let Ok(leader_term) = self.leader_terms.current() {
+                leader_term
+                    .ended
+                    .run_until_cancelled(self.pass(&leader_term))
+                    .await;
             }
         }
     }
 
-    async fn pass(&self, reign: &Reign) {
+    async fn pass(&self, leader_term: &LeaderTerm) {
         let state = self.store.newest();
         let mut orders = document::readable::<Order>(&state);
         orders.retain(|order| order.is_due(&state, clock::now()));
         stream::iter(orders)
-            .for_each_concurrent(MAX_CONCURRENT_ORDERS, |order| self.attempt(order, reign))
+            .for_each_concurrent(MAX_CONCURRENT_ORDERS, |order| {
+                self.attempt(order, leader_term)
+            })
             .await;
     }
 
-    async fn attempt(&self, order: Order, reign: &Reign) {
+    async fn attempt(&self, order: Order, leader_term: &LeaderTerm) {
         let state = self.store.newest();
         let cluster_authority = order.next_cluster_authority(&state);
         let outcome = match (cluster_authority, method(&state, &order)) {
@@ -82,9 +87,12 @@ impl Orders {
             (None, Ok(method)) => {
                 let late =
                     |_| Err(format!("the authority has not decided within {MAX_ATTEMPT:?}").into());
-                timeout(MAX_ATTEMPT, Box::pin(self.obtain(&order, method, reign)))
-                    .await
-                    .unwrap_or_else(late)
+                timeout(
+                    MAX_ATTEMPT,
+                    Box::pin(self.obtain(&order, method, leader_term)),
+                )
+                .await
+                .unwrap_or_else(late)
             }
         };
         let domains = order.domains.join(",");
@@ -140,7 +148,7 @@ impl Orders {
                 Ok(stored.filter(is_current).or_else(|| Some(created.clone())))
             })
             .await;
-            stored = document::find(&*state.map_err(crate::error::Refusal::into_message)?, name)?;
+            stored = document::find(&*state.map_err(crate::error::ApiError::into_message)?, name)?;
         }
         let stored = stored.ok_or("the private certificate authority was not stored")?;
         Ok(Authority {
@@ -167,7 +175,7 @@ impl Orders {
         &self,
         order: &Order,
         method: Method,
-        reign: &Reign,
+        leader_term: &LeaderTerm,
     ) -> Result<Timestamp, Failure> {
         let state = self.store.newest();
         let account = Account::of(&state)?;
@@ -177,7 +185,9 @@ impl Orders {
         let mut client = Client::connect(&account.directory, ca_bundle, &key, account_url).await?;
 
         let url = Box::pin(self.place(&mut client, &account, order)).await?;
-        let proven = self.prove(&mut client, &url, order, method, reign).await;
+        let proven = self
+            .prove(&mut client, &url, order, method, leader_term)
+            .await;
         proven.map_err(|why| format!("{}: {why}", method.name()))?;
 
         let key = KeyPair::generate()?;
@@ -239,7 +249,7 @@ impl Orders {
         url: &str,
         order: &Order,
         method: Method,
-        reign: &Reign,
+        leader_term: &LeaderTerm,
     ) -> Result<(), Failure> {
         let placed = client.get(url).await?;
         let authorizations: Vec<String> = serde_json::from_value(placed["authorizations"].clone())?;
@@ -278,7 +288,7 @@ impl Orders {
             ..order
         });
         let revision = published.await?.routing_version;
-        if timeout(PROPAGATION_TIMEOUT, in_force(reign, revision))
+        if timeout(PROPAGATION_TIMEOUT, in_force(leader_term, revision))
             .await
             .is_err()
         {
@@ -351,10 +361,10 @@ fn method(state: &ClusterState, order: &Order) -> Result<Method, String> {
     })
 }
 
-async fn in_force(reign: &Reign, revision: u64) {
-    let mut reported = reign.presence.watch();
+async fn in_force(leader_term: &LeaderTerm, revision: u64) {
+    let mut reported = leader_term.presence.watch();
     let oldest = || {
-        reign
+        leader_term
             .presence
             .reports()
             .iter()
@@ -379,7 +389,7 @@ fn is_token(text: &str) -> bool {
     (1..=MAX_TOKEN_LENGTH).contains(&text.len()) && text.bytes().all(allowed)
 }
 
-fn told(refusal: Refusal) -> Failure {
+fn told(refusal: ApiError) -> Failure {
     Status::from(refusal).message().into()
 }
 

@@ -22,16 +22,15 @@ use roadstead_core::state::author::Author;
 use roadstead_core::{ClusterState, Exception, Rejection};
 use tokio_util::sync::CancellationToken;
 
-use crate::Config;
 use crate::access::audit::Audit;
 use crate::access::aws_roles::AwsRoles;
 use crate::access::permission::Origin;
-use crate::backup::{self, resume::Resumption};
+use crate::backup::resume::Resumption;
 use crate::container_logs::ContainerLogs;
-use crate::error::Refusal;
+use crate::error::ApiError;
 use crate::hosts::Hosts;
 use crate::issuer::Issuers;
-use crate::leader::Reigns;
+use crate::leader::LeaderTerms;
 use crate::metrics::Metrics;
 use crate::notify::{Notifier, Outbox};
 use crate::raft::Node;
@@ -39,6 +38,7 @@ use crate::registry::Registry;
 use crate::sealing::{self, Sealing};
 use crate::session::{LogRelay, StreamRelay};
 use crate::store::Store;
+use crate::{Config, backup};
 use context::RequestGuard;
 pub(crate) use context::{Dialect, RequestContext};
 use table::operations;
@@ -48,7 +48,7 @@ use table::operations;
 pub(crate) struct Services {
     pub(crate) config: Arc<Config>,
     pub(crate) sealing: Arc<Sealing>,
-    pub(crate) reigns: Reigns,
+    pub(crate) leader_terms: LeaderTerms,
     pub(crate) audit: Arc<Audit>,
     pub(crate) logs: Arc<ContainerLogs>,
     pub(crate) metrics: Arc<Metrics>,
@@ -127,7 +127,7 @@ impl Api {
     }
 
     /// Returns an API that collects its writes until they are passed to [`Store::commit`].
-    async fn transaction(&self) -> Result<Self, Refusal> {
+    async fn transaction(&self) -> Result<Self, ApiError> {
         Ok(Self {
             store: self.store.for_transaction().await?,
             ..self.clone()
@@ -135,7 +135,7 @@ impl Api {
     }
 
     /// Returns an API whose writes change only a copy of the state. Call only handlers that have no other effects.
-    async fn dry_run(&self) -> Result<Self, Refusal> {
+    async fn dry_run(&self) -> Result<Self, ApiError> {
         Ok(Self {
             store: self.store.for_dry_run().await?,
             ..self.clone()
@@ -150,7 +150,7 @@ impl Api {
     }
 
     /// Checks whether the caller could call another operation, for a handler whose response or effect depends on that.
-    pub(crate) fn require(&self, action: &str, input: &serde_json::Value) -> Result<(), Refusal> {
+    pub(crate) fn require(&self, action: &str, input: &serde_json::Value) -> Result<(), ApiError> {
         let input = roadstead_wire::json::parse(&input.to_string()).map_err(Rejection::invalid)?;
         let state = self.newest();
         let user = self.context.to_author(&state);
@@ -165,7 +165,7 @@ impl Api {
             config: Arc::clone(&services.config),
             listening: Arc::clone(&services.registry.listening),
             sealing: Arc::clone(&services.sealing),
-            reigns: services.reigns.clone(),
+            leader_terms: services.leader_terms.clone(),
             outbox: Arc::clone(&services.outbox),
         }
     }
@@ -176,7 +176,7 @@ impl Api {
             store: Store::new(&self.node, None),
             config: Arc::clone(&services.config),
             sealing: Arc::clone(&services.sealing),
-            reigns: services.reigns.clone(),
+            leader_terms: services.leader_terms.clone(),
             logs: Arc::clone(&services.logs),
             registry: Arc::clone(&services.registry),
         }
@@ -187,7 +187,7 @@ impl Api {
         &self,
         id: &AccessKeyId,
         key: &AccessKey,
-    ) -> Result<String, Refusal> {
+    ) -> Result<String, ApiError> {
         let name = sealing::access_key(id);
         let secret = self.services.sealing.open(&name, &key.secret).await?;
         Ok(String::from_utf8_lossy(&secret).into_owned())
@@ -196,9 +196,13 @@ impl Api {
 
 /// Ignores the `gone` error for AWS clients, whose scripts rely on deletes being idempotent. `ctl` still gets the
 /// error.
-fn unless_gone<T>(api: &Api, deleted: Result<T, Refusal>, gone: Exception) -> Result<(), Refusal> {
+fn unless_gone<T>(
+    api: &Api,
+    deleted: Result<T, ApiError>,
+    gone: Exception,
+) -> Result<(), ApiError> {
     match deleted {
-        Err(Refusal::Rejected(rejection))
+        Err(ApiError::Rejected(rejection))
             if rejection.exception == gone && api.context.dialect.is_aws() =>
         {
             Ok(())

@@ -40,8 +40,8 @@ use tonic::Status;
 use tracing::warn;
 
 use crate::container_logs::ContainerLogs;
-use crate::error::Refusal;
-use crate::leader::Reigns;
+use crate::error::ApiError;
+use crate::leader::LeaderTerms;
 use crate::registry::{Registry, blocking};
 use crate::sealing::Sealing;
 use crate::store::Store;
@@ -72,7 +72,7 @@ pub(crate) struct Sources {
     pub(crate) store: Store,
     pub(crate) config: Arc<Config>,
     pub(crate) sealing: Arc<Sealing>,
-    pub(crate) reigns: Reigns,
+    pub(crate) leader_terms: LeaderTerms,
     pub(crate) logs: Arc<ContainerLogs>,
     pub(crate) registry: Arc<Registry>,
 }
@@ -222,7 +222,7 @@ pub(crate) async fn expected_gaps(
     servers: Vec<Location>,
     wanted: CreateBackupRequest,
     left_out: Vec<VolumeId>,
-) -> Result<BackupGaps, Refusal> {
+) -> Result<BackupGaps, ApiError> {
     blocking(move || {
         coverage::gaps(
             &state,

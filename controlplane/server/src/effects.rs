@@ -23,7 +23,7 @@ use serde_json::Value;
 use crate::access::container::{self, Roles};
 use crate::access::grant::MinimumRole::{Global, InCluster};
 use crate::access::permission::{Actor, Denial, Permission};
-use crate::error::Refusal;
+use crate::error::ApiError;
 use crate::launch::scheduled;
 use traffic::Routes;
 
@@ -32,7 +32,7 @@ pub(crate) fn authorize(
     state: &ClusterState,
     caller: Actor<'_>,
     command: &Command,
-) -> Result<(), Refusal> {
+) -> Result<(), ApiError> {
     if let Command::Atomic(parts) = command {
         return parts
             .iter()
@@ -109,7 +109,7 @@ pub(crate) fn authored(author: Author, automations: Vec<Automation>, command: Co
 }
 
 /// Checks the permissions for a command's launches, routes and rollbacks.
-fn check(state: &ClusterState, caller: Actor<'_>, command: &Command) -> Result<(), Refusal> {
+fn check(state: &ClusterState, caller: Actor<'_>, command: &Command) -> Result<(), ApiError> {
     let needs = match command {
         Command::RegisterTaskDefinition { definition, .. } => {
             // It includes the extensions that the handler has copied from an earlier revision.
@@ -186,7 +186,7 @@ fn check_trigger(
     caller: Actor<'_>,
     before: &str,
     after: &str,
-) -> Result<(), Refusal> {
+) -> Result<(), ApiError> {
     let [Ok(before), Ok(after)] = [before, after].map(serde_json::from_str::<EventRule>) else {
         return Ok(());
     };

@@ -1,8 +1,7 @@
 //! The only place where a `Refusal` is converted to a gRPC status or an AWS fault.
 
 use http::StatusCode;
-use roadstead_core::Cause;
-use roadstead_core::{Exception, Rejection};
+use roadstead_core::{Cause, Exception, Rejection};
 use roadstead_wire::Fault;
 use tonic::metadata::MetadataValue;
 use tonic::{Code, Status};
@@ -19,7 +18,7 @@ pub(crate) const DENIED: &str = "AccessDeniedException";
 
 /// The error of an operation. Each protocol encodes it differently.
 #[derive(Debug)]
-pub(crate) enum Refusal {
+pub(crate) enum ApiError {
     /// The request breaks a rule, so retrying does not help.
     Rejected(Rejection),
     Raft(RaftError),
@@ -29,7 +28,7 @@ pub(crate) enum Refusal {
     Fault(Box<Fault>),
 }
 
-impl Refusal {
+impl ApiError {
     /// Returns the user-facing message.
     pub(crate) fn into_message(self) -> String {
         Fault::from(self).message
@@ -37,18 +36,18 @@ impl Refusal {
 }
 
 /// Returns a client error with one of AWS's codes.
-pub(crate) fn fault(code: &str, message: impl Into<String>) -> Refusal {
+pub(crate) fn fault(code: &str, message: impl Into<String>) -> ApiError {
     Fault::new(code, message).into()
 }
 
-impl From<Fault> for Refusal {
+impl From<Fault> for ApiError {
     fn from(fault: Fault) -> Self {
         Self::Fault(Box::new(fault))
     }
 }
 
 /// Converts an error from another server or an agent.
-impl From<Status> for Refusal {
+impl From<Status> for ApiError {
     fn from(status: Status) -> Self {
         let exception = status.metadata().get(EXCEPTION_METADATA);
         let exception = exception.and_then(|name| name.to_str().ok());
@@ -68,19 +67,19 @@ impl From<Status> for Refusal {
     }
 }
 
-impl From<Rejection> for Refusal {
+impl From<Rejection> for ApiError {
     fn from(rejection: Rejection) -> Self {
         Self::Rejected(rejection)
     }
 }
 
-impl From<RaftError> for Refusal {
+impl From<RaftError> for ApiError {
     fn from(error: RaftError) -> Self {
         Self::Raft(error)
     }
 }
 
-impl From<SealingError> for Refusal {
+impl From<SealingError> for ApiError {
     fn from(error: SealingError) -> Self {
         if matches!(error, SealingError::KmsKey { .. }) {
             return Rejection::new(Exception::InvalidRequestException, error.to_string()).into();
@@ -89,23 +88,23 @@ impl From<SealingError> for Refusal {
     }
 }
 
-impl From<PkiError> for Refusal {
+impl From<PkiError> for ApiError {
     fn from(error: PkiError) -> Self {
         Self::Pki(error)
     }
 }
 
-impl From<Refusal> for Status {
-    fn from(refusal: Refusal) -> Self {
+impl From<ApiError> for Status {
+    fn from(refusal: ApiError) -> Self {
         match refusal {
-            Refusal::Rejected(rejection) => rejected(&rejection),
-            Refusal::Raft(error) => error.into(),
-            Refusal::Sealing(error) => error.into(),
-            Refusal::Pki(error) => Self::internal(error.to_string()),
-            Refusal::Fault(fault) if fault.status == StatusCode::SERVICE_UNAVAILABLE => {
+            ApiError::Rejected(rejection) => rejected(&rejection),
+            ApiError::Raft(error) => error.into(),
+            ApiError::Sealing(error) => error.into(),
+            ApiError::Pki(error) => Self::internal(error.to_string()),
+            ApiError::Fault(fault) if fault.status == StatusCode::SERVICE_UNAVAILABLE => {
                 Self::unavailable(fault.message)
             }
-            Refusal::Fault(fault) => {
+            ApiError::Fault(fault) => {
                 let mut status = if fault.code == DENIED {
                     Self::permission_denied(fault.message)
                 } else {
@@ -120,17 +119,17 @@ impl From<Refusal> for Status {
     }
 }
 
-impl From<Refusal> for Fault {
-    fn from(refusal: Refusal) -> Self {
+impl From<ApiError> for Fault {
+    fn from(refusal: ApiError) -> Self {
         match refusal {
-            Refusal::Rejected(rejection) if rejection.exception != Exception::Stale => {
+            ApiError::Rejected(rejection) if rejection.exception != Exception::Stale => {
                 Self::new(rejection.exception.name(), rejection.message)
             }
-            Refusal::Sealing(error) if error.is_final() => {
+            ApiError::Sealing(error) if error.is_final() => {
                 Self::new("InvalidStateException", error.to_string())
             }
-            Refusal::Pki(error) => Self::new("InvalidStateException", error.to_string()),
-            Refusal::Fault(fault) => *fault,
+            ApiError::Pki(error) => Self::new("InvalidStateException", error.to_string()),
+            ApiError::Fault(fault) => *fault,
             // Only transient failures are server errors, because clients retry those for minutes.
             other => {
                 let status = Status::from(other);
@@ -217,7 +216,7 @@ mod tests {
     #[test]
     fn a_cause_survives_forwarding_from_the_leader() {
         let rejection = Rejection::client("any text").because(Cause::TaskNotFound);
-        let forwarded = Status::from(Refusal::from(rejected(&rejection)));
+        let forwarded = Status::from(ApiError::from(rejected(&rejection)));
         assert_eq!(
             forwarded.metadata().get(Cause::METADATA).unwrap(),
             "TaskNotFound"

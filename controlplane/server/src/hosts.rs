@@ -21,7 +21,7 @@ use tokio_util::sync::CancellationToken;
 use tonic::{Request, Response, Status, Streaming};
 
 use crate::access::caller;
-use crate::leader::Reigns;
+use crate::leader::LeaderTerms;
 use crate::raft::Node;
 use crate::raft::log::Leadership;
 use crate::{Config, id};
@@ -36,7 +36,7 @@ type Name = (String, String);
 #[derive(Debug)]
 pub(crate) struct Hosts {
     node: Arc<Node>,
-    reigns: Reigns,
+    leader_terms: LeaderTerms,
     config: Arc<Config>,
     attending: Arc<Mutex<BTreeMap<Name, Arc<ConnectedRole>>>>,
     stop: CancellationToken,
@@ -53,13 +53,13 @@ struct ConnectedRole {
 impl Hosts {
     pub(crate) fn new(
         node: &Arc<Node>,
-        reigns: &Reigns,
+        leader_terms: &LeaderTerms,
         config: &Arc<Config>,
         stop: CancellationToken,
     ) -> Self {
         Self {
             node: Arc::clone(node),
-            reigns: reigns.clone(),
+            leader_terms: leader_terms.clone(),
             config: Arc::clone(config),
             attending: Arc::default(),
             stop,

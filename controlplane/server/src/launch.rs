@@ -380,7 +380,7 @@ fn capacity_failure(detail: String) -> Failure {
 fn failures(state: &ClusterState, cluster: &ClusterName, nowhere: NoPlacement) -> Vec<Failure> {
     let (arns, cluster) = (state.arns(), state.host_cluster(cluster));
     let failure =
-        |(instance, unfit): (ContainerInstanceId, roadstead_core::scheduler::Unfit)| Failure {
+        |(instance, unfit): (ContainerInstanceId, roadstead_core::scheduler::Ineligible)| Failure {
             arn: Some(arns.container_instance(cluster, &instance)),
             reason: Some(unfit.failure_reason().to_owned()),
             detail: unfit.detail(),

@@ -15,7 +15,7 @@ use crate::raft::log::{Leadership, Log};
 
 /// One term of this server as the leader.
 #[derive(Debug)]
-pub(crate) struct Reign {
+pub(crate) struct LeaderTerm {
     pub(crate) presence: Presence,
     pub(crate) network: network::Sessions,
     /// The latest report of each running volume job.
@@ -28,12 +28,12 @@ pub(crate) struct Reign {
 
 /// Provides the current leader term to sessions and views that only the leader can serve.
 #[derive(Debug)]
-pub(crate) struct Reigns<L = Node> {
+pub(crate) struct LeaderTerms<L = Node> {
     log: Arc<L>,
-    current: watch::Receiver<Option<Arc<Reign>>>,
+    current: watch::Receiver<Option<Arc<LeaderTerm>>>,
 }
 
-impl<L> Clone for Reigns<L> {
+impl<L> Clone for LeaderTerms<L> {
     fn clone(&self) -> Self {
         Self {
             log: Arc::clone(&self.log),
@@ -42,14 +42,14 @@ impl<L> Clone for Reigns<L> {
     }
 }
 
-impl<L: Log> Reigns<L> {
-    pub(crate) fn new(log: &Arc<L>, current: watch::Receiver<Option<Arc<Reign>>>) -> Self {
+impl<L: Log> LeaderTerms<L> {
+    pub(crate) fn new(log: &Arc<L>, current: watch::Receiver<Option<Arc<LeaderTerm>>>) -> Self {
         let log = Arc::clone(log);
         Self { log, current }
     }
 
     /// Returns this server's leader term, or a status that redirects the caller to the leader.
-    pub(crate) fn current(&self) -> Result<Arc<Reign>, Status> {
+    pub(crate) fn current(&self) -> Result<Arc<LeaderTerm>, Status> {
         self.current
             .borrow()
             .clone()

@@ -21,7 +21,7 @@ use tokio::time::sleep;
 use tokio_util::sync::CancellationToken;
 use tracing::{debug, info, warn};
 
-use crate::leader::{Reign, Reigns};
+use crate::leader::{LeaderTerm, LeaderTerms};
 use crate::raft::Node;
 use crate::{Config, clock, disk};
 pub(crate) use cloudwatch::{MetricQuery, Reader, Statistic};
@@ -79,8 +79,9 @@ impl Metrics {
     }
 
     /// Samples while this server leads, and maintains its store, until `stop` is cancelled.
-    pub(crate) async fn run(self: Arc<Self>, reigns: Reigns, stop: CancellationToken) {
-        let all = async { tokio::join!(self.sample(&reigns), self.settle(), self.catch_up()) };
+    pub(crate) async fn run(self: Arc<Self>, leader_terms: LeaderTerms, stop: CancellationToken) {
+        let all =
+            async { tokio::join!(self.sample(&leader_terms), self.settle(), self.catch_up()) };
         stop.run_until_cancelled(Box::pin(all)).await;
     }
 
@@ -102,17 +103,17 @@ impl Metrics {
         Ok(())
     }
 
-    async fn sample(self: &Arc<Self>, reigns: &Reigns) {
+    async fn sample(self: &Arc<Self>, leader_terms: &LeaderTerms) {
         loop {
             let mut at = next_multiple(INTERVAL).await;
-            let Ok(reign) = reigns.current() else {
+            let Ok(leader_term) = leader_terms.current() else {
                 continue;
             };
             // The previous leader can no longer notify this server of missed batches.
             self.copies.behind.notify_one();
             let mut sampler = Sampler::default();
-            while !reign.ended.is_cancelled() {
-                sampler = self.sample_once(&reign, sampler, at).await;
+            while !leader_term.ended.is_cancelled() {
+                sampler = self.sample_once(&leader_term, sampler, at).await;
                 let has_many = self.node.newest().tasks.len() > MANY_TASKS;
                 at = next_multiple(if has_many {
                     INTERVAL_OF_MANY_TASKS
@@ -126,18 +127,18 @@ impl Metrics {
 
     async fn sample_once(
         self: &Arc<Self>,
-        reign: &Reign,
+        leader_term: &LeaderTerm,
         mut sampler: Sampler,
         at: u64,
     ) -> Sampler {
-        let (state, reports) = (self.node.newest(), reign.presence.reports());
+        let (state, reports) = (self.node.newest(), leader_term.presence.reports());
         let connected = state
             .container_instances
             .values()
             .filter(|one| one.agent_connected);
         let connected: Vec<_> = connected.map(|one| one.id.clone()).collect();
         let asked = connected.into_iter().map(|instance| async move {
-            let usage = self.usage.ask(reign, &instance).await;
+            let usage = self.usage.ask(leader_term, &instance).await;
             let usage = usage.inspect_err(|reason| debug!(%instance, reason, "no sample"));
             Some((instance, usage.ok()?))
         });

@@ -26,7 +26,7 @@ use roadstead_core::notify::rate::{Limit, Usage};
 use tokio::time::{Instant, sleep};
 
 use crate::container_logs::ContainerLogs;
-use crate::leader::Reigns;
+use crate::leader::LeaderTerms;
 use crate::sealing::Sealing;
 use crate::store::Store;
 use crate::{Config, clock};
@@ -45,7 +45,7 @@ pub(crate) struct Notifier {
     pub(crate) config: Arc<Config>,
     pub(crate) sealing: Arc<Sealing>,
     pub(crate) logs: Arc<ContainerLogs>,
-    pub(crate) reigns: Reigns,
+    pub(crate) leader_terms: LeaderTerms,
     /// The address of this server's console.
     pub(crate) listening: Arc<std::sync::OnceLock<std::net::SocketAddr>>,
     pub(crate) outbox: Arc<Outbox>,
@@ -68,7 +68,7 @@ impl Notifier {
             loop {
                 sleep(POLL_INTERVAL).await;
                 // The read ensures that a new leader sees its predecessor's deliveries.
-                if let Ok(reign) = self.reigns.current()
+                if let Ok(leader_term) = self.leader_terms.current()
                     && self.store.read().await.is_ok()
                 {
                     let jobs = async {
@@ -78,7 +78,7 @@ impl Notifier {
                             self.deliver()
                         )
                     };
-                    reign.ended.run_until_cancelled(Box::pin(jobs)).await;
+                    leader_term.ended.run_until_cancelled(Box::pin(jobs)).await;
                 }
             }
         };

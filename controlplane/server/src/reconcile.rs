@@ -26,7 +26,7 @@ use tokio_util::task::TaskTracker;
 use tracing::warn;
 
 use crate::blocking::blocking;
-use crate::leader::Reign;
+use crate::leader::LeaderTerm;
 use crate::metrics::Reader;
 use crate::raft::log::Log;
 use crate::raft::split_into_entries;
@@ -59,23 +59,29 @@ pub(crate) struct Dependencies {
 fn spawn<L: Log>(
     log: &Arc<L>,
     config: &Arc<Config>,
-    reign: &Arc<Reign>,
+    leader_term: &Arc<LeaderTerm>,
     dependencies: &Dependencies,
     loops: &TaskTracker,
 ) {
     let start = |name, wakes, decide: Decide| {
-        loops.spawn(run(name, Arc::clone(log), Arc::clone(reign), wakes, decide));
+        loops.spawn(run(
+            name,
+            Arc::clone(log),
+            Arc::clone(leader_term),
+            wakes,
+            decide,
+        ));
     };
     let mut passes = service::Passes::default();
     start(
         "service",
         LoopTrigger::WithChanges,
-        Box::new(move |state, reign| passes.decide(state, reign)),
+        Box::new(move |state, leader_term| passes.decide(state, leader_term)),
     );
     start(
         "monitor",
         LoopTrigger::Seldom,
-        Box::new(|state, reign| service::monitor(state, reign)),
+        Box::new(|state, leader_term| service::monitor(state, leader_term)),
     );
     let (mut calls, webhooks) = (hooks::Calls::default(), dependencies.webhooks.clone());
     start(
@@ -86,13 +92,13 @@ fn spawn<L: Log>(
     start(
         "targets",
         LoopTrigger::WithChanges,
-        Box::new(|state, reign| targets::decide(state, reign)),
+        Box::new(|state, leader_term| targets::decide(state, leader_term)),
     );
     let settings = Arc::clone(config);
     start(
         "liveness",
         LoopTrigger::Often,
-        Box::new(move |state, reign| liveness::decide(state, reign, &settings)),
+        Box::new(move |state, leader_term| liveness::decide(state, leader_term, &settings)),
     );
     let members = Arc::clone(log);
     start(
@@ -111,11 +117,11 @@ fn spawn<L: Log>(
     start(
         "reaper",
         LoopTrigger::Seldom,
-        Box::new(move |state, reign| reaper.decide(state, reign, retention)),
+        Box::new(move |state, leader_term| reaper.decide(state, leader_term, retention)),
     );
     loops.spawn(scaling::run(
         Arc::clone(log),
-        Arc::clone(reign),
+        Arc::clone(leader_term),
         dependencies.metrics.clone(),
     ));
     start(
@@ -125,7 +131,7 @@ fn spawn<L: Log>(
     );
     loops.spawn(alarm_calls::run(
         Arc::clone(log),
-        Arc::clone(reign),
+        Arc::clone(leader_term),
         dependencies.webhooks.clone(),
     ));
     let policies = Vec::from_iter(
@@ -137,13 +143,13 @@ fn spawn<L: Log>(
     start(
         "provisioning",
         LoopTrigger::Seldom,
-        Box::new(move |state, reign| service::provisioning(state, reign, &policies)),
+        Box::new(move |state, leader_term| service::provisioning(state, leader_term, &policies)),
     );
     let mut timers = roadstead_core::scaling::idle::IdleTimers::default();
     start(
         "idle",
         LoopTrigger::WithChanges,
-        Box::new(move |state, reign| idle::decide(state, reign, &mut timers)),
+        Box::new(move |state, leader_term| idle::decide(state, leader_term, &mut timers)),
     );
     start(
         "max-runtime",
@@ -172,16 +178,19 @@ fn spawn<L: Log>(
     start(
         "network",
         LoopTrigger::Seldom,
-        Box::new(move |state, reign| network::decide(state, reign, &mut links)),
+        Box::new(move |state, leader_term| network::decide(state, leader_term, &mut links)),
     );
-    let own = Arc::clone(reign);
+    let own = Arc::clone(leader_term);
     loops.spawn(async move {
         own.ended
             .run_until_cancelled(own.presence.keep_time())
             .await
     });
-    loops.spawn(sessions::wake(Arc::clone(log), Arc::clone(reign)));
-    loops.spawn(network::issue_views(Arc::clone(log), Arc::clone(reign)));
+    loops.spawn(sessions::wake(Arc::clone(log), Arc::clone(leader_term)));
+    loops.spawn(network::issue_views(
+        Arc::clone(log),
+        Arc::clone(leader_term),
+    ));
 }
 
 /// The trigger for a loop's passes.
@@ -195,17 +204,17 @@ enum LoopTrigger {
     Seldom,
 }
 
-type Decide = Box<dyn FnMut(&Arc<ClusterState>, &Reign) -> Vec<Command> + Send>;
+type Decide = Box<dyn FnMut(&Arc<ClusterState>, &LeaderTerm) -> Vec<Command> + Send>;
 
 async fn run<L: Log>(
     name: &'static str,
     log: Arc<L>,
-    reign: Arc<Reign>,
+    leader_term: Arc<LeaderTerm>,
     wakes: LoopTrigger,
     mut decide: Decide,
 ) {
     let mut newest = log.watch();
-    let mut reports = reign.presence.watch();
+    let mut reports = leader_term.presence.watch();
     let with_changes = wakes == LoopTrigger::WithChanges;
     let mut tick = interval(if wakes == LoopTrigger::Seldom {
         SLOW_TICK
@@ -218,7 +227,7 @@ async fn run<L: Log>(
             // A fixed order keeps simulations deterministic. Starvation is harmless, because all branches except
             // cancellation run the same pass.
             biased;
-            () = reign.ended.cancelled() => return,
+            () = leader_term.ended.cancelled() => return,
             _ = tick.tick() => {}
             changed = newest.changed(), if with_changes => if changed.is_err() { return },
             changed = reports.changed(), if with_changes => if changed.is_err() { return },
@@ -226,7 +235,7 @@ async fn run<L: Log>(
         let snapshot = Arc::clone(&newest.borrow_and_update());
         reports.borrow_and_update();
         let began = Instant::now();
-        let (is_large, own) = (snapshot.tasks.len() > MANY_TASKS, Arc::clone(&reign));
+        let (is_large, own) = (snapshot.tasks.len() > MANY_TASKS, Arc::clone(&leader_term));
         let pass = move || (decide(&snapshot, &own), decide);
         let commands;
         (commands, decide) = if is_large {

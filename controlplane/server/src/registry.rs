@@ -37,7 +37,7 @@ use roadstead_store::blobs::Disk;
 use roadstead_wire::Fault;
 use tokio_util::sync::CancellationToken;
 
-use crate::error::Refusal;
+use crate::error::ApiError;
 use crate::raft::Node;
 use crate::sealing::Sealing;
 use crate::store::MAX_UPDATE_ATTEMPTS;
@@ -96,7 +96,7 @@ impl Registry {
     pub(crate) async fn change(
         &self,
         change: RegistryChange,
-    ) -> Result<Arc<ClusterState>, Refusal> {
+    ) -> Result<Arc<ClusterState>, ApiError> {
         Box::pin(self.node.write(command(change))).await??;
         Ok(self.node.newest())
     }
@@ -104,8 +104,8 @@ impl Registry {
     /// Updates the settings, retrying after a concurrent change.
     pub(crate) async fn configure(
         &self,
-        change: impl Fn(&mut RegistrySettings) -> Result<(), Refusal>,
-    ) -> Result<Arc<ClusterState>, Refusal> {
+        change: impl Fn(&mut RegistrySettings) -> Result<(), ApiError>,
+    ) -> Result<Arc<ClusterState>, ApiError> {
         for _ in 0..MAX_UPDATE_ATTEMPTS {
             let before = Arc::clone(&self.node.read().await?.registry.settings);
             let mut after = Arc::clone(&before);
@@ -114,7 +114,7 @@ impl Registry {
                 .change(RegistryChange::Configure { before, after })
                 .await
             {
-                Err(Refusal::Rejected(Rejection {
+                Err(ApiError::Rejected(Rejection {
                     exception: Exception::Stale,
                     ..
                 })) => {}
@@ -127,7 +127,7 @@ impl Registry {
     }
 
     /// Returns a retryable error that names this server, the operation and the cause.
-    fn cannot(&self, what: &str, cause: &(dyn Error + 'static)) -> Refusal {
+    fn cannot(&self, what: &str, cause: &(dyn Error + 'static)) -> ApiError {
         unavailable(format!(
             "server {} cannot {what}: {}",
             self.node.id(),
@@ -144,7 +144,7 @@ fn command(change: RegistryChange) -> Command {
 }
 
 /// Returns an error that clients retry.
-fn unavailable(message: impl Into<String>) -> Refusal {
+fn unavailable(message: impl Into<String>) -> ApiError {
     Fault::new("ServiceUnavailable", message)
         .with_status(StatusCode::SERVICE_UNAVAILABLE)
         .into()
@@ -153,7 +153,7 @@ fn unavailable(message: impl Into<String>) -> Refusal {
 /// Runs slow work on another thread to avoid blocking raft.
 pub(crate) async fn blocking<T: Send + 'static>(
     work: impl FnOnce() -> T + Send + 'static,
-) -> Result<T, Refusal> {
+) -> Result<T, ApiError> {
     roadstead_client::spawn_blocking(work)
         .await
         .map_err(|error| unavailable(error.to_string()))

@@ -1,7 +1,7 @@
 //! Wires up a server's components and runs them until shutdown.
 
-mod aside;
 pub(crate) mod services;
+mod standby;
 mod tls;
 
 use std::fs::{self, Permissions};
@@ -81,7 +81,7 @@ pub async fn run(config: Config, stop: CancellationToken) -> Result<(), ServerEr
         match (ended, disk::check(&config.data_dir)) {
             (Ok(()), _) => {}
             (Err(_), Err(full)) | (Err(ServerError::DiskFull(full)), Ok(())) => {
-                Box::pin(aside::wait_for_disk_space(&config, full, &stop)).await;
+                Box::pin(standby::wait_for_disk_space(&config, full, &stop)).await;
             }
             (Err(error), Ok(())) => return Err(error),
         }

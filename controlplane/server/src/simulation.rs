@@ -40,7 +40,7 @@ impl<L: Log> Server<L> {
             ..crate::Config::new(0, PathBuf::new(), PathBuf::new())
         };
         let stop = CancellationToken::new();
-        let reigns = reconcile::follow(
+        let leader_terms = reconcile::follow(
             log,
             &Arc::new(config),
             reconcile::Dependencies::default(),
@@ -48,8 +48,8 @@ impl<L: Log> Server<L> {
             stop.clone(),
         );
         Self {
-            agents: Agents::new(log, &reigns, &LogRelay::default(), stop.clone()),
-            load_balancers: LoadBalancers::new(log, &reigns, stop.clone()),
+            agents: Agents::new(log, &leader_terms, &LogRelay::default(), stop.clone()),
+            load_balancers: LoadBalancers::new(log, &leader_terms, stop.clone()),
             stop,
         }
     }

@@ -11,7 +11,7 @@ use futures_util::future::BoxFuture;
 use parking_lot::Mutex;
 use roadstead_core::{ClusterState, Command, Exception, Rejection};
 
-use crate::error::Refusal;
+use crate::error::ApiError;
 use crate::raft::Node;
 use scratch::Scratch;
 
@@ -24,7 +24,7 @@ const COPY_REPORT_TIMEOUT: std::time::Duration = std::time::Duration::from_secs(
 
 /// Checks each command of a user's request, and may replace it with one that records the user.
 pub(crate) trait Guard: std::fmt::Debug + Send + Sync {
-    fn admit(&self, state: &ClusterState, command: Command) -> Result<Command, Refusal>;
+    fn admit(&self, state: &ClusterState, command: Command) -> Result<Command, ApiError>;
 }
 
 /// A handle to the raft log. Cheap to clone.
@@ -54,7 +54,7 @@ impl Store {
     }
 
     /// Passes commands through the guard.
-    fn admit(&self, commands: Vec<Command>) -> Result<Vec<Command>, Refusal> {
+    fn admit(&self, commands: Vec<Command>) -> Result<Vec<Command>, ApiError> {
         let Some(guard) = &self.guard else {
             return Ok(commands);
         };
@@ -69,7 +69,7 @@ impl Store {
     fn submit(
         &self,
         commands: Vec<Command>,
-    ) -> BoxFuture<'_, Result<Vec<Result<(), Rejection>>, Refusal>> {
+    ) -> BoxFuture<'_, Result<Vec<Result<(), Rejection>>, ApiError>> {
         Box::pin(async move {
             let Some(scratch) = &self.scratch else {
                 return Ok(self.node.propose(commands).await?);
@@ -82,7 +82,7 @@ impl Store {
     }
 
     /// Writes all of these admitted commands, or none.
-    fn submit_atomic(&self, mut commands: Vec<Command>) -> BoxFuture<'_, Result<(), Refusal>> {
+    fn submit_atomic(&self, mut commands: Vec<Command>) -> BoxFuture<'_, Result<(), ApiError>> {
         Box::pin(async move {
             if commands.len() > 1 && self.node.has_format_13() {
                 commands = vec![Command::Atomic(commands)];
@@ -104,7 +104,7 @@ impl Store {
         })
     }
 
-    async fn propose_one(&self, command: Command) -> Result<Result<(), Rejection>, Refusal> {
+    async fn propose_one(&self, command: Command) -> Result<Result<(), Rejection>, ApiError> {
         let mut outcomes = self.submit(self.admit(vec![command])?).await?;
         Ok(outcomes.pop().unwrap_or(Ok(())))
     }
@@ -127,12 +127,12 @@ impl Store {
     }
 
     /// Returns a state that holds every acknowledged write.
-    pub(crate) fn read(&self) -> BoxFuture<'_, Result<Arc<ClusterState>, Refusal>> {
+    pub(crate) fn read(&self) -> BoxFuture<'_, Result<Arc<ClusterState>, ApiError>> {
         Box::pin(async move { Ok(self.view(self.read_stored().await?)) })
     }
 
     /// Like [`Self::read`], for a request that uses volumes. After a restore, it waits until the hosts have reported their copies.
-    pub(crate) async fn read_with_volumes(&self) -> Result<Arc<ClusterState>, Refusal> {
+    pub(crate) async fn read_with_volumes(&self) -> Result<Arc<ClusterState>, ApiError> {
         let state = self.read().await?;
         if !state.awaits_copies() {
             return Ok(state);
@@ -145,7 +145,7 @@ impl Store {
     }
 
     /// Like [`Self::read`], but not as a client in some region sees it.
-    async fn read_stored(&self) -> Result<Arc<ClusterState>, Refusal> {
+    async fn read_stored(&self) -> Result<Arc<ClusterState>, ApiError> {
         if let Some(scratch) = &self.scratch {
             return Ok(scratch.lock().state());
         }
@@ -161,12 +161,12 @@ impl Store {
     }
 
     /// Writes a command, and fails if it is rejected.
-    pub(crate) async fn command(&self, command: Command) -> Result<(), Refusal> {
+    pub(crate) async fn command(&self, command: Command) -> Result<(), ApiError> {
         self.write(command).await.map(drop)
     }
 
     /// Writes a command and returns a state that holds it.
-    pub(crate) async fn write(&self, command: Command) -> Result<Arc<ClusterState>, Refusal> {
+    pub(crate) async fn write(&self, command: Command) -> Result<Arc<ClusterState>, ApiError> {
         self.take_seen();
         self.propose_one(command).await??;
         Ok(self.newest())
@@ -176,7 +176,7 @@ impl Store {
     pub(crate) async fn write_all(
         &self,
         commands: Vec<Command>,
-    ) -> Result<Arc<ClusterState>, Refusal> {
+    ) -> Result<Arc<ClusterState>, ApiError> {
         self.take_seen();
         self.submit_atomic(self.admit(commands)?).await?;
         Ok(self.newest())
@@ -186,7 +186,7 @@ impl Store {
     pub(crate) async fn write_each(
         &self,
         commands: Vec<Command>,
-    ) -> Result<(Vec<Result<(), Rejection>>, Arc<ClusterState>), Refusal> {
+    ) -> Result<(Vec<Result<(), Rejection>>, Arc<ClusterState>), ApiError> {
         self.take_seen();
         let outcomes = self.submit(self.admit(commands)?).await?;
         Ok((outcomes, self.newest()))
@@ -196,15 +196,15 @@ impl Store {
     pub(crate) async fn change(
         &self,
         decide: impl Fn(&ClusterState) -> Result<Command, Rejection> + Sync,
-    ) -> Result<Arc<ClusterState>, Refusal> {
+    ) -> Result<Arc<ClusterState>, ApiError> {
         self.retry(&|state| Ok(decide(state)?)).await
     }
 
     /// The loop of [`Self::change`], which is compiled once for all callers.
     fn retry<'a>(
         &'a self,
-        decide: &'a (dyn Fn(&ClusterState) -> Result<Command, Refusal> + Sync),
-    ) -> BoxFuture<'a, Result<Arc<ClusterState>, Refusal>> {
+        decide: &'a (dyn Fn(&ClusterState) -> Result<Command, ApiError> + Sync),
+    ) -> BoxFuture<'a, Result<Arc<ClusterState>, ApiError>> {
         Box::pin(async move {
             for _ in 0..MAX_UPDATE_ATTEMPTS {
                 let command = decide(&*self.read().await?)?;
@@ -220,7 +220,7 @@ impl Store {
 }
 
 /// The error after [`MAX_UPDATE_ATTEMPTS`] attempts.
-pub(crate) fn contended() -> Refusal {
+pub(crate) fn contended() -> ApiError {
     let message = "other requests keep changing the same resource; try again";
     Rejection::new(Exception::Stale, message).into()
 }

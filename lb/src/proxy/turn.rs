@@ -43,7 +43,7 @@ impl Turn {
         self.is_paused(group)
             || match self.deadline {
                 Some(deadline) => self.now < deadline,
-                None => group.waiting.patience.is_some(),
+                None => group.waiting.max_wait.is_some(),
             }
     }
 
@@ -72,10 +72,10 @@ impl Turn {
         let waiting = &group.waiting;
         match &self.waiter {
             Some(waiter) if waiter.is_in(&group.room) => {
-                let patience = waiting.patience.unwrap_or_default();
+                let max_wait = waiting.max_wait.unwrap_or_default();
                 let until = match waiting.paused_until.filter(|until| self.now < *until) {
                     Some(end_of_pause) => end_of_pause,
-                    None => *self.deadline.get_or_insert(self.now + patience),
+                    None => *self.deadline.get_or_insert(self.now + max_wait),
                 };
                 let until = at_most.map_or(until, |at_most| until.min(at_most));
                 clock.stop();

@@ -46,7 +46,7 @@ fn draft(targets: &[(&str, u16, Option<i64>)]) -> Draft {
             proxy_protocol: None,
             waiting: QueuePolicy {
                 most: 0,
-                patience: None,
+                max_wait: None,
                 paused_until: None,
             },
         }],

@@ -80,8 +80,8 @@ async fn a_target_that_hangs_costs_no_request_once_its_probes_have_failed() {
         target("hanging", hanging.address),
         target("other", other.address),
     ];
-    let patience = Duration::from_millis(300);
-    let mut lb = Lb::start_with(&targets, |config| config.target_timeout = patience).await;
+    let max_wait = Duration::from_millis(300);
+    let mut lb = Lb::start_with(&targets, |config| config.target_timeout = max_wait).await;
     lb.change(|table| {
         table.target_groups[0].health_check = Some(lb::HealthCheck {
             interval_seconds: 1,

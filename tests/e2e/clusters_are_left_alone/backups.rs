@@ -8,7 +8,7 @@ use roadstead_tests::web::{WEB, Web};
 use roadstead_tests::{Hosts, eventually};
 
 use super::story::{
-    DEADLINE, SERVERS, assert_none_failed, ctl, json, refused, tasks, under_load, until_well,
+    DEADLINE, SERVERS, assert_none_failed, ctl, json, refused, tasks, under_load, until_healthy,
 };
 
 #[tokio::test]
@@ -77,7 +77,7 @@ async fn hosts_find_a_server_that_is_restored_at_another_address() -> anyhow::Re
     assert_eq!(ctl(&hosts[NEW], "secret get db")?.trim(), "hunter2");
     ctl(&hosts[NEW], "restore --finish")?;
     eventually(DEADLINE, "the known tasks alone", async || {
-        let roles = until_well(&hosts[NEW], 3).await?;
+        let roles = until_healthy(&hosts[NEW], 3).await?;
         let running = roles[2]["facts"]["agent"]["tasks"]
             .as_array()
             .cloned()
@@ -128,7 +128,7 @@ async fn a_restore_lists_the_tasks_of_a_host_that_has_joined_after_the_backup() 
     .await?;
     hosts.host(KNOWN).role(Role::Agent)?.start_again()?;
     ctl(&hosts[SERVER], "restore --finish")?;
-    until_well(&hosts[SERVER], 4).await?;
+    until_healthy(&hosts[SERVER], 4).await?;
     hosts.finish().await
 }
 
@@ -195,7 +195,7 @@ async fn a_survivor_says_what_may_be_lost_and_goes_on_alone() -> anyhow::Result<
     fs::remove_dir_all(programs)?;
     assert!(ctl(&hosts[survivor], &format!("{recover} --yes"))?.contains("What may be lost"));
     hosts.host(survivor).start_server()?;
-    until_well(&hosts[survivor], 4).await?;
+    until_healthy(&hosts[survivor], 4).await?;
     assert!(ctl(&hosts[survivor], "cluster list")?.contains("acknowledged"));
 
     // A lost server that comes back does not disrupt the cluster.
@@ -210,7 +210,7 @@ async fn a_survivor_says_what_may_be_lost_and_goes_on_alone() -> anyhow::Result<
         hosts.host(host).lose_server()?;
     }
     hosts.add_servers(survivor, &lost).await?;
-    until_well(&hosts[lost[0]], 6).await?;
+    until_healthy(&hosts[lost[0]], 6).await?;
     assert_eq!(tasks(&hosts[lost[1]])?, before);
     assert_eq!(ctl(&hosts[lost[1]], "secret get db")?.trim(), "hunter2");
     assert_none_failed(load);

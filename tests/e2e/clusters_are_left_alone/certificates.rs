@@ -7,7 +7,7 @@ use roadstead_tests::{Hosts, eventually};
 
 use super::story::{
     AGENTS, DEADLINE, SERVERS, assert_none_failed, ctl, json, refused, tasks, under_load,
-    until_well,
+    until_healthy,
 };
 
 /// Each role with its host and data directory.
@@ -88,7 +88,7 @@ async fn certificates_and_the_authority_renew_themselves_under_load() -> anyhow:
     let server = hosts.host(leader.expect("one leads")).role(Role::Server)?;
     server.kill()?;
     server.start_again()?;
-    until_well(&hosts[0], ROLES.len()).await?;
+    until_healthy(&hosts[0], ROLES.len()).await?;
     assert_eq!(tasks(&hosts[0])?, before);
     assert_none_failed(load);
     hosts.finish().await
@@ -113,7 +113,7 @@ async fn a_cluster_that_was_off_until_all_had_expired_comes_back_by_one_command(
     })
     .await?;
     ctl(&hosts[1], "authority readmit")?;
-    until_well(&hosts[0], ROLES.len()).await?;
+    until_healthy(&hosts[0], ROLES.len()).await?;
     hosts.finish().await
 }
 
@@ -144,7 +144,7 @@ async fn an_authority_is_rotated_by_hand_and_a_revoked_host_is_out_at_once() -> 
             .then_some(()))
     })
     .await?;
-    let roles = until_well(&hosts[0], ROLES.len() - 1).await?;
+    let roles = until_healthy(&hosts[0], ROLES.len() - 1).await?;
     assert!(roles.iter().all(|role| role["id"] != id), "{roles:?}");
     // Every server has the audit record, regardless of which one handled the request.
     for host in SERVERS {

@@ -3,7 +3,7 @@
 use roadstead_tests::Hosts;
 use rustix::fs::{CWD, RenameFlags, renameat_with};
 
-use super::story::{AGENTS, ctl, json, refused, tasks, under_load, until_well};
+use super::story::{AGENTS, ctl, json, refused, tasks, under_load, until_healthy};
 
 #[tokio::test]
 async fn a_drill_proves_that_the_cluster_survives_and_the_doctor_says_what_to_do()
@@ -12,7 +12,7 @@ async fn a_drill_proves_that_the_cluster_survives_and_the_doctor_says_what_to_do
     let load = under_load(&hosts).await?;
     let started = async || {
         anyhow::Ok(Vec::from_iter(
-            until_well(&hosts[0], 6)
+            until_healthy(&hosts[0], 6)
                 .await?
                 .iter()
                 .map(|role| role["facts"]["startedAt"].clone()),
@@ -63,7 +63,7 @@ async fn a_drill_proves_that_the_cluster_survives_and_the_doctor_says_what_to_do
     );
     assert!(ctl(&hosts[1], "status")?.contains("NOT SURVIVED"));
 
-    until_well(&hosts[0], 6).await?;
+    until_healthy(&hosts[0], 6).await?;
     let (sick, server) = (
         &hosts[AGENTS[0]],
         hosts[(hosts.leader().await? + 1) % 3].address(),

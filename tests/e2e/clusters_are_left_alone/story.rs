@@ -54,7 +54,7 @@ pub(crate) fn tasks(host: &Host) -> anyhow::Result<BTreeSet<String>> {
 }
 
 /// Waits until `ctl doctor` reports exactly `roles` roles, all healthy, and returns their entries.
-pub(crate) async fn until_well(host: &Host, roles: usize) -> anyhow::Result<Vec<Value>> {
+pub(crate) async fn until_healthy(host: &Host, roles: usize) -> anyhow::Result<Vec<Value>> {
     eventually(DEADLINE, "all roles", async || {
         // `ctl doctor` may exit with code 1 because of an unrelated problem with this machine's disk.
         let socket = host.data_directory("controlplane").join("server.sock");

@@ -11,7 +11,7 @@ use roadstead_tests::{Hosts, Process, binaries, eventually};
 
 use super::story::{
     AGENTS, DEADLINE, SERVERS, assert_none_failed, ctl, json, refused, tasks, under_load,
-    until_well,
+    until_healthy,
 };
 
 /// The roles that `ctl upgrade` upgrades in these tests, each with its host.
@@ -51,13 +51,13 @@ async fn an_upgrade_goes_host_by_host_and_back_by_itself() -> anyhow::Result<()>
     ))?;
     fs::write(&broken, "#!/bin/sh\n[ \"$1\" = format ] && echo 999\n")?;
     fs::set_permissions(&broken, fs::Permissions::from_mode(0o755))?;
-    let upgrade = |binary: &Path, patience: u32| {
+    let upgrade = |binary: &Path, max_wait: u32| {
         format!(
-            "upgrade --binary {} --settle 1s --patience {patience}s",
+            "upgrade --binary {} --settle 1s --patience {max_wait}s",
             binary.display()
         )
     };
-    until_well(&hosts[0], ROLES.len()).await?;
+    until_healthy(&hosts[0], ROLES.len()).await?;
     // Use a long timeout: all roles read their binaries for the first time, on the same cores.
     let planned = json(&hosts[0], &format!("{} --dry-run", upgrade(&new, 120)))?;
     assert_eq!(
@@ -190,7 +190,7 @@ async fn upgrade_all_roles(hosts: &mut Hosts, binary: &Path) -> anyhow::Result<(
         stripped.display(),
         binary.display()
     ))?;
-    until_well(&hosts[0], ROLES.len()).await?;
+    until_healthy(&hosts[0], ROLES.len()).await?;
     let before = tasks(&hosts[0])?;
 
     let command = format!("upgrade --binary {} --settle 1s", stripped.display());

@@ -53,12 +53,12 @@ impl Health {
         } else {
             self.streak + 1
         };
-        let patience = Duration::from_secs(u64::from(
+        let max_wait = Duration::from_secs(u64::from(
             check.interval_seconds * check.unhealthy_threshold,
         ));
         let failing = self
             .first_failure
-            .is_some_and(|first| now - first >= patience);
+            .is_some_and(|first| now - first >= max_wait);
         let state = match self.state {
             State::Initial | State::Unhealthy if good && !self.proven => State::Healthy,
             State::Initial if failing => State::Unhealthy,

@@ -49,7 +49,7 @@ pub(crate) fn check(world: &World, before: &ClusterState, after: &ClusterState) 
 }
 
 /// Describes a host on which the daemon has not converged, if any.
-pub(crate) fn unrest(state: &ClusterState, service: &Service) -> Option<String> {
+pub(crate) fn flapping(state: &ClusterState, service: &Service) -> Option<String> {
     if !service.spec.settings.is_daemon() {
         return None;
     }

@@ -8,48 +8,48 @@ use roadstead_core::state::task::{DesiredStatus, LastStatus, TargetHealth};
 use crate::world::World;
 
 /// Describes everything that has not converged yet.
-pub(crate) fn unrest(world: &World) -> Vec<String> {
+pub(crate) fn flapping(world: &World) -> Vec<String> {
     let state = world.state();
-    let mut unrest = Vec::new();
+    let mut flapping = Vec::new();
     for (server, (applied, _)) in world.log.states().iter().enumerate() {
         if *applied != world.log.length() {
-            unrest.push(format!("server {server} has not applied everything"));
+            flapping.push(format!("server {server} has not applied everything"));
         }
     }
     for instance in state.container_instances.values() {
         if !instance.agent_connected {
-            unrest.push(format!(
+            flapping.push(format!(
                 "the agent of {} counts as disconnected",
                 instance.id
             ));
         }
     }
     if state.load_balancer_nodes.len() != crate::world::BALANCERS {
-        unrest.push("not every load balancer is registered".to_owned());
+        flapping.push("not every load balancer is registered".to_owned());
     }
     for service in state.services.values() {
-        unrest.extend(unrest_of(&state, service));
-        unrest.extend(super::daemons_keep_their_hosts::unrest(&state, service));
+        flapping.extend(unrest_of(&state, service));
+        flapping.extend(super::daemons_keep_their_hosts::flapping(&state, service));
     }
     for task in state.tasks.values() {
         if !task.stopped() && task.desired_status == DesiredStatus::Stopped {
-            unrest.push(format!("task {} has not stopped", task.id));
+            flapping.push(format!("task {} has not stopped", task.id));
         }
     }
     for task in state.storage.fences.keys() {
-        unrest.push(format!("task {task} is still fenced"));
+        flapping.push(format!("task {task} is still fenced"));
     }
     for job in state.volume_jobs() {
-        unrest.push(format!(
+        flapping.push(format!(
             "a {} is still in phase {:?}",
             job.kind.name(),
             job.phase
         ));
     }
     for host in &world.hosts {
-        unrest.extend(host.leftovers(&state));
+        flapping.extend(host.leftovers(&state));
     }
-    unrest
+    flapping
 }
 
 fn unrest_of(state: &ClusterState, service: &Service) -> Option<String> {

@@ -2,9 +2,9 @@ use super::*;
 use crate::task::fixture::{now, task};
 use crate::task::{Attachment, Exit, Image, NetworkMode, Now};
 
-const PATIENCE: Duration = Duration::from_secs(30);
+const TIMEOUT: Duration = Duration::from_secs(30);
 const SETTINGS: Settings = Settings {
-    stop_timeout: PATIENCE,
+    stop_timeout: TIMEOUT,
     stopped_task_retention: Duration::from_secs(3600),
     stopped_task_bytes: u64::MAX,
 };
@@ -72,9 +72,9 @@ fn a_stop_is_asked_for_and_then_enforced() {
     assert_eq!(actions(&task, now), ["watch 0"]);
     let tasks = BTreeMap::from([(task.definition.id.clone(), task.clone())]);
     let wake = plan(&tasks, SETTINGS, now).wake;
-    assert_eq!(wake, Some(now.monotonic + PATIENCE));
+    assert_eq!(wake, Some(now.monotonic + TIMEOUT));
     let later = Now {
-        monotonic: now.monotonic + PATIENCE,
+        monotonic: now.monotonic + TIMEOUT,
         ..now
     };
     assert_eq!(actions(&task, later), ["watch 0", "kill 0"]);

@@ -31,7 +31,7 @@ use super::tmpfs::{self, Underlay};
 use super::user::{self, User};
 use super::{Containerd, capability, device, efs, volume};
 use crate::runtime::{Cause, Launch, RuntimeError, gpu};
-use crate::task::{ContainerId, Found, NetworkMode, Sharing};
+use crate::task::{ContainerId, ContainerProgress, NetworkMode, Sharing};
 use attempt::{Attempt, Step};
 
 /// ecs-agent: container create timeout 4 minutes, start timeout 3 minutes.
@@ -250,7 +250,7 @@ impl Containerd {
                     .await?;
                 return Ok(true);
             }
-            if self.found(id).await.map_err(error)? == Found::Begun {
+            if self.found(id).await.map_err(error)? == ContainerProgress::Begun {
                 return Ok(false);
             }
             self.clear(id).await?;

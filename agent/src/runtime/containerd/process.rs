@@ -13,7 +13,7 @@ use super::Containerd;
 use super::client::{ContainerdError, Tolerate, answer};
 use super::launch::operation;
 use crate::runtime::{Cause, RuntimeError};
-use crate::task::{ContainerId, Exit, Found};
+use crate::task::{ContainerId, ContainerProgress, Exit};
 
 pub(super) const SIGKILL: u32 = 9;
 const KILLED: i32 = 137;
@@ -45,11 +45,14 @@ impl Containerd {
     }
 
     /// Returns whether a container has been started or only created.
-    pub(super) async fn found(&self, id: &ContainerId) -> Result<Found, ContainerdError> {
+    pub(super) async fn found(
+        &self,
+        id: &ContainerId,
+    ) -> Result<ContainerProgress, ContainerdError> {
         Ok(match self.process(id).await? {
-            Some((Status::Created | Status::Unknown, _)) | None => Found::Prepared,
+            Some((Status::Created | Status::Unknown, _)) | None => ContainerProgress::Prepared,
             Some((Status::Running | Status::Stopped | Status::Paused | Status::Pausing, _)) => {
-                Found::Begun
+                ContainerProgress::Begun
             }
         })
     }

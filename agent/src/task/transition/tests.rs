@@ -185,8 +185,8 @@ fn what_the_runtime_has_begun_is_adopted_and_the_rest_begins_again() {
         task
     };
     for (found, phase) in [
-        (Some(Found::Begun), Phase::Running),
-        (Some(Found::Prepared), Phase::Pending),
+        (Some(ContainerProgress::Begun), Phase::Running),
+        (Some(ContainerProgress::Prepared), Phase::Pending),
         (None, Phase::Pending),
     ] {
         let mut task = interrupted();

@@ -70,7 +70,10 @@ impl EnvFile {
         output: &mut Variables,
         state: &mut State,
     ) -> Result<(), Error> {
-        state.boundary.check(self.path()).map_err(Error::Unfit)?;
+        state
+            .boundary
+            .check(self.path())
+            .map_err(Error::InvalidInput)?;
         let mut problems = Vec::new();
         if let Err(message) = state.charge(self.text.len()) {
             problems.push(Problem::new("", message));

@@ -91,7 +91,7 @@ impl Loader {
         if let Value::Object(fields) = &mut project {
             fields.retain(|key, _| !matches!(key.as_str(), "name" | "version" | "include"));
         }
-        complete(&mut project, scope).map_err(Error::Unfit)?;
+        complete(&mut project, scope).map_err(Error::InvalidInput)?;
         Ok(project)
     }
 
@@ -116,16 +116,16 @@ impl Loader {
     fn read(&mut self, path: &str) -> Result<File, Error> {
         self.file_count += 1;
         if self.file_count > MAX_FILES {
-            return Err(Error::Unfit(format!(
+            return Err(Error::InvalidInput(format!(
                 "the project includes or extends more than {MAX_FILES} files"
             )));
         }
         self.state
             .boundary
             .check(Path::new(path))
-            .map_err(Error::Unfit)?;
+            .map_err(Error::InvalidInput)?;
         let text = input::read_text(path)?;
-        self.state.charge(text.len()).map_err(Error::Unfit)?;
+        self.state.charge(text.len()).map_err(Error::InvalidInput)?;
         File::parse(path, Path::new(path), &text)
     }
 

@@ -80,7 +80,7 @@ pub fn find(options: &Options) -> Result<Option<Sources>, Error> {
     }
     let mut parsed = Vec::new();
     for name in &files {
-        paths::require_local(name).map_err(Error::Unfit)?;
+        paths::require_local(name).map_err(Error::InvalidInput)?;
         let path = working_dir.join(name);
         parsed.push(match &options.stdin {
             Some(text) if name == "-" => File::parse(name, &path, text)?,

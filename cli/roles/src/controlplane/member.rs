@@ -123,7 +123,7 @@ pub(super) fn join(invitation: &join::Invitation, server: &NewServer) -> Result<
 fn refuse_second(data_dir: &Path) -> Result<(), Error> {
     let used = [LOG, "tls"].map(|name| data_dir.join(name)).into_iter();
     if Record::load(data_dir)?.member.is_some() || used.clone().any(|path| path.exists()) {
-        return Err(Error::Unfit(format!(
+        return Err(Error::InvalidInput(format!(
             "{} already belongs to a server; start that server with `ctl server run`, or remove the directory if the server is permanently retired",
             data_dir.display()
         )));
@@ -157,7 +157,7 @@ pub(super) fn check_log(data_dir: &Path) -> Result<(), Error> {
         return Ok(());
     };
     match (member.started, data_dir.join(LOG).exists()) {
-        (true, false) => Err(Error::Unfit(format!(
+        (true, false) => Err(Error::InvalidInput(format!(
             "the log of server {} is missing from {}: run `ctl server delete {}` on another server, remove the directory, and join again",
             member.id,
             data_dir.display(),

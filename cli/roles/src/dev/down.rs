@@ -23,7 +23,7 @@ pub(super) fn run(data_dir: &Path) -> Result<(), Error> {
     }
     let record = agent::record_path(&agent_dir(data_dir));
     if !record.exists() {
-        return Err(Error::Unfit(format!(
+        return Err(Error::InvalidInput(format!(
             "{} is not a `ctl dev` data directory: {} is missing",
             data_dir.display(),
             record.display()

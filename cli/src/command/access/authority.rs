@@ -115,7 +115,7 @@ async fn rotate_sealing_key(connection: &Connection) -> Result<(), Error> {
     let mut shown = String::new();
     loop {
         let Some(rotation) = &authority.sealing_key_rotation else {
-            return Err(Error::Unfit(
+            return Err(Error::InvalidInput(
                 "the rotation has ended because no server has the new key; restore a backup"
                     .to_owned(),
             ));
@@ -147,7 +147,7 @@ async fn check_all_have_moved(connection: &Connection) -> Result<(), Error> {
         return Ok(());
     }
     let names = Vec::from_iter(roles.iter().map(role_reports::name)).join(", ");
-    Err(Error::Unfit(format!(
+    Err(Error::InvalidInput(format!(
         "these have not confirmed that they use the new certificate authority: {names}. Try again, or pass --force to lock them out"
     )))
 }

@@ -57,7 +57,7 @@ struct Variables {
 }
 
 fn unserved(address: &str) -> Error {
-    Error::Unfit(format!(
+    Error::InvalidInput(format!(
         "this server does not accept AWS API or browser requests from here: start it with `--aws-bind {address}:7480`, or set aws_bind \
          in its configuration"
     ))
@@ -77,7 +77,9 @@ fn write_ca_bundle(control_plane: &str, authority: &str) -> Result<String, Error
     let system = system.find_map(|path| fs::read_to_string(path).ok());
     let bundle = format!("{authority}{}", system.unwrap_or_default());
     let written = write(&path, bundle.as_bytes());
-    written.map_err(|error| Error::Unfit(format!("cannot write {}: {error}", path.display())))?;
+    written.map_err(|error| {
+        Error::InvalidInput(format!("cannot write {}: {error}", path.display()))
+    })?;
     Ok(path.display().to_string())
 }
 
@@ -194,13 +196,15 @@ async fn key(connection: &Connection, control_plane: &str) -> Result<StoredAcces
     let (access_key_id, secret_access_key) = created
         .access_key
         .and_then(access_key::parts)
-        .ok_or_else(|| Error::Unfit("the server's response contains no access key".to_owned()))?;
+        .ok_or_else(|| {
+            Error::InvalidInput("the server's response contains no access key".to_owned())
+        })?;
     let key = StoredAccessKey {
         access_key_id,
         secret_access_key,
     };
     keep(&path, &key).map_err(|error| {
-        Error::Unfit(format!(
+        Error::InvalidInput(format!(
             "cannot save access key {} in {}: {error}",
             key.access_key_id,
             path.display()

@@ -76,7 +76,7 @@ pub(crate) fn login(args: &Login, environment: &Environment) -> Result<(), Error
             .clone()
             .map_or_else(|| before.endpoints.clone(), |one| vec![one]),
     )?;
-    let mut outcome = Err(Error::Unfit(
+    let mut outcome = Err(Error::InvalidInput(
         "pass --server and --authority; `ctl operator provider` prints their values".to_owned(),
     ));
     for (server, digest) in servers.iter().zip(digest.iter().cycle()) {

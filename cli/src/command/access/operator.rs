@@ -202,7 +202,7 @@ pub(crate) async fn run(command: Command, connection: &Connection) -> Result<(),
 async fn take_over(connection: &Connection, args: TakeOver) -> Result<(), Error> {
     if connection.cluster.is_some() {
         let message = "--cluster does not select automations; use --only CLUSTER/";
-        return Err(Error::Unfit(message.to_owned()));
+        return Err(Error::InvalidInput(message.to_owned()));
     }
     let request = TakeOverRequest {
         name: args.name,

@@ -64,7 +64,7 @@ pub(crate) async fn run(command: Command, connection: &Connection) -> Result<(),
         } => {
             let value = input::read_value(&name, file.as_deref())?;
             let value = String::from_utf8(value).map_err(|_| {
-                Error::Unfit(format!(
+                Error::InvalidInput(format!(
                     "the value of parameter {name} is not valid UTF-8; use `ctl secret set` for binary data"
                 ))
             })?;

@@ -47,7 +47,7 @@ pub(crate) async fn run(
             break response;
         }
         if began.elapsed() > DEADLINE {
-            return Err(Error::Unfit(format!(
+            return Err(Error::InvalidInput(format!(
                 "the scan of {image} did not finish within 15 minutes; run `ctl status` on the leader to see why"
             )));
         }
@@ -57,7 +57,7 @@ pub(crate) async fn run(
         sleep(POLL_INTERVAL).await;
     };
     if let Some(failed) = response.scans.iter().find(|scan| scan.status() == "FAILED") {
-        return Err(Error::Unfit(format!(
+        return Err(Error::InvalidInput(format!(
             "{image} cannot be scanned: {}",
             failed.description()
         )));
@@ -76,7 +76,7 @@ pub(crate) async fn run(
         .filter_map(|finding| rank(finding.severity()))
         .max();
     match fail_on {
-        Some(limit) if worst >= rank(&limit) => Err(Error::Unfit(format!(
+        Some(limit) if worst >= rank(&limit) => Err(Error::InvalidInput(format!(
             "{image} has findings of severity {limit} or higher"
         ))),
         Some(_) | None => Ok(()),

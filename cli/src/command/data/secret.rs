@@ -118,7 +118,7 @@ pub(crate) async fn run(command: Command, connection: &Connection) -> Result<(),
                 .call(secrets_manager_rpc::GetSecretValue, &request)
                 .await?;
             if response.secret_binary.is_some() && connection.format == output::Format::Table {
-                return Err(Error::Unfit(format!(
+                return Err(Error::InvalidInput(format!(
                     "secret {secret} is binary; use `--output json` to print it in base64"
                 )));
             }
@@ -193,7 +193,7 @@ pub(crate) async fn exists(connection: &Connection, name: &str) -> Result<bool, 
         .await;
     match described {
         Ok(_) => Ok(true),
-        Err(Error::Refused { exception, .. }) if exception == "ResourceNotFoundException" => {
+        Err(Error::Rejected { exception, .. }) if exception == "ResourceNotFoundException" => {
             Ok(false)
         }
         Err(error) => Err(error),
@@ -217,7 +217,7 @@ async fn set(
         .call(secrets_manager_rpc::PutSecretValue, &put)
         .await;
     match known {
-        Err(Error::Refused { exception, .. }) if exception == "ResourceNotFoundException" => {
+        Err(Error::Rejected { exception, .. }) if exception == "ResourceNotFoundException" => {
             create(connection, name, value, description).await
         }
         known => known,
@@ -258,7 +258,7 @@ async fn rollback(connection: &Connection, secret: String) -> Result<(), Error> 
         found.map(|(id, _)| id.clone())
     };
     let Some(previous) = at(PREVIOUS) else {
-        return Err(Error::Unfit(format!(
+        return Err(Error::InvalidInput(format!(
             "secret {secret} has no previous version"
         )));
     };

@@ -146,7 +146,7 @@ async fn request(
     flags: &Flags,
 ) -> Result<ReleaseRequest, Error> {
     if flags.prune && project.name.is_none() {
-        return Err(Error::Unfit(
+        return Err(Error::InvalidInput(
             "--prune requires a project name; add `name: PROJECT` at the top of the file, or pass `--project PROJECT`".to_owned(),
         ));
     }
@@ -240,7 +240,7 @@ async fn expect_secrets(connection: &Connection, project: &Project) -> Result<()
     if missing.is_empty() {
         return Ok(());
     }
-    Err(Error::Unfit(missing.join("\n  ")))
+    Err(Error::InvalidInput(missing.join("\n  ")))
 }
 
 /// Resolves the names of previously imported certificates to ARNs.

@@ -234,9 +234,9 @@ fn progress(message: &str) {
 fn created<T>(result: Result<T, Error>) -> anyhow::Result<bool> {
     match result {
         Ok(_) => Ok(true),
-        Err(Error::Refused { exception, .. }) if exception.contains("Exists") => Ok(false),
+        Err(Error::Rejected { exception, .. }) if exception.contains("Exists") => Ok(false),
         // The registry's errors have no exception name.
-        Err(Error::Refused { message, .. }) if message.contains("already exists") => Ok(false),
+        Err(Error::Rejected { message, .. }) if message.contains("already exists") => Ok(false),
         Err(error) => Err(anyhow!("{error}")),
     }
 }

@@ -55,5 +55,5 @@ pub(crate) async fn run(command: Command, connection: &Connection) -> Result<(),
     request.cluster.clone_from(&connection.cluster);
     let plan = connection.call(placement_rpc::Plan, &request).await?;
     connection.show(&plan, views::placement::plan)?;
-    views::placement::unfinished(&plan).map_or(Ok(()), |why| Err(Error::Unfit(why)))
+    views::placement::unfinished(&plan).map_or(Ok(()), |why| Err(Error::InvalidInput(why)))
 }

@@ -255,7 +255,7 @@ pub(crate) async fn find(connection: &Connection, service: &str) -> Result<Servi
         .services
         .into_iter()
         .next()
-        .ok_or_else(|| Error::Refused {
+        .ok_or_else(|| Error::Rejected {
             message: format!("service not found: {service}"),
             exception: "ServiceNotFoundException".to_owned(),
             cause: None,

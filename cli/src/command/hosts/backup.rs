@@ -148,7 +148,7 @@ impl KeyArgs {
                 ),
             ),
         };
-        key.ok_or(Error::Unfit(problem))
+        key.ok_or(Error::InvalidInput(problem))
     }
 }
 
@@ -222,7 +222,7 @@ async fn write(connection: &Connection, backup: &Backup) -> Result<(), Error> {
     let (path, key) = (backup.file.clone().unwrap_or_default(), backup.key.read()?);
     let cannot = || format!("cannot write {}", path.display());
     if path.metadata().is_ok_and(|found| !found.is_file()) {
-        return Err(Error::Unfit(format!(
+        return Err(Error::InvalidInput(format!(
             "{}: it exists and is not a regular file",
             cannot()
         )));

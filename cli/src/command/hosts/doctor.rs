@@ -12,8 +12,8 @@ pub(crate) async fn run(connection: &Connection) -> Result<(), Error> {
         .call(hosts_rpc::Diagnose, &DiagnoseRequest {})
         .await
     {
-        Err(Error::Refused { exception, .. }) if exception == "Unimplemented" => {
-            return Err(Error::Unfit(
+        Err(Error::Rejected { exception, .. }) if exception == "Unimplemented" => {
+            return Err(Error::InvalidInput(
                 "the server is older than 0.3.0 and cannot run the checks; run `ctl upgrade`, or use the `ctl` of the server's version".to_owned(),
             ));
         }

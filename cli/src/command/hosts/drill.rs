@@ -79,7 +79,7 @@ pub(crate) async fn run(connection: &Connection, drill: Drill) -> Result<(), Err
             || drill.max_failed_requests.is_some()
             || drill.limit != DEFAULT_LIMIT
         {
-            return Err(Error::Unfit("`restore` and --volume cannot be combined with other faults, --service, --limit or --max-failed-requests; run them separately".to_owned()));
+            return Err(Error::InvalidInput("`restore` and --volume cannot be combined with other faults, --service, --limit or --max-failed-requests; run them separately".to_owned()));
         }
         return Box::pin(restore::run(connection, drill.volume, drill.dry_run)).await;
     }
@@ -110,7 +110,7 @@ pub(crate) async fn run(connection: &Connection, drill: Drill) -> Result<(), Err
             .map(|(fault, _)| *fault),
     );
     if faults.is_empty() {
-        return Err(Error::Unfit(
+        return Err(Error::InvalidInput(
             "none of the faults can be tested on this cluster".to_owned(),
         ));
     }
@@ -119,7 +119,7 @@ pub(crate) async fn run(connection: &Connection, drill: Drill) -> Result<(), Err
     for fault in faults {
         // Inspect again, because an earlier fault may have moved the leader or the task.
         let (roles, victim) = look(connection, drill.service.as_deref()).await?;
-        let step = plan::step(fault, &roles, victim.as_ref()).map_err(Error::Unfit)?;
+        let step = plan::step(fault, &roles, victim.as_ref()).map_err(Error::InvalidInput)?;
         eprintln!("now: {}", step.description);
         let receipt = Box::pin(carry_out(
             connection,
@@ -138,7 +138,7 @@ pub(crate) async fn run(connection: &Connection, drill: Drill) -> Result<(), Err
         views::control_plane::drills(&receipts)
     })?;
     match receipts.iter().find(|receipt| !receipt.survived()) {
-        Some(failed) => Err(Error::Unfit(format!(
+        Some(failed) => Err(Error::InvalidInput(format!(
             "the cluster did not survive the fault `{}`: {}",
             failed.fault(),
             failed.trouble()
@@ -167,7 +167,7 @@ async fn look(
         services(connection, connection.cluster.clone()).await?,
     );
     if let Some(trouble) = plan::trouble(&roles, &all_services(connection).await?) {
-        return Err(Error::Unfit(format!(
+        return Err(Error::InvalidInput(format!(
             "a drill requires a healthy cluster; {trouble}"
         )));
     }
@@ -176,7 +176,7 @@ async fn look(
         .find(|one| wanted.map_or(one.desired_count() >= 2, |name| one.service_name() == name));
     let Some(service) = service else {
         return wanted.map_or(Ok((roles, None)), |name| {
-            Err(Error::Unfit(format!(
+            Err(Error::InvalidInput(format!(
                 "service {name} not found; see `ctl service list`"
             )))
         });
@@ -249,7 +249,7 @@ async fn carry_out(
         Ok(plan::trouble(&roles, &all_services(connection).await?)
             .or_else(|| step.pending_reason(&roles)))
     };
-    let well = role_reports::until_well(limit.saturating_sub(step.lasts), SETTLE, trouble).await;
+    let well = role_reports::until_healthy(limit.saturating_sub(step.lasts), SETTLE, trouble).await;
     let seconds = well
         .as_ref()
         .map_or(began.elapsed(), |since| *since - began);

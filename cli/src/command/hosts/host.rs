@@ -86,7 +86,7 @@ impl Options {
             .iter()
             .position(|host| host == name || host.rsplit('@').next() == Some(name));
         position.ok_or_else(|| {
-            Error::Unfit(format!(
+            Error::InvalidInput(format!(
                 "{flag} names {name}, which is not one of the hosts: {}",
                 self.hosts.join(", ")
             ))

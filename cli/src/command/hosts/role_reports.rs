@@ -16,7 +16,7 @@ pub(crate) async fn inspect(
     request: InspectHostsRequest,
 ) -> Result<Vec<RoleReport>, Error> {
     match connection.call(hosts_rpc::InspectHosts, &request).await {
-        Err(Error::Refused { exception, .. }) if exception == "Unimplemented" => Err(Error::Unfit(
+        Err(Error::Rejected { exception, .. }) if exception == "Unimplemented" => Err(Error::InvalidInput(
             "a server runs an older version that cannot inspect hosts; upgrade the servers with their packages first".to_owned(),
         )),
         answer => Ok(answer?.roles),
@@ -61,21 +61,21 @@ pub(crate) fn trouble(role: &RoleReport) -> Option<String> {
 ///
 /// # Errors
 /// Returns the last problem if there is still one after `limit`.
-pub(crate) async fn until_well(
+pub(crate) async fn until_healthy(
     limit: Duration,
     settle: Duration,
     trouble: impl AsyncFn() -> Result<Option<String>, Error>,
 ) -> Result<Instant, String> {
-    let (deadline, mut well_since) = (Instant::now() + limit, None);
+    let (deadline, mut healthy_since) = (Instant::now() + limit, None);
     loop {
         match Box::pin(trouble())
             .await
             .unwrap_or_else(|error| Some(error.to_string()))
         {
             Some(trouble) if Instant::now() >= deadline => return Err(trouble),
-            Some(_) => well_since = None,
+            Some(_) => healthy_since = None,
             None => {
-                let since = *well_since.get_or_insert_with(Instant::now);
+                let since = *healthy_since.get_or_insert_with(Instant::now);
                 if since.elapsed() >= settle {
                     return Ok(since);
                 }

@@ -81,13 +81,13 @@ pub(crate) async fn run(connection: &Connection, upgrade: Upgrade) -> Result<(),
         settle: config::duration("settle", &upgrade.settle)?,
     };
     if run.timeout > Duration::from_mins(30) || run.settle > Duration::from_mins(25) {
-        return Err(Error::Unfit(
+        return Err(Error::InvalidInput(
             "--timeout must be at most 30m, and --settle at most 25m".to_owned(),
         ));
     }
     let roles = Box::pin(inspect(connection, run.timeout)).await?;
     let planned = plan(&roles, &binaries)
-        .map_err(|why| Error::Unfit(format!("nothing was upgraded: {why}")))?;
+        .map_err(|why| Error::InvalidInput(format!("nothing was upgraded: {why}")))?;
     let names = Vec::from_iter(planned.iter().map(|(role, _)| name(role)));
     if upgrade.dry_run {
         return connection.show(&json!({"planned": names}), |_| {
@@ -99,7 +99,7 @@ pub(crate) async fn run(connection: &Connection, upgrade: Upgrade) -> Result<(),
         if let Err(why) = Box::pin(run.upgrade(role, binary)).await {
             eprintln!("{} failed: {why}", name(role));
             let left = Box::pin(run.roll_back_roles(&planned[..=number])).await;
-            return Err(Error::Unfit(format!(
+            return Err(Error::InvalidInput(format!(
                 "the upgrade stopped at {}: {why}. {left}",
                 name(role)
             )));
@@ -170,12 +170,12 @@ impl Run<'_> {
         };
         // Only the previous role's own health was checked. If it was the leader, this role accepts no commands until it
         // finds the new one.
-        role_reports::until_well(self.timeout, Duration::ZERO, all).await?;
+        role_reports::until_healthy(self.timeout, Duration::ZERO, all).await?;
         self.send(role, binary)
             .await
             .map_err(|error| roadstead_client::with_causes(&error))?;
         // Check again after the slow upload: a second server must not restart while one is down.
-        role_reports::until_well(self.timeout, Duration::ZERO, all).await?;
+        role_reports::until_healthy(self.timeout, Duration::ZERO, all).await?;
         let seconds = (self.timeout + self.settle + MARGIN).as_secs();
         order(Kind::TryProgram(TryProgram {
             digest: binary.digest.clone(),
@@ -261,7 +261,7 @@ impl Run<'_> {
             said.replace(now.facts);
             Ok(trouble)
         };
-        role_reports::until_well(self.timeout, settle, trouble).await?;
+        role_reports::until_healthy(self.timeout, settle, trouble).await?;
         Ok(said.into_inner().unwrap_or_default())
     }
 
@@ -308,7 +308,7 @@ impl Run<'_> {
             Ok(role_reports::trouble(&now))
         };
         // A role that accepts no commands rolls back when its trial expires.
-        role_reports::until_well(
+        role_reports::until_healthy(
             self.timeout + self.settle + 3 * MARGIN,
             Duration::ZERO,
             trouble,

@@ -48,11 +48,11 @@ pub(crate) async fn run(connection: &Connection, cp: Cp) -> Result<(), Error> {
             let target = find(connection, name, cp.container).await?;
             write(connection, &target, source, path).await
         }
-        (None, None) => Err(Error::Unfit(
+        (None, None) => Err(Error::InvalidInput(
             "neither path is in a container: write one of them as TASK:PATH or SERVICE:PATH"
                 .to_owned(),
         )),
-        (Some(_), Some(_)) => Err(Error::Unfit(
+        (Some(_), Some(_)) => Err(Error::InvalidInput(
             "both paths are in containers: copy to this host first, then to the other container"
                 .to_owned(),
         )),

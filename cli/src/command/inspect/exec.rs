@@ -69,7 +69,7 @@ fn variable(text: &str) -> Result<String, String> {
 /// Fails if the command fails.
 pub(crate) async fn run(connection: &Connection, exec: Exec) -> Result<(), Error> {
     if exec.interactive && exec.tty && !io::stdin().is_terminal() {
-        return Err(Error::Unfit(
+        return Err(Error::InvalidInput(
             "standard input is not a terminal: omit --tty (-t)".to_owned(),
         ));
     }

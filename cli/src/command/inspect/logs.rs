@@ -130,9 +130,9 @@ async fn print(connection: &Connection, logs: Logs) -> Result<(), Error> {
     if !logs.follow && logs.tail.is_none() {
         match search::run(connection, &logs).await {
             // The servers are older, or store no logs.
-            Err(Error::Refused { exception, .. })
+            Err(Error::Rejected { exception, .. })
                 if exception == "Unimplemented" && !logs.needs_search() => {}
-            Err(Error::Refused { exception, .. }) if exception == "ResourceNotFoundException" => {
+            Err(Error::Rejected { exception, .. }) if exception == "ResourceNotFoundException" => {
                 return Err(logs.not_found());
             }
             result => return result,
@@ -140,7 +140,7 @@ async fn print(connection: &Connection, logs: Logs) -> Result<(), Error> {
     }
     let found = find(connection, &logs).await?;
     if (logs.names.len() > 1 || logs.project.is_some()) && !found.covers_all_names() {
-        return Err(Error::Unfit(
+        return Err(Error::InvalidInput(
             "this server reads only one name at a time; upgrade it with `ctl upgrade`".to_owned(),
         ));
     }
@@ -331,7 +331,7 @@ impl<'a> MergedLogReader<'a> {
             return Ok(());
         };
         let names: Vec<&str> = unread.iter().map(|(name, _)| *name).collect();
-        Err(Error::Unfit(format!(
+        Err(Error::InvalidInput(format!(
             "{} of {} logs cannot be read: {first} ({})",
             unread.len(),
             self.sources.len(),

@@ -80,7 +80,7 @@ pub(crate) async fn run(connection: &Connection, forward: PortForward) -> Result
     for Ports { local, remote } in forward.ports {
         let address = (forward.address, local);
         let listener = TcpListener::bind(address).await.map_err(|error| {
-            Error::Unfit(format!(
+            Error::InvalidInput(format!(
                 "cannot listen on port {local} of {}: {error}; choose another with LOCAL:{remote}",
                 forward.address
             ))

@@ -46,7 +46,7 @@ async fn problems(connection: &Connection) -> Result<Vec<Problem>, Error> {
         connection.call(console_rpc::ListProblems, &request).await
     };
     let response = match list(None).await {
-        Err(Error::Refused { .. }) => {
+        Err(Error::Rejected { .. }) => {
             let current = connection.cluster.as_deref().unwrap_or("default");
             list(Some(current.to_owned())).await
         }

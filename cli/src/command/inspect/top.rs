@@ -62,7 +62,7 @@ pub(crate) async fn run(command: Command, connection: &Connection) -> Result<(),
     let (Command::Tasks { looking, .. } | Command::Instances { looking }) = &command;
     let interval = config::duration("interval", &looking.interval)?;
     if interval < MIN_INTERVAL {
-        return Err(Error::Unfit(format!(
+        return Err(Error::InvalidInput(format!(
             "--interval {} is too short to measure CPU usage: use 1s or more",
             looking.interval
         )));
@@ -77,7 +77,7 @@ pub(crate) async fn run(command: Command, connection: &Connection) -> Result<(),
             Command::Tasks { name, .. } => {
                 let containers = rates::containers(&before, &after, name.as_deref());
                 if let (Some(name), []) = (name, containers.as_slice()) {
-                    return Err(Error::Unfit(format!(
+                    return Err(Error::InvalidInput(format!(
                         "no running container found for task or service {name}; see `ctl task list` and `ctl service list`"
                     )));
                 }

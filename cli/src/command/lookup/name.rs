@@ -31,7 +31,7 @@ pub(crate) async fn target_group(connection: &Connection, name: &str) -> Result<
         .into_iter()
         .find_map(|group| group.target_group_arn);
     arn.ok_or_else(|| {
-        Error::Unfit(format!(
+        Error::InvalidInput(format!(
             "target group {name} not found; see `ctl target-group list`"
         ))
     })
@@ -54,7 +54,7 @@ pub(crate) async fn load_balancer(connection: &Connection, name: &str) -> Result
         .into_iter()
         .find_map(|found| found.load_balancer_arn);
     arn.ok_or_else(|| {
-        Error::Unfit(format!(
+        Error::InvalidInput(format!(
             "load balancer {name} not found; see `ctl load-balancer list`"
         ))
     })
@@ -73,10 +73,10 @@ pub(crate) async fn certificate(connection: &Connection, name: &str) -> Result<S
     let found: Vec<_> = all.iter().filter(known).collect();
     match found.as_slice() {
         [one] => Ok(one.certificate_arn.clone().unwrap_or_default()),
-        [] => Err(Error::Unfit(format!(
+        [] => Err(Error::InvalidInput(format!(
             "no certificate found for {name}; see `ctl certificate list`"
         ))),
-        several => Err(Error::Unfit(format!(
+        several => Err(Error::InvalidInput(format!(
             "{} certificates match {name}; specify one by its ARN from `ctl certificate list`",
             several.len()
         ))),
@@ -92,7 +92,7 @@ pub(crate) async fn listener(connection: &Connection, name: &str) -> Result<Stri
         .rsplit_once(':')
         .and_then(|(load_balancer, port)| Some((load_balancer, port.parse::<i32>().ok()?)));
     let Some((owner, port)) = parts else {
-        return Err(Error::Unfit(format!(
+        return Err(Error::InvalidInput(format!(
             "listener `{name}` is neither an ARN nor of the form LOAD_BALANCER:PORT"
         )));
     };
@@ -103,7 +103,7 @@ pub(crate) async fn listener(connection: &Connection, name: &str) -> Result<Stri
         .find(|listener| listener.port == Some(port));
     let arn = listener.and_then(|listener| listener.listener_arn);
     arn.ok_or_else(|| {
-        Error::Unfit(format!(
+        Error::InvalidInput(format!(
             "load balancer {owner} has no listener on port {port}"
         ))
     })
@@ -133,7 +133,7 @@ pub(crate) async fn rule(connection: &Connection, name: &str) -> Result<String, 
     let mut found = found.filter(|rule| rule.priority.as_deref() == Some(&wanted));
     let arn = found.next().and_then(|rule| rule.rule_arn);
     arn.ok_or_else(|| {
-        Error::Unfit(format!(
+        Error::InvalidInput(format!(
             "listener {owner} has no rule with priority {priority}"
         ))
     })
@@ -146,7 +146,7 @@ fn rule_parts(name: &str) -> Result<(&str, u32), Error> {
         .filter(|(owner, _)| owner.contains(':'));
     let parts = parts.and_then(|(owner, priority)| Some((owner, priority.parse().ok()?)));
     parts.ok_or_else(|| {
-        Error::Unfit(format!(
+        Error::InvalidInput(format!(
             "rule `{name}` is neither an ARN nor of the form LOAD_BALANCER:PORT:PRIORITY"
         ))
     })

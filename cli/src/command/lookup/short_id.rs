@@ -68,7 +68,7 @@ pub(crate) async fn instances(
         match Vec::from_iter(named)[..] {
             [] => only("container instance", one, &arns),
             [host] => Ok(last_part(host.container_instance_arn()).to_owned()),
-            _ => Err(Error::Unfit(format!(
+            _ => Err(Error::InvalidInput(format!(
                 "several container instances have the host name {one}; use an ID from `ctl instance list`"
             ))),
         }
@@ -94,7 +94,7 @@ fn only(kind: &str, given: String, arns: &[String]) -> Result<String, Error> {
         [only] => Ok((*only).to_owned()),
         several => {
             let shown = several[..several.len().min(MAX_CANDIDATES)].join("\n  ");
-            Err(Error::Unfit(format!(
+            Err(Error::InvalidInput(format!(
                 "{kind} {given} is ambiguous ({} matches); use a longer ID prefix:\n  {shown}",
                 several.len()
             )))

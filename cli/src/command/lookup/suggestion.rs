@@ -86,7 +86,7 @@ fn not_found(error: &Error) -> Option<(Kind, &str)> {
             ("service", name) => Some((Kind::Service, name)),
             _ => None,
         },
-        Error::Refused {
+        Error::Rejected {
             message,
             exception,
             cause,

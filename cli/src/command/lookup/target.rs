@@ -1,9 +1,8 @@
 //! Finds a task by its ID, its ARN, its service's name or its replica name.
 
-use roadstead_client::proto::ecs::{ListTasksRequest, Task, ecs_rpc};
-
 use roadstead_base::connection::{Connection, every_page};
 use roadstead_base::error::Error;
+use roadstead_client::proto::ecs::{ListTasksRequest, Task, ecs_rpc};
 
 use super::short_id;
 use crate::command::deploy::task::{DESCRIBE_BATCH_SIZE, describe};
@@ -20,7 +19,7 @@ pub(crate) async fn task(connection: &Connection, name: &str) -> Result<String, 
     }
     if let Some(tasks) = service_tasks(connection, name).await? {
         return best(&tasks).map(id).ok_or_else(|| {
-            Error::Unfit(format!(
+            Error::InvalidInput(format!(
                 "service {name} has no running task; see `ctl service events {name}`"
             ))
         });
@@ -30,7 +29,7 @@ pub(crate) async fn task(connection: &Connection, name: &str) -> Result<String, 
     {
         tasks.retain(|task| replica_name(task) == Some(name));
         return best(&tasks).map(id).ok_or_else(|| {
-            Error::Unfit(format!(
+            Error::InvalidInput(format!(
                 "service {service} has no running replica named {name}; see `ctl task list --service {service}`"
             ))
         });
@@ -39,7 +38,7 @@ pub(crate) async fn task(connection: &Connection, name: &str) -> Result<String, 
     if id != name {
         return Ok(id);
     }
-    Err(Error::Unfit(format!(
+    Err(Error::InvalidInput(format!(
         "no task or service named {name}; see `ctl task list` and `ctl service list`"
     )))
 }
@@ -63,7 +62,7 @@ async fn service_tasks(connection: &Connection, name: &str) -> Result<Option<Vec
         Ok((page.task_arns, page.next_token))
     });
     let arns = match listed.await {
-        Err(Error::Refused { exception, .. }) if exception == "ServiceNotFoundException" => {
+        Err(Error::Rejected { exception, .. }) if exception == "ServiceNotFoundException" => {
             return Ok(None);
         }
         listed => listed?,

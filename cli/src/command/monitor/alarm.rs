@@ -190,7 +190,7 @@ async fn find(connection: &Connection, name: &str) -> Result<Value, Error> {
         .alarms("DescribeAlarms", json!({"AlarmNames": [name]}))
         .await?;
     if response["MetricAlarms"][0]["AlarmName"] != name {
-        return Err(Error::Unfit(format!(
+        return Err(Error::InvalidInput(format!(
             "alarm {name} not found; see `ctl alarm list`"
         )));
     }

@@ -97,7 +97,7 @@ async fn apply(
         .find(|group| group.service == before.service_name)
         .and_then(|group| group.proposal)
     else {
-        return Err(Error::Unfit(format!(
+        return Err(Error::InvalidInput(format!(
             "no size recommendation for service {name}: its size already fits, or there are too few samples in the last {since}; see `ctl cost`"
         )));
     };

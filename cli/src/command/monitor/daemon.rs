@@ -222,7 +222,9 @@ async fn arn(connection: &Connection, given: &str) -> Result<String, Error> {
         .into_iter()
         .filter_map(|one| one.daemon_arn);
     let found = arns.find(|arn| arn == given || last_part(arn) == given);
-    found.ok_or_else(|| Error::Unfit(format!("daemon {given} not found; see `ctl daemon list`")))
+    found.ok_or_else(|| {
+        Error::InvalidInput(format!("daemon {given} not found; see `ctl daemon list`"))
+    })
 }
 
 /// Returns a daemon and its newest revision.

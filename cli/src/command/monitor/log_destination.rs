@@ -99,7 +99,7 @@ fn parse_header(argument: String) -> Result<(String, String), Error> {
     let text = secret_argument("the header", argument)?;
     let (name, value) = text
         .split_once([':', '='])
-        .ok_or_else(|| Error::Unfit("--header must be NAME: VALUE".to_owned()))?;
+        .ok_or_else(|| Error::InvalidInput("--header must be NAME: VALUE".to_owned()))?;
     Ok((name.trim().to_owned(), value.trim().to_owned()))
 }
 

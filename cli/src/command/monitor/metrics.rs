@@ -242,7 +242,7 @@ fn check_spelling(query: &str, known: &[&str]) -> Result<(), Error> {
         };
         if let Some(meant) = meant {
             return Err(Error::Misspelt {
-                error: Box::new(Error::Unfit(format!("unknown metric {word}"))),
+                error: Box::new(Error::InvalidInput(format!("unknown metric {word}"))),
                 meant: meant.to_owned(),
             });
         }

@@ -103,7 +103,7 @@ impl Add {
             url if kind == ChannelKind::PagerDuty.name() => (url, Some(destination)),
             None => (Some(destination), None),
             Some(_) => {
-                return Err(Error::Unfit(
+                return Err(Error::InvalidInput(
                     "--events-url applies only to pagerduty".to_owned(),
                 ));
             }
@@ -153,7 +153,7 @@ pub(crate) async fn run(command: Command, connection: &Connection) -> Result<(),
                 .iter()
                 .find(|channel| channel.failure.is_some());
             failed.map_or(Ok(()), |channel| {
-                Err(Error::Unfit(format!(
+                Err(Error::InvalidInput(format!(
                     "channel {} did not accept the message",
                     channel.name()
                 )))

@@ -170,7 +170,7 @@ async fn find(connection: &Connection, service: &str) -> Result<String, Error> {
     let cluster = last_part(connection.cluster.as_deref().unwrap_or("default"));
     let resource = format!("service/{cluster}/{}", last_part(service));
     if items(&target(connection, &resource).await?["ScalableTargets"]).len() == 0 {
-        return Err(Error::Unfit(format!(
+        return Err(Error::InvalidInput(format!(
             "{resource} has no auto scaling; enable it with `ctl scaling set {service} --min TASKS --max TASKS`"
         )));
     }

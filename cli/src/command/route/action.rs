@@ -1,13 +1,12 @@
 //! Command-line flags for the action of a listener or rule.
 
+use roadstead_base::config;
+use roadstead_base::connection::Connection;
+use roadstead_base::error::Error;
 use roadstead_client::proto::elb::{
     Action, FixedResponseActionConfig, ForwardActionConfig, RedirectActionConfig,
     TargetGroupStickinessConfig, TargetGroupTuple,
 };
-
-use roadstead_base::config;
-use roadstead_base::connection::Connection;
-use roadstead_base::error::Error;
 
 use crate::command::lookup::name;
 
@@ -93,7 +92,9 @@ impl Args {
     /// Builds the action, and fails if no action flag was given.
     pub(crate) async fn build_one(self, connection: &Connection) -> Result<Action, Error> {
         self.build(connection).await?.ok_or_else(|| {
-            Error::Unfit("specify one of --target-group, --redirect or --fixed-response".to_owned())
+            Error::InvalidInput(
+                "specify one of --target-group, --redirect or --fixed-response".to_owned(),
+            )
         })
     }
 }
@@ -101,7 +102,7 @@ impl Args {
 fn seconds(text: &str) -> Result<i32, Error> {
     let duration = config::duration("stickiness", text)?;
     i32::try_from(duration.as_secs())
-        .map_err(|_| Error::Unfit(format!("stickiness `{text}` is longer than a week")))
+        .map_err(|_| Error::InvalidInput(format!("stickiness `{text}` is longer than a week")))
 }
 
 /// A single unweighted target group uses the short form, as in the AWS CLI.
@@ -136,7 +137,7 @@ fn weighted(text: &str) -> Result<(&str, Option<i32>), Error> {
         None => Ok((text, None)),
         Some((group, weight)) => match weight.parse() {
             Ok(weight) => Ok((group, Some(weight))),
-            Err(_) => Err(Error::Unfit(format!(
+            Err(_) => Err(Error::InvalidInput(format!(
                 "the weight in `{text}` is not a number"
             ))),
         },
@@ -147,7 +148,7 @@ fn weighted(text: &str) -> Result<(&str, Option<i32>), Error> {
 /// default port.
 fn redirect(url: &str, status: &str) -> Result<RedirectActionConfig, Error> {
     let unfit = || {
-        Error::Unfit(format!(
+        Error::InvalidInput(format!(
             "redirect `{url}` is not of the form https://HOST[:PORT][/PATH][?QUERY]"
         ))
     };

@@ -97,7 +97,7 @@ fn by_name(headers: &[String]) -> Result<BTreeMap<&str, Vec<String>>, Error> {
     let mut found: BTreeMap<&str, Vec<String>> = BTreeMap::new();
     for text in headers {
         let Some((name, value)) = text.split_once('=') else {
-            return Err(Error::Unfit(format!(
+            return Err(Error::InvalidInput(format!(
                 "header `{text}` is not of the form NAME=PATTERN"
             )));
         };

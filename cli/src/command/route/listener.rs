@@ -149,7 +149,7 @@ pub(crate) async fn run(command: Command, connection: &Connection) -> Result<(),
             };
             let nothing = request.default_actions.is_empty() && request.attributes.is_empty();
             if nothing && protocol.is_empty() {
-                return Err(Error::Unfit(
+                return Err(Error::InvalidInput(
                     "nothing to update: specify an action, --certificate, --plain, --tcp, --client-authority, --rate-limit, --burst, \
                      --allow, --deny or --proxy-protocol"
                         .to_owned(),

@@ -105,7 +105,7 @@ pub(crate) async fn run(command: Command, connection: &Connection) -> Result<(),
                 actions: action.build(connection).await?.into_iter().collect(),
             };
             if request.conditions.is_empty() && request.actions.is_empty() {
-                return Err(Error::Unfit(
+                return Err(Error::InvalidInput(
                     "nothing to update: specify a condition or an action".to_owned(),
                 ));
             }
@@ -145,7 +145,7 @@ pub(crate) async fn run(command: Command, connection: &Connection) -> Result<(),
 fn pair(text: &str) -> Result<(&str, i32), Error> {
     let parts = text.rsplit_once('=');
     let parts = parts.and_then(|(rule, priority)| Some((rule, priority.parse().ok()?)));
-    parts.ok_or_else(|| Error::Unfit(format!("`{text}` is not of the form RULE=PRIORITY")))
+    parts.ok_or_else(|| Error::InvalidInput(format!("`{text}` is not of the form RULE=PRIORITY")))
 }
 
 #[cfg(test)]

@@ -44,7 +44,7 @@ pub(crate) fn run(args: &Args, globals: &Globals, environment: &Environment) -> 
     logging::start(logging::Level::WARN)?;
     let interval = config::duration("interval", &args.interval)?;
     if interval < MIN_INTERVAL {
-        return Err(Error::Unfit(format!(
+        return Err(Error::InvalidInput(format!(
             "--interval {} is too short, because load balancers report once a second: use 2s or more",
             args.interval
         )));

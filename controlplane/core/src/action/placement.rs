@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 use crate::display::{self, short};
 use crate::fitness::{Fitness, fitness};
 use crate::id::TaskDefinitionId;
-use crate::scheduler::{Demand, NoPlacement, Scratch, Unfit};
+use crate::scheduler::{Demand, Ineligible, NoPlacement, Scratch};
 use crate::state::container_instance::InstanceStatus;
 use crate::state::service::Service;
 use crate::state::task::{DesiredStatus, Task};
@@ -139,7 +139,7 @@ fn choice(state: &ClusterState, task: &Task) -> Option<String> {
     }
     for (reason, (first, more)) in by_reason {
         // ECS has only a code for this reason, and no message.
-        let reason = if *reason == Unfit::AgentDisconnected {
+        let reason = if *reason == Ineligible::AgentDisconnected {
             wording::NO_AGENT.to_owned()
         } else {
             reason.to_string()

@@ -15,7 +15,7 @@ use super::{PassInputs, Rest, Step, conclude, new_task, steps};
 use crate::fitness::Fitness;
 use crate::id::{ContainerInstanceId, TaskId};
 use crate::scheduler::daemon::DaemonScope;
-use crate::scheduler::{Kind, Scratch, Unfit};
+use crate::scheduler::{Ineligible, Kind, Scratch};
 use crate::state::container_instance::ContainerInstance;
 use crate::state::service::{RolloutState, Scheduling};
 use crate::state::task::{DesiredStatus, StopCode, Task};
@@ -114,7 +114,7 @@ impl DaemonPass<'_, '_> {
             if service.spec.settings.scheduling == Scheduling::Daemon
                 && scratch.awaits_daemon(instance)
             {
-                self.lacks_room(&instance.id, Unfit::AwaitsDaemon);
+                self.lacks_room(&instance.id, Ineligible::AwaitsDaemon);
                 continue;
             }
             if let Some(conflict) = writers::conflict(state, service, definition, &instance.id) {
@@ -304,7 +304,7 @@ impl DaemonPass<'_, '_> {
             .push(task.id.clone());
     }
 
-    fn lacks_room(&mut self, instance: &ContainerInstanceId, unfit: Unfit) {
+    fn lacks_room(&mut self, instance: &ContainerInstanceId, unfit: Ineligible) {
         // Keep polling: other services may free capacity.
         self.rest = Rest::No;
         self.problem.get_or_insert_with(|| {

@@ -1,7 +1,7 @@
 //! Corrects a placement after an agent has reported that the image does not support its CPU architecture.
 
 use crate::resources::Resources;
-use crate::scheduler::{Demand, Scratch, Unfit};
+use crate::scheduler::{Demand, Ineligible, Scratch};
 use crate::state::task::{Task, TaskStateChange};
 use crate::{ClusterState, Command, Timestamp};
 
@@ -52,7 +52,7 @@ fn has_candidate(state: &ClusterState, task: &Task) -> bool {
         Ok(_) => true,
         Err(nowhere) => nowhere.0.iter().any(|(host, unfit)| {
             let total = &state.container_instances[host].registered;
-            *unfit >= Unfit::DistinctInstance
+            *unfit >= Ineligible::DistinctInstance
                 && Resources::default().lack(total, &demand.needed).is_none()
         }),
     }

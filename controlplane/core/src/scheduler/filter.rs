@@ -11,7 +11,7 @@ use crate::wording::AGENT_ERROR;
 
 /// Why an instance does not fit. Ordered by how close it came to fitting, closest last.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Unfit {
+pub enum Ineligible {
     /// Deregistered, and treated as absent.
     Inactive,
     /// The task needs a new volume, but the control plane has reached its volume limit.
@@ -43,7 +43,7 @@ pub enum Unfit {
     AwaitsDaemon,
 }
 
-impl Unfit {
+impl Ineligible {
     /// Returns the reason of a `RunTask` failure.
     #[must_use]
     pub fn failure_reason(self) -> &'static str {
@@ -97,7 +97,7 @@ impl Unfit {
     }
 }
 
-impl fmt::Display for Unfit {
+impl fmt::Display for Ineligible {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         formatter.write_str(match self {
             Self::Inactive => "is deregistered",
@@ -147,15 +147,15 @@ pub(super) fn unfit(
     reserved: &Resources,
     needed: &Resources,
     required: &[Requirement],
-) -> Option<Unfit> {
+) -> Option<Ineligible> {
     let missing = required.iter().find(|one| !one.met_by(instance));
     match instance.status {
-        InstanceStatus::Inactive => Some(Unfit::Inactive),
-        InstanceStatus::Draining => Some(Unfit::Draining),
-        InstanceStatus::Active if !instance.agent_connected => Some(Unfit::AgentDisconnected),
+        InstanceStatus::Inactive => Some(Ineligible::Inactive),
+        InstanceStatus::Draining => Some(Ineligible::Draining),
+        InstanceStatus::Active if !instance.agent_connected => Some(Ineligible::AgentDisconnected),
         InstanceStatus::Active => match missing {
-            Some(required) => Some(Unfit::MissingAttribute(*required)),
-            None if lacks_subnet(state, instance, required) => Some(Unfit::NoSecurityGroups),
+            Some(required) => Some(Ineligible::MissingAttribute(*required)),
+            None if lacks_subnet(state, instance, required) => Some(Ineligible::NoSecurityGroups),
             None => lack(state, instance, reserved, needed),
         },
     }
@@ -184,13 +184,13 @@ pub(super) fn lack(
     instance: &ContainerInstance,
     reserved: &Resources,
     needed: &Resources,
-) -> Option<Unfit> {
+) -> Option<Ineligible> {
     let lack = reserved
         .lack(&instance.registered, needed)
-        .map(Unfit::Lacks);
+        .map(Ineligible::Lacks);
     lack.or_else(|| {
         state
             .port_of_listener(instance, needed)
-            .map(Unfit::PortOfListener)
+            .map(Ineligible::PortOfListener)
     })
 }

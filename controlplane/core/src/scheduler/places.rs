@@ -12,7 +12,7 @@ use std::hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher};
 use std::sync::Arc;
 
 use super::zone::{Tally, Zone};
-use super::{Demand, Kind, NoPlacement, Scratch, Unfit, capacity, filter};
+use super::{Demand, Ineligible, Kind, NoPlacement, Scratch, capacity, filter};
 use crate::id::ContainerInstanceId;
 use crate::network::vpc::SubnetPlacement;
 use crate::state::container_instance::{ContainerInstance, InstanceStatus};
@@ -166,20 +166,20 @@ impl<'p, 'a> Places<'p, 'a> {
         })
     }
 
-    fn unfit(&self, instance: &ContainerInstance) -> Option<Unfit> {
+    fn unfit(&self, instance: &ContainerInstance) -> Option<Ineligible> {
         let (state, demand) = (self.scratch.state, self.demand);
         if instance.status == InstanceStatus::Inactive {
-            return Some(Unfit::Inactive);
+            return Some(Ineligible::Inactive);
         }
         if self.exceeds_volume_limit {
-            return Some(Unfit::VolumeLimit);
+            return Some(Ineligible::VolumeLimit);
         }
         let elsewhere = state.volume_elsewhere(&demand.volumes, &instance.id);
         if elsewhere.is_some() || self.begun.is_some_and(|begun| *begun != instance.id) {
-            return Some(Unfit::VolumeElsewhere);
+            return Some(Ineligible::VolumeElsewhere);
         }
         if !demand.capacity.is_empty() && capacity::position(&demand.capacity, instance).is_none() {
-            return Some(Unfit::OtherCapacityProvider);
+            return Some(Ineligible::OtherCapacityProvider);
         }
         let reserved = self.scratch.reserved(instance);
         let as_active = state
@@ -200,7 +200,7 @@ impl<'p, 'a> Places<'p, 'a> {
             .iter()
             .filter_map(|one| self.breaks(one, instance));
         let is_unprepared = instance.cluster != *demand.cluster && !SHARED_HOST.met_by(instance);
-        let unprepared = is_unprepared.then_some(Unfit::MissingAttribute(SHARED_HOST));
+        let unprepared = is_unprepared.then_some(Ineligible::MissingAttribute(SHARED_HOST));
         let lacks = own
             .into_iter()
             .chain(self.lacks_disk(instance))
@@ -210,22 +210,22 @@ impl<'p, 'a> Places<'p, 'a> {
         farthest.or_else(|| {
             self.scratch
                 .awaits_daemon(instance)
-                .then_some(Unfit::AwaitsDaemon)
+                .then_some(Ineligible::AwaitsDaemon)
         })
     }
 
     /// A task whose data is on this host may start there anyway: it has nowhere else to go, and may be needed to free space.
-    fn lacks_disk(&self, instance: &ContainerInstance) -> Option<Unfit> {
-        (instance.disk_pressure && !self.is_tied()).then_some(Unfit::DiskPressure)
+    fn lacks_disk(&self, instance: &ContainerInstance) -> Option<Ineligible> {
+        (instance.disk_pressure && !self.is_tied()).then_some(Ineligible::DiskPressure)
     }
 
     /// A task follows its data, even if that is outside its subnets' zones.
-    fn lacks_subnet(&self, instance: &ContainerInstance) -> Option<Unfit> {
+    fn lacks_subnet(&self, instance: &ContainerInstance) -> Option<Ineligible> {
         if !self.subnets.allows(instance) && !self.is_tied() {
-            return Some(Unfit::OtherZone);
+            return Some(Ineligible::OtherZone);
         }
         (self.subnets.names_created_subnet && !VPC_ISOLATION.met_by(instance))
-            .then_some(Unfit::MissingAttribute(VPC_ISOLATION))
+            .then_some(Ineligible::MissingAttribute(VPC_ISOLATION))
     }
 
     fn is_tied(&self) -> bool {
@@ -252,15 +252,15 @@ impl<'p, 'a> Places<'p, 'a> {
             .any(|host| expression == crate::state::document::project::host_pin(host.as_str()))
     }
 
-    fn breaks(&self, constraint: &Constraint, instance: &ContainerInstance) -> Option<Unfit> {
+    fn breaks(&self, constraint: &Constraint, instance: &ContainerInstance) -> Option<Ineligible> {
         let placed = self.scratch.placed(instance);
         match constraint {
             Constraint::DistinctInstance => {
                 let occupied = self.occupied.as_ref()?.contains(&instance.id);
-                (occupied || placed.contains(&self.group)).then_some(Unfit::DistinctInstance)
+                (occupied || placed.contains(&self.group)).then_some(Ineligible::DistinctInstance)
             }
             Constraint::SameInstance => {
-                (*self.pinned_to()? != instance.id).then_some(Unfit::PinnedElsewhere)
+                (*self.pinned_to()? != instance.id).then_some(Ineligible::PinnedElsewhere)
             }
             Constraint::MemberOf(query) if self.pins_to_former_host(query.as_str()) => None,
             Constraint::MemberOf(query) => {
@@ -269,7 +269,7 @@ impl<'p, 'a> Places<'p, 'a> {
                     groups.extend(placed.iter().map(|group| &**group));
                     groups
                 };
-                (!query.matches_with(instance, &groups)).then_some(Unfit::MemberOf)
+                (!query.matches_with(instance, &groups)).then_some(Ineligible::MemberOf)
             }
         }
     }
@@ -279,7 +279,7 @@ impl<'p, 'a> Places<'p, 'a> {
             // Omit deregistered instances.
             let reason = self
                 .unfit(one)
-                .filter(|reason| *reason != Unfit::Inactive)?;
+                .filter(|reason| *reason != Ineligible::Inactive)?;
             Some((one.id.clone(), reason))
         });
         NoPlacement(reasons.collect())

@@ -122,10 +122,10 @@ fn a_task_goes_only_where_the_instance_has_the_attributes_that_it_requires() {
     assert_eq!(places.take().unwrap().to_string(), "able");
     let nowhere = places.take().unwrap_err();
     let reasons: Vec<_> = nowhere.0.iter().map(|(_, unfit)| *unfit).collect();
-    let missing = Unfit::MissingAttribute(demand.required[0]);
+    let missing = Ineligible::MissingAttribute(demand.required[0]);
     assert_eq!(
         reasons,
-        [Unfit::Lacks(ResourceShortage::Cpu), missing, missing]
+        [Ineligible::Lacks(ResourceShortage::Cpu), missing, missing]
     );
     assert_eq!(missing.failure_reason(), "ATTRIBUTE");
     let detail = "there is no attribute ecs.capability.task-eni";
@@ -180,7 +180,7 @@ fn the_choices_of_one_pass_count_each_other() {
         nowhere.0,
         [(
             ContainerInstanceId::new("one"),
-            Unfit::Lacks(ResourceShortage::Memory)
+            Ineligible::Lacks(ResourceShortage::Memory)
         )]
     );
 }
@@ -210,7 +210,7 @@ fn a_port_that_the_instance_reserves_for_itself_is_not_given_away() {
     let placements = place(&state(vec![host]), 1, &needed, &[]);
     assert_eq!(
         placements[0].as_ref().unwrap_err().0[0].1,
-        Unfit::Lacks(ResourceShortage::Ports)
+        Ineligible::Lacks(ResourceShortage::Ports)
     );
 }
 
@@ -362,8 +362,10 @@ fn tasks_with_a_volume_go_where_it_is_or_all_to_where_it_begins() {
             assert_eq!(places.take().unwrap().as_str(), expected);
         }
         let nowhere = places.take().unwrap_err();
-        let reasons: Vec<Unfit> = nowhere.0.iter().map(|(_, unfit)| *unfit).collect();
-        let elsewhere = reasons.iter().filter(|one| **one == Unfit::VolumeElsewhere);
+        let reasons: Vec<Ineligible> = nowhere.0.iter().map(|(_, unfit)| *unfit).collect();
+        let elsewhere = reasons
+            .iter()
+            .filter(|one| **one == Ineligible::VolumeElsewhere);
         assert_eq!(elsewhere.count(), 2, "{reasons:?}");
         // The message explains why the volume's own host cannot fit a third task.
         assert!(

@@ -40,17 +40,17 @@ pub struct Restore {
 }
 
 impl Restore {
-    /// Returns whether the restored state can be sent to hosts, given how long the leader has waited. `patience` is the
+    /// Returns whether the restored state can be sent to hosts, given how long the leader has waited. `max_wait` is the
     /// timeout for `silent` hosts.
     #[must_use]
     pub fn may_finish(
         &self,
         waited: Duration,
-        patience: Duration,
+        max_wait: Duration,
         silent: usize,
         unknown_tasks: usize,
     ) -> bool {
-        waited >= self.grace || (unknown_tasks == 0 && (silent == 0 || waited >= patience))
+        waited >= self.grace || (unknown_tasks == 0 && (silent == 0 || waited >= max_wait))
     }
 }
 

@@ -70,7 +70,7 @@ fn each_deployment_finds_its_architecture_without_a_failure() {
         fleet.run_for(1);
         reject_on(&mut fleet, unsupported);
         assert_eq!(failures(&fleet), 0);
-        fleet.run_well_for(300);
+        fleet.run_healthy_for(300);
         assert_eq!(fleet.hosts("web"), [supported; 4].join(" "));
         redeploy(&mut fleet);
     }
@@ -105,7 +105,7 @@ fn a_service_waits_for_room_on_the_other_architecture() {
     fleet.create("web", 2, |spec| spec.task_definition = large);
     fleet.run_for(1);
     reject_on(&mut fleet, "arm64");
-    fleet.run_well_for(5);
+    fleet.run_healthy_for(5);
     assert_eq!(fleet.hosts("web"), "x86_64");
     assert!(fleet.problem("web").contains("insufficient memory"));
 }
@@ -154,7 +154,7 @@ fn a_volume_follows_its_task_only_if_it_was_never_used() {
     fleet.create("web", 1, |spec| spec.task_definition = definition);
     fleet.run_for(1);
     reject_on(&mut fleet, "arm64");
-    fleet.run_well_for(30);
+    fleet.run_healthy_for(30);
     assert_eq!(fleet.hosts("web"), "x86_64");
 
     let volumes = fleet.state.volumes.clone();
@@ -240,9 +240,9 @@ fn a_daemon_update_that_drops_an_architecture_fails() {
         spec.deployment_configuration.minimum_healthy_percent = 0;
         spec.deployment_configuration.maximum_percent = 100;
     });
-    fleet.run_well_for(30);
+    fleet.run_healthy_for(30);
     redeploy(&mut fleet);
-    fleet.run_well_for(1);
+    fleet.run_healthy_for(1);
     fleet.run_for(1);
     let host = fleet
         .wanted("web")

@@ -16,14 +16,14 @@ fn with_fast_clock() -> Fleet {
     let mut fleet = Fleet::new(&["a", "b"]);
     fleet.now.0 += STEP_MS;
     fleet.create("web", 1, |_| {});
-    fleet.run_well_for(5);
+    fleet.run_healthy_for(5);
     fleet
 }
 
 impl Fleet {
     fn correct_clock(&mut self) {
         self.now.0 -= STEP_MS;
-        self.run_well_for(20);
+        self.run_healthy_for(20);
     }
 }
 
@@ -64,7 +64,7 @@ fn a_rollout_without_health_checks_completes() {
         ..ServiceUpdate::default()
     };
     fleet.begin_update("web", update);
-    fleet.run_well_for(3);
+    fleet.run_healthy_for(3);
     assert_eq!(fleet.wanted("web").len(), 2);
     fleet.correct_clock();
     assert!(

@@ -20,7 +20,7 @@ fn deploy(fleet: &mut Fleet, extensions: Value, load_balancers: Vec<ServiceLoadB
     fleet.create("web", 1, |spec| {
         (spec.task_definition, spec.load_balancers) = (revision, load_balancers);
     });
-    fleet.run_well_for(20);
+    fleet.run_healthy_for(20);
 }
 
 fn running(extensions: Value) -> Fleet {
@@ -52,7 +52,7 @@ fn exit(fleet: &mut Fleet, code: i32, reason: &str) {
         changes: vec![change],
         at: fleet.now,
     });
-    fleet.run_well_for(20);
+    fleet.run_healthy_for(20);
 }
 
 fn dormancy(fleet: &Fleet) -> Option<&'static str> {
@@ -171,7 +171,7 @@ fn a_service_sleeps_only_when_every_load_balancer_reports_no_request() {
             for command in timers.decide(&fleet.state, fleet.now, |_| activity) {
                 fleet.apply(command);
             }
-            fleet.run_well_for(1);
+            fleet.run_healthy_for(1);
         }
         assert_eq!(
             (dormancy(&fleet), fleet.wanted("web").is_empty()),
@@ -185,7 +185,7 @@ fn a_service_sleeps_only_when_every_load_balancer_reports_no_request() {
 fn a_task_is_stopped_once_after_its_maximum_run_time() {
     let mut fleet = running(json!({"maxRuntimeSeconds": 30}));
     assert!(max_runtime::stop_overdue(&fleet.state, fleet.now).is_empty());
-    fleet.run_well_for(20);
+    fleet.run_healthy_for(20);
     fleet.apply(max_runtime::stop_overdue(&fleet.state, fleet.now).remove(0));
     assert!(
         fleet.wanted("web").is_empty()

@@ -44,7 +44,7 @@ fn assigned(fleet: &Fleet) -> Vec<&str> {
 #[test]
 fn a_gpu_is_reused_only_after_its_task_has_stopped() {
     let mut fleet = fleet(3);
-    fleet.run_well_for(5);
+    fleet.run_healthy_for(5);
     assert_eq!(fleet.hosts("llm"), "a2 a2");
     assert!(fleet.problem("llm").contains("insufficient GPU resource"));
     offer(&mut fleet, &["x", "y"]);
@@ -80,7 +80,7 @@ fn a_stale_placement_gets_no_gpu() {
 #[test]
 fn a_renamed_gpu_is_not_assigned_twice() {
     let mut fleet = fleet(1);
-    fleet.run_well_for(5);
+    fleet.run_healthy_for(5);
     offer(&mut fleet, &["GPU-x", "GPU-y"]);
     fleet.begin_update(
         "llm",
@@ -89,14 +89,14 @@ fn a_renamed_gpu_is_not_assigned_twice() {
             ..ServiceUpdate::default()
         },
     );
-    fleet.run_well_for(5);
+    fleet.run_healthy_for(5);
     assert_eq!(assigned(&fleet), ["x"]);
     fleet.report(
         &fleet.task_on("llm", "a2"),
         LastStatus::Stopped,
         HealthStatus::Unknown,
     );
-    fleet.run_well_for(30);
+    fleet.run_healthy_for(30);
     assert_eq!(assigned(&fleet), ["GPU-x", "GPU-y"]);
 }
 

@@ -53,7 +53,7 @@ fn create_in_prod(fleet: &mut Fleet, name: &str, volumes: Vec<Volume>) {
         deployment,
         at,
     });
-    fleet.run_well_for(3);
+    fleet.run_healthy_for(3);
 }
 
 fn redeploy(fleet: &mut Fleet, name: &str) {
@@ -68,7 +68,7 @@ fn redeploy(fleet: &mut Fleet, name: &str) {
         deployment,
         at,
     });
-    fleet.run_well_for(10);
+    fleet.run_healthy_for(10);
 }
 
 fn hosts_of(fleet: &Fleet, name: &str) -> Vec<String> {
@@ -125,12 +125,12 @@ fn nothing_is_borrowed_without_a_pool_or_from_an_older_agent() {
 
     fleet.apply(Command::ChangeSetting(SettingChange::HostPool(None)));
     fleet.join_with("a", &CAPABILITIES);
-    fleet.run_well_for(3);
+    fleet.run_healthy_for(3);
     assert_eq!(hosts_of(&fleet, "web"), [""; 0]);
 
     let pool = Some(crate::fleet::cluster());
     fleet.apply(Command::ChangeSetting(SettingChange::HostPool(pool)));
-    fleet.run_well_for(15);
+    fleet.run_healthy_for(15);
     assert_eq!(hosts_of(&fleet, "web"), ["a"]);
 }
 
@@ -138,7 +138,7 @@ fn nothing_is_borrowed_without_a_pool_or_from_an_older_agent() {
 fn a_host_moves_once_it_is_drained_and_stays_there_when_its_agent_reconnects() {
     let mut fleet = with_hosts(&["a"]);
     fleet.create("web", 1, |_| {});
-    fleet.run_well_for(3);
+    fleet.run_healthy_for(3);
     let message = move_to_prod(&mut fleet, "a")
         .expect_err("it runs a task")
         .message;
@@ -150,7 +150,7 @@ fn a_host_moves_once_it_is_drained_and_stays_there_when_its_agent_reconnects() {
         id: id.clone(),
         status: InstanceStatus::Draining,
     });
-    fleet.run_well_for(10);
+    fleet.run_healthy_for(10);
     move_to_prod(&mut fleet, "a").expect("it is drained");
     fleet.join("a");
     assert_eq!(fleet.state.container_instances[&id].cluster, prod());

@@ -458,7 +458,7 @@ fn a_task_with_security_groups_does_not_go_to_a_host_without_a_subnet() {
         spec.task_definition = revision;
         spec.settings.placement_constraints = vec![crate::fleet::member_of("ec2InstanceId == b")];
     });
-    fleet.run_well_for(5);
+    fleet.run_healthy_for(5);
     assert_eq!(fleet.wanted("db"), []);
     let problem = fleet.state.services[&service("db")]
         .problem

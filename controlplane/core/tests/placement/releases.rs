@@ -48,7 +48,7 @@ fn of_revision(fleet: &Fleet, revision: u32) -> Vec<Task> {
 /// Every task of the revision is healthy for a few seconds, and then exits.
 fn crash_loop(fleet: &mut Fleet, revision: u32, rounds: u32) {
     for _ in 0..rounds {
-        fleet.run_well_for(6);
+        fleet.run_healthy_for(6);
         for task in of_revision(fleet, revision) {
             fleet.report(&task.id, LastStatus::Stopped, HealthStatus::Healthy);
         }
@@ -65,7 +65,7 @@ fn roll_back(fleet: &mut Fleet) -> Option<u32> {
         ..ServiceUpdate::default()
     };
     fleet.begin_update("web", update);
-    fleet.run_well_for(5);
+    fleet.run_healthy_for(5);
     assert_eq!(
         web(fleet).primary().rollout_state,
         RolloutState::Completed,
@@ -77,7 +77,7 @@ fn roll_back(fleet: &mut Fleet) -> Option<u32> {
 #[test]
 fn a_release_that_becomes_healthy_and_crashes_never_replaces_the_old_tasks() {
     let mut fleet = with_safe_defaults();
-    fleet.run_well_for(15);
+    fleet.run_healthy_for(15);
     let ids = |tasks: Vec<Task>| Vec::from_iter(tasks.into_iter().map(|task| task.id));
     let before = ids(of_revision(&fleet, 1));
     release(&mut fleet);
@@ -98,12 +98,12 @@ fn a_good_release_waits_once_even_if_it_replaces_one_task_at_a_time() {
         ..ServiceUpdate::default()
     };
     fleet.begin_update("web", one_at_a_time);
-    fleet.run_well_for(15);
+    fleet.run_healthy_for(15);
     release(&mut fleet);
-    fleet.run_well_for(10);
+    fleet.run_healthy_for(10);
     assert_eq!(of_revision(&fleet, 1).len(), 4);
     assert_eq!(web(&fleet).problem, None);
-    fleet.run_well_for(10);
+    fleet.run_healthy_for(10);
     assert_eq!(web(&fleet).primary().rollout_state, RolloutState::Completed);
 }
 
@@ -115,10 +115,10 @@ fn a_first_deployment_that_crashes_neither_completes_nor_gives_up() {
         web(&fleet).primary().rollout_state,
         RolloutState::InProgress
     );
-    fleet.run_well_for(60);
+    fleet.run_healthy_for(60);
     assert_eq!(web(&fleet).primary().rollout_state, RolloutState::Completed);
     release(&mut fleet);
-    fleet.run_well_for(20);
+    fleet.run_healthy_for(20);
     assert_eq!(roll_back(&mut fleet), Some(1), "it worked in the end");
 }
 
@@ -126,10 +126,10 @@ fn a_first_deployment_that_crashes_neither_completes_nor_gives_up() {
 fn a_rollback_never_returns_to_a_revision_that_was_rolled_back() {
     let mut fleet = with_safe_defaults();
     for _ in 0..2 {
-        fleet.run_well_for(20);
+        fleet.run_healthy_for(20);
         release(&mut fleet);
     }
-    fleet.run_well_for(20);
+    fleet.run_healthy_for(20);
     assert_eq!(
         [(); 3].map(|()| roll_back(&mut fleet)),
         [Some(2), Some(1), None]
@@ -140,23 +140,23 @@ fn a_rollback_never_returns_to_a_revision_that_was_rolled_back() {
 fn a_rollback_skips_a_revision_that_completed_and_then_kept_crashing() {
     let mut fleet = Fleet::new(&["a"]);
     fleet.create("web", 2, |_| {});
-    fleet.run_well_for(5);
+    fleet.run_healthy_for(5);
     release(&mut fleet);
     crash_loop(&mut fleet, 2, 3);
     assert_eq!(web(&fleet).primary().rollout_state, RolloutState::Completed);
     release(&mut fleet);
-    fleet.run_well_for(5);
+    fleet.run_healthy_for(5);
     assert_eq!(roll_back(&mut fleet), Some(1));
 }
 
 #[test]
 fn a_revision_serves_only_once_its_deployment_has_completed() {
     let mut fleet = with_safe_defaults();
-    fleet.run_well_for(15);
+    fleet.run_healthy_for(15);
     release(&mut fleet);
-    fleet.run_well_for(5);
+    fleet.run_healthy_for(5);
     assert_eq!(web(&fleet).serving_revision().revision.get(), 1);
-    fleet.run_well_for(15);
+    fleet.run_healthy_for(15);
     assert_eq!(web(&fleet).serving_revision().revision.get(), 2);
 }
 
@@ -191,14 +191,14 @@ fn roll_back_to_image(fleet: &mut Fleet) -> Option<(u32, String)> {
 fn rollbacks_restore_the_images_of_a_tag_that_was_pushed_again() {
     let mut fleet = with_safe_defaults();
     resolve(&mut fleet, "first");
-    fleet.run_well_for(20);
+    fleet.run_healthy_for(20);
     release(&mut fleet);
     resolve(&mut fleet, "good");
-    fleet.run_well_for(20);
+    fleet.run_healthy_for(20);
     for _ in 0..2 {
         force_deployment(&mut fleet);
         resolve(&mut fleet, "bad");
-        fleet.run_well_for(20);
+        fleet.run_healthy_for(20);
     }
     assert_eq!(
         [(); 3].map(|()| roll_back_to_image(&mut fleet)),
@@ -214,7 +214,7 @@ fn rollbacks_restore_the_images_of_a_tag_that_was_pushed_again() {
 fn a_forced_deployment_is_rolled_back_before_it_has_pulled_its_image() {
     let mut fleet = with_safe_defaults();
     resolve(&mut fleet, "good");
-    fleet.run_well_for(20);
+    fleet.run_healthy_for(20);
     force_deployment(&mut fleet);
     assert_eq!(roll_back_to_image(&mut fleet), Some((1, "good".to_owned())));
 }

@@ -18,7 +18,7 @@ fn three_replicas(minimum_healthy_percent: u32) -> Fleet {
         spec.deployment_configuration.minimum_healthy_percent = minimum_healthy_percent;
         spec.deployment_configuration.maximum_percent = 200;
     });
-    fleet.run_well_for(30);
+    fleet.run_healthy_for(30);
     assert_eq!(hosts(&fleet), ["a", "b", "c"]);
     fleet
 }
@@ -58,7 +58,7 @@ fn a_rollout_replaces_one_replica_at_a_time_from_the_highest_number() {
         deploy(&mut fleet, &revision);
         let mut order = Vec::new();
         for _ in 0..60 {
-            fleet.run_well_for(1);
+            fleet.run_healthy_for(1);
             assert!(tasks(&fleet).len() >= 2);
             for task in fleet.wanted("db") {
                 if task.task_definition == revision && !order.contains(&task.settings.replica) {
@@ -92,7 +92,7 @@ fn a_bad_revision_affects_one_replica_and_can_be_rolled_back() {
     assert!(fleet.state.tasks[&before[2]].stopped());
     deploy(&mut fleet, &good);
     for _ in 0..60 {
-        fleet.run_well_for(1);
+        fleet.run_healthy_for(1);
         assert!(tasks(&fleet).len() >= 2);
     }
     assert_eq!(hosts(&fleet), ["a", "b", "c"]);
@@ -116,7 +116,7 @@ fn scaling_in_stops_the_highest_numbers_and_keeps_their_volumes() {
                 ..ServiceUpdate::default()
             },
         );
-        fleet.run_well_for(15);
+        fleet.run_healthy_for(15);
         assert_eq!(hosts(&fleet), ["a", "b", "c"][..count as usize]);
         assert_eq!(fleet.state.files_of(&volume("data-2")).unwrap(), files);
     }

@@ -19,7 +19,7 @@ impl Fleet {
     }
 
     /// Runs like [`Fleet::run_for`], while agents start and stop tasks at once and every check passes.
-    pub(crate) fn run_well_for(&mut self, seconds: u32) {
+    pub(crate) fn run_healthy_for(&mut self, seconds: u32) {
         for _ in 0..seconds {
             self.run_for(1);
             let hosts = &self.state.container_instances;

@@ -1,13 +1,12 @@
 //! Services that depend on one host, and hosts that must get no tasks.
 
-use roadstead_core::Command;
 use roadstead_core::health::{self, Health, HealthObservations};
 use roadstead_core::id::ContainerInstanceId;
 use roadstead_core::state::container_instance::{InstanceCondition, RejectedClone};
 use roadstead_core::state::placement::Constraint;
 use roadstead_core::state::service::{ServiceSpec, ServiceUpdate, SettingsUpdate};
 use roadstead_core::state::task_definition::{MountPoint, Volume, VolumeSource};
-use roadstead_core::wording;
+use roadstead_core::{Command, wording};
 
 use crate::fleet::{Fleet, member_of, service};
 
@@ -20,7 +19,7 @@ fn stop_first(spec: &mut ServiceSpec, constraints: Vec<Constraint>) {
 fn database(constraints: Vec<Constraint>) -> Fleet {
     let mut fleet = Fleet::new(&["a", "b"]);
     fleet.create("db", 1, |spec| stop_first(spec, constraints));
-    fleet.run_well_for(5);
+    fleet.run_healthy_for(5);
     assert_eq!(hosts(&fleet), ["a"]);
     fleet
 }
@@ -64,7 +63,7 @@ fn a_task_that_cannot_run_elsewhere_outlives_the_silence_of_its_agent() {
         let mut fleet = database(vec![constraint]);
         let before = fleet.wanted("db");
         connect(&mut fleet, "a", false);
-        fleet.run_well_for(60);
+        fleet.run_healthy_for(60);
 
         let db = &fleet.state.services[&service("db")];
         assert_eq!(health::running_tasks(&fleet.state, db), (0, 1));
@@ -80,7 +79,7 @@ fn a_task_that_cannot_run_elsewhere_outlives_the_silence_of_its_agent() {
         );
 
         connect(&mut fleet, "a", true);
-        fleet.run_well_for(5);
+        fleet.run_healthy_for(5);
         assert_eq!(fleet.wanted("db"), before);
         assert_eq!(problems(&fleet), []);
     }
@@ -90,7 +89,7 @@ fn a_task_that_cannot_run_elsewhere_outlives_the_silence_of_its_agent() {
 fn a_task_that_can_run_elsewhere_is_still_replaced() {
     let mut fleet = database(Vec::new());
     connect(&mut fleet, "a", false);
-    fleet.run_well_for(10);
+    fleet.run_healthy_for(10);
     assert_eq!(hosts(&fleet), ["b"]);
 }
 
@@ -103,7 +102,7 @@ fn a_pinned_service_waits_for_its_lost_host_until_the_constraint_is_removed() {
         force: true,
         at,
     });
-    fleet.run_well_for(30);
+    fleet.run_healthy_for(30);
     assert_eq!(hosts(&fleet), [""; 0]);
     let (.., reason) = problems(&fleet).remove(0);
     assert!(reason.contains("sameInstance"), "{reason}");
@@ -119,7 +118,7 @@ fn a_pinned_service_waits_for_its_lost_host_until_the_constraint_is_removed() {
             ..ServiceUpdate::default()
         },
     );
-    fleet.run_well_for(5);
+    fleet.run_healthy_for(5);
     assert_eq!(hosts(&fleet), ["b"]);
 }
 
@@ -129,7 +128,7 @@ fn all_tasks_of_a_pinned_service_share_one_host() {
     fleet.create("db", 3, |spec| {
         stop_first(spec, vec![Constraint::SameInstance]);
     });
-    fleet.run_well_for(30);
+    fleet.run_healthy_for(30);
     assert_eq!(hosts(&fleet), ["a"; 3]);
 }
 
@@ -151,7 +150,7 @@ fn with_host_path(change: impl FnOnce(&mut ServiceSpec)) -> Fleet {
         spec.task_definition = revision;
         change(spec);
     });
-    fleet.run_well_for(5);
+    fleet.run_healthy_for(5);
     fleet
 }
 
@@ -175,7 +174,7 @@ fn a_new_task_waits_until_the_old_writer_of_a_host_path_has_exited() {
     );
     fleet.run_for(20);
     assert_eq!(hosts(&fleet), [""; 0]);
-    fleet.run_well_for(5);
+    fleet.run_healthy_for(5);
     assert_eq!(hosts(&fleet), ["a"]);
     assert_eq!(warnings(&fleet), [""; 0]);
 }
@@ -197,12 +196,12 @@ fn a_host_under_disk_pressure_gets_no_tasks_and_is_reported() {
     };
     fleet.apply(pressure(true));
     fleet.create("db", 1, |_| {});
-    fleet.run_well_for(5);
+    fleet.run_healthy_for(5);
     let [(.., db), (.., host)] = problems(&fleet).try_into().unwrap();
     assert!(db.contains("is low on disk space"), "{db}");
     assert!(host.contains("Its disk is nearly full"), "{host}");
     fleet.apply(pressure(false));
-    fleet.run_well_for(5);
+    fleet.run_healthy_for(5);
     assert_eq!(hosts(&fleet), ["a"]);
 }
 
@@ -264,7 +263,7 @@ fn a_pinned_service_can_be_deployed_on_its_host_under_disk_pressure() {
             ..ServiceUpdate::default()
         },
     );
-    fleet.run_well_for(5);
+    fleet.run_healthy_for(5);
     assert_eq!(hosts(&fleet), ["a"]);
     assert_ne!(fleet.wanted("db"), before);
 }

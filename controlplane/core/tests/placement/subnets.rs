@@ -36,7 +36,7 @@ fn place(zone: &str) -> (String, bool) {
             assign_public_ip: None,
         });
     });
-    fleet.run_well_for(3);
+    fleet.run_healthy_for(3);
     let id = service("web");
     let hosts: BTreeSet<_> = fleet
         .state

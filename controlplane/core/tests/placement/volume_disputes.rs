@@ -117,7 +117,7 @@ fn nothing_uses_the_older_copy_until_the_operator_chooses() {
     let older = fleet.files();
     assert_rejected(fleet.planner().snapshot(&data()), "reported their copies");
     fleet.report_copies(&records, &ALL);
-    fleet.run_well_for(120);
+    fleet.run_healthy_for(120);
     assert_eq!(fleet.wanted("db"), []);
     assert!(!fleet.schedule_jobs().contains(&"snapshot"));
     let advice = format!("ctl volume use data {}", newer.generation);
@@ -132,7 +132,7 @@ fn nothing_uses_the_older_copy_until_the_operator_chooses() {
     assert_rejected(fleet.planner().relocate(&data(), None), &advice);
 
     fleet.choose_copy(&newer);
-    fleet.run_well_for(60);
+    fleet.run_healthy_for(60);
     assert_eq!(fleet.task_hosts("db"), ["c"]);
     assert_eq!(
         Vec::from_iter(&fleet.state.volumes[&data()].protection.kept_copies),
@@ -210,7 +210,7 @@ fn the_operator_can_keep_the_older_copy_and_the_newer_one_stays() {
     fleet
         .change_volumes(VolumeChange::KeepCurrentCopy(data()))
         .unwrap();
-    fleet.run_well_for(60);
+    fleet.run_healthy_for(60);
     assert_eq!(fleet.task_hosts("db"), ["a"]);
     assert!(
         fleet.state.volumes[&data()]
@@ -266,12 +266,12 @@ fn a_host_that_returns_late_stops_the_task_on_the_older_copy() {
     records.0[0].1[0].is_current = true;
     fleet.report_copies(&records, &["a", "b"]);
     fleet.set_agent_connected("c", false);
-    fleet.run_well_for(60);
+    fleet.run_healthy_for(60);
     let [task] = fleet.wanted("db").try_into().unwrap();
 
     fleet.set_agent_connected("c", true);
     fleet.report_copies(&records, &["c"]);
-    fleet.run_well_for(60);
+    fleet.run_healthy_for(60);
     assert_eq!(fleet.wanted("db"), []);
     assert!(fleet.state.storage.fences.contains_key(&task.id));
 }
@@ -286,14 +286,14 @@ fn a_volume_that_was_created_after_the_backup_does_not_start_empty() {
     fleet.create_writer("db", &["data"], &[], |_| {});
     assert_eq!(fleet.wanted("db"), [], "the hosts have not reported yet");
     fleet.report_copies(&records, &ALL);
-    fleet.run_well_for(60);
+    fleet.run_healthy_for(60);
     assert_eq!(fleet.wanted("db"), []);
     assert!(fleet.reasons().iter().any(|reason| {
         reason.starts_with("Host a has data of volume data, which is not in the restored backup")
     }));
 
     fleet.choose_copy(&files);
-    fleet.run_well_for(60);
+    fleet.run_healthy_for(60);
     assert_eq!(
         (fleet.task_hosts("db"), fleet.files()),
         (vec!["a".to_owned()], files)
@@ -310,7 +310,7 @@ fn a_volume_that_was_recovered_after_the_backup_is_not_purged() {
         force: true,
         at,
     });
-    fleet.run_well_for(10);
+    fleet.run_healthy_for(10);
     fleet.change_volumes(VolumeChange::Delete(data())).unwrap();
     let backup = fleet.state.clone();
     fleet.choose_copy(&files);

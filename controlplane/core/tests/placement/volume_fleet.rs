@@ -125,7 +125,7 @@ impl Fleet {
             spec.deployment_configuration.maximum_percent = 100;
             change(spec);
         });
-        self.run_well_for(5);
+        self.run_healthy_for(5);
     }
 
     pub(crate) fn task_hosts(&self, name: &str) -> Vec<String> {
@@ -244,10 +244,10 @@ impl Fleet {
         )
     }
 
-    /// Runs like [`Fleet::run_well_for`], while every volume job succeeds.
+    /// Runs like [`Fleet::run_healthy_for`], while every volume job succeeds.
     pub(crate) fn run_jobs_for(&mut self, seconds: u32) {
         for _ in 0..seconds {
-            self.run_well_for(1);
+            self.run_healthy_for(1);
             self.schedule_jobs();
             for job in Vec::from_iter(self.state.volume_jobs().cloned()) {
                 let change = match job.phase {

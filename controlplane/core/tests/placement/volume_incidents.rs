@@ -100,7 +100,7 @@ fn a_failover_that_cannot_read_the_bucket_names_a_snapshot_on_a_host() {
     fleet.run_jobs_for(15);
     fleet.set_agent_connected("a", false);
     let incidents = observe(&mut fleet, 120, |fleet| {
-        fleet.run_well_for(1);
+        fleet.run_healthy_for(1);
         if fleet.schedule_jobs().contains(&"failover") {
             fleet.fail_job(Cause::Other);
         }
@@ -133,7 +133,7 @@ fn a_move_is_no_outage_unless_it_takes_too_long() {
         .change_volumes(VolumeChange::AdvanceJob(job.id, Phase::Ready))
         .unwrap();
     let copy_slowly = |fleet: &mut Fleet| {
-        fleet.run_well_for(1);
+        fleet.run_healthy_for(1);
         fleet.schedule_jobs();
     };
     assert!(observe(&mut fleet, 120, copy_slowly).is_empty());

@@ -1,14 +1,13 @@
 //! Moves, drains and failovers of volumes.
 
-use roadstead_core::Command;
 use roadstead_core::health::{self, Health};
 use roadstead_core::id::ContainerInstanceId;
-use roadstead_core::notify;
 use roadstead_core::state::container_instance::InstanceStatus;
 use roadstead_core::state::document::project::host_pin;
 use roadstead_core::state::placement::Constraint;
 use roadstead_core::state::volume::VolumeChange::{AdvanceJob, StartJob};
 use roadstead_core::state::volume::{Cause, Phase};
+use roadstead_core::{Command, notify};
 
 use crate::fleet::{Fleet, member_of};
 use crate::volume_fleet::{assert_rejected, data, volume};
@@ -36,7 +35,7 @@ fn a_move_switches_files_only_after_the_task_has_stopped() {
             "have not stopped",
         );
     }
-    fleet.run_well_for(10);
+    fleet.run_healthy_for(10);
     assert!(fleet.wanted("db").is_empty(), "the volume is locked");
     assert!(fleet.state.removed_volumes.is_empty());
     fleet.run_jobs_for(5);
@@ -56,7 +55,7 @@ fn a_move_that_loses_its_destination_in_any_phase_leaves_the_volume_in_place() {
             .take(count)
         {
             fleet.change_volumes(AdvanceJob(job.id, phase)).unwrap();
-            fleet.run_well_for(2);
+            fleet.run_healthy_for(2);
         }
         fleet.set_agent_connected("b", false);
         fleet.skip_seconds(10);
@@ -190,7 +189,7 @@ fn an_automatic_failover_waits_for_its_delay_and_yields_to_a_returning_host() {
             fleet.set_agent_connected("a", true);
         }
         fleet.change_volumes(success).unwrap();
-        fleet.run_well_for(5);
+        fleet.run_healthy_for(5);
         assert_eq!(fleet.task_hosts("db"), [host]);
     }
 }

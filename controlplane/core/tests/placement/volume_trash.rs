@@ -33,7 +33,7 @@ impl Fleet {
             force: true,
             at,
         });
-        self.run_well_for(5);
+        self.run_healthy_for(5);
     }
 
     fn use_copy(&mut self, files: &VolumeFiles) {

@@ -81,7 +81,7 @@ fn a_renamed_service_starts_only_after_the_old_task_has_stopped() {
     }
     assert_eq!(fleet.wanted("new"), []);
     fleet.report(&old, LastStatus::Stopped, HealthStatus::Unknown);
-    fleet.run_well_for(5);
+    fleet.run_healthy_for(5);
     assert_eq!(fleet.task_hosts("new"), ["a"]);
 }
 
@@ -115,7 +115,7 @@ fn intended_sharing_keeps_working() {
     assert_eq!(fleet.leftover(), None);
     let web = fleet.wanted("web").remove(0).id;
     fleet.report(&web, LastStatus::Stopped, HealthStatus::Unknown);
-    fleet.run_well_for(60);
+    fleet.run_healthy_for(60);
     for name in ["web", "worker", "backup"] {
         assert_eq!(fleet.task_hosts(name), ["a"], "{name}");
     }
@@ -129,7 +129,7 @@ fn a_deleted_service_is_no_longer_known_as_a_partner() {
     fleet.create_in_project("two");
     fleet.declare(&["one"]);
     fleet.delete_service("two");
-    fleet.run_well_for(10);
+    fleet.run_healthy_for(10);
 
     fleet.declare(&["two"]);
     fleet.create_in_project("two");

@@ -16,7 +16,7 @@ use tracing::warn;
 
 use super::web_identity;
 use crate::clock;
-use crate::error::Refusal;
+use crate::error::ApiError;
 use crate::sealing::Sealing;
 use crate::store::{Store, document};
 
@@ -143,7 +143,7 @@ async fn record(
     task: &Task,
     role: &str,
     error: Option<&Error>,
-) -> Result<(), Refusal> {
+) -> Result<(), ApiError> {
     let (state, subject, now) = (store.newest(), subject(task), clock::now());
     let command = match (error, document::find::<RoleFailure>(&state, &subject)?) {
         (None, None) => return Ok(()),

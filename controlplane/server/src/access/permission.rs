@@ -20,7 +20,7 @@ use crate::access::grant::{self, MinimumRole};
 use crate::access::policies::{self, Rights};
 use crate::access::resource_policy::{self, Verdict};
 use crate::clock;
-use crate::error::{DENIED, Refusal, fault};
+use crate::error::{ApiError, DENIED, fault};
 
 const CLUSTER_KEY: &str = "ecs:cluster";
 const REGION_KEY: &str = "aws:RequestedRegion";
@@ -157,7 +157,7 @@ pub(crate) struct Denial {
     pub(crate) action: String,
 }
 
-impl From<Denial> for Refusal {
+impl From<Denial> for ApiError {
     fn from(denial: Denial) -> Self {
         fault(DENIED, denial.message)
     }

@@ -9,7 +9,7 @@ use roadstead_core::state::settings::aws::Issuer;
 use serde_json::{Value, json};
 use sha2::{Digest as _, Sha256};
 
-use crate::error::Refusal;
+use crate::error::ApiError;
 use crate::sealing::Sealing;
 use crate::{clock, id};
 
@@ -26,7 +26,7 @@ pub(crate) async fn issuer(
     url: &str,
     current: Option<&Issuer>,
     sealing: &Sealing,
-) -> Result<Issuer, Refusal> {
+) -> Result<Issuer, ApiError> {
     let parsed = reqwest::Url::parse(url).ok().filter(|url| {
         let is_plain = url.as_str()
             == format!(
@@ -60,7 +60,7 @@ pub(super) async fn token(
     issuer: &Issuer,
     subject: &str,
     sealing: &Sealing,
-) -> Result<String, Refusal> {
+) -> Result<String, ApiError> {
     let key = key_pair(&sealing.open(SEALED_AS, &issuer.private_key).await?)?;
     let now = clock::now().0 / 1000;
     let header = json!({"alg": "ES256", "typ": "JWT", "kid": key_id(issuer)});

@@ -8,7 +8,7 @@ use roadstead_core::{ClusterState, Command};
 
 use crate::access::permission::{self, Actor, Origin};
 use crate::effects;
-use crate::error::Refusal;
+use crate::error::ApiError;
 use crate::raft::Node;
 use crate::store::Guard;
 
@@ -92,7 +92,7 @@ pub(super) struct RequestGuard {
 }
 
 impl Guard for RequestGuard {
-    fn admit(&self, state: &ClusterState, command: Command) -> Result<Command, Refusal> {
+    fn admit(&self, state: &ClusterState, command: Command) -> Result<Command, ApiError> {
         let user = self.context.to_author(state);
         effects::authorize(state, self.context.actor(&user), &command)?;
         if !self.node.has_format_13() {

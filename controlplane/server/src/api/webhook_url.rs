@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use roadstead_core::sealed_url::SealedUrl;
 
 use super::Api;
-use crate::error::Refusal;
+use crate::error::ApiError;
 use crate::sealed_url;
 
 /// Replaces each URL of a request with the text to store. `stored` has the current URLs of the resource.
@@ -15,7 +15,7 @@ pub(super) async fn seal(
     api: &Api,
     urls: Vec<&mut String>,
     stored: &[String],
-) -> Result<(), Refusal> {
+) -> Result<(), ApiError> {
     if urls.is_empty() {
         return Ok(());
     }

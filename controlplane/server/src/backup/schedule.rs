@@ -18,7 +18,7 @@ use tracing::{info, warn};
 
 use super::{Sources, volumes};
 use crate::convert::seconds;
-use crate::error::Refusal;
+use crate::error::ApiError;
 use crate::raft::log::Leadership;
 use crate::store::document;
 use crate::{clock, disk};
@@ -98,14 +98,17 @@ pub(crate) async fn run(sources: Sources) {
 /// Returns the volumes to skip because their hosts are disconnected. They are skipped only after a failed attempt,
 /// since a host may return soon.
 fn left_out(sources: &Sources, state: &ClusterState, schedule: &Schedule) -> Vec<VolumeId> {
-    let reign = sources.reigns.current().ok();
-    let Some(reign) = reign.filter(|_| schedule.volumes && schedule.failure.is_some()) else {
+    let leader_term = sources.leader_terms.current().ok();
+    let Some(leader_term) = leader_term.filter(|_| schedule.volumes && schedule.failure.is_some())
+    else {
         return Vec::new();
     };
-    let away = state
-        .volumes
-        .iter()
-        .filter(|(_, volume)| reign.presence.agent(&volume.container_instance).is_none());
+    let away = state.volumes.iter().filter(|(_, volume)| {
+        leader_term
+            .presence
+            .agent(&volume.container_instance)
+            .is_none()
+    });
     away.map(|(id, _)| id.clone()).collect()
 }
 
@@ -159,7 +162,7 @@ async fn write(
         } => {
             let bucket = bucket(sources, state, url, region, secret)
                 .await
-                .map_err(Refusal::into_message)?;
+                .map_err(ApiError::into_message)?;
             let draft = sources.config.data_dir.join("backup.draft");
             write_file(sources, schedule, left_out, draft.clone()).await?;
             let file = tokio::fs::File::open(&draft).await?;
@@ -183,7 +186,7 @@ pub(crate) async fn bucket(
     url: &str,
     region: &str,
     secret: &str,
-) -> Result<Bucket, Refusal> {
+) -> Result<Bucket, ApiError> {
     let key = sources.registry.bucket_key(state, secret).await?;
     let bucket = Bucket::new(
         url,

@@ -15,7 +15,7 @@ use tokio::sync::watch;
 use tokio::time::{Instant, timeout};
 
 use super::ContainerLogs;
-use crate::leader::Reign;
+use crate::leader::LeaderTerm;
 
 /// Longer than the interval at which an agent that ignores flushes sends its lines.
 const FLUSH_TIMEOUT: Duration = Duration::from_secs(2);
@@ -87,7 +87,7 @@ impl ContainerLogs {
     /// Has the connected hosts send their newest lines. Returns those that did not confirm it in time.
     pub(crate) async fn flush(
         &self,
-        reign: &Reign,
+        leader_term: &LeaderTerm,
         mut hosts: BTreeSet<ContainerInstanceId>,
     ) -> BTreeSet<ContainerInstanceId> {
         let number = self.hosts.last_flush.fetch_add(1, Relaxed) + 1;
@@ -95,7 +95,7 @@ impl ContainerLogs {
             instruction: Some(Instruction::FlushLogs(number)),
         };
         hosts.retain(|host| {
-            reign
+            leader_term
                 .presence
                 .agent(host)
                 .map(|agent| drop(agent.try_send(instruction.clone())))

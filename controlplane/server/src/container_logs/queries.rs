@@ -13,7 +13,7 @@ use tokio::time::Instant;
 
 use super::peer::Request;
 use super::{ContainerLogs, OpenSearch};
-use crate::error::Refusal;
+use crate::error::ApiError;
 use crate::id;
 
 const LIFETIME: Duration = Duration::from_mins(15);
@@ -91,7 +91,7 @@ impl ContainerLogs {
         roadstead_client::spawn(async move {
             let table = search.run(move |search| query.run(search)).await;
             entry.outcome.get_or_init(|| {
-                match search.check_complete().map_err(Refusal::from).and(table) {
+                match search.check_complete().map_err(ApiError::from).and(table) {
                     Ok(table) => Outcome::Complete(table.into()),
                     Err(refusal) => Outcome::Failed(refusal.into_message()),
                 }

@@ -17,7 +17,7 @@ use tonic::Status;
 
 use super::peer::{List, RawBlock, Request};
 use super::{ContainerLogs, stream, unusable};
-use crate::error::{Refusal, fault};
+use crate::error::{ApiError, fault};
 
 /// Including the searches that wait for their turn or for their client.
 const MAX_OPEN: usize = 30;
@@ -58,7 +58,7 @@ impl Drop for OpenSearch {
     }
 }
 
-impl From<SearchError> for Refusal {
+impl From<SearchError> for ApiError {
     fn from(error: SearchError) -> Self {
         Rejection::invalid(error.to_string()).into()
     }
@@ -68,7 +68,7 @@ impl OpenSearch {
     pub(crate) async fn run<T: Send + 'static>(
         &self,
         work: impl FnOnce(&Search) -> Result<T, SearchError> + Send + 'static,
-    ) -> Result<T, Refusal> {
+    ) -> Result<T, ApiError> {
         let turn = Arc::clone(&self.running).acquire_owned().await;
         let (search, (sender, result)) = (Arc::clone(&self.search), oneshot::channel());
         let thread = thread::Builder::new()
@@ -118,7 +118,7 @@ impl ContainerLogs {
         times: RangeInclusive<i64>,
         matcher: Matcher,
         is_wanted: &mut (dyn FnMut(&LogStream) -> bool + Send),
-    ) -> Result<OpenSearch, Refusal> {
+    ) -> Result<OpenSearch, ApiError> {
         let busy = |_| {
             fault(
                 "ThrottlingException",

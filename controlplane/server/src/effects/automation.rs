@@ -24,7 +24,7 @@ use crate::access::permission::{Actor, Denial, Permission, tag_keys};
 use crate::actions::trail::Outcome;
 use crate::convert::name;
 use crate::convert::service::settings::tags;
-use crate::error::Refusal;
+use crate::error::ApiError;
 use crate::launch::scheduled;
 use crate::launch::target::{self, Kind};
 use crate::raft::Node;
@@ -40,7 +40,7 @@ pub(crate) fn authorize(state: &ClusterState, automation: &Automation) -> Result
 pub(crate) fn authorize_with(
     state: &ClusterState,
     automation: &Automation,
-    check: &dyn Fn(&Author) -> Result<(), Refusal>,
+    check: &dyn Fn(&Author) -> Result<(), ApiError>,
 ) -> Result<(), String> {
     let Some(author) = state.authors.get(automation) else {
         return Ok(());
@@ -66,7 +66,7 @@ pub(crate) fn check(
     state: &ClusterState,
     actor: Actor<'_>,
     automation: &Automation,
-) -> Result<(), Refusal> {
+) -> Result<(), ApiError> {
     let allows = |needs: &[Permission]| actor.check(state, needs, Context::new());
     match automation {
         Automation::Schedule(id) => check_run(
@@ -135,7 +135,7 @@ pub(crate) fn check_target(
     rule: &str,
     target: &Target,
     event: &Value,
-) -> Result<(), Refusal> {
+) -> Result<(), ApiError> {
     let (action, resource) = match target::kind(target)? {
         Kind::Task => {
             return Ok(check_run(
@@ -176,7 +176,7 @@ fn check_commands(
     state: &ClusterState,
     actor: Actor<'_>,
     volume: &VolumeId,
-) -> Result<(), Refusal> {
+) -> Result<(), ApiError> {
     let mut needs = Vec::new();
     for task in state.tasks_with_volume(volume).map(|id| &state.tasks[id]) {
         container::check_execute_is_enabled(state, task)?;

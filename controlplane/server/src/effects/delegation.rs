@@ -18,14 +18,14 @@ use roadstead_core::{ClusterState, Command, Rejection};
 use super::to_update;
 use crate::access::grant::MinimumRole::{Global, Owner};
 use crate::access::permission::{Actor, Permission};
-use crate::error::Refusal;
+use crate::error::ApiError;
 
 /// The rejections apply to admins too, because an operator can create a resource under a name that another team uses later.
 pub(super) fn check(
     state: &ClusterState,
     caller: Actor<'_>,
     command: &Command,
-) -> Result<(), Refusal> {
+) -> Result<(), ApiError> {
     let needs = match command {
         Command::CreateService { id, spec, .. } => {
             return check_service(state, id, &spec.load_balancers);
@@ -75,7 +75,7 @@ pub(super) fn check(
 }
 
 /// An operator could replace a path inside a project's mount with a link to any file on the host.
-fn check_mounts(definition: &NewTaskDefinition) -> Result<(), Refusal> {
+fn check_mounts(definition: &NewTaskDefinition) -> Result<(), ApiError> {
     for volume in &definition.volumes {
         if let VolumeSource::HostPath(path) = &volume.source
             && Path::new(path)
@@ -113,7 +113,7 @@ fn check_service(
     state: &ClusterState,
     id: &ServiceId,
     balancers: &[ServiceLoadBalancer],
-) -> Result<(), Refusal> {
+) -> Result<(), ApiError> {
     for group in balancers
         .iter()
         .flat_map(ServiceLoadBalancer::target_groups)

@@ -33,7 +33,7 @@ use crate::api::Api;
 use crate::api::aws::ecr::token;
 use crate::api::table::prelude::{Global, Operator, on, write};
 use crate::api::table::{Check, Spec, fields};
-use crate::error::Refusal;
+use crate::error::ApiError;
 use crate::front::credentials;
 use crate::front::http::READ_TIMEOUT;
 use crate::registry::Registry;
@@ -43,7 +43,7 @@ const JSON: &str = "application/json";
 const DIGEST: HeaderName = HeaderName::from_static("docker-content-digest");
 
 pub(super) type Body = UnsyncBoxBody<Bytes, io::Error>;
-type Answer = Result<Response<Body>, Refusal>;
+type Answer = Result<Response<Body>, ApiError>;
 
 pub(super) fn is_wanted<T>(request: &Request<T>) -> bool {
     request.uri().path() == "/v2" || request.uri().path().starts_with("/v2/")
@@ -154,10 +154,10 @@ fn log(
 }
 
 /// Authenticates the caller by ECR password, access key or the token in a download URL.
-async fn identify(api: &Api, head: &Parts) -> Result<(Principal, Arc<ClusterState>), Refusal> {
+async fn identify(api: &Api, head: &Parts) -> Result<(Principal, Arc<ClusterState>), ApiError> {
     let unknown = || {
         let text = "log in with `ctl registry login`, or with `aws ecr get-login-password | docker login`; a password is valid for 12 hours";
-        Refusal::from(Fault::new("UNAUTHORIZED", text).with_status(StatusCode::UNAUTHORIZED))
+        ApiError::from(Fault::new("UNAUTHORIZED", text).with_status(StatusCode::UNAUTHORIZED))
     };
     let download = parameter(head, "token").filter(|_| head.method.is_safe());
     let scope = if download.is_some() {
@@ -272,7 +272,7 @@ impl OciRequest<'_> {
         self.head.headers.get(name)?.to_str().ok()
     }
 
-    async fn note_address(&self) -> Result<(), Refusal> {
+    async fn note_address(&self) -> Result<(), ApiError> {
         self.registry
             .note_address(&self.caller, self.header(HOST).unwrap_or_default())
             .await

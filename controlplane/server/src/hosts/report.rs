@@ -76,10 +76,10 @@ impl Hosts {
 
     fn others(&self, state: &ClusterState) -> Vec<RoleReport> {
         const NO_SESSION: &str = "it has no session with the leader";
-        let reign = self.reigns.current().ok();
-        let reports = reign
+        let leader_term = self.leader_terms.current().ok();
+        let reports = leader_term
             .as_ref()
-            .map(|reign| reign.presence.reports())
+            .map(|leader_term| leader_term.presence.reports())
             .unwrap_or_default();
         let load_balancers = state.load_balancer_nodes.values().map(|node| {
             let trouble = match reports
@@ -101,9 +101,9 @@ impl Hosts {
             .values()
             .filter(|one| one.status != InstanceStatus::Inactive);
         let agents = instances.map(|instance| {
-            let has_session = reign
+            let has_session = leader_term
                 .as_ref()
-                .is_some_and(|reign| reign.presence.agent(&instance.id).is_some());
+                .is_some_and(|leader_term| leader_term.presence.agent(&instance.id).is_some());
             let trouble =
                 (!has_session || !instance.agent_connected).then(|| NO_SESSION.to_owned());
             report(

@@ -15,7 +15,7 @@ use tokio::sync::oneshot;
 use tokio::time::timeout;
 
 use crate::id;
-use crate::leader::Reign;
+use crate::leader::LeaderTerm;
 
 /// A host that does not respond within this time is omitted.
 const DEADLINE: Duration = Duration::from_secs(3);
@@ -40,25 +40,28 @@ impl UsageRelay {
     /// Returns an instance's current resource usage, or the reason it is unavailable.
     pub(crate) async fn ask(
         &self,
-        reign: &Reign,
+        leader_term: &LeaderTerm,
         instance: &ContainerInstanceId,
     ) -> Result<InstanceUsage, &'static str> {
-        self.sample(reign, instance, false).await
+        self.sample(leader_term, instance, false).await
     }
 
     /// Returns the copies of shared volumes on an instance's disk, or why they are not known.
     pub(crate) async fn volume_copies(
         &self,
-        reign: &Reign,
+        leader_term: &LeaderTerm,
         instance: &ContainerInstanceId,
     ) -> Result<Vec<VolumeCopy>, &'static str> {
-        Ok(self.sample(reign, instance, true).await?.volume_copies)
+        Ok(self
+            .sample(leader_term, instance, true)
+            .await?
+            .volume_copies)
     }
 
     /// Returns the size of the deleted volumes on an instance, or `None` if its agent does not answer.
     pub(crate) async fn deleted_bytes(
         &self,
-        reign: &Reign,
+        leader_term: &LeaderTerm,
         state: &ClusterState,
         instance: &ContainerInstanceId,
     ) -> Option<u64> {
@@ -70,7 +73,7 @@ impl UsageRelay {
         let copies = if let Some(recent) = recent {
             recent.copies
         } else {
-            let copies = self.volume_copies(reign, instance).await.ok();
+            let copies = self.volume_copies(leader_term, instance).await.ok();
             let measured = MeasuredCopies {
                 at: Instant::now(),
                 copies: copies.clone(),
@@ -92,11 +95,11 @@ impl UsageRelay {
 
     async fn sample(
         &self,
-        reign: &Reign,
+        leader_term: &LeaderTerm,
         instance: &ContainerInstanceId,
         volume_copies: bool,
     ) -> Result<InstanceUsage, &'static str> {
-        let agent = reign.presence.agent(instance);
+        let agent = leader_term.presence.agent(instance);
         let agent = agent.ok_or("its agent is not connected")?;
         let request_id = id::hex32();
         let (answer, answered) = oneshot::channel();

@@ -45,7 +45,7 @@ impl Notifier {
                 Some(self.store.newest())
             };
             if let Some(state) = state {
-                if self.reigns.current().is_ok() {
+                if self.leader_terms.current().is_ok() {
                     if let Some(before) = history
                         .pop_front()
                         .filter(|before| before.version != state.version)

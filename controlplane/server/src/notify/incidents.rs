@@ -196,10 +196,10 @@ impl Notifier {
             .failed_task
             .as_ref()
             .and_then(|id| self.store.newest().tasks.get(id).cloned());
-        let reign = self.reigns.current().ok()?;
+        let leader_term = self.leader_terms.current().ok()?;
         self.logs
             .flush(
-                &reign,
+                &leader_term,
                 task.iter()
                     .map(|task| task.container_instance.clone())
                     .collect(),

@@ -17,7 +17,7 @@ use serde_json::Value;
 
 use super::Notifier;
 use crate::clock;
-use crate::error::{Refusal, fault};
+use crate::error::{ApiError, fault};
 use crate::store::document;
 
 const MAX_MESSAGE_BYTES: usize = 40 << 10;
@@ -25,7 +25,7 @@ const MAX_MESSAGE_BYTES: usize = 40 << 10;
 const MAX_QUEUED: usize = 1000;
 const MAX_QUEUED_BYTES: usize = 4 << 20;
 
-pub(crate) fn find(state: &ClusterState, arn: &str) -> Result<Topic, Refusal> {
+pub(crate) fn find(state: &ClusterState, arn: &str) -> Result<Topic, ApiError> {
     let name = topic_name(arn)
         .ok_or_else(|| Rejection::invalid(format!("'{arn:.100}' is not the ARN of a topic.")))?;
     document::find(state, name)?
@@ -38,7 +38,7 @@ pub(crate) fn secret_name(topic: &str) -> String {
 }
 
 /// Returns the customer key that encrypts a topic's messages.
-pub(crate) fn kms_key(state: &ClusterState, topic: &Topic) -> Result<Option<KmsKey>, Refusal> {
+pub(crate) fn kms_key(state: &ClusterState, topic: &Topic) -> Result<Option<KmsKey>, ApiError> {
     let key = topic
         .attributes
         .get("KmsMasterKeyId")
@@ -62,7 +62,7 @@ impl Notifier {
         topic_arn: &str,
         id: &str,
         content: &Value,
-    ) -> Result<usize, Refusal> {
+    ) -> Result<usize, ApiError> {
         let state = self.store.newest();
         let topic = find(&state, topic_arn)?;
         let service = format!(
@@ -119,7 +119,7 @@ impl Notifier {
         topic: &Topic,
         id: &str,
         content: &Value,
-    ) -> Result<usize, Refusal> {
+    ) -> Result<usize, ApiError> {
         let text = content.to_string();
         if text.len() > MAX_MESSAGE_BYTES {
             return Err(Rejection::invalid(format!(
@@ -189,7 +189,7 @@ impl Notifier {
         &self,
         topic: &str,
         subscription: &Subscription,
-    ) -> Result<String, Refusal> {
+    ) -> Result<String, ApiError> {
         Ok(String::from_utf8_lossy(
             &self
                 .sealing

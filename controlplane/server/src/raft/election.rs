@@ -57,7 +57,7 @@ pub(super) struct Elections {
     log: LogEnd,
     peers: Peers,
     formats: Formats,
-    patience: Duration,
+    max_wait: Duration,
     /// When a leader was last heard, or this server last promised to wait for another candidate.
     heard: Arc<Mutex<Instant>>,
     /// Read-locked while a vote is being persisted.
@@ -65,14 +65,14 @@ pub(super) struct Elections {
 }
 
 impl Elections {
-    /// Starts the election loop, which runs until raft stops. `patience` is the election timeout.
+    /// Starts the election loop, which runs until raft stops. `max_wait` is the election timeout.
     pub(super) fn start(
         id: MemberId,
         raft: Raft<TypeConfig>,
         log: LogEnd,
         peers: Peers,
         formats: Formats,
-        patience: Duration,
+        max_wait: Duration,
     ) -> Self {
         let elections = Self {
             id,
@@ -80,7 +80,7 @@ impl Elections {
             log,
             peers,
             formats,
-            patience,
+            max_wait,
             heard: Arc::new(Mutex::new(Instant::now())),
             voting: Arc::default(),
         };
@@ -127,7 +127,7 @@ impl Elections {
     /// Handles a pre-vote request. Granting it resets the election timer, because two candidates would split the vote.
     pub(super) fn answer(&self, question: &PreVote) -> bool {
         let leads = quorum_silence(&self.raft.metrics().borrow())
-            .is_some_and(|silence| silence < self.patience);
+            .is_some_and(|silence| silence < self.max_wait);
         let last = match self.log.last_log_id() {
             Ok(last) => last,
             Err(error) => {
@@ -140,7 +140,7 @@ impl Elections {
         };
         let granted = !leads
             && !self.is_voting()
-            && self.heard().elapsed() >= self.patience
+            && self.heard().elapsed() >= self.max_wait
             && question.last_log_id >= last;
         debug!(candidate = question.candidate, granted, "asked for a vote");
         if granted {
@@ -159,17 +159,17 @@ impl Elections {
             let voters = voters(&metrics);
             let leads = metrics.state == ServerState::Leader;
             let alone = voters.iter().flatten().all(|voter| *voter == self.id);
-            let patience = if alone && !leads {
+            let max_wait = if alone && !leads {
                 SOLE_VOTER_DELAY
             } else {
                 drawn
             };
-            let due = self.heard().max(tried) + patience;
+            let due = self.heard().max(tried) + max_wait;
             if due > Instant::now() {
                 // Check again after sleeping: a leader may have made contact, or the membership may have changed.
-                let wake = due.min(Instant::now() + patience);
+                let wake = due.min(Instant::now() + max_wait);
                 sleep_until(wake).await;
-                if !alone && was_starved(wake.elapsed(), self.patience) {
+                if !alone && was_starved(wake.elapsed(), self.max_wait) {
                     // The leader's messages may be waiting unread. This sleep is never extended, so a dead leader is still replaced.
                     sleep(self.draw() / 2).await;
                 }
@@ -201,7 +201,7 @@ impl Elections {
         let Some(endpoint) = leader.and_then(|node| node.addr.parse().ok()) else {
             return false;
         };
-        heard.elapsed() < self.patience * STALLED_LEADER_TIMEOUTS
+        heard.elapsed() < self.max_wait * STALLED_LEADER_TIMEOUTS
             && (self.is_stalled(&endpoint).await || self.heard() > heard)
     }
 
@@ -210,7 +210,7 @@ impl Elections {
         let (Some(host), Endpoint::Tls { port, .. }) = (endpoint.host(), endpoint) else {
             return false;
         };
-        let heartbeat = self.patience / 4;
+        let heartbeat = self.max_wait / 4;
         let connected = timeout(heartbeat, TcpStream::connect((host, *port))).await;
         let (Ok(Ok(_connection)), Ok(mut client)) = (connected, self.peers.client(endpoint)) else {
             return false;
@@ -230,7 +230,7 @@ impl Elections {
             last_log_id,
         };
         let would_vote = |node| self.ask(node, &question);
-        if !self.majority(metrics, self.patience, would_vote).await {
+        if !self.majority(metrics, self.max_wait, would_vote).await {
             return false;
         }
         // openraft waits only half an election timeout for a vote, so it never wins with slower disks. Request the
@@ -239,7 +239,7 @@ impl Elections {
         let request = VoteRequest::new(Vote::new(metrics.current_term + 1, self.id), last_log_id);
         let has_answered = |node| self.ask_for_vote(node, &request);
         let answered = self
-            .majority(metrics, self.patience * SLOWEST_VOTE, has_answered)
+            .majority(metrics, self.max_wait * SLOWEST_VOTE, has_answered)
             .await;
         self.wait_for_the_winner(if answered {
             began.elapsed()
@@ -255,7 +255,7 @@ impl Elections {
     /// can read their entries.
     fn draw(&self) -> Duration {
         let turns = if self.formats.has_older() { 3 } else { 1 };
-        self.patience * turns + rand::random_range(Duration::ZERO..=self.patience / 2)
+        self.max_wait * turns + rand::random_range(Duration::ZERO..=self.max_wait / 2)
     }
 
     /// Asks all other members, and returns whether a majority says yes in time.
@@ -289,7 +289,7 @@ impl Elections {
         let mut request = Request::new(Payload {
             body: encode(question)?,
         });
-        request.set_timeout(self.patience);
+        request.set_timeout(self.max_wait);
         let answer = self.peers.client(&endpoint)?.pre_vote(request).await?;
         Ok(decode(&answer.into_inner().body)?)
     }

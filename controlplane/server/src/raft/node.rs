@@ -67,7 +67,7 @@ pub(crate) struct Node {
     pub(super) applied_membership: watch::Receiver<StoredMembership<MemberId, BasicNode>>,
     /// Where the log ended when this process started.
     pub(super) end_at_start: Option<LogId<MemberId>>,
-    patience: Duration,
+    max_wait: Duration,
     _thread: Thread,
 }
 
@@ -104,7 +104,7 @@ impl Node {
         let raft = thread.handle.spawn(raft).await;
         let raft = raft.map_err(|error| RaftError::Start(error.into()))?;
         let raft = raft.map_err(|error| RaftError::Start(error.into()))?;
-        let patience = config.election_timeout;
+        let max_wait = config.election_timeout;
         let (proposer, servers, formats, elections) = {
             let _there = thread.handle.enter();
             let proposer = Proposer::start(raft.clone());
@@ -118,7 +118,7 @@ impl Node {
                 end,
                 peers.clone(),
                 formats.clone(),
-                patience,
+                max_wait,
             );
             (proposer, servers, formats, elections)
         };
@@ -138,7 +138,7 @@ impl Node {
             servers,
             applied_membership,
             end_at_start,
-            patience,
+            max_wait,
         };
         node.make_first_membership(config).await?;
         Ok(node)
@@ -274,7 +274,7 @@ impl Node {
     /// A leader without a quorum acknowledgement for this long stops acting as leader, because another may have been
     /// elected.
     fn forsaken(&self) -> Duration {
-        self.patience * 2
+        self.max_wait * 2
     }
 
     pub(super) async fn wait_applied(&self, index: u64) -> Result<(), RaftError> {

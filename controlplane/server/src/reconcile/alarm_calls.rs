@@ -17,20 +17,24 @@ use tokio::time::sleep;
 use tracing::warn;
 
 use super::SLOW_TICK;
-use crate::leader::Reign;
+use crate::leader::LeaderTerm;
 use crate::raft::log::Log;
 use crate::{clock, sealed_url, webhook};
 
 const MAX_AT_ONCE: usize = 64;
 const SECONDS_BEFORE_RETRIES: [u64; 3] = [1, 10, 60];
 
-pub(super) async fn run<L: Log>(log: Arc<L>, reign: Arc<Reign>, client: sealed_url::Client) {
+pub(super) async fn run<L: Log>(
+    log: Arc<L>,
+    leader_term: Arc<LeaderTerm>,
+    client: sealed_url::Client,
+) {
     let mut busy = BTreeSet::new();
     let mut under_way = FuturesUnordered::new();
     loop {
         tokio::select! {
             biased;
-            () = reign.ended.cancelled() => return,
+            () = leader_term.ended.cancelled() => return,
             Some(done) = under_way.next() => { busy.remove(&done); }
             () = sleep(SLOW_TICK) => {}
         }

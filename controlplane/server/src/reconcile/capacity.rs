@@ -31,7 +31,7 @@ use tracing::warn;
 use crate::blocking::blocking;
 use crate::config::{HostDriver, ManagedProvider};
 use crate::hosts::Hosts;
-use crate::leader::Reigns;
+use crate::leader::LeaderTerms;
 use crate::raft::Node;
 use crate::{Config, clock, id, pki};
 use auto_scaling::AutoScaling;
@@ -56,7 +56,7 @@ pub(crate) fn spawn(
     node: &Arc<Node>,
     config: &Config,
     hosts: &Arc<Hosts>,
-    terms: &Reigns,
+    terms: &LeaderTerms,
     tasks: &TaskTracker,
     stop: &CancellationToken,
 ) {
@@ -101,7 +101,7 @@ impl Listing {
 
 impl Scaler {
     /// A pass that has committed its intent finishes even after the term: the next leader will not repeat its calls.
-    async fn run(self, terms: Reigns) {
+    async fn run(self, terms: LeaderTerms) {
         loop {
             let (term, started) = (terms.current().ok(), Instant::now());
             while let Some(term) = term.as_ref().filter(|term| !term.ended.is_cancelled()) {

@@ -6,14 +6,18 @@ use std::collections::BTreeMap;
 use roadstead_core::scaling::idle::{Activity, IdleTimers};
 use roadstead_core::{ClusterState, Command};
 
-use super::{Reign, targets};
+use super::{LeaderTerm, targets};
 use crate::clock;
 
-pub(super) fn decide(state: &ClusterState, reign: &Reign, timers: &mut IdleTimers) -> Vec<Command> {
-    let groups = LazyCell::new(|| by_target_group(reign));
+pub(super) fn decide(
+    state: &ClusterState,
+    leader_term: &LeaderTerm,
+    timers: &mut IdleTimers,
+) -> Vec<Command> {
+    let groups = LazyCell::new(|| by_target_group(leader_term));
     timers.decide(state, clock::now(), |service| {
         let mut sum = Activity {
-            is_incomplete: !targets::silent_nodes(state, reign).is_empty(),
+            is_incomplete: !targets::silent_nodes(state, leader_term).is_empty(),
             ..Activity::default()
         };
         for group in service
@@ -29,9 +33,9 @@ pub(super) fn decide(state: &ClusterState, reign: &Reign, timers: &mut IdleTimer
     })
 }
 
-fn by_target_group(reign: &Reign) -> BTreeMap<String, Activity> {
+fn by_target_group(leader_term: &LeaderTerm) -> BTreeMap<String, Activity> {
     let mut groups = BTreeMap::<String, Activity>::new();
-    for report in reign.presence.reports() {
+    for report in leader_term.presence.reports() {
         for traffic in &report.target_groups {
             let group = groups.entry(traffic.arn.clone()).or_default();
             group.responses += traffic

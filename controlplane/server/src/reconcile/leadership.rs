@@ -1,6 +1,6 @@
 //! Starts the reconcile loops when this server becomes the leader, and stops them when it no longer is.
 
-mod unrest;
+mod flapping;
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -13,12 +13,12 @@ use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 use tracing::{info, warn};
 
+use self::flapping::FlapDetector;
 use super::Dependencies;
-use crate::leader::{Reign, Reigns};
+use crate::leader::{LeaderTerm, LeaderTerms};
 use crate::presence::Presence;
 use crate::raft::log::{Leadership, Log};
 use crate::{Config, id, network, pki};
-use unrest::FlapDetector;
 
 const FIRST_PAUSE: Duration = Duration::from_millis(50);
 const MAX_PAUSE: Duration = Duration::from_secs(1);
@@ -30,18 +30,18 @@ pub(crate) fn follow<L: Log>(
     dependencies: Dependencies,
     tasks: &TaskTracker,
     stop: CancellationToken,
-) -> Reigns<L> {
+) -> LeaderTerms<L> {
     let (sender, current) = watch::channel(None);
     let (log, config) = (Arc::clone(log), Arc::clone(config));
-    let reigns = Reigns::new(&log, current);
+    let leader_terms = LeaderTerms::new(&log, current);
     let outages = dependencies.outages.clone().observe(Arc::clone(&log));
     tasks.spawn(stop.clone().run_until_cancelled_owned(outages));
     tasks.spawn(async move {
         let mut leadership = log.leadership();
-        let mut unrest = FlapDetector::default();
+        let mut flapping = FlapDetector::default();
         loop {
             // Count each election once: it appears first as no leader, then as a new leader.
-            if !matches!(leadership, Leadership::Elsewhere(None)) && unrest.grows(Instant::now()) {
+            if !matches!(leadership, Leadership::Elsewhere(None)) && flapping.grows(Instant::now()) {
                 warn!(
                     election_timeout = ?config.election_timeout,
                     "the leader keeps changing: servers do not answer each other in time; set a longer election_timeout, the same on each server"
@@ -50,7 +50,7 @@ pub(crate) fn follow<L: Log>(
             let next = match &leadership {
                 Leadership::Here { term } => {
                     info!(term, "this server leads");
-                    reign(&log, &config, &dependencies, &leadership, &sender, &stop).await
+                    leader_term(&log, &config, &dependencies, &leadership, &sender, &stop).await
                 }
                 Leadership::Elsewhere(leader) => {
                     match leader {
@@ -66,16 +66,16 @@ pub(crate) fn follow<L: Log>(
             }
         }
     });
-    reigns
+    leader_terms
 }
 
 /// Runs one leader term. Returns the next leadership, or `None` on shutdown.
-async fn reign<L: Log>(
+async fn leader_term<L: Log>(
     log: &Arc<L>,
     config: &Arc<Config>,
     dependencies: &Dependencies,
     leadership: &Leadership,
-    current: &watch::Sender<Option<Arc<Reign>>>,
+    current: &watch::Sender<Option<Arc<LeaderTerm>>>,
     stop: &CancellationToken,
 ) -> Option<Leadership> {
     // Accept no sessions until the control plane has an identity, which sessions distribute, and any restore has
@@ -89,19 +89,19 @@ async fn reign<L: Log>(
             drop(log.watch().wait_for(|state| !state.is_being_restored()).await);
         } => {}
     }
-    let reign = Arc::new(Reign {
+    let leader_term = Arc::new(LeaderTerm {
         presence: Presence::new(),
         network: network::Sessions::default(),
         volume_jobs: parking_lot::Mutex::default(),
         ended: CancellationToken::new(),
     });
     let loops = TaskTracker::new();
-    super::spawn(log, config, &reign, dependencies, &loops);
+    super::spawn(log, config, &leader_term, dependencies, &loops);
     loops.close();
-    current.send_replace(Some(Arc::clone(&reign)));
+    current.send_replace(Some(Arc::clone(&leader_term)));
     let next = moved(&**log, leadership, stop).await;
     current.send_replace(None);
-    reign.ended.cancel();
+    leader_term.ended.cancel();
     loops.wait().await;
     next
 }

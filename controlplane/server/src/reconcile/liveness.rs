@@ -3,12 +3,16 @@
 use roadstead_core::state::container_instance::InstanceStatus;
 use roadstead_core::{ClusterState, Command};
 
-use crate::leader::Reign;
+use crate::leader::LeaderTerm;
 use crate::{Config, clock};
 
-pub(super) fn decide(state: &ClusterState, reign: &Reign, config: &Config) -> Vec<Command> {
+pub(super) fn decide(
+    state: &ClusterState,
+    leader_term: &LeaderTerm,
+    config: &Config,
+) -> Vec<Command> {
     let at = clock::now();
-    let presence = &reign.presence;
+    let presence = &leader_term.presence;
     let agents = state
         .container_instances
         .values()

@@ -11,7 +11,7 @@ use tokio::time::{Instant, sleep, timeout};
 
 use super::{TICK, targets};
 use crate::clock;
-use crate::leader::Reign;
+use crate::leader::LeaderTerm;
 use crate::network::Views;
 use crate::raft::log::Log;
 
@@ -24,29 +24,34 @@ const TRUSTED_WHILE_SILENT: Duration = Duration::from_hours(24);
 
 pub(super) fn decide(
     state: &ClusterState,
-    reign: &Reign,
+    leader_term: &LeaderTerm,
     links: &mut LinkEvaluator,
 ) -> Vec<Command> {
     let now = clock::now();
-    let mut commands = links.decide(state, &reign.network.probes(), now);
-    commands.extend(names::finish_drains(state, reign.network.in_force(), now));
+    let mut commands = links.decide(state, &leader_term.network.probes(), now);
+    commands.extend(names::finish_drains(
+        state,
+        leader_term.network.in_force(),
+        now,
+    ));
     let former = state.network.former_nodes.keys();
-    let gone = former.filter(|node| reign.presence.node_silence(node) >= TRUSTED_WHILE_SILENT);
+    let gone =
+        former.filter(|node| leader_term.presence.node_silence(node) >= TRUSTED_WHILE_SILENT);
     commands.extend(
         gone.map(|node| Command::ChangeNetwork(NetworkChange::ForgetFormerNode(node.clone()))),
     );
     commands
 }
 
-pub(super) async fn issue_views<L: Log>(log: Arc<L>, reign: Arc<Reign>) {
+pub(super) async fn issue_views<L: Log>(log: Arc<L>, leader_term: Arc<LeaderTerm>) {
     let mut newest = log.watch();
     let mut issued = None;
     let passes = async {
         loop {
             // Read the state last, so that no view predates its agent's registration or its own timestamp.
-            let (began, now, agents) = (Instant::now(), clock::now(), reign.network.agents());
+            let (began, now, agents) = (Instant::now(), clock::now(), leader_term.network.agents());
             let state = Arc::clone(&newest.borrow_and_update());
-            let silent = targets::silent_nodes(&state, &reign);
+            let silent = targets::silent_nodes(&state, &leader_term);
             let current = Some((state.version, silent.clone()));
             let is_due = agents.iter().any(|(id, view)| {
                 state.member(id).is_some() && (issued != current || view.is_awaited())
@@ -69,12 +74,12 @@ pub(super) async fn issue_views<L: Log>(log: Arc<L>, reign: Arc<Reign>) {
                 }
                 issued = current;
             }
-            reign.network.note_issued(&state, now, clock::now());
+            leader_term.network.note_issued(&state, now, clock::now());
             sleep(MIN_PAUSE.max(began.elapsed() * PAUSE_FACTOR)).await;
             if let Ok(Err(_)) = timeout(TICK, newest.changed()).await {
                 return;
             }
         }
     };
-    reign.ended.run_until_cancelled(passes).await;
+    leader_term.ended.run_until_cancelled(passes).await;
 }

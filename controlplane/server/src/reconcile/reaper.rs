@@ -10,7 +10,7 @@ use roadstead_core::{ClusterState, Command, Timestamp};
 use tokio::time::Instant;
 
 use crate::clock;
-use crate::leader::Reign;
+use crate::leader::LeaderTerm;
 
 /// Full task scans per retention period. Limited because there may be a million tasks.
 const TASK_SCANS_PER_RETENTION: u32 = 60;
@@ -25,7 +25,7 @@ impl Reaper {
     pub(super) fn decide(
         &mut self,
         state: &ClusterState,
-        reign: &Reign,
+        leader_term: &LeaderTerm,
         retention: Duration,
     ) -> Vec<Command> {
         let (now, expiry) = (clock::now(), clock::now_for_expiry());
@@ -38,7 +38,7 @@ impl Reaper {
             tasks = long_stopped(state, now, retention);
             uploads = roadstead_core::state::document::project::unused_uploads(state, expiry);
         }
-        let silent = |id: &ContainerInstanceId| reign.presence.agent_silence(id) > retention;
+        let silent = |id: &ContainerInstanceId| leader_term.presence.agent_silence(id) > retention;
         let mut commands = forget(state, tasks, now, retention, silent);
         commands.extend(uploads);
         commands.extend(destroy_expired(state, expiry));

@@ -17,16 +17,16 @@ use tracing::warn;
 use super::{SLOW_TICK, propose};
 use crate::clock;
 use crate::effects::automation::authorize;
-use crate::leader::Reign;
+use crate::leader::LeaderTerm;
 use crate::metrics::{MetricQuery, Reader};
 use crate::raft::log::Log;
 use targets::targets;
 use timetable::{Timetable, timetables};
 
-pub(super) async fn run<L: Log>(log: Arc<L>, reign: Arc<Reign>, metrics: Reader) {
+pub(super) async fn run<L: Log>(log: Arc<L>, leader_term: Arc<LeaderTerm>, metrics: Reader) {
     tokio::select! {
         biased;
-        () = reign.ended.cancelled() => {}
+        () = leader_term.ended.cancelled() => {}
         () = repeat(&*log, &metrics) => {}
     }
 }

@@ -13,7 +13,7 @@ use roadstead_core::state::service::{Counts, Deployment, TrafficAnalysis};
 use roadstead_core::{ClusterState, Command, Timestamp};
 
 use super::TICK;
-use crate::leader::Reign;
+use crate::leader::LeaderTerm;
 use crate::{clock, id};
 
 /// State kept between passes during one leader term.
@@ -24,12 +24,16 @@ pub(super) struct Passes {
 }
 
 impl Passes {
-    pub(super) fn decide(&mut self, state: &ClusterState, reign: &Reign) -> Vec<Command> {
+    pub(super) fn decide(
+        &mut self,
+        state: &ClusterState,
+        leader_term: &LeaderTerm,
+    ) -> Vec<Command> {
         let now = clock::now();
         self.resting.wake(state, now);
         self.resting.sweep(now);
         let mut scratch = Scratch::new(state);
-        let mut outside = Edge(reign);
+        let mut outside = Edge(leader_term);
         let mut commands = Vec::new();
         for service in self.turns.choose(state, self.resting.awake(state)) {
             if let Some(prefetch) = deployment::prefetch::begin(state, service, now) {
@@ -45,22 +49,22 @@ impl Passes {
 }
 
 /// Checks every deployment against its alarms and the load balancers' reports.
-pub(super) fn monitor(state: &ClusterState, reign: &Reign) -> Vec<Command> {
+pub(super) fn monitor(state: &ClusterState, leader_term: &LeaderTerm) -> Vec<Command> {
     let now = clock::now();
     let services = state.services.values();
     services
-        .flat_map(|service| deployment::monitor(state, service, now, &mut Edge(reign)))
+        .flat_map(|service| deployment::monitor(state, service, now, &mut Edge(leader_term)))
         .collect()
 }
 
 /// Updates the tasks that wait for a host, and retires the capacity providers that have lost their driver.
 pub(super) fn provisioning(
     state: &ClusterState,
-    reign: &Reign,
+    leader_term: &LeaderTerm,
     policies: &[Policy],
 ) -> Vec<Command> {
     let now = clock::now();
-    let mut commands = host_scaling::queue::decide(state, now, &mut Edge(reign));
+    let mut commands = host_scaling::queue::decide(state, now, &mut Edge(leader_term));
     commands.extend(host_scaling::retire_groups(state, policies, now));
     commands
 }
@@ -73,7 +77,7 @@ fn at_a_tick(rest: Rest, now: Timestamp) -> Rest {
     }
 }
 
-struct Edge<'a>(&'a Reign);
+struct Edge<'a>(&'a LeaderTerm);
 
 impl PassInputs for Edge<'_> {
     fn task_id(&mut self) -> TaskId {

@@ -9,7 +9,7 @@ use std::time::Duration;
 use tokio::task::yield_now;
 use tokio::time::{Instant, sleep};
 
-use crate::leader::Reign;
+use crate::leader::LeaderTerm;
 use crate::raft::log::Log;
 
 /// Pause after waking sessions with this many tasks in total.
@@ -20,8 +20,8 @@ const TASKS_PER_MESSAGE: usize = 10;
 /// of the thread for reports, heartbeats and requests, even on a slow host.
 const PAUSES: (Duration, Duration) = (Duration::from_millis(25), Duration::from_secs(1));
 
-pub(super) async fn wake<L: Log>(log: Arc<L>, reign: Arc<Reign>) {
-    let (mut newest, presence) = (log.watch(), &reign.presence);
+pub(super) async fn wake<L: Log>(log: Arc<L>, leader_term: Arc<LeaderTerm>) {
+    let (mut newest, presence) = (log.watch(), &leader_term.presence);
     // Sessions that opened before this loop started are already queued.
     let mut before = Arc::clone(&newest.borrow());
     let passes = async {
@@ -57,5 +57,5 @@ pub(super) async fn wake<L: Log>(log: Arc<L>, reign: Arc<Reign>) {
             }
         }
     };
-    reign.ended.run_until_cancelled(passes).await;
+    leader_term.ended.run_until_cancelled(passes).await;
 }

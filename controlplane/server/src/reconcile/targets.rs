@@ -4,29 +4,29 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use roadstead_core::id::NodeId;
-use roadstead_core::verdict::Reports;
-use roadstead_core::{ClusterState, Command, verdict};
+use roadstead_core::verdict::{self, Reports};
+use roadstead_core::{ClusterState, Command};
 
 use crate::clock;
-use crate::leader::Reign;
+use crate::leader::LeaderTerm;
 
 /// Load balancers report every second, and one that misses two reports is ignored. A host that fails together with its
 /// load balancer then has its tasks replaced as quickly as any other.
 const SILENT: Duration = Duration::from_millis(2_500);
 
-pub(super) fn decide(state: &ClusterState, reign: &Reign) -> Vec<Command> {
+pub(super) fn decide(state: &ClusterState, leader_term: &LeaderTerm) -> Vec<Command> {
     let reports = Reports {
-        views: reign.presence.views(),
-        silent: silent_nodes(state, reign),
-        names_in_force: reign.network.in_force(),
+        views: leader_term.presence.views(),
+        silent: silent_nodes(state, leader_term),
+        names_in_force: leader_term.network.in_force(),
     };
     verdict::judge(state, &reports, clock::now())
 }
 
-pub(super) fn silent_nodes(state: &ClusterState, reign: &Reign) -> BTreeSet<NodeId> {
+pub(super) fn silent_nodes(state: &ClusterState, leader_term: &LeaderTerm) -> BTreeSet<NodeId> {
     let nodes = state.load_balancer_nodes.keys();
     nodes
-        .filter(|node| reign.presence.node_silence(node) >= SILENT)
+        .filter(|node| leader_term.presence.node_silence(node) >= SILENT)
         .cloned()
         .collect()
 }

@@ -8,12 +8,12 @@ use roadstead_core::state::registry::check_address;
 use roadstead_core::{ClusterState, Rejection};
 
 use super::Registry;
-use crate::error::Refusal;
+use crate::error::ApiError;
 
 impl Registry {
     /// Returns the registry address to put in a caller's image names. `used` is the address that the caller connected
     /// to.
-    pub(crate) async fn address(&self, caller: &Principal, used: &str) -> Result<String, Refusal> {
+    pub(crate) async fn address(&self, caller: &Principal, used: &str) -> Result<String, ApiError> {
         let state = self.node.newest();
         if let Some(address) = &state.registry.settings.address {
             return Ok(address.clone());
@@ -29,7 +29,11 @@ impl Registry {
     }
 
     /// Records the address that a caller pushes to.
-    pub(crate) async fn note_address(&self, caller: &Principal, used: &str) -> Result<(), Refusal> {
+    pub(crate) async fn note_address(
+        &self,
+        caller: &Principal,
+        used: &str,
+    ) -> Result<(), ApiError> {
         let state = self.node.newest();
         match self.believed(&state, caller, used) {
             Some(address) => self.learn(&state, &address).await,
@@ -89,7 +93,7 @@ impl Registry {
             })
     }
 
-    async fn learn(&self, state: &ClusterState, address: &str) -> Result<(), Refusal> {
+    async fn learn(&self, state: &ClusterState, address: &str) -> Result<(), ApiError> {
         if !state.registry.settings.addresses.contains(address) {
             self.configure(|settings| {
                 settings.addresses.insert(address.to_owned());

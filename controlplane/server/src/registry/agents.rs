@@ -29,7 +29,7 @@ use super::Registry;
 use super::sources::Host;
 use crate::access::caller;
 use crate::clock;
-use crate::error::Refusal;
+use crate::error::ApiError;
 
 #[derive(Debug, Clone)]
 pub(crate) struct AgentRegistryService(pub(crate) Arc<Registry>);
@@ -66,7 +66,7 @@ impl AgentRegistryService {
             name: written,
             platform,
         }: ResolveImageRequest,
-    ) -> Result<Option<Digest>, Refusal> {
+    ) -> Result<Option<Digest>, ApiError> {
         let state = self.0.node.read().await?;
         let Some(name) = state.registry.settings.served_image(&written) else {
             return Ok(None);
@@ -116,7 +116,7 @@ impl AgentRegistryService {
     }
 
     /// Blobs are immutable, so a stale read is fine if it finds the blob.
-    async fn blob(&self, digest: &str) -> Result<(Digest, Blob), Refusal> {
+    async fn blob(&self, digest: &str) -> Result<(Digest, Blob), ApiError> {
         let (digest, mut state) = (digest.parse()?, self.0.node.newest());
         if state.registry.blob(&digest).is_err() {
             state = self.0.node.read().await?;
@@ -161,7 +161,7 @@ impl ImageSources for AgentRegistryService {
                 digest: digest.map(|digest| digest.to_string()),
             })),
             // After any other cache error, the agent falls back to the upstream registry.
-            Err(Refusal::Rejected(Rejection {
+            Err(ApiError::Rejected(Rejection {
                 exception: Exception::OperationNotPermitted,
                 message,
                 ..

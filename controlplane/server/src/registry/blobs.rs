@@ -16,7 +16,7 @@ use tokio::time::timeout;
 use super::manifest::Manifest;
 use super::{Registry, unavailable};
 use crate::disk;
-use crate::error::Refusal;
+use crate::error::ApiError;
 
 /// Roughly ECR's limit.
 const MAX_BLOB_SIZE: u64 = 50 << 30;
@@ -25,7 +25,7 @@ const READ_IDLE_TIMEOUT: Duration = Duration::from_secs(30);
 
 impl Registry {
     /// Stores a draft as a blob that survives the loss of this server.
-    pub(super) async fn keep(&self, draft: Draft) -> Result<Digest, Refusal> {
+    pub(super) async fn keep(&self, draft: Draft) -> Result<Digest, ApiError> {
         let (digest, size) = (Digest::of_hex(&draft.hex)?, draft.size);
         let state = self
             .change(RegistryChange::ReserveBlob {
@@ -60,7 +60,7 @@ impl Registry {
     }
 
     /// Like `keep`, for bytes in memory.
-    pub(crate) async fn keep_bytes(&self, bytes: Bytes) -> Result<Digest, Refusal> {
+    pub(crate) async fn keep_bytes(&self, bytes: Bytes) -> Result<Digest, ApiError> {
         let draft = self
             .receive(bytes.len() as u64, stream::iter([Ok(bytes)]).boxed())
             .await?;
@@ -72,7 +72,7 @@ impl Registry {
         &self,
         mut draft: Draft,
         expected: &Digest,
-    ) -> Result<Draft, Refusal> {
+    ) -> Result<Draft, ApiError> {
         if expected.is_sha512() {
             if self.node.has_member_before_format(12) {
                 return Err(Rejection::invalid(
@@ -89,7 +89,7 @@ impl Registry {
         Ok(draft)
     }
 
-    pub(super) async fn keep_manifest(&self, manifest: &Manifest) -> Result<Digest, Refusal> {
+    pub(super) async fn keep_manifest(&self, manifest: &Manifest) -> Result<Digest, ApiError> {
         let draft = self
             .receive(
                 manifest.bytes.len() as u64,
@@ -101,7 +101,7 @@ impl Registry {
     }
 
     /// Writes at most `size` bytes into a draft.
-    pub(super) async fn receive(&self, size: u64, chunks: Chunks) -> Result<Draft, Refusal> {
+    pub(super) async fn receive(&self, size: u64, chunks: Chunks) -> Result<Draft, ApiError> {
         check_size(size)?;
         self.check_room(size)?;
         let (mut left, directory) = (size, self.config.data_dir.clone());
@@ -130,7 +130,7 @@ impl Registry {
         blob: &BlobId,
         size: u64,
         from: Vec<Location>,
-    ) -> Result<(), Refusal> {
+    ) -> Result<(), ApiError> {
         let draft = self
             .receive(size, self.read_from(blob.clone(), 0..size, from))
             .await?;
@@ -183,7 +183,7 @@ impl Registry {
         self: &Arc<Self>,
         state: &ClusterState,
         digest: &Digest,
-    ) -> Result<Bytes, Refusal> {
+    ) -> Result<Bytes, ApiError> {
         let blob = state.registry.blob(digest)?;
         let chunks: Result<Vec<_>, _> = self.read(digest, blob, 0..blob.size).try_collect().await;
         Ok(chunks
@@ -232,7 +232,7 @@ impl Registry {
         }
     }
 
-    async fn commit(&self, draft: Draft, blob: &BlobId) -> Result<(), Refusal> {
+    async fn commit(&self, draft: Draft, blob: &BlobId) -> Result<(), ApiError> {
         self.disk
             .commit(draft, &blob.to_string())
             .await

@@ -24,7 +24,7 @@ use tracing::{info, warn};
 use super::manifest::Manifest;
 use super::{Registry, unavailable};
 use crate::clock;
-use crate::error::Refusal;
+use crate::error::ApiError;
 use crate::store::document;
 
 /// The timeout for a manifest request, including its token. On timeout, the cached image is served.
@@ -57,7 +57,7 @@ impl Registry {
         self: &Arc<Self>,
         state: Arc<ClusterState>,
         name: &ImageName,
-    ) -> Result<Arc<ClusterState>, Refusal> {
+    ) -> Result<Arc<ClusterState>, ApiError> {
         let Some((rule, path)) = state.registry.settings.cache_rule(&name.repository) else {
             return Ok(state);
         };
@@ -81,7 +81,7 @@ impl Registry {
         &self,
         state: &ClusterState,
         rule: &CacheRule,
-    ) -> Result<RegistryAuth, Refusal> {
+    ) -> Result<RegistryAuth, ApiError> {
         let Some(secret) = &rule.secret else {
             return Ok(RegistryAuth::Anonymous);
         };
@@ -94,7 +94,7 @@ impl Registry {
         name: &ImageName,
         rule: &CacheRule,
         path: &str,
-    ) -> Result<impl Future<Output = Result<(), Fault>> + use<>, Refusal> {
+    ) -> Result<impl Future<Output = Result<(), Fault>> + use<>, ApiError> {
         let (mut imports, key) = (
             self.imports.lock(),
             (name.repository.clone(), name.reference.clone()),
@@ -137,7 +137,7 @@ impl Registry {
         name: &ImageName,
         rule: &CacheRule,
         path: String,
-    ) -> Result<(), Refusal> {
+    ) -> Result<(), ApiError> {
         let (state, new) = (
             self.node.newest(),
             Repository::new(&name.repository, clock::now())?,
@@ -194,7 +194,7 @@ impl Registry {
         repository: &str,
         digest: Digest,
         size: u64,
-    ) -> Result<(), Refusal> {
+    ) -> Result<(), ApiError> {
         // Fetch the blob even if another repository has it: knowing a digest does not grant access.
         let state = self.node.newest();
         if state
@@ -231,7 +231,7 @@ fn cached(state: &ClusterState, name: &ImageName) -> Option<Digest> {
 }
 
 impl Upstream {
-    async fn connect(rule: &CacheRule, auth: RegistryAuth, path: String) -> Result<Self, Refusal> {
+    async fn connect(rule: &CacheRule, auth: RegistryAuth, path: String) -> Result<Self, ApiError> {
         let transport = if rule.upstream.starts_with("http://") {
             Transport::Http
         } else {
@@ -243,7 +243,7 @@ impl Upstream {
         Ok(Self { repository, name })
     }
 
-    async fn resolve(&self, reference: &Reference) -> Result<Digest, Refusal> {
+    async fn resolve(&self, reference: &Reference) -> Result<Digest, ApiError> {
         let tag = match reference {
             Reference::Digest(digest) => return Ok(digest.clone()),
             Reference::Tag(tag) => tag,
@@ -259,7 +259,7 @@ impl Upstream {
         Ok(digest.parse()?)
     }
 
-    async fn manifest(&self, digest: &Digest) -> Result<Manifest, Refusal> {
+    async fn manifest(&self, digest: &Digest) -> Result<Manifest, ApiError> {
         let remote = request(&self.name, self.repository.manifest(&digest.to_string())).await?;
         let mut manifest =
             Manifest::parse(remote.content.into(), None)?.with_algorithm_of(digest)?;
@@ -271,14 +271,14 @@ impl Upstream {
 async fn request<T>(
     name: &str,
     request: impl Future<Output = Result<T, RepositoryError>>,
-) -> Result<T, Refusal> {
+) -> Result<T, ApiError> {
     timeout(MANIFEST_DEADLINE, Box::pin(request))
         .await
         .map_err(|_| unavailable(format!("cannot pull {name}: the request timed out")))?
         .map_err(|error| failure(name, &error))
 }
 
-fn failure(name: &str, error: &RepositoryError) -> Refusal {
+fn failure(name: &str, error: &RepositoryError) -> ApiError {
     let message = format!("cannot pull {name}: {:.500}", with_causes(error));
     if error.is_rejection() {
         Rejection::new(Exception::ImageNotFoundException, message).into()

@@ -13,7 +13,7 @@ use tokio::time::{sleep, timeout};
 
 use super::signature::{self, Keys};
 use super::{Registry, blocking};
-use crate::error::Refusal;
+use crate::error::ApiError;
 
 const SCAN_DEADLINE: Duration = Duration::from_mins(10);
 const SCAN_POLL_INTERVAL: Duration = Duration::from_millis(200);
@@ -27,7 +27,7 @@ impl Registry {
         state: &Arc<ClusterState>,
         name: &str,
         digest: &Digest,
-    ) -> Result<(), Refusal> {
+    ) -> Result<(), ApiError> {
         let (keys, refused) = (
             Repository::find(state, name)?.signing_keys,
             state.registry.settings.refused_severity,
@@ -43,12 +43,12 @@ impl Registry {
             return Ok(());
         }
         let refuse = |why: String| {
-            Refusal::from(Rejection::new(
+            ApiError::from(Rejection::new(
                 Exception::OperationNotPermitted,
                 format!("image {name}@{digest} may not start: {why}"),
             ))
         };
-        let untold = |refusal: Refusal| refuse(refusal.into_message());
+        let untold = |refusal: ApiError| refuse(refusal.into_message());
         if let Some(keys) = keys
             && !self
                 .is_signed(state, name, digest, &Keys::parse(&keys)?)
@@ -75,7 +75,7 @@ impl Registry {
         Ok(())
     }
 
-    async fn finished_scan(&self, repository: &str, digest: &Digest) -> Result<Scan, Refusal> {
+    async fn finished_scan(&self, repository: &str, digest: &Digest) -> Result<Scan, ApiError> {
         loop {
             match self
                 .ask_for_scan(&self.node.newest(), repository, digest, false)
@@ -94,7 +94,7 @@ impl Registry {
         repository: &str,
         digest: &Digest,
         keys: &Keys,
-    ) -> Result<bool, Refusal> {
+    ) -> Result<bool, ApiError> {
         let contents = state.repository(repository)?;
         let mut attached = Vec::new();
         for image in [digest].into_iter().chain(contents.indexes_of(digest)) {

@@ -12,7 +12,7 @@ use roadstead_core::{ClusterState, Exception, Rejection};
 use super::Registry;
 use super::manifest::{self, Manifest};
 use crate::clock;
-use crate::error::Refusal;
+use crate::error::ApiError;
 
 impl Registry {
     /// Stores a manifest pushed by a client.
@@ -22,7 +22,7 @@ impl Registry {
         repository: &str,
         reference: &Reference,
         manifest: &Manifest,
-    ) -> Result<(), Refusal> {
+    ) -> Result<(), ApiError> {
         self.put_image(state, &for_push(state, repository)?, reference, manifest)
             .await
     }
@@ -33,7 +33,7 @@ impl Registry {
         state: &ClusterState,
         repository: &str,
         digest: &Digest,
-    ) -> Result<(), Refusal> {
+    ) -> Result<(), ApiError> {
         for_push(state, repository)?;
         self.change(RepositoryChange::Link(digest.clone()).of(repository))
             .await
@@ -47,7 +47,7 @@ impl Registry {
         state: &ClusterState,
         repository: &str,
         digest: &Digest,
-    ) -> Result<u64, Refusal> {
+    ) -> Result<u64, ApiError> {
         let contents = state.repository(repository)?;
         let size = self.reachable(state, &contents, digest)?.size;
         if contents.links[digest]
@@ -84,7 +84,7 @@ impl Registry {
         self: &Arc<Self>,
         state: &ClusterState,
         digest: &Digest,
-    ) -> Result<Manifest, Refusal> {
+    ) -> Result<Manifest, ApiError> {
         Ok(
             Manifest::parse(self.read_whole(state, digest).await?, None)?
                 .with_algorithm_of(digest)?,
@@ -97,7 +97,7 @@ impl Registry {
         repository: &Repository,
         reference: &Reference,
         manifest: &Manifest,
-    ) -> Result<(), Refusal> {
+    ) -> Result<(), ApiError> {
         let tag = match reference {
             Reference::Tag(tag) => Some(tag.clone()),
             Reference::Digest(digest) if *digest == manifest.digest => None,

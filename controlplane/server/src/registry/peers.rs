@@ -25,7 +25,7 @@ use tonic::transport::Channel;
 use tonic::{Code, Request, Response, Status};
 
 use super::{Registry, unavailable};
-use crate::error::{EXCEPTION_METADATA, Refusal};
+use crate::error::{ApiError, EXCEPTION_METADATA};
 
 const ANSWER_DEADLINE: Duration = Duration::from_secs(5);
 /// The base timeout for a copy. Each MiB adds one second.
@@ -44,9 +44,9 @@ impl Peers {
     }
 
     /// Removes the members that have been unreachable for at least the given time.
-    pub(super) fn present(&self, mut members: BTreeSet<u64>, patience: Duration) -> BTreeSet<u64> {
+    pub(super) fn present(&self, mut members: BTreeSet<u64>, max_wait: Duration) -> BTreeSet<u64> {
         let away = self.away_since.lock();
-        members.retain(|id| away.get(id).is_none_or(|since| since.elapsed() < patience));
+        members.retain(|id| away.get(id).is_none_or(|since| since.elapsed() < max_wait));
         members
     }
 
@@ -90,7 +90,7 @@ impl Registry {
         &self,
         digest: &Digest,
         blob: &Blob,
-    ) -> Result<Option<u64>, Refusal> {
+    ) -> Result<Option<u64>, ApiError> {
         let voters = self
             .node
             .members()
@@ -177,7 +177,7 @@ impl Registry {
         &self,
         id: u64,
         request: ContinueUploadRequest,
-    ) -> Result<u64, Refusal> {
+    ) -> Result<u64, ApiError> {
         let answer = async { self.peer(id).await?.continue_upload(request).await }.await;
         answer
             .map(|answer| answer.into_inner().size)
@@ -302,7 +302,7 @@ impl BlobCopies for PeerRegistryService {
     }
 }
 
-fn blob_id(name: &str) -> Result<BlobId, Refusal> {
+fn blob_id(name: &str) -> Result<BlobId, ApiError> {
     Ok(BlobId::parse(name)
         .ok_or_else(|| Rejection::invalid(format!("{name} does not name a blob")))?)
 }

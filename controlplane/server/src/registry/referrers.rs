@@ -8,7 +8,7 @@ use serde::Serialize;
 
 use super::Registry;
 use super::manifest::{Annotations, MAX_MANIFEST_BYTES};
-use crate::error::Refusal;
+use crate::error::ApiError;
 
 const MAX_PAGE_LENGTH: usize = 100;
 
@@ -43,7 +43,7 @@ impl Registry {
         state: &ClusterState,
         contents: &Contents,
         wanted: Referrers<'_>,
-    ) -> Result<(Vec<Referrer>, Option<Digest>), Refusal> {
+    ) -> Result<(Vec<Referrer>, Option<Digest>), ApiError> {
         let (after, most) = (
             wanted
                 .after

@@ -20,7 +20,7 @@ use tokio_util::io::SyncIoBridge;
 
 use super::{Registry, blocking, unavailable};
 use crate::clock;
-use crate::error::Refusal;
+use crate::error::ApiError;
 
 const TICK: Duration = Duration::from_millis(500);
 /// The retry delay for an image whose blobs cannot be read.
@@ -38,7 +38,7 @@ type CachedAdvisories = Option<(Digest, Arc<Advisories>)>;
 
 impl Registry {
     /// Replaces the advisories of a release, and returns its name.
-    pub(crate) async fn put_advisories(&self, encoded: bytes::Bytes) -> Result<String, Refusal> {
+    pub(crate) async fn put_advisories(&self, encoded: bytes::Bytes) -> Result<String, ApiError> {
         let advisories = decode(encoded.clone()).await?;
         let (release, count) = (advisories.release().to_owned(), advisories.count() as u64);
         let digest = self.keep_bytes(encoded).await?;
@@ -59,7 +59,7 @@ impl Registry {
         repository: &str,
         digest: &Digest,
         retry: bool,
-    ) -> Result<Scan, Refusal> {
+    ) -> Result<Scan, ApiError> {
         let contents = state.repository(repository)?;
         match &contents.image(&digest.clone().into())?.1.scan {
             Some(Scan::Failed(_)) if retry => {}
@@ -84,7 +84,7 @@ impl Registry {
         self: &Arc<Self>,
         state: &ClusterState,
         scan: &Scan,
-    ) -> Result<Vec<Finding>, Refusal> {
+    ) -> Result<Vec<Finding>, ApiError> {
         match scan.report() {
             Some(report) => Ok(self.report(state, report).await?.findings),
             None => Ok(Vec::new()),
@@ -117,7 +117,7 @@ impl Registry {
     async fn scan_all(
         self: &Arc<Self>,
         failed: &mut BTreeMap<Digest, Instant>,
-    ) -> Result<(), Refusal> {
+    ) -> Result<(), ApiError> {
         let mut loaded = None;
         while self.leads() {
             let state = self.node.newest();
@@ -151,7 +151,7 @@ impl Registry {
         state: &ClusterState,
         image: &Image,
         loaded: &mut CachedAdvisories,
-    ) -> Result<Scan, Refusal> {
+    ) -> Result<Scan, ApiError> {
         if !image.is_runnable {
             return Ok(Scan::Failed("it is no image of a container".to_owned()));
         }
@@ -204,7 +204,7 @@ impl Registry {
         self: &Arc<Self>,
         state: &ClusterState,
         image: &Image,
-    ) -> Result<Result<Option<Inventory>, ScanError>, Refusal> {
+    ) -> Result<Result<Option<Inventory>, ScanError>, ApiError> {
         if let Some(report) = image.scan.as_ref().and_then(Scan::report) {
             return Ok(Ok(Some(self.report(state, report).await?.inventory)));
         }
@@ -238,7 +238,7 @@ impl Registry {
         self: &Arc<Self>,
         state: &ClusterState,
         digest: &Digest,
-    ) -> Result<Report, Refusal> {
+    ) -> Result<Report, ApiError> {
         let bytes = self.read_whole(state, digest).await?;
         blocking(move || serde_json::from_slice(&bytes))
             .await?
@@ -269,7 +269,7 @@ fn next(
     Some((name.clone(), digest.clone(), Arc::clone(image)))
 }
 
-async fn decode(encoded: bytes::Bytes) -> Result<Advisories, Refusal> {
+async fn decode(encoded: bytes::Bytes) -> Result<Advisories, ApiError> {
     Ok(blocking(move || Advisories::decode(&encoded))
         .await?
         .map_err(|error| Rejection::invalid(with_causes(&error)))?)

@@ -10,7 +10,7 @@ use roadstead_store::blobs::{AccessKey, Bucket};
 use serde::de::DeserializeOwned;
 
 use super::Registry;
-use crate::error::Refusal;
+use crate::error::ApiError;
 use crate::sealing;
 
 /// The most recently opened bucket, cached to reuse its connections.
@@ -23,7 +23,7 @@ impl Registry {
         state: &ClusterState,
         name: &str,
         members: &str,
-    ) -> Result<T, Refusal> {
+    ) -> Result<T, ApiError> {
         let found = state
             .find_secret(name)
             .and_then(|secret| Some((secret, secret.staged(CURRENT)?)));
@@ -54,7 +54,7 @@ impl Registry {
         &self,
         state: &ClusterState,
         secret: &str,
-    ) -> Result<Option<AccessKey>, Refusal> {
+    ) -> Result<Option<AccessKey>, ApiError> {
         if secret.is_empty() {
             return Ok(None);
         }
@@ -87,7 +87,7 @@ impl Registry {
     }
 
     /// Returns the registry's bucket, if it has one.
-    pub(super) async fn bucket(&self) -> Result<Option<Bucket>, Refusal> {
+    pub(super) async fn bucket(&self) -> Result<Option<Bucket>, ApiError> {
         let state = self.node.newest();
         match &state.registry.settings.bucket {
             Some(settings) => self.open_bucket(&state, settings).await.map(Some),
@@ -100,7 +100,7 @@ impl Registry {
         &self,
         state: &ClusterState,
         settings: &BucketSettings,
-    ) -> Result<(), Refusal> {
+    ) -> Result<(), ApiError> {
         const PROBE: &str = "probe";
         self.check_bucket_credentials(&settings.url, &settings.secret)
             .await?;
@@ -123,7 +123,7 @@ impl Registry {
         &self,
         state: &ClusterState,
         settings: &BucketSettings,
-    ) -> Result<Bucket, Refusal> {
+    ) -> Result<Bucket, ApiError> {
         let key = self.bucket_key(state, &settings.secret).await?;
         let mut open = self.bucket.lock();
         if let Some((.., bucket)) = open
@@ -147,7 +147,7 @@ impl Registry {
     }
 }
 
-fn unusable(settings: &BucketSettings, error: &std::io::Error) -> Refusal {
+fn unusable(settings: &BucketSettings, error: &std::io::Error) -> ApiError {
     Rejection::invalid(format!(
         "Bucket {} cannot be used: {}",
         bucket_url::public(&settings.url),

@@ -18,7 +18,7 @@ use tracing::{info, warn};
 
 use super::{Registry, blocking, command, unavailable};
 use crate::clock;
-use crate::error::Refusal;
+use crate::error::ApiError;
 use crate::raft::log::Leadership;
 use crate::registry::lifecycle::lifecycle_policy;
 use crate::store::document;
@@ -57,7 +57,7 @@ impl Registry {
     }
 
     /// Lists the registry problems visible to this server.
-    pub(crate) async fn problems(&self) -> Result<Vec<String>, Refusal> {
+    pub(crate) async fn problems(&self) -> Result<Vec<String>, ApiError> {
         let (state, members) = (self.node.newest(), self.members());
         let (count, present) = (members.len(), self.peers.present(members, Duration::ZERO));
         let mut problems =
@@ -73,7 +73,7 @@ impl Registry {
     }
 
     /// Rejects the removal of a reachable server that holds the only copy of a blob.
-    pub(crate) async fn check_can_spare(&self, id: u64) -> Result<(), Refusal> {
+    pub(crate) async fn check_can_spare(&self, id: u64) -> Result<(), ApiError> {
         let Some(state) = self.used().await?.filter(|_| self.members().len() > 1) else {
             return Ok(());
         };
@@ -89,7 +89,7 @@ count => Err(Rejection::client(format!("Server {id} has the only copy of {count}
         matches!(self.node.leadership(), Leadership::Here { .. })
     }
 
-    async fn repeat<Pass: Future<Output = Result<(), Refusal>>>(
+    async fn repeat<Pass: Future<Output = Result<(), ApiError>>>(
         &self,
         job: &'static str,
         pause: fn(&RegistrySettings) -> Duration,
@@ -108,14 +108,14 @@ count => Err(Rejection::client(format!("Server {id} has the only copy of {count}
     }
 
     /// Records the outcome of a pass, and logs a failure if it is new.
-    pub(super) fn note(&self, job: &'static str, outcome: Result<(), Refusal>) {
+    pub(super) fn note(&self, job: &'static str, outcome: Result<(), ApiError>) {
         let mut troubles = self.troubles.lock();
         let before = troubles.remove(job);
         // `ctl status` already reports loss of quorum.
         if let Some(reason) = outcome
             .err()
-            .filter(|refusal| !matches!(refusal, Refusal::Raft(_)))
-            .map(Refusal::into_message)
+            .filter(|refusal| !matches!(refusal, ApiError::Raft(_)))
+            .map(ApiError::into_message)
         {
             if before.as_ref() != Some(&reason) {
                 warn!(reason, "the registry cannot {job}; trying again");
@@ -125,14 +125,14 @@ count => Err(Rejection::client(format!("Server {id} has the only copy of {count}
     }
 
     /// Returns a state with every acknowledged write, unless the registry has never had a blob.
-    async fn used(&self) -> Result<Option<Arc<ClusterState>>, Refusal> {
+    async fn used(&self) -> Result<Option<Arc<ClusterState>>, ApiError> {
         if self.node.newest().registry.generation == 0 {
             return Ok(None);
         }
         Ok(Some(self.node.read().await?))
     }
 
-    async fn tidy_disk(&self) -> Result<(), Refusal> {
+    async fn tidy_disk(&self) -> Result<(), ApiError> {
         let failed = |error| self.cannot("use its directory of blobs", &error);
         self.disk
             .remove_abandoned(ABANDONED_AFTER)
@@ -150,11 +150,11 @@ count => Err(Rejection::client(format!("Server {id} has the only copy of {count}
         {
             self.disk.remove(&file).await.map_err(failed)?;
         }
-        self.note("take images", self.check_room(0).map_err(Refusal::from));
+        self.note("take images", self.check_room(0).map_err(ApiError::from));
         Ok(())
     }
 
-    async fn tidy_bucket(&self) -> Result<(), Refusal> {
+    async fn tidy_bucket(&self) -> Result<(), ApiError> {
         let Some(bucket) = self.bucket().await?.filter(|_| self.leads()) else {
             return Ok(());
         };
@@ -173,7 +173,7 @@ count => Err(Rejection::client(format!("Server {id} has the only copy of {count}
         state: Arc<ClusterState>,
         location: Location,
         files: Vec<(String, u64)>,
-    ) -> Result<Vec<String>, Refusal> {
+    ) -> Result<Vec<String>, ApiError> {
         let decide = blocking(move || {
             let files = files
                 .into_iter()
@@ -190,7 +190,7 @@ count => Err(Rejection::client(format!("Server {id} has the only copy of {count}
         Ok(superfluous)
     }
 
-    async fn repair(self: &Arc<Self>) -> Result<(), Refusal> {
+    async fn repair(self: &Arc<Self>) -> Result<(), ApiError> {
         let Some(state) = self.used().await? else {
             return Ok(());
         };
@@ -210,7 +210,7 @@ count => Err(Rejection::client(format!("Server {id} has the only copy of {count}
         outcome
     }
 
-    async fn copy(self: &Arc<Self>, id: BlobId) -> Result<(), Refusal> {
+    async fn copy(self: &Arc<Self>, id: BlobId) -> Result<(), ApiError> {
         let Some(blob) = self.node.newest().registry.blobs.get(&id.digest).cloned() else {
             return Ok(());
         };
@@ -231,7 +231,7 @@ count => Err(Rejection::client(format!("Server {id} has the only copy of {count}
         .await
     }
 
-    async fn collect(&self) -> Result<(), Refusal> {
+    async fn collect(&self) -> Result<(), ApiError> {
         if !self.leads() {
             return Ok(());
         }
@@ -259,7 +259,7 @@ count => Err(Rejection::client(format!("Server {id} has the only copy of {count}
                 copies::of_former_members(&state.registry, &members),
                 garbage::collect(&state, &policies, clock::now_for_expiry()),
             ];
-            Ok::<_, Refusal>((changes.concat(), outcome))
+            Ok::<_, ApiError>((changes.concat(), outcome))
         });
         let (changes, outcome) = decide.await??;
         for change in &changes {
@@ -275,7 +275,7 @@ count => Err(Rejection::client(format!("Server {id} has the only copy of {count}
     }
 
     /// Proposes a pass's changes. A rejected change was stale, and the next pass recomputes it.
-    async fn change_all(&self, changes: Vec<RegistryChange>) -> Result<(), Refusal> {
+    async fn change_all(&self, changes: Vec<RegistryChange>) -> Result<(), ApiError> {
         for some in changes.chunks(CHANGES_AT_ONCE) {
             self.node
                 .propose(some.iter().cloned().map(command).collect())

@@ -12,7 +12,7 @@ use roadstead_store::blobs::{Appended, sha256};
 use super::Registry;
 use super::blobs::check_size;
 use super::images::for_push;
-use crate::error::Refusal;
+use crate::error::ApiError;
 use crate::id;
 
 /// An upload to one repository, on this server or another.
@@ -31,7 +31,7 @@ impl Registry {
         &'a self,
         state: &ClusterState,
         repository: &'a str,
-    ) -> Result<Upload<'a>, Refusal> {
+    ) -> Result<Upload<'a>, ApiError> {
         for_push(state, repository)?;
         self.check_room(0)?;
         let (server, mut id) = (self.node.id(), id::request());
@@ -54,7 +54,7 @@ impl Registry {
         &'a self,
         repository: &'a str,
         id: &str,
-    ) -> Result<Upload<'a>, Refusal> {
+    ) -> Result<Upload<'a>, ApiError> {
         let server = self
             .members()
             .into_iter()
@@ -71,20 +71,20 @@ impl Registry {
 
 impl Upload<'_> {
     /// Appends data and returns the new size. If given, `offset` must equal the current size.
-    pub(crate) async fn append(&self, offset: Option<u64>, data: Vec<u8>) -> Result<u64, Refusal> {
+    pub(crate) async fn append(&self, offset: Option<u64>, data: Vec<u8>) -> Result<u64, ApiError> {
         self.step(Step::Append(UploadChunk { offset, data })).await
     }
 
     /// Commits the upload as a blob in its repository.
-    pub(crate) async fn finish(&self, digest: &Digest) -> Result<(), Refusal> {
+    pub(crate) async fn finish(&self, digest: &Digest) -> Result<(), ApiError> {
         self.step(Step::Finish(digest.to_string())).await.map(drop)
     }
 
-    pub(crate) async fn cancel(&self) -> Result<(), Refusal> {
+    pub(crate) async fn cancel(&self) -> Result<(), ApiError> {
         self.step(Step::Cancel(true)).await.map(drop)
     }
 
-    async fn step(&self, step: Step) -> Result<u64, Refusal> {
+    async fn step(&self, step: Step) -> Result<u64, ApiError> {
         if self.server == self.registry.node.id() {
             return Box::pin(self.step_here(step)).await;
         }
@@ -97,7 +97,7 @@ impl Upload<'_> {
     }
 
     /// Runs a step on the local file and returns its new size.
-    pub(super) async fn step_here(&self, step: Step) -> Result<u64, Refusal> {
+    pub(super) async fn step_here(&self, step: Step) -> Result<u64, ApiError> {
         let (registry, file, failed) = (self.registry, self.file(), |error| self.failed(&error));
         match step {
             Step::Append(UploadChunk { offset, data }) => match registry
@@ -140,7 +140,7 @@ impl Upload<'_> {
         sha256(format!("{} {}", self.repository, self.id).as_bytes())
     }
 
-    fn failed(&self, error: &io::Error) -> Refusal {
+    fn failed(&self, error: &io::Error) -> ApiError {
         if error.kind() == io::ErrorKind::NotFound {
             unknown()
         } else {
@@ -153,7 +153,7 @@ fn prefix(server: u64) -> String {
     format!("{:08x}", server & u64::from(u32::MAX))
 }
 
-fn unknown() -> Refusal {
+fn unknown() -> ApiError {
     Rejection::new(
         Exception::UploadNotFoundException,
         "The repository has no such upload, or it has ended; begin a new one.",

@@ -37,7 +37,7 @@ pub(crate) fn start(
         metrics: metrics.reader(),
         webhooks: sealed_url::Client::new(&sealing),
     };
-    let reigns = reconcile::follow(node, config, dependencies, tasks, stop.clone());
+    let leader_terms = reconcile::follow(node, config, dependencies, tasks, stop.clone());
     let registry = Arc::new(Registry::new(node, &sealing, config, stop.clone()));
     let services = Services {
         config: Arc::clone(config),
@@ -46,7 +46,7 @@ pub(crate) fn start(
             node, config, &sealing, &registry, &metrics,
         )),
         registry,
-        hosts: Arc::new(Hosts::new(node, &reigns, config, stop.clone())),
+        hosts: Arc::new(Hosts::new(node, &leader_terms, config, stop.clone())),
         issuers: Issuers::default(),
         aws_roles: Arc::new(AwsRoles::new(&config.aws_client, &sealing)),
         log_relay: LogRelay::default(),
@@ -56,10 +56,17 @@ pub(crate) fn start(
         unreadable: parking_lot::Mutex::default(),
         stop: stop.clone(),
         metrics,
-        reigns,
+        leader_terms,
         sealing,
     };
-    reconcile::capacity::spawn(node, config, &services.hosts, &services.reigns, tasks, stop);
+    reconcile::capacity::spawn(
+        node,
+        config,
+        &services.hosts,
+        &services.leader_terms,
+        tasks,
+        stop,
+    );
     let api = Api::new(node, services);
     for job in jobs(&api) {
         tasks.spawn(job);
@@ -71,7 +78,7 @@ fn jobs(api: &Api) -> [BoxFuture<'static, ()>; 13] {
     let Services {
         config,
         sealing,
-        reigns,
+        leader_terms,
         audit,
         logs,
         metrics,
@@ -91,13 +98,13 @@ fn jobs(api: &Api) -> [BoxFuture<'static, ()>; 13] {
         let api = observer.clone();
         Box::pin(async move { problems::observe(&api).await })
     });
-    let orders = acme::Orders::new(Store::new(node, None), sealing, reigns);
+    let orders = acme::Orders::new(Store::new(node, None), sealing, leader_terms);
     let resume = resumption
         .clone()
         .run(Arc::clone(node), Arc::clone(hosts), Arc::clone(config));
     let (sealing, stop_sealing) = (Arc::clone(sealing), stop.clone());
     [
-        Box::pin(Arc::clone(metrics).run(reigns.clone(), stop.clone())),
+        Box::pin(Arc::clone(metrics).run(leader_terms.clone(), stop.clone())),
         Box::pin(Arc::clone(registry).run()),
         Box::pin(orders.run(stop.clone())),
         Box::pin(Arc::clone(audit).run(config.audit_destination.clone(), stop.clone())),

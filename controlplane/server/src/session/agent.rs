@@ -14,9 +14,10 @@ use roadstead_core::state::join::Role;
 use roadstead_proto::agent::agent_message::Message;
 use roadstead_proto::agent::agent_session_server::AgentSession;
 use roadstead_proto::agent::{
-    AgentInstruction, AgentMessage, ContainerRequest, ContainerResponse, KeepLogsRequest,
-    KeepLogsResponse, ListNeededImagesRequest, ListNeededImagesResponse, LogPush, NetworkReport,
-    PushLogsResponse, ReportUsageRequest, ReportUsageResponse,
+    AgentInstruction, AgentMessage, ContainerRequest, ContainerResponse, CopyRecord,
+    GetVolumeJobRequest, KeepLogsRequest, KeepLogsResponse, ListNeededImagesRequest,
+    ListNeededImagesResponse, LogPush, NetworkReport, PushLogsResponse, RenewLeasesRequest,
+    RenewLeasesResponse, ReportUsageRequest, ReportUsageResponse, VolumeJobSpec,
 };
 use roadstead_proto::stream::{ToAgent, ToClient};
 use tokio::sync::mpsc;
@@ -26,24 +27,19 @@ use tokio_util::sync::CancellationToken;
 use tonic::{Request, Response, Status, Streaming};
 use tracing::{info, warn};
 
+use super::agent_volumes::{self, VolumeKeys};
 use super::{Half, LogRelay, StreamRelay, agent_convert};
 use crate::access::aws_roles::AwsRoles;
 use crate::access::caller;
 use crate::container_logs::ContainerLogs;
-use crate::error;
-use crate::leader::Reigns;
+use crate::leader::LeaderTerms;
 use crate::metrics::UsageRelay;
 use crate::raft::Node;
 use crate::raft::log::Log;
 use crate::sealing::Sealing;
 use crate::session::agent_secrets::SecretSources;
-use crate::{clock, network};
+use crate::{clock, error, network};
 use open::Session;
-
-use super::agent_volumes::{self, VolumeKeys};
-use roadstead_proto::agent::{
-    CopyRecord, GetVolumeJobRequest, RenewLeasesRequest, RenewLeasesResponse, VolumeJobSpec,
-};
 
 /// Capacity of each agent's instruction queue.
 const QUEUE: usize = 16;
@@ -58,7 +54,7 @@ pub(crate) trait ContainerRequests: std::fmt::Debug + Send + Sync {
 #[derive(Debug)]
 pub(crate) struct Agents<L = Node> {
     log: Arc<L>,
-    reigns: Reigns<L>,
+    leader_terms: LeaderTerms<L>,
     relay: LogRelay,
     streams: StreamRelay,
     usage: UsageRelay,
@@ -72,13 +68,13 @@ pub(crate) struct Agents<L = Node> {
 impl<L: Log> Agents<L> {
     pub(crate) fn new(
         log: &Arc<L>,
-        reigns: &Reigns<L>,
+        leader_terms: &LeaderTerms<L>,
         relay: &LogRelay,
         stop: CancellationToken,
     ) -> Self {
         Self {
             log: Arc::clone(log),
-            reigns: reigns.clone(),
+            leader_terms: leader_terms.clone(),
             relay: relay.clone(),
             streams: StreamRelay::default(),
             usage: UsageRelay::default(),
@@ -139,7 +135,7 @@ impl<L: Log> Agents<L> {
     where
         S: Stream<Item = Result<AgentMessage, Status>> + Send + Unpin + 'static,
     {
-        let reign = self.reigns.current()?;
+        let leader_term = self.leader_terms.current()?;
         let mut register = match messages
             .next()
             .await
@@ -170,32 +166,32 @@ impl<L: Log> Agents<L> {
         Box::pin(self.reject_clone(&instance)).await?;
         let (instructions, outgoing) = mpsc::channel(QUEUE);
         // Mark the agent present before registering it, or it could be considered disconnected in between.
-        let (superseded, changed) = reign.presence.agent_joined(&id, instructions.clone());
+        let (superseded, changed) = leader_term.presence.agent_joined(&id, instructions.clone());
         let register = Box::pin(self.register(instance, report.as_ref(), copies));
-        if let Err(refused) = reign.presence.write(&id, register).await {
-            reign.presence.agent_left(&id, &instructions);
+        if let Err(refused) = leader_term.presence.write(&id, register).await {
+            leader_term.presence.agent_left(&id, &instructions);
             return Err(refused);
         }
         info!(instance = %id, "agent connected");
         let session = Session {
             log: Arc::clone(&self.log),
-            reign: Arc::clone(&reign),
+            leader_term: Arc::clone(&leader_term),
             secrets: self.secrets.clone(),
             id: id.clone(),
             instructions: instructions.clone(),
             changed,
             sent: None,
-            views: reign.network.join(&id),
+            views: leader_term.network.join(&id),
             has_view: false,
             withholds_features,
         };
-        reign.network.note_report(&id, report.as_ref());
+        leader_term.network.note_report(&id, report.as_ref());
         let stop = self.stop.clone();
         roadstead_client::spawn(async move {
             let end = tokio::select! {
                 biased;
                 () = stop.cancelled() => Ok(()),
-                () = reign.ended.cancelled() => Ok(()),
+                () = leader_term.ended.cancelled() => Ok(()),
                 () = superseded.cancelled() => Ok(()),
                 end = session.run(messages) => end,
             };
@@ -206,7 +202,7 @@ impl<L: Log> Agents<L> {
                 }
             }
             // Dropping the last sender ends the agent's stream, which makes it reconnect.
-            reign.presence.agent_left(&id, &instructions);
+            leader_term.presence.agent_left(&id, &instructions);
         });
         Ok(ReceiverStream::new(outgoing))
     }

@@ -17,16 +17,16 @@ use tracing::{info, warn};
 
 use super::agent_convert::bounded;
 use super::load_balancer_certificates::Certificates;
-use super::load_balancer_convert as convert;
-use super::load_balancer_filters as filters;
-use super::load_balancer_sharing as sharing;
+use super::{
+    load_balancer_convert as convert, load_balancer_filters as filters,
+    load_balancer_sharing as sharing,
+};
 use crate::access::caller;
-use crate::error;
-use crate::leader::{Reign, Reigns};
+use crate::leader::{LeaderTerm, LeaderTerms};
 use crate::raft::Node;
 use crate::raft::log::{Endpoints, Log};
 use crate::sealing::Sealing;
-use crate::{clock, network};
+use crate::{clock, error, network};
 
 /// Capacity of each load balancer's table queue.
 const QUEUE: usize = 4;
@@ -35,17 +35,21 @@ const QUEUE: usize = 4;
 #[derive(Debug)]
 pub(crate) struct LoadBalancers<L = Node> {
     log: Arc<L>,
-    reigns: Reigns<L>,
+    leader_terms: LeaderTerms<L>,
     /// Decrypts the secrets in routing tables. `None` in simulations.
     sealing: Option<Arc<Sealing>>,
     stop: CancellationToken,
 }
 
 impl<L: Log> LoadBalancers<L> {
-    pub(crate) fn new(log: &Arc<L>, reigns: &Reigns<L>, stop: CancellationToken) -> Self {
+    pub(crate) fn new(
+        log: &Arc<L>,
+        leader_terms: &LeaderTerms<L>,
+        stop: CancellationToken,
+    ) -> Self {
         Self {
             log: Arc::clone(log),
-            reigns: reigns.clone(),
+            leader_terms: leader_terms.clone(),
             sealing: None,
             stop,
         }
@@ -67,7 +71,7 @@ impl<L: Log> LoadBalancers<L> {
     where
         S: Stream<Item = Result<NodeReport, Status>> + Send + Unpin + 'static,
     {
-        let reign = self.reigns.current()?;
+        let leader_term = self.leader_terms.current()?;
         let Some(first) = reports.next().await.transpose()? else {
             return Err(Status::invalid_argument(
                 "a session must begin with a report that names the node",
@@ -77,10 +81,10 @@ impl<L: Log> LoadBalancers<L> {
         itself(id.as_str())?;
         let (tables, outgoing) = mpsc::channel(QUEUE);
         info!(node = %id, "load balancer connected");
-        let present = reign.presence.node_joined(&id);
+        let present = leader_term.presence.node_joined(&id);
         let session = Session {
             log: Arc::clone(&self.log),
-            reign: Arc::clone(&reign),
+            leader_term: Arc::clone(&leader_term),
             sealing: self.sealing.clone(),
             id: id.clone(),
             tables,
@@ -92,7 +96,7 @@ impl<L: Log> LoadBalancers<L> {
             let end = tokio::select! {
                 biased;
                 () = stop.cancelled() => Ok(()),
-                () = reign.ended.cancelled() => Ok(()),
+                () = leader_term.ended.cancelled() => Ok(()),
                 () = present.superseded.cancelled() => Ok(()),
                 end = session.run(first, reports) => end,
             };
@@ -102,7 +106,7 @@ impl<L: Log> LoadBalancers<L> {
                     warn!(node = %id, reason = status.message(), "load balancer session failed");
                 }
             }
-            reign.presence.node_left(&id, &present);
+            leader_term.presence.node_left(&id, &present);
         });
         Ok(ReceiverStream::new(outgoing))
     }
@@ -123,7 +127,7 @@ impl LoadBalancerSession for LoadBalancers {
 
 struct Session<L> {
     log: Arc<L>,
-    reign: Arc<Reign>,
+    leader_term: Arc<LeaderTerm>,
     sealing: Option<Arc<Sealing>>,
     id: NodeId,
     tables: mpsc::Sender<Table>,
@@ -199,7 +203,7 @@ impl<L: Log> Session<L> {
         }
         let moved = network::report::node_report_command(&self.log.newest(), &self.id, &report);
         let (view, counts) = convert::report(&report)?;
-        self.reign
+        self.leader_term
             .presence
             .node_reported(self.id.clone(), report, view, counts);
         if let Some(command) = moved {

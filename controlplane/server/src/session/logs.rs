@@ -16,7 +16,7 @@ use tokio_util::sync::CancellationToken;
 use tonic::{Status, Streaming};
 
 use crate::id;
-use crate::leader::Reign;
+use crate::leader::LeaderTerm;
 
 /// Capacity of each client's line queue.
 const QUEUE: usize = 256;
@@ -52,7 +52,7 @@ impl LogRelay {
     /// Asks the agent of `instance` for a log; the lines come through the receiver.
     pub(crate) async fn open(
         &self,
-        reign: &Reign,
+        leader_term: &LeaderTerm,
         instance: &ContainerInstanceId,
         request: OpenLogs,
     ) -> Result<HostLog, Status> {
@@ -61,7 +61,7 @@ impl LogRelay {
                 "the agent of container instance {instance} is not connected"
             ))
         };
-        let agent = reign.presence.agent(instance).ok_or_else(away)?;
+        let agent = leader_term.presence.agent(instance).ok_or_else(away)?;
         let (lines, receiver) = mpsc::channel(QUEUE);
         let request_id = id::hex32();
         let (hello, first) = oneshot::channel();

@@ -20,7 +20,7 @@ use tokio_util::sync::CancellationToken;
 use tonic::{Status, Streaming};
 
 use crate::id;
-use crate::leader::Reign;
+use crate::leader::LeaderTerm;
 
 /// Maximum number of open streams. Each can have 1 MiB in flight.
 const MAX_OPEN_STREAMS: usize = 256;
@@ -63,7 +63,7 @@ impl StreamRelay {
     /// Asks the agent of `instance` to join, and returns the stream of its messages.
     pub(crate) async fn open(
         &self,
-        reign: &Reign,
+        leader_term: &LeaderTerm,
         instance: &ContainerInstanceId,
         open: OpenStream,
         client: Half<ToAgent>,
@@ -74,7 +74,7 @@ impl StreamRelay {
                 "the agent of container instance {instance} is not connected"
             ))
         };
-        let agent = reign.presence.agent(instance).ok_or_else(away)?;
+        let agent = leader_term.presence.agent(instance).ok_or_else(away)?;
         let permit = Arc::clone(&self.room).try_acquire_owned().map_err(|_| {
             Status::resource_exhausted(format!(
                 "{MAX_OPEN_STREAMS} commands, copies and forwarded connections are open already; end some first"

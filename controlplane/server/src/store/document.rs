@@ -3,30 +3,30 @@
 use std::sync::Arc;
 
 use roadstead_core::ClusterState;
+
+use crate::error::ApiError;
+use crate::store::Store;
 pub(crate) use roadstead_core::state::document::{
     Document, find, is_stored, readable, removal, replacement,
 };
-
-use crate::error::Refusal;
-use crate::store::Store;
 
 /// Writes the document that `decide` makes of the current one; `None` deletes it. `decide` runs again if another write came first.
 pub(crate) async fn change<T: Document>(
     store: &Store,
     name: &str,
-    decide: impl Fn(&ClusterState, Option<T>) -> Result<Option<T>, Refusal> + Sync,
-) -> Result<Arc<ClusterState>, Refusal> {
+    decide: impl Fn(&ClusterState, Option<T>) -> Result<Option<T>, ApiError> + Sync,
+) -> Result<Arc<ClusterState>, ApiError> {
     change_with(store, name, &decide).await
 }
 
-type Decide<'a, T> = dyn Fn(&ClusterState, Option<T>) -> Result<Option<T>, Refusal> + Sync + 'a;
+type Decide<'a, T> = dyn Fn(&ClusterState, Option<T>) -> Result<Option<T>, ApiError> + Sync + 'a;
 
 /// The body of [`change`], which is compiled once for each type of document and not for each caller.
 async fn change_with<T: Document>(
     store: &Store,
     name: &str,
     decide: &Decide<'_, T>,
-) -> Result<Arc<ClusterState>, Refusal> {
+) -> Result<Arc<ClusterState>, ApiError> {
     let command = |state: &ClusterState| match decide(state, find(state, name)?)? {
         Some(after) => Ok(replacement(state, name, &after)?),
         None => Ok(removal::<T>(state, name)),
@@ -39,7 +39,7 @@ pub(crate) async fn update<T: Document>(
     store: &Store,
     name: &str,
     edit: impl Fn(&mut T) + Sync,
-) -> Result<(), Refusal> {
+) -> Result<(), ApiError> {
     change(store, name, |_, mut stored: Option<T>| {
         stored.iter_mut().for_each(&edit);
         Ok(stored)

@@ -6,7 +6,7 @@ use parking_lot::Mutex;
 use roadstead_core::{ClusterState, Command, Exception, Rejection};
 
 use super::Store;
-use crate::error::Refusal;
+use crate::error::ApiError;
 
 #[derive(Debug)]
 pub(super) struct Scratch {
@@ -44,16 +44,16 @@ impl Scratch {
 
 impl Store {
     /// Returns a store whose writes change only a copy of the current state.
-    pub(crate) async fn for_dry_run(&self) -> Result<Self, Refusal> {
+    pub(crate) async fn for_dry_run(&self) -> Result<Self, ApiError> {
         self.with_scratch(true).await
     }
 
     /// Returns a store that collects its writes until they are passed to [`Self::commit`].
-    pub(crate) async fn for_transaction(&self) -> Result<Self, Refusal> {
+    pub(crate) async fn for_transaction(&self) -> Result<Self, ApiError> {
         self.with_scratch(self.is_dry_run()).await
     }
 
-    async fn with_scratch(&self, is_dry_run: bool) -> Result<Self, Refusal> {
+    async fn with_scratch(&self, is_dry_run: bool) -> Result<Self, ApiError> {
         let base = self.read_stored().await?;
         let scratch = Scratch {
             state: Arc::clone(&base),
@@ -83,14 +83,14 @@ impl Store {
     }
 
     /// Writes a transaction as one command. Returns false, and writes nothing, if it conflicts with another write.
-    pub(crate) async fn commit(&self, transaction: &Self) -> Result<bool, Refusal> {
+    pub(crate) async fn commit(&self, transaction: &Self) -> Result<bool, ApiError> {
         let commands = transaction.scratch.iter().flat_map(|scratch| {
             let Scratch { base, commands, .. } = &mut *scratch.lock();
             [base.preconditions_for(commands), std::mem::take(commands)].concat()
         });
         let commands = Vec::from_iter(commands);
         match self.submit_atomic(commands).await {
-            Err(Refusal::Rejected(rejection)) if rejection.exception == Exception::Stale => {
+            Err(ApiError::Rejected(rejection)) if rejection.exception == Exception::Stale => {
                 Ok(false)
             }
             written => written.map(|()| true),

@@ -51,12 +51,12 @@ pub(super) async fn patiently<T, Fetch: Future<Output = Result<T, ImageError>>>(
 
 /// Returns whether to retry, given the number of attempts and the total elapsed time.
 fn another(error: &ImageError, attempts: u32, elapsed: Duration, copy: bool) -> bool {
-    let patience = if copy {
+    let max_wait = if copy {
         CACHED_RETRY_WINDOW
     } else {
         RETRY_WINDOW
     };
-    attempts < MAX_PULL_ATTEMPTS && elapsed < patience && is_retryable(error)
+    attempts < MAX_PULL_ATTEMPTS && elapsed < max_wait && is_retryable(error)
 }
 
 fn is_retryable(error: &ImageError) -> bool {

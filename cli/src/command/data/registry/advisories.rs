@@ -24,7 +24,7 @@ pub(super) async fn import(files: &[PathBuf], connection: &Connection) -> Result
     for file in files {
         import
             .read(file, &mut progress)
-            .map_err(|error| Error::Unfit(with_causes(&error)))?;
+            .map_err(|error| Error::InvalidInput(with_causes(&error)))?;
     }
     let mut imported = Vec::new();
     for advisories in import.finish() {
@@ -38,7 +38,7 @@ pub(super) async fn import(files: &[PathBuf], connection: &Connection) -> Result
         );
     }
     if imported.is_empty() {
-        return Err(Error::Unfit("the files contain no OSV record for a supported distribution, such as Debian, Ubuntu or Alpine".to_owned()));
+        return Err(Error::InvalidInput("the files contain no OSV record for a supported distribution, such as Debian, Ubuntu or Alpine".to_owned()));
     }
     connection.show(&imported, |sets| views::registry::advisories(sets))
 }

@@ -50,7 +50,7 @@ pub(super) async fn run(flags: &Login, connection: &Connection) -> Result<(), Er
             .as_deref()
             .map_or_else(|| installed.collect(), |one| vec![one]);
         if tools.is_empty() {
-            return Err(Error::Unfit("none of docker, podman, buildah and skopeo is installed; `--output json` prints the password".to_owned()));
+            return Err(Error::InvalidInput("none of docker, podman, buildah and skopeo is installed; `--output json` prints the password".to_owned()));
         }
         tools
             .into_iter()
@@ -69,7 +69,7 @@ pub(in crate::command) fn with_tool(tool: &str, login: &RegistryLogin) -> Result
         } else {
             String::new()
         };
-        Error::Unfit(format!("`{tool} login {address}` failed: {error}{advice}"))
+        Error::InvalidInput(format!("`{tool} login {address}` failed: {error}{advice}"))
     })
 }
 
@@ -92,8 +92,9 @@ fn trust(login: &RegistryLogin) -> Result<PathBuf, Error> {
     if fs::read_to_string(&path).ok() != login.authority {
         let written =
             fs::create_dir_all(&directory).and_then(|()| fs::write(&path, login.authority()));
-        written
-            .map_err(|error| Error::Unfit(format!("cannot write {}: {error}", path.display())))?;
+        written.map_err(|error| {
+            Error::InvalidInput(format!("cannot write {}: {error}", path.display()))
+        })?;
         eprintln!("wrote {}", path.display());
     }
     Ok(path)

@@ -116,7 +116,7 @@ impl Destination {
             if io::stdout().is_terminal() {
                 let text =
                     "cannot write an archive to a terminal: specify a file, or redirect the output";
-                return Err(Error::Unfit(text.to_owned()));
+                return Err(Error::InvalidInput(text.to_owned()));
             }
             return Ok(Self::Stdout);
         }
@@ -185,7 +185,7 @@ fn is_compressed(file: &Path) -> bool {
 
 fn about(file: &Path, error: &io::Error) -> Error {
     let file = file.display();
-    Error::Unfit(format!("cannot write {file}: {error}"))
+    Error::InvalidInput(format!("cannot write {file}: {error}"))
 }
 
 fn write(archive: impl Read, mut to: Box<dyn Sink>, compressed: bool) -> Result<u64, Error> {

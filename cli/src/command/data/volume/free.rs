@@ -30,7 +30,7 @@ pub(super) async fn wait(connection: &Connection, volume: &str) -> Result<(), Er
         }
         let task = last_part(first.task_arn.as_deref().unwrap_or_default());
         if begun.elapsed() > TASK_STOP_TIMEOUT {
-            return Err(Error::Unfit(format!(
+            return Err(Error::InvalidInput(format!(
                 "task {task} uses volume {volume} and did not stop within 30 minutes; see `ctl task describe {task}`"
             )));
         }

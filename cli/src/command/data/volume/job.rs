@@ -97,7 +97,7 @@ pub(in crate::command) async fn run(
         } else {
             "The volume is"
         };
-        return Err(Error::Unfit(format!(
+        return Err(Error::InvalidInput(format!(
             "the {} of volume {} failed: {}. {consequence} unchanged.",
             job.kind(),
             request.name(),
@@ -107,7 +107,7 @@ pub(in crate::command) async fn run(
     let started = Instant::now();
     while let Some(service) = service_without_task(connection, &job).await? {
         if started.elapsed() > START_TIMEOUT {
-            return Err(Error::Unfit(format!(
+            return Err(Error::InvalidInput(format!(
                 "the {} has finished, but service {service} has not started within 5 minutes; run `ctl why {service}`",
                 job.kind()
             )));

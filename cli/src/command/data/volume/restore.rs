@@ -84,7 +84,7 @@ pub(super) async fn run(connection: &Connection, restore: Restore) -> Result<(),
     };
     let is_snapshot = file == "latest" || file.bytes().all(|byte| byte.is_ascii_hexdigit());
     if is_snapshot && !Path::new(&file).exists() {
-        return Err(Error::Unfit(format!(
+        return Err(Error::InvalidInput(format!(
             "there is no file {file}; to restore a snapshot, use `--snapshot {file}`"
         )));
     }
@@ -109,7 +109,7 @@ pub(in crate::command) async fn send(
     let opened = stream::open_without_task(connection, purpose).await?;
     let about = {
         let file = shown.clone();
-        move |error: io::Error| Error::Unfit(format!("cannot read {file}: {error}"))
+        move |error: io::Error| Error::InvalidInput(format!("cannot read {file}: {error}"))
     };
     let given = archive::give(opened, move |mut archive| {
         let mut progress = Progress::new("sent");
@@ -137,7 +137,7 @@ pub(in crate::command) async fn send(
 
 /// Opens an archive and checks its format from the first bytes.
 fn open(file: &str) -> Result<Box<dyn Read + Send>, Error> {
-    let unfit = |text: String| Error::Unfit(format!("{file}: {text}"));
+    let unfit = |text: String| Error::InvalidInput(format!("{file}: {text}"));
     let reader: Box<dyn Read + Send> = if file == "-" {
         Box::new(io::stdin())
     } else {

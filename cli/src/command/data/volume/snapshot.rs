@@ -1,13 +1,12 @@
 //! Takes, lists, restores and deletes the snapshots of a volume.
 
-use roadstead_client::proto::console::{
-    StartVolumeJobRequest, VolumeDescription, VolumeSnapshotRequest, volumes_rpc,
-};
-
 use roadstead_base::confirm;
 use roadstead_base::connection::Connection;
 use roadstead_base::error::Error;
 use roadstead_base::output::grid::grid;
+use roadstead_client::proto::console::{
+    StartVolumeJobRequest, VolumeDescription, VolumeSnapshotRequest, volumes_rpc,
+};
 
 use super::{Name, job};
 use crate::views::volume as output;
@@ -32,7 +31,7 @@ pub(super) async fn take(connection: &Connection, volume: &Name) -> Result<(), E
         .iter()
         .any(|snapshot| snapshot.volume() == volume.name)
     {
-        return Err(Error::Unfit(format!(
+        return Err(Error::InvalidInput(format!(
             "volume {} has no files yet, because no container has mounted it",
             volume.name
         )));

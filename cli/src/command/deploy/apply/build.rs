@@ -41,7 +41,7 @@ impl Built {
             )
         });
         let missing = || {
-            Error::Unfit("the image exposes no TCP port; add an EXPOSE line to its Dockerfile, or pass --port".to_owned())
+            Error::InvalidInput("the image exposes no TCP port; add an EXPOSE line to its Dockerfile, or pass --port".to_owned())
         };
         best.map(|port| i32::from(*port)).ok_or_else(missing)
     }
@@ -57,7 +57,7 @@ pub(super) async fn all(
     for build in &project.builds {
         let checked = context::check(build, builder, &project.boundary);
         ignore_files.push(checked.map_err(|problem| {
-            Error::Unfit(format!("cannot build {}: {problem}", build.repository))
+            Error::InvalidInput(format!("cannot build {}: {problem}", build.repository))
         })?);
     }
     let platform = foreign_platform(connection).await?;
@@ -122,7 +122,7 @@ pub(super) async fn push(
         if digest.is_none() && !is_dry_run {
             builder.push(id, &format!("{name}:{tag}"), &login)?;
             let missing = || {
-                Error::Unfit(format!(
+                Error::InvalidInput(format!(
                     "the image was pushed to {name}, but that is not this cluster's registry"
                 ))
             };
@@ -181,7 +181,7 @@ async fn find_digest(
 /// Returns the hosts' platform if none of them has this machine's architecture.
 async fn foreign_platform(connection: &Connection) -> Result<Option<&'static str>, Error> {
     let hosts = match colocation::hosts(connection, None).await {
-        Err(Error::Refused { exception, .. }) if exception == "ClusterNotFoundException" => {
+        Err(Error::Rejected { exception, .. }) if exception == "ClusterNotFoundException" => {
             Vec::new()
         }
         hosts => hosts?,

@@ -116,7 +116,7 @@ pub(super) async fn pin(
             .filter(|name| !volumes.iter().any(|volume| volume.name() == *name)),
     );
     if !missing.is_empty() && !creates_volumes {
-        return Err(Error::Unfit(format!(
+        return Err(Error::InvalidInput(format!(
             "external volume {} not found; restore it with `ctl volume restore`, or start empty with `ctl up --create-external-volumes`",
             missing.join(", ")
         )));

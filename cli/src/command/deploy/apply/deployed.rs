@@ -64,7 +64,7 @@ pub(super) async fn find(
     reference: &str,
 ) -> Result<Option<TaskDefinition>, Error> {
     match task_definition::describe(connection, reference).await {
-        Err(Error::Refused { exception, .. }) if exception == "ClientException" => Ok(None),
+        Err(Error::Rejected { exception, .. }) if exception == "ClientException" => Ok(None),
         response => Ok(response?.task_definition),
     }
 }

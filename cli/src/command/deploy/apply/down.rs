@@ -53,7 +53,7 @@ pub(in crate::command) async fn run(connection: &Connection, down: Down) -> Resu
             .project
             .map_or(is_unrecorded, |project| project.preview_of.is_none())
     {
-        return Err(Error::Unfit(format!(
+        return Err(Error::InvalidInput(format!(
             "{name} is a project, not a preview, so nothing was deleted"
         )));
     }
@@ -80,7 +80,7 @@ pub(in crate::command) async fn run(connection: &Connection, down: Down) -> Resu
     let (mut total, started) = (DeleteProjectResponse::default(), Instant::now());
     while !total.done() {
         if started.elapsed() > TIMEOUT {
-            return Err(Error::Unfit("the project's tasks have not stopped within 10 minutes; run `ctl down` again to continue".to_owned()));
+            return Err(Error::InvalidInput("the project's tasks have not stopped within 10 minutes; run `ctl down` again to continue".to_owned()));
         }
         let pass = call(false).await?;
         if pass.deleted.is_empty() {

@@ -222,7 +222,7 @@ async fn fetch(connection: &Connection, known: &Release) -> Result<Release, Erro
         number: known.number,
     };
     let gone = || {
-        Error::Unfit(format!(
+        Error::InvalidInput(format!(
             "{} no longer exists; the project was deleted, or the control plane was restored from a backup",
             outcome::title(known)
         ))
@@ -237,10 +237,10 @@ async fn fetch(connection: &Connection, known: &Release) -> Result<Release, Erro
                 return Ok(release);
             }
             Ok(_) => return Err(gone()),
-            Err(Error::Refused { exception, .. }) if exception == "ResourceNotFoundException" => {
+            Err(Error::Rejected { exception, .. }) if exception == "ResourceNotFoundException" => {
                 return Err(gone());
             }
-            Err(error @ Error::Refused { .. }) => return Err(error),
+            Err(error @ Error::Rejected { .. }) => return Err(error),
             Err(_) if began.elapsed() < RECONNECT_TIMEOUT => sleep(SLOW_POLL_INTERVAL).await,
             Err(error) => {
                 return Err(Error::NotReady(format!(

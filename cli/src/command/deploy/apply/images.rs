@@ -119,7 +119,9 @@ async fn inspect_on_any(
     image: &str,
     hosts: &[String],
 ) -> Result<Vec<String>, Error> {
-    let mut result = Err(Error::Unfit("no connected host was found".to_owned()));
+    let mut result = Err(Error::InvalidInput(
+        "no connected host was found".to_owned(),
+    ));
     for host in hosts.iter().take(MAX_HOSTS_PER_IMAGE) {
         result = Box::pin(inspect(connection, image, host)).await;
         if result.is_ok() {

@@ -1,14 +1,13 @@
 //! `ctl ps` and `ctl compose config`.
 
-use roadstead_client::proto::console::{
-    GetProjectResponse, ListProjectsRequest, ListReleasesRequest, Project, Release, projects_rpc,
-    releases_rpc,
-};
-
 use roadstead_base::connection::Connection;
 use roadstead_base::error::Error;
 use roadstead_base::output::grid::{grid, time};
 use roadstead_base::output::{self, terminal};
+use roadstead_client::proto::console::{
+    GetProjectResponse, ListProjectsRequest, ListReleasesRequest, Project, Release, projects_rpc,
+    releases_rpc,
+};
 
 use super::prepare::preview_name;
 use super::{Files, Source, record, site, submit, view};
@@ -30,7 +29,7 @@ impl Selection {
 
     pub(super) fn require(&self, connection: &Connection) -> Result<(Connection, String), Error> {
         let missing = || {
-            Error::Unfit(
+            Error::InvalidInput(
                 "this folder has no project; name one from `ctl ps` with --project".to_owned(),
             )
         };
@@ -225,7 +224,7 @@ pub(crate) enum Compose {
 
 pub(crate) fn compose(Compose::Config(files): &Compose) -> Result<(), Error> {
     let Source::Compose(sources) = files.require()? else {
-        return Err(Error::Unfit(
+        return Err(Error::InvalidInput(
             "no Compose file was found; `ctl up --dry-run` shows what other projects deploy"
                 .to_owned(),
         ));

@@ -57,8 +57,7 @@ pub(super) async fn project(
     } else {
         source.name()
     };
-    let mut record =
-        crate::command::deploy::apply::record::fetch(&connection, name.clone()).await?;
+    let mut record = record::fetch(&connection, name.clone()).await?;
     record::check_kind(record.stored(), None)?;
     let mut remembered = record.project.site.clone().unwrap_or_default();
     // The record of the project that a preview copies.
@@ -66,11 +65,7 @@ pub(super) async fn project(
     if let Some((name, preview)) = name.zip(settings.preview.as_ref()) {
         // `crate::command::apply::record::fetch` hides a denial, but a preview must know the project's secret variables.
         record::get(&connection, &name).await?;
-        let own = crate::command::deploy::apply::record::fetch(
-            &connection,
-            Some(preview_name(&name, preview)),
-        )
-        .await?;
+        let own = record::fetch(&connection, Some(preview_name(&name, preview))).await?;
         original = Some(std::mem::replace(&mut record, own));
         record::check_kind(record.stored(), Some(&name))?;
         remembered =
@@ -126,10 +121,10 @@ pub(super) async fn project(
             .await?
         }
         Source::Project(_) if settings.preview.is_some() || !settings.secrets.is_empty() => {
-            return Err(Error::Unfit("--preview and --secret need a Compose file or a Dockerfile, because a project file names its resources itself".to_owned()));
+            return Err(Error::InvalidInput("--preview and --secret need a Compose file or a Dockerfile, because a project file names its resources itself".to_owned()));
         }
         Source::Project(project) if !project.builds.is_empty() && !settings.builds_images => {
-            return Err(Error::Unfit(
+            return Err(Error::InvalidInput(
                 "the file has `builds`; deploy it with `ctl up`".to_owned(),
             ));
         }
@@ -164,7 +159,7 @@ async fn from_compose(
     let own_name = nix::unistd::gethostname().unwrap_or_default();
     let (prefix, delegate) = (
         slug(record.project.name()),
-        crate::command::deploy::apply::record::delegate(&record, connection),
+        record::delegate(record, connection),
     );
     let host_folder = match (&record.project.host_folder, &delegate) {
         (Some(stored), _) => PathBuf::from(stored),
@@ -188,7 +183,7 @@ async fn from_compose(
         is_delegated: delegate.is_some(),
         boundary: sources
             .boundary(settings.preview.is_some())
-            .map_err(Error::Unfit)?,
+            .map_err(Error::InvalidInput)?,
         is_up: settings.is_up,
         is_preview: settings.preview.is_some(),
         builds_images: settings.builds_images,

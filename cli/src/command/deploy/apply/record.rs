@@ -18,7 +18,7 @@ pub(super) async fn get(connection: &Connection, name: &str) -> Result<GetProjec
 /// Returns whether an operation is missing from an older server, or from a policy that was written for one.
 pub(super) fn is_unavailable(error: &Error) -> bool {
     error.is_denial()
-        || matches!(error, Error::Refused { exception, .. } if exception == "Unimplemented")
+        || matches!(error, Error::Rejected { exception, .. } if exception == "Unimplemented")
 }
 
 pub(super) fn unless_unavailable<T: Default>(result: Result<T, Error>) -> Result<T, Error> {
@@ -43,7 +43,7 @@ pub(super) fn check_kind(
         || "a project, not a preview".to_owned(),
         |project| format!("a preview of {project}"),
     );
-    Err(Error::Unfit(format!(
+    Err(Error::InvalidInput(format!(
         "{} is {kind}; choose another name",
         other.name()
     )))
@@ -51,7 +51,7 @@ pub(super) fn check_kind(
 
 pub(super) fn random_hex() -> Result<String, Error> {
     let random = ring::rand::generate(&ring::rand::SystemRandom::new())
-        .map_err(|_| Error::Unfit("cannot get random bytes".to_owned()))?;
+        .map_err(|_| Error::InvalidInput("cannot get random bytes".to_owned()))?;
     Ok(format!("{:032x}", u128::from_le_bytes(random.expose())))
 }
 

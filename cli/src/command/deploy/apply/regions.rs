@@ -20,7 +20,7 @@ pub(crate) async fn run(
     environment: &Environment,
 ) -> Result<(), Error> {
     if globals.region.is_some() || !globals.endpoints.is_empty() {
-        return Err(Error::Unfit(
+        return Err(Error::InvalidInput(
             "--regions cannot be combined with --region or --endpoint".to_owned(),
         ));
     }

@@ -69,13 +69,13 @@ pub(super) async fn add(
     let mut site = merge([&settings.site, &in_file, remembered]);
     let mut flags = merge([&settings.site, remembered]);
     if settings.forgets_host && in_file.host.is_some() {
-        return Err(Error::Unfit(
+        return Err(Error::InvalidInput(
             "--no-host: the file sets `x-roadstead.host`; remove it there".to_owned(),
         ));
     }
     if let Some(preview) = &settings.preview {
         let missing = || {
-            Error::Unfit(format!(
+            Error::InvalidInput(format!(
                 "a preview needs a host name; pass --host DOMAIN to serve it at {preview}.DOMAIN"
             ))
         };
@@ -92,7 +92,7 @@ pub(super) async fn add(
             ..settings.site.clone()
         };
         if unused != ProjectSite::default() {
-            return Err(Error::Unfit(
+            return Err(Error::InvalidInput(
                 "--service, --port, --http-port and --https-port need --host".to_owned(),
             ));
         }
@@ -108,7 +108,7 @@ pub(super) async fn add(
         certificate.as_ref().unwrap_or(host),
         settings.preview.is_some(),
     )
-    .map_err(Error::Unfit)?;
+    .map_err(Error::InvalidInput)?;
     project.site = Some(site);
     Ok(())
 }
@@ -149,7 +149,7 @@ async fn certificate_request(
         .await
     {
         Err(error) if error.is_denial() => {}
-        Err(Error::Refused { .. }) => {
+        Err(Error::Rejected { .. }) => {
             eprintln!(
                 "warning: browsers will not trust the certificate for {host}, because the cluster has no ACME account; `ctl certificate register` replaces it with a public one"
             );

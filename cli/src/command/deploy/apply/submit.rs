@@ -25,7 +25,7 @@ pub(super) async fn plan(
 
 pub(super) fn needs_upgrade(error: Error) -> Error {
     match error {
-        Error::Refused { exception, .. } if exception == "Unimplemented" => Error::Unfit(
+        Error::Rejected { exception, .. } if exception == "Unimplemented" => Error::InvalidInput(
             "nothing was changed, because the servers are older than this `ctl` and do not run releases\n\
              hint: upgrade them first with `ctl upgrade`, or use the `ctl` of their version"
                 .to_owned(),
@@ -38,7 +38,7 @@ pub(super) fn needs_upgrade(error: Error) -> Error {
 pub(super) fn verify(plan: &ReleasePlan, flags: &Flags) -> Result<(), Error> {
     if !plan.problems.is_empty() {
         let problems = plan.problems.join("\n  ");
-        return Err(Error::Unfit(format!(
+        return Err(Error::InvalidInput(format!(
             "nothing was changed, because of these problems:\n  {problems}"
         )));
     }
@@ -62,7 +62,7 @@ pub(super) fn rejection(failure: &ReleaseFailure) -> Error {
         Some(explanation) => format!("{kind} {name}: {explanation}\n  {reason}"),
         None => format!("{kind} {name}: {reason}"),
     };
-    Error::Refused {
+    Error::Rejected {
         message,
         exception: failure.code().to_owned(),
         cause: failure.rejected_for.as_deref().map(Cause::from_name),
@@ -145,7 +145,7 @@ fn confirm(changes: &[ReleaseStep], flag: &str) -> Result<ConfirmedDeletions, Er
         return Ok(ConfirmedDeletions { resources });
     }
     if !io::stdin().is_terminal() {
-        return Err(Error::Unfit(format!(
+        return Err(Error::InvalidInput(format!(
             "nothing was changed: {flag} would delete {names}; pass --yes to confirm"
         )));
     }
@@ -156,5 +156,5 @@ fn confirm(changes: &[ReleaseStep], flag: &str) -> Result<ConfirmedDeletions, Er
     if ["y", "yes"].contains(&answer.trim().to_lowercase().as_str()) {
         return Ok(ConfirmedDeletions { resources });
     }
-    Err(Error::Unfit("nothing was changed".to_owned()))
+    Err(Error::InvalidInput("nothing was changed".to_owned()))
 }

@@ -31,7 +31,7 @@ pub(super) fn select(project: &mut Project, names: &[String]) -> Result<(), Erro
     for name in names {
         let full = format!("{}-{}", slug(project.record.project.name()), slug(name));
         let unknown = || {
-            Error::Unfit(format!(
+            Error::InvalidInput(format!(
                 "the project has no service {name}; it has {}",
                 Vec::from_iter(all.iter().copied()).join(", ")
             ))

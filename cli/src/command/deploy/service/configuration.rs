@@ -1,14 +1,13 @@
 //! Deployment flags for `ctl service create` and `update`. The settings are stored with the service.
 
+use roadstead_base::config;
+use roadstead_base::connection::Connection;
+use roadstead_base::error::Error;
 use roadstead_client::proto::ecs::{
     CanaryConfiguration, DeploymentAlarms, DeploymentCircuitBreaker, DeploymentConfiguration,
     DeploymentEarlySuccessCriteria, DeploymentLifecycleHook, LinearConfiguration, LoadBalancer,
     ThresholdConfiguration, TrafficAnalysis,
 };
-
-use roadstead_base::config;
-use roadstead_base::connection::Connection;
-use roadstead_base::error::Error;
 
 use crate::command::lookup::name;
 
@@ -247,7 +246,7 @@ impl Rollout {
             return Ok(None);
         }
         let [balancer] = below else {
-            return Err(Error::Unfit(format!(
+            return Err(Error::InvalidInput(format!(
                 "--alternate-target-group and --test-listener are for a service with one target group, and this one has {}; \
                  a file can give each its advancedConfiguration",
                 below.len()

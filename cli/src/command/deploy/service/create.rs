@@ -1,13 +1,12 @@
 //! `ctl service create`: from flags, or from a file that the flags override.
 
-use roadstead_client::proto::ecs::{
-    CreateServiceRequest, CreateServiceResponse, LoadBalancer, ecs_rpc,
-};
-
 use roadstead_base::connection::Connection;
 use roadstead_base::error::Error;
 use roadstead_base::input;
 use roadstead_base::output::Format;
+use roadstead_client::proto::ecs::{
+    CreateServiceRequest, CreateServiceResponse, LoadBalancer, ecs_rpc,
+};
 
 use super::configuration::Rollout;
 use super::{find, safety};
@@ -123,7 +122,7 @@ async fn definition(
     let is_new = request.task_definition.is_none() && !edits.images.is_empty();
     if !is_new && (!ports.is_empty() || size != Size::default()) {
         let why = "--port, --cpu and --memory need --image without a task definition; set them in the task definition instead";
-        return Err(Error::Unfit(why.to_owned()));
+        return Err(Error::InvalidInput(why.to_owned()));
     }
     if edits.is_empty() {
         return Ok(request.task_definition.clone());
@@ -135,14 +134,14 @@ async fn definition(
         .await
         .is_ok_and(|service| service.status() == "ACTIVE")
     {
-        return Err(Error::Unfit(format!(
+        return Err(Error::InvalidInput(format!(
             "service {name} already exists; change it with `ctl service update {name}`"
         )));
     }
     let definition = if is_new {
         let balanced = request.load_balancers.iter();
         if let Some(other) = balanced.clone().find(|one| one.container_name() != name) {
-            return Err(Error::Unfit(format!(
+            return Err(Error::InvalidInput(format!(
                 "--load-balancer names container {}, but with --image the container is named after the service: {name}",
                 other.container_name()
             )));
@@ -206,7 +205,7 @@ fn load_balancer(text: &str) -> Result<LoadBalancer, Error> {
     let port = parts.next().and_then(|port| port.parse::<i32>().ok());
     let (Some(port), Some(container), Some(target_group)) = (port, parts.next(), parts.next())
     else {
-        return Err(Error::Unfit(format!(
+        return Err(Error::InvalidInput(format!(
             "load balancer `{text}` is not of the form TARGET_GROUP:CONTAINER:PORT"
         )));
     };

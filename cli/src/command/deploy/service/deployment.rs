@@ -43,7 +43,7 @@ pub(super) async fn run(command: Command, connection: &Connection) -> Result<(),
     let (Command::Pause { service } | Command::Continue { service, .. }) = &command;
     let view = view(connection, service).await?;
     let current = under_way(&view).ok_or_else(|| {
-        Error::Unfit(format!("service {service} has no deployment in progress; `ctl service deployments {service}` lists past deployments"))
+        Error::InvalidInput(format!("service {service} has no deployment in progress; `ctl service deployments {service}` lists past deployments"))
     })?;
     match &command {
         Command::Pause { .. } => {
@@ -70,7 +70,7 @@ async fn go_on(
     let watch = follow.watch()?;
     let before = find(connection, service).await?;
     let Some(hook) = rollout::progress::awaited_hook(current) else {
-        return Err(Error::Unfit(format!(
+        return Err(Error::InvalidInput(format!(
             "the deployment of {service} is not waiting: it is not paused, and not at a hook of type PAUSE"
         )));
     };

@@ -122,10 +122,10 @@ async fn target(
     let name = service.service_name();
     match found.as_slice() {
         [first, others @ ..] if others.is_empty() || port.is_some() => Ok(first.clone()),
-        [] => Err(Error::Unfit(format!(
+        [] => Err(Error::InvalidInput(format!(
             "service {name} has no such port; add it to the portMappings of its task definition"
         ))),
-        _ => Err(Error::Unfit(format!(
+        _ => Err(Error::InvalidInput(format!(
             "service {name} has several ports; choose one with --container-port"
         ))),
     }

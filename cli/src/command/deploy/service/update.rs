@@ -1,12 +1,11 @@
 //! `ctl service update` and `ctl service rollback`: change a service, then follow the rollout.
 
-use roadstead_client::proto::ecs::{
-    PlanRequest, Service, UpdateServiceRequest, UpdateServiceResponse, ecs_rpc,
-};
-
 use roadstead_base::connection::Connection;
 use roadstead_base::error::Error;
 use roadstead_base::output::{self, Format};
+use roadstead_client::proto::ecs::{
+    PlanRequest, Service, UpdateServiceRequest, UpdateServiceResponse, ecs_rpc,
+};
 
 use super::configuration::Rollout;
 use super::{deployment, find, safety};
@@ -70,7 +69,7 @@ pub(super) async fn run(connection: &Connection, update: Update) -> Result<(), E
     let watch = update.follow.watch()?;
     match attempt(connection, &update.change, watch).await {
         // A concurrent update replaced the revision that we copied. Retry from the new one to keep both changes.
-        Err(Error::Refused { exception, .. }) if exception == CONFLICT => {
+        Err(Error::Rejected { exception, .. }) if exception == CONFLICT => {
             attempt(connection, &update.change, watch).await
         }
         ended => ended,
@@ -175,7 +174,7 @@ pub(super) async fn roll_back(connection: &Connection, rollback: Rollback) -> Re
     }
     let Some(target) = view.rollback_task_definition else {
         let current = before.task_definition.as_deref().unwrap_or("-");
-        return Err(Error::Unfit(format!(
+        return Err(Error::InvalidInput(format!(
             "service {} has nothing to roll back to: no revision other than {} is known to work\nhint: to deploy a specific revision, run `ctl service update {0} --task-definition FAMILY:REVISION`",
             rollback.service,
             current.rsplit('/').next().unwrap_or(current)

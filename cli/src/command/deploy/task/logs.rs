@@ -246,6 +246,6 @@ mod tests {
         let printed = print(open(&connection).await, "0af1".into(), Format::Json).await;
         let error = printed.unwrap_err();
         assert_eq!(error.exit_code(), 1);
-        assert!(matches!(error, Error::Refused { .. }), "{error}");
+        assert!(matches!(error, Error::Rejected { .. }), "{error}");
     }
 }

@@ -114,7 +114,7 @@ pub(super) async fn run(connection: &Connection, mut run: Run) -> Result<(), Err
     let mut request = overlaid(file, run, connection.cluster.clone());
     if wait && request.count.is_some_and(|count| count > 1) {
         let what = "--wait follows one task, but the file starts several; remove its `count`";
-        return Err(Error::Unfit(what.to_owned()));
+        return Err(Error::InvalidInput(what.to_owned()));
     }
     if !images.is_empty() {
         let from = request.task_definition.as_deref();
@@ -185,7 +185,7 @@ fn overlaid(file: RunTaskRequest, flags: Run, cluster: Option<String>) -> RunTas
 pub(crate) fn command(line: Option<String>, given: Vec<String>) -> Result<Vec<String>, Error> {
     let Some(line) = line else { return Ok(given) };
     words::split(&line)
-        .ok_or_else(|| Error::Unfit(format!("--command: unterminated quote in `{line}`")))
+        .ok_or_else(|| Error::InvalidInput(format!("--command: unterminated quote in `{line}`")))
 }
 
 pub(crate) fn variable(
@@ -197,7 +197,7 @@ pub(crate) fn variable(
         None => (text, own(text)),
     };
     if value.is_none() {
-        return Err(Error::Unfit(format!(
+        return Err(Error::InvalidInput(format!(
             "--env: {name} is not set in your environment; use --env {name}=VALUE"
         )));
     }
@@ -218,7 +218,7 @@ pub(crate) fn only_essential<'a>(
         let found = names.iter().find(|name| **name == named);
         return found.copied().ok_or_else(|| {
             let names = names.join(", ");
-            Error::Unfit(format!(
+            Error::InvalidInput(format!(
                 "container {named} not found; the containers are: {names}"
             ))
         });
@@ -226,7 +226,7 @@ pub(crate) fn only_essential<'a>(
     let essential = containers.iter().filter(|one| one.essential != Some(false));
     match essential.map(name).collect::<Vec<_>>().as_slice() {
         [only] => Ok(only),
-        _ => Err(Error::Unfit(format!(
+        _ => Err(Error::InvalidInput(format!(
             "the task has several containers; choose one of these with --container: {}",
             names.join(", ")
         ))),

@@ -96,7 +96,7 @@ async fn main_container(connection: &Connection, id: &str) -> Result<String, Err
         (container.essential == Some(false), !has_failed)
     });
     main.and_then(|container| container.name)
-        .ok_or_else(|| Error::Unfit(format!("task {id} has no containers")))
+        .ok_or_else(|| Error::InvalidInput(format!("task {id} has no containers")))
 }
 
 fn outcome(task: &Task, id: &str, container: &str) -> Result<(), Error> {
@@ -107,7 +107,7 @@ fn outcome(task: &Task, id: &str, container: &str) -> Result<(), Error> {
             container: container.to_owned(),
             code: u8::try_from(code).unwrap_or(u8::MAX),
         }),
-        Stage::Ended(None) | Stage::Runs | Stage::Waits => Err(Error::Unfit(format!(
+        Stage::Ended(None) | Stage::Runs | Stage::Waits => Err(Error::InvalidInput(format!(
             "{container} in task {id} did not finish: {}",
             reason(task, container)
         ))),

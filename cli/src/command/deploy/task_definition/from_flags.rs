@@ -120,7 +120,7 @@ impl Edits {
         if self.environment.is_empty() && self.unset.is_empty() {
             if self.container.is_some() {
                 let why = "--container applies only to --env and --unset-env; to change one container's image, use --image CONTAINER=IMAGE";
-                return Err(Error::Unfit(why.to_owned()));
+                return Err(Error::InvalidInput(why.to_owned()));
             }
             return Ok(request);
         }
@@ -138,7 +138,7 @@ impl Edits {
                 .iter()
                 .position(|one| one.name() == name)
             else {
-                return Err(Error::Unfit(format!(
+                return Err(Error::InvalidInput(format!(
                     "--unset-env: container {} does not set {name} in its `environment`",
                     container.name()
                 )));
@@ -152,7 +152,7 @@ impl Edits {
                 .iter()
                 .any(|secret| secret.name == variable.name)
             {
-                return Err(Error::Unfit(format!(
+                return Err(Error::InvalidInput(format!(
                     "--env: {} comes from a secret, which would override this value; change the secret instead",
                     variable.name()
                 )));
@@ -176,10 +176,10 @@ fn tag() -> Tag {
 /// Rejects a family that was not created from flags.
 async fn check_family(connection: &Connection, name: &str) -> Result<(), Error> {
     match super::describe(connection, name).await {
-        Ok(existing) if !existing.tags.contains(&tag()) => Err(Error::Unfit(format!(
+        Ok(existing) if !existing.tags.contains(&tag()) => Err(Error::InvalidInput(format!(
             "task definition {name} already exists; add `--task-definition {name}` to run a copy of it with this image"
         ))),
-        Err(Error::Refused { exception, .. }) if exception == "ClientException" => Ok(()),
+        Err(Error::Rejected { exception, .. }) if exception == "ClientException" => Ok(()),
         described => described.map(drop),
     }
 }
@@ -226,7 +226,7 @@ pub(crate) async fn register(
 ) -> Result<String, Error> {
     let registered = super::register(connection, request).await?.task_definition;
     let arn = registered.and_then(|registered| registered.task_definition_arn);
-    arn.ok_or_else(|| Error::Unfit("the response does not name the new revision".to_owned()))
+    arn.ok_or_else(|| Error::InvalidInput("the response does not name the new revision".to_owned()))
 }
 
 /// Returns the family for one-off tasks of an image: `run-alpine` for `docker.io/library/alpine:3`.

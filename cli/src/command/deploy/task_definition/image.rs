@@ -1,8 +1,7 @@
 //! `--image [CONTAINER=]IMAGE`: fills in a template's missing images, or replaces images in a copied revision.
 
-use roadstead_client::proto::ecs::ContainerDefinition;
-
 use roadstead_base::error::Error;
+use roadstead_client::proto::ecs::ContainerDefinition;
 
 /// Sets container images from `[CONTAINER=]IMAGE` arguments.
 ///
@@ -34,7 +33,7 @@ pub(super) fn check(containers: &[ContainerDefinition]) -> Result<(), Error> {
     if missing.is_empty() {
         return Ok(());
     }
-    Err(Error::Unfit(format!(
+    Err(Error::InvalidInput(format!(
         "some containers have no image; set them with {}",
         missing.join(" ")
     )))
@@ -49,7 +48,7 @@ fn named<'a>(
         .iter_mut()
         .find(|container| container.name.as_deref() == Some(name))
         .ok_or_else(|| {
-            Error::Unfit(format!(
+            Error::InvalidInput(format!(
                 "container {name} not found; the containers are: {names}"
             ))
         })
@@ -59,7 +58,7 @@ fn only(containers: &mut [ContainerDefinition]) -> Result<&mut ContainerDefiniti
     let names = names(containers);
     match containers {
         [only] => Ok(only),
-        _ => Err(Error::Unfit(format!(
+        _ => Err(Error::InvalidInput(format!(
             "the task definition has several containers; use --image CONTAINER=IMAGE for one of {names}"
         ))),
     }

@@ -60,7 +60,7 @@ pub(super) async fn run(
     connection.show(&json!({"receipts": receipts}), |_| {
         views::control_plane::drills(&receipts)
     })?;
-    trouble.map_or(Ok(()), |trouble| Err(Error::Unfit(trouble)))
+    trouble.map_or(Ok(()), |trouble| Err(Error::InvalidInput(trouble)))
 }
 
 async fn protected_volumes(connection: &Connection) -> Result<Vec<String>, Error> {
@@ -81,7 +81,7 @@ async fn protected_volumes(connection: &Connection) -> Result<Vec<String>, Error
         }
     }
     if names.is_empty() {
-        return Err(Error::Unfit(
+        return Err(Error::InvalidInput(
             "no volume has an off-host snapshot; to test a local snapshot, use --volume".to_owned(),
         ));
     }

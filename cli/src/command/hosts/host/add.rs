@@ -77,7 +77,7 @@ async fn describe_target(connection: &Connection) -> Result<Target, Error> {
     let servers = Vec::from_iter(endpoints.filter(|endpoint| endpoint.host().is_some()));
     let authority = status.aws.and_then(|aws| aws.authority);
     let Some(authority) = authority.filter(|_| !servers.is_empty()) else {
-        return Err(Error::Unfit(
+        return Err(Error::InvalidInput(
             "this control plane has no server that other hosts can reach; create one with `ctl cluster bootstrap`".to_owned(),
         ));
     };
@@ -108,7 +108,7 @@ async fn cluster_name(connection: &Connection) -> Result<Option<String>, Error> 
         .find(|cluster| cluster.status() == "ACTIVE")
     {
         Some(cluster) => Ok(cluster.cluster_name),
-        None => Err(Error::Unfit(format!(
+        None => Err(Error::InvalidInput(format!(
             "cluster {selected} does not exist; create it with `ctl cluster create`"
         ))),
     }

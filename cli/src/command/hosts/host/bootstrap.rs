@@ -1,9 +1,9 @@
 //! `ctl cluster bootstrap`
 
-use super::install::Installer;
 use roadstead_base::context::{self, ContextFile, Environment, Globals};
 use roadstead_base::error::Error;
 
+use super::install::Installer;
 use super::login::Login;
 use super::tokens::Issuer;
 use super::{Host, Options, Role, Target, binary, requirements, show, survey};
@@ -40,7 +40,7 @@ fn user_name(text: &str) -> Result<String, String> {
 fn server_count(requested: Option<usize>, hosts: usize) -> Result<usize, Error> {
     let count = requested.unwrap_or(if hosts < 3 { 1 } else { 3 });
     if count > hosts || ![1, 3, 5, 7].contains(&count) {
-        return Err(Error::Unfit(format!(
+        return Err(Error::InvalidInput(format!(
             "--servers must be 1, 3, 5 or 7, and at most the number of hosts ({hosts})"
         )));
     }
@@ -53,7 +53,7 @@ pub(crate) async fn run(
     environment: &Environment,
 ) -> Result<(), Error> {
     if globals.region.is_some() || context::given(globals, environment) != ContextFile::default() {
-        return Err(Error::Unfit(
+        return Err(Error::InvalidInput(
             "this command creates a new control plane; omit --endpoint, --cluster and --region, and unset ROADSTEAD_ENDPOINT and ROADSTEAD_CLUSTER".to_owned(),
         ));
     }

@@ -49,7 +49,7 @@ impl Installer<'_> {
             );
             Box::pin(self.install(host)).await.map_err(|error| {
                 let error = roadstead_client::with_causes(&error);
-                Error::Unfit(host.message(&format!(
+                Error::InvalidInput(host.message(&format!(
                     "{error}\nhint: fix the cause, then run the same command again to continue"
                 )))
             })?;

@@ -22,7 +22,7 @@ pub(super) async fn inspect(options: &Options) -> Result<Vec<Host>, Error> {
             .insert(options.position("--address", name)?, *address)
             .is_some()
         {
-            return Err(Error::Unfit(format!("--address names {name} twice")));
+            return Err(Error::InvalidInput(format!("--address names {name} twice")));
         }
     }
     let (mut hosts, mut problems) = (Vec::new(), Vec::new());
@@ -100,7 +100,7 @@ pub(super) fn reject(problems: &[String]) -> Result<(), Error> {
     if problems.is_empty() {
         return Ok(());
     }
-    Err(Error::Unfit(format!(
+    Err(Error::InvalidInput(format!(
         "the requirements are not met, so no host was changed:\n  {}",
         problems.join("\n  ")
     )))

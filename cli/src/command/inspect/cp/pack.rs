@@ -47,7 +47,7 @@ impl Source {
 
 fn about(path: &Path, error: &io::Error) -> Error {
     let path = path.display();
-    Error::Unfit(format!("cannot copy {path}: {error}"))
+    Error::InvalidInput(format!("cannot copy {path}: {error}"))
 }
 
 /// Writes the archive of a source.

@@ -26,7 +26,7 @@ pub(super) fn copy_path(
     }
     let shown = destination.display();
     if directory && destination.exists() {
-        return Err(Error::Unfit(format!(
+        return Err(Error::InvalidInput(format!(
             "cannot copy a directory to {shown}: it is a file"
         )));
     }
@@ -35,7 +35,7 @@ pub(super) fn copy_path(
         .filter(|path| !path.as_os_str().is_empty());
     let slash = destination.as_os_str().as_encoded_bytes().ends_with(b"/") && !directory;
     if slash || parent.is_some_and(|parent| !parent.is_dir()) {
-        return Err(Error::Unfit(format!(
+        return Err(Error::InvalidInput(format!(
             "the parent directory of {shown} does not exist: create it first"
         )));
     }
@@ -49,7 +49,8 @@ pub(super) fn run(archive: impl Read, place: &Path, directory: bool) -> Result<W
     } else {
         file(archive, place)
     };
-    unpacked.map_err(|error| Error::Unfit(format!("cannot write {}: {error}", place.display())))
+    unpacked
+        .map_err(|error| Error::InvalidInput(format!("cannot write {}: {error}", place.display())))
 }
 
 fn tree(archive: impl Read, place: &Path) -> io::Result<Warnings> {

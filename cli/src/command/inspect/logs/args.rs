@@ -79,7 +79,7 @@ impl Logs {
         };
         conditions
             .matcher()
-            .map_err(|error| Error::Unfit(format!("invalid search: {error}")))
+            .map_err(|error| Error::InvalidInput(format!("invalid search: {error}")))
     }
 
     /// Returns whether reading the logs of one name in `ctl` cannot give the result.

@@ -75,7 +75,7 @@ fn resolve_short(typed: &str, service: Option<&Service>) -> Result<Metric<'stati
         return Err(unknown(message, meant.or_else(|| closest_builtin(typed))));
     };
     let service = service.ok_or_else(|| {
-        Error::Unfit(format!(
+        Error::InvalidInput(format!(
             "{typed} is a service metric; specify the service with --service"
         ))
     })?;
@@ -94,7 +94,7 @@ fn parse_dimensions(flags: &[String]) -> Result<Dimensions, Error> {
         let pair = flag.split_once('=');
         let (name, value) = pair
             .filter(|(name, value)| !name.is_empty() && !value.is_empty())
-            .ok_or_else(|| Error::Unfit("--dimension must be NAME=VALUE".to_owned()))?;
+            .ok_or_else(|| Error::InvalidInput("--dimension must be NAME=VALUE".to_owned()))?;
         dimensions.push((name.to_owned(), value.to_owned()));
     }
     Ok(dimensions)
@@ -112,7 +112,7 @@ fn supported_dimensions(namespace: &str, name: &str) -> Vec<&'static [&'static s
 /// Rejects a metric that is not built in, if nothing can publish it or it is a built-in metric with a misspelt namespace.
 fn check_custom(typed: &str, namespace: &str, name: &str) -> Result<(), Error> {
     if namespace.is_empty() || name.is_empty() {
-        return Err(Error::Unfit(format!(
+        return Err(Error::InvalidInput(format!(
             "metric {typed} must be NAMESPACE/NAME"
         )));
     }
@@ -143,7 +143,7 @@ fn closest_builtin(typed: &str) -> Option<String> {
 }
 
 fn unknown(message: String, meant: Option<String>) -> Error {
-    let error = Error::Unfit(message);
+    let error = Error::InvalidInput(message);
     match meant {
         Some(meant) => Error::Misspelt {
             error: Box::new(error),
@@ -170,7 +170,7 @@ fn check_dimensions(
         }
         choices.push(names.join(" and "));
     }
-    Err(Error::Unfit(format!(
+    Err(Error::InvalidInput(format!(
         "{typed} needs --dimension NAME=VALUE for {}",
         choices.join(", or for ")
     )))
@@ -182,7 +182,7 @@ fn service_dimensions(namespace: &str, name: &str, service: &Service) -> Result<
         let group = resource(target_group(service)?);
         // The control plane adds up both groups only for RequestCountPerTarget.
         if name != "RequestCountPerTarget" && has_two_groups(service) {
-            return Err(Error::Unfit(format!(
+            return Err(Error::InvalidInput(format!(
                 "service {} switches between two target groups; set an alarm on each, using {ELB}/{name} with --dimension TargetGroup=NAME",
                 service.service_name()
             )));
@@ -195,7 +195,7 @@ fn service_dimensions(namespace: &str, name: &str, service: &Service) -> Result<
     }
     let supported = supported_dimensions(namespace, name);
     if !supported.iter().any(|names| names.contains(&"ServiceName")) {
-        return Err(Error::Unfit(format!(
+        return Err(Error::InvalidInput(format!(
             "{namespace}/{name} is a metric of a cluster, not of a service; use --dimension ClusterName=NAME"
         )));
     }

@@ -89,7 +89,7 @@ impl Threshold {
         let period = reading.period.as_secs();
         let duration = self.duration.unwrap_or(reading.period).as_secs();
         if period == 0 || !period.is_multiple_of(10) {
-            return Err(Error::Unfit(
+            return Err(Error::InvalidInput(
                 "--period must be a multiple of 10s".to_owned(),
             ));
         }
@@ -97,7 +97,7 @@ impl Threshold {
             || !(1..=MAX_PERIODS).contains(&(duration / period))
             || duration > MAX_DURATION
         {
-            return Err(Error::Unfit(format!(
+            return Err(Error::InvalidInput(format!(
                 "`for {duration}s` must be 1 to {MAX_PERIODS} whole periods of {period}s, and at most 7 days; use --period to change the period"
             )));
         }
@@ -107,7 +107,7 @@ impl Threshold {
             .as_deref()
             .unwrap_or(metric.default_statistic);
         if statistic.starts_with('p') && !metric.has_percentiles() {
-            return Err(Error::Unfit(format!(
+            return Err(Error::InvalidInput(format!(
                 "{} has no percentiles; use --statistic Average or Maximum",
                 self.metric
             )));
@@ -140,7 +140,7 @@ impl Threshold {
         if metric::resolve(&self.metric, &reading.dimensions, Some(service))?.is_about(service) {
             return Ok(());
         }
-        Err(Error::Unfit(format!(
+        Err(Error::InvalidInput(format!(
             "--service {} has no effect on {}; remove it, and select the metric with --dimension NAME=VALUE",
             service.service_name(),
             self.metric
@@ -159,7 +159,7 @@ impl Reading {
         {
             return Ok(());
         }
-        Err(Error::Unfit(
+        Err(Error::InvalidInput(
             "--dimension applies only to a metric that is written as NAMESPACE/NAME".to_owned(),
         ))
     }
@@ -174,7 +174,7 @@ pub(crate) fn resource(arn: &str) -> &str {
 pub(crate) fn target_group(service: &Service) -> Result<&str, Error> {
     match service.load_balancers.first() {
         Some(balancer) => Ok(balancer.target_group_arn()),
-        None => Err(Error::Unfit(format!(
+        None => Err(Error::InvalidInput(format!(
             "service {} has no target group, so no load balancer counts its requests",
             service.service_name()
         ))),

@@ -154,7 +154,7 @@ async fn label(connection: &Connection, arn: &str) -> Result<String, Error> {
         .iter()
         .find_map(|one| one.load_balancer_arns.first());
     let balancer =
-        balancer.ok_or_else(|| Error::Unfit(format!("no listener forwards to {group}")))?;
+        balancer.ok_or_else(|| Error::InvalidInput(format!("no listener forwards to {group}")))?;
     let balancer = threshold::resource(balancer).trim_start_matches("loadbalancer/");
     Ok(format!("{balancer}/{group}"))
 }

@@ -167,7 +167,7 @@ pub(in crate::command) async fn until_issued(
                 certificate.domain_name(),
                 order.failure.as_deref().unwrap_or("no answer"),
             );
-            return Err(Error::Unfit(format!(
+            return Err(Error::InvalidInput(format!(
                 "the certificate for {name} was not issued: {why}\nhint: {}",
                 hint(why)
             )));

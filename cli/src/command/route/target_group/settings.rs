@@ -222,7 +222,7 @@ pub(super) fn modify_request(settings: Settings) -> Result<ModifyTargetGroupRequ
         ..ModifyTargetGroupRequest::default()
     };
     if request == ModifyTargetGroupRequest::default() {
-        return Err(Error::Unfit(
+        return Err(Error::InvalidInput(
             "nothing to update: specify an option such as --health-check-path, --algorithm, --stickiness or --wait"
                 .to_owned(),
         ));

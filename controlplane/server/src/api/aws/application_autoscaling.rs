@@ -22,7 +22,7 @@ use crate::api::aws::tags::{self, Pairs, Tagged};
 use crate::api::{Api, operations};
 use crate::clock;
 use crate::convert::seconds;
-use crate::error::Refusal;
+use crate::error::ApiError;
 use crate::store::document;
 
 operations! {
@@ -48,7 +48,7 @@ const DIMENSION: &str = "ecs:service:DesiredCount";
 impl Tagged for ScalableTarget {
     type Tags = BTreeMap<String, String>;
 
-    fn of_arn(state: &ClusterState, wanted: &str) -> Result<(String, Self), Refusal> {
+    fn of_arn(state: &ClusterState, wanted: &str) -> Result<(String, Self), ApiError> {
         let mut targets = document::readable::<Self>(state).into_iter();
         let Some(found) = targets.find(|one| arn(state, &one.resource) == wanted) else {
             let text = format!("No scalable target has the ARN {wanted}");
@@ -70,11 +70,11 @@ impl Tagged for ScalableTarget {
     }
 }
 
-fn invalid(text: impl Into<String>) -> Refusal {
+fn invalid(text: impl Into<String>) -> ApiError {
     Fault::new("ValidationException", text).into()
 }
 
-fn missing(resource: &str) -> Refusal {
+fn missing(resource: &str) -> ApiError {
     let text = format!(
         "No scalable target registered for service namespace: {NAMESPACE}, resource ID: {resource}, scalable dimension: {DIMENSION}"
     );
@@ -82,7 +82,7 @@ fn missing(resource: &str) -> Refusal {
 }
 
 /// Rejects any namespace or dimension other than an ECS service's desired count.
-fn check(namespace: Option<&str>, dimension: Option<&str>) -> Result<(), Refusal> {
+fn check(namespace: Option<&str>, dimension: Option<&str>) -> Result<(), ApiError> {
     if namespace.is_some_and(|one| one != NAMESPACE) {
         let text = "ServiceNamespace must be ecs: only services of Amazon ECS scale here";
         return Err(invalid(text));
@@ -122,7 +122,7 @@ struct RegisterScalableTargetResponse {
 async fn register(
     api: &Api,
     request: RegisterScalableTargetRequest,
-) -> Result<RegisterScalableTargetResponse, Refusal> {
+) -> Result<RegisterScalableTargetResponse, ApiError> {
     check(
         request.service_namespace.as_deref(),
         request.scalable_dimension.as_deref(),
@@ -171,7 +171,7 @@ async fn register(
     })
 }
 
-async fn enforce_bounds(api: &Api, state: &ClusterState, resource: &str) -> Result<(), Refusal> {
+async fn enforce_bounds(api: &Api, state: &ClusterState, resource: &str) -> Result<(), ApiError> {
     let found = document::find::<ScalableTarget>(state, resource)?.zip(service_of(resource));
     let who = api.context.caller.arn(state);
     let Some(command) =
@@ -181,12 +181,12 @@ async fn enforce_bounds(api: &Api, state: &ClusterState, resource: &str) -> Resu
     };
     match api.command(command).await {
         // The count was changed after the bounds were stored. The later write wins.
-        Err(Refusal::Rejected(rejection)) if rejection.exception == Exception::Stale => Ok(()),
+        Err(ApiError::Rejected(rejection)) if rejection.exception == Exception::Stale => Ok(()),
         written => written,
     }
 }
 
-fn check_service(state: &ClusterState, resource: &str) -> Result<(), Refusal> {
+fn check_service(state: &ClusterState, resource: &str) -> Result<(), ApiError> {
     let Some(id) = service_of(resource) else {
         return Err(invalid(format!(
             "ResourceId must be service/CLUSTER/SERVICE, not '{resource}'"
@@ -242,7 +242,7 @@ struct DescribeScalableTargetsResponse {
 async fn describe(
     api: &Api,
     request: DescribeScalableTargetsRequest,
-) -> Result<DescribeScalableTargetsResponse, Refusal> {
+) -> Result<DescribeScalableTargetsResponse, ApiError> {
     check(
         request.service_namespace.as_deref(),
         request.scalable_dimension.as_deref(),
@@ -284,7 +284,7 @@ struct DeregisterScalableTargetRequest {
 async fn deregister(
     api: &Api,
     request: DeregisterScalableTargetRequest,
-) -> Result<Nothing, Refusal> {
+) -> Result<Nothing, ApiError> {
     check(
         request.service_namespace.as_deref(),
         request.scalable_dimension.as_deref(),

@@ -10,7 +10,7 @@ use serde_json::Value;
 
 use super::ec2::launch_template::check_field_names;
 use crate::api::operations;
-use crate::error::Refusal;
+use crate::error::ApiError;
 
 operations! {
     [aws(AutoScaling)] {
@@ -38,7 +38,7 @@ pub(in crate::api) fn arn(state: &ClusterState, kind: &str, name: &str) -> Strin
 }
 
 /// Returns the fields that a request has set.
-fn settings(request: &Value) -> Result<Settings, Refusal> {
+fn settings(request: &Value) -> Result<Settings, ApiError> {
     check_field_names(request)?;
     let fields = request
         .as_object()

@@ -13,7 +13,7 @@ use crate::api::aws::tags::{self, Pairs, Tagged};
 use crate::api::{Api, operations};
 use crate::convert::seconds;
 use crate::convert::tag::{self, Tag};
-use crate::error::Refusal;
+use crate::error::ApiError;
 use crate::store::document;
 use crate::{clock, id};
 
@@ -42,7 +42,7 @@ const NAMESPACE: &str = "ns";
 impl Tagged for Resource {
     type Tags = Vec<Tag>;
 
-    fn of_arn(state: &ClusterState, arn: &str) -> Result<(String, Self), Refusal> {
+    fn of_arn(state: &ClusterState, arn: &str) -> Result<(String, Self), ApiError> {
         let found = find(state, arn)?.ok_or_else(|| {
             fault(
                 "ResourceNotFoundException",
@@ -77,7 +77,7 @@ struct Summary {
     create_date: f64,
 }
 
-fn new_resource(kind: Kind, name: String, tags: Vec<Tag>) -> Result<Resource, Refusal> {
+fn new_resource(kind: Kind, name: String, tags: Vec<Tag>) -> Result<Resource, ApiError> {
     if !is_dns_name(&name) {
         return Err(invalid(
             "Name must have letters, digits, hyphens, underscores and dots: 1 to 63 between dots, 253 in all.",
@@ -102,10 +102,10 @@ fn new_resource(kind: Kind, name: String, tags: Vec<Tag>) -> Result<Resource, Re
 }
 
 /// Stores a resource, unless the request is a retry. Returns the stored resource.
-async fn store(resource: Resource, api: &Api, taken: &'static str) -> Result<Resource, Refusal> {
+async fn store(resource: Resource, api: &Api, taken: &'static str) -> Result<Resource, ApiError> {
     let namesake = |state: &ClusterState| {
         let mut all = document::readable::<Resource>(state).into_iter();
-        Ok::<_, Refusal>(all.find(|one| {
+        Ok::<_, ApiError>(all.find(|one| {
             one.namespace_id() == resource.namespace_id()
                 && one.name.eq_ignore_ascii_case(&resource.name)
         }))
@@ -160,7 +160,7 @@ struct Filter {
 
 impl ListRequest {
     /// Returns the services or namespaces that match every filter.
-    fn select(&self, state: &ClusterState, services: bool) -> Result<Vec<Resource>, Refusal> {
+    fn select(&self, state: &ClusterState, services: bool) -> Result<Vec<Resource>, ApiError> {
         let mut all = document::readable::<Resource>(state);
         all.retain(|one| one.service().is_some() == services);
         for filter in &self.filters {
@@ -219,10 +219,10 @@ fn active_services(state: &ClusterState) -> impl Iterator<Item = &Service> {
         .filter(|one| one.status == ServiceStatus::Active)
 }
 
-fn fault(code: &'static str, text: String) -> Refusal {
+fn fault(code: &'static str, text: String) -> ApiError {
     Fault::new(code, text).into()
 }
 
-fn invalid(text: &str) -> Refusal {
+fn invalid(text: &str) -> ApiError {
     fault("InvalidInput", text.to_owned())
 }

@@ -17,7 +17,7 @@ use crate::api::{Api, operations};
 use crate::clock;
 use crate::convert::tag::{Tag, pairs, told};
 use crate::convert::{seconds, within};
-use crate::error::Refusal;
+use crate::error::ApiError;
 use crate::store::document;
 
 /// Per-request limit.
@@ -44,7 +44,7 @@ operations! {
 impl Tagged for Alarm {
     type Tags = Vec<Tag>;
 
-    fn of_arn(state: &ClusterState, wanted: &str) -> Result<(String, Self), Refusal> {
+    fn of_arn(state: &ClusterState, wanted: &str) -> Result<(String, Self), ApiError> {
         let name = wanted
             .split_once(":alarm:")
             .map_or(wanted, |(_, name)| name);
@@ -64,7 +64,7 @@ impl Tagged for Alarm {
     }
 }
 
-fn find(state: &ClusterState, name: &str) -> Result<Alarm, Refusal> {
+fn find(state: &ClusterState, name: &str) -> Result<Alarm, ApiError> {
     if let Some(alarm) = document::find(state, name)? {
         return Ok(alarm);
     }
@@ -86,7 +86,7 @@ fn check_owner(state: &ClusterState, name: &str) -> Result<(), Rejection> {
     Ok(())
 }
 
-async fn put(api: &Api, mut request: PutMetricAlarmRequest) -> Result<Nothing, Refusal> {
+async fn put(api: &Api, mut request: PutMetricAlarmRequest) -> Result<Nothing, ApiError> {
     let name = request.alarm_name.clone();
     let refuse = |text: &str| Err(Fault::new("ValidationError", text).into());
     if name.is_empty() || name.len() > 255 {
@@ -149,7 +149,7 @@ struct DescribeAlarmsResponse {
 async fn describe(
     api: &Api,
     request: DescribeAlarmsRequest,
-) -> Result<DescribeAlarmsResponse, Refusal> {
+) -> Result<DescribeAlarmsResponse, ApiError> {
     let state = api.read().await?;
     let types = &request.alarm_types;
     let wanted = types.is_empty() || types.iter().any(|one| one == "MetricAlarm");
@@ -233,7 +233,7 @@ struct DeleteAlarmsRequest {
     alarm_names: Vec<String>,
 }
 
-async fn delete(api: &Api, request: DeleteAlarmsRequest) -> Result<Nothing, Refusal> {
+async fn delete(api: &Api, request: DeleteAlarmsRequest) -> Result<Nothing, ApiError> {
     within(request.alarm_names.len(), MAX_NAMES, "AlarmNames")?;
     for name in &request.alarm_names {
         // AWS ignores unknown alarm names.
@@ -246,7 +246,7 @@ async fn delete(api: &Api, request: DeleteAlarmsRequest) -> Result<Nothing, Refu
     Ok(Nothing {})
 }
 
-fn unknown(name: &str) -> Refusal {
+fn unknown(name: &str) -> ApiError {
     let text = format!("There is no alarm {name}");
     Fault::new("ResourceNotFound", text).into()
 }

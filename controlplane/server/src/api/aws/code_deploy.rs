@@ -7,7 +7,7 @@ mod group;
 pub(in crate::api) mod settings;
 
 use crate::api::operations;
-use crate::error::{Refusal, fault};
+use crate::error::{ApiError, fault};
 
 operations! {
     [aws(CodeDeploy)] {
@@ -28,15 +28,15 @@ operations! {
     }
 }
 
-fn require(condition: bool, message: &str) -> Result<(), Refusal> {
+fn require(condition: bool, message: &str) -> Result<(), ApiError> {
     condition.then_some(()).ok_or_else(|| invalid(message))
 }
 
-fn invalid(message: impl Into<String>) -> Refusal {
+fn invalid(message: impl Into<String>) -> ApiError {
     fault("InvalidInputException", message)
 }
 
-fn check_name(name: &str) -> Result<(), Refusal> {
+fn check_name(name: &str) -> Result<(), ApiError> {
     let is_allowed = |byte: u8| byte.is_ascii_alphanumeric() || b"_+=,.@-".contains(&byte);
     require(
         (1..=100).contains(&name.len()) && name.bytes().all(is_allowed),

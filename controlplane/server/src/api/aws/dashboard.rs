@@ -6,7 +6,7 @@ use serde::Deserialize;
 use serde_json::{Value, json};
 
 use crate::api::{Api, operations};
-use crate::error::{Refusal, fault};
+use crate::error::{ApiError, fault};
 use crate::store::document;
 
 operations! {
@@ -25,7 +25,7 @@ struct DashboardRequest {
     dashboard_body: String,
 }
 
-async fn put(api: &Api, request: DashboardRequest) -> Result<Value, Refusal> {
+async fn put(api: &Api, request: DashboardRequest) -> Result<Value, ApiError> {
     let dashboard = Dashboard {
         name: request.dashboard_name,
         body: request.dashboard_body,
@@ -49,7 +49,7 @@ async fn put(api: &Api, request: DashboardRequest) -> Result<Value, Refusal> {
     )
 }
 
-async fn get(api: &Api, request: DashboardRequest) -> Result<Value, Refusal> {
+async fn get(api: &Api, request: DashboardRequest) -> Result<Value, ApiError> {
     let state = api.read().await?;
     let dashboard = find(&state, &request.dashboard_name)?;
     let mut response = summary(&state, &dashboard);
@@ -63,7 +63,7 @@ struct ListDashboardsRequest {
     dashboard_name_prefix: String,
 }
 
-async fn list(api: &Api, request: ListDashboardsRequest) -> Result<Value, Refusal> {
+async fn list(api: &Api, request: ListDashboardsRequest) -> Result<Value, ApiError> {
     let state = api.read().await?;
     let mut dashboards = document::readable::<Dashboard>(&state);
     dashboards.retain(|dashboard| dashboard.name.starts_with(&request.dashboard_name_prefix));
@@ -78,7 +78,7 @@ struct DeleteDashboardsRequest {
     dashboard_names: std::collections::BTreeSet<String>,
 }
 
-async fn delete(api: &Api, request: DeleteDashboardsRequest) -> Result<Value, Refusal> {
+async fn delete(api: &Api, request: DeleteDashboardsRequest) -> Result<Value, ApiError> {
     let state = api.read().await?;
     let removals = request
         .dashboard_names
@@ -89,7 +89,7 @@ async fn delete(api: &Api, request: DeleteDashboardsRequest) -> Result<Value, Re
     Ok(json!({}))
 }
 
-fn find(state: &ClusterState, name: &str) -> Result<Dashboard, Refusal> {
+fn find(state: &ClusterState, name: &str) -> Result<Dashboard, ApiError> {
     document::find(state, name)?.ok_or_else(|| {
         fault(
             "ResourceNotFound",

@@ -19,10 +19,10 @@ mod zone;
 
 use roadstead_core::Rejection;
 use roadstead_wire::Fault;
+use security_group::rule;
 
 use crate::api::operations;
-use crate::error::Refusal;
-use security_group::rule;
+use crate::error::ApiError;
 
 operations! {
     [aws(Ec2)] {
@@ -109,7 +109,7 @@ operations! {
 }
 
 /// Builds a not-found error with the given EC2 error code.
-fn not_found(code: &str, what: &str, id: &str) -> Refusal {
+fn not_found(code: &str, what: &str, id: &str) -> ApiError {
     Fault::new(code, format!("The {what} '{id}' does not exist")).into()
 }
 

@@ -27,7 +27,7 @@ use crate::api::{Api, operations};
 use crate::clock;
 use crate::convert::tag::{Tag, pairs};
 use crate::convert::{given, seconds};
-use crate::error::Refusal;
+use crate::error::ApiError;
 use crate::store::document;
 
 operations! {
@@ -106,11 +106,11 @@ fn arn(state: &ClusterState, name: &str) -> String {
     state.arns().of("ecr", &format!("repository/{name}"))
 }
 
-fn unknown(name: &str) -> Refusal {
+fn unknown(name: &str) -> ApiError {
     unknown_repository(name).into()
 }
 
-fn found(state: &ClusterState, name: &str) -> Result<Repository, Refusal> {
+fn found(state: &ClusterState, name: &str) -> Result<Repository, ApiError> {
     Ok(Repository::find(state, name)?)
 }
 
@@ -126,7 +126,7 @@ fn page_of<T>(
     items: impl Iterator<Item = (String, T)>,
     token: Option<&str>,
     most: Option<i32>,
-) -> Result<(Vec<T>, Option<String>), Refusal> {
+) -> Result<(Vec<T>, Option<String>), ApiError> {
     let mut items: BTreeMap<_, _> = items.collect();
     let (keys, next) = page(
         items.keys().cloned(),
@@ -141,8 +141,8 @@ fn page_of<T>(
 pub(in crate::api) async fn change(
     api: &Api,
     name: &str,
-    change: impl Fn(&mut Repository) -> Result<(), Refusal> + Sync,
-) -> Result<Repository, Refusal> {
+    change: impl Fn(&mut Repository) -> Result<(), ApiError> + Sync,
+) -> Result<Repository, ApiError> {
     let state = document::change(api, name, |_, known: Option<Repository>| {
         let mut repository = known.ok_or_else(|| unknown(name))?;
         change(&mut repository)?;
@@ -164,7 +164,7 @@ struct CreateRepositoryRequest {
     _registry_id: Option<String>,
 }
 
-async fn create(api: &Api, request: CreateRepositoryRequest) -> Result<OneRepository, Refusal> {
+async fn create(api: &Api, request: CreateRepositoryRequest) -> Result<OneRepository, ApiError> {
     let name = given(request.repository_name.as_deref(), "repositoryName")?.to_owned();
     let mut repository = Repository {
         scanning: request.image_scanning_configuration.unwrap_or_default(),
@@ -185,7 +185,7 @@ async fn create(api: &Api, request: CreateRepositoryRequest) -> Result<OneReposi
 }
 
 /// Stores a new repository.
-pub(in crate::api) async fn add(api: &Api, repository: &Repository) -> Result<(), Refusal> {
+pub(in crate::api) async fn add(api: &Api, repository: &Repository) -> Result<(), ApiError> {
     let name = &repository.name;
     let added = document::change(api, name, |state, known: Option<Repository>| {
         if known.is_some() {
@@ -221,7 +221,7 @@ struct DescribeRepositoriesResponse {
 async fn describe(
     api: &Api,
     request: DescribeRepositoriesRequest,
-) -> Result<DescribeRepositoriesResponse, Refusal> {
+) -> Result<DescribeRepositoriesResponse, ApiError> {
     let state = api.read().await?;
     let host = login::host(api, &state).await?;
     let (names, next_token) = if request.repository_names.is_empty() {
@@ -233,7 +233,7 @@ async fn describe(
         (request.repository_names, None)
     };
     let one = |name: &String| Ok(told(&state, &host, &found(&state, name)?));
-    let repositories = names.iter().map(one).collect::<Result<_, Refusal>>()?;
+    let repositories = names.iter().map(one).collect::<Result<_, ApiError>>()?;
     Ok(DescribeRepositoriesResponse {
         repositories,
         next_token,
@@ -249,7 +249,7 @@ struct DeleteRepositoryRequest {
     _registry_id: Option<String>,
 }
 
-async fn delete(api: &Api, request: DeleteRepositoryRequest) -> Result<OneRepository, Refusal> {
+async fn delete(api: &Api, request: DeleteRepositoryRequest) -> Result<OneRepository, ApiError> {
     let name = given(request.repository_name.as_deref(), "repositoryName")?;
     let before = found(&*api.read().await?, name)?;
     let state = api
@@ -305,7 +305,7 @@ fn said(api: &Api, repository: &Repository) -> RepositorySettingResponse {
 async fn put_scanning(
     api: &Api,
     request: PutImageScanningConfigurationRequest,
-) -> Result<RepositorySettingResponse, Refusal> {
+) -> Result<RepositorySettingResponse, ApiError> {
     let name = given(request.repository_name.as_deref(), "repositoryName")?;
     let scanning = request.image_scanning_configuration.unwrap_or_default();
     let changed = change(api, name, |repository| {
@@ -332,7 +332,7 @@ struct PutImageTagMutabilityRequest {
 async fn put_mutability(
     api: &Api,
     request: PutImageTagMutabilityRequest,
-) -> Result<RepositorySettingResponse, Refusal> {
+) -> Result<RepositorySettingResponse, ApiError> {
     let name = given(request.repository_name.as_deref(), "repositoryName")?;
     let (mutability, exclusions) = (
         request.image_tag_mutability,

@@ -18,7 +18,7 @@ use serde_json::{Value, json};
 
 use super::without_nulls;
 use crate::api::{Api, operations};
-use crate::error::{Refusal, fault};
+use crate::error::{ApiError, fault};
 use crate::store::document;
 
 const MAX_PAGE_SIZE: usize = 100;
@@ -59,7 +59,7 @@ enum Kind {
 }
 
 /// Returns the file system that is, or contains, the resource with this ID or ARN.
-fn find(state: &ClusterState, kind: Kind, reference: &str) -> Result<FileSystem, Refusal> {
+fn find(state: &ClusterState, kind: Kind, reference: &str) -> Result<FileSystem, ApiError> {
     let (prefix, code) = match kind {
         Kind::FileSystem => ("fs-", "FileSystemNotFound"),
         Kind::AccessPoint => ("fsap-", "AccessPointNotFound"),
@@ -71,7 +71,7 @@ fn find(state: &ClusterState, kind: Kind, reference: &str) -> Result<FileSystem,
         .ok_or_else(|| not_found(code, format!("'{id:.128}' does not exist.")))
 }
 
-type Edit<'a> = dyn Fn(&ClusterState, &mut FileSystem) -> Result<(), Refusal> + Sync + 'a;
+type Edit<'a> = dyn Fn(&ClusterState, &mut FileSystem) -> Result<(), ApiError> + Sync + 'a;
 
 /// Edits the file system that [`find`] returns, and returns the result.
 async fn change(
@@ -79,7 +79,7 @@ async fn change(
     kind: Kind,
     reference: &str,
     edit: &Edit<'_>,
-) -> Result<FileSystem, Refusal> {
+) -> Result<FileSystem, ApiError> {
     let id = find(&*api.read().await?, kind, reference)?.id;
     let state = document::change(api, &id, |state, _| {
         let mut system = find(state, kind, reference)?;
@@ -96,7 +96,7 @@ fn page(
     mut items: BTreeMap<String, Value>,
     start: &str,
     size: Option<u32>,
-) -> Result<Value, Refusal> {
+) -> Result<Value, ApiError> {
     if size == Some(0) {
         return Err(invalid("The page size must be at least 1."));
     }
@@ -109,7 +109,7 @@ fn page(
 }
 
 /// Returns the value of an enumeration. The first allowed value is the default.
-fn choice(field: &str, value: Option<&str>, allowed: &[&str]) -> Result<String, Refusal> {
+fn choice(field: &str, value: Option<&str>, allowed: &[&str]) -> Result<String, ApiError> {
     let value = value.unwrap_or(allowed[0]);
     if allowed.contains(&value) {
         return Ok(value.to_owned());
@@ -120,7 +120,7 @@ fn choice(field: &str, value: Option<&str>, allowed: &[&str]) -> Result<String, 
     )))
 }
 
-fn check_token(field: &str, token: &str) -> Result<(), Refusal> {
+fn check_token(field: &str, token: &str) -> Result<(), ApiError> {
     if (1..=64).contains(&token.len()) {
         return Ok(());
     }
@@ -128,7 +128,7 @@ fn check_token(field: &str, token: &str) -> Result<(), Refusal> {
 }
 
 /// Rejects a protection unless an admin has stated that the storage provides it.
-fn require(state: &ClusterState, assumption: Assumption, verb: &str) -> Result<(), Refusal> {
+fn require(state: &ClusterState, assumption: Assumption, verb: &str) -> Result<(), ApiError> {
     let mut assumptions = state.settings.efs.assumptions.clone();
     if !assumptions.insert(assumption) {
         return Ok(());
@@ -139,17 +139,17 @@ fn require(state: &ClusterState, assumption: Assumption, verb: &str) -> Result<(
     )))
 }
 
-fn invalid(message: impl Into<String>) -> Refusal {
+fn invalid(message: impl Into<String>) -> ApiError {
     fault("BadRequest", message)
 }
 
-fn not_found(code: &str, message: String) -> Refusal {
+fn not_found(code: &str, message: String) -> ApiError {
     Fault::new(code, message)
         .with_status(StatusCode::NOT_FOUND)
         .into()
 }
 
-fn conflict(code: &str, message: String) -> Refusal {
+fn conflict(code: &str, message: String) -> ApiError {
     Fault::new(code, message)
         .with_status(StatusCode::CONFLICT)
         .into()

@@ -17,7 +17,7 @@ use crate::api::{Api, operations};
 use crate::clock;
 use crate::convert::tag::{Tag, pairs};
 use crate::convert::{named, simple_name, within};
-use crate::error::{Refusal, fault};
+use crate::error::{ApiError, fault};
 use crate::store::document;
 
 operations! {
@@ -44,7 +44,7 @@ const MAX_RULES: usize = 300;
 
 tags::tagged_by_name!(EventRule, find);
 
-fn find(state: &ClusterState, reference: &str) -> Result<EventRule, Refusal> {
+fn find(state: &ClusterState, reference: &str) -> Result<EventRule, ApiError> {
     let name = reference
         .split_once(":rule/")
         .filter(|_| reference.starts_with("arn:"))
@@ -52,14 +52,14 @@ fn find(state: &ClusterState, reference: &str) -> Result<EventRule, Refusal> {
     document::find(state, name)?.ok_or_else(|| not_found(name))
 }
 
-fn not_found(rule: &str) -> Refusal {
+fn not_found(rule: &str) -> ApiError {
     fault(
         "ResourceNotFoundException",
         format!("Rule {rule:.64} does not exist on EventBus default."),
     )
 }
 
-fn check_bus(bus: &str) -> Result<(), Refusal> {
+fn check_bus(bus: &str) -> Result<(), ApiError> {
     match bus.rsplit('/').next() {
         Some("" | "default") => Ok(()),
         _ => Err(fault(
@@ -82,7 +82,7 @@ pub(super) fn is_enabled(state: Option<&str>) -> Result<bool, Rejection> {
     )
 }
 
-fn pattern(text: &str) -> Result<Pattern, Refusal> {
+fn pattern(text: &str) -> Result<Pattern, ApiError> {
     Pattern::parse(text).map_err(|reason| {
         fault(
             "InvalidEventPatternException",
@@ -128,10 +128,10 @@ fn timed_tasks<'a>(
 }
 
 type Edit<'a> =
-    &'a (dyn Fn(&ClusterState, Option<EventRule>) -> Result<Option<EventRule>, Refusal> + Sync);
+    &'a (dyn Fn(&ClusterState, Option<EventRule>) -> Result<Option<EventRule>, ApiError> + Sync);
 
 /// Changes a rule together with the schedules of its targets.
-async fn change(api: &Api, name: &str, bus: &str, edit: Edit<'_>) -> Result<Value, Refusal> {
+async fn change(api: &Api, name: &str, bus: &str, edit: Edit<'_>) -> Result<Value, ApiError> {
     check_bus(bus)?;
     timed_task::write(api, &|state| {
         let before: Option<EventRule> = document::find(state, name)?;
@@ -167,7 +167,7 @@ struct PutRuleRequest {
     tags: Vec<Tag>,
 }
 
-async fn put(api: &Api, request: PutRuleRequest) -> Result<Value, Refusal> {
+async fn put(api: &Api, request: PutRuleRequest) -> Result<Value, ApiError> {
     check_name(&request.name, "Name")?;
     let calendar = request
         .schedule_expression
@@ -239,13 +239,13 @@ struct RuleRequest {
     _force: bool,
 }
 
-async fn describe(api: &Api, request: RuleRequest) -> Result<Value, Refusal> {
+async fn describe(api: &Api, request: RuleRequest) -> Result<Value, ApiError> {
     check_bus(&request.event_bus_name)?;
     let state = api.read().await?;
     Ok(summary(&state, &find(&state, &request.name)?))
 }
 
-async fn delete(api: &Api, request: RuleRequest) -> Result<Value, Refusal> {
+async fn delete(api: &Api, request: RuleRequest) -> Result<Value, ApiError> {
     change(
         api,
         &request.name,
@@ -260,15 +260,15 @@ async fn delete(api: &Api, request: RuleRequest) -> Result<Value, Refusal> {
     .await
 }
 
-async fn enable(api: &Api, request: RuleRequest) -> Result<Value, Refusal> {
+async fn enable(api: &Api, request: RuleRequest) -> Result<Value, ApiError> {
     switch(api, &request, true).await
 }
 
-async fn disable(api: &Api, request: RuleRequest) -> Result<Value, Refusal> {
+async fn disable(api: &Api, request: RuleRequest) -> Result<Value, ApiError> {
     switch(api, &request, false).await
 }
 
-async fn switch(api: &Api, request: &RuleRequest, is_enabled: bool) -> Result<Value, Refusal> {
+async fn switch(api: &Api, request: &RuleRequest, is_enabled: bool) -> Result<Value, ApiError> {
     change(api, &request.name, &request.event_bus_name, &|_, known| {
         Ok(Some(EventRule {
             is_enabled,
@@ -287,7 +287,7 @@ struct ListRulesRequest {
     limit: Option<i32>,
 }
 
-async fn list(api: &Api, request: ListRulesRequest) -> Result<Value, Refusal> {
+async fn list(api: &Api, request: ListRulesRequest) -> Result<Value, ApiError> {
     check_bus(&request.event_bus_name)?;
     let state = api.read().await?;
     let rules = document::readable::<EventRule>(&state)
@@ -309,7 +309,7 @@ pub(super) fn page(
     mut items: std::collections::BTreeMap<String, Value>,
     token: &str,
     limit: Option<i32>,
-) -> Result<Value, Refusal> {
+) -> Result<Value, ApiError> {
     let Ok(limit @ 1..=100) = usize::try_from(limit.unwrap_or(100)) else {
         return Err(Rejection::validation("A page can have 1 to 100 items.").into());
     };
@@ -325,7 +325,7 @@ struct DescribeEventBusRequest {
     name: String,
 }
 
-async fn describe_bus(api: &Api, request: DescribeEventBusRequest) -> Result<Value, Refusal> {
+async fn describe_bus(api: &Api, request: DescribeEventBusRequest) -> Result<Value, ApiError> {
     check_bus(&request.name)?;
     Ok(json!({"Name": "default", "Arn": api.newest().arns().of("events", "event-bus/default")}))
 }
@@ -337,7 +337,7 @@ struct TestEventPatternRequest {
     event: String,
 }
 
-async fn test_pattern(_api: &Api, request: TestEventPatternRequest) -> Result<Value, Refusal> {
+async fn test_pattern(_api: &Api, request: TestEventPatternRequest) -> Result<Value, ApiError> {
     let event = serde_json::from_str(&request.event)
         .map_err(|error| Rejection::validation(format!("Event is not valid JSON: {error}.")))?;
     let pattern = pattern(&request.event_pattern)?;

@@ -10,7 +10,7 @@ use serde_json::{Value, json};
 
 use crate::api::{Api, operations};
 use crate::clock;
-use crate::error::{Refusal, fault};
+use crate::error::{ApiError, fault};
 use crate::store::document;
 
 operations! {
@@ -58,7 +58,7 @@ pub(super) async fn seal(
     key: Option<&KmsKey>,
     name: &str,
     value: &[u8],
-) -> Result<Sealed, Refusal> {
+) -> Result<Sealed, ApiError> {
     let sealing = &api.services.sealing;
     let Some(key) = key else {
         return Ok(sealing.seal(name, value).await?);
@@ -78,7 +78,7 @@ pub(super) async fn seal(
         .await?)
 }
 
-fn find(state: &ClusterState, reference: &str) -> Result<KmsKey, Refusal> {
+fn find(state: &ClusterState, reference: &str) -> Result<KmsKey, ApiError> {
     KmsKey::find(state, reference).ok_or_else(|| fault("NotFoundException", not_found(reference)))
 }
 
@@ -89,8 +89,8 @@ fn not_found(reference: &str) -> String {
 async fn change(
     api: &Api,
     reference: &str,
-    change: &(dyn Fn(&mut KmsKey) -> Result<(), Refusal> + Sync),
-) -> Result<Value, Refusal> {
+    change: &(dyn Fn(&mut KmsKey) -> Result<(), ApiError> + Sync),
+) -> Result<Value, ApiError> {
     let id = find(&*api.read().await?, reference)?.id;
     document::change(api, &id, |state, _| {
         let mut key = find(state, &id)?;
@@ -119,6 +119,6 @@ fn page(
     super::without_nulls(json!({field: page, "Truncated": next.is_some(), "NextMarker": next}))
 }
 
-fn invalid(message: impl Into<String>) -> Refusal {
+fn invalid(message: impl Into<String>) -> ApiError {
     fault("ValidationException", message)
 }

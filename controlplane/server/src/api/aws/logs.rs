@@ -20,7 +20,7 @@ use crate::api::aws::Nothing;
 use crate::api::{Api, operations};
 use crate::clock;
 use crate::convert::given;
-use crate::error::{Refusal, fault};
+use crate::error::{ApiError, fault};
 use crate::store::document;
 
 operations! {
@@ -58,7 +58,7 @@ operations! {
 
 const DEFAULT_PAGE: usize = 50;
 
-async fn delete_document<T: Document>(api: &Api, name: &str) -> Result<(), Refusal> {
+async fn delete_document<T: Document>(api: &Api, name: &str) -> Result<(), ApiError> {
     let missing = || {
         fault(
             "ResourceNotFoundException",
@@ -80,7 +80,7 @@ pub(in crate::api) struct CreateLogGroupRequest {
     log_group_class: Option<String>,
 }
 
-async fn create(api: &Api, request: CreateLogGroupRequest) -> Result<Nothing, Refusal> {
+async fn create(api: &Api, request: CreateLogGroupRequest) -> Result<Nothing, ApiError> {
     if let Some(class) = request.log_group_class.filter(|class| class != "STANDARD") {
         let text = format!("logGroupClass may be STANDARD, not {class}.");
         return Err(Rejection::invalid(text).into());
@@ -100,7 +100,7 @@ pub(in crate::api) struct DeleteLogGroupRequest {
     log_group_name: Option<String>,
 }
 
-async fn delete(api: &Api, request: DeleteLogGroupRequest) -> Result<Nothing, Refusal> {
+async fn delete(api: &Api, request: DeleteLogGroupRequest) -> Result<Nothing, ApiError> {
     let command = Command::DeleteLogGroup {
         group: named(request.log_group_name.as_deref())?,
         at: clock::now(),
@@ -145,7 +145,7 @@ pub(in crate::api) struct DescribeLogGroupsResponse {
 async fn describe(
     api: &Api,
     request: DescribeLogGroupsRequest,
-) -> Result<DescribeLogGroupsResponse, Refusal> {
+) -> Result<DescribeLogGroupsResponse, ApiError> {
     let state = api.read().await?;
     let most = limit(request.limit, DEFAULT_PAGE)?;
     let groups = state.named_log_groups();
@@ -189,7 +189,7 @@ pub(in crate::api) struct PutRetentionPolicyRequest {
 async fn put_retention_policy(
     api: &Api,
     request: PutRetentionPolicyRequest,
-) -> Result<Nothing, Refusal> {
+) -> Result<Nothing, ApiError> {
     let days = request.retention_in_days.map(u32::try_from);
     let days = days.and_then(Result::ok);
     let days =
@@ -202,11 +202,11 @@ type DeleteRetentionPolicyRequest = DeleteLogGroupRequest;
 async fn delete_retention_policy(
     api: &Api,
     request: DeleteRetentionPolicyRequest,
-) -> Result<Nothing, Refusal> {
+) -> Result<Nothing, ApiError> {
     retain(api, request.log_group_name.as_deref(), None).await
 }
 
-async fn retain(api: &Api, group: Option<&str>, days: Option<u32>) -> Result<Nothing, Refusal> {
+async fn retain(api: &Api, group: Option<&str>, days: Option<u32>) -> Result<Nothing, ApiError> {
     let group = named(group)?;
     if !api.read().await?.named_log_groups().contains_key(&group) {
         return Err(unknown().into());
@@ -233,7 +233,7 @@ pub(in crate::api) struct ListTagsForResourceResponse {
 async fn list_tags(
     api: &Api,
     request: ListTagsForResourceRequest,
-) -> Result<ListTagsForResourceResponse, Refusal> {
+) -> Result<ListTagsForResourceResponse, ApiError> {
     let name = of_arn(request.resource_arn.as_deref())?;
     let state = api.read().await?;
     let groups = state.named_log_groups();
@@ -251,7 +251,7 @@ struct TagResourceRequest {
     tags: BTreeMap<String, String>,
 }
 
-async fn tag(api: &Api, request: TagResourceRequest) -> Result<Nothing, Refusal> {
+async fn tag(api: &Api, request: TagResourceRequest) -> Result<Nothing, ApiError> {
     let command = Command::Tag {
         resource: TaggedResource::LogGroup(of_arn(request.resource_arn.as_deref())?),
         added: request.tags.into_iter().collect(),
@@ -268,7 +268,7 @@ struct UntagResourceRequest {
     tag_keys: Vec<String>,
 }
 
-async fn untag(api: &Api, request: UntagResourceRequest) -> Result<Nothing, Refusal> {
+async fn untag(api: &Api, request: UntagResourceRequest) -> Result<Nothing, ApiError> {
     let command = Command::Tag {
         resource: TaggedResource::LogGroup(of_arn(request.resource_arn.as_deref())?),
         added: Vec::new(),

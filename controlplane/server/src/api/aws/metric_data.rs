@@ -11,7 +11,7 @@ use roadstead_wire::Fault;
 use serde::{Deserialize, Serialize};
 
 use crate::api::{Api, operations};
-use crate::error::Refusal;
+use crate::error::ApiError;
 use crate::metrics::{self, cloudwatch};
 
 operations! {
@@ -57,7 +57,7 @@ struct ListMetricsResponse {
     metrics: Vec<Metric>,
 }
 
-async fn list(api: &Api, request: ListMetricsRequest) -> Result<ListMetricsResponse, Refusal> {
+async fn list(api: &Api, request: ListMetricsRequest) -> Result<ListMetricsResponse, ApiError> {
     let hours = match request.recently_active.as_deref() {
         None => 14 * 24,
         Some("PT3H") => 3,
@@ -96,7 +96,7 @@ async fn list(api: &Api, request: ListMetricsRequest) -> Result<ListMetricsRespo
 }
 
 /// Checks the name of a metric against CloudWatch's limits.
-fn named(namespace: &str, name: &str, given: &[Dimension]) -> Result<cloudwatch::Metric, Refusal> {
+fn named(namespace: &str, name: &str, given: &[Dimension]) -> Result<cloudwatch::Metric, ApiError> {
     at_most(given.len(), MAX_DIMENSIONS, "Dimensions")?;
     let mut dimensions = cloudwatch::Dimensions::new();
     for Dimension { name, value } in given {
@@ -118,7 +118,7 @@ fn named(namespace: &str, name: &str, given: &[Dimension]) -> Result<cloudwatch:
     })
 }
 
-fn text(text: &str, longest: usize, member: &str) -> Result<String, Refusal> {
+fn text(text: &str, longest: usize, member: &str) -> Result<String, ApiError> {
     if !(1..=longest).contains(&text.len()) || text.contains(char::is_control) {
         return Err(invalid(format!(
             "{member} must have 1 to {longest} characters, on one line."
@@ -127,7 +127,7 @@ fn text(text: &str, longest: usize, member: &str) -> Result<String, Refusal> {
     Ok(text.to_owned())
 }
 
-fn at_most(length: usize, most: usize, member: &str) -> Result<(), Refusal> {
+fn at_most(length: usize, most: usize, member: &str) -> Result<(), ApiError> {
     if length > most {
         return Err(invalid(format!(
             "{member} may have at most {most} entries."
@@ -137,7 +137,7 @@ fn at_most(length: usize, most: usize, member: &str) -> Result<(), Refusal> {
 }
 
 /// Parses a time into epoch seconds. Form-encoded requests send dates; JSON and CBOR send seconds.
-fn time(text: &str, member: &str) -> Result<u64, Refusal> {
+fn time(text: &str, member: &str) -> Result<u64, ApiError> {
     let seconds = metrics::parse_time(text).map(|milliseconds| milliseconds / 1000);
     seconds.ok_or_else(|| {
         invalid(format!(
@@ -146,11 +146,11 @@ fn time(text: &str, member: &str) -> Result<u64, Refusal> {
     })
 }
 
-fn invalid(text: impl Into<String>) -> Refusal {
+fn invalid(text: impl Into<String>) -> ApiError {
     Fault::new("InvalidParameterValue", text).into()
 }
 
-impl From<MetricsError> for Refusal {
+impl From<MetricsError> for ApiError {
     fn from(error: MetricsError) -> Self {
         let text = with_causes(&error);
         match error {

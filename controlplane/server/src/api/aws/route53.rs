@@ -13,7 +13,7 @@ use super::elb::report;
 use crate::api::{Api, operations};
 use crate::clock;
 use crate::convert::date;
-use crate::error::{Refusal, fault};
+use crate::error::{ApiError, fault};
 use crate::store::document;
 
 operations! {
@@ -41,7 +41,7 @@ struct IdRequest {
     id: String,
 }
 
-fn find(state: &ClusterState, id: &str) -> Result<Zone, Refusal> {
+fn find(state: &ClusterState, id: &str) -> Result<Zone, ApiError> {
     let zone = document::readable::<Zone>(state)
         .into_iter()
         .find(|zone| zone.id() == short_id(id));
@@ -57,8 +57,8 @@ fn find(state: &ClusterState, id: &str) -> Result<Zone, Refusal> {
 async fn update(
     api: &Api,
     id: &str,
-    change: impl Fn(&ClusterState, &mut Zone) -> Result<(), Refusal> + Sync,
-) -> Result<Value, Refusal> {
+    change: impl Fn(&ClusterState, &mut Zone) -> Result<(), ApiError> + Sync,
+) -> Result<Value, ApiError> {
     let key = find(&*api.read().await?, id)?.key();
     let state = document::change(api, &key, |state, _| {
         let mut zone = find(state, id)?;
@@ -74,7 +74,7 @@ fn change_info(revision: u64, status: &str) -> Value {
     json!({"ChangeInfo": {"Id": format!("/change/C{revision}"), "Status": status, "SubmittedAt": date(clock::now())}})
 }
 
-async fn get_change(api: &Api, request: IdRequest) -> Result<Value, Refusal> {
+async fn get_change(api: &Api, request: IdRequest) -> Result<Value, ApiError> {
     let newest = api.read().await?.routing_version;
     let revision = short_id(&request.id)
         .strip_prefix('C')
@@ -87,7 +87,7 @@ async fn get_change(api: &Api, request: IdRequest) -> Result<Value, Refusal> {
                 format!("No change found with ID: {}", request.id),
             )
         })?;
-    let reports = report::newest(&api.node, &api.services.reigns).await;
+    let reports = report::newest(&api.node, &api.services.leader_terms).await;
     let is_served = reports
         .iter()
         .all(|report| report.table_revision >= revision);

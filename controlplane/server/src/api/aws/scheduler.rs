@@ -17,7 +17,7 @@ use super::{tags, without_nulls};
 use crate::api::{Api, operations};
 use crate::clock;
 use crate::convert::seconds;
-use crate::error::{Refusal, fault};
+use crate::error::{ApiError, fault};
 use crate::store::document;
 
 operations! {
@@ -47,7 +47,7 @@ fn key_of(schedule: &ScheduleDefinition) -> String {
     key(schedule.group_name.as_ref(), &schedule.name)
 }
 
-fn find(state: &ClusterState, key: &str) -> Result<EventSchedule, Refusal> {
+fn find(state: &ClusterState, key: &str) -> Result<EventSchedule, ApiError> {
     document::find(state, key)?.ok_or_else(|| {
         fault(
             "ResourceNotFoundException",
@@ -77,7 +77,7 @@ fn timed(schedule: &ScheduleDefinition) -> Result<TimedTask<'_>, Rejection> {
     })
 }
 
-async fn create(api: &Api, request: ScheduleDefinition) -> Result<Value, Refusal> {
+async fn create(api: &Api, request: ScheduleDefinition) -> Result<Value, ApiError> {
     let known = find(&*api.read().await?, &key_of(&request));
     if known.is_ok_and(|known| {
         request.client_token.is_none() || known.definition.client_token != request.client_token
@@ -90,12 +90,12 @@ async fn create(api: &Api, request: ScheduleDefinition) -> Result<Value, Refusal
     save(api, request).await
 }
 
-async fn update(api: &Api, request: ScheduleDefinition) -> Result<Value, Refusal> {
+async fn update(api: &Api, request: ScheduleDefinition) -> Result<Value, ApiError> {
     find(&*api.read().await?, &key_of(&request))?;
     save(api, request).await
 }
 
-async fn save(api: &Api, mut definition: ScheduleDefinition) -> Result<Value, Refusal> {
+async fn save(api: &Api, mut definition: ScheduleDefinition) -> Result<Value, ApiError> {
     definition.state.get_or_insert("ENABLED".to_owned());
     definition
         .schedule_expression_timezone
@@ -161,7 +161,7 @@ struct ScheduleRequest {
     _client_token: String,
 }
 
-async fn get(api: &Api, request: ScheduleRequest) -> Result<Value, Refusal> {
+async fn get(api: &Api, request: ScheduleRequest) -> Result<Value, ApiError> {
     let state = api.read().await?;
     Ok(describe(
         &state,
@@ -169,7 +169,7 @@ async fn get(api: &Api, request: ScheduleRequest) -> Result<Value, Refusal> {
     ))
 }
 
-fn removal(state: &ClusterState, schedule: &ScheduleDefinition) -> Result<Vec<Command>, Refusal> {
+fn removal(state: &ClusterState, schedule: &ScheduleDefinition) -> Result<Vec<Command>, ApiError> {
     Ok([
         vec![document::removal::<EventSchedule>(state, &key_of(schedule))],
         timed_task::commands(state, &[timed(schedule)?], &[])?,
@@ -177,7 +177,7 @@ fn removal(state: &ClusterState, schedule: &ScheduleDefinition) -> Result<Vec<Co
     .concat())
 }
 
-async fn delete(api: &Api, request: ScheduleRequest) -> Result<Value, Refusal> {
+async fn delete(api: &Api, request: ScheduleRequest) -> Result<Value, ApiError> {
     timed_task::write(api, &|state| {
         removal(
             state,
@@ -198,7 +198,7 @@ struct ListSchedulesRequest {
     max_results: Option<i32>,
 }
 
-async fn list(api: &Api, request: ListSchedulesRequest) -> Result<Value, Refusal> {
+async fn list(api: &Api, request: ListSchedulesRequest) -> Result<Value, ApiError> {
     let state = api.read().await?;
     let schedules = document::readable::<EventSchedule>(&state)
         .into_iter()

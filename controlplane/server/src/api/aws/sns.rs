@@ -14,7 +14,7 @@ use super::{tags, without_nulls};
 use crate::api::{Api, operations};
 use crate::convert::tag::{Tag, pairs};
 use crate::convert::{given, simple_name};
-use crate::error::{Refusal, fault};
+use crate::error::{ApiError, fault};
 use crate::id;
 use crate::notify::sns;
 use crate::store::document;
@@ -42,7 +42,7 @@ operations! {
 tags::tagged_by_name!(Topic, sns::find);
 
 /// Finds a topic, and applies the one denial that its policy can have.
-fn find(api: &Api, state: &ClusterState, arn: &str) -> Result<Topic, Refusal> {
+fn find(api: &Api, state: &ClusterState, arn: &str) -> Result<Topic, ApiError> {
     let topic = sns::find(state, arn)?;
     if api
         .context
@@ -61,8 +61,8 @@ fn find(api: &Api, state: &ClusterState, arn: &str) -> Result<Topic, Refusal> {
 async fn change(
     api: &Api,
     arn: &str,
-    edit: &(dyn Fn(&ClusterState, &mut Topic) -> Result<(), Refusal> + Sync),
-) -> Result<Value, Refusal> {
+    edit: &(dyn Fn(&ClusterState, &mut Topic) -> Result<(), ApiError> + Sync),
+) -> Result<Value, ApiError> {
     let name = find(api, &*api.read().await?, arn)?.name;
     document::change(api, &name, |state, _| {
         let mut topic = sns::find(state, arn)?;
@@ -81,7 +81,7 @@ struct CreateTopicRequest {
     tags: Vec<Tag>,
 }
 
-async fn create(api: &Api, request: CreateTopicRequest) -> Result<Value, Refusal> {
+async fn create(api: &Api, request: CreateTopicRequest) -> Result<Value, ApiError> {
     if request.name.ends_with(".fifo") {
         return Err(Rejection::invalid("FIFO topics are not supported.").into());
     }
@@ -115,16 +115,16 @@ struct TopicRequest {
 #[derive(Debug, Default, Deserialize)]
 struct ListRequest {}
 
-async fn delete(api: &Api, request: TopicRequest) -> Result<Value, Refusal> {
+async fn delete(api: &Api, request: TopicRequest) -> Result<Value, ApiError> {
     let found = find(api, &*api.read().await?, &request.topic_arn);
     // As in AWS, deleting a topic twice succeeds.
-    if !matches!(&found, Err(Refusal::Fault(fault)) if fault.code == "NotFound") {
+    if !matches!(&found, Err(ApiError::Fault(fault)) if fault.code == "NotFound") {
         document::change::<Topic>(api, &found?.name, |_, _| Ok(None)).await?;
     }
     Ok(json!({}))
 }
 
-async fn list(api: &Api, _request: ListRequest) -> Result<Value, Refusal> {
+async fn list(api: &Api, _request: ListRequest) -> Result<Value, ApiError> {
     let state = api.read().await?;
     let topics = document::readable::<Topic>(&state)
         .into_iter()
@@ -132,7 +132,7 @@ async fn list(api: &Api, _request: ListRequest) -> Result<Value, Refusal> {
     Ok(json!({"Topics": Vec::from_iter(topics)}))
 }
 
-async fn get_attributes(api: &Api, request: TopicRequest) -> Result<Value, Refusal> {
+async fn get_attributes(api: &Api, request: TopicRequest) -> Result<Value, ApiError> {
     let state = api.read().await?;
     Ok(json!({"Attributes": attributes::of_topic(&state, find(api, &state, &request.topic_arn)?)}))
 }
@@ -145,7 +145,7 @@ struct SetTopicAttributesRequest {
     attribute_value: String,
 }
 
-async fn set_attribute(api: &Api, request: SetTopicAttributesRequest) -> Result<Value, Refusal> {
+async fn set_attribute(api: &Api, request: SetTopicAttributesRequest) -> Result<Value, ApiError> {
     change(api, &request.topic_arn, &|state, topic| {
         attributes::set_on_topic(
             state,
@@ -174,7 +174,7 @@ struct MessageAttribute {
     string_value: String,
 }
 
-async fn publish(api: &Api, request: PublishRequest) -> Result<Value, Refusal> {
+async fn publish(api: &Api, request: PublishRequest) -> Result<Value, ApiError> {
     let topic = find(
         api,
         &*api.read().await?,

@@ -15,7 +15,7 @@ use crate::api::aws::iam::{identity_provider, managed_policy, policy_document};
 use crate::api::{Api, operations};
 use crate::convert::given;
 use crate::convert::tag::{Tag, pairs};
-use crate::error::{Refusal, fault};
+use crate::error::{ApiError, fault};
 pub(crate) use session::{Credentials, Opened, make, open};
 
 operations! {
@@ -47,7 +47,7 @@ struct GetCallerIdentityResponse {
 async fn get_caller_identity(
     api: &Api,
     _request: GetCallerIdentityRequest,
-) -> Result<GetCallerIdentityResponse, Refusal> {
+) -> Result<GetCallerIdentityResponse, ApiError> {
     let state = api.read().await?;
     Ok(GetCallerIdentityResponse {
         account: state.identity.account.clone(),
@@ -90,12 +90,15 @@ struct AssumeRoleResponse {
     subject_from_web_identity_token: Option<String>,
 }
 
-fn denied(text: String) -> Refusal {
+fn denied(text: String) -> ApiError {
     let fault = Fault::new("AccessDenied", text);
     fault.with_status(http::StatusCode::FORBIDDEN).into()
 }
 
-async fn assume_role(api: &Api, request: AssumeRoleRequest) -> Result<AssumeRoleResponse, Refusal> {
+async fn assume_role(
+    api: &Api,
+    request: AssumeRoleRequest,
+) -> Result<AssumeRoleResponse, ApiError> {
     let arn = given(request.role_arn.as_deref(), "RoleArn")?;
     let state = api.read().await?;
     let refuse = || {
@@ -147,7 +150,7 @@ async fn assume_role(api: &Api, request: AssumeRoleRequest) -> Result<AssumeRole
     begin(api, &state, role, session, request.duration_seconds).await
 }
 
-fn check_policies(api: &Api, state: &ClusterState, session: &Session) -> Result<(), Refusal> {
+fn check_policies(api: &Api, state: &ClusterState, session: &Session) -> Result<(), ApiError> {
     let bytes: usize = session
         .policy
         .iter()
@@ -185,8 +188,8 @@ async fn begin(
     role: &Role,
     session: Session,
     duration: Option<i32>,
-) -> Result<AssumeRoleResponse, Refusal> {
-    let refuse = |text: String| Refusal::from(Fault::new("ValidationError", text));
+) -> Result<AssumeRoleResponse, ApiError> {
+    let refuse = |text: String| ApiError::from(Fault::new("ValidationError", text));
     let Session { name, tags, .. } = &session;
     let letter = |byte: u8| byte.is_ascii_alphanumeric() || b"_+=,.@-".contains(&byte);
     if !(2..=64).contains(&name.len()) || !name.bytes().all(letter) {
@@ -230,7 +233,7 @@ struct AssumeRoleWithWebIdentityRequest {
 async fn assume_role_with_web_identity(
     api: &Api,
     request: AssumeRoleWithWebIdentityRequest,
-) -> Result<AssumeRoleResponse, Refusal> {
+) -> Result<AssumeRoleResponse, ApiError> {
     let arn = given(request.role_arn.as_deref(), "RoleArn")?;
     let token = given(request.web_identity_token.as_deref(), "WebIdentityToken")?;
     let state = api.read().await?;

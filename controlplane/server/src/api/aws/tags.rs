@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 use crate::api::Api;
 use crate::api::aws::Nothing;
 use crate::convert::tag;
-use crate::error::Refusal;
+use crate::error::ApiError;
 use crate::store::document::{self, Document};
 
 /// Keys and values.
@@ -18,7 +18,7 @@ pub(in crate::api) trait Tagged: Document {
     type Tags;
 
     /// Finds a document by ARN, and returns it with its name.
-    fn of_arn(state: &ClusterState, arn: &str) -> Result<(String, Self), Refusal>;
+    fn of_arn(state: &ClusterState, arn: &str) -> Result<(String, Self), ApiError>;
     fn tags(&mut self) -> &mut Pairs;
     fn read(tags: Self::Tags) -> Pairs;
     fn write(tags: &[(String, String)]) -> Self::Tags;
@@ -33,7 +33,7 @@ macro_rules! tagged_by_name {
             fn of_arn(
                 state: &roadstead_core::ClusterState,
                 arn: &str,
-            ) -> Result<(String, Self), $crate::error::Refusal> {
+            ) -> Result<(String, Self), $crate::error::ApiError> {
                 $find(state, arn).map(|found: Self| (found.name.clone(), found))
             }
 
@@ -85,7 +85,7 @@ pub(in crate::api) struct UntagResourceRequest {
 pub(in crate::api) async fn list<T: Tagged>(
     api: &Api,
     request: ListTagsForResourceRequest,
-) -> Result<ListTagsForResourceResponse<T::Tags>, Refusal> {
+) -> Result<ListTagsForResourceResponse<T::Tags>, ApiError> {
     let (_, mut found) = T::of_arn(&*api.read().await?, &request.resource_arn)?;
     Ok(ListTagsForResourceResponse {
         tags: T::write(found.tags()),
@@ -95,14 +95,14 @@ pub(in crate::api) async fn list<T: Tagged>(
 pub(in crate::api) async fn add<T: Tagged>(
     api: &Api,
     request: TagResourceRequest<T::Tags>,
-) -> Result<Nothing, Refusal> {
+) -> Result<Nothing, ApiError> {
     change::<T>(api, &request.resource_arn, &T::read(request.tags), &[]).await
 }
 
 pub(in crate::api) async fn remove<T: Tagged>(
     api: &Api,
     request: UntagResourceRequest,
-) -> Result<Nothing, Refusal> {
+) -> Result<Nothing, ApiError> {
     change::<T>(api, &request.resource_arn, &[], &request.tag_keys).await
 }
 
@@ -111,7 +111,7 @@ async fn change<T: Tagged>(
     arn: &str,
     added: &[(String, String)],
     removed: &[String],
-) -> Result<Nothing, Refusal> {
+) -> Result<Nothing, ApiError> {
     let name = T::of_arn(&*api.read().await?, arn)?.0;
     let changed = document::change(api, &name, |state, stored: Option<T>| {
         let (_, mut found) = T::of_arn(state, arn)?;

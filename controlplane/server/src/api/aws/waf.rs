@@ -13,7 +13,7 @@ use serde_json::{Value, json};
 
 use crate::api::{Api, operations};
 use crate::convert::tag;
-use crate::error::{Refusal, fault};
+use crate::error::{ApiError, fault};
 
 operations! {
     [aws(Waf)] {
@@ -52,7 +52,7 @@ struct TagsRequest {
     tag_keys: Vec<String>,
 }
 
-async fn list_tags(api: &Api, request: TagsRequest) -> Result<Value, Refusal> {
+async fn list_tags(api: &Api, request: TagsRequest) -> Result<Value, ApiError> {
     let (state, arn) = (api.read().await?, &request.resource_arn);
     let tags = match resource::find::<Addresses>(&state, arn) {
         Ok(set) => set.tags,
@@ -61,11 +61,11 @@ async fn list_tags(api: &Api, request: TagsRequest) -> Result<Value, Refusal> {
     Ok(json!({"TagInfoForResource": {"ResourceARN": arn, "TagList": tag::told(&tags)}}))
 }
 
-async fn add_tags(api: &Api, request: TagsRequest) -> Result<Value, Refusal> {
+async fn add_tags(api: &Api, request: TagsRequest) -> Result<Value, ApiError> {
     change_tags(api, &request.resource_arn, &tag::pairs(request.tags), &[]).await
 }
 
-async fn remove_tags(api: &Api, request: TagsRequest) -> Result<Value, Refusal> {
+async fn remove_tags(api: &Api, request: TagsRequest) -> Result<Value, ApiError> {
     change_tags(api, &request.resource_arn, &[], &request.tag_keys).await
 }
 
@@ -74,7 +74,7 @@ async fn change_tags(
     arn: &str,
     added: &[(String, String)],
     removed: &[String],
-) -> Result<Value, Refusal> {
+) -> Result<Value, ApiError> {
     if arn.contains("/ipset/") {
         resource::change_tags::<Addresses>(api, arn, added, removed).await
     } else {
@@ -82,6 +82,6 @@ async fn change_tags(
     }
 }
 
-fn invalid(message: impl Into<String>) -> Refusal {
+fn invalid(message: impl Into<String>) -> ApiError {
     fault("WAFInvalidParameterException", message)
 }

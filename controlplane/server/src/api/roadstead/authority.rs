@@ -14,7 +14,7 @@ use roadstead_proto::console as wire;
 use crate::api::{Api, operations};
 use crate::clock;
 use crate::convert::seconds;
-use crate::error::Refusal;
+use crate::error::ApiError;
 use crate::pki::{self, CertificateDetails};
 
 operations! {
@@ -40,14 +40,14 @@ pub(in crate::api) fn command(change: TrustChange) -> Command {
 async fn describe(
     api: &Api,
     _: wire::DescribeAuthorityRequest,
-) -> Result<wire::AuthorityDescription, Refusal> {
+) -> Result<wire::AuthorityDescription, ApiError> {
     description(&*api.read().await?)
 }
 
 async fn rotate(
     api: &Api,
     _: wire::RotateAuthorityRequest,
-) -> Result<wire::AuthorityDescription, Refusal> {
+) -> Result<wire::AuthorityDescription, ApiError> {
     let state = api.read().await?;
     if state.trust.predecessor().is_some() {
         let text = "Two authorities are trusted already. Retire the older one first: `ctl authority retire`.";
@@ -60,7 +60,7 @@ async fn rotate(
 async fn rotate_sealing_key(
     api: &Api,
     _: wire::RotateSealingKeyRequest,
-) -> Result<wire::AuthorityDescription, Refusal> {
+) -> Result<wire::AuthorityDescription, ApiError> {
     if !api.node.has_format_13() {
         let text = "Rotating the sealing key needs version 0.4.0 or later on every server. Run `ctl upgrade` first, and start or delete any server that is down.";
         return Err(Rejection::client(text).into());
@@ -72,7 +72,7 @@ async fn rotate_sealing_key(
 async fn retire(
     api: &Api,
     _: wire::RetireAuthorityRequest,
-) -> Result<wire::AuthorityDescription, Refusal> {
+) -> Result<wire::AuthorityDescription, ApiError> {
     let number = api.read().await?.trust.number();
     description(&*api.write(command(TrustChange::Retire { number })).await?)
 }
@@ -80,7 +80,7 @@ async fn retire(
 async fn readmit(
     api: &Api,
     request: wire::ReadmitRequest,
-) -> Result<wire::AuthorityDescription, Refusal> {
+) -> Result<wire::AuthorityDescription, ApiError> {
     let time = Duration::from_secs(request.seconds());
     if time > MAX_READMISSION {
         return Err(
@@ -91,7 +91,7 @@ async fn readmit(
     description(&*api.write(command(TrustChange::Readmit { until })).await?)
 }
 
-async fn revoke(api: &Api, request: wire::RevokeRequest) -> Result<wire::RevokedHolder, Refusal> {
+async fn revoke(api: &Api, request: wire::RevokeRequest) -> Result<wire::RevokedHolder, ApiError> {
     let (state, id, at) = (api.read().await?, request.id(), clock::now());
     let role = Role::named(request.role()).filter(|role| *role != Role::Operator);
     let role = role.ok_or_else(|| {
@@ -151,7 +151,7 @@ async fn revoke(api: &Api, request: wire::RevokeRequest) -> Result<wire::Revoked
     })
 }
 
-fn description(state: &ClusterState) -> Result<wire::AuthorityDescription, Refusal> {
+fn description(state: &ClusterState) -> Result<wire::AuthorityDescription, ApiError> {
     let (current, trust) = (pki::authority(state)?, &state.trust);
     let ends = |certificate: &str| {
         CertificateDetails::of(certificate).map(|details| seconds(details.ends))

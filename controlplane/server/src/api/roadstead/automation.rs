@@ -13,7 +13,7 @@ use crate::access::permission;
 use crate::api::{Api, operations};
 use crate::blocking::blocking;
 use crate::effects;
-use crate::error::Refusal;
+use crate::error::ApiError;
 
 operations! {
     [grpc(console::operators_rpc)] {
@@ -87,7 +87,7 @@ pub(super) fn describe(
 async fn take_over(
     api: &Api,
     request: wire::TakeOverRequest,
-) -> Result<wire::TakeOverResponse, Refusal> {
+) -> Result<wire::TakeOverResponse, ApiError> {
     let state = api.read().await?;
     let author = match &request.to {
         None => api.context.to_author(&state),

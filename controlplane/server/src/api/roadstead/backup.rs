@@ -16,7 +16,7 @@ use crate::api::{Api, operations};
 use crate::backup::schedule::{self, NAME};
 use crate::backup::{expected_gaps, server_locations};
 use crate::convert::given;
-use crate::error::Refusal;
+use crate::error::ApiError;
 use crate::store::document;
 
 operations! {
@@ -37,7 +37,7 @@ const MAX_KEPT: u32 = 10_000;
 async fn put_schedule(
     api: &Api,
     request: wire::PutBackupScheduleRequest,
-) -> Result<wire::BackupSchedule, Refusal> {
+) -> Result<wire::BackupSchedule, ApiError> {
     let wanted = match request.every_seconds {
         Some(seconds) => Some(checked(api, Duration::from_secs(seconds), &request).await?),
         None => None,
@@ -56,7 +56,7 @@ async fn checked(
     api: &Api,
     every: Duration,
     request: &wire::PutBackupScheduleRequest,
-) -> Result<Schedule, Refusal> {
+) -> Result<Schedule, ApiError> {
     let keep = request.keep.unwrap_or(DEFAULT_KEEP);
     if every.is_zero() || !(1..=MAX_KEPT).contains(&keep) {
         return Err(Rejection::invalid(format!(
@@ -94,7 +94,7 @@ async fn checked(
 async fn destination(
     api: &Api,
     request: &wire::PutBackupScheduleRequest,
-) -> Result<Destination, Refusal> {
+) -> Result<Destination, ApiError> {
     let place = given(request.destination.as_deref(), "destination")?;
     if Path::new(place).is_absolute() {
         let probe = Path::new(place).join(".roadstead-probe");
@@ -146,7 +146,7 @@ async fn destination(
 async fn finish_restore(
     api: &Api,
     _: wire::FinishRestoreRequest,
-) -> Result<wire::FinishRestoreResponse, Refusal> {
+) -> Result<wire::FinishRestoreResponse, ApiError> {
     api.command(Command::FinishRestore).await?;
     Ok(wire::FinishRestoreResponse {})
 }

@@ -22,7 +22,7 @@ use crate::api::table::prelude::{Admin, Global, InAnyCluster, Viewer, write};
 use crate::api::table::{Check, Request, Requirement};
 use crate::api::{Api, operations};
 use crate::convert::{count, seconds};
-use crate::error::Refusal;
+use crate::error::ApiError;
 use crate::store::document;
 use crate::{actions, clock, id};
 
@@ -51,7 +51,7 @@ pub(crate) fn refusal(text: &str) -> Fault {
 }
 
 /// Redeems a single-use link and returns the session token.
-pub(crate) async fn begin(api: &Api, code: &str) -> Result<String, Refusal> {
+pub(crate) async fn begin(api: &Api, code: &str) -> Result<String, ApiError> {
     let (id, _) = code.split_once('.').unwrap_or_default();
     let token = new_token(id);
     document::change(api, id, |state, _| {
@@ -74,7 +74,7 @@ pub(crate) async fn link(
     api: &Api,
     principal: Principal,
     access_key: Option<AccessKeyId>,
-) -> Result<String, Refusal> {
+) -> Result<String, ApiError> {
     let (state, id) = (api.read().await?, id::hex32());
     let code = new_token(&id);
     let by_ctl = actions::author().filter(|_| matches!(principal, Principal::Operator(_)));
@@ -104,7 +104,7 @@ pub(crate) async fn link(
     Ok(code)
 }
 
-pub(crate) async fn end(session: &ConsoleSession, api: &Api) -> Result<(), Refusal> {
+pub(crate) async fn end(session: &ConsoleSession, api: &Api) -> Result<(), ApiError> {
     document::change::<ConsoleSession>(api, &session.id, |_, _| Ok(None))
         .await
         .map(drop)
@@ -171,7 +171,7 @@ fn link_requirement(request: &Request<'_>) -> Requirement {
 async fn create_link(
     api: &Api,
     request: wire::CreateConsoleLinkRequest,
-) -> Result<wire::CreateConsoleLinkResponse, Refusal> {
+) -> Result<wire::CreateConsoleLinkResponse, ApiError> {
     let principal = match request.user {
         None => Principal::clone(&api.context.caller),
         Some(name) if user::exists(&*api.read().await?, &name) => Principal::User(name),
@@ -191,7 +191,7 @@ async fn create_link(
 async fn end_all(
     api: &Api,
     request: wire::EndConsoleSessionsRequest,
-) -> Result<wire::EndConsoleSessionsResponse, Refusal> {
+) -> Result<wire::EndConsoleSessionsResponse, ApiError> {
     let state = api.read().await?;
     let mut sessions = document::readable::<ConsoleSession>(&state);
     sessions.retain(|one| {

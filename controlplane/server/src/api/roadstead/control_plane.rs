@@ -27,7 +27,7 @@ pub(super) async fn describe(
     let state = api.node.newest();
     let members = api.node.survey().await.into_iter();
     // Only the leader receives load balancer reports.
-    let reports = report::newest(&api.node, &api.services.reigns).await;
+    let reports = report::newest(&api.node, &api.services.leader_terms).await;
     let load_balancers = reports.iter().map(describe_node).collect();
     Ok(DescribeControlPlaneResponse {
         members: members.map(describe_member).collect(),

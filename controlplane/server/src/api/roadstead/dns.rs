@@ -10,7 +10,7 @@ use crate::api::aws::elb::report;
 use crate::api::{Api, operations};
 use crate::convert::dns::{host_name, to_proto, wildcard_name};
 use crate::convert::within;
-use crate::error::Refusal;
+use crate::error::ApiError;
 use crate::store::document::{self, Document};
 
 const MAX_NAME_SERVERS: usize = 8;
@@ -25,7 +25,7 @@ operations! {
     }
 }
 
-async fn put_zone(api: &Api, request: wire::PutZoneRequest) -> Result<wire::Zone, Refusal> {
+async fn put_zone(api: &Api, request: wire::PutZoneRequest) -> Result<wire::Zone, ApiError> {
     let name = host_name(request.name())?;
     if !(1..=MAX_NAME_SERVERS).contains(&request.name_servers.len()) {
         return Err(Rejection::validation(format!(
@@ -65,7 +65,7 @@ async fn put_zone(api: &Api, request: wire::PutZoneRequest) -> Result<wire::Zone
 async fn delete_zone(
     api: &Api,
     request: wire::DeleteZoneRequest,
-) -> Result<wire::DeleteZoneResponse, Refusal> {
+) -> Result<wire::DeleteZoneResponse, ApiError> {
     let name = host_name(request.name())?;
     document::change(api, &name, |_, zone: Option<Zone>| {
         if zone.ok_or_else(|| no_zone(&name))?.records.is_empty() {
@@ -80,15 +80,15 @@ async fn delete_zone(
 async fn list_zones(
     api: &Api,
     _: wire::ListZonesRequest,
-) -> Result<wire::ListZonesResponse, Refusal> {
+) -> Result<wire::ListZonesResponse, ApiError> {
     let zones = Zone::public(&*api.read().await?)?;
     let zones = zones.into_iter().map(to_proto).collect();
-    let reports = report::newest(&api.node, &api.services.reigns).await;
+    let reports = report::newest(&api.node, &api.services.leader_terms).await;
     let health = reports.into_iter().flat_map(|one| one.addresses).collect();
     Ok(wire::ListZonesResponse { zones, health })
 }
 
-async fn put_record(api: &Api, request: wire::PutRecordRequest) -> Result<wire::Zone, Refusal> {
+async fn put_record(api: &Api, request: wire::PutRecordRequest) -> Result<wire::Zone, ApiError> {
     let new = record::read(request.record.unwrap_or_default())?;
     change_zone_of(api, &new.name, |zone| record::put(zone, new.clone())).await
 }
@@ -96,7 +96,7 @@ async fn put_record(api: &Api, request: wire::PutRecordRequest) -> Result<wire::
 async fn delete_record(
     api: &Api,
     request: wire::DeleteRecordRequest,
-) -> Result<wire::Zone, Refusal> {
+) -> Result<wire::Zone, ApiError> {
     let name = wildcard_name(request.name())?;
     change_zone_of(api, &name, |zone| {
         let mut records = zone.records.iter();
@@ -113,7 +113,7 @@ async fn change_zone_of(
     api: &Api,
     name: &str,
     change: impl Fn(&mut Zone) -> Result<(), Rejection> + Sync,
-) -> Result<wire::Zone, Refusal> {
+) -> Result<wire::Zone, ApiError> {
     let state = api.read().await?;
     let apex = Zone::hosting(&state, name);
     let apex = apex.ok_or_else(|| no_zone(name))?;

@@ -8,7 +8,7 @@ use roadstead_proto::console as wire;
 use crate::api::{Api, operations};
 use crate::clock;
 use crate::convert::seconds;
-use crate::error::Refusal;
+use crate::error::ApiError;
 use crate::store::document;
 
 operations! {
@@ -22,7 +22,7 @@ const FAULTS: [&str; 5] = ["task", "agent", "leader", "network", "restore"];
 async fn record(
     api: &Api,
     request: wire::RecordDrillRequest,
-) -> Result<wire::DrillReceipt, Refusal> {
+) -> Result<wire::DrillReceipt, ApiError> {
     let told = request.receipt.unwrap_or_default();
     if !FAULTS.contains(&told.fault()) {
         return Err(

@@ -11,7 +11,7 @@ use roadstead_proto::console::{
 use crate::api::aws::secretsmanager::secret::check_value;
 use crate::api::{Api, operations};
 use crate::convert::seconds;
-use crate::error::Refusal;
+use crate::error::ApiError;
 use crate::{clock, sealing};
 
 operations! {
@@ -25,7 +25,7 @@ operations! {
 async fn put(
     api: &Api,
     request: PutEnvironmentFileRequest,
-) -> Result<PutEnvironmentFileResponse, Refusal> {
+) -> Result<PutEnvironmentFileResponse, ApiError> {
     let object = named(request.arn.as_deref())?;
     let content = request.content.unwrap_or_default();
     check_value(content.as_bytes())?;
@@ -49,7 +49,7 @@ async fn put(
 async fn list(
     api: &Api,
     _request: ListEnvironmentFilesRequest,
-) -> Result<ListEnvironmentFilesResponse, Refusal> {
+) -> Result<ListEnvironmentFilesResponse, ApiError> {
     let state = api.read().await?;
     let files = state.environment_files.iter();
     let files = files.map(|(object, one)| file(object, one.changed_at));
@@ -61,7 +61,7 @@ async fn list(
 async fn delete(
     api: &Api,
     request: DeleteEnvironmentFileRequest,
-) -> Result<DeleteEnvironmentFileResponse, Refusal> {
+) -> Result<DeleteEnvironmentFileResponse, ApiError> {
     let object = named(request.arn.as_deref())?;
     api.write(Command::DeleteEnvironmentFile { object }).await?;
     Ok(DeleteEnvironmentFileResponse {})

@@ -22,7 +22,7 @@ use tracing::info;
 use crate::access::audit;
 use crate::api::Api;
 use crate::api::roadstead::operator::login::{self, Login};
-use crate::error::Refusal;
+use crate::error::ApiError;
 use crate::pki::renewal::{self, CertificateRejection, PresentedCertificate};
 use crate::pki::{self, CertificateDetails, Holder};
 use crate::raft::Node;
@@ -190,7 +190,7 @@ fn certified(
     key: &PublicKey,
     holder: &Holder,
     lifetime: Duration,
-) -> Result<JoinResponse, Refusal> {
+) -> Result<JoinResponse, ApiError> {
     let (state, members) = (api.newest(), api.node.members().into_iter());
     Ok(JoinResponse {
         certificate: pki::sign(&state, key, holder, lifetime)?,

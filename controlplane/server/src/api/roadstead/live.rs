@@ -28,7 +28,8 @@ use crate::api::aws::ecs::{service, service_deployment, task_definition};
 use crate::api::{Api, operations};
 use crate::clock;
 use crate::convert::{self, name};
-use crate::error::Refusal;
+use crate::error::ApiError;
+
 pub(in crate::api) use task_logs::container_of;
 
 operations! {
@@ -66,19 +67,19 @@ async fn watch_service(
     api: &Api,
     request: WatchServiceRequest,
 ) -> Result<Messages<ServiceView>, Status> {
-    let reign = api.services.reigns.current()?;
+    let leader_term = api.services.leader_terms.current()?;
     let id = service::reference(request.cluster.as_deref(), request.service.as_deref());
-    let id = id.map_err(Refusal::from)?;
+    let id = id.map_err(ApiError::from)?;
     let state = api.read().await?;
-    state.service(&id).map_err(Refusal::from)?;
+    state.service(&id).map_err(ApiError::from)?;
     let (views, stream) = mpsc::channel(QUEUE);
     let (node, stop) = (Arc::clone(&api.node), api.services.stop.clone());
     roadstead_client::spawn(async move {
-        let ended = reign.ended.clone();
+        let ended = leader_term.ended.clone();
         let moved = tokio::select! {
             () = stop.cancelled() => true,
             () = ended.cancelled() => true,
-            () = service_views::watch(&node, &reign, &id, &views) => false,
+            () = service_views::watch(&node, &leader_term, &id, &views) => false,
         };
         if moved {
             let moved = Status::unavailable("this server is no longer the leader; watch again");
@@ -133,10 +134,10 @@ async fn put_retention_policy(
     let negative = |_| Rejection::invalid("retentionInDays must be a number of days.");
     let command = Command::PutRetentionPolicy {
         group: request.log_group_name.unwrap_or_default(),
-        retention_in_days: days.map_err(negative).map_err(Refusal::from)?,
+        retention_in_days: days.map_err(negative).map_err(ApiError::from)?,
     };
-    let written = api.node.write(command).await.map_err(Refusal::from)?;
-    written.map_err(Refusal::from)?;
+    let written = api.node.write(command).await.map_err(ApiError::from)?;
+    written.map_err(ApiError::from)?;
     Ok(PutRetentionPolicyResponse {})
 }
 
@@ -144,7 +145,7 @@ async fn describe_traffic(
     api: &Api,
     _request: DescribeTrafficRequest,
 ) -> Result<DescribeTrafficResponse, Status> {
-    let reports = api.services.reigns.current()?.presence.reports();
+    let reports = api.services.leader_terms.current()?.presence.reports();
     let nodes = reports.iter().map(|report| report.as_ref().clone());
     Ok(DescribeTrafficResponse {
         load_balancer_nodes: nodes.collect(),
@@ -171,7 +172,7 @@ async fn pause_deployment(
 ) -> Result<PauseDeploymentResponse, Status> {
     let state = api.read().await?;
     let command = service_deployment::pause(&state, request.service_deployment_arn())?;
-    api.node.write(command).await?.map_err(Refusal::from)?;
+    api.node.write(command).await?.map_err(ApiError::from)?;
     Ok(PauseDeploymentResponse {})
 }
 
@@ -190,7 +191,7 @@ async fn preview_task_definition(
 ) -> Result<RegisterTaskDefinitionResponse, Status> {
     // The console's editor calls this as the user types, also when there is no quorum.
     let preview = task_definition::preview(&api.newest(), request);
-    Ok(preview.map_err(Refusal::from)?)
+    Ok(preview.map_err(ApiError::from)?)
 }
 
 async fn pause(
@@ -198,7 +199,7 @@ async fn pause(
     (cluster, service): (Option<String>, Option<String>),
     until: Option<Timestamp>,
     at: Timestamp,
-) -> Result<(), Refusal> {
+) -> Result<(), ApiError> {
     let id = service::reference(cluster.as_deref(), service.as_deref())?;
     api.node
         .write(Command::PauseService { id, until, at })

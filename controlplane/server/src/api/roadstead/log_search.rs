@@ -26,7 +26,7 @@ use crate::clock;
 use crate::container_logs::OpenSearch;
 use crate::container_logs::stream::named;
 use crate::convert::{name, within};
-use crate::error::Refusal;
+use crate::error::ApiError;
 
 const MAX_NAMES: usize = 100;
 const MAX_CONTEXT: u32 = 50;
@@ -46,7 +46,7 @@ pub(super) fn names(
     cluster: &ClusterName,
     given: &[String],
     project: Option<&str>,
-) -> Result<Vec<String>, Refusal> {
+) -> Result<Vec<String>, ApiError> {
     within(given.len(), MAX_NAMES, "names")?;
     let mut names = Vec::from_iter(given.iter().map(|name| arn::short_name(name).to_owned()));
     if let Some(project) = project {
@@ -84,7 +84,7 @@ pub(super) async fn stream(
             "This search needs log storage and version 0.3.0 on all servers.",
         ));
     }
-    api.services.reigns.current()?;
+    api.services.leader_terms.current()?;
     // A role in one cluster does not cover the streams that clients create.
     let may_read = |log: &LogStream| match log.cluster.as_str() {
         "" => api.require("logs:FilterLogEvents", &json!({"logGroupName": log.group})),
@@ -99,8 +99,8 @@ pub(super) async fn stream(
 pub(crate) async fn start(
     api: &Api,
     request: SearchLogsRequest,
-    may_read: &(dyn Fn(&LogStream) -> Result<(), Refusal> + Sync),
-) -> Result<mpsc::Receiver<Result<SearchLogsResponse, Status>>, Refusal> {
+    may_read: &(dyn Fn(&LogStream) -> Result<(), ApiError> + Sync),
+) -> Result<mpsc::Receiver<Result<SearchLogsResponse, Status>>, ApiError> {
     let (matcher, query) = compile(&request)?;
     let (state, cluster, logs) = (
         api.newest(),
@@ -231,7 +231,7 @@ fn compile(request: &SearchLogsRequest) -> Result<(Matcher, Option<Query>), Reje
 
 /// On the leader, makes the search see every line that was written before it. Returns a note if hosts are behind.
 async fn flush(api: &Api, state: &ClusterState, logs: &[LogStream]) -> Option<String> {
-    let reign = api.services.reigns.current().ok()?;
+    let leader_term = api.services.leader_terms.current().ok()?;
     let hosts = logs
         .iter()
         .filter_map(|log| {
@@ -244,7 +244,7 @@ async fn flush(api: &Api, state: &ClusterState, logs: &[LogStream]) -> Option<St
             )
         })
         .collect();
-    let late = api.services.logs.flush(&reign, hosts).await;
+    let late = api.services.logs.flush(&leader_term, hosts).await;
     let names = Vec::from_iter(
         late.iter()
             .filter_map(|id| Some(state.container_instances.get(id)?.host_name.as_str())),
@@ -286,7 +286,7 @@ async fn respond(
     request: &SearchLogsRequest,
     query: Option<Query>,
     to: &Responses,
-) -> Result<(), Refusal> {
+) -> Result<(), ApiError> {
     // The caller notices a closed channel.
     let send = async |response| drop(to.send(Ok(response)).await);
     if let Some(query) = query {
@@ -329,7 +329,7 @@ async fn send_matches(
     search: &OpenSearch,
     request: &SearchLogsRequest,
     to: &Responses,
-) -> Result<(), Refusal> {
+) -> Result<(), ApiError> {
     let mut from = None;
     while let Some(wanted) = page_request(request, search.page_scale()) {
         let page = search

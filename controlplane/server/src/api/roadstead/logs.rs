@@ -12,7 +12,7 @@ use super::log_search;
 use crate::api::{Api, operations};
 use crate::container_logs::destination_secret;
 use crate::convert::{seconds, simple_name, within};
-use crate::error::Refusal;
+use crate::error::ApiError;
 use crate::store::document;
 use crate::{clock, webhook};
 
@@ -35,7 +35,7 @@ const MAX_SECRET_BYTES: usize = 8192;
 pub(super) async fn list_groups(
     api: &Api,
     _request: wire::ListLogGroupsRequest,
-) -> Result<wire::ListLogGroupsResponse, Refusal> {
+) -> Result<wire::ListLogGroupsResponse, ApiError> {
     let (state, summary) = (
         api.read().await?,
         api.services.logs.refresh_summary().await?,
@@ -75,7 +75,7 @@ fn describe_archive(LogArchive { bucket, after }: LogArchive) -> wire::LogArchiv
     }
 }
 
-async fn put_archive(api: &Api, request: wire::LogArchive) -> Result<wire::LogArchive, Refusal> {
+async fn put_archive(api: &Api, request: wire::LogArchive) -> Result<wire::LogArchive, ApiError> {
     let archive = request.url.clone().map(|url| LogArchive {
         bucket: ArchiveBucket {
             url,
@@ -109,7 +109,7 @@ async fn put_archive(api: &Api, request: wire::LogArchive) -> Result<wire::LogAr
 async fn put_destination(
     api: &Api,
     request: wire::PutLogDestinationRequest,
-) -> Result<wire::LogDestination, Refusal> {
+) -> Result<wire::LogDestination, ApiError> {
     let name = simple_name(request.name(), 64, "The name")?;
     let url = destination_url(&request)
         .map_err(|reason| Rejection::invalid(format!("Invalid destination: {reason}.")))?;
@@ -188,7 +188,7 @@ fn destination_url(request: &wire::PutLogDestinationRequest) -> Result<Url, Stri
 async fn delete_destination(
     api: &Api,
     request: wire::DeleteLogDestinationRequest,
-) -> Result<wire::LogDestination, Refusal> {
+) -> Result<wire::LogDestination, ApiError> {
     let missing = || {
         Rejection::new(
             Exception::ResourceNotFoundException,
@@ -203,7 +203,7 @@ async fn delete_destination(
 async fn list_destinations(
     api: &Api,
     _request: wire::ListLogDestinationsRequest,
-) -> Result<wire::ListLogDestinationsResponse, Refusal> {
+) -> Result<wire::ListLogDestinationsResponse, ApiError> {
     let (state, summary) = (
         api.read().await?,
         api.services.logs.refresh_summary().await?,

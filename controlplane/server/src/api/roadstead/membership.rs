@@ -18,7 +18,7 @@ use tonic::Status;
 
 use crate::api::{Api, operations};
 use crate::convert::{name, seconds};
-use crate::error::Refusal;
+use crate::error::ApiError;
 use crate::raft::Node;
 use crate::{clock, id, pki};
 
@@ -72,7 +72,7 @@ async fn remove_and_revoke(node: Arc<Node>, id: u64) -> Result<RemoveMemberRespo
 async fn create_token(
     api: &Api,
     request: CreateJoinTokenRequest,
-) -> Result<CreateJoinTokenResponse, Refusal> {
+) -> Result<CreateJoinTokenResponse, ApiError> {
     let role = Role::named(request.role()).ok_or_else(|| {
         let names: Vec<&str> = Role::ALL.iter().map(|role| role.name()).collect();
         Rejection::invalid(format!("role must be one of {}.", names.join(", ")))
@@ -102,7 +102,7 @@ pub(in crate::api) async fn make_token(
     user: Option<(String, String)>,
     cluster: Option<ClusterName>,
     valid: Duration,
-) -> Result<CreateJoinTokenResponse, Refusal> {
+) -> Result<CreateJoinTokenResponse, ApiError> {
     let state = api.read().await?;
     let authority_digest = pki::digest(pki::authority(&state)?)?;
     let (token_id, secret) = (id::join_token(), id::secret());
@@ -135,7 +135,7 @@ pub(in crate::api) async fn make_token(
 async fn list_tokens(
     api: &Api,
     _request: ListJoinTokensRequest,
-) -> Result<ListJoinTokensResponse, Refusal> {
+) -> Result<ListJoinTokensResponse, ApiError> {
     let (state, now) = (api.node.read().await?, clock::now());
     let live = state
         .join_tokens
@@ -149,7 +149,7 @@ async fn list_tokens(
 async fn delete_token(
     api: &Api,
     request: DeleteJoinTokenRequest,
-) -> Result<DeleteJoinTokenResponse, Refusal> {
+) -> Result<DeleteJoinTokenResponse, ApiError> {
     let id = JoinTokenId::new(request.id.unwrap_or_default());
     api.node.write(Command::DeleteJoinToken { id }).await??;
     Ok(DeleteJoinTokenResponse {})

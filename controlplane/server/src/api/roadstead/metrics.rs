@@ -10,7 +10,7 @@ use roadstead_store::metrics::{Selection, Series, Tier};
 use roadstead_store::promql::{self, QueryError, Steps};
 
 use crate::api::{Api, operations};
-use crate::error::Refusal;
+use crate::error::ApiError;
 use crate::metrics::{INTERVAL, now};
 
 operations! {
@@ -27,7 +27,7 @@ operations! {
 pub(crate) async fn query(
     api: &Api,
     request: wire::QueryMetricsRequest,
-) -> Result<wire::QueryMetricsResponse, Refusal> {
+) -> Result<wire::QueryMetricsResponse, ApiError> {
     let (since, step) = (
         request.since_seconds(),
         request.step_seconds.unwrap_or(INTERVAL),
@@ -75,7 +75,7 @@ pub(crate) async fn query(
 async fn list(
     api: &Api,
     _: wire::ListMetricNamesRequest,
-) -> Result<wire::ListMetricNamesResponse, Refusal> {
+) -> Result<wire::ListMetricNamesResponse, ApiError> {
     let listed = api.services.metrics.read(|store| {
         let last_hour = now().saturating_sub(3600)..u64::MAX;
         let found = store.series(&Selection::new(&Series::default(), Tier::HOURS, last_hour))?;

@@ -8,7 +8,7 @@ use roadstead_proto::console::{
 };
 
 use crate::api::{Api, operations};
-use crate::error::Refusal;
+use crate::error::ApiError;
 use crate::network;
 
 operations! {
@@ -23,14 +23,14 @@ const AUTO: &str = "auto";
 async fn describe_network(
     api: &Api,
     _request: DescribeNetworkRequest,
-) -> Result<DescribeNetworkResponse, Refusal> {
+) -> Result<DescribeNetworkResponse, ApiError> {
     Ok(describe(&*api.read().await?))
 }
 
 async fn configure_network(
     api: &Api,
     request: console::NetworkSettings,
-) -> Result<DescribeNetworkResponse, Refusal> {
+) -> Result<DescribeNetworkResponse, ApiError> {
     let given = request;
     let state = api.change(|state| {
         let before = state.network.settings;

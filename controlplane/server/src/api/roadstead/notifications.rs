@@ -11,7 +11,7 @@ use serde_json::json;
 use crate::api::{Api, operations};
 use crate::blocking::blocking;
 use crate::convert::{named, seconds, simple_name, within};
-use crate::error::Refusal;
+use crate::error::ApiError;
 use crate::notify::channel;
 use crate::store::document;
 use crate::{clock, webhook};
@@ -35,7 +35,7 @@ const MAX_TEXT: usize = 512;
 async fn put(
     api: &Api,
     request: wire::PutChannelRequest,
-) -> Result<wire::PutChannelResponse, Refusal> {
+) -> Result<wire::PutChannelResponse, ApiError> {
     let kind = named(
         "kind",
         ChannelKind::ALL.map(|kind| (kind.name(), kind)),
@@ -144,7 +144,7 @@ fn find(state: &ClusterState, name: &str) -> Result<Channel, Rejection> {
 async fn delete(
     api: &Api,
     request: wire::ChannelRequest,
-) -> Result<wire::NotificationChannel, Refusal> {
+) -> Result<wire::NotificationChannel, ApiError> {
     let channel = find(&*api.read().await?, request.name())?;
     document::change::<Channel>(api, request.name(), |_, _| Ok(None)).await?;
     Ok(to_proto(channel))
@@ -153,7 +153,7 @@ async fn delete(
 async fn test(
     api: &Api,
     request: wire::ChannelRequest,
-) -> Result<wire::TestChannelsResponse, Refusal> {
+) -> Result<wire::TestChannelsResponse, ApiError> {
     let (state, notifier) = (api.read().await?, &api.notifier());
     let channels = match request.name {
         Some(name) => vec![find(&state, &name)?],
@@ -178,7 +178,7 @@ async fn test(
 async fn describe(
     api: &Api,
     _request: wire::DescribeNotificationsRequest,
-) -> Result<wire::DescribeNotificationsResponse, Refusal> {
+) -> Result<wire::DescribeNotificationsResponse, ApiError> {
     let state = api.read().await?;
     let channels = document::readable::<Channel>(&state);
     let incidents = notify::incidents(&state)
@@ -210,7 +210,7 @@ async fn describe(
 async fn put_silence(
     api: &Api,
     request: wire::PutSilenceRequest,
-) -> Result<wire::Silence, Refusal> {
+) -> Result<wire::Silence, ApiError> {
     if !(1..=MAX_TEXT).contains(&request.name().len())
         || request.reason().len() > MAX_TEXT
         || request.seconds() > MAX_SILENCE_DAYS * 86_400

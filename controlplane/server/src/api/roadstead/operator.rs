@@ -17,7 +17,7 @@ use crate::api::roadstead::{authority, automation, membership};
 use crate::api::{Api, operations};
 use crate::clock;
 use crate::convert::{count, given};
-use crate::error::Refusal;
+use crate::error::ApiError;
 use crate::pki::{self, Holder};
 use crate::store::document;
 
@@ -38,7 +38,7 @@ const MAX_GRANTS: usize = 100;
 async fn put(
     api: &Api,
     request: wire::PutOperatorRequest,
-) -> Result<wire::PutOperatorResponse, Refusal> {
+) -> Result<wire::PutOperatorResponse, ApiError> {
     if let Some(group) = &request.group {
         return group::put(api, group, &request).await;
     }
@@ -99,7 +99,7 @@ fn set_role(
 async fn list(
     api: &Api,
     _: wire::ListOperatorsRequest,
-) -> Result<wire::ListOperatorsResponse, Refusal> {
+) -> Result<wire::ListOperatorsResponse, ApiError> {
     let state = api.read().await?;
     let users = document::readable::<User>(&state).into_iter();
     Ok(wire::ListOperatorsResponse {
@@ -115,7 +115,7 @@ async fn list(
 async fn delete(
     api: &Api,
     request: wire::DeleteOperatorRequest,
-) -> Result<wire::DeleteOperatorResponse, Refusal> {
+) -> Result<wire::DeleteOperatorResponse, ApiError> {
     let (state, name) = (api.read().await?, given(request.name.as_deref(), "name")?);
     let user = document::find::<User>(&state, name)?;
     let of_user = user

@@ -11,9 +11,8 @@ use roadstead_proto::ecs as wire;
 use crate::api::aws::ecs::{capacity_provider, cluster, service, task_definition};
 use crate::api::{Api, operations};
 use crate::clock;
-use crate::convert::within;
-use crate::convert::{self, count, name};
-use crate::error::Refusal;
+use crate::convert::{self, count, name, within};
+use crate::error::ApiError;
 
 operations! {
     [grpc(ecs::placement_rpc)] {
@@ -35,7 +34,7 @@ const MAX_INSTANCES: usize = 1000;
 pub(crate) async fn foresee(
     api: &Api,
     request: wire::PlanRequest,
-) -> Result<wire::PlanResponse, Refusal> {
+) -> Result<wire::PlanResponse, ApiError> {
     let mut state = ClusterState::clone(&*api.read().await?);
     let cluster = name::cluster(request.cluster.as_deref());
     let change = read_change(&mut state, &cluster, request)?;
@@ -167,7 +166,7 @@ fn describe_move(before: &ClusterState, after: &ClusterState, planned: &Move) ->
 async fn change_attributes(
     api: &Api,
     request: wire::ChangeAttributesRequest,
-) -> Result<wire::ChangeAttributesResponse, Refusal> {
+) -> Result<wire::ChangeAttributesResponse, ApiError> {
     let cluster = name::cluster(request.cluster.as_deref());
     let id = instance(
         &*api.read().await?,
@@ -190,7 +189,7 @@ async fn change_attributes(
 async fn move_instance(
     api: &Api,
     request: wire::MoveContainerInstanceRequest,
-) -> Result<wire::MoveContainerInstanceResponse, Refusal> {
+) -> Result<wire::MoveContainerInstanceResponse, ApiError> {
     let from = name::cluster(request.cluster.as_deref());
     let id = instance(
         &*api.read().await?,

@@ -22,7 +22,7 @@ use crate::api::{Api, operations};
 use crate::blocking::blocking;
 use crate::clock;
 use crate::convert::name;
-use crate::error::Refusal;
+use crate::error::ApiError;
 
 operations! {
     [grpc(console::console_rpc)] {
@@ -46,7 +46,7 @@ fn requirement(request: &Request<'_>) -> Requirement {
     Check::own("ListProblems", spec, request.input.clone()).into()
 }
 
-async fn list(api: &Api, request: ListProblemsRequest) -> Result<ListProblemsResponse, Refusal> {
+async fn list(api: &Api, request: ListProblemsRequest) -> Result<ListProblemsResponse, ApiError> {
     let wanted = request
         .cluster
         .as_deref()
@@ -77,7 +77,7 @@ async fn list(api: &Api, request: ListProblemsRequest) -> Result<ListProblemsRes
 async fn delete_unreadable(
     api: &Api,
     request: DeleteUnreadableRecordRequest,
-) -> Result<DeleteUnreadableRecordResponse, Refusal> {
+) -> Result<DeleteUnreadableRecordResponse, ApiError> {
     let (state, name) = (api.read().await?, request.name());
     let mut ids = find_unreadable(api, Arc::clone(&state)).await.into_iter();
     let Some(id) = ids.find(|id| unreadable::label(id) == name) else {
@@ -143,7 +143,7 @@ async fn observe_clusters(api: &Api, observed: &mut HealthObservations) {
 }
 
 async fn observe_deleted_volumes(api: &Api, observed: &mut HealthObservations) {
-    let (Ok(reign), state) = (api.services.reigns.current(), api.newest()) else {
+    let (Ok(leader_term), state) = (api.services.leader_terms.current(), api.newest()) else {
         return;
     };
     let full = state
@@ -155,7 +155,7 @@ async fn observe_deleted_volumes(api: &Api, observed: &mut HealthObservations) {
             .services
             .metrics
             .usage
-            .deleted_bytes(&reign, &state, &host.id)
+            .deleted_bytes(&leader_term, &state, &host.id)
             .await;
         Some((host.id.clone(), bytes?))
     });
@@ -165,7 +165,7 @@ async fn observe_deleted_volumes(api: &Api, observed: &mut HealthObservations) {
 fn note_failure(
     observed: &mut HealthObservations,
     part: &'static str,
-    outcome: Result<(), Refusal>,
+    outcome: Result<(), ApiError>,
 ) {
     if let Err(refusal) = outcome {
         let problem = format!("They cannot be read: {}", refusal.into_message());
@@ -173,7 +173,7 @@ fn note_failure(
     }
 }
 
-async fn observe_servers(api: &Api, observed: &mut HealthObservations) -> Result<(), Refusal> {
+async fn observe_servers(api: &Api, observed: &mut HealthObservations) -> Result<(), ApiError> {
     let status = control_plane::describe(api, DescribeControlPlaneRequest {}).await?;
     let summary = api.services.logs.summary();
     let servers = status.members.into_iter().map(|one| Server {
@@ -200,7 +200,7 @@ async fn observe_servers(api: &Api, observed: &mut HealthObservations) -> Result
     Ok(())
 }
 
-async fn observe_traffic(api: &Api, observed: &mut HealthObservations) -> Result<(), Refusal> {
+async fn observe_traffic(api: &Api, observed: &mut HealthObservations) -> Result<(), ApiError> {
     let request = QueryMetricsRequest {
         query: Some(REQUESTS.to_owned()),
         ..Default::default()
@@ -221,7 +221,7 @@ async fn observe_traffic(api: &Api, observed: &mut HealthObservations) -> Result
     Ok(())
 }
 
-async fn observe_alarms(api: &Api, observed: &mut HealthObservations) -> Result<(), Refusal> {
+async fn observe_alarms(api: &Api, observed: &mut HealthObservations) -> Result<(), ApiError> {
     let state = api.newest();
     let alarms = blocking(move || alarm_rule::rules(&state)).await?;
     let for_people = alarms.into_iter().filter(|alarm| {

@@ -25,7 +25,7 @@ use serde_json::json;
 use crate::api::Api;
 use crate::api::table::operations;
 use crate::convert::{given, mirror, name};
-use crate::error::Refusal;
+use crate::error::ApiError;
 use crate::store::document;
 
 operations! {
@@ -46,7 +46,7 @@ const MAX_NAME_BYTES: usize = 256;
 async fn put(
     api: &Api,
     request: wire::PutProjectRequest,
-) -> Result<wire::PutProjectResponse, Refusal> {
+) -> Result<wire::PutProjectResponse, ApiError> {
     let cluster = name::cluster(request.cluster.as_deref());
     let mut update: Project = mirror::to_stored(&request.project, "project")?;
     let released: BTreeSet<Resource> = mirror::to_stored(&request.released, "released")?;
@@ -197,7 +197,7 @@ fn check_preview(
 async fn get(
     api: &Api,
     request: wire::GetProjectRequest,
-) -> Result<wire::GetProjectResponse, Refusal> {
+) -> Result<wire::GetProjectResponse, ApiError> {
     let (cluster, name) = (
         name::cluster(request.cluster.as_deref()),
         given(request.name.as_deref(), "name")?,
@@ -243,7 +243,7 @@ async fn get(
 async fn list(
     api: &Api,
     request: wire::ListProjectsRequest,
-) -> Result<wire::ListProjectsResponse, Refusal> {
+) -> Result<wire::ListProjectsResponse, ApiError> {
     let cluster = name::cluster(request.cluster.as_deref());
     let state = api.read().await?;
     state.active_cluster(&cluster)?;

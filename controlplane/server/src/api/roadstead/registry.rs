@@ -15,7 +15,7 @@ use crate::api::aws::ecr::{cache, token};
 use crate::api::{Api, operations};
 use crate::clock;
 use crate::convert::seconds;
-use crate::error::Refusal;
+use crate::error::ApiError;
 use crate::registry::blocking;
 
 operations! {
@@ -38,14 +38,14 @@ operations! {
 async fn describe(
     api: &Api,
     _: wire::DescribeRegistryRequest,
-) -> Result<wire::RegistryDescription, Refusal> {
+) -> Result<wire::RegistryDescription, ApiError> {
     description(api, api.read().await?).await
 }
 
 async fn description(
     api: &Api,
     state: Arc<ClusterState>,
-) -> Result<wire::RegistryDescription, Refusal> {
+) -> Result<wire::RegistryDescription, ApiError> {
     let settings = Arc::unwrap_or_clone(Arc::clone(&state.registry.settings));
     let cache = |(prefix, rule): (String, CacheRule)| wire::RegistryCache {
         prefix: Some(prefix),
@@ -105,7 +105,7 @@ fn advisory_set(release: &str, advisories: &Advisories) -> wire::AdvisorySet {
 async fn configure(
     api: &Api,
     request: wire::ConfigureRegistryRequest,
-) -> Result<wire::RegistryDescription, Refusal> {
+) -> Result<wire::RegistryDescription, ApiError> {
     let state = api.read().await?;
     let refused = request
         .refused_severity
@@ -196,7 +196,7 @@ fn severity(name: &str) -> Result<Option<Severity>, Rejection> {
 async fn login(
     api: &Api,
     request: wire::GetRegistryLoginRequest,
-) -> Result<wire::RegistryLogin, Refusal> {
+) -> Result<wire::RegistryLogin, ApiError> {
     let state = api.read().await?;
     let is_closed = api
         .services
@@ -228,7 +228,7 @@ async fn login(
 async fn put_advisories(
     api: &Api,
     request: wire::PutAdvisoriesRequest,
-) -> Result<wire::AdvisorySet, Refusal> {
+) -> Result<wire::AdvisorySet, ApiError> {
     let release = api
         .services
         .registry

@@ -12,7 +12,7 @@ use crate::api::table::prelude::{InCluster, Operator, on, write};
 use crate::api::table::{Check, Request, Requirement, Spec, fields};
 use crate::api::{Api, operations};
 use crate::convert::{given, name, seconds};
-use crate::error::Refusal;
+use crate::error::ApiError;
 use crate::launch::scheduled;
 use crate::{clock, effects};
 
@@ -63,7 +63,7 @@ fn put_requirement(request: &Request<'_>) -> Requirement {
 pub(super) async fn put(
     api: &Api,
     request: wire::PutScheduleRequest,
-) -> Result<wire::Schedule, Refusal> {
+) -> Result<wire::Schedule, ApiError> {
     let mut run_task = request.run_task.unwrap_or_default();
     let id = id(run_task.cluster.as_deref(), request.name.as_deref())?;
     let expression = given(request.schedule_expression.as_deref(), "scheduleExpression")?;
@@ -105,7 +105,7 @@ pub(super) async fn put(
     described(&*put.await?, &id)
 }
 
-async fn pause(api: &Api, request: wire::PauseScheduleRequest) -> Result<wire::Schedule, Refusal> {
+async fn pause(api: &Api, request: wire::PauseScheduleRequest) -> Result<wire::Schedule, ApiError> {
     let id = id(request.cluster.as_deref(), request.name.as_deref())?;
     let put = api.change(|state| {
         let mut schedule = Schedule::clone(state.schedule(&id)?);
@@ -126,7 +126,7 @@ async fn pause(api: &Api, request: wire::PauseScheduleRequest) -> Result<wire::S
     described(&*put.await?, &id)
 }
 
-async fn run_now(api: &Api, request: wire::RunScheduleRequest) -> Result<wire::Schedule, Refusal> {
+async fn run_now(api: &Api, request: wire::RunScheduleRequest) -> Result<wire::Schedule, ApiError> {
     let id = id(request.cluster.as_deref(), request.name.as_deref())?;
     let started = api.change(|state| {
         let schedule = state.schedule(&id)?;
@@ -145,7 +145,7 @@ async fn run_now(api: &Api, request: wire::RunScheduleRequest) -> Result<wire::S
     described(&*started.await?, &id)
 }
 
-async fn get(api: &Api, request: wire::GetScheduleRequest) -> Result<wire::Schedule, Refusal> {
+async fn get(api: &Api, request: wire::GetScheduleRequest) -> Result<wire::Schedule, ApiError> {
     let id = id(request.cluster.as_deref(), request.name.as_deref())?;
     described(&*api.read().await?, &id)
 }
@@ -153,7 +153,7 @@ async fn get(api: &Api, request: wire::GetScheduleRequest) -> Result<wire::Sched
 async fn list_runs(
     api: &Api,
     request: wire::GetScheduleRequest,
-) -> Result<Vec<outcome::RunReport>, Refusal> {
+) -> Result<Vec<outcome::RunReport>, ApiError> {
     let id = id(request.cluster.as_deref(), request.name.as_deref())?;
     let state = api.read().await?;
     Ok(outcome::run_reports(&state, state.schedule(&id)?))
@@ -171,7 +171,7 @@ struct AcknowledgeRunsRequest {
 async fn acknowledge(
     api: &Api,
     request: AcknowledgeRunsRequest,
-) -> Result<wire::Schedule, Refusal> {
+) -> Result<wire::Schedule, ApiError> {
     let id = id(request.cluster.as_deref(), request.name.as_deref())?;
     let seen = Vec::from_iter(request.runs.iter().copied().map(Timestamp));
     let put = api.change(|state| {
@@ -189,7 +189,7 @@ async fn acknowledge(
 async fn delete(
     api: &Api,
     request: wire::DeleteScheduleRequest,
-) -> Result<wire::Schedule, Refusal> {
+) -> Result<wire::Schedule, ApiError> {
     let id = id(request.cluster.as_deref(), request.name.as_deref())?;
     let schedule = described(&*api.read().await?, &id)?;
     api.command(Command::DeleteSchedule { id }).await?;
@@ -199,7 +199,7 @@ async fn delete(
 async fn list(
     api: &Api,
     request: wire::ListSchedulesRequest,
-) -> Result<wire::ListSchedulesResponse, Refusal> {
+) -> Result<wire::ListSchedulesResponse, ApiError> {
     let cluster = name::cluster(request.cluster.as_deref());
     let state = api.read().await?;
     state.active_cluster(&cluster)?;
@@ -212,7 +212,7 @@ async fn list(
     Ok(wire::ListSchedulesResponse { schedules })
 }
 
-fn described(state: &ClusterState, id: &ScheduleId) -> Result<wire::Schedule, Refusal> {
+fn described(state: &ClusterState, id: &ScheduleId) -> Result<wire::Schedule, ApiError> {
     let (schedule, arns) = (state.schedule(id)?, state.arns());
     let run = |run: &Run| wire::ScheduleRun {
         due_at: Some(seconds(run.due)),

@@ -10,7 +10,7 @@ use roadstead_proto::console as wire;
 use crate::access::web_identity;
 use crate::api::{Api, operations};
 use crate::convert::name;
-use crate::error::Refusal;
+use crate::error::ApiError;
 
 operations! {
     [grpc(console::settings_rpc)] {
@@ -207,14 +207,14 @@ impl Setting {
 async fn list(
     api: &Api,
     _request: wire::ListSettingsRequest,
-) -> Result<wire::ListSettingsResponse, Refusal> {
+) -> Result<wire::ListSettingsResponse, ApiError> {
     let state = api.read().await?;
     Ok(wire::ListSettingsResponse {
         settings: SETTINGS.iter().map(|one| one.describe(&state)).collect(),
     })
 }
 
-async fn put(api: &Api, request: wire::PutSettingRequest) -> Result<wire::Setting, Refusal> {
+async fn put(api: &Api, request: wire::PutSettingRequest) -> Result<wire::Setting, ApiError> {
     let Some(setting) = SETTINGS.iter().find(|one| one.name == request.name()) else {
         let names = SETTINGS.map(|one| one.name).join(", ");
         let message = format!(

@@ -14,7 +14,7 @@ use roadstead_proto::console as wire;
 use crate::api::{Api, operations};
 use crate::clock;
 use crate::convert::{self, given, name};
-use crate::error::Refusal;
+use crate::error::ApiError;
 use crate::session::agent_volumes::{BUCKET_PREFIX, bucket_prefix, repository_password};
 
 operations! {
@@ -33,7 +33,7 @@ operations! {
     }
 }
 
-fn volume_id(cluster: Option<&str>, volume: Option<&str>) -> Result<VolumeId, Refusal> {
+fn volume_id(cluster: Option<&str>, volume: Option<&str>) -> Result<VolumeId, ApiError> {
     let id = VolumeId {
         cluster: name::cluster(cluster),
         name: format!("{:.256}", given(volume, "name")?),
@@ -45,7 +45,7 @@ fn volume_id(cluster: Option<&str>, volume: Option<&str>) -> Result<VolumeId, Re
 async fn describe(
     api: &Api,
     request: wire::VolumeRequest,
-) -> Result<wire::VolumeDescription, Refusal> {
+) -> Result<wire::VolumeDescription, ApiError> {
     let id = volume_id(request.cluster.as_deref(), request.name.as_deref())?;
     Ok(convert::volume::description(&*api.read().await?, &id)?)
 }
@@ -53,7 +53,7 @@ async fn describe(
 async fn configure(
     api: &Api,
     request: wire::ConfigureVolumeRequest,
-) -> Result<wire::VolumeDescription, Refusal> {
+) -> Result<wire::VolumeDescription, ApiError> {
     let (id, state) = (
         volume_id(request.cluster.as_deref(), request.name.as_deref())?,
         api.read().await?,
@@ -88,7 +88,7 @@ async fn configure(
 async fn delete_snapshot(
     api: &Api,
     request: wire::VolumeSnapshotRequest,
-) -> Result<wire::VolumeSnapshot, Refusal> {
+) -> Result<wire::VolumeSnapshot, ApiError> {
     let (id, state) = (
         volume_id(request.cluster.as_deref(), request.name.as_deref())?,
         api.read().await?,
@@ -102,7 +102,7 @@ async fn delete_snapshot(
 async fn repositories(
     api: &Api,
     request: wire::VolumeRequest,
-) -> Result<wire::GetSnapshotRepositoriesResponse, Refusal> {
+) -> Result<wire::GetSnapshotRepositoriesResponse, ApiError> {
     let (id, state) = (
         volume_id(request.cluster.as_deref(), request.name.as_deref())?,
         api.read().await?,
@@ -131,7 +131,7 @@ async fn repositories(
 async fn get_bucket(
     api: &Api,
     _: wire::GetSnapshotBucketRequest,
-) -> Result<wire::SnapshotBucket, Refusal> {
+) -> Result<wire::SnapshotBucket, ApiError> {
     let described = |bucket: Bucket| wire::SnapshotBucket {
         url: Some(bucket_url::public(&bucket.url)),
         region: Some(bucket.region),
@@ -150,7 +150,7 @@ async fn get_bucket(
 async fn put_bucket(
     api: &Api,
     request: wire::SnapshotBucket,
-) -> Result<wire::SnapshotBucket, Refusal> {
+) -> Result<wire::SnapshotBucket, ApiError> {
     let mut bucket = request.url.as_ref().map(|url| Bucket {
         url: url.trim_end_matches('/').to_owned(),
         region: request.region.as_deref().unwrap_or("us-east-1").to_owned(),
@@ -166,7 +166,7 @@ async fn put_bucket(
 }
 
 /// Tries every kind of request that snapshots need.
-async fn check_bucket(api: &Api, bucket: &Bucket) -> Result<(), Refusal> {
+async fn check_bucket(api: &Api, bucket: &Bucket) -> Result<(), ApiError> {
     let registry = &api.services.registry;
     registry
         .check_bucket_credentials(&bucket.url, &bucket.secret)

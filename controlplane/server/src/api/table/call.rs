@@ -10,7 +10,7 @@ use tonic::Status;
 
 use super::Operation;
 use crate::api::Api;
-use crate::error::Refusal;
+use crate::error::ApiError;
 use crate::store::{MAX_UPDATE_ATTEMPTS, contended};
 
 impl Operation {
@@ -48,7 +48,7 @@ impl Operation {
     }
 }
 
-async fn transaction<'a, T, E: From<Refusal>>(
+async fn transaction<'a, T, E: From<ApiError>>(
     api: &Api,
     handler: impl Fn(Api) -> BoxFuture<'a, Result<T, E>>,
 ) -> Result<T, E> {

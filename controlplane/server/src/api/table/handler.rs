@@ -15,7 +15,7 @@ use serde::de::DeserializeOwned;
 use tonic::Status;
 
 use crate::api::Api;
-use crate::error::Refusal;
+use crate::error::ApiError;
 
 /// Calls a handler with JSON, and returns its response as JSON.
 #[derive(Debug, Clone, Copy)]
@@ -87,7 +87,7 @@ pub(in crate::api) fn parse<T: DeserializeOwned>(
 }
 
 fn invalid(message: String) -> Fault {
-    Refusal::from(Rejection::invalid(message)).into()
+    ApiError::from(Rejection::invalid(message)).into()
 }
 
 /// An SDK sends only fields that AWS has, so an unknown field is an unsupported one.
@@ -106,7 +106,7 @@ pub(crate) fn console_problems(problems: &[Problem]) -> String {
 }
 
 pub(in crate::api) fn to_json(
-    response: Result<impl Serialize, impl Into<Refusal>>,
+    response: Result<impl Serialize, impl Into<ApiError>>,
 ) -> Result<String, Fault> {
     match response {
         Ok(response) => serde_json::to_string(&response).map_err(|error| unserializable(&error)),

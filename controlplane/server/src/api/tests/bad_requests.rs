@@ -18,7 +18,7 @@ use serde_json::Value;
 
 use super::server::Server;
 use crate::api::table;
-use crate::error::Refusal;
+use crate::error::ApiError;
 use fixture::Fixture;
 
 /// A request that must be rejected.
@@ -115,7 +115,7 @@ async fn streams_of_unknown_resources_are_rejected_by_name() {
     };
     let status = server.grpc(&WatchService.0, &request).await.unwrap_err();
     assert_names(
-        &Refusal::from(status).into(),
+        &ApiError::from(status).into(),
         "ServiceNotFoundException",
         "service",
     )
@@ -126,7 +126,7 @@ async fn streams_of_unknown_resources_are_rejected_by_name() {
     };
     let status = server.grpc(&TaskLogs.0, &request).await.unwrap_err();
     assert_names(
-        &Refusal::from(status).into(),
+        &ApiError::from(status).into(),
         "InvalidParameterException",
         "task",
     )

@@ -18,7 +18,7 @@ use crate::api::roadstead::console_session;
 use crate::api::table::handler::console_problems;
 use crate::api::table::{self, Check, Operation};
 use crate::api::{Api, Dialect, RequestContext};
-use crate::error::Refusal;
+use crate::error::ApiError;
 use crate::front::json_call::{JsonCall, Via};
 
 /// The services that pages may call. IAM is left out, because no page creates a key.
@@ -44,7 +44,7 @@ const SECRET_ACTIONS: [&str; 7] = [
 ];
 
 /// The result of a call.
-pub(super) type Outcome = Result<(), Refusal>;
+pub(super) type Outcome = Result<(), ApiError>;
 
 /// An authenticated browser tab.
 pub(super) struct Tab {
@@ -81,7 +81,7 @@ impl Tab {
         &self,
         operation: &'static Operation,
         input: json::Value,
-    ) -> Result<String, Refusal> {
+    ) -> Result<String, ApiError> {
         let api = &self.monitor.api;
         // Our own read operations work without a quorum, because operators use them during an outage.
         let (caller, seen) = if operation.service.is_none() && operation.only_reads() {

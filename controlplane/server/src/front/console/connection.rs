@@ -31,7 +31,7 @@ use crate::access::permission::Origin;
 use crate::access::policies;
 use crate::api::Api;
 use crate::api::roadstead::console_session;
-use crate::error::Refusal;
+use crate::error::ApiError;
 use crate::front::credentials;
 use crate::front::websocket::WebSocket;
 use crate::{actions, clock};
@@ -118,7 +118,7 @@ pub(super) async fn serve(
 }
 
 /// A session that this server already knows needs no quorum, because operators use the console during outages.
-async fn log_in(api: &Api, login: Login) -> Result<(String, ConsoleSession), Refusal> {
+async fn log_in(api: &Api, login: Login) -> Result<(String, ConsoleSession), ApiError> {
     let token = match login {
         Login::Token(token) => token,
         Login::Code(code) => console_session::begin(api, &code).await?,

@@ -18,7 +18,7 @@ use tonic::{Code, Status};
 use super::asked::{ConsoleCall, Outcome};
 use crate::api::roadstead::log_search;
 use crate::convert::name;
-use crate::error::Refusal;
+use crate::error::ApiError;
 
 /// Maximum number of followed logs. Running tasks have priority, then the newest.
 const MAX_FOLLOWED: usize = 50;
@@ -184,7 +184,7 @@ pub(super) async fn search(asked: &ConsoleCall) -> Outcome {
 async fn readable(
     asked: &ConsoleCall,
     wanted: &FollowLogsInput,
-) -> Result<(Vec<LogStream>, usize), Refusal> {
+) -> Result<(Vec<LogStream>, usize), ApiError> {
     let (state, cluster) = (
         asked.api().newest(),
         name::cluster(wanted.cluster.as_deref()),

@@ -16,7 +16,7 @@ use super::monitor::elsewhere;
 use super::{logs, overview, shell, views};
 use crate::api::roadstead::console_session;
 use crate::convert::name;
-use crate::error::Refusal;
+use crate::error::ApiError;
 
 /// The action log is written a moment after the state changes.
 const BETWEEN_ACTIONS: Duration = Duration::from_millis(400);
@@ -49,7 +49,9 @@ async fn answer_once(asked: &ConsoleCall, operation: &str) -> Outcome {
         "CheckPermission" => {
             let Intended { action, input } = asked.read()?;
             let allowed = tab.check(find(&action)?, parse(&input)?);
-            asked.answer(allowed.err().map(Refusal::into_message)).await
+            asked
+                .answer(allowed.err().map(ApiError::into_message))
+                .await
         }
         "ListDeployments" => {
             let request: ListServiceDeploymentsRequest = asked.read()?;

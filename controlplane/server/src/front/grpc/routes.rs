@@ -65,17 +65,22 @@ pub(crate) fn routes(api: &Api, sealing_keys: Arc<sealing::Store>) -> Routes {
     let api = Arc::new(api.clone());
     let (node, services) = (&api.node, &api.services);
     let (registry, stop) = (&services.registry, &services.stop);
-    let agents = Agents::new(node, &services.reigns, &services.log_relay, stop.clone())
-        .with_container_requests(Arc::<Api>::clone(&api))
-        .with_logs(&services.logs)
-        .with_volume_keys(crate::session::agent_volumes::VolumeKeys {
-            sealing: Arc::clone(&services.sealing),
-            registry: Arc::clone(registry),
-        })
-        .with_clients(&services.streams, &services.metrics.usage)
-        .with_secrets(&services.sealing, &services.aws_roles);
+    let agents = Agents::new(
+        node,
+        &services.leader_terms,
+        &services.log_relay,
+        stop.clone(),
+    )
+    .with_container_requests(Arc::<Api>::clone(&api))
+    .with_logs(&services.logs)
+    .with_volume_keys(crate::session::agent_volumes::VolumeKeys {
+        sealing: Arc::clone(&services.sealing),
+        registry: Arc::clone(registry),
+    })
+    .with_clients(&services.streams, &services.metrics.usage)
+    .with_secrets(&services.sealing, &services.aws_roles);
     let load_balancers =
-        LoadBalancers::new(node, &services.reigns, stop.clone()).sealed_by(&services.sealing);
+        LoadBalancers::new(node, &services.leader_terms, stop.clone()).sealed_by(&services.sealing);
     let raft = RaftService {
         node: Arc::clone(node),
         sealing_keys,

@@ -14,7 +14,7 @@ use roadstead_wire::Fault;
 use tokio::time::timeout;
 
 use super::{Answer, DIGEST, OciRequest, answer, parameter, route, whole};
-use crate::error::Refusal;
+use crate::error::ApiError;
 use crate::front::http::READ_TIMEOUT;
 use crate::registry::Upload;
 
@@ -146,7 +146,7 @@ impl OciRequest<'_> {
     }
 
     /// Appends a body to an upload, and returns the upload's size.
-    async fn receive(&self, upload: &Upload<'_>, body: &mut Incoming) -> Result<u64, Refusal> {
+    async fn receive(&self, upload: &Upload<'_>, body: &mut Incoming) -> Result<u64, ApiError> {
         let mut offset = self
             .header(CONTENT_RANGE)
             .map(|text| first_byte(text, body.size_hint().exact()))

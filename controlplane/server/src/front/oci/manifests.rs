@@ -10,7 +10,7 @@ use roadstead_core::{Exception, Rejection};
 use roadstead_wire::Fault;
 
 use super::{Answer, DIGEST, OciRequest, answer, route, whole};
-use crate::error::Refusal;
+use crate::error::ApiError;
 use crate::registry::manifest::{MAX_MANIFEST_BYTES, Manifest};
 
 impl OciRequest<'_> {
@@ -102,7 +102,7 @@ impl OciRequest<'_> {
 }
 
 /// Parses a reference to an existing manifest. An invalid tag is reported as not found.
-fn existing(text: &str) -> Result<Reference, Refusal> {
+fn existing(text: &str) -> Result<Reference, ApiError> {
     if text.contains([':', '%']) {
         return Ok(route::digest(text)?.into());
     }

@@ -1,8 +1,7 @@
 //! Delivers an event to the target of a rule: SNS topics, log groups and ECS tasks.
 
 use roadstead_core::change::Change;
-use roadstead_core::state::author::Author;
-use roadstead_core::state::author::Automation;
+use roadstead_core::state::author::{Author, Automation};
 use roadstead_core::state::document::event_rule::Target;
 use roadstead_core::state::document::monitoring::LogStream;
 use roadstead_core::{Command, Rejection};
@@ -13,7 +12,7 @@ use crate::access::permission::Actor;
 use crate::actions::trail::{Changes, Outcome, Run, recording};
 use crate::container_logs::stream::declared;
 use crate::effects::automation::{authorize_with, check_run, check_target};
-use crate::error::Refusal;
+use crate::error::ApiError;
 use crate::launch::scheduled;
 use crate::launch::target::{Kind, kind, run_task};
 use crate::notify::Notifier;
@@ -28,7 +27,7 @@ impl Notifier {
         rule: &str,
         target: &Target,
         event: &Value,
-    ) -> Result<(), Refusal> {
+    ) -> Result<(), ApiError> {
         let id = id::derived(&format!("{rule} {} {}", target.id, event["id"]));
         let (kind, automation) = (kind(target)?, automation(rule, target));
         let state = self.store.newest();
@@ -91,7 +90,7 @@ impl Notifier {
         });
     }
 
-    async fn log_event(&self, group: &str, rule: &str, message: &str) -> Result<(), Refusal> {
+    async fn log_event(&self, group: &str, rule: &str, message: &str) -> Result<(), ApiError> {
         let mut state = self.store.newest();
         if declared(&state, group, rule).is_none() && state.named_log_groups().contains_key(group) {
             state = document::change(&self.store, &LogStream::key(group, rule), |_, known| {
@@ -114,7 +113,7 @@ impl Notifier {
         target: &Target,
         event: &Value,
         token: String,
-    ) -> Result<(), Refusal> {
+    ) -> Result<(), ApiError> {
         let request = RunTaskRequest {
             started_by: Some(format!("{STARTED_BY}{}", rule.replace('.', "_"))),
             client_token: Some(token),

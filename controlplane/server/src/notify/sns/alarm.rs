@@ -7,7 +7,7 @@ use roadstead_core::{ClusterState, Command};
 use serde_json::{Value, json};
 
 use crate::convert::date;
-use crate::error::Refusal;
+use crate::error::ApiError;
 use crate::notify::Notifier;
 use crate::store::document;
 use crate::{clock, id};
@@ -38,8 +38,8 @@ impl Notifier {
                 call.url
             ),
             Ok(_) => format!("Successfully executed action {}", call.url),
-            Err(Refusal::Raft(_)) => return false,
-            Err(Refusal::Sealing(error)) if !error.is_final() => return false,
+            Err(ApiError::Raft(_)) => return false,
+            Err(ApiError::Sealing(error)) if !error.is_final() => return false,
             Err(refusal) => format!(
                 "Failed to execute action {}: {}",
                 call.url,

@@ -15,7 +15,7 @@ use tracing::warn;
 
 use super::secret_name;
 use crate::convert::date;
-use crate::error::Refusal;
+use crate::error::ApiError;
 use crate::notify::mail::{Mail, check_address};
 use crate::notify::{Attempt, Notifier};
 use crate::store::document;
@@ -149,7 +149,7 @@ impl Notifier {
         let endpoint = self
             .endpoint(&message.topic, subscription)
             .await
-            .map_err(Refusal::into_message)?;
+            .map_err(ApiError::into_message)?;
         let envelope = self
             .envelope(message, &topic_arn)
             .await
@@ -234,7 +234,7 @@ impl Notifier {
         let endpoint = self
             .endpoint(topic, subscription)
             .await
-            .map_err(Refusal::into_message)?;
+            .map_err(ApiError::into_message)?;
         let ids = String::from_iter(included.iter().map(|message| message.id.as_str()));
         let mail = Mail {
             id: id::derived(&format!("digest {ids}")),
@@ -274,7 +274,7 @@ impl Notifier {
             record,
         )
         .await
-        .map_err(Refusal::into_message)
+        .map_err(ApiError::into_message)
     }
 
     async fn envelope(

@@ -16,7 +16,7 @@ use tokio::sync::{Notify, mpsc, watch};
 use tokio_stream::{Stream, StreamExt};
 use tonic::Status;
 
-use crate::leader::Reign;
+use crate::leader::LeaderTerm;
 use crate::network::{self, ViewReceiver};
 use crate::raft::log::{Endpoints, Log};
 use crate::session::{agent_convert, agent_secrets, agent_volumes};
@@ -24,7 +24,7 @@ use crate::{actions, clock, error};
 
 pub(super) struct Session<L> {
     pub(super) log: Arc<L>,
-    pub(super) reign: Arc<Reign>,
+    pub(super) leader_term: Arc<LeaderTerm>,
     pub(super) secrets: Option<Arc<agent_secrets::SecretSources>>,
     pub(super) id: ContainerInstanceId,
     pub(super) instructions: mpsc::Sender<AgentInstruction>,
@@ -44,8 +44,8 @@ impl<L: Log> Session<L> {
     {
         let mut servers = self.log.servers();
         // Wait for a turn, because all agents connect to a new leader at once, each with a full task report.
-        self.reign.presence.queue_task_update(&self.id);
-        let waiting = self.reign.presence.keep_waiting(&self.id);
+        self.leader_term.presence.queue_task_update(&self.id);
+        let waiting = self.leader_term.presence.keep_waiting(&self.id);
         self.changed.notified().await;
         drop(waiting);
         let mut is_supported_key = false;
@@ -58,7 +58,7 @@ impl<L: Log> Session<L> {
                 () = self.changed.notified() => is_supported_key = false,
                 changed = servers.changed() => {
                     changed.map_err(|_| Status::unavailable("the server stops"))?;
-                    self.reign.presence.queue_task_update(&self.id);
+                    self.leader_term.presence.queue_task_update(&self.id);
                 }
                 Ok(()) = self.views.changed() => self.views.mark_changed(),
                 message = messages.next() => match message.transpose()? {
@@ -112,7 +112,7 @@ impl<L: Log> Session<L> {
 
     async fn write(&self, command: Command) -> Result<(), Status> {
         let write = Box::pin(self.log.write(command));
-        let outcome = self.reign.presence.write(&self.id, write).await?;
+        let outcome = self.leader_term.presence.write(&self.id, write).await?;
         outcome.map_err(|rejection| error::rejected(&rejection))
     }
 
@@ -126,7 +126,7 @@ impl<L: Log> Session<L> {
     }
 
     async fn receive(&mut self, message: AgentMessage) -> Result<(), Status> {
-        self.reign.presence.agent_heard(&self.id);
+        self.leader_term.presence.agent_heard(&self.id);
         match message.message {
             Some(Message::Report(report)) => self.report(report).await,
             Some(Message::VolumeJobs(reports)) => {
@@ -139,10 +139,10 @@ impl<L: Log> Session<L> {
                     ));
                 }
                 if heartbeat.leaving {
-                    self.reign.presence.agent_leaves(&self.id);
+                    self.leader_term.presence.agent_leaves(&self.id);
                 }
                 let report = heartbeat.network.as_ref();
-                self.reign.network.note_report(&self.id, report);
+                self.leader_term.network.note_report(&self.id, report);
                 if report.is_some()
                     && let Some(command) =
                         network::report::of_host(&self.log.newest(), &self.id, report)
@@ -209,7 +209,7 @@ impl<L: Log> Session<L> {
         reports: Vec<roadstead_proto::agent::VolumeJobReport>,
     ) -> Result<(), Status> {
         let state = self.log.newest();
-        self.reign
+        self.leader_term
             .volume_jobs
             .lock()
             .retain(|id, _| state.storage.jobs.contains_key(id));
@@ -225,7 +225,12 @@ impl<L: Log> Session<L> {
             match agent_volumes::reported_change(job, &report) {
                 // The agent repeats its report until the job has left its list.
                 Some(change) => drop(self.write(change.at(clock::now())).await),
-                None => drop(self.reign.volume_jobs.lock().insert(report.id, report)),
+                None => drop(
+                    self.leader_term
+                        .volume_jobs
+                        .lock()
+                        .insert(report.id, report),
+                ),
             }
         }
         Ok(())

@@ -13,7 +13,7 @@ use roadstead_proto::ecs::ContainerDefinition;
 
 use crate::convert::task_definition::container_to_proto;
 use crate::effects::automation::authorize_snapshot;
-use crate::error::Refusal;
+use crate::error::ApiError;
 use crate::registry::Registry;
 use crate::sealing::Sealing;
 
@@ -38,7 +38,7 @@ pub(crate) async fn repository_password(
     sealing: &Sealing,
     state: &ClusterState,
     repository: &Repository,
-) -> Result<String, Refusal> {
+) -> Result<String, ApiError> {
     // If a rotation has started since `state`, it has assigned that state's key to a new repository.
     let key = repository
         .sealing_key
@@ -58,7 +58,7 @@ impl VolumeKeys {
         state: &ClusterState,
         asker: &ContainerInstanceId,
         id: u64,
-    ) -> Result<VolumeJobSpec, Refusal> {
+    ) -> Result<VolumeJobSpec, ApiError> {
         let job = state
             .storage
             .jobs
@@ -153,7 +153,7 @@ impl VolumeKeys {
         repository: &Repository,
         job: &Job,
         asker: &ContainerInstanceId,
-    ) -> Result<RepositoryAccess, Refusal> {
+    ) -> Result<RepositoryAccess, ApiError> {
         // A prune may have started before the volume was deleted.
         let is_deleted = repository.is_deleted && !repository.is_recoverable;
         let mut access = RepositoryAccess {

@@ -6,7 +6,7 @@ use proptest::prelude::*;
 use super::*;
 use crate::mutation::{Cut, any_or_mutated, cut};
 
-const MOST: usize = 64 * 1024;
+const MAX_HEAD_SIZE: usize = 64 * 1024;
 
 /// Seed requests, mostly valid.
 const REQUESTS: [&str; 12] = [
@@ -30,7 +30,7 @@ fn read<'a>(parts: impl Iterator<Item = &'a [u8]>) -> Result<Option<(Head, Vec<u
     for part in parts {
         input.extend_from_slice(part);
         if head.is_none() {
-            head = take(&mut input, &mut looked_at, MOST)?;
+            head = take(&mut input, &mut looked_at, MAX_HEAD_SIZE)?;
         }
     }
     Ok(head.map(|head| (head, input.to_vec())))

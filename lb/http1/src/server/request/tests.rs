@@ -1,16 +1,16 @@
 use super::*;
 
-const MOST: usize = 64 * 1024;
+const MAX_HEAD_SIZE: usize = 64 * 1024;
 
 /// Parses a head split in two at every offset. Returns it with the remaining input.
 fn read(text: &str) -> Result<Option<(Head, String)>, HeadError> {
     let mut results = (0..=text.len()).map(|cut| {
         let (first, second) = text.as_bytes().split_at(cut);
         let (mut input, mut looked_at) = (BytesMut::from(first), 0);
-        let mut taken = take(&mut input, &mut looked_at, MOST);
+        let mut taken = take(&mut input, &mut looked_at, MAX_HEAD_SIZE);
         input.extend_from_slice(second);
         if matches!(taken, Ok(None)) {
-            taken = take(&mut input, &mut looked_at, MOST);
+            taken = take(&mut input, &mut looked_at, MAX_HEAD_SIZE);
         }
         taken.map(|head| head.map(|head| (head, String::from_utf8(input.to_vec()).unwrap())))
     });
@@ -149,9 +149,9 @@ fn a_request_line_has_three_parts_and_its_target_the_form_of_its_method() {
 
 #[test]
 fn a_head_is_bounded() {
-    let long = format!("GET / HTTP/1.1\r\na: {}", "x".repeat(MOST));
+    let long = format!("GET / HTTP/1.1\r\na: {}", "x".repeat(MAX_HEAD_SIZE));
     for text in [&long, &format!("{long}\r\n\r\n")] {
-        let taken = take(&mut BytesMut::from(text.as_str()), &mut 0, MOST);
+        let taken = take(&mut BytesMut::from(text.as_str()), &mut 0, MAX_HEAD_SIZE);
         assert!(matches!(taken, Err(HeadError::TooLong)));
     }
     let many = |count: usize| format!("GET / HTTP/1.1\r\n{}\r\n", "a: b\r\n".repeat(count));

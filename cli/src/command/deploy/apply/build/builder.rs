@@ -1,9 +1,8 @@
 //! Runs docker, podman or buildah. Their output goes to standard error.
 
-use std::fs;
-use std::io;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
+use std::{fs, io};
 
 use anyhow::{Context as _, Result, ensure};
 use base64::Engine as _;
@@ -46,7 +45,7 @@ impl Builder {
             .into_iter()
             .find(works);
         found.ok_or_else(|| {
-            Error::Unfit(
+            Error::InvalidInput(
                 "building an image needs podman, buildah, or docker with a running daemon"
                     .to_owned(),
             )
@@ -269,7 +268,7 @@ impl Builder {
         };
         let hint = "this machine must reach that address; for a remote cluster, set `aws_bind = \"0.0.0.0:7480\"` on the servers";
         pushed.map_err(|error| {
-            Error::Unfit(format!(
+            Error::InvalidInput(format!(
                 "cannot push to {}: {error:#}\nhint: {hint}",
                 login.address()
             ))

@@ -1,13 +1,12 @@
 //! The listeners and rules for an exposed hostname. Existing rules are never modified.
 
+use roadstead_base::connection::Connection;
+use roadstead_base::error::Error;
 use roadstead_client::proto::elb::{
     Action, AddListenerCertificatesRequest, Certificate, CreateListenerRequest,
     CreateLoadBalancerRequest, CreateRuleRequest, FixedResponseActionConfig, Listener,
     RedirectActionConfig, Rule, RuleCondition, elb_rpc,
 };
-
-use roadstead_base::connection::Connection;
-use roadstead_base::error::Error;
 
 use crate::command::lookup::name;
 use crate::command::route::load_balancer;
@@ -36,7 +35,7 @@ impl Front<'_> {
         };
         if known.protocol() != protocol {
             let flag = protocol.to_lowercase();
-            return Err(Error::Unfit(format!(
+            return Err(Error::InvalidInput(format!(
                 "the listener on port {port} does not speak {protocol}; choose another --{flag}-port"
             )));
         }
@@ -130,11 +129,13 @@ impl Front<'_> {
             action.target_group_arn() == group || groups.any(|one| one.target_group_arn() == group)
         };
         match self.add_rule(listener, forward).await? {
-            Some(known) if !known.actions.iter().any(leads_there) => Err(Error::Unfit(format!(
-                "a rule routes {} elsewhere; `ctl rule delete {}` frees the name",
-                self.host,
-                known.rule_arn()
-            ))),
+            Some(known) if !known.actions.iter().any(leads_there) => {
+                Err(Error::InvalidInput(format!(
+                    "a rule routes {} elsewhere; `ctl rule delete {}` frees the name",
+                    self.host,
+                    known.rule_arn()
+                )))
+            }
             Some(_) | None => Ok(()),
         }
     }
@@ -196,7 +197,7 @@ fn check_no_default_login(rules: &[Rule], host: &str) -> Result<(), Error> {
         .filter(|rule| rule.is_default())
         .flat_map(|rule| &rule.actions);
     if default_actions.any(|action| action.authenticate_oidc_config.is_some()) {
-        return Err(Error::Unfit(format!(
+        return Err(Error::InvalidInput(format!(
             "the listener requires a login by default, and a rule for {host} would bypass it; create the rule yourself"
         )));
     }

@@ -95,7 +95,7 @@ fn report(connection: &Connection, outcome: &Outcome) -> Result<(), Error> {
     if outcome.conflicting_tags.is_empty() {
         return Ok(());
     }
-    Err(Error::Unfit(format!(
+    Err(Error::InvalidInput(format!(
         "these tags now point to other images, and were not changed:{}\nUse the restored images by digest, or pass --overwrite-tags",
         name_list(&outcome.conflicting_tags)
     )))
@@ -119,8 +119,8 @@ async fn create_if_missing(
     {
         return Ok(());
     }
-    let saved =
-        Repository::find(state, name).map_err(|rejection| Error::Unfit(rejection.message))?;
+    let saved = Repository::find(state, name)
+        .map_err(|rejection| Error::InvalidInput(rejection.message))?;
     if saved.lifecycle_policy.is_some() || saved.policy.is_some() {
         eprintln!(
             "warning: repository {name} is created without its lifecycle and repository policies; set them again"

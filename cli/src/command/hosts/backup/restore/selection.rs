@@ -20,7 +20,7 @@ pub(super) fn volumes(
     new_name: Option<&str>,
 ) -> Result<Vec<VolumeTarget>, Error> {
     if available.is_empty() {
-        return Err(Error::Unfit(
+        return Err(Error::InvalidInput(
             "the backup has no volumes; use `ctl backup --volumes` to include them".to_owned(),
         ));
     }
@@ -33,7 +33,7 @@ pub(super) fn volumes(
             .filter(|name| only.is_empty() || only.contains(name)),
     );
     if new_name.is_some() && selected.len() > 1 {
-        return Err(Error::Unfit(format!(
+        return Err(Error::InvalidInput(format!(
             "--as applies to one volume; select it with --only:{}",
             name_list(selected)
         )));
@@ -51,7 +51,7 @@ pub(super) fn volumes(
                 !cluster.is_empty() && !name.is_empty() && !name.contains('/')
             })
             .ok_or_else(|| {
-                Error::Unfit(format!(
+                Error::InvalidInput(format!(
                     "invalid volume {destination:?}: expected NAME or CLUSTER/NAME"
                 ))
             })?;
@@ -71,7 +71,7 @@ pub(super) fn images(
     only: &[String],
 ) -> Result<Vec<NamedImage>, Error> {
     if available.is_empty() {
-        return Err(Error::Unfit("the backup has no images; `ctl backup --registry` includes those that are not in a bucket".to_owned()));
+        return Err(Error::InvalidInput("the backup has no images; `ctl backup --registry` includes those that are not in a bucket".to_owned()));
     }
     if only.is_empty() {
         return Ok(all);
@@ -109,7 +109,7 @@ fn selects(name: &str, image: &NamedImage) -> bool {
 }
 
 fn unknown(kind: &str, name: &str, available: &BTreeSet<String>) -> Error {
-    Error::Unfit(format!(
+    Error::InvalidInput(format!(
         "the backup has no {kind} {name}; it has:{}\n`ctl backup verify FILE --output json` lists all of its contents",
         name_list(available)
     ))

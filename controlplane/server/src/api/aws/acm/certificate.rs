@@ -18,14 +18,14 @@ use rustls::crypto::ring::default_provider;
 use crate::api::Api;
 use crate::api::page::{PaginationParams, page};
 use crate::convert::{certificate as convert, name};
-use crate::error::Refusal;
+use crate::error::ApiError;
 use crate::store::document;
 use crate::{certificate, clock, id, sealing};
 
 pub(super) async fn import(
     api: &Api,
     request: ImportCertificateRequest,
-) -> Result<ImportCertificateResponse, Refusal> {
+) -> Result<ImportCertificateResponse, ApiError> {
     let replaced = request.certificate_arn.as_deref();
     let replaced = replaced
         .map(|arn| name::certificate(Some(arn)))
@@ -92,7 +92,7 @@ fn required<'a>(bytes: Option<&'a [u8]>, field: &str) -> Result<&'a [u8], Reject
 pub(super) async fn describe(
     api: &Api,
     request: DescribeCertificateRequest,
-) -> Result<DescribeCertificateResponse, Refusal> {
+) -> Result<DescribeCertificateResponse, ApiError> {
     let id = name::certificate(request.certificate_arn.as_deref())?;
     let state = api.read().await?;
     let mut detail = convert::detail(&state, state.certificate(&id)?, clock::now())?;
@@ -107,7 +107,7 @@ pub(super) async fn describe(
 pub(super) async fn list(
     api: &Api,
     request: ListCertificatesRequest,
-) -> Result<ListCertificatesResponse, Refusal> {
+) -> Result<ListCertificatesResponse, ApiError> {
     let state = api.read().await?;
     // ACM accepts page sizes up to 1000, but a shorter page is valid.
     let most = request.max_items.map(|most| most.min(100));
@@ -130,7 +130,7 @@ pub(super) async fn list(
 pub(super) async fn delete(
     api: &Api,
     request: DeleteCertificateRequest,
-) -> Result<DeleteCertificateResponse, Refusal> {
+) -> Result<DeleteCertificateResponse, ApiError> {
     let id = name::certificate(request.certificate_arn.as_deref())?;
     api.write(Command::DeleteCertificate { id }).await?;
     Ok(DeleteCertificateResponse {})

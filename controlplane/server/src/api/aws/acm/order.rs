@@ -19,7 +19,7 @@ use crate::acme::client::Client;
 use crate::api::Api;
 use crate::convert::dns::{require, wildcard_name};
 use crate::convert::{given, name, within};
-use crate::error::Refusal;
+use crate::error::ApiError;
 use crate::store::document;
 use crate::{certificate, clock, id, sealing};
 
@@ -30,7 +30,7 @@ const MAX_EMAIL_LENGTH: usize = 254;
 pub(super) async fn register(
     api: &Api,
     request: RegisterAccountRequest,
-) -> Result<acm::Account, Refusal> {
+) -> Result<acm::Account, ApiError> {
     let directory = given(request.directory.as_deref(), "Directory")?;
     let refused = |why: String| Rejection::validation(format!("cannot create the account: {why}"));
     if request.ca_bundle().len() > MAX_BUNDLE_LENGTH || request.email().len() > MAX_EMAIL_LENGTH {
@@ -62,7 +62,10 @@ pub(super) async fn register(
     account(api, DescribeAccountRequest {}).await
 }
 
-pub(super) async fn account(api: &Api, _: DescribeAccountRequest) -> Result<acm::Account, Refusal> {
+pub(super) async fn account(
+    api: &Api,
+    _: DescribeAccountRequest,
+) -> Result<acm::Account, ApiError> {
     let account = Account::of(&*api.read().await?)?;
     Ok(acm::Account {
         directory: Some(account.directory),
@@ -74,7 +77,7 @@ pub(super) async fn account(api: &Api, _: DescribeAccountRequest) -> Result<acm:
 pub(super) async fn request(
     api: &Api,
     request: RequestCertificateRequest,
-) -> Result<RequestCertificateResponse, Refusal> {
+) -> Result<RequestCertificateResponse, ApiError> {
     let domains = domains(&request)?;
     let state = api.read().await?;
     let (id, now) = (id::certificate(), clock::now());
@@ -180,7 +183,7 @@ fn dns_order(
 pub(super) async fn renew(
     api: &Api,
     request: RenewCertificateRequest,
-) -> Result<RenewCertificateResponse, Refusal> {
+) -> Result<RenewCertificateResponse, ApiError> {
     let id = name::certificate(request.certificate_arn.as_deref())?;
     document::change(api, id.as_str(), |state, order: Option<Order>| {
         state.certificate(&id)?;

@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 use super::{DIMENSION, NAMESPACE, check, invalid};
 use crate::api::Api;
 use crate::convert::seconds;
-use crate::error::Refusal;
+use crate::error::ApiError;
 
 const MAX_PAGE: i32 = 50;
 
@@ -54,7 +54,7 @@ pub(super) struct DescribeScalingActivitiesResponse {
 pub(super) async fn describe(
     api: &Api,
     request: DescribeScalingActivitiesRequest,
-) -> Result<DescribeScalingActivitiesResponse, Refusal> {
+) -> Result<DescribeScalingActivitiesResponse, ApiError> {
     check(
         request.service_namespace.as_deref(),
         request.scalable_dimension.as_deref(),

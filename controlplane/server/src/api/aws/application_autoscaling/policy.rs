@@ -16,7 +16,7 @@ use super::{DIMENSION, NAMESPACE, Nothing, ScalableTarget, check, invalid, missi
 use crate::api::Api;
 use crate::clock;
 use crate::convert::seconds;
-use crate::error::Refusal;
+use crate::error::ApiError;
 use crate::store::document;
 
 #[derive(Debug, Serialize)]
@@ -66,7 +66,7 @@ pub(super) struct PutScalingPolicyResponse {
 pub(super) async fn put(
     api: &Api,
     request: PutScalingPolicyRequest,
-) -> Result<PutScalingPolicyResponse, Refusal> {
+) -> Result<PutScalingPolicyResponse, ApiError> {
     check(
         request.service_namespace.as_deref(),
         request.scalable_dimension.as_deref(),
@@ -117,7 +117,7 @@ pub(super) async fn put(
     })
 }
 
-fn unknown(name: &str) -> Refusal {
+fn unknown(name: &str) -> ApiError {
     let text = format!("No scaling policy found for {name}");
     Fault::new("ObjectNotFoundException", text).into()
 }
@@ -161,7 +161,7 @@ pub(super) struct DescribeScalingPoliciesResponse {
 pub(super) async fn describe(
     api: &Api,
     request: DescribeScalingPoliciesRequest,
-) -> Result<DescribeScalingPoliciesResponse, Refusal> {
+) -> Result<DescribeScalingPoliciesResponse, ApiError> {
     check(
         request.service_namespace.as_deref(),
         request.scalable_dimension.as_deref(),
@@ -203,7 +203,7 @@ pub(super) struct DeleteScalingPolicyRequest {
 pub(super) async fn delete(
     api: &Api,
     request: DeleteScalingPolicyRequest,
-) -> Result<Nothing, Refusal> {
+) -> Result<Nothing, ApiError> {
     check(
         request.service_namespace.as_deref(),
         request.scalable_dimension.as_deref(),
@@ -217,7 +217,7 @@ pub(super) async fn delete(
 }
 
 /// Deletes all policies of a target.
-pub(super) async fn delete_all(api: &Api, resource: &str) -> Result<(), Refusal> {
+pub(super) async fn delete_all(api: &Api, resource: &str) -> Result<(), ApiError> {
     for policy in document::readable::<ScalingPolicy>(&*api.read().await?) {
         if policy.resource == resource {
             let key = key(resource, &policy.name);

@@ -10,7 +10,7 @@ use super::{DIMENSION, NAMESPACE, Nothing, ScalableTarget, check, invalid, missi
 use crate::api::Api;
 use crate::clock;
 use crate::convert::seconds;
-use crate::error::Refusal;
+use crate::error::ApiError;
 use crate::store::document;
 
 /// Action names are scoped to their target. The separator is safe because resource IDs contain no spaces.
@@ -41,7 +41,10 @@ pub(super) struct PutScheduledActionRequest {
 }
 
 /// Omitted fields keep their current values.
-pub(super) async fn put(api: &Api, request: PutScheduledActionRequest) -> Result<Nothing, Refusal> {
+pub(super) async fn put(
+    api: &Api,
+    request: PutScheduledActionRequest,
+) -> Result<Nothing, ApiError> {
     check(
         request.service_namespace.as_deref(),
         request.scalable_dimension.as_deref(),
@@ -120,7 +123,7 @@ pub(super) struct DescribeScheduledActionsResponse {
 pub(super) async fn describe(
     api: &Api,
     request: DescribeScheduledActionsRequest,
-) -> Result<DescribeScheduledActionsResponse, Refusal> {
+) -> Result<DescribeScheduledActionsResponse, ApiError> {
     check(
         request.service_namespace.as_deref(),
         request.scalable_dimension.as_deref(),
@@ -162,7 +165,7 @@ pub(super) struct DeleteScheduledActionRequest {
 pub(super) async fn delete(
     api: &Api,
     request: DeleteScheduledActionRequest,
-) -> Result<Nothing, Refusal> {
+) -> Result<Nothing, ApiError> {
     check(
         request.service_namespace.as_deref(),
         request.scalable_dimension.as_deref(),
@@ -172,7 +175,7 @@ pub(super) async fn delete(
     let deleted = document::change(api, &key, |_, known: Option<ScheduledAction>| {
         known.ok_or_else(|| {
             let text = format!("No scheduled action found for {name}");
-            Refusal::from(Fault::new("ObjectNotFoundException", text))
+            ApiError::from(Fault::new("ObjectNotFoundException", text))
         })?;
         Ok(None)
     });
@@ -180,7 +183,7 @@ pub(super) async fn delete(
 }
 
 /// Deletes all actions of a target.
-pub(super) async fn delete_all(api: &Api, resource: &str) -> Result<(), Refusal> {
+pub(super) async fn delete_all(api: &Api, resource: &str) -> Result<(), ApiError> {
     for action in document::readable::<ScheduledAction>(&*api.read().await?) {
         if action.resource == resource {
             let key = key(resource, &action.name);

@@ -13,7 +13,7 @@ use crate::api::aws::ec2::launch_template;
 use crate::clock;
 use crate::convert::date;
 use crate::convert::dns::require;
-use crate::error::{Refusal, fault};
+use crate::error::{ApiError, fault};
 use crate::store::document;
 
 /// A group has exactly one of these.
@@ -76,7 +76,7 @@ struct Tag {
 }
 
 impl GroupRequest {
-    fn apply(mut self, state: &ClusterState, group: &mut AutoScalingGroup) -> Result<(), Refusal> {
+    fn apply(mut self, state: &ClusterState, group: &mut AutoScalingGroup) -> Result<(), ApiError> {
         if let Some(TemplateReference {
             launch_template_id: id,
             launch_template_name: name,
@@ -122,7 +122,7 @@ fn put_tag(group: &mut AutoScalingGroup, tag: &Tag) {
     });
 }
 
-pub(super) async fn create(api: &Api, request: GroupRequest) -> Result<Value, Refusal> {
+pub(super) async fn create(api: &Api, request: GroupRequest) -> Result<Value, ApiError> {
     let name = &request.auto_scaling_group_name;
     require(
         (1..=255).contains(&name.len()),
@@ -147,7 +147,7 @@ pub(super) async fn create(api: &Api, request: GroupRequest) -> Result<Value, Re
     Ok(json!({}))
 }
 
-pub(super) async fn update(api: &Api, request: GroupRequest) -> Result<Value, Refusal> {
+pub(super) async fn update(api: &Api, request: GroupRequest) -> Result<Value, ApiError> {
     change(api, &request.auto_scaling_group_name, |state, group| {
         request.clone().apply(state, group)
     })
@@ -162,8 +162,8 @@ fn find(state: &ClusterState, name: &str) -> Result<AutoScalingGroup, Rejection>
 async fn change(
     api: &Api,
     name: &str,
-    change: impl Fn(&ClusterState, &mut AutoScalingGroup) -> Result<(), Refusal> + Sync,
-) -> Result<Value, Refusal> {
+    change: impl Fn(&ClusterState, &mut AutoScalingGroup) -> Result<(), ApiError> + Sync,
+) -> Result<Value, ApiError> {
     document::change(api, name, |state, _| {
         let mut group = find(state, name)?;
         change(state, &mut group)?;
@@ -182,7 +182,7 @@ pub(super) struct DescribeAutoScalingGroupsRequest {
 pub(super) async fn describe(
     api: &Api,
     request: DescribeAutoScalingGroupsRequest,
-) -> Result<Value, Refusal> {
+) -> Result<Value, ApiError> {
     let (state, names) = (api.read().await?, request.auto_scaling_group_names);
     let groups = document::readable::<AutoScalingGroup>(&state).into_iter();
     let groups = groups.filter(|group| names.is_empty() || names.contains(&group.name));
@@ -237,11 +237,11 @@ pub(super) struct NamedGroupRequest {
 }
 
 /// A group never scales. Terraform looks for failed activities while it waits for capacity.
-pub(super) async fn activities(_: &Api, _: NamedGroupRequest) -> Result<Value, Refusal> {
+pub(super) async fn activities(_: &Api, _: NamedGroupRequest) -> Result<Value, ApiError> {
     Ok(json!({"Activities": []}))
 }
 
-pub(super) async fn delete(api: &Api, request: NamedGroupRequest) -> Result<Value, Refusal> {
+pub(super) async fn delete(api: &Api, request: NamedGroupRequest) -> Result<Value, ApiError> {
     let name = &request.auto_scaling_group_name;
     document::change::<AutoScalingGroup>(
         api,
@@ -278,7 +278,7 @@ impl MetricsRequest {
     }
 }
 
-pub(super) async fn enable_metrics(api: &Api, request: MetricsRequest) -> Result<Value, Refusal> {
+pub(super) async fn enable_metrics(api: &Api, request: MetricsRequest) -> Result<Value, ApiError> {
     require(!request.metrics.is_empty(), "List the metrics to enable.")?;
     change(api, &request.auto_scaling_group_name, |_, group| {
         let added = request
@@ -294,7 +294,7 @@ pub(super) async fn enable_metrics(api: &Api, request: MetricsRequest) -> Result
     .await
 }
 
-pub(super) async fn disable_metrics(api: &Api, request: MetricsRequest) -> Result<Value, Refusal> {
+pub(super) async fn disable_metrics(api: &Api, request: MetricsRequest) -> Result<Value, ApiError> {
     change(api, &request.auto_scaling_group_name, |_, group| {
         group.settings.insert(
             "EnabledMetrics".to_owned(),
@@ -311,11 +311,11 @@ pub(super) struct TagsRequest {
     tags: Vec<Tag>,
 }
 
-pub(super) async fn add_tags(api: &Api, request: TagsRequest) -> Result<Value, Refusal> {
+pub(super) async fn add_tags(api: &Api, request: TagsRequest) -> Result<Value, ApiError> {
     change_tags(api, &request.tags, put_tag).await
 }
 
-pub(super) async fn remove_tags(api: &Api, request: TagsRequest) -> Result<Value, Refusal> {
+pub(super) async fn remove_tags(api: &Api, request: TagsRequest) -> Result<Value, ApiError> {
     change_tags(api, &request.tags, |group, tag| {
         group.tags.retain(|old| old.key != tag.key);
     })
@@ -326,7 +326,7 @@ async fn change_tags(
     api: &Api,
     tags: &[Tag],
     apply: fn(&mut AutoScalingGroup, &Tag),
-) -> Result<Value, Refusal> {
+) -> Result<Value, ApiError> {
     let name = tags.first().map_or("", |tag| &tag.resource_id);
     require(
         tags.iter().all(|tag| tag.resource_id == name),

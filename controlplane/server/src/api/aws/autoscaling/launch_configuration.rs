@@ -10,7 +10,7 @@ use crate::api::Api;
 use crate::clock;
 use crate::convert::date;
 use crate::convert::dns::require;
-use crate::error::{Refusal, fault};
+use crate::error::{ApiError, fault};
 use crate::store::document;
 
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
@@ -31,7 +31,7 @@ pub(super) struct ConfigurationRequest {
     metadata_options: Option<Value>,
 }
 
-pub(super) async fn create(api: &Api, request: ConfigurationRequest) -> Result<Value, Refusal> {
+pub(super) async fn create(api: &Api, request: ConfigurationRequest) -> Result<Value, ApiError> {
     let name = &request.launch_configuration_name;
     require(
         (1..=255).contains(&name.len()),
@@ -61,7 +61,7 @@ pub(super) struct DescribeLaunchConfigurationsRequest {
 pub(super) async fn describe(
     api: &Api,
     request: DescribeLaunchConfigurationsRequest,
-) -> Result<Value, Refusal> {
+) -> Result<Value, ApiError> {
     let (state, names) = (api.read().await?, request.launch_configuration_names);
     let all = document::readable::<LaunchConfiguration>(&state).into_iter();
     let descriptions = all
@@ -76,7 +76,7 @@ pub(super) async fn describe(
     Ok(json!({"LaunchConfigurations": Vec::from_iter(descriptions)}))
 }
 
-pub(super) async fn delete(api: &Api, request: ConfigurationRequest) -> Result<Value, Refusal> {
+pub(super) async fn delete(api: &Api, request: ConfigurationRequest) -> Result<Value, ApiError> {
     let name = &request.launch_configuration_name;
     document::change::<LaunchConfiguration>(api, name, |_, stored| {
         stored.ok_or_else(|| {

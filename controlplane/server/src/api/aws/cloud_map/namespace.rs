@@ -11,7 +11,7 @@ use super::{
 };
 use crate::api::Api;
 use crate::convert::tag::Tag;
-use crate::error::Refusal;
+use crate::error::ApiError;
 use crate::store::document;
 
 #[derive(Debug, Default, Deserialize)]
@@ -38,14 +38,14 @@ struct NamespaceDescription {
 pub(super) async fn create_http(
     api: &Api,
     request: CreateNamespaceRequest,
-) -> Result<Operation, Refusal> {
+) -> Result<Operation, ApiError> {
     create(api, Kind::HttpNamespace, request).await
 }
 
 pub(super) async fn create_private(
     api: &Api,
     request: CreateNamespaceRequest,
-) -> Result<Operation, Refusal> {
+) -> Result<Operation, ApiError> {
     create(api, Kind::DnsNamespace, request).await
 }
 
@@ -53,7 +53,7 @@ async fn create(
     api: &Api,
     kind: Kind,
     request: CreateNamespaceRequest,
-) -> Result<Operation, Refusal> {
+) -> Result<Operation, ApiError> {
     let namespace = Resource {
         description: request.description,
         creator_request_id: request.creator_request_id,
@@ -65,12 +65,12 @@ async fn create(
     ))
 }
 
-pub(super) async fn get(api: &Api, request: IdRequest) -> Result<Value, Refusal> {
+pub(super) async fn get(api: &Api, request: IdRequest) -> Result<Value, ApiError> {
     let state = api.read().await?;
     Ok(json!({"Namespace": describe(&state, &existing(&state, &request.id)?)}))
 }
 
-pub(super) async fn list(api: &Api, request: ListRequest) -> Result<Value, Refusal> {
+pub(super) async fn list(api: &Api, request: ListRequest) -> Result<Value, ApiError> {
     let state = api.read().await?;
     let found: Vec<_> = request
         .select(&state, false)?
@@ -80,7 +80,7 @@ pub(super) async fn list(api: &Api, request: ListRequest) -> Result<Value, Refus
     Ok(json!({"Namespaces": found}))
 }
 
-pub(super) async fn delete(api: &Api, request: IdRequest) -> Result<Operation, Refusal> {
+pub(super) async fn delete(api: &Api, request: IdRequest) -> Result<Operation, ApiError> {
     let id = id_of(&request.id);
     let deleted = document::change(api, id, |state, _: Option<Resource>| {
         let name = existing(state, id)?.name;
@@ -104,7 +104,7 @@ pub(super) async fn delete(api: &Api, request: IdRequest) -> Result<Operation, R
     Ok(Operation::of("DELETE_NAMESPACE", id))
 }
 
-pub(super) async fn get_operation(api: &Api, request: Operation) -> Result<Value, Refusal> {
+pub(super) async fn get_operation(api: &Api, request: Operation) -> Result<Value, ApiError> {
     let id = request.operation_id;
     let (kind, target) = id.split_once('-').unwrap_or_default();
     let of = match (kind, find(&*api.read().await?, target)?) {
@@ -124,7 +124,7 @@ pub(super) async fn get_operation(api: &Api, request: Operation) -> Result<Value
 pub(crate) fn for_cluster(
     state: &ClusterState,
     text: &str,
-) -> Result<(String, Option<Command>), Refusal> {
+) -> Result<(String, Option<Command>), ApiError> {
     match namespace_named(state, text)? {
         Some(known) => Ok((arn(state, &known.id), None)),
         None if text.starts_with("arn:") => Err(fault(
@@ -141,7 +141,7 @@ pub(crate) fn for_cluster(
     }
 }
 
-pub(super) fn existing(state: &ClusterState, id: &str) -> Result<Resource, Refusal> {
+pub(super) fn existing(state: &ClusterState, id: &str) -> Result<Resource, ApiError> {
     let found = find(state, id)?.filter(|one| one.service().is_none());
     found.ok_or_else(|| {
         fault(

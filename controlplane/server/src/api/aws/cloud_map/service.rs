@@ -14,7 +14,7 @@ use super::{
 };
 use crate::api::Api;
 use crate::convert::tag::Tag;
-use crate::error::Refusal;
+use crate::error::ApiError;
 use crate::store::document;
 
 #[derive(Debug, Default, Deserialize)]
@@ -64,7 +64,7 @@ struct CloudMapServiceDescription {
     r#type: &'static str,
 }
 
-pub(super) async fn create(api: &Api, request: CreateServiceRequest) -> Result<Value, Refusal> {
+pub(super) async fn create(api: &Api, request: CreateServiceRequest) -> Result<Value, ApiError> {
     let state = api.read().await?;
     let mut dns_config = request.dns_config;
     let named = request
@@ -97,12 +97,12 @@ pub(super) async fn create(api: &Api, request: CreateServiceRequest) -> Result<V
     Ok(json!({"Service": describe(&state, &service)}))
 }
 
-pub(super) async fn get(api: &Api, request: IdRequest) -> Result<Value, Refusal> {
+pub(super) async fn get(api: &Api, request: IdRequest) -> Result<Value, ApiError> {
     let state = api.read().await?;
     Ok(json!({"Service": describe(&state, &existing(&state, &request.id)?)}))
 }
 
-pub(super) async fn list(api: &Api, request: ListRequest) -> Result<Value, Refusal> {
+pub(super) async fn list(api: &Api, request: ListRequest) -> Result<Value, ApiError> {
     let state = api.read().await?;
     let found: Vec<_> = request
         .select(&state, true)?
@@ -112,7 +112,10 @@ pub(super) async fn list(api: &Api, request: ListRequest) -> Result<Value, Refus
     Ok(json!({"Services": found}))
 }
 
-pub(super) async fn update(api: &Api, request: UpdateServiceRequest) -> Result<Operation, Refusal> {
+pub(super) async fn update(
+    api: &Api,
+    request: UpdateServiceRequest,
+) -> Result<Operation, ApiError> {
     let (id, change) = (id_of(&request.id), &request.service);
     let changed = document::change(api, id, |state, _| {
         let mut service = existing(state, id)?;
@@ -136,7 +139,7 @@ pub(super) async fn update(api: &Api, request: UpdateServiceRequest) -> Result<O
     Ok(Operation::of("UPDATE_SERVICE", id))
 }
 
-pub(super) async fn delete(api: &Api, request: IdRequest) -> Result<Value, Refusal> {
+pub(super) async fn delete(api: &Api, request: IdRequest) -> Result<Value, ApiError> {
     let id = id_of(&request.id);
     let deleted = document::change(api, id, |state, _: Option<Resource>| {
         existing(state, id)?;
@@ -157,7 +160,7 @@ pub(super) async fn delete(api: &Api, request: IdRequest) -> Result<Value, Refus
 pub(super) async fn list_instances(
     api: &Api,
     request: ListInstancesRequest,
-) -> Result<Value, Refusal> {
+) -> Result<Value, ApiError> {
     let state = api.read().await?;
     let mut instances = Vec::new();
     for (service, registry) in registered(&state, &existing(&state, &request.service_id)?.id) {
@@ -194,7 +197,7 @@ fn registered<'a>(
     })
 }
 
-fn check(config: &DnsConfig) -> Result<(), Refusal> {
+fn check(config: &DnsConfig) -> Result<(), ApiError> {
     let records = &config.dns_records;
     if (1..=2).contains(&records.len())
         && records
@@ -208,7 +211,7 @@ fn check(config: &DnsConfig) -> Result<(), Refusal> {
     ))
 }
 
-fn existing(state: &ClusterState, id: &str) -> Result<Resource, Refusal> {
+fn existing(state: &ClusterState, id: &str) -> Result<Resource, ApiError> {
     let found = find(state, id)?.filter(|one| one.service().is_some());
     found.ok_or_else(|| {
         fault(

@@ -6,7 +6,7 @@ use roadstead_core::state::document::alarm::PutMetricAlarmRequest;
 use serde_json::json;
 
 use crate::api::{Api, webhook_url};
-use crate::error::Refusal;
+use crate::error::ApiError;
 use crate::sealed_url;
 
 /// Returns each action that calls a URL, with that URL. The URL is the end of the action.
@@ -28,7 +28,7 @@ pub(super) async fn seal(
     api: &Api,
     request: &mut PutMetricAlarmRequest,
     mut current: PutMetricAlarmRequest,
-) -> Result<(), Refusal> {
+) -> Result<(), ApiError> {
     let stored = Vec::from_iter(calls(&mut current).into_iter().map(|(_, url)| url));
     let requested = calls(request);
     let mut urls = Vec::from_iter(requested.iter().map(|(_, url)| url.clone()));

@@ -8,7 +8,7 @@ use super::{Alarm, MAX_NAMES, Nothing, check_owner, find};
 use crate::api::Api;
 use crate::clock;
 use crate::convert::{named, seconds, within};
-use crate::error::Refusal;
+use crate::error::ApiError;
 use crate::store::document;
 
 const MAX_REASON_LENGTH: usize = 1023;
@@ -30,7 +30,7 @@ struct ReasonData {
     recent_datapoints: Vec<f64>,
 }
 
-pub(super) async fn set(api: &Api, request: SetAlarmStateRequest) -> Result<Nothing, Refusal> {
+pub(super) async fn set(api: &Api, request: SetAlarmStateRequest) -> Result<Nothing, ApiError> {
     let states = [
         AlarmState::Ok,
         AlarmState::Alarm,
@@ -76,18 +76,18 @@ pub(super) struct AlarmActionsRequest {
 pub(super) async fn enable_actions(
     api: &Api,
     request: AlarmActionsRequest,
-) -> Result<Nothing, Refusal> {
+) -> Result<Nothing, ApiError> {
     switch(api, &request.alarm_names, true).await
 }
 
 pub(super) async fn disable_actions(
     api: &Api,
     request: AlarmActionsRequest,
-) -> Result<Nothing, Refusal> {
+) -> Result<Nothing, ApiError> {
     switch(api, &request.alarm_names, false).await
 }
 
-async fn switch(api: &Api, names: &[String], enabled: bool) -> Result<Nothing, Refusal> {
+async fn switch(api: &Api, names: &[String], enabled: bool) -> Result<Nothing, ApiError> {
     within(names.len(), MAX_NAMES, "AlarmNames")?;
     for name in names {
         let switched = document::change(api, name, |state, mut known: Option<Alarm>| {
@@ -134,7 +134,7 @@ pub(super) struct DescribeAlarmHistoryResponse {
 pub(super) async fn history(
     api: &Api,
     request: DescribeAlarmHistoryRequest,
-) -> Result<DescribeAlarmHistoryResponse, Refusal> {
+) -> Result<DescribeAlarmHistoryResponse, ApiError> {
     let size = request.max_records.unwrap_or(MAX_PAGE);
     if !(1..=MAX_PAGE).contains(&size) {
         return Err(Rejection::validation(format!("MaxRecords must be 1 to {MAX_PAGE}")).into());

@@ -8,7 +8,7 @@ use serde::Deserialize;
 use sha2::{Digest as _, Sha256};
 
 use crate::api::table::handler::console_problems;
-use crate::error::{Refusal, fault};
+use crate::error::{ApiError, fault};
 
 const MAX_BYTES: usize = 64 * 1024;
 
@@ -63,7 +63,7 @@ pub(super) struct Container {
 }
 
 impl Revision {
-    pub(in crate::api) fn target(self) -> Result<Target, Refusal> {
+    pub(in crate::api) fn target(self) -> Result<Target, ApiError> {
         self.parse().map_err(|cause| {
             fault(
                 "InvalidRevisionException",

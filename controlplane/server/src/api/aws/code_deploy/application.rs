@@ -9,10 +9,10 @@ use serde_json::{Value, json};
 use super::{check_name, group, require};
 use crate::api::Api;
 use crate::convert::tag::{self, Tag};
-use crate::error::{Refusal, fault};
+use crate::error::{ApiError, fault};
 use crate::store::document;
 
-pub(super) fn find(state: &ClusterState, name: &str) -> Result<CodeDeployApplication, Refusal> {
+pub(super) fn find(state: &ClusterState, name: &str) -> Result<CodeDeployApplication, ApiError> {
     document::find(state, name)?.ok_or_else(|| {
         fault(
             "ApplicationDoesNotExistException",
@@ -29,7 +29,7 @@ pub(super) struct ApplicationRequest {
     tags: Vec<Tag>,
 }
 
-pub(super) async fn create(api: &Api, request: ApplicationRequest) -> Result<Value, Refusal> {
+pub(super) async fn create(api: &Api, request: ApplicationRequest) -> Result<Value, ApiError> {
     let name = &request.application_name;
     check_name(name)?;
     require(
@@ -50,7 +50,7 @@ pub(super) async fn create(api: &Api, request: ApplicationRequest) -> Result<Val
     Ok(json!({"applicationId": name_id(name)}))
 }
 
-pub(super) async fn get(api: &Api, request: ApplicationRequest) -> Result<Value, Refusal> {
+pub(super) async fn get(api: &Api, request: ApplicationRequest) -> Result<Value, ApiError> {
     let name = find(&*api.read().await?, &request.application_name)?.name;
     Ok(
         json!({"application": {"applicationId": name_id(&name), "applicationName": name, "computePlatform": "ECS"}}),
@@ -58,7 +58,7 @@ pub(super) async fn get(api: &Api, request: ApplicationRequest) -> Result<Value,
 }
 
 /// Also deletes the application's deployment groups.
-pub(super) async fn delete(api: &Api, request: ApplicationRequest) -> Result<Value, Refusal> {
+pub(super) async fn delete(api: &Api, request: ApplicationRequest) -> Result<Value, ApiError> {
     let (state, name) = (api.read().await?, &request.application_name);
     let mut removals = vec![document::removal::<CodeDeployApplication>(&state, name)];
     for group in document::readable::<DeploymentGroup>(&state)
@@ -84,7 +84,7 @@ enum Tagged<'a> {
     Group(&'a str),
 }
 
-fn parse_arn(arn: &str) -> Result<Tagged<'_>, Refusal> {
+fn parse_arn(arn: &str) -> Result<Tagged<'_>, ApiError> {
     match arn
         .splitn(6, ':')
         .nth(5)
@@ -99,7 +99,7 @@ fn parse_arn(arn: &str) -> Result<Tagged<'_>, Refusal> {
     }
 }
 
-pub(super) async fn list_tags(api: &Api, request: TagsRequest) -> Result<Value, Refusal> {
+pub(super) async fn list_tags(api: &Api, request: TagsRequest) -> Result<Value, ApiError> {
     let state = api.read().await?;
     let tags = match parse_arn(&request.resource_arn)? {
         Tagged::Application(name) => find(&state, name)?.tags,
@@ -108,11 +108,11 @@ pub(super) async fn list_tags(api: &Api, request: TagsRequest) -> Result<Value, 
     Ok(json!({"Tags": tag::told(&tags)}))
 }
 
-pub(super) async fn add_tags(api: &Api, request: TagsRequest) -> Result<Value, Refusal> {
+pub(super) async fn add_tags(api: &Api, request: TagsRequest) -> Result<Value, ApiError> {
     change_tags(api, &request.resource_arn, &tag::pairs(request.tags), &[]).await
 }
 
-pub(super) async fn remove_tags(api: &Api, request: TagsRequest) -> Result<Value, Refusal> {
+pub(super) async fn remove_tags(api: &Api, request: TagsRequest) -> Result<Value, ApiError> {
     change_tags(api, &request.resource_arn, &[], &request.tag_keys).await
 }
 
@@ -121,7 +121,7 @@ async fn change_tags(
     arn: &str,
     added: &[(String, String)],
     removed: &[String],
-) -> Result<Value, Refusal> {
+) -> Result<Value, ApiError> {
     match parse_arn(arn)? {
         Tagged::Application(name) => {
             document::change(api, name, |state, _| {

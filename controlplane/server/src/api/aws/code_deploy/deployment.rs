@@ -16,7 +16,7 @@ use crate::api::aws::ecs::{service, service_deployment};
 use crate::clock;
 use crate::convert::service::history::{Entry, entries, hook_id};
 use crate::effects::automation;
-use crate::error::{DENIED, Refusal, fault};
+use crate::error::{ApiError, DENIED, fault};
 use crate::store::document;
 
 #[derive(Debug, Default, Deserialize)]
@@ -31,7 +31,7 @@ pub(super) struct CreateDeploymentRequest {
     _description: Option<String>,
 }
 
-pub(super) async fn create(api: &Api, request: CreateDeploymentRequest) -> Result<Value, Refusal> {
+pub(super) async fn create(api: &Api, request: CreateDeploymentRequest) -> Result<Value, ApiError> {
     let state = api.read().await?;
     let group = group::find(
         &state,
@@ -86,7 +86,7 @@ pub(super) async fn create(api: &Api, request: CreateDeploymentRequest) -> Resul
 }
 
 /// A deployment group lets others deploy its service. In AWS the group's role limits that; here its author's permissions do.
-fn check_author(state: &ClusterState, group: &DeploymentGroup) -> Result<(), Refusal> {
+fn check_author(state: &ClusterState, group: &DeploymentGroup) -> Result<(), ApiError> {
     automation::authorize(state, &Automation::DeploymentGroup(group.key())).map_err(|reason| {
         fault(
             DENIED,
@@ -98,7 +98,7 @@ fn check_author(state: &ClusterState, group: &DeploymentGroup) -> Result<(), Ref
 pub(in crate::api) fn find<'a>(
     state: &'a ClusterState,
     id: &str,
-) -> Result<(DeploymentGroup, Entry<'a>), Refusal> {
+) -> Result<(DeploymentGroup, Entry<'a>), ApiError> {
     let number = id.strip_prefix("d-").and_then(|number| number.parse().ok());
     let found = document::readable::<DeploymentGroup>(state)
         .into_iter()
@@ -133,7 +133,7 @@ pub(super) struct DeploymentRequest {
     auto_rollback_enabled: Option<bool>,
 }
 
-pub(super) async fn get(api: &Api, request: DeploymentRequest) -> Result<Value, Refusal> {
+pub(super) async fn get(api: &Api, request: DeploymentRequest) -> Result<Value, ApiError> {
     let state = api.read().await?;
     let (group, entry) = find(&state, &request.deployment_id)?;
     let (brief, status) = (entry.brief(), status(entry));
@@ -155,7 +155,7 @@ pub(super) async fn get(api: &Api, request: DeploymentRequest) -> Result<Value, 
     Ok(json!({"deploymentInfo": info}))
 }
 
-pub(super) async fn approve(api: &Api, request: DeploymentRequest) -> Result<Value, Refusal> {
+pub(super) async fn approve(api: &Api, request: DeploymentRequest) -> Result<Value, ApiError> {
     require(
         request
             .deployment_wait_type
@@ -180,7 +180,7 @@ pub(super) async fn approve(api: &Api, request: DeploymentRequest) -> Result<Val
     Ok(json!({}))
 }
 
-pub(super) async fn stop(api: &Api, request: DeploymentRequest) -> Result<Value, Refusal> {
+pub(super) async fn stop(api: &Api, request: DeploymentRequest) -> Result<Value, ApiError> {
     let state = api.read().await?;
     let (group, entry) = find(&state, &request.deployment_id)?;
     check_author(&state, &group)?;

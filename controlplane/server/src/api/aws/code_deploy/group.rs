@@ -9,10 +9,10 @@ use super::settings::{ALL_AT_ONCE, DeploymentGroupRequest};
 use super::{application, check_name, invalid};
 use crate::api::Api;
 use crate::convert::tag;
-use crate::error::{Refusal, fault};
+use crate::error::{ApiError, fault};
 use crate::store::document;
 
-pub(super) fn find(state: &ClusterState, key: &str) -> Result<DeploymentGroup, Refusal> {
+pub(super) fn find(state: &ClusterState, key: &str) -> Result<DeploymentGroup, ApiError> {
     document::find(state, key)?.ok_or_else(|| {
         fault(
             "DeploymentGroupDoesNotExistException",
@@ -26,7 +26,7 @@ fn merged(
     state: &ClusterState,
     mut group: DeploymentGroup,
     request: &DeploymentGroupRequest,
-) -> Result<DeploymentGroup, Refusal> {
+) -> Result<DeploymentGroup, ApiError> {
     group.settings.extend(request.clone().into_settings());
     let settings = DeploymentGroupRequest::from_settings(&group.settings)?;
     group.service = settings.service()?;
@@ -44,7 +44,7 @@ fn merged(
     }
 }
 
-pub(super) async fn create(api: &Api, request: DeploymentGroupRequest) -> Result<Value, Refusal> {
+pub(super) async fn create(api: &Api, request: DeploymentGroupRequest) -> Result<Value, ApiError> {
     check_name(request.name())?;
     let key = request.key();
     document::change(api, &key, |state, stored| {
@@ -69,7 +69,7 @@ pub(super) async fn create(api: &Api, request: DeploymentGroupRequest) -> Result
     Ok(json!({"deploymentGroupId": name_id(&key)}))
 }
 
-pub(super) async fn update(api: &Api, request: DeploymentGroupRequest) -> Result<Value, Refusal> {
+pub(super) async fn update(api: &Api, request: DeploymentGroupRequest) -> Result<Value, ApiError> {
     let key = request.key();
     document::change(api, &key, |state, _| {
         merged(state, find(state, &key)?, &request).map(Some)
@@ -78,7 +78,7 @@ pub(super) async fn update(api: &Api, request: DeploymentGroupRequest) -> Result
     Ok(json!({}))
 }
 
-pub(super) async fn get(api: &Api, request: DeploymentGroupRequest) -> Result<Value, Refusal> {
+pub(super) async fn get(api: &Api, request: DeploymentGroupRequest) -> Result<Value, ApiError> {
     let group = find(&*api.read().await?, &request.key())?;
     let mut info = Value::Object(group.settings);
     info["applicationName"] = group.application.into();
@@ -88,7 +88,7 @@ pub(super) async fn get(api: &Api, request: DeploymentGroupRequest) -> Result<Va
     Ok(json!({"deploymentGroupInfo": info}))
 }
 
-pub(super) async fn delete(api: &Api, request: DeploymentGroupRequest) -> Result<Value, Refusal> {
+pub(super) async fn delete(api: &Api, request: DeploymentGroupRequest) -> Result<Value, ApiError> {
     document::change::<DeploymentGroup>(api, &request.key(), |_, _| Ok(None)).await?;
     Ok(json!({}))
 }

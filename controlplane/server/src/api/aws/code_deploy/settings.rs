@@ -10,7 +10,7 @@ use serde_json::{Value, json};
 use super::{invalid, require};
 use crate::convert::name;
 use crate::convert::tag::Tag;
-use crate::error::{Refusal, fault};
+use crate::error::{ApiError, fault};
 
 pub(super) const ALL_AT_ONCE: &str = "CodeDeployDefault.ECSAllAtOnce";
 
@@ -48,7 +48,7 @@ pub(in crate::api) struct EcsService {
 }
 
 impl EcsService {
-    pub(in crate::api) fn id(&self) -> Result<ServiceId, Refusal> {
+    pub(in crate::api) fn id(&self) -> Result<ServiceId, ApiError> {
         Ok(ServiceId {
             cluster: name::cluster(Some(&self.cluster_name)),
             service: name::service(Some(&self.service_name))?,
@@ -136,7 +136,7 @@ struct Trigger {
 }
 
 impl DeploymentGroupRequest {
-    pub(super) fn from_settings(settings: &Settings) -> Result<Self, Refusal> {
+    pub(super) fn from_settings(settings: &Settings) -> Result<Self, ApiError> {
         serde_json::from_value(settings.clone().into())
             .map_err(|error| invalid(format!("The deployment group cannot be read: {error}")))
     }
@@ -163,7 +163,7 @@ impl DeploymentGroupRequest {
         format!("{}/{}", self.application_name, self.name())
     }
 
-    pub(super) fn service(&self) -> Result<ServiceId, Refusal> {
+    pub(super) fn service(&self) -> Result<ServiceId, ApiError> {
         match self.ecs_services.as_deref() {
             Some([service]) => service.id(),
             _ => Err(invalid("ecsServices must name exactly one service.")),
@@ -175,7 +175,7 @@ impl DeploymentGroupRequest {
         &self,
         state: &roadstead_core::ClusterState,
         service: &Service,
-    ) -> Result<ecs::LoadBalancer, Refusal> {
+    ) -> Result<ecs::LoadBalancer, ApiError> {
         require(
             service.spec.settings.uses_code_deploy,
             "The service must have the deployment controller CODE_DEPLOY.",
@@ -213,7 +213,7 @@ impl DeploymentGroupRequest {
                     .iter()
                     .any(|forward| [own, alternate].contains(&forward.target_group.as_str()))
             });
-            Ok::<_, Refusal>(found.map_or_else(
+            Ok::<_, ApiError>(found.map_or_else(
                 || state.arns().listener(&listener.id),
                 |(id, _)| state.arns().rule(&listener.id, id),
             ))
@@ -230,7 +230,9 @@ impl DeploymentGroupRequest {
         })
     }
 
-    pub(super) fn deployment_configuration(&self) -> Result<ecs::DeploymentConfiguration, Refusal> {
+    pub(super) fn deployment_configuration(
+        &self,
+    ) -> Result<ecs::DeploymentConfiguration, ApiError> {
         let is_blue_green = |style: &DeploymentStyle| {
             style.deployment_type == "BLUE_GREEN"
                 && style.deployment_option == "WITH_TRAFFIC_CONTROL"
@@ -286,7 +288,7 @@ impl DeploymentGroupRequest {
 
 impl ReadyOption {
     /// An empty hook removes the service's hooks.
-    fn hook(&self) -> Result<ecs::DeploymentLifecycleHook, Refusal> {
+    fn hook(&self) -> Result<ecs::DeploymentLifecycleHook, ApiError> {
         match self.action_on_timeout.as_str() {
             "CONTINUE_DEPLOYMENT" => Ok(ecs::DeploymentLifecycleHook::default()),
             "STOP_DEPLOYMENT" => Ok(ecs::DeploymentLifecycleHook {
@@ -305,7 +307,7 @@ impl ReadyOption {
     }
 }
 
-fn strategy(config_name: &str) -> Result<ecs::DeploymentConfiguration, Refusal> {
+fn strategy(config_name: &str) -> Result<ecs::DeploymentConfiguration, ApiError> {
     let (strategy, minutes) = match config_name.strip_prefix("CodeDeployDefault.ECS") {
         Some("AllAtOnce") => ("BLUE_GREEN", 0),
         Some("Canary10Percent5Minutes") => ("CANARY", 5),

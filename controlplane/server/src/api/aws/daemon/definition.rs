@@ -12,7 +12,7 @@ use crate::api::page::{Item, PaginationParams, page};
 use crate::api::{Api, operations};
 use crate::clock;
 use crate::convert::{given, name, seconds, task_definition as convert};
-use crate::error::Refusal;
+use crate::error::ApiError;
 
 operations! {
     [aws(Ecs)] {
@@ -139,7 +139,7 @@ struct DaemonDefinitionArnResponse {
 async fn register(
     api: &Api,
     request: RegisterDaemonTaskDefinitionRequest,
-) -> Result<DaemonDefinitionArnResponse, Refusal> {
+) -> Result<DaemonDefinitionArnResponse, ApiError> {
     let mut content = content(request)?;
     content.resolve_file_systems(&*api.read().await?)?;
     let state = api
@@ -166,7 +166,7 @@ struct OneDefinitionRequest {
 async fn delete(
     api: &Api,
     request: OneDefinitionRequest,
-) -> Result<DaemonDefinitionArnResponse, Refusal> {
+) -> Result<DaemonDefinitionArnResponse, ApiError> {
     let state = api.read().await?;
     let reference = request.daemon_task_definition.as_deref();
     let (id, at) = (find(&state, reference)?.id.clone(), clock::now());
@@ -227,7 +227,7 @@ struct DescribeDaemonTaskDefinitionResponse {
 async fn describe(
     api: &Api,
     request: OneDefinitionRequest,
-) -> Result<DescribeDaemonTaskDefinitionResponse, Refusal> {
+) -> Result<DescribeDaemonTaskDefinitionResponse, ApiError> {
     let state = api.read().await?;
     let found = find(&state, request.daemon_task_definition.as_deref())?;
     let ordinary = convert::to_proto(&state.arns(), found);
@@ -284,7 +284,7 @@ struct ListDaemonTaskDefinitionsResponse {
 async fn list(
     api: &Api,
     request: ListDaemonTaskDefinitionsRequest,
-) -> Result<ListDaemonTaskDefinitionsResponse, Refusal> {
+) -> Result<ListDaemonTaskDefinitionsResponse, ApiError> {
     let status = one_of(
         request.status.as_deref(),
         "status",

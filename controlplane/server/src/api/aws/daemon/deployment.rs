@@ -14,7 +14,7 @@ use crate::api::{Api, missing, operations};
 use crate::clock;
 use crate::convert::service::rollout_state_reason;
 use crate::convert::{count, seconds, within};
-use crate::error::Refusal;
+use crate::error::ApiError;
 
 operations! {
     [aws(Ecs)] {
@@ -151,7 +151,7 @@ struct ListDaemonDeploymentsResponse {
 async fn list(
     api: &Api,
     request: ListDaemonDeploymentsRequest,
-) -> Result<ListDaemonDeploymentsResponse, Refusal> {
+) -> Result<ListDaemonDeploymentsResponse, ApiError> {
     let state = api.read().await?;
     let (service, _) = super::find(&state, request.daemon_arn.as_deref())?;
     let wanted = all(service).filter(|one| {
@@ -223,7 +223,7 @@ struct DescribeDaemonDeploymentsResponse {
 async fn describe(
     api: &Api,
     request: DescribeDaemonDeploymentsRequest,
-) -> Result<DescribeDaemonDeploymentsResponse, Refusal> {
+) -> Result<DescribeDaemonDeploymentsResponse, ApiError> {
     within(
         request.daemon_deployment_arns.len(),
         MAX_DESCRIBED,

@@ -16,7 +16,7 @@ use super::{DEPLOYMENT, REVISION, arn_within, as_daemon, daemon_arn, definition,
 use crate::api::page::{PaginationParams, page};
 use crate::api::{Api, missing};
 use crate::convert::{count, name, seconds, within};
-use crate::error::Refusal;
+use crate::error::ApiError;
 
 pub(super) fn summary(state: &ClusterState, service: &Service) -> DaemonSummary {
     let status = match service.status {
@@ -35,7 +35,7 @@ pub(super) fn summary(state: &ClusterState, service: &Service) -> DaemonSummary 
 pub(super) async fn list(
     api: &Api,
     request: ListDaemonsRequest,
-) -> Result<ListDaemonsResponse, Refusal> {
+) -> Result<ListDaemonsResponse, ApiError> {
     let cluster = name::cluster(request.cluster_arn.as_deref());
     let state = api.read().await?;
     state.active_cluster(&cluster)?;
@@ -65,7 +65,7 @@ pub(super) async fn list(
 pub(super) async fn describe(
     api: &Api,
     request: DescribeDaemonRequest,
-) -> Result<DescribeDaemonResponse, Refusal> {
+) -> Result<DescribeDaemonResponse, ApiError> {
     let state = api.read().await?;
     let (service, daemon) = find(&state, request.daemon_arn.as_deref())?;
     let DaemonSummary {
@@ -145,7 +145,7 @@ pub(super) fn counted(
 pub(super) async fn revisions(
     api: &Api,
     request: DescribeDaemonRevisionsRequest,
-) -> Result<DescribeDaemonRevisionsResponse, Refusal> {
+) -> Result<DescribeDaemonRevisionsResponse, ApiError> {
     within(
         request.daemon_revision_arns.len(),
         MAX_DESCRIBED,

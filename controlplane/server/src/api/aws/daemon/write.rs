@@ -14,9 +14,8 @@ use roadstead_proto::ecs::{
 
 use super::{DEPLOYMENT, arn_within, find, read};
 use crate::api::Api;
-use crate::convert::{given, within};
-use crate::convert::{name, service as convert};
-use crate::error::Refusal;
+use crate::convert::{given, name, service as convert, within};
+use crate::error::ApiError;
 use crate::launch::resolve;
 use crate::{clock, id};
 
@@ -27,7 +26,7 @@ const MAX_PROVIDERS: usize = 20;
 pub(super) async fn create(
     api: &Api,
     request: CreateDaemonRequest,
-) -> Result<DaemonSummary, Refusal> {
+) -> Result<DaemonSummary, ApiError> {
     let id = ServiceId {
         cluster: name::cluster(request.cluster_arn.as_deref()),
         service: ServiceName::new(given(request.daemon_name.as_deref(), "daemonName")?),
@@ -91,7 +90,7 @@ pub(super) async fn create(
 pub(super) async fn update(
     api: &Api,
     request: UpdateDaemonRequest,
-) -> Result<DaemonSummary, Refusal> {
+) -> Result<DaemonSummary, ApiError> {
     let state = api.read().await?;
     let (service, before) = active(&state, request.daemon_arn.as_deref())?;
     let named = request.daemon_task_definition_arn.as_deref();
@@ -131,7 +130,7 @@ pub(super) async fn update(
 pub(super) async fn delete(
     api: &Api,
     request: DeleteDaemonRequest,
-) -> Result<DaemonSummary, Refusal> {
+) -> Result<DaemonSummary, ApiError> {
     let state = api.read().await?;
     let (service, _) = active(&state, request.daemon_arn.as_deref())?;
     let command = Command::DeleteService {
@@ -142,7 +141,7 @@ pub(super) async fn delete(
     write(api, &service.id, command).await
 }
 
-async fn write(api: &Api, id: &ServiceId, command: Command) -> Result<DaemonSummary, Refusal> {
+async fn write(api: &Api, id: &ServiceId, command: Command) -> Result<DaemonSummary, ApiError> {
     let state = api.write(command).await?;
     let service = state.service(id)?;
     Ok(DaemonSummary {

@@ -10,7 +10,7 @@ use super::filter::FilterPaths;
 use super::resource::{self, Context, Resource, describe_handler, first};
 use super::tag::{self, TagSpecification};
 use crate::api::Api;
-use crate::error::Refusal;
+use crate::error::ApiError;
 use crate::id;
 
 impl Resource for ElasticIp {
@@ -43,7 +43,10 @@ pub(super) struct AllocateAddressRequest {
     tag_specification: Vec<TagSpecification>,
 }
 
-pub(super) async fn allocate(api: &Api, request: AllocateAddressRequest) -> Result<Value, Refusal> {
+pub(super) async fn allocate(
+    api: &Api,
+    request: AllocateAddressRequest,
+) -> Result<Value, ApiError> {
     let [.., high, low] = id::below(1 << 16).to_be_bytes();
     let elastic = ElasticIp {
         id: id::ec2("eipalloc", None),
@@ -67,7 +70,7 @@ pub(super) struct DescribeAddressesAttributeRequest {
 pub(super) async fn describe_attribute(
     api: &Api,
     request: DescribeAddressesAttributeRequest,
-) -> Result<Value, Refusal> {
+) -> Result<Value, ApiError> {
     resource::describe::<ElasticIp>(&*api.read().await?, &request.allocation_id, &[])?;
     Ok(json!({"addressSet": []}))
 }
@@ -78,7 +81,7 @@ pub(super) struct ReleaseAddressRequest {
     allocation_id: String,
 }
 
-pub(super) async fn release(api: &Api, request: ReleaseAddressRequest) -> Result<Value, Refusal> {
+pub(super) async fn release(api: &Api, request: ReleaseAddressRequest) -> Result<Value, ApiError> {
     resource::delete::<ElasticIp>(api, &request.allocation_id, |state, address| {
         first(state, |gateway: &NatGateway| {
             gateway.elastic_ip.as_ref() == Some(&address.id)

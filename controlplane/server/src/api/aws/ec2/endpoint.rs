@@ -12,7 +12,7 @@ use super::required;
 use super::resource::{self, Context, Resource, describe_handler};
 use super::tag::{self, TagSpecification};
 use crate::api::Api;
-use crate::error::Refusal;
+use crate::error::ApiError;
 use crate::id;
 
 impl Resource for VpcEndpoint {
@@ -63,7 +63,10 @@ pub(super) struct CreateVpcEndpointRequest {
     tag_specification: Vec<TagSpecification>,
 }
 
-pub(super) async fn create(api: &Api, request: CreateVpcEndpointRequest) -> Result<Value, Refusal> {
+pub(super) async fn create(
+    api: &Api,
+    request: CreateVpcEndpointRequest,
+) -> Result<Value, ApiError> {
     required(&request.service_name, "ServiceName")?;
     let state = api.read().await?;
     for id in &request.route_table_id {
@@ -101,7 +104,10 @@ pub(super) struct ModifyVpcEndpointRequest {
     remove_security_group_id: BTreeSet<String>,
 }
 
-pub(super) async fn modify(api: &Api, request: ModifyVpcEndpointRequest) -> Result<Value, Refusal> {
+pub(super) async fn modify(
+    api: &Api,
+    request: ModifyVpcEndpointRequest,
+) -> Result<Value, ApiError> {
     resource::change::<VpcEndpoint>(api, &request.vpc_endpoint_id, &|_, endpoint| {
         endpoint.private_dns = request.private_dns_enabled.unwrap_or(endpoint.private_dns);
         for (ids, added, removed) in [
@@ -137,7 +143,7 @@ pub(super) struct DeleteVpcEndpointsRequest {
 pub(super) async fn delete(
     api: &Api,
     request: DeleteVpcEndpointsRequest,
-) -> Result<Value, Refusal> {
+) -> Result<Value, ApiError> {
     resource::delete_all::<VpcEndpoint>(api, &request.vpc_endpoint_id).await
 }
 
@@ -152,7 +158,7 @@ pub(super) struct DescribePrefixListsRequest {
 pub(super) async fn describe_prefix_lists(
     api: &Api,
     request: DescribePrefixListsRequest,
-) -> Result<Value, Refusal> {
+) -> Result<Value, ApiError> {
     const FILTERS: FilterPaths = &[
         ("prefix-list-id", "prefixListId"),
         ("prefix-list-name", "prefixListName"),

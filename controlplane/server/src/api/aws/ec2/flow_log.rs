@@ -8,7 +8,7 @@ use super::filter::FilterPaths;
 use super::resource::{self, Context, Resource, describe_handler};
 use super::tag::{self, TagSpecification};
 use crate::api::Api;
-use crate::error::Refusal;
+use crate::error::ApiError;
 use crate::id;
 
 impl Resource for FlowLog {
@@ -58,7 +58,7 @@ struct DestinationOptions {
     per_hour_partition: bool,
 }
 
-pub(super) async fn create(api: &Api, request: CreateFlowLogsRequest) -> Result<Value, Refusal> {
+pub(super) async fn create(api: &Api, request: CreateFlowLogsRequest) -> Result<Value, ApiError> {
     let state = api.read().await?;
     let resource = match (
         request.resource_type.as_str(),
@@ -97,6 +97,6 @@ pub(super) struct DeleteFlowLogsRequest {
     flow_log_id: Vec<String>,
 }
 
-pub(super) async fn delete(api: &Api, request: DeleteFlowLogsRequest) -> Result<Value, Refusal> {
+pub(super) async fn delete(api: &Api, request: DeleteFlowLogsRequest) -> Result<Value, ApiError> {
     resource::delete_all::<FlowLog>(api, &request.flow_log_id).await
 }

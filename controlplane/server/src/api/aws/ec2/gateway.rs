@@ -10,7 +10,7 @@ use super::filter::FilterPaths;
 use super::resource::{self, Context, CreateInVpcRequest, Resource, describe_handler, invalid};
 use super::tag::{self, TagSpecification};
 use crate::api::Api;
-use crate::error::{Refusal, fault};
+use crate::error::{ApiError, fault};
 use crate::id;
 
 impl Resource for InternetGateway {
@@ -51,7 +51,7 @@ pub(super) struct CreateInternetGatewayRequest {
 pub(super) async fn create_internet(
     api: &Api,
     request: CreateInternetGatewayRequest,
-) -> Result<Value, Refusal> {
+) -> Result<Value, ApiError> {
     let gateway = InternetGateway {
         id: id::ec2("igw", None),
         tags: tag::initial(request.tag_specification),
@@ -67,7 +67,7 @@ pub(super) struct InternetGatewayRequest {
     vpc_id: String,
 }
 
-pub(super) async fn attach(api: &Api, request: InternetGatewayRequest) -> Result<Value, Refusal> {
+pub(super) async fn attach(api: &Api, request: InternetGatewayRequest) -> Result<Value, ApiError> {
     resource::change::<InternetGateway>(api, &request.internet_gateway_id, &|state, gateway| {
         match gateway
             .vpc
@@ -83,7 +83,7 @@ pub(super) async fn attach(api: &Api, request: InternetGatewayRequest) -> Result
     .await
 }
 
-pub(super) async fn detach(api: &Api, request: InternetGatewayRequest) -> Result<Value, Refusal> {
+pub(super) async fn detach(api: &Api, request: InternetGatewayRequest) -> Result<Value, ApiError> {
     resource::change::<InternetGateway>(api, &request.internet_gateway_id, &|_, gateway| {
         let detached = gateway.vpc.take_if(|vpc| *vpc == request.vpc_id);
         detached.map(drop).ok_or_else(|| {
@@ -99,7 +99,7 @@ pub(super) async fn detach(api: &Api, request: InternetGatewayRequest) -> Result
 pub(super) async fn delete_internet(
     api: &Api,
     request: InternetGatewayRequest,
-) -> Result<Value, Refusal> {
+) -> Result<Value, ApiError> {
     resource::delete::<InternetGateway>(api, &request.internet_gateway_id, |_, gateway| {
         Ok(gateway.vpc.clone())
     })
@@ -126,7 +126,7 @@ describe_handler!(
 pub(super) async fn create_egress_only(
     api: &Api,
     request: CreateInVpcRequest,
-) -> Result<Value, Refusal> {
+) -> Result<Value, ApiError> {
     let gateway = EgressOnlyGateway {
         id: id::ec2("eigw", request.client_token.as_deref()),
         vpc: resource::find::<Vpc>(&*api.read().await?, &request.vpc_id)?.id,
@@ -144,7 +144,7 @@ pub(super) struct DeleteEgressOnlyGatewayRequest {
 pub(super) async fn delete_egress_only(
     api: &Api,
     request: DeleteEgressOnlyGatewayRequest,
-) -> Result<Value, Refusal> {
+) -> Result<Value, ApiError> {
     resource::delete::<EgressOnlyGateway>(api, &request.egress_only_internet_gateway_id, |_, _| {
         Ok(None)
     })
@@ -203,7 +203,7 @@ pub(super) struct CreateNatGatewayRequest {
 pub(super) async fn create_nat(
     api: &Api,
     request: CreateNatGatewayRequest,
-) -> Result<Value, Refusal> {
+) -> Result<Value, ApiError> {
     let state = api.read().await?;
     let subnet: Subnet = resource::find(&state, &request.subnet_id)?;
     let elastic_ip = match (request.connectivity_type.as_deref(), &request.allocation_id) {
@@ -234,7 +234,7 @@ pub(super) struct DeleteNatGatewayRequest {
 pub(super) async fn delete_nat(
     api: &Api,
     request: DeleteNatGatewayRequest,
-) -> Result<Value, Refusal> {
+) -> Result<Value, ApiError> {
     resource::delete::<NatGateway>(api, &request.nat_gateway_id, |_, _| Ok(None)).await?;
     Ok(json!({"natGatewayId": request.nat_gateway_id}))
 }

@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 use super::filter::{self, Filter, FilterPaths};
 use super::not_found;
 use crate::api::Api;
-use crate::error::Refusal;
+use crate::error::ApiError;
 
 /// Amazon's naming patterns. `{}` is the architecture.
 const NAMES: [&str; 8] = [
@@ -83,7 +83,7 @@ pub(super) struct DescribeImagesRequest {
     _include_deprecated: bool,
 }
 
-pub(super) async fn describe(_: &Api, request: DescribeImagesRequest) -> Result<Value, Refusal> {
+pub(super) async fn describe(_: &Api, request: DescribeImagesRequest) -> Result<Value, ApiError> {
     let images = NAMES.iter().flat_map(|pattern| {
         ["x86_64", "arm64"].map(|architecture| description(pattern, architecture))
     });

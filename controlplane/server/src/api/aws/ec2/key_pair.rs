@@ -12,7 +12,7 @@ use super::tag::{self, TagSpecification};
 use super::{not_found, required};
 use crate::api::Api;
 use crate::convert::date;
-use crate::error::{Refusal, fault};
+use crate::error::{ApiError, fault};
 use crate::store::document;
 use crate::{clock, id};
 
@@ -60,7 +60,7 @@ pub(super) struct ImportKeyPairRequest {
     tag_specification: Vec<TagSpecification>,
 }
 
-pub(super) async fn import(api: &Api, request: ImportKeyPairRequest) -> Result<Value, Refusal> {
+pub(super) async fn import(api: &Api, request: ImportKeyPairRequest) -> Result<Value, ApiError> {
     required(&request.key_name, "KeyName")?;
     let parsed = parse(&request.public_key_material);
     let (public_key, fingerprint) = parsed.ok_or_else(|| {
@@ -100,7 +100,7 @@ pub(super) struct DescribeKeyPairsRequest {
 pub(super) async fn describe(
     api: &Api,
     mut request: DescribeKeyPairsRequest,
-) -> Result<Value, Refusal> {
+) -> Result<Value, ApiError> {
     let state = api.read().await?;
     for name in &request.key_name {
         let key = document::find::<KeyPair>(&state, &id_for(name))?;
@@ -122,7 +122,7 @@ pub(super) struct DeleteKeyPairRequest {
     key_name: String,
 }
 
-pub(super) async fn delete(api: &Api, request: DeleteKeyPairRequest) -> Result<Value, Refusal> {
+pub(super) async fn delete(api: &Api, request: DeleteKeyPairRequest) -> Result<Value, ApiError> {
     required(&request.key_name, "KeyName")?;
     document::change::<KeyPair>(api, &id_for(&request.key_name), |_, _| Ok(None)).await?;
     Ok(resource::done())

@@ -11,7 +11,7 @@ use super::tag::{self, TagSpecification};
 use super::{not_found, required};
 use crate::api::Api;
 use crate::convert::date;
-use crate::error::{Refusal, fault};
+use crate::error::{ApiError, fault};
 use crate::store::document;
 use crate::{clock, id};
 
@@ -41,7 +41,7 @@ pub(in crate::api) fn find(
     state: &ClusterState,
     id: Option<&str>,
     name: Option<&str>,
-) -> Result<LaunchTemplate, Refusal> {
+) -> Result<LaunchTemplate, ApiError> {
     match (id, name) {
         (Some(id), _) => resource::find(state, id),
         (None, Some(name)) => document::find(state, &id_for(name))?.ok_or_else(|| {
@@ -56,7 +56,7 @@ pub(in crate::api) fn find(
 }
 
 /// The names of uninterpreted fields become XML elements in responses.
-pub(in crate::api) fn check_field_names(value: &Value) -> Result<(), Refusal> {
+pub(in crate::api) fn check_field_names(value: &Value) -> Result<(), ApiError> {
     match value {
         Value::Array(items) => items.iter().try_for_each(check_field_names),
         Value::Object(fields) => fields.iter().try_for_each(|(name, value)| {
@@ -95,7 +95,7 @@ fn response_form(parent: &str, value: &Value) -> Value {
     }
 }
 
-fn version<'a>(template: &'a LaunchTemplate, name: &str) -> Result<&'a TemplateVersion, Refusal> {
+fn version<'a>(template: &'a LaunchTemplate, name: &str) -> Result<&'a TemplateVersion, ApiError> {
     let number = match name {
         "$Latest" => Some(template.latest_version()),
         "$Default" => Some(template.default_version),
@@ -141,7 +141,7 @@ pub(super) struct TemplateRequest {
 }
 
 impl TemplateRequest {
-    async fn template(&self, api: &Api) -> Result<LaunchTemplate, Refusal> {
+    async fn template(&self, api: &Api) -> Result<LaunchTemplate, ApiError> {
         find(
             &*api.read().await?,
             self.launch_template_id.as_deref(),
@@ -157,7 +157,7 @@ impl TemplateRequest {
         })
     }
 
-    fn add_version(&self, template: &mut LaunchTemplate) -> Result<(), Refusal> {
+    fn add_version(&self, template: &mut LaunchTemplate) -> Result<(), ApiError> {
         if self
             .client_token
             .as_ref()
@@ -198,7 +198,7 @@ impl TemplateRequest {
     }
 }
 
-pub(super) async fn create(api: &Api, mut request: TemplateRequest) -> Result<Value, Refusal> {
+pub(super) async fn create(api: &Api, mut request: TemplateRequest) -> Result<Value, ApiError> {
     let name = request.launch_template_name.take().unwrap_or_default();
     required(&name, "LaunchTemplateName")?;
     let mut template = LaunchTemplate {
@@ -222,11 +222,11 @@ pub(super) async fn create(api: &Api, mut request: TemplateRequest) -> Result<Va
     summary(&state, &template.id)
 }
 
-fn summary(state: &ClusterState, id: &str) -> Result<Value, Refusal> {
+fn summary(state: &ClusterState, id: &str) -> Result<Value, ApiError> {
     Ok(json!({"launchTemplate": resource::describe_one::<LaunchTemplate>(state, id)?}))
 }
 
-pub(super) async fn create_version(api: &Api, request: TemplateRequest) -> Result<Value, Refusal> {
+pub(super) async fn create_version(api: &Api, request: TemplateRequest) -> Result<Value, ApiError> {
     resource::change(api, &request.template(api).await?.id, &|_, template| {
         request.add_version(template)
     })
@@ -241,7 +241,7 @@ pub(super) async fn create_version(api: &Api, request: TemplateRequest) -> Resul
 pub(super) async fn describe_versions(
     api: &Api,
     request: TemplateRequest,
-) -> Result<Value, Refusal> {
+) -> Result<Value, ApiError> {
     let template = request.template(api).await?;
     let numbers = request
         .launch_template_version
@@ -258,7 +258,10 @@ pub(super) async fn describe_versions(
     )
 }
 
-pub(super) async fn delete_versions(api: &Api, request: TemplateRequest) -> Result<Value, Refusal> {
+pub(super) async fn delete_versions(
+    api: &Api,
+    request: TemplateRequest,
+) -> Result<Value, ApiError> {
     resource::change::<LaunchTemplate>(api, &request.template(api).await?.id, &|_, template| {
         for name in &request.launch_template_version {
             let number = version(template, name)?.number;
@@ -279,7 +282,7 @@ pub(super) async fn delete_versions(api: &Api, request: TemplateRequest) -> Resu
     Ok(json!({"successfullyDeletedLaunchTemplateVersionSet": Vec::from_iter(deleted)}))
 }
 
-pub(super) async fn modify(api: &Api, request: TemplateRequest) -> Result<Value, Refusal> {
+pub(super) async fn modify(api: &Api, request: TemplateRequest) -> Result<Value, ApiError> {
     let id = request.template(api).await?.id;
     resource::change::<LaunchTemplate>(api, &id, &|_, template| {
         template.default_version = version(template, &request.set_default_version)?.number;
@@ -289,7 +292,7 @@ pub(super) async fn modify(api: &Api, request: TemplateRequest) -> Result<Value,
     summary(&api.newest(), &id)
 }
 
-pub(super) async fn delete(api: &Api, request: TemplateRequest) -> Result<Value, Refusal> {
+pub(super) async fn delete(api: &Api, request: TemplateRequest) -> Result<Value, ApiError> {
     let id = request.template(api).await?.id;
     let response = summary(&api.newest(), &id)?;
     resource::delete::<LaunchTemplate>(api, &id, |_, _| Ok(None)).await?;
@@ -307,7 +310,7 @@ pub(super) struct DescribeLaunchTemplatesRequest {
 pub(super) async fn describe(
     api: &Api,
     mut request: DescribeLaunchTemplatesRequest,
-) -> Result<Value, Refusal> {
+) -> Result<Value, ApiError> {
     let state = api.read().await?;
     for name in &request.launch_template_name {
         request

@@ -13,7 +13,7 @@ use super::resource::{
 };
 use super::{not_found, tag};
 use crate::api::Api;
-use crate::error::{Refusal, fault};
+use crate::error::{ApiError, fault};
 use crate::id;
 
 /// The number of the final entry, which denies everything.
@@ -42,7 +42,7 @@ impl Resource for NetworkAcl {
         ("entry.rule-number", "entrySet.ruleNumber"),
     ];
 
-    fn implicit(state: &ClusterState) -> Result<Vec<Self>, Refusal> {
+    fn implicit(state: &ClusterState) -> Result<Vec<Self>, ApiError> {
         let default = |vpc: Vpc| Self {
             id: derived_id("acl", &vpc.id),
             vpc: vpc.id,
@@ -78,7 +78,7 @@ fn association(subnet: &Subnet) -> String {
 }
 
 /// Tasks in the default VPC need no subnet, so an ACL could not be enforced on them.
-fn check_enforceable(state: &ClusterState, vpc: &str) -> Result<(), Refusal> {
+fn check_enforceable(state: &ClusterState, vpc: &str) -> Result<(), ApiError> {
     if vpc == default_vpc_id(state) {
         return Err(fault(
             "UnsupportedOperation",
@@ -96,7 +96,7 @@ describe_handler!(
     "networkAclSet"
 );
 
-pub(super) async fn create(api: &Api, request: CreateInVpcRequest) -> Result<Value, Refusal> {
+pub(super) async fn create(api: &Api, request: CreateInVpcRequest) -> Result<Value, ApiError> {
     let state = api.read().await?;
     check_enforceable(&state, &request.vpc_id)?;
     let acl = NetworkAcl {
@@ -133,7 +133,7 @@ impl EntryRequest {
     }
 }
 
-pub(super) async fn create_entry(api: &Api, request: EntryRequest) -> Result<Value, Refusal> {
+pub(super) async fn create_entry(api: &Api, request: EntryRequest) -> Result<Value, ApiError> {
     let number = request.rule_number;
     let ranges = (
         request.cidr_block.as_deref(),
@@ -170,7 +170,7 @@ pub(super) async fn create_entry(api: &Api, request: EntryRequest) -> Result<Val
     .await
 }
 
-pub(super) async fn delete_entry(api: &Api, request: EntryRequest) -> Result<Value, Refusal> {
+pub(super) async fn delete_entry(api: &Api, request: EntryRequest) -> Result<Value, ApiError> {
     resource::change::<NetworkAcl>(api, &request.network_acl_id, &|state, acl| {
         check_enforceable(state, &acl.vpc)?;
         let missing = || {
@@ -197,7 +197,7 @@ pub(super) struct NetworkAclRequest {
 pub(super) async fn replace_association(
     api: &Api,
     request: NetworkAclRequest,
-) -> Result<Value, Refusal> {
+) -> Result<Value, ApiError> {
     let state = api.read().await?;
     let acl: NetworkAcl = resource::find(&state, &request.network_acl_id)?;
     let subnet = first(&state, |subnet: &Subnet| {
@@ -218,7 +218,7 @@ pub(super) async fn replace_association(
     Ok(json!({"newAssociationId": association_id("acl", &subnet, &acl.id)}))
 }
 
-pub(super) async fn delete(api: &Api, request: NetworkAclRequest) -> Result<Value, Refusal> {
+pub(super) async fn delete(api: &Api, request: NetworkAclRequest) -> Result<Value, ApiError> {
     resource::delete::<NetworkAcl>(api, &request.network_acl_id, |state, acl| {
         first(state, |subnet: &Subnet| subnet.network_acl_id() == acl.id)
     })

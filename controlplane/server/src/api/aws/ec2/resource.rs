@@ -12,7 +12,7 @@ use serde_json::{Value, json};
 use super::filter::{self, Filter, FilterPaths};
 use super::not_found;
 use crate::api::Api;
-use crate::error::{Refusal, fault};
+use crate::error::{ApiError, fault};
 use crate::store::document::{self, Document};
 
 pub(in crate::api) trait Resource: Document + Identified + Clone + Sync {
@@ -21,7 +21,7 @@ pub(in crate::api) trait Resource: Document + Identified + Clone + Sync {
     const FILTERS: FilterPaths;
 
     /// Returns the resources that exist without being created.
-    fn implicit(_state: &ClusterState) -> Result<Vec<Self>, Refusal> {
+    fn implicit(_state: &ClusterState) -> Result<Vec<Self>, ApiError> {
         Ok(Vec::new())
     }
 
@@ -42,7 +42,7 @@ pub(in crate::api) struct Context<'a> {
 }
 
 impl<'a> Context<'a> {
-    fn new(state: &'a ClusterState) -> Result<Self, Refusal> {
+    fn new(state: &'a ClusterState) -> Result<Self, ApiError> {
         Ok(Self {
             state,
             subnets: all(state)?,
@@ -64,14 +64,14 @@ impl<'a> Context<'a> {
     }
 }
 
-pub(super) fn all<T: Resource>(state: &ClusterState) -> Result<Vec<T>, Refusal> {
+pub(super) fn all<T: Resource>(state: &ClusterState) -> Result<Vec<T>, ApiError> {
     let mut resources = T::implicit(state)?;
     resources.retain(|resource| !document::is_stored::<T>(state, resource.id()));
     resources.extend(document::readable(state));
     Ok(resources)
 }
 
-pub(in crate::api) fn find<T: Resource>(state: &ClusterState, id: &str) -> Result<T, Refusal> {
+pub(in crate::api) fn find<T: Resource>(state: &ClusterState, id: &str) -> Result<T, ApiError> {
     if let Some(stored) = document::find(state, id)? {
         return Ok(stored);
     }
@@ -82,7 +82,7 @@ pub(in crate::api) fn find<T: Resource>(state: &ClusterState, id: &str) -> Resul
 }
 
 /// Stores a new resource and returns its description. If a repeated client token has produced its ID again, the first one stays.
-pub(super) async fn create<T: Resource>(api: &Api, resource: T) -> Result<Value, Refusal> {
+pub(super) async fn create<T: Resource>(api: &Api, resource: T) -> Result<Value, ApiError> {
     let state = document::change(api, resource.id(), |_, stored| {
         Ok(stored.or_else(|| Some(resource.clone())))
     })
@@ -93,8 +93,8 @@ pub(super) async fn create<T: Resource>(api: &Api, resource: T) -> Result<Value,
 pub(super) async fn change<T: Resource>(
     api: &Api,
     id: &str,
-    change: &(dyn Fn(&ClusterState, &mut T) -> Result<(), Refusal> + Sync),
-) -> Result<Value, Refusal> {
+    change: &(dyn Fn(&ClusterState, &mut T) -> Result<(), ApiError> + Sync),
+) -> Result<Value, ApiError> {
     let decide = |state: &ClusterState, _| {
         let mut resource = find(state, id)?;
         change(state, &mut resource)?;
@@ -108,8 +108,8 @@ pub(super) async fn change<T: Resource>(
 pub(super) async fn delete<T: Resource>(
     api: &Api,
     id: &str,
-    dependent: fn(&ClusterState, &T) -> Result<Option<String>, Refusal>,
-) -> Result<Value, Refusal> {
+    dependent: fn(&ClusterState, &T) -> Result<Option<String>, ApiError>,
+) -> Result<Value, ApiError> {
     let decide = |state: &ClusterState, _: Option<T>| {
         if T::implicit(state)?
             .iter()
@@ -133,7 +133,7 @@ pub(super) async fn delete<T: Resource>(
 }
 
 /// Deletes resources that nothing depends on. An unknown ID fails the request before anything is deleted.
-pub(super) async fn delete_all<T: Resource>(api: &Api, ids: &[String]) -> Result<Value, Refusal> {
+pub(super) async fn delete_all<T: Resource>(api: &Api, ids: &[String]) -> Result<Value, ApiError> {
     describe::<T>(&*api.read().await?, ids, &[])?;
     for id in ids {
         delete::<T>(api, id, |_, _| Ok(None)).await?;
@@ -145,7 +145,7 @@ pub(super) async fn delete_all<T: Resource>(api: &Api, ids: &[String]) -> Result
 pub(super) fn first<T: Resource>(
     state: &ClusterState,
     condition: impl Fn(&T) -> bool,
-) -> Result<Option<String>, Refusal> {
+) -> Result<Option<String>, ApiError> {
     Ok(all(state)?
         .into_iter()
         .find(condition)
@@ -155,7 +155,7 @@ pub(super) fn first<T: Resource>(
 pub(in crate::api) fn describe_one<T: Resource>(
     state: &ClusterState,
     id: &str,
-) -> Result<Value, Refusal> {
+) -> Result<Value, ApiError> {
     Ok(Context::new(state)?.describe(find::<T>(state, id)?))
 }
 
@@ -164,7 +164,7 @@ pub(super) fn describe<T: Resource>(
     state: &ClusterState,
     ids: &[String],
     filters: &[Filter],
-) -> Result<Vec<Value>, Refusal> {
+) -> Result<Vec<Value>, ApiError> {
     crate::convert::within(ids.len(), 1000, "The list of IDs")?;
     let resources: Vec<T> = if ids.is_empty() {
         all(state)?
@@ -193,7 +193,7 @@ macro_rules! describe_handler {
             _max_results: Option<i32>,
         }
 
-        pub(super) async fn $handler(api: &Api, request: $request) -> Result<Value, Refusal> {
+        pub(super) async fn $handler(api: &Api, request: $request) -> Result<Value, ApiError> {
             let state = api.read().await?;
             Ok(json!({$list: resource::describe::<$type>(&state, &request.$ids, &request.filter)?}))
         }
@@ -229,12 +229,12 @@ pub(super) fn association_id(prefix: &str, owner: &str, other: impl Display) -> 
     format!("{prefix}assoc-{digits}{}", name_id(&other.to_string()))
 }
 
-pub(super) fn parse_range<T: FromStr>(text: &str) -> Result<T, Refusal> {
+pub(super) fn parse_range<T: FromStr>(text: &str) -> Result<T, ApiError> {
     text.parse()
         .map_err(|_| invalid(format!("'{text:.100}' is not a valid CIDR block")))
 }
 
-pub(super) fn invalid(message: impl Into<String>) -> Refusal {
+pub(super) fn invalid(message: impl Into<String>) -> ApiError {
     fault("InvalidParameterValue", message)
 }
 

@@ -15,7 +15,7 @@ use super::resource::{
 };
 use super::{not_found, tag};
 use crate::api::Api;
-use crate::error::{Refusal, fault};
+use crate::error::{ApiError, fault};
 use crate::id;
 
 /// The prefix of a target's ID, and its field in a description.
@@ -45,7 +45,7 @@ impl Resource for RouteTable {
         ("route.nat-gateway-id", "routeSet.natGatewayId"),
     ];
 
-    fn implicit(state: &ClusterState) -> Result<Vec<Self>, Refusal> {
+    fn implicit(state: &ClusterState) -> Result<Vec<Self>, ApiError> {
         let main = |vpc: Vpc| Self {
             id: derived_id("rtb", &vpc.id),
             vpc: vpc.id,
@@ -107,7 +107,7 @@ describe_handler!(
     "routeTableSet"
 );
 
-pub(super) async fn create(api: &Api, request: CreateInVpcRequest) -> Result<Value, Refusal> {
+pub(super) async fn create(api: &Api, request: CreateInVpcRequest) -> Result<Value, ApiError> {
     let table = RouteTable {
         id: id::ec2("rtb", request.client_token.as_deref()),
         vpc: resource::find::<Vpc>(&*api.read().await?, &request.vpc_id)?.id,
@@ -123,7 +123,7 @@ pub(super) struct DeleteRouteTableRequest {
     route_table_id: String,
 }
 
-pub(super) async fn delete(api: &Api, request: DeleteRouteTableRequest) -> Result<Value, Refusal> {
+pub(super) async fn delete(api: &Api, request: DeleteRouteTableRequest) -> Result<Value, ApiError> {
     resource::delete::<RouteTable>(api, &request.route_table_id, |state, table| {
         first(state, |subnet: &Subnet| {
             subnet.route_table.as_ref() == Some(&table.id)
@@ -145,7 +145,7 @@ pub(super) struct RouteRequest {
 }
 
 impl RouteRequest {
-    fn destination(&self) -> Result<IpNet, Refusal> {
+    fn destination(&self) -> Result<IpNet, ApiError> {
         let range = self
             .destination_cidr_block
             .as_ref()
@@ -153,7 +153,7 @@ impl RouteRequest {
         parse_range(range.ok_or_else(|| invalid("A route needs exactly one destination"))?)
     }
 
-    fn target(&self, state: &ClusterState) -> Result<String, Refusal> {
+    fn target(&self, state: &ClusterState) -> Result<String, ApiError> {
         match [
             &self.gateway_id,
             &self.nat_gateway_id,
@@ -177,7 +177,7 @@ impl RouteRequest {
     }
 }
 
-pub(super) async fn create_route(api: &Api, request: RouteRequest) -> Result<Value, Refusal> {
+pub(super) async fn create_route(api: &Api, request: RouteRequest) -> Result<Value, ApiError> {
     let destination = request.destination()?;
     resource::change::<RouteTable>(api, &request.route_table_id, &|state, table| {
         let target = request.target(state)?;
@@ -192,7 +192,7 @@ pub(super) async fn create_route(api: &Api, request: RouteRequest) -> Result<Val
     .await
 }
 
-pub(super) async fn replace_route(api: &Api, request: RouteRequest) -> Result<Value, Refusal> {
+pub(super) async fn replace_route(api: &Api, request: RouteRequest) -> Result<Value, ApiError> {
     let destination = request.destination()?;
     resource::change::<RouteTable>(api, &request.route_table_id, &|state, table| {
         let old = table.routes.insert(destination, request.target(state)?);
@@ -201,7 +201,7 @@ pub(super) async fn replace_route(api: &Api, request: RouteRequest) -> Result<Va
     .await
 }
 
-pub(super) async fn delete_route(api: &Api, request: RouteRequest) -> Result<Value, Refusal> {
+pub(super) async fn delete_route(api: &Api, request: RouteRequest) -> Result<Value, ApiError> {
     let destination = request.destination()?;
     resource::change::<RouteTable>(api, &request.route_table_id, &|_, table| {
         table
@@ -213,7 +213,7 @@ pub(super) async fn delete_route(api: &Api, request: RouteRequest) -> Result<Val
     .await
 }
 
-fn no_route(destination: IpNet) -> Refusal {
+fn no_route(destination: IpNet) -> ApiError {
     not_found("InvalidRoute.NotFound", "route", &destination.to_string())
 }
 
@@ -225,7 +225,7 @@ pub(super) struct AssociationRequest {
     association_id: String,
 }
 
-pub(super) async fn associate(api: &Api, request: AssociationRequest) -> Result<Value, Refusal> {
+pub(super) async fn associate(api: &Api, request: AssociationRequest) -> Result<Value, ApiError> {
     let subnet: Subnet = resource::find(&*api.read().await?, &request.subnet_id)?;
     if let Some(other) = subnet
         .route_table
@@ -242,12 +242,15 @@ pub(super) async fn associate(api: &Api, request: AssociationRequest) -> Result<
 pub(super) async fn replace_association(
     api: &Api,
     request: AssociationRequest,
-) -> Result<Value, Refusal> {
+) -> Result<Value, ApiError> {
     let subnet = associated_subnet(&*api.read().await?, &request.association_id)?;
     Ok(json!({"newAssociationId": set_table(api, &subnet, &request.route_table_id).await?}))
 }
 
-pub(super) async fn disassociate(api: &Api, request: AssociationRequest) -> Result<Value, Refusal> {
+pub(super) async fn disassociate(
+    api: &Api,
+    request: AssociationRequest,
+) -> Result<Value, ApiError> {
     let subnet = associated_subnet(&*api.read().await?, &request.association_id)?;
     resource::change::<Subnet>(api, &subnet, &|_, subnet| {
         subnet.route_table = None;
@@ -257,7 +260,7 @@ pub(super) async fn disassociate(api: &Api, request: AssociationRequest) -> Resu
 }
 
 /// Returns the ID of the new association.
-async fn set_table(api: &Api, subnet: &str, table: &str) -> Result<String, Refusal> {
+async fn set_table(api: &Api, subnet: &str, table: &str) -> Result<String, ApiError> {
     resource::change::<Subnet>(api, subnet, &|state, subnet| {
         if resource::find::<RouteTable>(state, table)?.vpc != subnet.vpc {
             return Err(invalid(format!(
@@ -272,7 +275,7 @@ async fn set_table(api: &Api, subnet: &str, table: &str) -> Result<String, Refus
     Ok(association_id("rtb", subnet, table))
 }
 
-fn associated_subnet(state: &ClusterState, id: &str) -> Result<String, Refusal> {
+fn associated_subnet(state: &ClusterState, id: &str) -> Result<String, ApiError> {
     let subnet = first(state, |subnet: &Subnet| {
         subnet
             .route_table

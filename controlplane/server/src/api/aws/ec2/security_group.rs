@@ -18,18 +18,18 @@ use super::tag::TagSpecification;
 use super::{not_found, required, resource};
 use crate::api::Api;
 use crate::convert::tag;
-use crate::error::Refusal;
+use crate::error::ApiError;
 use crate::id;
 use crate::store::document;
 use permission::permissions;
 
-fn groups(state: &ClusterState) -> Result<Vec<SecurityGroup>, Refusal> {
+fn groups(state: &ClusterState) -> Result<Vec<SecurityGroup>, ApiError> {
     let mut groups = document::readable::<SecurityGroup>(state);
     groups.extend(unchanged_defaults(state));
     Ok(groups)
 }
 
-fn unknown(id: &str) -> Refusal {
+fn unknown(id: &str) -> ApiError {
     not_found("InvalidGroup.NotFound", "security group", id)
 }
 
@@ -38,7 +38,7 @@ fn named(
     state: &ClusterState,
     id: Option<String>,
     name: Option<String>,
-) -> Result<String, Refusal> {
+) -> Result<String, ApiError> {
     let Some(name) = name.filter(|_| id.is_none()) else {
         let id = id.unwrap_or_default();
         required(&id, "GroupId")?;
@@ -53,8 +53,8 @@ fn named(
 async fn change(
     api: &Api,
     id: &str,
-    change: impl Fn(&mut SecurityGroup) -> Result<(), Refusal> + Sync,
-) -> Result<SecurityGroup, Refusal> {
+    change: impl Fn(&mut SecurityGroup) -> Result<(), ApiError> + Sync,
+) -> Result<SecurityGroup, ApiError> {
     let state = document::change(api, id, |state, _| {
         let mut group = find(state, id)?.ok_or_else(|| unknown(id))?;
         change(&mut group)?;
@@ -69,7 +69,7 @@ pub(super) async fn tag(
     id: &str,
     added: &[(String, String)],
     removed: &[String],
-) -> Result<(), Refusal> {
+) -> Result<(), ApiError> {
     let tagged = change(api, id, |group| {
         tag::change(&mut group.tags, added.to_vec(), removed);
         Ok(())
@@ -112,7 +112,7 @@ fn items(tags: &[(String, String)]) -> Vec<TagItem> {
 pub(super) async fn create(
     api: &Api,
     request: CreateSecurityGroupRequest,
-) -> Result<CreateSecurityGroupResponse, Refusal> {
+) -> Result<CreateSecurityGroupResponse, ApiError> {
     required(&request.group_name, "GroupName")?;
     required(&request.group_description, "GroupDescription")?;
     let id = id::security_group();
@@ -179,7 +179,7 @@ pub(super) struct DescribeSecurityGroupsResponse {
 pub(super) async fn describe(
     api: &Api,
     request: DescribeSecurityGroupsRequest,
-) -> Result<DescribeSecurityGroupsResponse, Refusal> {
+) -> Result<DescribeSecurityGroupsResponse, ApiError> {
     let state = api.read().await?;
     let mut all = groups(&state)?;
     // As in AWS, `GroupName` refers to the default VPC.
@@ -249,7 +249,7 @@ pub(super) struct DeleteSecurityGroupResponse {
 pub(super) async fn delete(
     api: &Api,
     request: DeleteSecurityGroupRequest,
-) -> Result<DeleteSecurityGroupResponse, Refusal> {
+) -> Result<DeleteSecurityGroupResponse, ApiError> {
     let id = named(&*api.read().await?, request.group_id, request.group_name)?;
     let deleted = document::change(api, &id, |state, _: Option<SecurityGroup>| {
         if find(state, &id)?.ok_or_else(|| unknown(&id))?.name == DEFAULT {
@@ -272,7 +272,7 @@ pub(super) async fn delete(
 }
 
 /// Returns the name of a resource that depends on the group, if any.
-fn user_of(state: &ClusterState, id: &str) -> Result<Option<String>, Refusal> {
+fn user_of(state: &ClusterState, id: &str) -> Result<Option<String>, ApiError> {
     if let Some(target) = mount_target_using(state, id) {
         return Ok(Some(format!("mount target {target}")));
     }

@@ -15,7 +15,7 @@ use super::tag::{self, TagSpecification};
 use super::vpc;
 use super::zone::{Zone, zones};
 use crate::api::Api;
-use crate::error::{Refusal, fault};
+use crate::error::{ApiError, fault};
 use crate::id;
 
 /// AWS reserves this many addresses in each subnet.
@@ -41,7 +41,7 @@ impl Resource for Subnet {
         ),
     ];
 
-    fn implicit(state: &ClusterState) -> Result<Vec<Self>, Refusal> {
+    fn implicit(state: &ClusterState) -> Result<Vec<Self>, ApiError> {
         let subnet = |(number, zone): (usize, Zone)| {
             Ok(Self {
                 id: zone.subnet,
@@ -108,7 +108,10 @@ pub(super) struct DescribeSubnetsRequest {
     _max_results: Option<i32>,
 }
 
-pub(super) async fn describe(api: &Api, request: DescribeSubnetsRequest) -> Result<Value, Refusal> {
+pub(super) async fn describe(
+    api: &Api,
+    request: DescribeSubnetsRequest,
+) -> Result<Value, ApiError> {
     let state = api.read().await?;
     let mut subnets = resource::describe::<Subnet>(&state, &request.subnet_id, &request.filter)?;
     for hidden in zones(&state)
@@ -131,7 +134,7 @@ pub(super) struct CreateSubnetRequest {
     tag_specification: Vec<TagSpecification>,
 }
 
-pub(super) async fn create(api: &Api, request: CreateSubnetRequest) -> Result<Value, Refusal> {
+pub(super) async fn create(api: &Api, request: CreateSubnetRequest) -> Result<Value, ApiError> {
     let state = api.read().await?;
     let vpc: Vpc = resource::find(&state, &request.vpc_id)?;
     let subnet = Subnet {
@@ -168,7 +171,7 @@ pub(super) async fn create(api: &Api, request: CreateSubnetRequest) -> Result<Va
 }
 
 /// Accepts any zone name, because the zone's hosts may join later.
-fn requested_zone(state: &ClusterState, request: &CreateSubnetRequest) -> Result<String, Refusal> {
+fn requested_zone(state: &ClusterState, request: &CreateSubnetRequest) -> Result<String, ApiError> {
     match (&request.availability_zone, &request.availability_zone_id) {
         (Some(_), Some(_)) => Err(invalid(
             "Specify either AvailabilityZone or AvailabilityZoneId",
@@ -202,7 +205,7 @@ pub(super) struct ModifySubnetAttributeRequest {
 pub(super) async fn modify_attribute(
     api: &Api,
     request: ModifySubnetAttributeRequest,
-) -> Result<Value, Refusal> {
+) -> Result<Value, ApiError> {
     resource::change(api, &request.subnet_id, &|_, Subnet { launch, .. }| {
         request.map_public_ip_on_launch.apply(&mut launch.public_ip);
         request
@@ -229,12 +232,12 @@ pub(super) struct DeleteSubnetRequest {
     subnet_id: String,
 }
 
-pub(super) async fn delete(api: &Api, request: DeleteSubnetRequest) -> Result<Value, Refusal> {
+pub(super) async fn delete(api: &Api, request: DeleteSubnetRequest) -> Result<Value, ApiError> {
     resource::delete(api, &request.subnet_id, dependent).await
 }
 
 /// A task whose subnet is deleted would fall into the default VPC.
-fn dependent(state: &ClusterState, Subnet { id, .. }: &Subnet) -> Result<Option<String>, Refusal> {
+fn dependent(state: &ClusterState, Subnet { id, .. }: &Subnet) -> Result<Option<String>, ApiError> {
     let balancer = state
         .load_balancers
         .values()
@@ -280,6 +283,6 @@ pub(super) struct DescribeNetworkInterfacesRequest {
 pub(super) async fn describe_interfaces(
     _: &Api,
     _: DescribeNetworkInterfacesRequest,
-) -> Result<Value, Refusal> {
+) -> Result<Value, ApiError> {
     Ok(json!({"networkInterfaceSet": []}))
 }

@@ -12,7 +12,7 @@ use super::resource::{self, Identified};
 use super::security_group::{self, rule};
 use crate::api::Api;
 use crate::convert::tag::{self, Tag, pairs};
-use crate::error::{Refusal, fault};
+use crate::error::{ApiError, fault};
 
 #[derive(Debug, Default, Deserialize)]
 #[serde(rename_all = "PascalCase", default)]
@@ -43,14 +43,14 @@ pub(super) struct Done {
     pub(super) done: bool,
 }
 
-pub(super) async fn create(api: &Api, request: CreateTagsRequest) -> Result<Done, Refusal> {
+pub(super) async fn create(api: &Api, request: CreateTagsRequest) -> Result<Done, ApiError> {
     let added = pairs(request.tag);
     change(api, &request.resource_id, &added, &[]).await
 }
 
 pub(super) type DeleteTagsRequest = CreateTagsRequest;
 
-pub(super) async fn delete(api: &Api, request: DeleteTagsRequest) -> Result<Done, Refusal> {
+pub(super) async fn delete(api: &Api, request: DeleteTagsRequest) -> Result<Done, ApiError> {
     let removed: Vec<String> = request.tag.into_iter().map(|tag| tag.key).collect();
     change(api, &request.resource_id, &[], &removed).await
 }
@@ -60,7 +60,7 @@ async fn change(
     resources: &[String],
     added: &[(String, String)],
     removed: &[String],
-) -> Result<Done, Refusal> {
+) -> Result<Done, ApiError> {
     if let Some(id) = resources.iter().find(|id| !PREFIXES.contains(&prefix(id))) {
         return Err(fault("InvalidID", format!("The ID '{id}' is not valid")));
     }
@@ -89,7 +89,7 @@ macro_rules! tagged {
             }
         })+
 
-        async fn change_one(api: &Api, id: &str, added: &[(String, String)], removed: &[String]) -> Result<(), Refusal> {
+        async fn change_one(api: &Api, id: &str, added: &[(String, String)], removed: &[String]) -> Result<(), ApiError> {
             let update = |tags: &mut Tags| {
                 tag::change(tags, added.to_vec(), removed);
                 Ok(())

@@ -19,7 +19,7 @@ use super::resource::{
 };
 use super::tag::{self, TagSpecification};
 use crate::api::Api;
-use crate::error::{Refusal, fault};
+use crate::error::{ApiError, fault};
 use crate::id;
 use crate::store::document;
 
@@ -45,7 +45,7 @@ impl Resource for Vpc {
         ),
     ];
 
-    fn implicit(state: &ClusterState) -> Result<Vec<Self>, Refusal> {
+    fn implicit(state: &ClusterState) -> Result<Vec<Self>, ApiError> {
         Ok(vec![Self {
             id: default_vpc_id(state),
             range: parse_range(NETWORK)?,
@@ -98,7 +98,7 @@ fn new_ipv6_range() -> Ipv6Net {
 }
 
 /// Parses the range of a VPC or subnet, with AWS's size limits.
-pub(super) fn sized_range(text: &str, error_code: &str) -> Result<Ipv4Net, Refusal> {
+pub(super) fn sized_range(text: &str, error_code: &str) -> Result<Ipv4Net, ApiError> {
     let range: Ipv4Net = parse_range(text)?;
     if !(16..=28).contains(&range.prefix_len()) {
         return Err(fault(
@@ -124,7 +124,7 @@ pub(super) struct CreateVpcRequest {
     tag_specification: Vec<TagSpecification>,
 }
 
-pub(super) async fn create(api: &Api, request: CreateVpcRequest) -> Result<Value, Refusal> {
+pub(super) async fn create(api: &Api, request: CreateVpcRequest) -> Result<Value, ApiError> {
     if request
         .instance_tenancy
         .is_some_and(|tenancy| tenancy != "default")
@@ -154,7 +154,7 @@ pub(super) struct DescribeVpcAttributeRequest {
 pub(super) async fn describe_attribute(
     api: &Api,
     request: DescribeVpcAttributeRequest,
-) -> Result<Value, Refusal> {
+) -> Result<Value, ApiError> {
     let vpc: Vpc = resource::find(&*api.read().await?, &request.vpc_id)?;
     let value = match request.attribute.as_str() {
         "enableDnsSupport" => vpc.dns_support,
@@ -177,7 +177,7 @@ pub(super) struct ModifyVpcAttributeRequest {
 pub(super) async fn modify_attribute(
     api: &Api,
     request: ModifyVpcAttributeRequest,
-) -> Result<Value, Refusal> {
+) -> Result<Value, ApiError> {
     resource::change::<Vpc>(api, &request.vpc_id, &|_, vpc| {
         request.enable_dns_support.apply(&mut vpc.dns_support);
         request.enable_dns_hostnames.apply(&mut vpc.dns_hostnames);
@@ -200,7 +200,7 @@ pub(super) struct AssociateVpcCidrBlockRequest {
 pub(super) async fn associate_range(
     api: &Api,
     request: AssociateVpcCidrBlockRequest,
-) -> Result<Value, Refusal> {
+) -> Result<Value, ApiError> {
     let range = request
         .cidr_block
         .map(|text| sized_range(&text, "InvalidVpc.Range"))
@@ -248,7 +248,7 @@ pub(super) struct DisassociateVpcCidrBlockRequest {
 pub(super) async fn disassociate_range(
     api: &Api,
     request: DisassociateVpcCidrBlockRequest,
-) -> Result<Value, Refusal> {
+) -> Result<Value, ApiError> {
     let id = &request.association_id;
     let remove = |vpc: &mut Vpc| {
         let count = vpc.secondary_ranges.len();
@@ -297,7 +297,7 @@ pub(super) struct DeleteVpcRequest {
     vpc_id: String,
 }
 
-pub(super) async fn delete(api: &Api, request: DeleteVpcRequest) -> Result<Value, Refusal> {
+pub(super) async fn delete(api: &Api, request: DeleteVpcRequest) -> Result<Value, ApiError> {
     let id = &request.vpc_id;
     let response = resource::delete(api, id, dependent).await?;
     let state = api.newest();
@@ -310,7 +310,7 @@ pub(super) async fn delete(api: &Api, request: DeleteVpcRequest) -> Result<Value
     Ok(response)
 }
 
-fn dependent(state: &ClusterState, Vpc { id, .. }: &Vpc) -> Result<Option<String>, Refusal> {
+fn dependent(state: &ClusterState, Vpc { id, .. }: &Vpc) -> Result<Option<String>, ApiError> {
     let mut groups = document::readable::<SecurityGroup>(state).into_iter();
     let group =
         groups.find(|group| group.vpc.as_ref() == Some(id) && group.id != derived_id("sg", id));

@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 
 use super::filter::{self, Filter, FilterPaths};
 use crate::api::Api;
-use crate::error::Refusal;
+use crate::error::ApiError;
 
 /// Projects choose the first two or three zones, and every region has those.
 const LETTERS: [char; 3] = ['a', 'b', 'c'];
@@ -60,7 +60,7 @@ pub(super) struct DescribeAvailabilityZonesRequest {
 pub(super) async fn describe(
     api: &Api,
     request: DescribeAvailabilityZonesRequest,
-) -> Result<Value, Refusal> {
+) -> Result<Value, ApiError> {
     const FILTERS: FilterPaths = &[
         ("zone-name", "zoneName"),
         ("zone-id", "zoneId"),
@@ -105,7 +105,7 @@ pub(super) struct DescribeRegionsRequest {
 pub(super) async fn describe_regions(
     api: &Api,
     request: DescribeRegionsRequest,
-) -> Result<Value, Refusal> {
+) -> Result<Value, ApiError> {
     const FILTERS: FilterPaths = &[
         ("region-name", "regionName"),
         ("opt-in-status", "optInStatus"),

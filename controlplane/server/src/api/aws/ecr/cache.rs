@@ -10,7 +10,7 @@ use super::{page_of, without_nulls};
 use crate::api::Api;
 use crate::clock;
 use crate::convert::seconds;
-use crate::error::Refusal;
+use crate::error::ApiError;
 
 fn told(state: &ClusterState, prefix: &str, rule: &CacheRule) -> Value {
     without_nulls(json!({
@@ -22,7 +22,7 @@ fn told(state: &ClusterState, prefix: &str, rule: &CacheRule) -> Value {
     }))
 }
 
-fn unknown(prefix: &str) -> Refusal {
+fn unknown(prefix: &str) -> ApiError {
     Fault::new(
         "PullThroughCacheRuleNotFoundException",
         format!("No cache has the prefix '{prefix}'; `ctl registry describe` lists them."),
@@ -30,7 +30,7 @@ fn unknown(prefix: &str) -> Refusal {
     .into()
 }
 
-fn found<'a>(state: &'a ClusterState, prefix: &str) -> Result<&'a CacheRule, Refusal> {
+fn found<'a>(state: &'a ClusterState, prefix: &str) -> Result<&'a CacheRule, ApiError> {
     state
         .registry
         .settings
@@ -39,7 +39,10 @@ fn found<'a>(state: &'a ClusterState, prefix: &str) -> Result<&'a CacheRule, Ref
         .ok_or_else(|| unknown(prefix))
 }
 
-pub(in crate::api) fn remove(settings: &mut RegistrySettings, prefix: &str) -> Result<(), Refusal> {
+pub(in crate::api) fn remove(
+    settings: &mut RegistrySettings,
+    prefix: &str,
+) -> Result<(), ApiError> {
     settings
         .cache_rules
         .remove(prefix)
@@ -62,7 +65,7 @@ pub(super) struct CreatePullThroughCacheRuleRequest {
 pub(super) async fn create(
     api: &Api,
     request: CreatePullThroughCacheRuleRequest,
-) -> Result<Value, Refusal> {
+) -> Result<Value, ApiError> {
     let prefix = request.ecr_repository_prefix;
     let rule = CacheRule {
         upstream: request.upstream_registry_url,
@@ -99,7 +102,7 @@ pub(super) struct DescribePullThroughCacheRulesRequest {
 pub(super) async fn describe(
     api: &Api,
     request: DescribePullThroughCacheRulesRequest,
-) -> Result<Value, Refusal> {
+) -> Result<Value, ApiError> {
     let (state, named) = (api.read().await?, request.ecr_repository_prefixes);
     named
         .iter()
@@ -129,7 +132,7 @@ pub(super) struct UpdatePullThroughCacheRuleRequest {
 pub(super) async fn update(
     api: &Api,
     request: UpdatePullThroughCacheRuleRequest,
-) -> Result<Value, Refusal> {
+) -> Result<Value, ApiError> {
     let (state, prefix) = (api.read().await?, &request.ecr_repository_prefix);
     let rule = CacheRule {
         secret: request.credential_arn,
@@ -162,7 +165,7 @@ pub(super) struct DeletePullThroughCacheRuleRequest {
 pub(super) async fn delete(
     api: &Api,
     request: DeletePullThroughCacheRuleRequest,
-) -> Result<Value, Refusal> {
+) -> Result<Value, ApiError> {
     let (state, prefix) = (api.read().await?, &request.ecr_repository_prefix);
     let before = told(&state, prefix, found(&state, prefix)?);
     api.services

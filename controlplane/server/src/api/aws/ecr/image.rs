@@ -1,7 +1,6 @@
 //! ECR image operations.
 
-use roadstead_core::state::registry::{Contents, RepositoryChange};
-use roadstead_core::state::registry::{Digest, Reference};
+use roadstead_core::state::registry::{Contents, Digest, Reference, RepositoryChange};
 use roadstead_core::{ClusterState, Exception, Rejection};
 use roadstead_wire::Fault;
 use serde::{Deserialize, Serialize};
@@ -10,7 +9,7 @@ use serde_json::{Value, json};
 use super::{about, page_of, scan, without_nulls};
 use crate::api::Api;
 use crate::convert::{seconds, within};
-use crate::error::Refusal;
+use crate::error::ApiError;
 use crate::registry::manifest::Manifest;
 use crate::registry::{self, Referrers};
 
@@ -133,7 +132,7 @@ pub(super) struct PutImageRequest {
     _registry_id: Option<String>,
 }
 
-pub(super) async fn put(api: &Api, request: PutImageRequest) -> Result<Value, Refusal> {
+pub(super) async fn put(api: &Api, request: PutImageRequest) -> Result<Value, ApiError> {
     let (state, name) = (api.read().await?, &request.repository_name);
     let manifest = Manifest::parse(
         request.image_manifest.into(),
@@ -172,7 +171,7 @@ pub(super) struct BatchGetImageRequest {
     _registry_id: Option<String>,
 }
 
-pub(super) async fn get(api: &Api, request: BatchGetImageRequest) -> Result<Value, Refusal> {
+pub(super) async fn get(api: &Api, request: BatchGetImageRequest) -> Result<Value, ApiError> {
     within(request.image_ids.len(), MAX_IDS, "imageIds")?;
     let (state, name) = (api.read().await?, &request.repository_name);
     let (contents, mut images, mut failures) = (state.repository(name)?, Vec::new(), Vec::new());
@@ -212,7 +211,7 @@ pub(super) struct ListImagesRequest {
     _registry_id: Option<String>,
 }
 
-pub(super) async fn list(api: &Api, request: ListImagesRequest) -> Result<Value, Refusal> {
+pub(super) async fn list(api: &Api, request: ListImagesRequest) -> Result<Value, ApiError> {
     let contents = api.read().await?.repository(&request.repository_name)?;
     let ids = request
         .filter
@@ -253,7 +252,7 @@ pub(super) struct DescribeImagesRequest {
     _registry_id: Option<String>,
 }
 
-pub(super) async fn describe(api: &Api, request: DescribeImagesRequest) -> Result<Value, Refusal> {
+pub(super) async fn describe(api: &Api, request: DescribeImagesRequest) -> Result<Value, ApiError> {
     within(request.image_ids.len(), MAX_IDS, "imageIds")?;
     let (state, name) = (api.read().await?, &request.repository_name);
     let contents = state.repository(name)?;
@@ -311,7 +310,7 @@ pub(super) struct ListImageReferrersRequest {
 pub(super) async fn list_referrers(
     api: &Api,
     request: ListImageReferrersRequest,
-) -> Result<Value, Refusal> {
+) -> Result<Value, ApiError> {
     let state = api.read().await?;
     let wanted = Referrers {
         subject: &request
@@ -345,7 +344,7 @@ pub(super) struct BatchDeleteImageRequest {
 pub(super) async fn delete(
     api: &Api,
     mut request: BatchDeleteImageRequest,
-) -> Result<Value, Refusal> {
+) -> Result<Value, ApiError> {
     within(request.image_ids.len(), MAX_IDS, "imageIds")?;
     let contents = api.read().await?.repository(&request.repository_name)?;
     let (tags, mut deleted, mut failures) = (contents.tags_by_image(), Vec::new(), Vec::new());
@@ -370,7 +369,7 @@ pub(super) async fn delete(
         };
         match deletion.await {
             Ok(ids) => deleted.extend(ids),
-            Err(Refusal::Rejected(rejection)) => failures.push(id.failure(&rejection)),
+            Err(ApiError::Rejected(rejection)) => failures.push(id.failure(&rejection)),
             Err(refusal) => return Err(refusal),
         }
     }

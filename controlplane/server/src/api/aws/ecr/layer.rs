@@ -10,7 +10,7 @@ use serde_json::{Value, json};
 use super::{about, login, token};
 use crate::api::Api;
 use crate::convert::within;
-use crate::error::Refusal;
+use crate::error::ApiError;
 
 /// ECR's minimum part size.
 const PART_SIZE: u64 = 5 << 20;
@@ -27,7 +27,7 @@ pub(super) struct BatchCheckLayerAvailabilityRequest {
 pub(super) async fn check(
     api: &Api,
     request: BatchCheckLayerAvailabilityRequest,
-) -> Result<Value, Refusal> {
+) -> Result<Value, ApiError> {
     within(request.layer_digests.len(), 100, "layerDigests")?;
     let (state, mut layers, mut failures) = (api.read().await?, Vec::new(), Vec::new());
     for digest in request.layer_digests {
@@ -42,13 +42,13 @@ pub(super) async fn check(
             Ok(size) => layers.push(
                 json!({"layerDigest": digest, "layerAvailability": "AVAILABLE", "layerSize": size}),
             ),
-            Err(Refusal::Rejected(Rejection {
+            Err(ApiError::Rejected(Rejection {
                 exception: Exception::LayersNotFoundException,
                 ..
             })) => {
                 layers.push(json!({"layerDigest": digest, "layerAvailability": "UNAVAILABLE"}));
             }
-            Err(Refusal::Rejected(Rejection {
+            Err(ApiError::Rejected(Rejection {
                 exception: Exception::InvalidParameterException,
                 message,
                 ..
@@ -72,7 +72,7 @@ pub(super) struct InitiateLayerUploadRequest {
 pub(super) async fn initiate(
     api: &Api,
     request: InitiateLayerUploadRequest,
-) -> Result<Value, Refusal> {
+) -> Result<Value, ApiError> {
     let upload = api
         .services
         .registry
@@ -96,7 +96,7 @@ pub(super) struct UploadLayerPartRequest {
 pub(super) async fn upload_part(
     api: &Api,
     request: UploadLayerPartRequest,
-) -> Result<Value, Refusal> {
+) -> Result<Value, ApiError> {
     let (name, first, last) = (
         &request.repository_name,
         request.part_first_byte,
@@ -137,7 +137,7 @@ pub(super) struct CompleteLayerUploadRequest {
 pub(super) async fn complete(
     api: &Api,
     request: CompleteLayerUploadRequest,
-) -> Result<Value, Refusal> {
+) -> Result<Value, ApiError> {
     let [digest] = &request.layer_digests[..] else {
         return Err(Rejection::invalid("layerDigests must have one digest.").into());
     };
@@ -165,7 +165,7 @@ pub(super) struct GetDownloadUrlForLayerRequest {
 pub(super) async fn download_url(
     api: &Api,
     request: GetDownloadUrlForLayerRequest,
-) -> Result<Value, Refusal> {
+) -> Result<Value, ApiError> {
     let (state, name, digest) = (
         api.read().await?,
         &request.repository_name,

@@ -10,7 +10,7 @@ use super::token;
 use crate::api::Api;
 use crate::clock;
 use crate::convert::seconds;
-use crate::error::Refusal;
+use crate::error::ApiError;
 
 /// `{"endpoint": "https://registry.example.com", "username": "AWS", "password": "..."}`
 const SECRET: &str = "roadstead/registry";
@@ -23,7 +23,7 @@ struct Login {
     password: String,
 }
 
-async fn elsewhere(api: &Api, state: &ClusterState) -> Result<Option<Login>, Refusal> {
+async fn elsewhere(api: &Api, state: &ClusterState) -> Result<Option<Login>, ApiError> {
     if state
         .find_secret(SECRET)
         .is_none_or(|secret| secret.delete_at.is_some())
@@ -38,14 +38,14 @@ async fn elsewhere(api: &Api, state: &ClusterState) -> Result<Option<Login>, Ref
 }
 
 /// Returns the registry host that prefixes image names.
-pub(super) async fn host(api: &Api, state: &ClusterState) -> Result<String, Refusal> {
+pub(super) async fn host(api: &Api, state: &ClusterState) -> Result<String, ApiError> {
     match elsewhere(api, state).await? {
         Some(login) => Ok(without_scheme(&login.endpoint).to_owned()),
         None => own_host(api).await,
     }
 }
 
-pub(super) async fn own_host(api: &Api) -> Result<String, Refusal> {
+pub(super) async fn own_host(api: &Api) -> Result<String, ApiError> {
     api.services
         .registry
         .address(&api.context.caller, without_scheme(&api.context.address))
@@ -68,7 +68,7 @@ pub(super) struct GetAuthorizationTokenRequest {
 pub(super) async fn authorize(
     api: &Api,
     _request: GetAuthorizationTokenRequest,
-) -> Result<Value, Refusal> {
+) -> Result<Value, ApiError> {
     let Login {
         endpoint,
         username,

@@ -8,7 +8,7 @@ use serde::Deserialize;
 use super::{Repository, RepositorySettingResponse, change, found, said};
 use crate::api::Api;
 use crate::convert::given;
-use crate::error::Refusal;
+use crate::error::ApiError;
 use crate::registry::lifecycle;
 
 #[derive(Debug, Default, Deserialize)]
@@ -23,7 +23,7 @@ pub(super) struct PutLifecyclePolicyRequest {
 pub(super) async fn put_lifecycle_policy(
     api: &Api,
     request: PutLifecyclePolicyRequest,
-) -> Result<RepositorySettingResponse, Refusal> {
+) -> Result<RepositorySettingResponse, ApiError> {
     let name = given(request.repository_name.as_deref(), "repositoryName")?;
     let text = given(
         request.lifecycle_policy_text.as_deref(),
@@ -40,7 +40,7 @@ pub(super) async fn put_lifecycle_policy(
 fn lifecycle_policy(
     api: &Api,
     repository: &Repository,
-) -> Result<RepositorySettingResponse, Refusal> {
+) -> Result<RepositorySettingResponse, ApiError> {
     let text = repository.lifecycle_policy.clone().ok_or_else(|| {
         let text = format!(
             "Lifecycle policy does not exist for the repository with name '{}'",
@@ -65,7 +65,7 @@ pub(super) struct GetLifecyclePolicyRequest {
 pub(super) async fn get_lifecycle_policy(
     api: &Api,
     request: GetLifecyclePolicyRequest,
-) -> Result<RepositorySettingResponse, Refusal> {
+) -> Result<RepositorySettingResponse, ApiError> {
     let name = given(request.repository_name.as_deref(), "repositoryName")?;
     lifecycle_policy(api, &found(&*api.read().await?, name)?)
 }
@@ -75,7 +75,7 @@ pub(super) type DeleteLifecyclePolicyRequest = GetLifecyclePolicyRequest;
 pub(super) async fn delete_lifecycle_policy(
     api: &Api,
     request: DeleteLifecyclePolicyRequest,
-) -> Result<RepositorySettingResponse, Refusal> {
+) -> Result<RepositorySettingResponse, ApiError> {
     let name = given(request.repository_name.as_deref(), "repositoryName")?;
     let before = lifecycle_policy(api, &found(&*api.read().await?, name)?)?;
     let changed = change(api, name, |repository| {
@@ -100,7 +100,7 @@ pub(super) struct SetRepositoryPolicyRequest {
 pub(super) async fn set_policy(
     api: &Api,
     request: SetRepositoryPolicyRequest,
-) -> Result<RepositorySettingResponse, Refusal> {
+) -> Result<RepositorySettingResponse, ApiError> {
     let name = given(request.repository_name.as_deref(), "repositoryName")?;
     let text = given(request.policy_text.as_deref(), "policyText")?;
     let read = serde_json::from_str::<Policy>(text).map_err(|error| error.to_string());
@@ -113,7 +113,7 @@ pub(super) async fn set_policy(
     policy(api, &changed.await?)
 }
 
-fn policy(api: &Api, repository: &Repository) -> Result<RepositorySettingResponse, Refusal> {
+fn policy(api: &Api, repository: &Repository) -> Result<RepositorySettingResponse, ApiError> {
     let text = repository.policy.clone().ok_or_else(|| {
         let text = format!(
             "Repository policy does not exist for the repository with name '{}'",
@@ -132,7 +132,7 @@ pub(super) type GetRepositoryPolicyRequest = GetLifecyclePolicyRequest;
 pub(super) async fn get_policy(
     api: &Api,
     request: GetRepositoryPolicyRequest,
-) -> Result<RepositorySettingResponse, Refusal> {
+) -> Result<RepositorySettingResponse, ApiError> {
     let name = given(request.repository_name.as_deref(), "repositoryName")?;
     policy(api, &found(&*api.read().await?, name)?)
 }
@@ -142,7 +142,7 @@ pub(super) type DeleteRepositoryPolicyRequest = GetLifecyclePolicyRequest;
 pub(super) async fn delete_policy(
     api: &Api,
     request: DeleteRepositoryPolicyRequest,
-) -> Result<RepositorySettingResponse, Refusal> {
+) -> Result<RepositorySettingResponse, ApiError> {
     let name = given(request.repository_name.as_deref(), "repositoryName")?;
     let before = policy(api, &found(&*api.read().await?, name)?)?;
     let changed = change(api, name, |repository| {

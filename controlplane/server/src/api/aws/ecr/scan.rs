@@ -12,7 +12,7 @@ use super::image::ImageId;
 use super::{about, page_of};
 use crate::api::Api;
 use crate::convert::seconds;
-use crate::error::Refusal;
+use crate::error::ApiError;
 
 pub(super) fn status(scan: &Scan) -> Value {
     json!({"status": scan.status(), "description": scan.describe()})
@@ -29,7 +29,7 @@ pub(super) fn summary(scan: &Scan) -> Option<Value> {
     Some(json!({"imageScanCompletedAt": seconds(*at), "findingSeverityCounts": counts}))
 }
 
-fn scanned(contents: &Contents, id: &ImageId) -> Result<Digest, Refusal> {
+fn scanned(contents: &Contents, id: &ImageId) -> Result<Digest, ApiError> {
     let first = contents.runnable(id.find(contents)?).into_iter().next();
     Ok(first
         .ok_or_else(|| {
@@ -50,7 +50,7 @@ pub(super) struct StartImageScanRequest {
     _registry_id: Option<String>,
 }
 
-pub(super) async fn start(api: &Api, request: StartImageScanRequest) -> Result<Value, Refusal> {
+pub(super) async fn start(api: &Api, request: StartImageScanRequest) -> Result<Value, ApiError> {
     let (state, name) = (api.read().await?, &request.repository_name);
     let digest = scanned(&state.repository(name)?, &request.image_id)?;
     let scan = api
@@ -79,7 +79,7 @@ pub(super) struct DescribeImageScanFindingsRequest {
 pub(super) async fn describe(
     api: &Api,
     request: DescribeImageScanFindingsRequest,
-) -> Result<Value, Refusal> {
+) -> Result<Value, ApiError> {
     let (state, name) = (api.read().await?, &request.repository_name);
     let contents = state.repository(name)?;
     let digest = scanned(&contents, &request.image_id)?;

@@ -6,7 +6,7 @@ use super::{Nothing, change, found, unknown};
 use crate::api::Api;
 use crate::convert::given;
 use crate::convert::tag::{self, Tag, pairs};
-use crate::error::Refusal;
+use crate::error::ApiError;
 
 #[derive(Debug, Default, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
@@ -33,7 +33,7 @@ pub(super) struct ListTagsForResourceResponse {
     tags: Vec<Tag>,
 }
 
-fn of_arn(arn: Option<&str>) -> Result<&str, Refusal> {
+fn of_arn(arn: Option<&str>) -> Result<&str, ApiError> {
     let arn = given(arn, "resourceArn")?;
     let name = arn.split_once(":repository/").map(|(_, name)| name);
     name.ok_or_else(|| unknown(arn))
@@ -42,7 +42,7 @@ fn of_arn(arn: Option<&str>) -> Result<&str, Refusal> {
 pub(super) async fn list(
     api: &Api,
     request: ListTagsForResourceRequest,
-) -> Result<ListTagsForResourceResponse, Refusal> {
+) -> Result<ListTagsForResourceResponse, ApiError> {
     let name = of_arn(request.resource_arn.as_deref())?;
     let repository = found(&*api.read().await?, name)?;
     Ok(ListTagsForResourceResponse {
@@ -50,7 +50,7 @@ pub(super) async fn list(
     })
 }
 
-pub(super) async fn add(api: &Api, request: TagResourceRequest) -> Result<Nothing, Refusal> {
+pub(super) async fn add(api: &Api, request: TagResourceRequest) -> Result<Nothing, ApiError> {
     let name = of_arn(request.resource_arn.as_deref())?;
     let added = pairs(request.tags);
     let changed = change(api, name, |repository| {
@@ -60,7 +60,7 @@ pub(super) async fn add(api: &Api, request: TagResourceRequest) -> Result<Nothin
     changed.await.map(|_| Nothing {})
 }
 
-pub(super) async fn remove(api: &Api, request: UntagResourceRequest) -> Result<Nothing, Refusal> {
+pub(super) async fn remove(api: &Api, request: UntagResourceRequest) -> Result<Nothing, ApiError> {
     let name = of_arn(request.resource_arn.as_deref())?;
     let changed = change(api, name, |repository| {
         tag::change(&mut repository.tags, Vec::new(), &request.tag_keys);

@@ -10,7 +10,7 @@ use roadstead_core::{ClusterState, Timestamp, msgpack};
 use serde::{Deserialize, Serialize};
 
 use crate::api::Api;
-use crate::error::Refusal;
+use crate::error::ApiError;
 use crate::{clock, sealing};
 
 /// The login user name that AWS documents.
@@ -30,7 +30,7 @@ struct Token {
 }
 
 /// Issues a token for the caller. It contains no colon, because the AWS CLI would split it there.
-pub(crate) async fn issue(api: &Api, scope: &str) -> Result<String, Refusal> {
+pub(crate) async fn issue(api: &Api, scope: &str) -> Result<String, ApiError> {
     let (state, principal) = (api.newest(), Principal::clone(&api.context.caller));
     let keys = state.access_keys.iter().filter(|(_, key)| {
         api.context.dialect.is_aws() && !key.inactive && Principal::of_key(&state, key) == principal

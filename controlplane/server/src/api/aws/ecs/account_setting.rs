@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::api::{Api, operations};
 use crate::convert::given;
-use crate::error::Refusal;
+use crate::error::ApiError;
 use crate::store::document;
 
 operations! {
@@ -43,7 +43,7 @@ fn root(api: &Api) -> String {
     format!("arn:aws:iam::{}:root", api.newest().identity.account)
 }
 
-fn usual(api: &Api, name: &str) -> Result<Setting, Refusal> {
+fn usual(api: &Api, name: &str) -> Result<Setting, ApiError> {
     let found = KNOWN.iter().find(|(known, _)| *known == name);
     let (name, value) = found.ok_or_else(|| {
         let names: Vec<&str> = KNOWN.iter().map(|(name, _)| *name).collect();
@@ -68,7 +68,7 @@ struct PutAccountSettingRequest {
     _principal_arn: Option<String>,
 }
 
-async fn put(api: &Api, request: PutAccountSettingRequest) -> Result<OneSetting, Refusal> {
+async fn put(api: &Api, request: PutAccountSettingRequest) -> Result<OneSetting, ApiError> {
     let name = given(request.name.as_deref(), "name")?;
     let value = given(request.value.as_deref(), "value")?;
     let setting = Setting {
@@ -101,7 +101,7 @@ struct ListAccountSettingsResponse {
 async fn list(
     api: &Api,
     request: ListAccountSettingsRequest,
-) -> Result<ListAccountSettingsResponse, Refusal> {
+) -> Result<ListAccountSettingsResponse, ApiError> {
     let mut settings = document::readable::<Setting>(&*api.read().await?);
     if request.effective_settings.unwrap_or(false) {
         for (name, _) in KNOWN {
@@ -129,7 +129,7 @@ struct DeleteAccountSettingRequest {
     _principal_arn: Option<String>,
 }
 
-async fn delete(api: &Api, request: DeleteAccountSettingRequest) -> Result<OneSetting, Refusal> {
+async fn delete(api: &Api, request: DeleteAccountSettingRequest) -> Result<OneSetting, ApiError> {
     let name = given(request.name.as_deref(), "name")?;
     let setting = usual(api, name)?;
     document::change::<Setting>(api, name, |_, _| Ok(None)).await?;

@@ -9,9 +9,8 @@ use serde::{Deserialize, Serialize};
 
 use super::cluster;
 use crate::api::{Api, operations};
-use crate::convert::name;
-use crate::convert::within;
-use crate::error::Refusal;
+use crate::convert::{name, within};
+use crate::error::ApiError;
 
 /// ECS's limit on attributes per request.
 const MAX_AT_ONCE: usize = 10;
@@ -57,7 +56,7 @@ struct ListAttributesResponse {
 async fn list(
     api: &Api,
     request: ListAttributesRequest,
-) -> Result<ListAttributesResponse, Refusal> {
+) -> Result<ListAttributesResponse, ApiError> {
     if request.target_type.as_deref() != Some("container-instance") {
         return Err(Rejection::invalid("targetType must be container-instance.").into());
     }
@@ -102,7 +101,7 @@ struct DeleteAttributesRequest {
     attributes: Vec<Attribute>,
 }
 
-async fn put(api: &Api, request: PutAttributesRequest) -> Result<ListAttributesResponse, Refusal> {
+async fn put(api: &Api, request: PutAttributesRequest) -> Result<ListAttributesResponse, ApiError> {
     change(api, request.cluster.as_deref(), request.attributes, |one| {
         (vec![(one.name.clone(), one.value.clone())], Vec::new())
     })
@@ -112,7 +111,7 @@ async fn put(api: &Api, request: PutAttributesRequest) -> Result<ListAttributesR
 async fn remove(
     api: &Api,
     request: DeleteAttributesRequest,
-) -> Result<ListAttributesResponse, Refusal> {
+) -> Result<ListAttributesResponse, ApiError> {
     change(api, request.cluster.as_deref(), request.attributes, |one| {
         (Vec::new(), vec![one.name.clone()])
     })
@@ -128,7 +127,7 @@ async fn change(
     cluster: Option<&str>,
     attributes: Vec<Attribute>,
     decide: impl Fn(&Attribute) -> Change,
-) -> Result<ListAttributesResponse, Refusal> {
+) -> Result<ListAttributesResponse, ApiError> {
     within(attributes.len(), MAX_AT_ONCE, "attributes")?;
     let cluster = name::cluster(cluster);
     let state = api.read().await?;
@@ -164,7 +163,7 @@ struct UpdateClusterSettingsRequest {
 async fn update_cluster_settings(
     api: &Api,
     request: UpdateClusterSettingsRequest,
-) -> Result<UpdateClusterResponse, Refusal> {
+) -> Result<UpdateClusterResponse, ApiError> {
     let request = UpdateClusterRequest {
         configuration: None,
         service_connect_defaults: None,

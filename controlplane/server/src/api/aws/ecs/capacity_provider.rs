@@ -14,7 +14,7 @@ use super::cluster;
 use crate::api::{Api, missing, operations};
 use crate::convert::service::settings as convert;
 use crate::convert::{given, name, tag};
-use crate::error::Refusal;
+use crate::error::ApiError;
 use crate::store::document;
 
 operations! {
@@ -70,18 +70,18 @@ fn short(name: &str) -> &str {
     roadstead_core::arn::short_name(name)
 }
 
-fn refuse(text: impl Into<String>) -> Refusal {
+fn refuse(text: impl Into<String>) -> ApiError {
     Fault::new("ClientException", text).into()
 }
 
-fn unknown(name: &str) -> Refusal {
+fn unknown(name: &str) -> ApiError {
     refuse(format!(
         "The specified capacity provider '{name}' does not exist."
     ))
 }
 
 /// Returns the tags of a provider.
-pub(super) fn tags(state: &ClusterState, name: &str) -> Result<Vec<(String, String)>, Refusal> {
+pub(super) fn tags(state: &ClusterState, name: &str) -> Result<Vec<(String, String)>, ApiError> {
     let provider = document::find::<CapacityProvider>(state, name)?;
     Ok(provider.ok_or_else(|| unknown(name))?.tags)
 }
@@ -92,7 +92,7 @@ pub(super) async fn change_tags(
     name: &str,
     added: &[(String, String)],
     removed: &[String],
-) -> Result<(), Refusal> {
+) -> Result<(), ApiError> {
     let changed = document::change(api, name, |_, known: Option<CapacityProvider>| {
         let mut provider = known.ok_or_else(|| unknown(name))?;
         tag::change(&mut provider.tags, added.to_vec(), removed);
@@ -117,7 +117,7 @@ struct PutClusterCapacityProvidersResponse {
 async fn put_of_cluster(
     api: &Api,
     request: PutClusterCapacityProvidersRequest,
-) -> Result<PutClusterCapacityProvidersResponse, Refusal> {
+) -> Result<PutClusterCapacityProvidersResponse, ApiError> {
     let name = name::cluster(request.cluster.as_deref());
     let providers = request.capacity_providers.iter();
     let strategy = &request.default_capacity_provider_strategy;
@@ -136,7 +136,7 @@ async fn put_of_cluster(
 pub(in crate::api) async fn set_default_strategy(
     api: &Api,
     request: ecs::SetDefaultStrategyRequest,
-) -> Result<ecs::UpdateClusterResponse, Refusal> {
+) -> Result<ecs::UpdateClusterResponse, ApiError> {
     let state = api.read().await?;
     let cluster = state.active_cluster(&name::cluster(request.cluster.as_deref()))?;
     let strategy = convert::capacity_providers(&request.strategy)?;
@@ -178,7 +178,10 @@ struct CreateCapacityProviderRequest {
     tags: Vec<ecs::Tag>,
 }
 
-async fn create(api: &Api, request: CreateCapacityProviderRequest) -> Result<OneProvider, Refusal> {
+async fn create(
+    api: &Api,
+    request: CreateCapacityProviderRequest,
+) -> Result<OneProvider, ApiError> {
     let name = given(request.name.as_deref(), "name")?;
     let letter = |byte: u8| byte.is_ascii_alphanumeric() || b"_-".contains(&byte);
     let is_taken = ["aws", "ecs", "fargate"]
@@ -234,7 +237,7 @@ struct DescribeCapacityProvidersResponse {
 async fn describe(
     api: &Api,
     request: DescribeCapacityProvidersRequest,
-) -> Result<DescribeCapacityProvidersResponse, Refusal> {
+) -> Result<DescribeCapacityProvidersResponse, ApiError> {
     let state = api.read().await?;
     let wanted: Vec<&str> = request
         .capacity_providers
@@ -271,7 +274,10 @@ struct UpdateCapacityProviderRequest {
     auto_scaling_group_provider: Option<AutoScalingGroupProvider>,
 }
 
-async fn update(api: &Api, request: UpdateCapacityProviderRequest) -> Result<OneProvider, Refusal> {
+async fn update(
+    api: &Api,
+    request: UpdateCapacityProviderRequest,
+) -> Result<OneProvider, ApiError> {
     let name = short(given(request.name.as_deref(), "name")?).to_owned();
     let given = request.auto_scaling_group_provider.unwrap_or_default();
     if let Some(scaling) = &given.managed_scaling {
@@ -298,7 +304,10 @@ struct DeleteCapacityProviderRequest {
     capacity_provider: Option<String>,
 }
 
-async fn delete(api: &Api, request: DeleteCapacityProviderRequest) -> Result<OneProvider, Refusal> {
+async fn delete(
+    api: &Api,
+    request: DeleteCapacityProviderRequest,
+) -> Result<OneProvider, ApiError> {
     let name = short(given(
         request.capacity_provider.as_deref(),
         "capacityProvider",

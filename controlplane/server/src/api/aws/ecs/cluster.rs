@@ -16,12 +16,12 @@ use crate::api::page::{PaginationParams, page};
 use crate::api::{Api, missing};
 use crate::convert::service::settings as convert;
 use crate::convert::{count, name, within};
-use crate::error::Refusal;
+use crate::error::ApiError;
 
 pub(super) async fn create(
     api: &Api,
     request: CreateClusterRequest,
-) -> Result<CreateClusterResponse, Refusal> {
+) -> Result<CreateClusterResponse, ApiError> {
     let name = name::cluster(request.cluster_name.as_deref());
     let mut commands = vec![Command::CreateCluster {
         cluster: name.clone(),
@@ -68,7 +68,7 @@ pub(super) async fn create(
 pub(super) async fn update(
     api: &Api,
     request: UpdateClusterRequest,
-) -> Result<UpdateClusterResponse, Refusal> {
+) -> Result<UpdateClusterResponse, ApiError> {
     let name = name::cluster(request.cluster.as_deref());
     let update = Command::UpdateCluster {
         cluster: name.clone(),
@@ -94,7 +94,7 @@ pub(super) async fn update(
 pub(in crate::api) async fn set_borrows_hosts(
     api: &Api,
     request: ecs::SetBorrowsHostsRequest,
-) -> Result<UpdateClusterResponse, Refusal> {
+) -> Result<UpdateClusterResponse, ApiError> {
     let name = name::cluster(request.cluster.as_deref());
     let command = Command::SetBorrowsHosts {
         cluster: name.clone(),
@@ -111,7 +111,7 @@ fn default_namespace(
     state: &ClusterState,
     cluster: &ClusterName,
     defaults: Option<ecs::ServiceConnectDefaults>,
-) -> Result<Vec<Command>, Refusal> {
+) -> Result<Vec<Command>, ApiError> {
     let Some(defaults) = defaults else {
         return Ok(Vec::new());
     };
@@ -130,7 +130,7 @@ fn default_namespace(
 pub(super) async fn delete(
     api: &Api,
     request: DeleteClusterRequest,
-) -> Result<DeleteClusterResponse, Refusal> {
+) -> Result<DeleteClusterResponse, ApiError> {
     let name = name::cluster(request.cluster.as_deref());
     let state = api
         .write(Command::DeleteCluster {
@@ -148,7 +148,7 @@ pub(super) async fn delete(
 pub(super) async fn describe(
     api: &Api,
     mut request: DescribeClustersRequest,
-) -> Result<DescribeClustersResponse, Refusal> {
+) -> Result<DescribeClustersResponse, ApiError> {
     within(request.clusters.len(), 100, "clusters")?;
     let state = api.read().await?;
     if request.clusters.is_empty() {
@@ -169,7 +169,7 @@ pub(super) async fn describe(
 pub(super) async fn list(
     api: &Api,
     request: ListClustersRequest,
-) -> Result<ListClustersResponse, Refusal> {
+) -> Result<ListClustersResponse, ApiError> {
     let state = api.read().await?;
     let arns = state.arns();
     let active = state.clusters.values().filter(|cluster| cluster.active);

@@ -14,12 +14,12 @@ use crate::api::page::{PaginationParams, page};
 use crate::api::{Api, missing};
 use crate::clock;
 use crate::convert::{container_instance as convert, name, placement, within};
-use crate::error::Refusal;
+use crate::error::ApiError;
 
 pub(super) async fn list(
     api: &Api,
     request: ListContainerInstancesRequest,
-) -> Result<ListContainerInstancesResponse, Refusal> {
+) -> Result<ListContainerInstancesResponse, ApiError> {
     let cluster = name::cluster(request.cluster.as_deref());
     let wanted = request.status.as_deref().map(status).transpose()?;
     let filter = request
@@ -54,7 +54,7 @@ pub(super) async fn list(
 pub(super) async fn describe(
     api: &Api,
     request: DescribeContainerInstancesRequest,
-) -> Result<DescribeContainerInstancesResponse, Refusal> {
+) -> Result<DescribeContainerInstancesResponse, ApiError> {
     let cluster = name::cluster(request.cluster.as_deref());
     within(request.container_instances.len(), 100, "containerInstances")?;
     if request.container_instances.is_empty() {
@@ -85,7 +85,7 @@ pub(super) async fn describe(
 pub(super) async fn deregister(
     api: &Api,
     request: DeregisterContainerInstanceRequest,
-) -> Result<DeregisterContainerInstanceResponse, Refusal> {
+) -> Result<DeregisterContainerInstanceResponse, ApiError> {
     let cluster = name::cluster(request.cluster.as_deref());
     let id = name::container_instance(request.container_instance.as_deref())?;
     let state = api.read().await?;
@@ -108,7 +108,7 @@ pub(super) async fn deregister(
 pub(super) async fn update_state(
     api: &Api,
     request: UpdateContainerInstancesStateRequest,
-) -> Result<UpdateContainerInstancesStateResponse, Refusal> {
+) -> Result<UpdateContainerInstancesStateResponse, ApiError> {
     let cluster = name::cluster(request.cluster.as_deref());
     within(request.container_instances.len(), 10, "containerInstances")?;
     let status = match request.status.as_deref() {

@@ -14,7 +14,7 @@ use crate::access::container::check_execute_is_enabled;
 use crate::api::roadstead::live::container_of;
 use crate::api::{Api, operations};
 use crate::convert::given;
-use crate::error::Refusal;
+use crate::error::ApiError;
 use crate::{clock, id};
 
 operations! {
@@ -87,7 +87,7 @@ impl Allowed {
 async fn execute(
     api: &Api,
     request: ExecuteCommandRequest,
-) -> Result<ExecuteCommandResponse, Refusal> {
+) -> Result<ExecuteCommandResponse, ApiError> {
     let command = given(request.command.as_deref(), "command")?;
     if !request.interactive.unwrap_or(false) {
         return Err(Rejection::invalid("Interactive is the only mode supported currently.").into());

@@ -7,7 +7,7 @@ use serde_json::json;
 
 use crate::api::{Api, webhook_url};
 use crate::convert::service::history::{Entry, hook_id};
-use crate::error::Refusal;
+use crate::error::ApiError;
 
 fn hooks(rollout: &RolloutConfiguration) -> &[Hook] {
     rollout.hooks.as_deref().unwrap_or_default()
@@ -18,7 +18,7 @@ pub(super) async fn seal(
     api: &Api,
     requested: &mut RolloutConfiguration,
     current: Option<&RolloutConfiguration>,
-) -> Result<(), Refusal> {
+) -> Result<(), ApiError> {
     let current = current.map(hooks).unwrap_or_default();
     let stored = Vec::from_iter(current.iter().filter_map(|hook| hook.url.clone()));
     let requested = requested.hooks.as_deref_mut().unwrap_or_default();

@@ -9,17 +9,17 @@ use roadstead_proto::ecs::{RunTaskRequest, RunTaskResponse};
 use crate::api::Api;
 use crate::clock;
 use crate::convert::task as convert;
-use crate::error::Refusal;
+use crate::error::ApiError;
 use crate::launch::{TaskLaunchRequest, check_instances, resolve};
 
 /// Maximum placement attempts when concurrent writes invalidate a placement.
 const TRIES: usize = 5;
 
-pub(super) async fn run(api: &Api, request: RunTaskRequest) -> Result<RunTaskResponse, Refusal> {
+pub(super) async fn run(api: &Api, request: RunTaskRequest) -> Result<RunTaskResponse, ApiError> {
     carry_out(api, TaskLaunchRequest::read(request)?).await
 }
 
-async fn carry_out(api: &Api, mut wanted: TaskLaunchRequest) -> Result<RunTaskResponse, Refusal> {
+async fn carry_out(api: &Api, mut wanted: TaskLaunchRequest) -> Result<RunTaskResponse, ApiError> {
     for _ in 1..TRIES {
         match attempt(&mut wanted, api).await {
             Err(Attempt::Overtaken) => {}
@@ -39,10 +39,10 @@ async fn carry_out(api: &Api, mut wanted: TaskLaunchRequest) -> Result<RunTaskRe
 
 enum Attempt {
     Overtaken,
-    Refused(Refusal),
+    Refused(ApiError),
 }
 
-impl<E: Into<Refusal>> From<E> for Attempt {
+impl<E: Into<ApiError>> From<E> for Attempt {
     fn from(error: E) -> Self {
         Self::Refused(error.into())
     }
@@ -79,7 +79,7 @@ async fn attempt(wanted: &mut TaskLaunchRequest, api: &Api) -> Result<RunTaskRes
     let ids: Vec<_> = tasks.iter().map(|task| task.id.clone()).collect();
     let at = clock::now();
     let state = match api.write(Command::StartTasks { tasks, at }).await {
-        Err(Refusal::Rejected(rejection)) if rejection.exception == Exception::Stale => {
+        Err(ApiError::Rejected(rejection)) if rejection.exception == Exception::Stale => {
             return Err(Attempt::Overtaken);
         }
         written => written?,

@@ -1,11 +1,10 @@
 //! Operations on services.
 
-use roadstead_core::Cause;
 use roadstead_core::id::ServiceId;
 use roadstead_core::network::vpc::{check_network_mode, check_one_vpc};
 use roadstead_core::state::document::{DocumentId, DocumentKind};
 use roadstead_core::state::service::{RolloutConfiguration, ServiceStatus};
-use roadstead_core::{ClusterState, Command, Rejection, arn};
+use roadstead_core::{Cause, ClusterState, Command, Rejection, arn};
 use roadstead_proto::ecs::{
     self, CreateServiceRequest, CreateServiceResponse, DeleteServiceRequest, DeleteServiceResponse,
     DescribeServicesRequest, DescribeServicesResponse, ListServicesRequest, ListServicesResponse,
@@ -17,14 +16,14 @@ use crate::api::page::{PaginationParams, page};
 use crate::api::{Api, missing};
 use crate::convert::service::{self as convert, discovery, settings};
 use crate::convert::{name, placement, within};
-use crate::error::Refusal;
+use crate::error::ApiError;
 use crate::launch::resolve;
 use crate::{clock, id};
 
 pub(super) async fn create(
     api: &Api,
     request: CreateServiceRequest,
-) -> Result<CreateServiceResponse, Refusal> {
+) -> Result<CreateServiceResponse, ApiError> {
     let cluster = name::cluster(request.cluster.as_deref());
     let service = name::service(request.service_name.as_deref())
         .map_err(|_| Rejection::invalid("serviceName must not be empty."))?;
@@ -73,7 +72,7 @@ pub(super) async fn create(
 pub(in crate::api) async fn update(
     api: &Api,
     request: UpdateServiceRequest,
-) -> Result<UpdateServiceResponse, Refusal> {
+) -> Result<UpdateServiceResponse, ApiError> {
     let id = reference(request.cluster.as_deref(), request.service.as_deref())?;
     let state = api.read().await?;
     let service = state.service(&id)?;
@@ -169,7 +168,7 @@ fn check_alarms(
 pub(super) async fn delete(
     api: &Api,
     request: DeleteServiceRequest,
-) -> Result<DeleteServiceResponse, Refusal> {
+) -> Result<DeleteServiceResponse, ApiError> {
     let id = reference(request.cluster.as_deref(), request.service.as_deref())?;
     let force = request.force.unwrap_or(false);
     let state = api
@@ -187,7 +186,7 @@ pub(super) async fn delete(
 pub(super) async fn describe(
     api: &Api,
     request: DescribeServicesRequest,
-) -> Result<DescribeServicesResponse, Refusal> {
+) -> Result<DescribeServicesResponse, ApiError> {
     within(request.services.len(), 10, "services")?;
     if request.services.is_empty() {
         return Err(Rejection::invalid("services must name 1 to 10 services.").into());
@@ -238,7 +237,7 @@ fn hide_code_deploy_settings(service: &mut ecs::Service) {
 pub(super) async fn list(
     api: &Api,
     request: ListServicesRequest,
-) -> Result<ListServicesResponse, Refusal> {
+) -> Result<ListServicesResponse, ApiError> {
     let cluster = name::cluster(request.cluster.as_deref());
     let state = api.read().await?;
     state.active_cluster(&cluster)?;

@@ -12,7 +12,7 @@ use crate::api::{Api, missing, operations};
 use crate::convert::service::configuration::{ACTIONS, choice};
 use crate::convert::service::history::{Entry, PAUSE, entries, hook_id};
 use crate::convert::{given, seconds, within};
-use crate::error::Refusal;
+use crate::error::ApiError;
 use crate::{clock, id};
 
 operations! {
@@ -44,7 +44,7 @@ fn found<'a>(state: &'a ClusterState, reference: &str, kind: &str) -> Option<Ent
 async fn list(
     api: &Api,
     request: wire::ListServiceDeploymentsRequest,
-) -> Result<wire::ListServiceDeploymentsResponse, Refusal> {
+) -> Result<wire::ListServiceDeploymentsResponse, ApiError> {
     let id = reference(request.cluster.as_deref(), request.service.as_deref())?;
     within(request.status.len(), 20, "status")?;
     let state = api.read().await?;
@@ -78,7 +78,7 @@ async fn list(
 async fn describe(
     api: &Api,
     request: wire::DescribeServiceDeploymentsRequest,
-) -> Result<wire::DescribeServiceDeploymentsResponse, Refusal> {
+) -> Result<wire::DescribeServiceDeploymentsResponse, ApiError> {
     within(
         request.service_deployment_arns.len(),
         20,
@@ -105,7 +105,7 @@ async fn describe(
 async fn describe_revisions(
     api: &Api,
     request: wire::DescribeServiceRevisionsRequest,
-) -> Result<wire::DescribeServiceRevisionsResponse, Refusal> {
+) -> Result<wire::DescribeServiceRevisionsResponse, ApiError> {
     within(
         request.service_revision_arns.len(),
         20,
@@ -125,7 +125,7 @@ async fn describe_revisions(
 pub(in crate::api) async fn stop(
     api: &Api,
     request: wire::StopServiceDeploymentRequest,
-) -> Result<wire::StopServiceDeploymentResponse, Refusal> {
+) -> Result<wire::StopServiceDeploymentResponse, ApiError> {
     let rolls_back = choice(
         "stopType",
         [("ROLLBACK", true), ("ABORT", false)],
@@ -146,7 +146,7 @@ pub(in crate::api) async fn stop(
 pub(in crate::api) async fn go_on(
     api: &Api,
     request: wire::ContinueServiceDeploymentRequest,
-) -> Result<wire::ContinueServiceDeploymentResponse, Refusal> {
+) -> Result<wire::ContinueServiceDeploymentResponse, ApiError> {
     let continues = choice("action", ACTIONS, request.action.as_deref())?.unwrap_or(true);
     let hook = given(request.hook_id.as_deref(), "hookId")?;
     let state = api.read().await?;
@@ -184,7 +184,7 @@ pub(in crate::api) async fn go_on(
 }
 
 /// Returns the command that pauses the deployment with this ARN.
-pub(crate) fn pause(state: &ClusterState, reference: &str) -> Result<Command, Refusal> {
+pub(crate) fn pause(state: &ClusterState, reference: &str) -> Result<Command, ApiError> {
     Ok(command(
         required(state, reference)?,
         DeploymentChange::Pause,

@@ -9,7 +9,7 @@ use super::capacity_provider;
 use crate::api::aws::{Nothing, daemon};
 use crate::api::{Api, operations};
 use crate::convert::{given, name};
-use crate::error::Refusal;
+use crate::error::ApiError;
 
 operations! {
     [aws(Ecs)] {
@@ -33,7 +33,7 @@ struct TagResourceRequest {
     tags: Vec<Tag>,
 }
 
-async fn tag(api: &Api, request: TagResourceRequest) -> Result<Nothing, Refusal> {
+async fn tag(api: &Api, request: TagResourceRequest) -> Result<Nothing, ApiError> {
     let tags = request.tags.into_iter().map(|tag| (tag.key, tag.value));
     change(api, request.resource_arn, tags.collect(), Vec::new()).await
 }
@@ -43,7 +43,7 @@ async fn change(
     arn: Option<String>,
     added: Vec<(String, String)>,
     removed: Vec<String>,
-) -> Result<Nothing, Refusal> {
+) -> Result<Nothing, ApiError> {
     let arn = arn.as_deref();
     if let Some(name) = provider(arn) {
         capacity_provider::change_tags(api, name, &added, &removed).await?;
@@ -65,7 +65,7 @@ struct UntagResourceRequest {
     tag_keys: Vec<String>,
 }
 
-async fn untag(api: &Api, request: UntagResourceRequest) -> Result<Nothing, Refusal> {
+async fn untag(api: &Api, request: UntagResourceRequest) -> Result<Nothing, ApiError> {
     change(api, request.resource_arn, Vec::new(), request.tag_keys).await
 }
 
@@ -83,7 +83,7 @@ struct ListTagsForResourceResponse {
 async fn list(
     api: &Api,
     request: ListTagsForResourceRequest,
-) -> Result<ListTagsForResourceResponse, Refusal> {
+) -> Result<ListTagsForResourceResponse, ApiError> {
     let state = api.read().await?;
     let arn = request.resource_arn.as_deref();
     let tags = match provider(arn) {

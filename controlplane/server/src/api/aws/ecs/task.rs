@@ -16,11 +16,14 @@ use crate::api::{Api, missing};
 use crate::clock;
 use crate::convert::service::settings;
 use crate::convert::{name, task as convert, within};
-use crate::error::Refusal;
+use crate::error::ApiError;
 
 const MAX_REASON_LENGTH: usize = 255;
 
-pub(super) async fn stop(api: &Api, request: StopTaskRequest) -> Result<StopTaskResponse, Refusal> {
+pub(super) async fn stop(
+    api: &Api,
+    request: StopTaskRequest,
+) -> Result<StopTaskResponse, ApiError> {
     let reason = request
         .reason
         .unwrap_or_else(|| "Task stopped by user".to_owned());
@@ -51,7 +54,7 @@ pub(super) async fn stop(api: &Api, request: StopTaskRequest) -> Result<StopTask
 pub(super) async fn describe(
     api: &Api,
     request: DescribeTasksRequest,
-) -> Result<DescribeTasksResponse, Refusal> {
+) -> Result<DescribeTasksResponse, ApiError> {
     let cluster = name::cluster(request.cluster.as_deref());
     within(request.tasks.len(), 100, "tasks")?;
     if request.tasks.is_empty() {
@@ -75,7 +78,7 @@ pub(super) async fn describe(
 pub(super) async fn list(
     api: &Api,
     request: ListTasksRequest,
-) -> Result<ListTasksResponse, Refusal> {
+) -> Result<ListTasksResponse, ApiError> {
     let cluster = name::cluster(request.cluster.as_deref());
     let state = api.read().await?;
     state.active_cluster(&cluster)?;

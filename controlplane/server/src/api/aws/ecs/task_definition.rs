@@ -20,7 +20,7 @@ use crate::api::Api;
 use crate::api::page::{Item, PaginationParams, page};
 use crate::clock;
 use crate::convert::{name, task_definition as convert};
-use crate::error::Refusal;
+use crate::error::ApiError;
 
 /// ECS limits a task definition to 64 KiB.
 const MAX_DEFINITION_SIZE: usize = 64 << 10;
@@ -28,7 +28,7 @@ const MAX_DEFINITION_SIZE: usize = 64 << 10;
 pub(super) async fn register(
     api: &Api,
     request: RegisterTaskDefinitionRequest,
-) -> Result<RegisterTaskDefinitionResponse, Refusal> {
+) -> Result<RegisterTaskDefinitionResponse, ApiError> {
     let mut definition = parsed(request)?;
     // AWS clients and `ctl` 0.2.0 register a copy with only the fields they know. That must not remove a task from its
     // networks.
@@ -130,7 +130,7 @@ fn registered(state: &ClusterState, content: &NewTaskDefinition) -> RegisterTask
 pub(super) async fn describe(
     api: &Api,
     request: DescribeTaskDefinitionRequest,
-) -> Result<DescribeTaskDefinitionResponse, Refusal> {
+) -> Result<DescribeTaskDefinitionResponse, ApiError> {
     if let Some(other) = request.include.iter().find(|one| *one != "TAGS") {
         return Err(unknown("include", other, "TAGS").into());
     }
@@ -162,7 +162,7 @@ pub(super) async fn describe(
 pub(super) async fn deregister(
     api: &Api,
     request: DeregisterTaskDefinitionRequest,
-) -> Result<DeregisterTaskDefinitionResponse, Refusal> {
+) -> Result<DeregisterTaskDefinitionResponse, ApiError> {
     let (family, revision) = name::task_definition(request.task_definition.as_deref())?;
     let revision = revision
         .ok_or_else(|| Rejection::client("Revision is missing.").because(Cause::MissingRevision))?;
@@ -185,7 +185,7 @@ pub(super) async fn deregister(
 pub(super) async fn list(
     api: &Api,
     request: ListTaskDefinitionsRequest,
-) -> Result<ListTaskDefinitionsResponse, Refusal> {
+) -> Result<ListTaskDefinitionsResponse, ApiError> {
     let status = match request.status.as_deref() {
         None => "ACTIVE",
         Some(status @ ("ACTIVE" | "INACTIVE" | "DELETE_IN_PROGRESS")) => status,
@@ -235,7 +235,7 @@ pub(super) async fn list(
 pub(super) async fn families(
     api: &Api,
     request: ListTaskDefinitionFamiliesRequest,
-) -> Result<ListTaskDefinitionFamiliesResponse, Refusal> {
+) -> Result<ListTaskDefinitionFamiliesResponse, ApiError> {
     let state = api.read().await?;
     let active = active_families(&state);
     let wanted: fn(bool) -> bool = match request.status.as_deref() {

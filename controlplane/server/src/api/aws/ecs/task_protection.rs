@@ -10,9 +10,8 @@ use serde::{Deserialize, Serialize};
 
 use crate::api::{Api, missing, operations};
 use crate::clock;
-use crate::convert::within;
-use crate::convert::{name, seconds};
-use crate::error::Refusal;
+use crate::convert::{name, seconds, within};
+use crate::error::ApiError;
 
 operations! {
     [aws(Ecs)] {
@@ -90,7 +89,7 @@ fn told(state: &ClusterState, tasks: &[TaskId], failures: Vec<Failure>) -> TaskP
     }
 }
 
-async fn get(api: &Api, request: GetTaskProtectionRequest) -> Result<TaskProtections, Refusal> {
+async fn get(api: &Api, request: GetTaskProtectionRequest) -> Result<TaskProtections, ApiError> {
     let state = api.read().await?;
     let (tasks, failures) = named(&state, request.cluster.as_deref(), &request.tasks)?;
     Ok(told(&state, &tasks, failures))
@@ -108,7 +107,7 @@ struct UpdateTaskProtectionRequest {
 async fn update(
     api: &Api,
     request: UpdateTaskProtectionRequest,
-) -> Result<TaskProtections, Refusal> {
+) -> Result<TaskProtections, ApiError> {
     let minutes = request.expires_in_minutes.unwrap_or(USUAL_MINUTES);
     if !(1..=MAX_MINUTES).contains(&minutes) {
         let text = format!("expiresInMinutes must be 1 to {MAX_MINUTES}.");

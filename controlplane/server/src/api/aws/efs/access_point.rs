@@ -13,7 +13,7 @@ use super::{
 };
 use crate::api::Api;
 use crate::convert::tag::{Tag, pairs, told};
-use crate::error::{Refusal, fault};
+use crate::error::{ApiError, fault};
 use crate::id;
 use crate::store::document;
 
@@ -29,7 +29,10 @@ pub(super) struct CreateAccessPointRequest {
     tags: Vec<Tag>,
 }
 
-pub(super) async fn create(api: &Api, request: CreateAccessPointRequest) -> Result<Value, Refusal> {
+pub(super) async fn create(
+    api: &Api,
+    request: CreateAccessPointRequest,
+) -> Result<Value, ApiError> {
     let mut point = AccessPoint {
         client_token: request.client_token,
         tags: pairs(request.tags),
@@ -70,7 +73,7 @@ pub(super) async fn create(api: &Api, request: CreateAccessPointRequest) -> Resu
     Ok(description(&api.newest(), &system.id, &id, &point))
 }
 
-fn check(point: &AccessPoint) -> Result<(), Refusal> {
+fn check(point: &AccessPoint) -> Result<(), ApiError> {
     check_token("ClientToken", &point.client_token)?;
     let RootDirectory {
         path,
@@ -134,7 +137,7 @@ pub(super) struct DescribeAccessPointsRequest {
 pub(super) async fn describe(
     api: &Api,
     request: DescribeAccessPointsRequest,
-) -> Result<Value, Refusal> {
+) -> Result<Value, ApiError> {
     let state = api.read().await?;
     let only = request.access_point_id.as_deref().map(short_name);
     let systems = match (only, &request.file_system_id) {
@@ -172,7 +175,10 @@ pub(super) struct DeleteAccessPointRequest {
     access_point_id: String,
 }
 
-pub(super) async fn delete(api: &Api, request: DeleteAccessPointRequest) -> Result<Value, Refusal> {
+pub(super) async fn delete(
+    api: &Api,
+    request: DeleteAccessPointRequest,
+) -> Result<Value, ApiError> {
     let id = short_name(&request.access_point_id);
     change(api, Kind::AccessPoint, id, &|_, system| {
         system.access_points.remove(id);

@@ -15,7 +15,7 @@ use super::{
 use crate::api::Api;
 use crate::convert::seconds;
 use crate::convert::tag::{Tag, pairs, told};
-use crate::error::{Refusal, fault};
+use crate::error::{ApiError, fault};
 use crate::store::document;
 use crate::{clock, id};
 
@@ -35,7 +35,7 @@ pub(super) struct CreateFileSystemRequest {
     tags: Vec<Tag>,
 }
 
-pub(super) async fn create(api: &Api, request: CreateFileSystemRequest) -> Result<Value, Refusal> {
+pub(super) async fn create(api: &Api, request: CreateFileSystemRequest) -> Result<Value, ApiError> {
     let state = api.read().await?;
     check_token("CreationToken", &request.creation_token)?;
     if request.kms_key_id.is_some_and(|key| !is_aws_managed(&key)) {
@@ -89,7 +89,7 @@ pub(super) async fn create(api: &Api, request: CreateFileSystemRequest) -> Resul
     Ok(description(&state, &system))
 }
 
-fn check_new(state: &ClusterState, new: &FileSystem) -> Result<(), Refusal> {
+fn check_new(state: &ClusterState, new: &FileSystem) -> Result<(), ApiError> {
     if state.documents_of(DocumentKind::FileSystem).count() >= MAX_FILE_SYSTEMS {
         return Err(fault(
             "FileSystemLimitExceeded",
@@ -113,7 +113,7 @@ fn set_throughput(
     system: &mut FileSystem,
     mode: Option<&str>,
     mibps: Option<f64>,
-) -> Result<(), Refusal> {
+) -> Result<(), ApiError> {
     system.throughput_mode = choice(
         "ThroughputMode",
         mode,
@@ -161,7 +161,7 @@ pub(super) struct DescribeFileSystemsRequest {
 pub(super) async fn describe(
     api: &Api,
     request: DescribeFileSystemsRequest,
-) -> Result<Value, Refusal> {
+) -> Result<Value, ApiError> {
     let state = api.read().await?;
     let mut systems = match &request.file_system_id {
         Some(id) => vec![find(&state, Kind::FileSystem, id)?],
@@ -189,7 +189,7 @@ pub(super) struct UpdateFileSystemRequest {
     provisioned_throughput_in_mibps: Option<f64>,
 }
 
-pub(super) async fn update(api: &Api, request: UpdateFileSystemRequest) -> Result<Value, Refusal> {
+pub(super) async fn update(api: &Api, request: UpdateFileSystemRequest) -> Result<Value, ApiError> {
     let system = change(
         api,
         Kind::FileSystem,
@@ -211,13 +211,13 @@ pub(super) struct FileSystemRequest {
 }
 
 impl FileSystemRequest {
-    pub(super) async fn find(&self, api: &Api) -> Result<FileSystem, Refusal> {
+    pub(super) async fn find(&self, api: &Api) -> Result<FileSystem, ApiError> {
         find(&*api.read().await?, Kind::FileSystem, &self.file_system_id)
     }
 }
 
 /// The files stay on the storage.
-pub(super) async fn delete(api: &Api, request: FileSystemRequest) -> Result<Value, Refusal> {
+pub(super) async fn delete(api: &Api, request: FileSystemRequest) -> Result<Value, ApiError> {
     let id = request.find(api).await?.id;
     document::change(api, &id, |_, stored: Option<FileSystem>| {
         if stored.is_some_and(|system| !system.mount_targets.is_empty()) {

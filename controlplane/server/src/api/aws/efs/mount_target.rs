@@ -13,7 +13,7 @@ use serde_json::{Value, json};
 use super::{Kind, change, conflict, find, invalid, page, without_nulls};
 use crate::api::Api;
 use crate::api::aws::ec2::resource;
-use crate::error::{Refusal, fault};
+use crate::error::{ApiError, fault};
 use crate::id;
 
 const MAX_SECURITY_GROUPS: usize = 5;
@@ -28,7 +28,10 @@ pub(super) struct CreateMountTargetRequest {
     security_groups: Vec<String>,
 }
 
-pub(super) async fn create(api: &Api, request: CreateMountTargetRequest) -> Result<Value, Refusal> {
+pub(super) async fn create(
+    api: &Api,
+    request: CreateMountTargetRequest,
+) -> Result<Value, ApiError> {
     super::choice(
         "IpAddressType",
         request.ip_address_type.as_deref(),
@@ -76,7 +79,7 @@ pub(super) async fn create(api: &Api, request: CreateMountTargetRequest) -> Resu
 }
 
 /// Validates security groups. An empty list means the VPC's default group.
-fn groups(state: &ClusterState, vpc: &str, ids: &[String]) -> Result<Vec<String>, Refusal> {
+fn groups(state: &ClusterState, vpc: &str, ids: &[String]) -> Result<Vec<String>, ApiError> {
     if ids.is_empty() {
         return Ok(vec![derived_id("sg", vpc)]);
     }
@@ -127,7 +130,7 @@ pub(super) struct DescribeMountTargetsRequest {
 pub(super) async fn describe(
     api: &Api,
     request: DescribeMountTargetsRequest,
-) -> Result<Value, Refusal> {
+) -> Result<Value, ApiError> {
     let state = api.read().await?;
     let only = request.mount_target_id.as_deref().map(short_name);
     let system = match (only, &request.file_system_id, &request.access_point_id) {
@@ -159,7 +162,7 @@ pub(super) struct MountTargetRequest {
     mount_target_id: String,
 }
 
-pub(super) async fn delete(api: &Api, request: MountTargetRequest) -> Result<Value, Refusal> {
+pub(super) async fn delete(api: &Api, request: MountTargetRequest) -> Result<Value, ApiError> {
     let id = short_name(&request.mount_target_id);
     change(api, Kind::MountTarget, id, &|_, system| {
         system.mount_targets.remove(id);
@@ -172,7 +175,7 @@ pub(super) async fn delete(api: &Api, request: MountTargetRequest) -> Result<Val
 pub(super) async fn describe_groups(
     api: &Api,
     request: MountTargetRequest,
-) -> Result<Value, Refusal> {
+) -> Result<Value, ApiError> {
     let id = &request.mount_target_id;
     let system = find(&*api.read().await?, Kind::MountTarget, id)?;
     Ok(json!({"SecurityGroups": system.mount_targets[short_name(id)].security_groups}))
@@ -188,7 +191,7 @@ pub(super) struct ModifyMountTargetSecurityGroupsRequest {
 pub(super) async fn modify_groups(
     api: &Api,
     request: ModifyMountTargetSecurityGroupsRequest,
-) -> Result<Value, Refusal> {
+) -> Result<Value, ApiError> {
     let id = short_name(&request.mount_target_id);
     change(api, Kind::MountTarget, id, &|state, system| {
         if let Some(target) = system.mount_targets.get_mut(id) {

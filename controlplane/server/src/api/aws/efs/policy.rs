@@ -11,7 +11,7 @@ use super::file_system::FileSystemRequest;
 use super::{Kind, change, choice, invalid, not_found, require};
 use crate::api::Api;
 use crate::api::aws::iam::policy_document;
-use crate::error::Refusal;
+use crate::error::ApiError;
 
 #[derive(Debug, Default, Deserialize)]
 #[serde(rename_all = "PascalCase", default)]
@@ -22,7 +22,7 @@ pub(super) struct PutFileSystemPolicyRequest {
     _bypass_lockout_check: bool,
 }
 
-pub(super) async fn put(api: &Api, request: PutFileSystemPolicyRequest) -> Result<Value, Refusal> {
+pub(super) async fn put(api: &Api, request: PutFileSystemPolicyRequest) -> Result<Value, ApiError> {
     policy_document::check_resource_policy(&request.policy)?;
     let system = change(
         api,
@@ -37,7 +37,7 @@ pub(super) async fn put(api: &Api, request: PutFileSystemPolicyRequest) -> Resul
     Ok(json!({"FileSystemId": system.id, "Policy": system.policy}))
 }
 
-pub(super) async fn describe(api: &Api, request: FileSystemRequest) -> Result<Value, Refusal> {
+pub(super) async fn describe(api: &Api, request: FileSystemRequest) -> Result<Value, ApiError> {
     let system = request.find(api).await?;
     if system.policy.is_none() {
         return Err(not_found(
@@ -48,7 +48,7 @@ pub(super) async fn describe(api: &Api, request: FileSystemRequest) -> Result<Va
     Ok(json!({"FileSystemId": system.id, "Policy": system.policy}))
 }
 
-pub(super) async fn delete(api: &Api, request: FileSystemRequest) -> Result<Value, Refusal> {
+pub(super) async fn delete(api: &Api, request: FileSystemRequest) -> Result<Value, ApiError> {
     change(
         api,
         Kind::FileSystem,
@@ -78,7 +78,7 @@ pub(super) struct BackupPolicy {
 pub(super) async fn put_backup(
     api: &Api,
     request: PutBackupPolicyRequest,
-) -> Result<Value, Refusal> {
+) -> Result<Value, ApiError> {
     let enabled = is_enabled("Status", &request.backup_policy.status)?;
     change(
         api,
@@ -99,7 +99,7 @@ pub(super) async fn put_backup(
 pub(super) async fn describe_backup(
     api: &Api,
     request: FileSystemRequest,
-) -> Result<Value, Refusal> {
+) -> Result<Value, ApiError> {
     let system = request.find(api).await?;
     Ok(json!({"BackupPolicy": {"Status": status(system.backed_up)}}))
 }
@@ -114,7 +114,7 @@ pub(super) struct PutLifecycleConfigurationRequest {
 pub(super) async fn put_lifecycle(
     api: &Api,
     request: PutLifecycleConfigurationRequest,
-) -> Result<Value, Refusal> {
+) -> Result<Value, ApiError> {
     let policies = &request.lifecycle_policies;
     if policies.len() > 3 {
         return Err(invalid("There can be at most 3 LifecyclePolicies."));
@@ -135,7 +135,7 @@ pub(super) async fn put_lifecycle(
 pub(super) async fn describe_lifecycle(
     api: &Api,
     request: FileSystemRequest,
-) -> Result<Value, Refusal> {
+) -> Result<Value, ApiError> {
     let system = request.find(api).await?;
     Ok(json!({"LifecyclePolicies": system.lifecycle}))
 }
@@ -150,7 +150,7 @@ pub(super) struct UpdateFileSystemProtectionRequest {
 pub(super) async fn update_protection(
     api: &Api,
     request: UpdateFileSystemProtectionRequest,
-) -> Result<Value, Refusal> {
+) -> Result<Value, ApiError> {
     let enabled = is_enabled(
         "ReplicationOverwriteProtection",
         &request.replication_overwrite_protection,
@@ -172,7 +172,7 @@ pub(super) fn protection(system: &FileSystem) -> Value {
     json!({"ReplicationOverwriteProtection": status(!system.allows_overwrite)})
 }
 
-fn is_enabled(field: &str, value: &str) -> Result<bool, Refusal> {
+fn is_enabled(field: &str, value: &str) -> Result<bool, ApiError> {
     Ok(choice(field, Some(value), &["ENABLED", "DISABLED"])? == "ENABLED")
 }
 

@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 use super::{Kind, change, find, invalid, page};
 use crate::api::Api;
 use crate::convert::tag::{self, Tag};
-use crate::error::Refusal;
+use crate::error::ApiError;
 
 pub(super) fn value<'a>(tags: &'a [(String, String)], key: &str) -> Option<&'a str> {
     tags.iter()
@@ -17,7 +17,7 @@ pub(super) fn value<'a>(tags: &'a [(String, String)], key: &str) -> Option<&'a s
         .map(|(_, value)| value.as_str())
 }
 
-pub(super) fn check(tags: &[(String, String)]) -> Result<(), Refusal> {
+pub(super) fn check(tags: &[(String, String)]) -> Result<(), ApiError> {
     if tags.len() <= 50
         && tags.iter().all(|(key, value)| {
             (1..=128).contains(&key.chars().count()) && value.chars().count() <= 256
@@ -53,7 +53,10 @@ pub(super) struct ListTagsForResourceRequest {
     next_token: String,
 }
 
-pub(super) async fn list(api: &Api, request: ListTagsForResourceRequest) -> Result<Value, Refusal> {
+pub(super) async fn list(
+    api: &Api,
+    request: ListTagsForResourceRequest,
+) -> Result<Value, ApiError> {
     let id = short_name(&request.resource_id);
     let mut system = find(&*api.read().await?, kind(id), id)?;
     let tags = tag::told(tags_of(&mut system, id));
@@ -73,7 +76,7 @@ pub(super) struct TagResourceRequest {
     tags: Vec<Tag>,
 }
 
-pub(super) async fn add(api: &Api, request: TagResourceRequest) -> Result<Value, Refusal> {
+pub(super) async fn add(api: &Api, request: TagResourceRequest) -> Result<Value, ApiError> {
     edit(api, &request.resource_id, &tag::pairs(request.tags), &[]).await
 }
 
@@ -84,7 +87,7 @@ pub(super) struct UntagResourceRequest {
     tag_keys: Vec<String>,
 }
 
-pub(super) async fn remove(api: &Api, request: UntagResourceRequest) -> Result<Value, Refusal> {
+pub(super) async fn remove(api: &Api, request: UntagResourceRequest) -> Result<Value, ApiError> {
     edit(api, &request.resource_id, &[], &request.tag_keys).await
 }
 
@@ -93,7 +96,7 @@ async fn edit(
     reference: &str,
     added: &[(String, String)],
     removed: &[String],
-) -> Result<Value, Refusal> {
+) -> Result<Value, ApiError> {
     let id = short_name(reference);
     change(api, kind(id), id, &|_, system| {
         let tags = tags_of(system, id);

@@ -9,7 +9,7 @@ use roadstead_proto::elb::{self, AuthenticateOidcActionConfig};
 
 use crate::api::Api;
 use crate::convert::{action, login};
-use crate::error::Refusal;
+use crate::error::ApiError;
 use crate::sealing;
 
 const MAX_SECRET_BYTES: usize = 1024;
@@ -20,7 +20,7 @@ pub(super) async fn read(
     balancer: &LoadBalancerName,
     actions: &[elb::Action],
     current: Option<&Action>,
-) -> Result<Action, Refusal> {
+) -> Result<Action, ApiError> {
     let current = current.and_then(Action::login);
     let (logins, others): (Vec<_>, Vec<_>) = actions
         .iter()
@@ -63,7 +63,7 @@ async fn client_secret(
     api: &Api,
     config: &AuthenticateOidcActionConfig,
     current: Option<&Login>,
-) -> Result<Sealed, Refusal> {
+) -> Result<Sealed, ApiError> {
     match (config.client_secret(), config.use_existing_client_secret(), current) {
         (secret, false, _) if (1..=MAX_SECRET_BYTES).contains(&secret.len()) => Ok(api.services.sealing.seal(sealing::LOGIN_SECRET, secret.as_bytes()).await?),
         // Another endpoint would receive a secret that the caller may not know.

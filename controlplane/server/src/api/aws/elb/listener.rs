@@ -19,13 +19,13 @@ use super::{action, report, tls_policy};
 use crate::api::Api;
 use crate::api::aws::elb::tags;
 use crate::convert::{listener as convert, listener_attribute, name, protocol, within};
-use crate::error::Refusal;
+use crate::error::ApiError;
 use crate::id;
 
 pub(super) async fn create(
     api: &Api,
     request: CreateListenerRequest,
-) -> Result<CreateListenerResponse, Refusal> {
+) -> Result<CreateListenerResponse, ApiError> {
     let wanted = protocol::ProtocolSettings {
         protocol: request.protocol.as_deref(),
         certificates: &request.certificates,
@@ -48,7 +48,7 @@ pub(super) async fn create(
         load_balancer,
         listener: id::listener(),
     };
-    let before = report::newest(&api.node, &api.services.reigns).await;
+    let before = report::newest(&api.node, &api.services.leader_terms).await;
     let mut commands = vec![Command::CreateListener {
         id: id.clone(),
         port,
@@ -58,7 +58,7 @@ pub(super) async fn create(
     }];
     commands.extend(tags(TaggedResource::Listener(id.clone()), request.tags));
     let state = api.write_all(commands).await?;
-    let leader = (&*api.node, &api.services.reigns);
+    let leader = (&*api.node, &api.services.leader_terms);
     if !api.is_dry_run()
         && let Some(why) = report::refusal(leader, port, state.routing_version, &before).await
     {
@@ -92,7 +92,7 @@ fn cannot_open(port: u16, why: &str) -> Rejection {
 pub(super) async fn describe(
     api: &Api,
     request: DescribeListenersRequest,
-) -> Result<DescribeListenersResponse, Refusal> {
+) -> Result<DescribeListenersResponse, ApiError> {
     within(request.listener_arns.len(), 100, "listenerArns")?;
     let state = api.read().await?;
     let arns = state.arns();
@@ -136,7 +136,7 @@ pub(super) async fn describe(
 pub(super) async fn modify(
     api: &Api,
     request: ModifyListenerRequest,
-) -> Result<ModifyListenerResponse, Refusal> {
+) -> Result<ModifyListenerResponse, ApiError> {
     let listener = changed(api, request).await?;
     Ok(ModifyListenerResponse {
         listeners: told(api, vec![listener]),
@@ -154,7 +154,7 @@ fn told(api: &Api, mut listeners: Vec<Listener>) -> Vec<Listener> {
     listeners
 }
 
-async fn changed(api: &Api, request: ModifyListenerRequest) -> Result<Listener, Refusal> {
+async fn changed(api: &Api, request: ModifyListenerRequest) -> Result<Listener, ApiError> {
     let id = name::listener(request.listener_arn.as_deref())?;
     let default = match request.default_actions.as_slice() {
         [] => None,
@@ -201,12 +201,12 @@ async fn changed(api: &Api, request: ModifyListenerRequest) -> Result<Listener, 
     let earlier = api.read().await?.listener(&id)?.port;
     let moves = port.filter(|port| *port != earlier && !api.is_dry_run());
     let before = match moves {
-        Some(_) => report::newest(&api.node, &api.services.reigns).await,
+        Some(_) => report::newest(&api.node, &api.services.leader_terms).await,
         None => Vec::new(),
     };
     let state = api.change(decide).await?;
     if let Some(port) = moves {
-        let leader = (&*api.node, &api.services.reigns);
+        let leader = (&*api.node, &api.services.leader_terms);
         if let Some(why) = report::refusal(leader, port, state.routing_version, &before).await {
             let back = Command::ModifyListener {
                 id,
@@ -226,7 +226,7 @@ async fn changed(api: &Api, request: ModifyListenerRequest) -> Result<Listener, 
 pub(super) async fn modify_attributes(
     api: &Api,
     request: ModifyListenerAttributesRequest,
-) -> Result<ModifyListenerAttributesResponse, Refusal> {
+) -> Result<ModifyListenerAttributesResponse, ApiError> {
     let change = ModifyListenerRequest {
         listener_arn: request.listener_arn,
         attributes: request.attributes,
@@ -240,7 +240,7 @@ pub(super) async fn modify_attributes(
 pub(super) async fn describe_attributes(
     api: &Api,
     request: DescribeListenerAttributesRequest,
-) -> Result<DescribeListenerAttributesResponse, Refusal> {
+) -> Result<DescribeListenerAttributesResponse, ApiError> {
     let id = name::listener(request.listener_arn.as_deref())?;
     let state = api.read().await?;
     Ok(DescribeListenerAttributesResponse {
@@ -251,7 +251,7 @@ pub(super) async fn describe_attributes(
 pub(super) async fn delete(
     api: &Api,
     request: DeleteListenerRequest,
-) -> Result<DeleteListenerResponse, Refusal> {
+) -> Result<DeleteListenerResponse, ApiError> {
     let id = name::listener(request.listener_arn.as_deref())?;
     let force = api.context.dialect.forces_deletes();
     api.write(Command::DeleteListener { id, force }).await?;
@@ -261,7 +261,7 @@ pub(super) async fn delete(
 pub(super) async fn add_certificates(
     api: &Api,
     request: AddListenerCertificatesRequest,
-) -> Result<AddListenerCertificatesResponse, Refusal> {
+) -> Result<AddListenerCertificatesResponse, ApiError> {
     within(request.certificates.len(), 25, "certificates")?;
     let id = name::listener(request.listener_arn.as_deref())?;
     let certificates = protocol::certificates(&request.certificates)?;
@@ -282,7 +282,7 @@ pub(super) async fn add_certificates(
 pub(super) async fn remove_certificates(
     api: &Api,
     request: RemoveListenerCertificatesRequest,
-) -> Result<RemoveListenerCertificatesResponse, Refusal> {
+) -> Result<RemoveListenerCertificatesResponse, ApiError> {
     within(request.certificates.len(), 25, "certificates")?;
     let id = name::listener(request.listener_arn.as_deref())?;
     let certificates = protocol::certificates(&request.certificates)?;
@@ -294,7 +294,7 @@ pub(super) async fn remove_certificates(
 pub(super) async fn describe_certificates(
     api: &Api,
     request: DescribeListenerCertificatesRequest,
-) -> Result<DescribeListenerCertificatesResponse, Refusal> {
+) -> Result<DescribeListenerCertificatesResponse, ApiError> {
     let id = name::listener(request.listener_arn.as_deref())?;
     let state = api.read().await?;
     let certificates = state.listener(&id)?.protocol.certificates();

@@ -25,7 +25,7 @@ use crate::api::{Api, operations, unless_gone};
 use crate::clock;
 use crate::convert::listener::load_balancer_to_proto;
 use crate::convert::{name, within};
-use crate::error::Refusal;
+use crate::error::ApiError;
 
 operations! {
     [aws(ElasticLoadBalancing), grpc(elb::elb_rpc)] {
@@ -48,7 +48,7 @@ operations! {
 pub(super) async fn create(
     api: &Api,
     request: CreateLoadBalancerRequest,
-) -> Result<CreateLoadBalancerResponse, Refusal> {
+) -> Result<CreateLoadBalancerResponse, ApiError> {
     let is_network = match request.r#type.as_deref() {
         None | Some("application") => false,
         Some("network") => true,
@@ -128,7 +128,7 @@ fn is_same_request(existing: &LoadBalancerSettings, wanted: &LoadBalancerSetting
 async fn set_addresses(
     api: &Api,
     request: SetLoadBalancerAddressesRequest,
-) -> Result<DescribeLoadBalancersResponse, Refusal> {
+) -> Result<DescribeLoadBalancersResponse, ApiError> {
     let name = name::load_balancer(request.load_balancer_arn.as_deref())?;
     within(request.addresses.len(), 100, "addresses")?;
     let parse = |text: &String| {
@@ -153,7 +153,7 @@ async fn set_addresses(
 pub(super) async fn describe(
     api: &Api,
     request: DescribeLoadBalancersRequest,
-) -> Result<DescribeLoadBalancersResponse, Refusal> {
+) -> Result<DescribeLoadBalancersResponse, ApiError> {
     within(
         request.load_balancer_arns.len() + request.names.len(),
         100,
@@ -175,7 +175,7 @@ pub(super) async fn describe(
 pub(super) async fn delete(
     api: &Api,
     request: DeleteLoadBalancerRequest,
-) -> Result<DeleteLoadBalancerResponse, Refusal> {
+) -> Result<DeleteLoadBalancerResponse, ApiError> {
     let name = name::load_balancer(request.load_balancer_arn.as_deref())?;
     let force = api.context.dialect.forces_deletes();
     let deleted = api.write(Command::DeleteLoadBalancer { name, force }).await;
@@ -188,7 +188,7 @@ async fn change(
     api: &Api,
     name: &LoadBalancerName,
     change: impl Fn(&ClusterState, &mut LoadBalancerSettings) -> Result<(), Rejection> + Sync,
-) -> Result<LoadBalancerSettings, Refusal> {
+) -> Result<LoadBalancerSettings, ApiError> {
     let state = api.change(|state| {
         let before = state.load_balancer(name)?.settings.clone();
         let mut settings = before.clone();

@@ -10,7 +10,7 @@ use serde_json::{Value, json};
 use super::target_group::not_found;
 use crate::api::Api;
 use crate::convert::name;
-use crate::error::Refusal;
+use crate::error::ApiError;
 use crate::webhook;
 
 type Addresses = BTreeSet<SocketAddr>;
@@ -22,11 +22,11 @@ pub(super) struct TargetsRequest {
     targets: Vec<roadstead_proto::elb::TargetDescription>,
 }
 
-pub(super) async fn register(api: &Api, request: TargetsRequest) -> Result<Value, Refusal> {
+pub(super) async fn register(api: &Api, request: TargetsRequest) -> Result<Value, ApiError> {
     change(api, &request, |registered, named| registered | named).await
 }
 
-pub(super) async fn deregister(api: &Api, request: TargetsRequest) -> Result<Value, Refusal> {
+pub(super) async fn deregister(api: &Api, request: TargetsRequest) -> Result<Value, ApiError> {
     change(api, &request, |registered, named| registered - named).await
 }
 
@@ -34,7 +34,7 @@ async fn change(
     api: &Api,
     request: &TargetsRequest,
     combine: fn(&Addresses, &Addresses) -> Addresses,
-) -> Result<Value, Refusal> {
+) -> Result<Value, ApiError> {
     let name = name::target_group(request.target_group_arn.as_deref())?;
     api.change(|state| {
         let before = &state

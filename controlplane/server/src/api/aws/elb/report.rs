@@ -11,8 +11,7 @@ use roadstead_proto::lb::NodeReport;
 use tokio::time::{Instant, sleep, timeout};
 
 use crate::api::Api;
-use crate::leader::Reigns;
-use crate::leader::forward;
+use crate::leader::{LeaderTerms, forward};
 use crate::raft::Node;
 
 /// Timeout for fetching reports from the leader. After it, the response omits them.
@@ -22,9 +21,9 @@ const PORT_OPEN_TIMEOUT: Duration = Duration::from_secs(1);
 const REPORT_POLL_INTERVAL: Duration = Duration::from_millis(20);
 
 /// Returns the latest load balancer reports, or none if the leader does not respond in time.
-pub(in crate::api) async fn newest(node: &Node, reigns: &Reigns) -> Vec<NodeReport> {
-    if let Ok(reign) = reigns.current() {
-        let reports = reign.presence.reports();
+pub(in crate::api) async fn newest(node: &Node, leader_terms: &LeaderTerms) -> Vec<NodeReport> {
+    if let Ok(leader_term) = leader_terms.current() {
+        let reports = leader_term.presence.reports();
         return reports.iter().map(|one| one.as_ref().clone()).collect();
     }
     let asked = async {
@@ -47,13 +46,13 @@ pub(super) async fn remote_health(
     if addresses.is_empty() {
         return Vec::new();
     }
-    let reports = newest(&api.node, &api.services.reigns).await;
+    let reports = newest(&api.node, &api.services.leader_terms).await;
     let described = addresses.iter().map(|address| {
         let id = address.to_string();
         let said = reports.iter().flat_map(|report| &report.targets);
         let said = said.filter(|one| one.target_group_arn == group && one.target_id == id);
         let worst = said.min_by_key(|one| one.state == "healthy");
-        let unwell = worst.filter(|one| !one.reason.is_empty());
+        let unhealthy = worst.filter(|one| !one.reason.is_empty());
         TargetHealthDescription {
             target: Some(TargetDescription {
                 id: Some(address.ip().to_string()),
@@ -62,8 +61,8 @@ pub(super) async fn remote_health(
             }),
             target_health: Some(TargetHealth {
                 state: Some(worst.map_or("unavailable", |one| &one.state).to_owned()),
-                reason: unwell.map(|one| one.reason.clone()),
-                description: unwell.map(|one| one.description.clone()),
+                reason: unhealthy.map(|one| one.reason.clone()),
+                description: unhealthy.map(|one| one.description.clone()),
             }),
             ..TargetHealthDescription::default()
         }
@@ -74,7 +73,7 @@ pub(super) async fn remote_health(
 /// Waits until the load balancers have applied routing table `revision`, and returns the first error opening `port`.
 /// Ignores nodes that already reported such an error in `before`, because it concerns an older listener.
 pub(super) async fn refusal(
-    (node, reigns): (&Node, &Reigns),
+    (node, leader_terms): (&Node, &LeaderTerms),
     port: u16,
     revision: u64,
     before: &[NodeReport],
@@ -88,7 +87,7 @@ pub(super) async fn refusal(
     let before: BTreeSet<&str> = before.map(|report| &*report.node_id).collect();
     let until = Instant::now() + PORT_OPEN_TIMEOUT;
     while Instant::now() < until {
-        let reports = newest(node, reigns).await;
+        let reports = newest(node, leader_terms).await;
         let mut news = reports
             .iter()
             .filter(|report| !before.contains(&*report.node_id));

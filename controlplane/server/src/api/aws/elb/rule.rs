@@ -11,15 +11,14 @@ use roadstead_proto::elb::{
 
 use super::action;
 use crate::api::Api;
-use crate::convert::within;
-use crate::convert::{listener as convert, name, transform};
-use crate::error::Refusal;
+use crate::convert::{listener as convert, name, transform, within};
+use crate::error::ApiError;
 use crate::id;
 
 pub(super) async fn create(
     api: &Api,
     request: CreateRuleRequest,
-) -> Result<CreateRuleResponse, Refusal> {
+) -> Result<CreateRuleResponse, ApiError> {
     let listener = name::listener(request.listener_arn.as_deref())?;
     let action = action::read(api, &listener.load_balancer, &request.actions, None).await?;
     let rule = convert::rule_from_request(&request, action)?;
@@ -38,7 +37,7 @@ pub(super) async fn create(
 pub(super) async fn describe(
     api: &Api,
     request: DescribeRulesRequest,
-) -> Result<DescribeRulesResponse, Refusal> {
+) -> Result<DescribeRulesResponse, ApiError> {
     let state = api.read().await?;
     let weights = Weights::of(&state);
     if !request.rule_arns.is_empty() {
@@ -56,7 +55,7 @@ pub(super) async fn describe(
             });
             found.ok_or_else(|| {
                 let text = format!("Rule '{id}' not found");
-                Refusal::from(Rejection::new(Exception::RuleNotFound, text))
+                ApiError::from(Rejection::new(Exception::RuleNotFound, text))
             })
         };
         let rules = request.rule_arns.iter().map(one);
@@ -77,7 +76,7 @@ pub(super) async fn describe(
 pub(super) async fn modify(
     api: &Api,
     request: ModifyRuleRequest,
-) -> Result<ModifyRuleResponse, Refusal> {
+) -> Result<ModifyRuleResponse, ApiError> {
     let (listener, id) = name::rule(request.rule_arn.as_deref())?;
     let conditions = match request.conditions.as_slice() {
         [] => None,
@@ -126,7 +125,7 @@ pub(super) async fn modify(
 pub(super) async fn set_priorities(
     api: &Api,
     request: SetRulePrioritiesRequest,
-) -> Result<SetRulePrioritiesResponse, Refusal> {
+) -> Result<SetRulePrioritiesResponse, ApiError> {
     within(request.rule_priorities.len(), 100, "rulePriorities")?;
     let mut priorities = Vec::with_capacity(request.rule_priorities.len());
     for pair in &request.rule_priorities {
@@ -150,7 +149,7 @@ fn described(
     state: &ClusterState,
     listener: &ListenerRef,
     ids: &[RuleId],
-) -> Result<Vec<Rule>, Refusal> {
+) -> Result<Vec<Rule>, ApiError> {
     let listener = state.listener(listener)?;
     let arns = state.arns();
     let rules = listener.rules.iter().filter(|(id, _)| ids.contains(id));
@@ -161,7 +160,7 @@ fn described(
 pub(super) async fn delete(
     api: &Api,
     request: DeleteRuleRequest,
-) -> Result<DeleteRuleResponse, Refusal> {
+) -> Result<DeleteRuleResponse, ApiError> {
     let (listener, id) = name::rule(request.rule_arn.as_deref())?;
     let command = Command::DeleteRule {
         listener,

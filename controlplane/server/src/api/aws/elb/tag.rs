@@ -8,7 +8,7 @@ use crate::api::Api;
 use crate::api::aws::Nothing;
 use crate::convert::tag::{self, Tag, pairs};
 use crate::convert::{name, within};
-use crate::error::Refusal;
+use crate::error::ApiError;
 
 #[derive(Debug, Default, Deserialize)]
 #[serde(rename_all = "PascalCase", default)]
@@ -32,7 +32,7 @@ pub(super) struct DescribeTagsResponse {
 pub(super) async fn describe(
     api: &Api,
     request: DescribeTagsRequest,
-) -> Result<DescribeTagsResponse, Refusal> {
+) -> Result<DescribeTagsResponse, ApiError> {
     within(request.resource_arns.len(), 20, "ResourceArns")?;
     let state = api.read().await?;
     let one = |arn: String| {
@@ -54,7 +54,7 @@ pub(super) struct AddTagsRequest {
     tags: Vec<Tag>,
 }
 
-pub(super) async fn add(api: &Api, request: AddTagsRequest) -> Result<Nothing, Refusal> {
+pub(super) async fn add(api: &Api, request: AddTagsRequest) -> Result<Nothing, ApiError> {
     change(api, &request.resource_arns, &pairs(request.tags), &[]).await
 }
 
@@ -65,7 +65,7 @@ pub(super) struct RemoveTagsRequest {
     tag_keys: Vec<String>,
 }
 
-pub(super) async fn remove(api: &Api, request: RemoveTagsRequest) -> Result<Nothing, Refusal> {
+pub(super) async fn remove(api: &Api, request: RemoveTagsRequest) -> Result<Nothing, ApiError> {
     change(api, &request.resource_arns, &[], &request.tag_keys).await
 }
 
@@ -74,7 +74,7 @@ async fn change(
     arns: &[String],
     added: &[(String, String)],
     removed: &[String],
-) -> Result<Nothing, Refusal> {
+) -> Result<Nothing, ApiError> {
     within(arns.len(), 20, "ResourceArns")?;
     let command = |arn: &String| {
         Ok(Command::Tag {

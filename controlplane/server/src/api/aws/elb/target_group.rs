@@ -17,12 +17,12 @@ use roadstead_proto::elb::{
 use crate::api::aws::elb::{report, tags};
 use crate::api::{Api, unless_gone};
 use crate::convert::{name, target_group as convert, within};
-use crate::error::Refusal;
+use crate::error::ApiError;
 
 pub(super) async fn create(
     api: &Api,
     request: CreateTargetGroupRequest,
-) -> Result<CreateTargetGroupResponse, Refusal> {
+) -> Result<CreateTargetGroupResponse, ApiError> {
     let name = TargetGroupName::new(request.name.unwrap_or_default());
     let settings = ModifyTargetGroupRequest {
         target_group_arn: None,
@@ -78,7 +78,7 @@ fn port(given: Option<i32>) -> Result<Option<u16>, Rejection> {
 pub(super) async fn modify(
     api: &Api,
     request: ModifyTargetGroupRequest,
-) -> Result<ModifyTargetGroupResponse, Refusal> {
+) -> Result<ModifyTargetGroupResponse, ApiError> {
     Ok(ModifyTargetGroupResponse {
         target_groups: told(api, changed(api, &request).await?),
     })
@@ -87,7 +87,7 @@ pub(super) async fn modify(
 async fn changed(
     api: &Api,
     request: &ModifyTargetGroupRequest,
-) -> Result<Vec<elb::TargetGroup>, Refusal> {
+) -> Result<Vec<elb::TargetGroup>, ApiError> {
     let name = name::target_group(request.target_group_arn.as_deref())?;
     let decide = |state: &ClusterState| {
         let group = state.target_groups.get(&name);
@@ -119,7 +119,7 @@ fn told(api: &Api, mut groups: Vec<elb::TargetGroup>) -> Vec<elb::TargetGroup> {
 pub(super) async fn modify_attributes(
     api: &Api,
     request: ModifyTargetGroupAttributesRequest,
-) -> Result<ModifyTargetGroupAttributesResponse, Refusal> {
+) -> Result<ModifyTargetGroupAttributesResponse, ApiError> {
     let change = ModifyTargetGroupRequest {
         target_group_arn: request.target_group_arn,
         attributes: request.attributes,
@@ -134,7 +134,7 @@ pub(super) async fn modify_attributes(
 pub(super) async fn describe_attributes(
     api: &Api,
     request: DescribeTargetGroupAttributesRequest,
-) -> Result<DescribeTargetGroupAttributesResponse, Refusal> {
+) -> Result<DescribeTargetGroupAttributesResponse, ApiError> {
     let name = name::target_group(request.target_group_arn.as_deref())?;
     let state = api.read().await?;
     let groups = described(&state, &[name])?.into_iter();
@@ -146,7 +146,7 @@ pub(super) async fn describe_attributes(
 pub(super) async fn describe(
     api: &Api,
     request: DescribeTargetGroupsRequest,
-) -> Result<DescribeTargetGroupsResponse, Refusal> {
+) -> Result<DescribeTargetGroupsResponse, ApiError> {
     within(
         request.target_group_arns.len() + request.names.len(),
         100,
@@ -178,7 +178,7 @@ pub(super) async fn describe(
 pub(super) async fn delete(
     api: &Api,
     request: DeleteTargetGroupRequest,
-) -> Result<DeleteTargetGroupResponse, Refusal> {
+) -> Result<DeleteTargetGroupResponse, ApiError> {
     let name = name::target_group(request.target_group_arn.as_deref())?;
     let deleted = api.write(Command::DeleteTargetGroup { name }).await;
     unless_gone(api, deleted, Exception::TargetGroupNotFound)?;
@@ -188,7 +188,7 @@ pub(super) async fn delete(
 pub(super) async fn health(
     api: &Api,
     request: DescribeTargetHealthRequest,
-) -> Result<DescribeTargetHealthResponse, Refusal> {
+) -> Result<DescribeTargetHealthResponse, ApiError> {
     let name = name::target_group(request.target_group_arn.as_deref())?;
     let state = api.read().await?;
     let group = state

@@ -19,7 +19,7 @@ pub(super) async fn check(
     if !TlsPolicy::from_request(name, protocol)?.is_some_and(TlsPolicy::is_strict) {
         return Ok(());
     }
-    let reports = report::newest(&api.node, &api.services.reigns).await;
+    let reports = report::newest(&api.node, &api.services.leader_terms).await;
     if api.node.has_member_before_format(13)
         || reports.iter().any(|report| !report.enforces_tls_policies)
     {

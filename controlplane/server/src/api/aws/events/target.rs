@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 use super::{change, check_bus, check_name, find, not_found, page, timed_task};
 use crate::api::Api;
 use crate::convert::within;
-use crate::error::Refusal;
+use crate::error::ApiError;
 use crate::launch::target::{Kind, kind};
 
 /// EventBridge's limits.
@@ -24,7 +24,7 @@ pub(super) struct PutTargetsRequest {
     targets: Vec<Target>,
 }
 
-pub(super) async fn put(api: &Api, request: PutTargetsRequest) -> Result<Value, Refusal> {
+pub(super) async fn put(api: &Api, request: PutTargetsRequest) -> Result<Value, ApiError> {
     within(request.targets.len(), MAX_TARGETS, "Targets")?;
     request
         .targets
@@ -43,7 +43,7 @@ pub(super) async fn put(api: &Api, request: PutTargetsRequest) -> Result<Value, 
     Ok(json!({"FailedEntryCount": 0, "FailedEntries": []}))
 }
 
-fn check(api: &Api, rule: &str, target: &Target) -> Result<(), Refusal> {
+fn check(api: &Api, rule: &str, target: &Target) -> Result<(), ApiError> {
     check_name(&target.id, "A target's Id")?;
     let template = target
         .input_transformer
@@ -79,7 +79,7 @@ pub(super) struct RemoveTargetsRequest {
     _force: bool,
 }
 
-pub(super) async fn remove(api: &Api, request: RemoveTargetsRequest) -> Result<Value, Refusal> {
+pub(super) async fn remove(api: &Api, request: RemoveTargetsRequest) -> Result<Value, ApiError> {
     change(api, &request.rule, &request.event_bus_name, &|_, known| {
         let mut rule = known.ok_or_else(|| not_found(&request.rule))?;
         rule.targets
@@ -99,7 +99,7 @@ pub(super) struct ListTargetsByRuleRequest {
     limit: Option<i32>,
 }
 
-pub(super) async fn list(api: &Api, request: ListTargetsByRuleRequest) -> Result<Value, Refusal> {
+pub(super) async fn list(api: &Api, request: ListTargetsByRuleRequest) -> Result<Value, ApiError> {
     check_bus(&request.event_bus_name)?;
     let targets = find(&*api.read().await?, &request.rule)?.targets;
     page(

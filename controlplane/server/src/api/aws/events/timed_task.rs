@@ -1,7 +1,6 @@
 //! Keeps a schedule for each task that a rule or a Scheduler schedule runs, so that `ctl schedule` and the problem list cover it.
 
-use roadstead_core::state::author::Author;
-use roadstead_core::state::author::Automation;
+use roadstead_core::state::author::{Author, Automation};
 use roadstead_core::state::document::event_rule::Target;
 use roadstead_core::state::schedule::{STARTED_BY, Schedule, ScheduleId};
 use roadstead_core::{ClusterState, Command, Exception, Rejection, Timestamp};
@@ -9,7 +8,7 @@ use serde_json::{Value, json};
 
 use crate::api::Api;
 use crate::convert::name;
-use crate::error::Refusal;
+use crate::error::ApiError;
 use crate::launch::scheduled;
 use crate::launch::target::{Kind, kind, run_task};
 use crate::store::MAX_UPDATE_ATTEMPTS;
@@ -97,7 +96,7 @@ impl TimedTask<'_> {
 }
 
 /// Checks that the caller may run a target's task, and that `RunTask` would accept it.
-pub(in crate::api) fn authorize(api: &Api, rule: &str, target: &Target) -> Result<(), Refusal> {
+pub(in crate::api) fn authorize(api: &Api, rule: &str, target: &Target) -> Result<(), ApiError> {
     let request = run_task(target, &Value::Null, rule)?;
     api.require("ecs:RunTask", &json!(request))?;
     Ok(scheduled::write(&api.newest(), &request).map(drop)?)
@@ -122,14 +121,14 @@ pub(in crate::api) fn commands(
         .collect()
 }
 
-type Decide<'a> = &'a (dyn Fn(&ClusterState) -> Result<Vec<Command>, Refusal> + Sync);
+type Decide<'a> = &'a (dyn Fn(&ClusterState) -> Result<Vec<Command>, ApiError> + Sync);
 
 /// Writes a document with its schedules, and decides again if another write came first.
-pub(in crate::api) async fn write(api: &Api, decide: Decide<'_>) -> Result<(), Refusal> {
+pub(in crate::api) async fn write(api: &Api, decide: Decide<'_>) -> Result<(), ApiError> {
     let mut attempts = 1..MAX_UPDATE_ATTEMPTS;
     loop {
         match api.write_all(decide(&*api.read().await?)?).await {
-            Err(Refusal::Rejected(rejection))
+            Err(ApiError::Rejected(rejection))
                 if rejection.exception == Exception::Stale && attempts.next().is_some() => {}
             written => return written.map(drop),
         }

@@ -11,7 +11,7 @@ use serde::Deserialize;
 
 use crate::api::Api;
 pub(super) use crate::convert::date;
-use crate::error::Refusal;
+use crate::error::ApiError;
 use crate::{clock, id, sealing};
 
 const ACTIVE: &str = "Active";
@@ -22,7 +22,7 @@ const MAX_ON_A_PAGE: usize = 1000;
 pub(super) async fn create(
     api: &Api,
     request: CreateAccessKeyRequest,
-) -> Result<CreateAccessKeyResponse, Refusal> {
+) -> Result<CreateAccessKeyResponse, ApiError> {
     let user = match meant(api, request.user_name)? {
         Some(user) => user,
         None => api.context.caller.name().to_owned(),
@@ -53,7 +53,7 @@ pub(super) async fn create(
 pub(super) async fn list(
     api: &Api,
     request: ListAccessKeysRequest,
-) -> Result<ListAccessKeysResponse, Refusal> {
+) -> Result<ListAccessKeysResponse, ApiError> {
     let most = match request.max_items {
         None => DEFAULT_PAGE,
         Some(most) => usize::try_from(most)
@@ -90,7 +90,7 @@ pub(super) async fn list(
 pub(super) async fn delete(
     api: &Api,
     request: DeleteAccessKeyRequest,
-) -> Result<DeleteAccessKeyResponse, Refusal> {
+) -> Result<DeleteAccessKeyResponse, ApiError> {
     let id = own_key(api, request.access_key_id, request.user_name).await?;
     api.write(Command::DeleteAccessKey { id }).await?;
     Ok(DeleteAccessKeyResponse {})
@@ -107,7 +107,7 @@ pub(super) struct UpdateAccessKeyRequest {
 pub(super) async fn update(
     api: &Api,
     request: UpdateAccessKeyRequest,
-) -> Result<DeleteAccessKeyResponse, Refusal> {
+) -> Result<DeleteAccessKeyResponse, ApiError> {
     let inactive = match request.status.as_deref() {
         Some(ACTIVE) => false,
         Some(INACTIVE) => true,
@@ -124,7 +124,7 @@ async fn own_key(
     api: &Api,
     id: Option<String>,
     user: Option<String>,
-) -> Result<AccessKeyId, Refusal> {
+) -> Result<AccessKeyId, ApiError> {
     let id = given(id).ok_or_else(|| Rejection::validation("AccessKeyId is required."))?;
     let id = AccessKeyId::new(id);
     if let Some(user) = meant(api, user)? {

@@ -10,7 +10,7 @@ use serde_json::{Value, json};
 use super::{managed_policy, role, user};
 use crate::api::Api;
 use crate::api::aws::Nothing;
-use crate::error::Refusal;
+use crate::error::ApiError;
 
 #[derive(Debug, Default, Deserialize)]
 #[serde(rename_all = "PascalCase", default)]
@@ -29,7 +29,7 @@ pub(super) struct UserBoundaryRequest {
 pub(super) async fn put_for_role(
     api: &Api,
     request: RoleBoundaryRequest,
-) -> Result<Nothing, Refusal> {
+) -> Result<Nothing, ApiError> {
     let boundary = checked(api, Some(request.permissions_boundary)).await?;
     role::changed(
         api,
@@ -42,7 +42,7 @@ pub(super) async fn put_for_role(
 pub(super) async fn delete_for_role(
     api: &Api,
     request: role::GetRoleRequest,
-) -> Result<Nothing, Refusal> {
+) -> Result<Nothing, ApiError> {
     role::changed(
         api,
         request.role_name,
@@ -54,7 +54,7 @@ pub(super) async fn delete_for_role(
 pub(super) async fn put_for_user(
     api: &Api,
     request: UserBoundaryRequest,
-) -> Result<Nothing, Refusal> {
+) -> Result<Nothing, ApiError> {
     set_for_user(
         api,
         request.user_name,
@@ -66,7 +66,7 @@ pub(super) async fn put_for_user(
 pub(super) async fn delete_for_user(
     api: &Api,
     request: user::GetUserRequest,
-) -> Result<Nothing, Refusal> {
+) -> Result<Nothing, ApiError> {
     set_for_user(api, request.user_name, None).await
 }
 
@@ -74,7 +74,7 @@ async fn set_for_user(
     api: &Api,
     name: Option<String>,
     boundary: Option<String>,
-) -> Result<Nothing, Refusal> {
+) -> Result<Nothing, ApiError> {
     user::change(api, name.as_deref(), |user| {
         user.permissions_boundary.clone_from(&boundary);
         Ok(())
@@ -85,7 +85,7 @@ async fn set_for_user(
 pub(super) async fn checked(
     api: &Api,
     boundary: Option<String>,
-) -> Result<Option<String>, Refusal> {
+) -> Result<Option<String>, ApiError> {
     if let Some(arn) = &boundary {
         managed_policy::check_policy_exists(&*api.read().await?, arn)?;
     }

@@ -13,7 +13,7 @@ use crate::api::{Api, operations};
 use crate::clock;
 use crate::convert::tag::{self, Tag, pairs};
 use crate::convert::{date, given};
-use crate::error::Refusal;
+use crate::error::ApiError;
 use crate::issuer::{self, Claims, TokenError};
 use crate::store::document;
 
@@ -46,8 +46,8 @@ pub(in crate::api) async fn identify(
     api: &Api,
     state: &ClusterState,
     token: &str,
-) -> Result<Identity, Refusal> {
-    let invalid = |text: &str| Refusal::from(Fault::new("InvalidIdentityToken", text));
+) -> Result<Identity, ApiError> {
+    let invalid = |text: &str| ApiError::from(Fault::new("InvalidIdentityToken", text));
     let issuer =
         issuer::claimed(token).ok_or_else(|| invalid("The token is not a JSON Web Token"))?;
     let url = issuer.trim_start_matches("https://");
@@ -60,10 +60,10 @@ pub(in crate::api) async fn identify(
     let claims = api.services.issuers.verify(&provider.url, token).await;
     let claims: Claims = claims.map_err(|error| match error {
         TokenError::Expired => {
-            Refusal::from(Fault::new("ExpiredTokenException", error.to_string()))
+            ApiError::from(Fault::new("ExpiredTokenException", error.to_string()))
         }
         TokenError::Unreachable(_) => {
-            Refusal::from(Fault::new("IDPCommunicationError", error.to_string()))
+            ApiError::from(Fault::new("IDPCommunicationError", error.to_string()))
         }
         TokenError::Invalid(_) => invalid(&error.to_string()),
     })?;
@@ -92,7 +92,7 @@ fn of_arn(arn: Option<&str>) -> Result<&str, Rejection> {
         .map_or(arn, |(_, url)| url))
 }
 
-fn unknown(url: &str) -> Refusal {
+fn unknown(url: &str) -> ApiError {
     let text = format!("OpenIDConnect Provider not found for {url}");
     Rejection::new(Exception::NoSuchEntity, text).into()
 }
@@ -119,7 +119,7 @@ struct CreateOpenIDConnectProviderResponse {
 async fn create(
     api: &Api,
     request: CreateOpenIDConnectProviderRequest,
-) -> Result<CreateOpenIDConnectProviderResponse, Refusal> {
+) -> Result<CreateOpenIDConnectProviderResponse, ApiError> {
     let given = given(request.url.as_deref(), "Url")?;
     let url = given
         .strip_prefix("https://")
@@ -178,7 +178,7 @@ struct GetOpenIDConnectProviderResponse {
 async fn get(
     api: &Api,
     request: GetOpenIDConnectProviderRequest,
-) -> Result<GetOpenIDConnectProviderResponse, Refusal> {
+) -> Result<GetOpenIDConnectProviderResponse, ApiError> {
     let url = of_arn(request.arn.as_deref())?;
     let provider = document::find::<Provider>(&*api.read().await?, url)?;
     let provider = provider.ok_or_else(|| unknown(url))?;
@@ -210,7 +210,7 @@ struct ListOpenIDConnectProvidersResponse {
 async fn list(
     api: &Api,
     _request: ListOpenIDConnectProvidersRequest,
-) -> Result<ListOpenIDConnectProvidersResponse, Refusal> {
+) -> Result<ListOpenIDConnectProvidersResponse, ApiError> {
     let state = api.read().await?;
     let urls = state.documents_of(DocumentKind::IdentityProvider);
     let entry = |(url, _): (&str, &str)| Entry {
@@ -225,7 +225,7 @@ async fn change(
     api: &Api,
     arn: Option<&str>,
     change: impl Fn(&mut Provider) + Sync,
-) -> Result<Nothing, Refusal> {
+) -> Result<Nothing, ApiError> {
     let url = of_arn(arn)?;
     let changed = document::change(api, url, |_, known: Option<Provider>| {
         let mut provider = known.ok_or_else(|| unknown(url))?;
@@ -247,7 +247,7 @@ struct UpdateOpenIDConnectProviderThumbprintRequest {
 async fn update_thumbprint(
     api: &Api,
     request: UpdateOpenIDConnectProviderThumbprintRequest,
-) -> Result<Nothing, Refusal> {
+) -> Result<Nothing, ApiError> {
     let thumbprints = request.thumbprint_list;
     change(api, request.arn.as_deref(), |provider| {
         provider.thumbprints.clone_from(&thumbprints);
@@ -269,7 +269,7 @@ type RemoveClientIDFromOpenIDConnectProviderRequest = AddClientIDToOpenIDConnect
 async fn add_client(
     api: &Api,
     request: AddClientIDToOpenIDConnectProviderRequest,
-) -> Result<Nothing, Refusal> {
+) -> Result<Nothing, ApiError> {
     let client = given(request.client_id.as_deref(), "ClientID")?;
     change(api, request.arn.as_deref(), |provider| {
         if !provider.clients.iter().any(|one| one == client) {
@@ -282,7 +282,7 @@ async fn add_client(
 async fn remove_client(
     api: &Api,
     request: RemoveClientIDFromOpenIDConnectProviderRequest,
-) -> Result<Nothing, Refusal> {
+) -> Result<Nothing, ApiError> {
     let client = given(request.client_id.as_deref(), "ClientID")?;
     change(api, request.arn.as_deref(), |provider| {
         provider.clients.retain(|one| one != client);
@@ -295,7 +295,7 @@ type DeleteOpenIDConnectProviderRequest = GetOpenIDConnectProviderRequest;
 async fn delete(
     api: &Api,
     request: DeleteOpenIDConnectProviderRequest,
-) -> Result<Nothing, Refusal> {
+) -> Result<Nothing, ApiError> {
     let url = of_arn(request.arn.as_deref())?;
     let deleted = document::change::<Provider>(api, url, |_, _| Ok(None));
     deleted.await.map(|_| Nothing {})
@@ -309,7 +309,10 @@ struct TagOpenIDConnectProviderRequest {
     tags: Vec<Tag>,
 }
 
-async fn add_tags(api: &Api, request: TagOpenIDConnectProviderRequest) -> Result<Nothing, Refusal> {
+async fn add_tags(
+    api: &Api,
+    request: TagOpenIDConnectProviderRequest,
+) -> Result<Nothing, ApiError> {
     let added = pairs(request.tags);
     change(api, request.arn.as_deref(), |provider| {
         tag::change(&mut provider.tags, added.clone(), &[]);
@@ -328,7 +331,7 @@ struct UntagOpenIDConnectProviderRequest {
 async fn remove_tags(
     api: &Api,
     request: UntagOpenIDConnectProviderRequest,
-) -> Result<Nothing, Refusal> {
+) -> Result<Nothing, ApiError> {
     change(api, request.arn.as_deref(), |provider| {
         tag::change(&mut provider.tags, Vec::new(), &request.tag_keys);
     })

@@ -12,7 +12,7 @@ use crate::clock;
 use crate::convert::date;
 use crate::convert::dns::require;
 use crate::convert::tag::{self, Tag};
-use crate::error::{Refusal, fault};
+use crate::error::{ApiError, fault};
 use crate::store::document;
 
 operations! {
@@ -38,7 +38,7 @@ pub(super) struct ProfileRequest {
     tag_keys: Vec<String>,
 }
 
-async fn create(api: &Api, request: ProfileRequest) -> Result<Value, Refusal> {
+async fn create(api: &Api, request: ProfileRequest) -> Result<Value, ApiError> {
     let profile = InstanceProfile {
         name: request.instance_profile_name,
         path: request.path.unwrap_or_else(|| "/".to_owned()),
@@ -66,12 +66,12 @@ async fn create(api: &Api, request: ProfileRequest) -> Result<Value, Refusal> {
     Ok(json!({"InstanceProfile": describe(&state, &profile)}))
 }
 
-async fn get(api: &Api, request: ProfileRequest) -> Result<Value, Refusal> {
+async fn get(api: &Api, request: ProfileRequest) -> Result<Value, ApiError> {
     let state = api.read().await?;
     Ok(json!({"InstanceProfile": describe(&state, &find(&state, &request.instance_profile_name)?)}))
 }
 
-pub(super) async fn list_for_role(api: &Api, request: ProfileRequest) -> Result<Value, Refusal> {
+pub(super) async fn list_for_role(api: &Api, request: ProfileRequest) -> Result<Value, ApiError> {
     let state = api.read().await?;
     let role = state.role(&RoleName::new(request.role_name))?;
     let mut profiles = document::readable::<InstanceProfile>(&state);
@@ -81,7 +81,7 @@ pub(super) async fn list_for_role(api: &Api, request: ProfileRequest) -> Result<
     )
 }
 
-async fn add_role(api: &Api, request: ProfileRequest) -> Result<Value, Refusal> {
+async fn add_role(api: &Api, request: ProfileRequest) -> Result<Value, ApiError> {
     let role = api
         .read()
         .await?
@@ -102,7 +102,7 @@ async fn add_role(api: &Api, request: ProfileRequest) -> Result<Value, Refusal> 
     .await
 }
 
-async fn remove_role(api: &Api, request: ProfileRequest) -> Result<Value, Refusal> {
+async fn remove_role(api: &Api, request: ProfileRequest) -> Result<Value, ApiError> {
     change(api, &request, &|profile| {
         let removed = profile
             .role
@@ -117,7 +117,7 @@ async fn remove_role(api: &Api, request: ProfileRequest) -> Result<Value, Refusa
     .await
 }
 
-async fn add_tags(api: &Api, request: ProfileRequest) -> Result<Value, Refusal> {
+async fn add_tags(api: &Api, request: ProfileRequest) -> Result<Value, ApiError> {
     change(api, &request, &|profile| {
         tag::change(&mut profile.tags, tag::pairs(request.tags.clone()), &[]);
         Ok(())
@@ -125,7 +125,7 @@ async fn add_tags(api: &Api, request: ProfileRequest) -> Result<Value, Refusal> 
     .await
 }
 
-async fn remove_tags(api: &Api, request: ProfileRequest) -> Result<Value, Refusal> {
+async fn remove_tags(api: &Api, request: ProfileRequest) -> Result<Value, ApiError> {
     change(api, &request, &|profile| {
         tag::change(&mut profile.tags, Vec::new(), &request.tag_keys);
         Ok(())
@@ -133,7 +133,7 @@ async fn remove_tags(api: &Api, request: ProfileRequest) -> Result<Value, Refusa
     .await
 }
 
-async fn delete(api: &Api, request: ProfileRequest) -> Result<Value, Refusal> {
+async fn delete(api: &Api, request: ProfileRequest) -> Result<Value, ApiError> {
     let name = &request.instance_profile_name;
     document::change::<InstanceProfile>(api, name, |state, _| find(state, name).map(|_| None))
         .await?;
@@ -143,8 +143,8 @@ async fn delete(api: &Api, request: ProfileRequest) -> Result<Value, Refusal> {
 async fn change(
     api: &Api,
     request: &ProfileRequest,
-    change: &(dyn Fn(&mut InstanceProfile) -> Result<(), Refusal> + Sync),
-) -> Result<Value, Refusal> {
+    change: &(dyn Fn(&mut InstanceProfile) -> Result<(), ApiError> + Sync),
+) -> Result<Value, ApiError> {
     let name = &request.instance_profile_name;
     document::change(api, name, |state, _| {
         let mut profile = find(state, name)?;
@@ -155,7 +155,7 @@ async fn change(
     Ok(json!({}))
 }
 
-fn find(state: &ClusterState, name: &str) -> Result<InstanceProfile, Refusal> {
+fn find(state: &ClusterState, name: &str) -> Result<InstanceProfile, ApiError> {
     document::find(state, name)?.ok_or_else(|| {
         fault(
             "NoSuchEntity",

@@ -16,7 +16,7 @@ use crate::api::aws::Nothing;
 use crate::api::{Api, operations};
 use crate::convert::tag::{self, Tag, pairs};
 use crate::convert::{date, given};
-use crate::error::Refusal;
+use crate::error::ApiError;
 use crate::store::document;
 use crate::{clock, id};
 
@@ -39,7 +39,7 @@ operations! {
 const MAX_MANAGED_POLICY_LEN: usize = 6_144;
 
 /// Rejects an unknown policy ARN.
-pub(in crate::api) fn check_policy_exists(state: &ClusterState, arn: &str) -> Result<(), Refusal> {
+pub(in crate::api) fn check_policy_exists(state: &ClusterState, arn: &str) -> Result<(), ApiError> {
     let of_aws = arn.strip_prefix(of_aws::PREFIX);
     let meant = of_aws.and_then(of_aws::meant);
     if meant.is_none() && policies::managed_policy(state, arn).is_some() {
@@ -111,7 +111,7 @@ struct ListEntitiesForPolicyRequest {
 async fn list_entities(
     api: &Api,
     request: ListEntitiesForPolicyRequest,
-) -> Result<serde_json::Value, Refusal> {
+) -> Result<serde_json::Value, ApiError> {
     let (state, arn) = (api.read().await?, &request.policy_arn);
     check_policy_exists(&state, arn)?;
     let includes = |kind: &str| {
@@ -178,13 +178,13 @@ fn describe_aws_managed(state: &ClusterState, arn: &str) -> PolicyDescription {
     }
 }
 
-fn unknown(arn: &str) -> Refusal {
+fn unknown(arn: &str) -> ApiError {
     let text = format!("Policy {arn} was not found.");
     Rejection::new(Exception::NoSuchEntity, text).into()
 }
 
 /// Finds a policy by its full ARN, because the request was authorized against that ARN.
-fn found(state: &ClusterState, arn: &str) -> Result<ManagedPolicy, Refusal> {
+fn found(state: &ClusterState, arn: &str) -> Result<ManagedPolicy, ApiError> {
     let policy: Option<ManagedPolicy> = document::find(state, short(arn))?;
     let policy = policy.filter(|policy| arn_of(state, policy) == arn);
     policy.ok_or_else(|| unknown(arn))
@@ -194,7 +194,7 @@ async fn change(
     api: &Api,
     arn: &str,
     change: impl Fn(&mut ManagedPolicy) + Sync,
-) -> Result<ManagedPolicy, Refusal> {
+) -> Result<ManagedPolicy, ApiError> {
     if arn.starts_with(of_aws::PREFIX) {
         let text = format!("Policy {arn} is managed by AWS and cannot be changed.");
         return Err(Rejection::validation(text).into());
@@ -228,7 +228,7 @@ fn checked(text: Option<String>) -> Result<String, Rejection> {
     Ok(text)
 }
 
-async fn create(api: &Api, request: CreatePolicyRequest) -> Result<OnePolicy, Refusal> {
+async fn create(api: &Api, request: CreatePolicyRequest) -> Result<OnePolicy, ApiError> {
     let name = given(request.policy_name.as_deref(), "PolicyName")?;
     let letter = |byte: u8| byte.is_ascii_alphanumeric() || b"_+=,.@-".contains(&byte);
     if name.len() > 128 || !name.bytes().all(letter) {
@@ -265,7 +265,7 @@ struct GetPolicyRequest {
     policy_arn: Option<String>,
 }
 
-async fn get(api: &Api, request: GetPolicyRequest) -> Result<OnePolicy, Refusal> {
+async fn get(api: &Api, request: GetPolicyRequest) -> Result<OnePolicy, ApiError> {
     let arn = given(request.policy_arn.as_deref(), "PolicyArn")?;
     let state = api.read().await?;
     let policy = if arn.starts_with(of_aws::PREFIX) {
@@ -297,7 +297,7 @@ struct ListPoliciesResponse {
     is_truncated: bool,
 }
 
-async fn list(api: &Api, request: ListPoliciesRequest) -> Result<ListPoliciesResponse, Refusal> {
+async fn list(api: &Api, request: ListPoliciesRequest) -> Result<ListPoliciesResponse, ApiError> {
     let state = api.read().await?;
     let scope = request.scope.unwrap_or_else(|| "All".to_owned());
     let mut policies: Vec<PolicyDescription> = document::readable(&state)
@@ -323,7 +323,7 @@ async fn list(api: &Api, request: ListPoliciesRequest) -> Result<ListPoliciesRes
 
 type DeletePolicyRequest = GetPolicyRequest;
 
-async fn delete(api: &Api, request: DeletePolicyRequest) -> Result<Nothing, Refusal> {
+async fn delete(api: &Api, request: DeletePolicyRequest) -> Result<Nothing, ApiError> {
     let arn = given(request.policy_arn.as_deref(), "PolicyArn")?;
     let deleted = document::change(api, short(arn), |state, known: Option<ManagedPolicy>| {
         let own = arn_of(state, &known.ok_or_else(|| unknown(arn))?);
@@ -351,7 +351,7 @@ struct TagPolicyRequest {
     tags: Vec<Tag>,
 }
 
-async fn add_tags(api: &Api, request: TagPolicyRequest) -> Result<Nothing, Refusal> {
+async fn add_tags(api: &Api, request: TagPolicyRequest) -> Result<Nothing, ApiError> {
     let arn = given(request.policy_arn.as_deref(), "PolicyArn")?;
     let added = pairs(request.tags);
     let changed = change(api, arn, |policy| {
@@ -367,7 +367,7 @@ struct UntagPolicyRequest {
     tag_keys: Vec<String>,
 }
 
-async fn remove_tags(api: &Api, request: UntagPolicyRequest) -> Result<Nothing, Refusal> {
+async fn remove_tags(api: &Api, request: UntagPolicyRequest) -> Result<Nothing, ApiError> {
     let arn = given(request.policy_arn.as_deref(), "PolicyArn")?;
     let changed = change(api, arn, |policy| {
         tag::change(&mut policy.tags, Vec::new(), &request.tag_keys);

@@ -13,10 +13,9 @@ use serde::{Deserialize, Serialize};
 use super::{boundary, policy_document};
 use crate::api::aws::Nothing;
 use crate::api::{Api, operations};
-use crate::convert::date;
-use crate::convert::given;
 use crate::convert::tag::{self, Tag, pairs};
-use crate::error::Refusal;
+use crate::convert::{date, given};
+use crate::error::ApiError;
 use crate::{clock, id};
 
 operations! {
@@ -84,7 +83,7 @@ pub(super) struct CreateRoleRequest {
     tags: Vec<Tag>,
 }
 
-async fn create(api: &Api, request: CreateRoleRequest) -> Result<OneRole, Refusal> {
+async fn create(api: &Api, request: CreateRoleRequest) -> Result<OneRole, ApiError> {
     let name = RoleName::new(given(request.role_name.as_deref(), "RoleName")?);
     let path = request.path.filter(|path| !path.is_empty());
     let path = path.unwrap_or_else(|| "/".to_owned());
@@ -114,7 +113,7 @@ pub(super) struct GetRoleRequest {
     pub(super) role_name: Option<String>,
 }
 
-async fn get(api: &Api, request: GetRoleRequest) -> Result<OneRole, Refusal> {
+async fn get(api: &Api, request: GetRoleRequest) -> Result<OneRole, ApiError> {
     let name = RoleName::new(given(request.role_name.as_deref(), "RoleName")?);
     found(&*api.read().await?, &name)
 }
@@ -127,7 +126,7 @@ pub(super) struct UpdateRoleRequest {
     max_session_duration: Option<i32>,
 }
 
-async fn update(api: &Api, request: UpdateRoleRequest) -> Result<Nothing, Refusal> {
+async fn update(api: &Api, request: UpdateRoleRequest) -> Result<Nothing, ApiError> {
     let change = RoleChange::Describe {
         description: request.description,
         max_session_seconds: session(request.max_session_duration)?,
@@ -142,7 +141,7 @@ pub(super) struct UpdateRoleDescriptionRequest {
     description: Option<String>,
 }
 
-async fn describe(api: &Api, request: UpdateRoleDescriptionRequest) -> Result<OneRole, Refusal> {
+async fn describe(api: &Api, request: UpdateRoleDescriptionRequest) -> Result<OneRole, ApiError> {
     let change = RoleChange::Describe {
         description: Some(request.description.unwrap_or_default()),
         max_session_seconds: None,
@@ -165,14 +164,14 @@ pub(super) struct UpdateAssumeRolePolicyRequest {
 async fn set_trust_policy(
     api: &Api,
     request: UpdateAssumeRolePolicyRequest,
-) -> Result<Nothing, Refusal> {
+) -> Result<Nothing, ApiError> {
     let change = RoleChange::SetTrustPolicy(document(request.policy_document)?);
     changed(api, request.role_name, change).await
 }
 
 type DeleteRoleRequest = GetRoleRequest;
 
-async fn delete(api: &Api, request: DeleteRoleRequest) -> Result<Nothing, Refusal> {
+async fn delete(api: &Api, request: DeleteRoleRequest) -> Result<Nothing, ApiError> {
     let name = RoleName::new(given(request.role_name.as_deref(), "RoleName")?);
     api.write(Command::DeleteRole { name }).await?;
     Ok(Nothing {})
@@ -195,7 +194,7 @@ pub(super) struct ListRolesResponse {
     marker: Option<String>,
 }
 
-async fn list(api: &Api, request: ListRolesRequest) -> Result<ListRolesResponse, Refusal> {
+async fn list(api: &Api, request: ListRolesRequest) -> Result<ListRolesResponse, ApiError> {
     let state = api.read().await?;
     let most = request.max_items.unwrap_or(100).clamp(1, 1000);
     let most = usize::try_from(most).unwrap_or(1);
@@ -230,7 +229,7 @@ pub(super) struct TagRoleRequest {
     tags: Vec<Tag>,
 }
 
-async fn add_tags(api: &Api, request: TagRoleRequest) -> Result<Nothing, Refusal> {
+async fn add_tags(api: &Api, request: TagRoleRequest) -> Result<Nothing, ApiError> {
     changed(api, request.role_name, RoleChange::Tag(pairs(request.tags))).await
 }
 
@@ -241,7 +240,7 @@ pub(super) struct UntagRoleRequest {
     tag_keys: Vec<String>,
 }
 
-async fn untag(api: &Api, request: UntagRoleRequest) -> Result<Nothing, Refusal> {
+async fn untag(api: &Api, request: UntagRoleRequest) -> Result<Nothing, ApiError> {
     changed(api, request.role_name, RoleChange::Untag(request.tag_keys)).await
 }
 
@@ -249,13 +248,13 @@ pub(super) async fn changed(
     api: &Api,
     role: Option<String>,
     change: RoleChange,
-) -> Result<Nothing, Refusal> {
+) -> Result<Nothing, ApiError> {
     let name = RoleName::new(given(role.as_deref(), "RoleName")?);
     api.write(Command::ChangeRole { name, change }).await?;
     Ok(Nothing {})
 }
 
-fn found(state: &ClusterState, name: &RoleName) -> Result<OneRole, Refusal> {
+fn found(state: &ClusterState, name: &RoleName) -> Result<OneRole, ApiError> {
     let role = told(state, state.role(name)?);
     Ok(OneRole { role })
 }

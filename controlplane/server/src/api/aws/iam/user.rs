@@ -6,19 +6,19 @@ mod policy;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-pub(in crate::api) use roadstead_core::state::document::user::{User, arn};
 use roadstead_core::{ClusterState, Exception, Rejection, Timestamp};
 use serde::{Deserialize, Serialize};
 
 use super::boundary;
 use crate::api::aws::Nothing;
 use crate::api::{Api, operations};
-use crate::convert::date;
-use crate::convert::given;
 use crate::convert::tag::{self, Tag, pairs};
-use crate::error::Refusal;
-use crate::store::document::{self};
+use crate::convert::{date, given};
+use crate::error::ApiError;
+use crate::store::document;
 use crate::{clock, id};
+
+pub(in crate::api) use roadstead_core::state::document::user::{User, arn};
 
 operations! {
     [aws(Iam)] {
@@ -85,20 +85,20 @@ fn told(state: &ClusterState, user: User) -> UserDescription {
     }
 }
 
-fn unknown(name: &str) -> Refusal {
+fn unknown(name: &str) -> ApiError {
     let text = format!("The user with name {name} cannot be found.");
     Rejection::new(Exception::NoSuchEntity, text).into()
 }
 
-pub(in crate::api) fn found(state: &ClusterState, name: &str) -> Result<User, Refusal> {
+pub(in crate::api) fn found(state: &ClusterState, name: &str) -> Result<User, ApiError> {
     document::find(state, name)?.ok_or_else(|| unknown(name))
 }
 
 pub(super) async fn change(
     api: &Api,
     name: Option<&str>,
-    change: impl Fn(&mut User) -> Result<(), Refusal> + Sync,
-) -> Result<Nothing, Refusal> {
+    change: impl Fn(&mut User) -> Result<(), ApiError> + Sync,
+) -> Result<Nothing, ApiError> {
     let name = given(name, "UserName")?;
     let changed = document::change(api, name, |_, known: Option<User>| {
         let mut user = known.ok_or_else(|| unknown(name))?;
@@ -125,7 +125,7 @@ struct CreateUserRequest {
     tags: Vec<Tag>,
 }
 
-async fn create(api: &Api, request: CreateUserRequest) -> Result<OneUser, Refusal> {
+async fn create(api: &Api, request: CreateUserRequest) -> Result<OneUser, ApiError> {
     let name = given(request.user_name.as_deref(), "UserName")?;
     let tags = pairs(request.tags);
     let boundary = boundary::checked(api, request.permissions_boundary).await?;
@@ -155,7 +155,7 @@ struct UpdateUserRequest {
     new_user_name: Option<String>,
 }
 
-async fn update(api: &Api, request: UpdateUserRequest) -> Result<Nothing, Refusal> {
+async fn update(api: &Api, request: UpdateUserRequest) -> Result<Nothing, ApiError> {
     let name = request.user_name.as_deref();
     if request.new_user_name.is_some() && request.new_user_name.as_deref() != name {
         let text = "A user cannot be renamed: create a new user, and delete this one.";
@@ -177,7 +177,7 @@ pub(super) struct GetUserRequest {
 }
 
 /// Defaults to the caller, which need not exist as an IAM user.
-async fn get(api: &Api, request: GetUserRequest) -> Result<OneUser, Refusal> {
+async fn get(api: &Api, request: GetUserRequest) -> Result<OneUser, ApiError> {
     let state = api.read().await?;
     let own = api.context.caller.name();
     let name = request.user_name.as_deref().unwrap_or(own);
@@ -215,7 +215,7 @@ struct ListUsersResponse {
     is_truncated: bool,
 }
 
-async fn list(api: &Api, request: ListUsersRequest) -> Result<ListUsersResponse, Refusal> {
+async fn list(api: &Api, request: ListUsersRequest) -> Result<ListUsersResponse, ApiError> {
     let state = api.read().await?;
     let prefix = request.path_prefix.unwrap_or_default();
     let users = document::readable::<User>(&state).into_iter();
@@ -228,7 +228,7 @@ async fn list(api: &Api, request: ListUsersRequest) -> Result<ListUsersResponse,
 
 type DeleteUserRequest = GetUserRequest;
 
-async fn delete(api: &Api, request: DeleteUserRequest) -> Result<Nothing, Refusal> {
+async fn delete(api: &Api, request: DeleteUserRequest) -> Result<Nothing, ApiError> {
     let name = given(request.user_name.as_deref(), "UserName")?;
     let deleted = document::change(api, name, |state, known: Option<User>| {
         let user = known.ok_or_else(|| unknown(name))?;
@@ -252,7 +252,7 @@ struct TagUserRequest {
     tags: Vec<Tag>,
 }
 
-async fn add_tags(api: &Api, request: TagUserRequest) -> Result<Nothing, Refusal> {
+async fn add_tags(api: &Api, request: TagUserRequest) -> Result<Nothing, ApiError> {
     let added = pairs(request.tags);
     let tagged = change(api, request.user_name.as_deref(), |user| {
         tag::change(&mut user.tags, added.clone(), &[]);
@@ -268,7 +268,7 @@ struct UntagUserRequest {
     tag_keys: Vec<String>,
 }
 
-async fn remove_tags(api: &Api, request: UntagUserRequest) -> Result<Nothing, Refusal> {
+async fn remove_tags(api: &Api, request: UntagUserRequest) -> Result<Nothing, ApiError> {
     let tagged = change(api, request.user_name.as_deref(), |user| {
         tag::change(&mut user.tags, Vec::new(), &request.tag_keys);
         Ok(())
@@ -289,7 +289,7 @@ struct ListGroupsForUserResponse {
 async fn list_groups(
     api: &Api,
     request: ListGroupsForUserRequest,
-) -> Result<ListGroupsForUserResponse, Refusal> {
+) -> Result<ListGroupsForUserResponse, ApiError> {
     let name = given(request.user_name.as_deref(), "UserName")?;
     found(&*api.read().await?, name)?;
     Ok(ListGroupsForUserResponse {

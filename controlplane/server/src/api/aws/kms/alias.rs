@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 
 use super::{find, invalid, page};
 use crate::api::Api;
-use crate::error::{Refusal, fault};
+use crate::error::{ApiError, fault};
 use crate::store::document;
 
 /// Projects look these up. Each stands for the control plane's key.
@@ -19,7 +19,7 @@ pub(super) struct AliasRequest {
     target_key_id: String,
 }
 
-pub(super) async fn create(api: &Api, request: AliasRequest) -> Result<Value, Refusal> {
+pub(super) async fn create(api: &Api, request: AliasRequest) -> Result<Value, ApiError> {
     let name = &request.alias_name;
     let is_allowed = |byte: u8| byte.is_ascii_alphanumeric() || b"/_-".contains(&byte);
     if !name.starts_with("alias/")
@@ -45,11 +45,11 @@ pub(super) async fn create(api: &Api, request: AliasRequest) -> Result<Value, Re
     Ok(json!({}))
 }
 
-fn existing(stored: Option<KmsAlias>, name: &str) -> Result<KmsAlias, Refusal> {
+fn existing(stored: Option<KmsAlias>, name: &str) -> Result<KmsAlias, ApiError> {
     stored.ok_or_else(|| fault("NotFoundException", format!("Alias {name} does not exist.")))
 }
 
-pub(super) async fn update(api: &Api, request: AliasRequest) -> Result<Value, Refusal> {
+pub(super) async fn update(api: &Api, request: AliasRequest) -> Result<Value, ApiError> {
     let name = &request.alias_name;
     document::change(api, name, |state, stored| {
         Ok(Some(KmsAlias {
@@ -61,7 +61,7 @@ pub(super) async fn update(api: &Api, request: AliasRequest) -> Result<Value, Re
     Ok(json!({}))
 }
 
-pub(super) async fn delete(api: &Api, request: AliasRequest) -> Result<Value, Refusal> {
+pub(super) async fn delete(api: &Api, request: AliasRequest) -> Result<Value, ApiError> {
     let name = &request.alias_name;
     document::change(api, name, |_, stored| existing(stored, name).map(|_| None)).await?;
     Ok(json!({}))
@@ -75,7 +75,7 @@ pub(super) struct ListAliasesRequest {
     limit: Option<u32>,
 }
 
-pub(super) async fn list(api: &Api, request: ListAliasesRequest) -> Result<Value, Refusal> {
+pub(super) async fn list(api: &Api, request: ListAliasesRequest) -> Result<Value, ApiError> {
     let state = api.read().await?;
     let key = request
         .key_id

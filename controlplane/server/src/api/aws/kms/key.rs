@@ -13,7 +13,7 @@ use crate::api::Api;
 use crate::api::aws::iam::policy_document;
 use crate::api::aws::without_nulls;
 use crate::convert::{seconds, tag};
-use crate::error::{Refusal, fault};
+use crate::error::{ApiError, fault};
 use crate::store::document;
 use crate::{clock, id};
 
@@ -47,7 +47,7 @@ pub(super) struct CreateKeyRequest {
     tags: Vec<Tag>,
 }
 
-pub(super) async fn create(api: &Api, request: CreateKeyRequest) -> Result<Value, Refusal> {
+pub(super) async fn create(api: &Api, request: CreateKeyRequest) -> Result<Value, ApiError> {
     for (field, value, supported) in [
         ("KeyUsage", &request.key_usage, "ENCRYPT_DECRYPT"),
         ("KeySpec", &request.key_spec, SYMMETRIC),
@@ -128,7 +128,7 @@ pub(super) struct KeyRequest {
     tag_keys: Vec<String>,
 }
 
-pub(super) async fn describe(api: &Api, request: KeyRequest) -> Result<Value, Refusal> {
+pub(super) async fn describe(api: &Api, request: KeyRequest) -> Result<Value, ApiError> {
     let state = api.read().await?;
     let key = match kms::resource(&request.key_id) {
         alias if super::alias::AWS_MANAGED.contains(&alias) => KmsKey {
@@ -147,7 +147,7 @@ pub(super) struct ListKeysRequest {
     limit: Option<u32>,
 }
 
-pub(super) async fn list(api: &Api, request: ListKeysRequest) -> Result<Value, Refusal> {
+pub(super) async fn list(api: &Api, request: ListKeysRequest) -> Result<Value, ApiError> {
     let state = api.read().await?;
     let keys = document::readable::<KmsKey>(&state)
         .into_iter()
@@ -165,7 +165,7 @@ async fn update(
     api: &Api,
     reference: &str,
     update: &(dyn Fn(&mut KmsKey) + Sync),
-) -> Result<Value, Refusal> {
+) -> Result<Value, ApiError> {
     change(api, reference, &|key| {
         if matches!(key.state, KeyState::PendingDeletion(_)) {
             return Err(fault(
@@ -179,22 +179,22 @@ async fn update(
     .await
 }
 
-pub(super) async fn set_description(api: &Api, request: KeyRequest) -> Result<Value, Refusal> {
+pub(super) async fn set_description(api: &Api, request: KeyRequest) -> Result<Value, ApiError> {
     update(api, &request.key_id, &|key| {
         key.description.clone_from(&request.description);
     })
     .await
 }
 
-pub(super) async fn enable(api: &Api, request: KeyRequest) -> Result<Value, Refusal> {
+pub(super) async fn enable(api: &Api, request: KeyRequest) -> Result<Value, ApiError> {
     update(api, &request.key_id, &|key| key.state = KeyState::Enabled).await
 }
 
-pub(super) async fn disable(api: &Api, request: KeyRequest) -> Result<Value, Refusal> {
+pub(super) async fn disable(api: &Api, request: KeyRequest) -> Result<Value, ApiError> {
     update(api, &request.key_id, &|key| key.state = KeyState::Disabled).await
 }
 
-pub(super) async fn schedule_deletion(api: &Api, request: KeyRequest) -> Result<Value, Refusal> {
+pub(super) async fn schedule_deletion(api: &Api, request: KeyRequest) -> Result<Value, ApiError> {
     let days = request.pending_window_in_days.unwrap_or(30);
     if !(7..=30).contains(&days) {
         return Err(invalid("PendingWindowInDays must be 7 to 30."));
@@ -209,7 +209,7 @@ pub(super) async fn schedule_deletion(api: &Api, request: KeyRequest) -> Result<
     )
 }
 
-pub(super) async fn cancel_deletion(api: &Api, request: KeyRequest) -> Result<Value, Refusal> {
+pub(super) async fn cancel_deletion(api: &Api, request: KeyRequest) -> Result<Value, ApiError> {
     change(api, &request.key_id, &|key| {
         if !matches!(key.state, KeyState::PendingDeletion(_)) {
             return Err(fault(
@@ -234,7 +234,7 @@ pub(super) struct KeyPolicyRequest {
 }
 
 impl KeyPolicyRequest {
-    fn check_name(&self) -> Result<(), Refusal> {
+    fn check_name(&self) -> Result<(), ApiError> {
         self.policy_name
             .as_ref()
             .is_none_or(|name| name == "default")
@@ -243,13 +243,13 @@ impl KeyPolicyRequest {
     }
 }
 
-pub(super) async fn get_policy(api: &Api, request: KeyPolicyRequest) -> Result<Value, Refusal> {
+pub(super) async fn get_policy(api: &Api, request: KeyPolicyRequest) -> Result<Value, ApiError> {
     request.check_name()?;
     let key = find(&*api.read().await?, &request.key_id)?;
     Ok(json!({"Policy": key.policy, "PolicyName": "default"}))
 }
 
-pub(super) async fn put_policy(api: &Api, request: KeyPolicyRequest) -> Result<Value, Refusal> {
+pub(super) async fn put_policy(api: &Api, request: KeyPolicyRequest) -> Result<Value, ApiError> {
     request.check_name()?;
     policy_document::check_resource_policy(&request.policy)?;
     update(api, &request.key_id, &|key| {
@@ -258,14 +258,14 @@ pub(super) async fn put_policy(api: &Api, request: KeyPolicyRequest) -> Result<V
     .await
 }
 
-pub(super) async fn rotation_status(api: &Api, request: KeyRequest) -> Result<Value, Refusal> {
+pub(super) async fn rotation_status(api: &Api, request: KeyRequest) -> Result<Value, ApiError> {
     let key = find(&*api.read().await?, &request.key_id)?;
     Ok(without_nulls(
         json!({"KeyId": key.id, "KeyRotationEnabled": key.rotation_days.is_some(), "RotationPeriodInDays": key.rotation_days}),
     ))
 }
 
-pub(super) async fn enable_rotation(api: &Api, request: KeyRequest) -> Result<Value, Refusal> {
+pub(super) async fn enable_rotation(api: &Api, request: KeyRequest) -> Result<Value, ApiError> {
     let days = request.rotation_period_in_days.unwrap_or(365);
     if !(90..=2560).contains(&days) {
         return Err(invalid("RotationPeriodInDays must be 90 to 2560."));
@@ -273,11 +273,11 @@ pub(super) async fn enable_rotation(api: &Api, request: KeyRequest) -> Result<Va
     update(api, &request.key_id, &|key| key.rotation_days = Some(days)).await
 }
 
-pub(super) async fn disable_rotation(api: &Api, request: KeyRequest) -> Result<Value, Refusal> {
+pub(super) async fn disable_rotation(api: &Api, request: KeyRequest) -> Result<Value, ApiError> {
     update(api, &request.key_id, &|key| key.rotation_days = None).await
 }
 
-pub(super) async fn list_tags(api: &Api, request: KeyRequest) -> Result<Value, Refusal> {
+pub(super) async fn list_tags(api: &Api, request: KeyRequest) -> Result<Value, ApiError> {
     let tags = find(&*api.read().await?, &request.key_id)?.tags;
     let tags = tags
         .iter()
@@ -285,14 +285,14 @@ pub(super) async fn list_tags(api: &Api, request: KeyRequest) -> Result<Value, R
     Ok(json!({"Tags": Vec::from_iter(tags), "Truncated": false}))
 }
 
-pub(super) async fn add_tags(api: &Api, request: KeyRequest) -> Result<Value, Refusal> {
+pub(super) async fn add_tags(api: &Api, request: KeyRequest) -> Result<Value, ApiError> {
     update(api, &request.key_id, &|key| {
         tag::change(&mut key.tags, pairs(&request.tags), &[]);
     })
     .await
 }
 
-pub(super) async fn remove_tags(api: &Api, request: KeyRequest) -> Result<Value, Refusal> {
+pub(super) async fn remove_tags(api: &Api, request: KeyRequest) -> Result<Value, ApiError> {
     update(api, &request.key_id, &|key| {
         tag::change(&mut key.tags, Vec::new(), &request.tag_keys);
     })

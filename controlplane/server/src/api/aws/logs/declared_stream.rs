@@ -11,7 +11,7 @@ use super::{Nothing, group};
 use crate::api::Api;
 use crate::clock;
 use crate::container_logs::stream::declared;
-use crate::error::{Refusal, fault};
+use crate::error::{ApiError, fault};
 use crate::store::document;
 
 const MAX_EVENTS: usize = 10_000;
@@ -25,7 +25,7 @@ pub(super) struct LogStreamRequest {
     log_stream_name: String,
 }
 
-pub(super) async fn create(api: &Api, request: LogStreamRequest) -> Result<Nothing, Refusal> {
+pub(super) async fn create(api: &Api, request: LogStreamRequest) -> Result<Nothing, ApiError> {
     let name = &request.log_stream_name;
     if !(1..=512).contains(&name.len()) || name.contains([':', '*']) {
         return Err(Rejection::invalid(
@@ -51,7 +51,7 @@ pub(super) async fn create(api: &Api, request: LogStreamRequest) -> Result<Nothi
     Ok(Nothing {})
 }
 
-pub(super) async fn delete(api: &Api, request: LogStreamRequest) -> Result<Nothing, Refusal> {
+pub(super) async fn delete(api: &Api, request: LogStreamRequest) -> Result<Nothing, ApiError> {
     let (state, name) = (api.read().await?, &request.log_stream_name);
     let group = group(&state, request.log_group_name, None)?;
     if declared(&state, &group, name).is_none()
@@ -91,7 +91,7 @@ struct InputEvent {
     message: String,
 }
 
-pub(super) async fn put_events(api: &Api, request: PutLogEventsRequest) -> Result<Value, Refusal> {
+pub(super) async fn put_events(api: &Api, request: PutLogEventsRequest) -> Result<Value, ApiError> {
     let lines = encode(request.log_events, clock::now().0)?;
     let (state, name) = (api.read().await?, &request.log_stream_name);
     let group = group(&state, request.log_group_name, None)?;

@@ -12,7 +12,7 @@ use serde::{Deserialize, Serialize};
 use super::{group, limit, pattern, stream};
 use crate::api::Api;
 use crate::convert::within;
-use crate::error::Refusal;
+use crate::error::ApiError;
 
 /// CloudWatch's limits.
 const MAX_EVENTS: usize = 10_000;
@@ -36,7 +36,7 @@ impl Scope {
         direction: Direction,
         from: Option<Position>,
         max: Option<i32>,
-    ) -> Result<Page, Refusal> {
+    ) -> Result<Page, ApiError> {
         let (start, end) = self.times.into_inner();
         let times = match (&from, direction) {
             (None, _) => start..=end,
@@ -128,7 +128,7 @@ pub(super) struct FilterLogEventsResponse {
 pub(super) async fn filter(
     api: &Api,
     request: FilterLogEventsRequest,
-) -> Result<FilterLogEventsResponse, Refusal> {
+) -> Result<FilterLogEventsResponse, ApiError> {
     within(
         request.log_stream_names.len(),
         MAX_STREAM_NAMES,
@@ -190,7 +190,7 @@ pub(super) struct GetLogEventsResponse {
 pub(super) async fn get(
     api: &Api,
     request: GetLogEventsRequest,
-) -> Result<GetLogEventsResponse, Refusal> {
+) -> Result<GetLogEventsResponse, ApiError> {
     let position = |text| Position::parse(text).map(Some).ok_or_else(invalid_token);
     let (direction, from) = match request
         .next_token

@@ -10,7 +10,7 @@ use super::{group, limit};
 use crate::api::Api;
 use crate::container_logs::QueryOutcome;
 use crate::convert::within;
-use crate::error::{Refusal, fault};
+use crate::error::{ApiError, fault};
 
 const MAX_GROUPS: usize = 50;
 
@@ -27,7 +27,7 @@ pub(super) struct StartQueryRequest {
     limit: Option<i32>,
 }
 
-pub(super) async fn start(api: &Api, request: StartQueryRequest) -> Result<Value, Refusal> {
+pub(super) async fn start(api: &Api, request: StartQueryRequest) -> Result<Value, ApiError> {
     if let Some(language) = request.query_language.filter(|language| language != "CWLI") {
         return Err(Rejection::invalid(format!(
             "The queryLanguage {language:.20} is not supported. Use CWLI."
@@ -111,7 +111,7 @@ pub(super) struct GetQueryResultsResponse {
 pub(super) async fn results(
     api: &Api,
     request: QueryRequest,
-) -> Result<GetQueryResultsResponse, Refusal> {
+) -> Result<GetQueryResultsResponse, ApiError> {
     let report = api
         .services
         .logs
@@ -142,7 +142,7 @@ pub(super) async fn results(
     })
 }
 
-pub(super) async fn stop(api: &Api, request: QueryRequest) -> Result<Value, Refusal> {
+pub(super) async fn stop(api: &Api, request: QueryRequest) -> Result<Value, ApiError> {
     match api
         .services
         .logs
@@ -156,7 +156,7 @@ pub(super) async fn stop(api: &Api, request: QueryRequest) -> Result<Value, Refu
     }
 }
 
-fn not_found() -> Refusal {
+fn not_found() -> ApiError {
     fault(
         "ResourceNotFoundException",
         "The query does not exist. Results are kept for up to 15 minutes, until their server restarts.",

@@ -15,7 +15,7 @@ use crate::api::Api;
 use crate::api::aws::without_nulls;
 use crate::clock;
 use crate::convert::within;
-use crate::error::{Refusal, fault};
+use crate::error::{ApiError, fault};
 use crate::store::document;
 
 /// CloudWatch's limits.
@@ -37,7 +37,7 @@ pub(super) struct PutMetricFilterRequest {
     apply_on_transformed_logs: bool,
 }
 
-pub(super) async fn put(api: &Api, request: PutMetricFilterRequest) -> Result<Nothing, Refusal> {
+pub(super) async fn put(api: &Api, request: PutMetricFilterRequest) -> Result<Nothing, ApiError> {
     let (Ok([transformation]), false) = (
         <[_; 1]>::try_from(request.metric_transformations),
         request.apply_on_transformed_logs,
@@ -132,7 +132,7 @@ pub(super) struct DeleteMetricFilterRequest {
 pub(super) async fn delete(
     api: &Api,
     request: DeleteMetricFilterRequest,
-) -> Result<Nothing, Refusal> {
+) -> Result<Nothing, ApiError> {
     let missing = || {
         fault(
             "ResourceNotFoundException",
@@ -162,7 +162,7 @@ pub(super) struct DescribeMetricFiltersRequest {
 pub(super) async fn describe(
     api: &Api,
     request: DescribeMetricFiltersRequest,
-) -> Result<Value, Refusal> {
+) -> Result<Value, ApiError> {
     let (state, max) = (api.read().await?, limit(request.limit, DEFAULT_PAGE)?);
     let group = request
         .log_group_name
@@ -207,7 +207,7 @@ pub(super) struct TestMetricFilterRequest {
     log_event_messages: Vec<String>,
 }
 
-pub(super) async fn test(_api: &Api, request: TestMetricFilterRequest) -> Result<Value, Refusal> {
+pub(super) async fn test(_api: &Api, request: TestMetricFilterRequest) -> Result<Value, ApiError> {
     within(
         request.log_event_messages.len(),
         MAX_TEST_EVENTS,

@@ -7,10 +7,10 @@ use serde_json::{Value, json};
 
 use crate::api::Api;
 use crate::convert::given;
-use crate::error::Refusal;
+use crate::error::ApiError;
 use crate::store::document;
 
-pub(super) async fn put(api: &Api, policy: LogPolicy) -> Result<Value, Refusal> {
+pub(super) async fn put(api: &Api, policy: LogPolicy) -> Result<Value, ApiError> {
     let parsed: Value = serde_json::from_str(&policy.policy_document).map_err(|error| {
         Rejection::invalid(format!("policyDocument is not valid JSON: {error}."))
     })?;
@@ -35,7 +35,7 @@ pub(super) async fn put(api: &Api, policy: LogPolicy) -> Result<Value, Refusal> 
 #[derive(Debug, Default, Deserialize)]
 pub(super) struct DescribeRequest {}
 
-pub(super) async fn describe(api: &Api, _request: DescribeRequest) -> Result<Value, Refusal> {
+pub(super) async fn describe(api: &Api, _request: DescribeRequest) -> Result<Value, ApiError> {
     Ok(json!({"resourcePolicies": document::readable::<LogPolicy>(&*api.read().await?)}))
 }
 
@@ -45,7 +45,7 @@ pub(super) struct DeleteRequest {
     policy_name: String,
 }
 
-pub(super) async fn delete(api: &Api, request: DeleteRequest) -> Result<Value, Refusal> {
+pub(super) async fn delete(api: &Api, request: DeleteRequest) -> Result<Value, ApiError> {
     super::delete_document::<LogPolicy>(api, &request.policy_name).await?;
     Ok(json!({}))
 }

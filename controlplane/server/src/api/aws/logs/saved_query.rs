@@ -6,11 +6,11 @@ use serde_json::{Value, json};
 
 use crate::api::Api;
 use crate::convert::given;
-use crate::error::{Refusal, fault};
+use crate::error::{ApiError, fault};
 use crate::id;
 use crate::store::document;
 
-pub(super) async fn put(api: &Api, mut query: QueryDefinition) -> Result<Value, Refusal> {
+pub(super) async fn put(api: &Api, mut query: QueryDefinition) -> Result<Value, ApiError> {
     given(Some(&query.name), "name").and(given(Some(&query.query_string), "queryString"))?;
     let is_new = query.query_definition_id.is_empty();
     if is_new {
@@ -36,7 +36,7 @@ pub(super) struct DescribeRequest {
     query_definition_name_prefix: String,
 }
 
-pub(super) async fn describe(api: &Api, request: DescribeRequest) -> Result<Value, Refusal> {
+pub(super) async fn describe(api: &Api, request: DescribeRequest) -> Result<Value, ApiError> {
     let mut queries = document::readable::<QueryDefinition>(&*api.read().await?);
     queries.retain(|query| {
         query
@@ -52,7 +52,7 @@ pub(super) struct DeleteRequest {
     query_definition_id: String,
 }
 
-pub(super) async fn delete(api: &Api, request: DeleteRequest) -> Result<Value, Refusal> {
+pub(super) async fn delete(api: &Api, request: DeleteRequest) -> Result<Value, ApiError> {
     super::delete_document::<QueryDefinition>(api, &request.query_definition_id).await?;
     Ok(json!({"success": true}))
 }

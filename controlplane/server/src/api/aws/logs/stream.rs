@@ -12,7 +12,7 @@ use super::{DEFAULT_PAGE, group, limit};
 use crate::api::aws::without_nulls;
 use crate::api::{Api, page};
 use crate::container_logs::stream::{named, visible_since};
-use crate::error::{Refusal, fault};
+use crate::error::{ApiError, fault};
 
 /// Returns the streams whose names have a prefix, each with the extent of its stored events.
 pub(super) async fn all(
@@ -20,7 +20,7 @@ pub(super) async fn all(
     state: &ClusterState,
     group: &str,
     prefix: &str,
-) -> Result<BTreeMap<String, Option<Span>>, Refusal> {
+) -> Result<BTreeMap<String, Option<Span>>, ApiError> {
     let of_tasks = state
         .clusters
         .keys()
@@ -53,7 +53,7 @@ pub(super) async fn all(
     Ok(streams)
 }
 
-pub(super) fn not_found() -> Refusal {
+pub(super) fn not_found() -> ApiError {
     fault(
         "ResourceNotFoundException",
         "The specified log stream does not exist.",
@@ -75,7 +75,7 @@ pub(super) struct DescribeLogStreamsRequest {
 pub(super) async fn describe(
     api: &Api,
     request: DescribeLogStreamsRequest,
-) -> Result<Value, Refusal> {
+) -> Result<Value, ApiError> {
     let state = api.read().await?;
     let group = group(&state, request.log_group_name, request.log_group_identifier)?;
     limit(request.limit, DEFAULT_PAGE)?;

@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 use super::math::{Math, Scope};
 use super::{Dimension, MAX_NAME_LENGTH, Metric, at_most, invalid, named, text, time};
 use crate::api::Api;
-use crate::error::Refusal;
+use crate::error::ApiError;
 use crate::metrics::{self, MetricQuery, Statistic, cloudwatch};
 
 /// CloudWatch's limits.
@@ -70,7 +70,7 @@ struct MetricDataResult {
 pub(super) async fn data(
     api: &Api,
     request: GetMetricDataRequest,
-) -> Result<GetMetricDataResponse, Refusal> {
+) -> Result<GetMetricDataResponse, ApiError> {
     at_most(
         request.metric_data_queries.len(),
         MAX_QUERIES,
@@ -146,7 +146,7 @@ pub(super) async fn data(
     })
 }
 
-fn scope<'a>(queries: &'a [MetricDataQuery], range: &Range<u64>) -> Result<Scope<'a>, Refusal> {
+fn scope<'a>(queries: &'a [MetricDataQuery], range: &Range<u64>) -> Result<Scope<'a>, ApiError> {
     let (mut scope, mut ids) = (Scope::default(), BTreeSet::new());
     for MetricDataQuery {
         id,
@@ -194,7 +194,7 @@ struct PageStart {
 }
 
 impl PageStart {
-    fn parse(token: &str) -> Result<Self, Refusal> {
+    fn parse(token: &str) -> Result<Self, ApiError> {
         let parsed = token.split_once(':').and_then(|(query, timestamp)| {
             Some(Self {
                 query: query.parse().ok()?,
@@ -240,7 +240,7 @@ struct Datapoint {
 pub(super) async fn statistics(
     api: &Api,
     request: GetMetricStatisticsRequest,
-) -> Result<GetMetricStatisticsResponse, Refusal> {
+) -> Result<GetMetricStatisticsResponse, ApiError> {
     at_most(request.statistics.len(), 5, "Statistics")?;
     at_most(request.extended_statistics.len(), 10, "ExtendedStatistics")?;
     let names = [request.statistics, request.extended_statistics].concat();
@@ -288,7 +288,7 @@ pub(super) async fn statistics(
     })
 }
 
-fn range(start: &str, end: &str) -> Result<Range<u64>, Refusal> {
+fn range(start: &str, end: &str) -> Result<Range<u64>, ApiError> {
     let range = time(start, "StartTime")?..time(end, "EndTime")?;
     if range.is_empty() {
         return Err(invalid("StartTime must be before EndTime."));
@@ -302,7 +302,7 @@ fn query(
     statistic: &str,
     period: i32,
     range: &Range<u64>,
-) -> Result<MetricQuery, Refusal> {
+) -> Result<MetricQuery, ApiError> {
     let period = u32::try_from(period).unwrap_or(0);
     let divides = |step| period > 0 && u64::from(period) % step == 0;
     let age = metrics::now().saturating_sub(range.start);

@@ -9,7 +9,7 @@ use roadstead_core::alarm::{Expression, Metric, Window};
 use super::get::MAX_DATAPOINTS;
 use super::invalid;
 use crate::api::Api;
-use crate::error::Refusal;
+use crate::error::ApiError;
 use crate::metrics::MetricQuery;
 use crate::metrics::cloudwatch::{self, Datapoint};
 
@@ -38,7 +38,7 @@ impl Math {
         id: &str,
         period: Option<i32>,
         range: &Range<u64>,
-    ) -> Result<Self, Refusal> {
+    ) -> Result<Self, ApiError> {
         let by_id = scope
             .metrics
             .keys()
@@ -98,7 +98,7 @@ impl Math {
         })
     }
 
-    pub(super) async fn evaluate(self, api: &Api) -> Result<Vec<Datapoint>, Refusal> {
+    pub(super) async fn evaluate(self, api: &Api) -> Result<Vec<Datapoint>, ApiError> {
         let window = self.window;
         let series = api.services.metrics.read(move |store| {
             self.expression.series(window, &|metric, window| {

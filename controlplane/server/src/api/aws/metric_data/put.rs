@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 
 use super::{Dimension, at_most, invalid, named, text, time};
 use crate::api::Api;
-use crate::error::Refusal;
+use crate::error::ApiError;
 use crate::metrics;
 use crate::metrics::cloudwatch::custom;
 
@@ -55,7 +55,7 @@ pub(super) struct PutMetricDataResponse {}
 pub(super) async fn put(
     api: &Api,
     request: PutMetricDataRequest,
-) -> Result<PutMetricDataResponse, Refusal> {
+) -> Result<PutMetricDataResponse, ApiError> {
     if builtin::is_reserved(&request.namespace) {
         return Err(invalid(
             "The control plane writes the namespaces AWS/*, ECS/ContainerInsights and Roadstead/Service; choose another Namespace.",
@@ -83,7 +83,7 @@ pub(super) async fn put(
 }
 
 impl MetricDatum {
-    fn point(&self, now: u64) -> Result<Point, Refusal> {
+    fn point(&self, now: u64) -> Result<Point, ApiError> {
         let refuse = |what: &str| Err(invalid(format!("Metric {} {what}.", self.metric_name)));
         let at = self
             .timestamp

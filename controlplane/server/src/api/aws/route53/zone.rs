@@ -12,7 +12,7 @@ use crate::api::Api;
 use crate::api::aws::ec2::resource;
 use crate::convert::dns::{host_name, require};
 use crate::convert::tag::{self, Tag};
-use crate::error::{Refusal, fault};
+use crate::error::{ApiError, fault};
 use crate::store::document;
 
 #[derive(Debug, Default, Deserialize)]
@@ -39,7 +39,7 @@ struct VpcReference {
 }
 
 /// The zone with the longest name answers a query, whether or not its parent delegates to it.
-fn check_hides_no_record(state: &ClusterState, zone: &Zone) -> Result<(), Refusal> {
+fn check_hides_no_record(state: &ClusterState, zone: &Zone) -> Result<(), ApiError> {
     if zone.is_private() {
         return Ok(());
     }
@@ -64,7 +64,7 @@ fn check_hides_no_record(state: &ClusterState, zone: &Zone) -> Result<(), Refusa
     Ok(())
 }
 
-pub(super) async fn create(api: &Api, request: CreateHostedZoneRequest) -> Result<Value, Refusal> {
+pub(super) async fn create(api: &Api, request: CreateHostedZoneRequest) -> Result<Value, ApiError> {
     let config = request.hosted_zone_config;
     require(
         !config.private_zone || request.vpc.is_some(),
@@ -124,7 +124,7 @@ pub(super) async fn create(api: &Api, request: CreateHostedZoneRequest) -> Resul
     Ok(response)
 }
 
-fn add_vpc(state: &ClusterState, zone: &mut Zone, vpc: &VpcReference) -> Result<(), Refusal> {
+fn add_vpc(state: &ClusterState, zone: &mut Zone, vpc: &VpcReference) -> Result<(), ApiError> {
     let id = &vpc.vpc_id;
     resource::find::<Vpc>(state, id)
         .map_err(|error| fault("InvalidVPCId", error.into_message()))?;
@@ -169,7 +169,7 @@ fn vpcs(zone: &Zone) -> Vec<Value> {
         .collect()
 }
 
-pub(super) async fn get(api: &Api, request: IdRequest) -> Result<Value, Refusal> {
+pub(super) async fn get(api: &Api, request: IdRequest) -> Result<Value, ApiError> {
     let zone = find(&*api.read().await?, &request.id)?;
     Ok(json!({
         "HostedZone": describe(&zone),
@@ -185,7 +185,7 @@ pub(super) struct ListHostedZonesRequest {
     max_items: Option<u32>,
 }
 
-pub(super) async fn list(api: &Api, request: ListHostedZonesRequest) -> Result<Value, Refusal> {
+pub(super) async fn list(api: &Api, request: ListHostedZonesRequest) -> Result<Value, ApiError> {
     let mut zones = document::readable::<Zone>(&*api.read().await?);
     zones.retain(|zone| zone.id() >= request.marker);
     zones.sort_by_cached_key(Zone::id);
@@ -205,7 +205,7 @@ pub(super) struct ListHostedZonesByNameRequest {
 pub(super) async fn list_by_name(
     api: &Api,
     request: ListHostedZonesByNameRequest,
-) -> Result<Value, Refusal> {
+) -> Result<Value, ApiError> {
     let key = |zone: &Zone| (sort_key(&zone.name), zone.id());
     let start = (
         sort_key(&request.dns_name),
@@ -241,7 +241,7 @@ pub(super) struct UpdateZoneRequest {
 pub(super) async fn update_comment(
     api: &Api,
     request: UpdateZoneRequest,
-) -> Result<Value, Refusal> {
+) -> Result<Value, ApiError> {
     update(api, &request.id, |_, zone| {
         zone.route53
             .get_or_insert_default()
@@ -253,7 +253,7 @@ pub(super) async fn update_comment(
     Ok(json!({"HostedZone": describe(&find(&api.newest(), &request.id)?)}))
 }
 
-pub(super) async fn associate(api: &Api, request: UpdateZoneRequest) -> Result<Value, Refusal> {
+pub(super) async fn associate(api: &Api, request: UpdateZoneRequest) -> Result<Value, ApiError> {
     update(api, &request.id, |state, zone| {
         if !zone.is_private() {
             return Err(fault(
@@ -266,7 +266,7 @@ pub(super) async fn associate(api: &Api, request: UpdateZoneRequest) -> Result<V
     .await
 }
 
-pub(super) async fn disassociate(api: &Api, request: UpdateZoneRequest) -> Result<Value, Refusal> {
+pub(super) async fn disassociate(api: &Api, request: UpdateZoneRequest) -> Result<Value, ApiError> {
     update(api, &request.id, |_, zone| {
         match zone
             .route53
@@ -289,12 +289,12 @@ pub(super) async fn disassociate(api: &Api, request: UpdateZoneRequest) -> Resul
 }
 
 /// Zones are never signed. Terraform checks that before it empties one.
-pub(super) async fn dnssec(api: &Api, request: IdRequest) -> Result<Value, Refusal> {
+pub(super) async fn dnssec(api: &Api, request: IdRequest) -> Result<Value, ApiError> {
     find(&*api.read().await?, &request.id)?;
     Ok(json!({"Status": {"ServeSignature": "NOT_SIGNING"}, "KeySigningKeys": []}))
 }
 
-pub(super) async fn delete(api: &Api, request: IdRequest) -> Result<Value, Refusal> {
+pub(super) async fn delete(api: &Api, request: IdRequest) -> Result<Value, ApiError> {
     let key = find(&*api.read().await?, &request.id)?.key();
     let state = document::change::<Zone>(api, &key, |state, _| {
         match find(state, &request.id)?.records.first() {
@@ -317,7 +317,7 @@ pub(super) struct TagsRequest {
     remove_tag_keys: Vec<String>,
 }
 
-pub(super) async fn list_tags(api: &Api, request: TagsRequest) -> Result<Value, Refusal> {
+pub(super) async fn list_tags(api: &Api, request: TagsRequest) -> Result<Value, ApiError> {
     let zone = find(&*api.read().await?, &request.resource_id)?;
     let tags = zone
         .route53
@@ -328,7 +328,7 @@ pub(super) async fn list_tags(api: &Api, request: TagsRequest) -> Result<Value, 
     )
 }
 
-pub(super) async fn change_tags(api: &Api, request: TagsRequest) -> Result<Value, Refusal> {
+pub(super) async fn change_tags(api: &Api, request: TagsRequest) -> Result<Value, ApiError> {
     update(api, &request.resource_id, |_, zone| {
         tag::change(
             &mut zone.route53.get_or_insert_default().tags,

@@ -10,12 +10,12 @@ use crate::api::Api;
 use crate::clock;
 use crate::convert::seconds;
 use crate::convert::tag::{Tag, pairs};
-use crate::error::{Refusal, fault};
+use crate::error::{ApiError, fault};
 use crate::store::document;
 
 tags::tagged_by_name!(ScheduleGroup, find);
 
-pub(super) fn find(state: &ClusterState, reference: &str) -> Result<ScheduleGroup, Refusal> {
+pub(super) fn find(state: &ClusterState, reference: &str) -> Result<ScheduleGroup, ApiError> {
     let name = reference
         .split_once(":schedule-group/")
         .filter(|_| reference.starts_with("arn:"))
@@ -51,7 +51,7 @@ pub(super) struct GroupRequest {
     _client_token: String,
 }
 
-pub(super) async fn create(api: &Api, request: GroupRequest) -> Result<Value, Refusal> {
+pub(super) async fn create(api: &Api, request: GroupRequest) -> Result<Value, ApiError> {
     check_name(&request.name, "Name")?;
     let group = ScheduleGroup {
         name: request.name,
@@ -71,13 +71,13 @@ pub(super) async fn create(api: &Api, request: GroupRequest) -> Result<Value, Re
     Ok(json!({"ScheduleGroupArn": describe(&state, &group)["Arn"]}))
 }
 
-pub(super) async fn get(api: &Api, request: GroupRequest) -> Result<Value, Refusal> {
+pub(super) async fn get(api: &Api, request: GroupRequest) -> Result<Value, ApiError> {
     let state = api.read().await?;
     Ok(describe(&state, &find(&state, &request.name)?))
 }
 
 /// Also deletes the group's schedules.
-pub(super) async fn delete(api: &Api, request: GroupRequest) -> Result<Value, Refusal> {
+pub(super) async fn delete(api: &Api, request: GroupRequest) -> Result<Value, ApiError> {
     timed_task::write(api, &|state| {
         let name = find(state, &request.name)?.name;
         if name == DEFAULT_GROUP {
@@ -106,7 +106,7 @@ pub(super) struct ListScheduleGroupsRequest {
     max_results: Option<i32>,
 }
 
-pub(super) async fn list(api: &Api, request: ListScheduleGroupsRequest) -> Result<Value, Refusal> {
+pub(super) async fn list(api: &Api, request: ListScheduleGroupsRequest) -> Result<Value, ApiError> {
     let state = api.read().await?;
     let groups = document::readable(&state)
         .into_iter()

@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 use super::secret;
 use crate::api::aws::iam::policy_document;
 use crate::api::{Api, operations};
-use crate::error::{Refusal, fault};
+use crate::error::{ApiError, fault};
 
 operations! {
     [aws(SecretsManager)] {
@@ -26,7 +26,7 @@ struct PolicyRequest {
     block_public_policy: bool,
 }
 
-async fn get(api: &Api, request: PolicyRequest) -> Result<Value, Refusal> {
+async fn get(api: &Api, request: PolicyRequest) -> Result<Value, ApiError> {
     let state = api.read().await?;
     let secret = secret::found(&state, request.secret_id.as_deref())?;
     let mut response = json!({"ARN": state.arns().secret(&secret.name), "Name": secret.name});
@@ -36,7 +36,7 @@ async fn get(api: &Api, request: PolicyRequest) -> Result<Value, Refusal> {
     Ok(response)
 }
 
-async fn put(api: &Api, request: PolicyRequest) -> Result<Value, Refusal> {
+async fn put(api: &Api, request: PolicyRequest) -> Result<Value, ApiError> {
     let policy = policy_document::check_resource_policy(&request.resource_policy)?;
     if request.block_public_policy && policy.is_public() {
         return Err(fault(
@@ -52,11 +52,15 @@ async fn put(api: &Api, request: PolicyRequest) -> Result<Value, Refusal> {
     .await
 }
 
-async fn delete(api: &Api, request: PolicyRequest) -> Result<Value, Refusal> {
+async fn delete(api: &Api, request: PolicyRequest) -> Result<Value, ApiError> {
     set(api, request.secret_id.as_deref(), None).await
 }
 
-async fn set(api: &Api, secret_id: Option<&str>, policy: Option<String>) -> Result<Value, Refusal> {
+async fn set(
+    api: &Api,
+    secret_id: Option<&str>,
+    policy: Option<String>,
+) -> Result<Value, ApiError> {
     let state = api.read().await?;
     let name = &secret::found(&state, secret_id)?.name;
     api.write(Command::ProtectSecret {

@@ -25,7 +25,7 @@ use crate::api::Api;
 use crate::api::aws::kms;
 use crate::api::page::{PaginationParams, page};
 use crate::convert::{given, seconds, secret as convert};
-use crate::error::Refusal;
+use crate::error::ApiError;
 use crate::{clock, id, sealing};
 
 /// The default recovery window of a deleted secret, in days.
@@ -40,7 +40,7 @@ struct Value {
 pub(super) async fn create(
     api: &Api,
     request: CreateSecretRequest,
-) -> Result<CreateSecretResponse, Refusal> {
+) -> Result<CreateSecretResponse, ApiError> {
     let name = SecretName::new(given(request.name.as_deref(), "Name")?);
     let token = version_id(request.client_request_token)?;
     if let Ok(known) = api.read().await?.secret(&name) {
@@ -95,7 +95,7 @@ pub(super) async fn create(
 pub(super) async fn put_value(
     api: &Api,
     request: PutSecretValueRequest,
-) -> Result<PutSecretValueResponse, Refusal> {
+) -> Result<PutSecretValueResponse, ApiError> {
     let value = value(request.secret_string, request.secret_binary)?
         .ok_or_else(|| Rejection::invalid("SecretString or SecretBinary is required."))?;
     let id = version_id(request.client_request_token)?;
@@ -136,7 +136,7 @@ pub(super) async fn put_value(
 pub(super) async fn get_value(
     api: &Api,
     request: GetSecretValueRequest,
-) -> Result<GetSecretValueResponse, Refusal> {
+) -> Result<GetSecretValueResponse, ApiError> {
     let state = api.read().await?;
     value_in(api, &state, request).await
 }
@@ -145,7 +145,7 @@ async fn value_in(
     api: &Api,
     state: &Arc<ClusterState>,
     request: GetSecretValueRequest,
-) -> Result<GetSecretValueResponse, Refusal> {
+) -> Result<GetSecretValueResponse, ApiError> {
     let secret = found(state, request.secret_id.as_deref())?;
     secret.check_not_pending_deletion()?;
     let id = request.version_id.filter(|id| !id.is_empty());
@@ -187,7 +187,7 @@ async fn value_in(
 pub(super) async fn describe(
     api: &Api,
     request: DescribeSecretRequest,
-) -> Result<DescribeSecretResponse, Refusal> {
+) -> Result<DescribeSecretResponse, ApiError> {
     let state = api.read().await?;
     let secret = found(&state, request.secret_id.as_deref())?;
     Ok(convert::description(&state, secret))
@@ -196,7 +196,7 @@ pub(super) async fn describe(
 pub(super) async fn list(
     api: &Api,
     request: ListSecretsRequest,
-) -> Result<ListSecretsResponse, Refusal> {
+) -> Result<ListSecretsResponse, ApiError> {
     let state = api.read().await?;
     let wanted = PaginationParams::hundred(request.next_token.as_deref(), request.max_results);
     let mut there = Vec::new();
@@ -217,7 +217,7 @@ pub(super) async fn list(
 pub(super) async fn delete(
     api: &Api,
     request: DeleteSecretRequest,
-) -> Result<DeleteSecretResponse, Refusal> {
+) -> Result<DeleteSecretResponse, ApiError> {
     let state = api.read().await?;
     let force = request.force_delete_without_recovery.unwrap_or(false);
     let secret = match found(&state, request.secret_id.as_deref()) {
@@ -267,7 +267,7 @@ pub(super) async fn delete(
 pub(super) async fn restore(
     api: &Api,
     request: RestoreSecretRequest,
-) -> Result<RestoreSecretResponse, Refusal> {
+) -> Result<RestoreSecretResponse, ApiError> {
     let state = api.read().await?;
     let name = found(&state, request.secret_id.as_deref())?.name.clone();
     let command = Command::ScheduleSecretDeletion {
@@ -284,7 +284,7 @@ pub(super) async fn restore(
 pub(super) async fn update_version_stage(
     api: &Api,
     request: UpdateSecretVersionStageRequest,
-) -> Result<UpdateSecretVersionStageResponse, Refusal> {
+) -> Result<UpdateSecretVersionStageResponse, ApiError> {
     let state = api.read().await?;
     let name = found(&state, request.secret_id.as_deref())?.name.clone();
     let stage = given(request.version_stage.as_deref(), "VersionStage")?;
@@ -366,7 +366,7 @@ async fn version(
     key: Option<KmsKey>,
     id: String,
     value: Value,
-) -> Result<SecretVersion, Refusal> {
+) -> Result<SecretVersion, ApiError> {
     let name = sealing::secret(secret, &id);
     Ok(SecretVersion {
         value: kms::seal(api, key.as_ref(), &name, &value.bytes).await?,
@@ -376,7 +376,11 @@ async fn version(
     })
 }
 
-async fn open(api: &Api, secret: &SecretName, version: &SecretVersion) -> Result<Vec<u8>, Refusal> {
+async fn open(
+    api: &Api,
+    secret: &SecretName,
+    version: &SecretVersion,
+) -> Result<Vec<u8>, ApiError> {
     let name = sealing::secret(secret, &version.id);
     Ok(api.services.sealing.open(&name, &version.value).await?)
 }

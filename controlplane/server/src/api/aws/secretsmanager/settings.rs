@@ -14,7 +14,7 @@ use super::secret;
 use crate::api::aws::{Nothing, kms};
 use crate::api::{Api, operations};
 use crate::convert::tag::{Tag, pairs};
-use crate::error::Refusal;
+use crate::error::ApiError;
 use crate::{clock, sealing};
 
 operations! {
@@ -48,7 +48,7 @@ struct UpdateSecretResponse {
     version_id: Option<String>,
 }
 
-async fn update(api: &Api, request: UpdateSecretRequest) -> Result<UpdateSecretResponse, Refusal> {
+async fn update(api: &Api, request: UpdateSecretRequest) -> Result<UpdateSecretResponse, ApiError> {
     let secret_binary = request
         .secret_binary
         .map(|text| BASE64_STANDARD.decode(text));
@@ -94,7 +94,11 @@ async fn update(api: &Api, request: UpdateSecretRequest) -> Result<UpdateSecretR
 }
 
 /// Re-encrypts the staged versions, except those whose key no longer exists.
-async fn change_key(api: &Api, secret: &Secret, kms_key_id: Option<String>) -> Result<(), Refusal> {
+async fn change_key(
+    api: &Api,
+    secret: &Secret,
+    kms_key_id: Option<String>,
+) -> Result<(), ApiError> {
     if kms_key_id.is_none() && secret.kms_key_id.is_none() {
         return Ok(());
     }
@@ -139,12 +143,12 @@ struct UntagResourceRequest {
     tag_keys: Vec<String>,
 }
 
-async fn add_tags(api: &Api, request: TagResourceRequest) -> Result<Nothing, Refusal> {
+async fn add_tags(api: &Api, request: TagResourceRequest) -> Result<Nothing, ApiError> {
     let added = pairs(request.tags);
     change_tags(api, request.secret_id.as_deref(), added, Vec::new()).await
 }
 
-async fn remove_tags(api: &Api, request: UntagResourceRequest) -> Result<Nothing, Refusal> {
+async fn remove_tags(api: &Api, request: UntagResourceRequest) -> Result<Nothing, ApiError> {
     let id = request.secret_id.as_deref();
     change_tags(api, id, Vec::new(), request.tag_keys).await
 }
@@ -154,7 +158,7 @@ async fn change_tags(
     secret: Option<&str>,
     added: Vec<(String, String)>,
     removed: Vec<String>,
-) -> Result<Nothing, Refusal> {
+) -> Result<Nothing, ApiError> {
     let state = api.read().await?;
     let name = secret::found(&state, secret)?.name.clone();
     let command = Command::Tag {

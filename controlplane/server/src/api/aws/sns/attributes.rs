@@ -8,7 +8,7 @@ use roadstead_core::state::document::sns::{Subscription, Topic};
 use roadstead_core::{ClusterState, Rejection};
 use serde_json::{Value, json};
 
-use crate::error::Refusal;
+use crate::error::ApiError;
 use crate::notify::sns;
 
 pub(super) fn set_on_topic(
@@ -16,7 +16,7 @@ pub(super) fn set_on_topic(
     topic: &mut Topic,
     name: &str,
     value: &str,
-) -> Result<(), Refusal> {
+) -> Result<(), ApiError> {
     let checked = match name {
         "Policy" => check_policy(value),
         "DeliveryPolicy" | "DisplayName" | "KmsMasterKeyId" | "SignatureVersion"
@@ -33,7 +33,7 @@ pub(super) fn set_on_subscription(
     subscription: &mut Subscription,
     name: &str,
     value: &str,
-) -> Result<(), Refusal> {
+) -> Result<(), ApiError> {
     let checked = match (name, value) {
         ("FilterPolicy", "{}") => return set(&mut subscription.attributes, name, "", Ok(())),
         ("FilterPolicy", _) => Pattern::parse(value).map(drop),
@@ -51,7 +51,7 @@ fn set(
     name: &str,
     value: &str,
     checked: Result<(), String>,
-) -> Result<(), Refusal> {
+) -> Result<(), ApiError> {
     attributes.remove(name);
     if !value.is_empty() {
         checked.map_err(|reason| {

@@ -11,7 +11,7 @@ use super::attributes::set_on_subscription;
 use super::{ListRequest, TopicRequest, change, find};
 use crate::api::Api;
 use crate::convert::within;
-use crate::error::{Refusal, fault};
+use crate::error::{ApiError, fault};
 use crate::notify::{channel, sns};
 use crate::store::document;
 use crate::{id, webhook};
@@ -30,7 +30,7 @@ pub(super) struct SubscribeRequest {
     _returns_arn: bool,
 }
 
-pub(super) async fn create(api: &Api, request: SubscribeRequest) -> Result<Value, Refusal> {
+pub(super) async fn create(api: &Api, request: SubscribeRequest) -> Result<Value, ApiError> {
     let (topic, protocol) = (
         find(api, &*api.read().await?, &request.topic_arn)?,
         request.protocol.to_lowercase(),
@@ -116,7 +116,7 @@ fn target(protocol: &str, endpoint: &str) -> Result<String, String> {
     }
 }
 
-fn position(topic: &Topic, arn: &str) -> Result<usize, Refusal> {
+fn position(topic: &Topic, arn: &str) -> Result<usize, ApiError> {
     topic
         .subscriptions
         .iter()
@@ -125,7 +125,11 @@ fn position(topic: &Topic, arn: &str) -> Result<usize, Refusal> {
 }
 
 /// Describes a subscription. Only callers allowed to subscribe to the topic see the full URL.
-async fn describe(api: &Api, topic: &Topic, subscription: &Subscription) -> Result<Value, Refusal> {
+async fn describe(
+    api: &Api,
+    topic: &Topic,
+    subscription: &Subscription,
+) -> Result<Value, ApiError> {
     let state = api.newest();
     let arn = state.arns().of("sns", &topic.name);
     let endpoint = match api.require("sns:Subscribe", &json!({"TopicArn": arn})) {
@@ -147,7 +151,7 @@ pub(super) struct SubscriptionRequest {
     subscription_arn: String,
 }
 
-pub(super) async fn delete(api: &Api, request: SubscriptionRequest) -> Result<Value, Refusal> {
+pub(super) async fn delete(api: &Api, request: SubscriptionRequest) -> Result<Value, ApiError> {
     change(api, &request.subscription_arn, &|_, topic| {
         position(topic, &request.subscription_arn)
             .map(|index| drop(topic.subscriptions.remove(index)))
@@ -158,7 +162,7 @@ pub(super) async fn delete(api: &Api, request: SubscriptionRequest) -> Result<Va
 pub(super) async fn get_attributes(
     api: &Api,
     request: SubscriptionRequest,
-) -> Result<Value, Refusal> {
+) -> Result<Value, ApiError> {
     let topic = find(api, &*api.read().await?, &request.subscription_arn)?;
     let subscription = &topic.subscriptions[position(&topic, &request.subscription_arn)?];
     let mut attributes = describe(api, &topic, subscription).await?;
@@ -193,7 +197,7 @@ pub(super) struct SetSubscriptionAttributesRequest {
 pub(super) async fn set_attribute(
     api: &Api,
     request: SetSubscriptionAttributesRequest,
-) -> Result<Value, Refusal> {
+) -> Result<Value, ApiError> {
     change(api, &request.subscription_arn, &|_, topic| {
         let index = position(topic, &request.subscription_arn)?;
         set_on_subscription(
@@ -205,15 +209,15 @@ pub(super) async fn set_attribute(
     .await
 }
 
-pub(super) async fn list(api: &Api, _request: ListRequest) -> Result<Value, Refusal> {
+pub(super) async fn list(api: &Api, _request: ListRequest) -> Result<Value, ApiError> {
     describe_all(api, &document::readable(&*api.read().await?)).await
 }
 
-pub(super) async fn list_by_topic(api: &Api, request: TopicRequest) -> Result<Value, Refusal> {
+pub(super) async fn list_by_topic(api: &Api, request: TopicRequest) -> Result<Value, ApiError> {
     describe_all(api, &[find(api, &*api.read().await?, &request.topic_arn)?]).await
 }
 
-async fn describe_all(api: &Api, topics: &[Topic]) -> Result<Value, Refusal> {
+async fn describe_all(api: &Api, topics: &[Topic]) -> Result<Value, ApiError> {
     let mut subscriptions = Vec::new();
     for topic in topics {
         for subscription in &topic.subscriptions {

@@ -25,7 +25,7 @@ use crate::api::aws::kms;
 use crate::api::aws::secretsmanager::secret::check_value;
 use crate::api::page::{PaginationParams, page};
 use crate::convert::{parameter as convert, within};
-use crate::error::Refusal;
+use crate::error::ApiError;
 use crate::{clock, sealing};
 
 const MAX_NAMES: usize = 10;
@@ -34,7 +34,7 @@ const MAX_NAMES_ON_A_PAGE: i32 = 10;
 pub(super) async fn put(
     api: &Api,
     request: PutParameterRequest,
-) -> Result<PutParameterResponse, Refusal> {
+) -> Result<PutParameterResponse, ApiError> {
     let (name, written) = convert::name(request.name.as_deref())?;
     let value = request.value.unwrap_or_default();
     check_value(value.as_bytes())?;
@@ -114,7 +114,7 @@ fn key_for(
 pub(super) async fn get(
     api: &Api,
     request: GetParameterRequest,
-) -> Result<GetParameterResponse, Refusal> {
+) -> Result<GetParameterResponse, ApiError> {
     let written = request.name.unwrap_or_default();
     let (written, version) = convert::versioned(&written);
     let (name, _) = convert::name(Some(written))?;
@@ -144,7 +144,7 @@ pub(super) async fn get(
 pub(super) async fn get_several(
     api: &Api,
     request: GetParametersRequest,
-) -> Result<GetParametersResponse, Refusal> {
+) -> Result<GetParametersResponse, ApiError> {
     within(request.names.len(), MAX_NAMES, "Names")?;
     let state = api.read().await?;
     let decrypt = request.with_decryption.unwrap_or(false);
@@ -173,7 +173,7 @@ pub(super) async fn get_several(
 pub(super) async fn describe(
     api: &Api,
     request: DescribeParametersRequest,
-) -> Result<DescribeParametersResponse, Refusal> {
+) -> Result<DescribeParametersResponse, ApiError> {
     let state = api.read().await?;
     let wanted = PaginationParams::hundred(request.next_token.as_deref(), request.max_results);
     let mut fitting = Vec::new();
@@ -216,7 +216,7 @@ pub(super) struct GetParametersByPathResponse {
 pub(super) async fn get_by_path(
     api: &Api,
     request: GetParametersByPathRequest,
-) -> Result<GetParametersByPathResponse, Refusal> {
+) -> Result<GetParametersByPathResponse, ApiError> {
     let path = request.path.unwrap_or_default();
     if !path.starts_with('/') {
         return Err(Rejection::validation("Path must begin with a slash.").into());
@@ -244,7 +244,7 @@ pub(super) async fn get_by_path(
 pub(super) async fn delete(
     api: &Api,
     request: DeleteParameterRequest,
-) -> Result<DeleteParameterResponse, Refusal> {
+) -> Result<DeleteParameterResponse, ApiError> {
     let (name, _) = convert::name(request.name.as_deref())?;
     api.write(Command::DeleteParameter { name }).await?;
     Ok(DeleteParameterResponse {})
@@ -257,7 +257,7 @@ async fn open_version(
     name: &ParameterName,
     selector: Option<&str>,
     decrypt: bool,
-) -> Result<ssm::Parameter, Refusal> {
+) -> Result<ssm::Parameter, ApiError> {
     let newest = state.parameter(name)?;
     let earlier = selector
         .and_then(|selector| newest.earlier(selector))
@@ -295,7 +295,7 @@ async fn open(
     name: &ParameterName,
     parameter: &Parameter,
     decrypt: bool,
-) -> Result<ssm::Parameter, Refusal> {
+) -> Result<ssm::Parameter, ApiError> {
     let value = if decrypt || !convert::is_secure(parameter) {
         let sealed_as = sealing::parameter(name);
         let value = api

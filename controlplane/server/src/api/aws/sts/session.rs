@@ -12,7 +12,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::api::Api;
 use crate::convert::date;
-use crate::error::Refusal;
+use crate::error::ApiError;
 use crate::{clock, id, sealing};
 
 #[derive(Serialize)]
@@ -44,7 +44,7 @@ pub(crate) async fn make(
     api: &Api,
     session: Session,
     seconds: u64,
-) -> Result<Credentials, Refusal> {
+) -> Result<Credentials, ApiError> {
     let (key, secret) = (id::session_key(), id::access_key_secret());
     let until = clock::now().after(Duration::from_secs(seconds));
     let content = Sealed {

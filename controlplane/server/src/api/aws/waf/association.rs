@@ -10,7 +10,7 @@ use serde_json::{Value, json};
 use super::{invalid, resource, web_acl};
 use crate::api::Api;
 use crate::convert::name;
-use crate::error::{Refusal, fault};
+use crate::error::{ApiError, fault};
 
 #[derive(Debug, Default, Deserialize)]
 #[serde(rename_all = "PascalCase", default)]
@@ -31,7 +31,7 @@ pub(super) fn load_balancers<'s>(
         .map(|(name, _)| name)
 }
 
-fn find_balancer<'s>(state: &'s ClusterState, arn: &str) -> Result<&'s LoadBalancer, Refusal> {
+fn find_balancer<'s>(state: &'s ClusterState, arn: &str) -> Result<&'s LoadBalancer, ApiError> {
     let name = name::load_balancer(Some(arn))
         .map_err(|_| invalid("ResourceArn must be the ARN of an application load balancer."))?;
     let balancer = state.load_balancers.get(&name).map(AsRef::as_ref);
@@ -43,7 +43,7 @@ fn find_balancer<'s>(state: &'s ClusterState, arn: &str) -> Result<&'s LoadBalan
     })
 }
 
-pub(super) async fn associate(api: &Api, request: AssociationRequest) -> Result<Value, Refusal> {
+pub(super) async fn associate(api: &Api, request: AssociationRequest) -> Result<Value, ApiError> {
     let state = api.read().await?;
     let acl: WebAcl = resource::find(&state, &request.web_acl_arn)?;
     let balancer = find_balancer(&state, &request.resource_arn)?;
@@ -59,7 +59,10 @@ pub(super) async fn associate(api: &Api, request: AssociationRequest) -> Result<
     set(api, &balancer.name, Some(acl.id)).await
 }
 
-pub(super) async fn disassociate(api: &Api, request: AssociationRequest) -> Result<Value, Refusal> {
+pub(super) async fn disassociate(
+    api: &Api,
+    request: AssociationRequest,
+) -> Result<Value, ApiError> {
     let state = api.read().await?;
     set(
         api,
@@ -73,7 +76,7 @@ async fn set(
     api: &Api,
     name: &LoadBalancerName,
     web_acl: Option<String>,
-) -> Result<Value, Refusal> {
+) -> Result<Value, ApiError> {
     api.change(|state| {
         let before = state.load_balancer(name)?.settings.clone();
         let settings = LoadBalancerSettings {
@@ -90,7 +93,7 @@ async fn set(
     Ok(json!({}))
 }
 
-pub(super) async fn get(api: &Api, request: AssociationRequest) -> Result<Value, Refusal> {
+pub(super) async fn get(api: &Api, request: AssociationRequest) -> Result<Value, ApiError> {
     let state = api.read().await?;
     match &find_balancer(&state, &request.resource_arn)?
         .settings
@@ -101,7 +104,7 @@ pub(super) async fn get(api: &Api, request: AssociationRequest) -> Result<Value,
     }
 }
 
-pub(super) async fn list(api: &Api, request: AssociationRequest) -> Result<Value, Refusal> {
+pub(super) async fn list(api: &Api, request: AssociationRequest) -> Result<Value, ApiError> {
     let state = api.read().await?;
     let acl = resource::find(&state, &request.web_acl_arn)?;
     let wants_balancers = request

@@ -10,7 +10,7 @@ use super::invalid;
 use super::resource::{self, ListRequest, Reference};
 use crate::api::Api;
 use crate::convert::web_acl::CompiledAcl;
-use crate::error::Refusal;
+use crate::error::ApiError;
 
 #[derive(Debug, Default, Deserialize)]
 #[serde(rename_all = "PascalCase", default)]
@@ -25,7 +25,7 @@ pub(super) struct IpSetRequest {
     tags: Vec<Tag>,
 }
 
-pub(super) async fn create(api: &Api, request: IpSetRequest) -> Result<Value, Refusal> {
+pub(super) async fn create(api: &Api, request: IpSetRequest) -> Result<Value, ApiError> {
     resource::check_scope(&request.scope)?;
     let is_ipv6 = match request.ip_address_version.as_str() {
         "IPV4" => false,
@@ -44,7 +44,7 @@ pub(super) async fn create(api: &Api, request: IpSetRequest) -> Result<Value, Re
     .await
 }
 
-fn check(addresses: &Addresses) -> Result<(), Refusal> {
+fn check(addresses: &Addresses) -> Result<(), ApiError> {
     let is_invalid = |text: &&String| {
         !text
             .parse()
@@ -63,7 +63,7 @@ fn version(addresses: &Addresses) -> &'static str {
     if addresses.is_ipv6 { "IPV6" } else { "IPV4" }
 }
 
-pub(super) async fn get(api: &Api, request: Reference) -> Result<Value, Refusal> {
+pub(super) async fn get(api: &Api, request: Reference) -> Result<Value, ApiError> {
     let state = api.read().await?;
     let set: IpSet = request.resolve(&state)?;
     let mut description = resource::summary(&state, &set);
@@ -72,11 +72,11 @@ pub(super) async fn get(api: &Api, request: Reference) -> Result<Value, Refusal>
     Ok(json!({"IPSet": description, "LockToken": set.lock_token}))
 }
 
-pub(super) async fn list(api: &Api, request: ListRequest) -> Result<Value, Refusal> {
+pub(super) async fn list(api: &Api, request: ListRequest) -> Result<Value, ApiError> {
     resource::list::<Addresses>(&*api.read().await?, &request, "IPSets")
 }
 
-pub(super) async fn update(api: &Api, request: IpSetRequest) -> Result<Value, Refusal> {
+pub(super) async fn update(api: &Api, request: IpSetRequest) -> Result<Value, ApiError> {
     let IpSetRequest {
         name,
         scope,
@@ -102,7 +102,7 @@ pub(super) async fn update(api: &Api, request: IpSetRequest) -> Result<Value, Re
         .await
 }
 
-pub(super) async fn delete(api: &Api, request: Reference) -> Result<Value, Refusal> {
+pub(super) async fn delete(api: &Api, request: Reference) -> Result<Value, ApiError> {
     request
         .change(api, |state, set: IpSet| {
             let uses_set = |acl: &&WebAcl| {

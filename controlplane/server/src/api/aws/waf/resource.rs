@@ -11,7 +11,7 @@ use super::invalid;
 use crate::api::Api;
 use crate::api::aws::without_nulls;
 use crate::convert::tag;
-use crate::error::{Refusal, fault};
+use crate::error::{ApiError, fault};
 use crate::id;
 use crate::store::document;
 
@@ -45,7 +45,7 @@ impl Reference {
     pub(super) fn resolve<T: Content>(
         &self,
         state: &ClusterState,
-    ) -> Result<WafResource<T>, Refusal>
+    ) -> Result<WafResource<T>, ApiError>
     where
         WafResource<T>: Document,
     {
@@ -60,8 +60,9 @@ impl Reference {
     pub(super) async fn change<T: Content>(
         &self,
         api: &Api,
-        change: impl Fn(&ClusterState, WafResource<T>) -> Result<Option<WafResource<T>>, Refusal> + Sync,
-    ) -> Result<Value, Refusal>
+        change: impl Fn(&ClusterState, WafResource<T>) -> Result<Option<WafResource<T>>, ApiError>
+        + Sync,
+    ) -> Result<Value, ApiError>
     where
         WafResource<T>: Document,
     {
@@ -91,20 +92,20 @@ impl Reference {
     }
 }
 
-pub(super) fn check_scope(scope: &str) -> Result<(), Refusal> {
+pub(super) fn check_scope(scope: &str) -> Result<(), ApiError> {
     (scope == "REGIONAL")
         .then_some(())
         .ok_or_else(|| invalid("Scope must be REGIONAL. Create resources for CloudFront in AWS."))
 }
 
-fn not_found<T: Content>(name: &str) -> Refusal {
+fn not_found<T: Content>(name: &str) -> ApiError {
     fault(
         "WAFNonexistentItemException",
         format!("{} {name} does not exist.", T::NOUN),
     )
 }
 
-pub(super) fn in_use(message: String) -> Refusal {
+pub(super) fn in_use(message: String) -> ApiError {
     fault("WAFAssociatedItemException", message)
 }
 
@@ -112,7 +113,7 @@ pub(super) fn in_use(message: String) -> Refusal {
 pub(super) fn find<T: Content>(
     state: &ClusterState,
     reference: &str,
-) -> Result<WafResource<T>, Refusal>
+) -> Result<WafResource<T>, ApiError>
 where
     WafResource<T>: Document,
 {
@@ -149,7 +150,7 @@ pub(super) fn new<T>(
 pub(super) async fn create<T: Content>(
     api: &Api,
     resource: WafResource<T>,
-) -> Result<Value, Refusal>
+) -> Result<Value, ApiError>
 where
     WafResource<T>: Document,
 {
@@ -191,7 +192,7 @@ pub(super) fn list<T: Content>(
     state: &ClusterState,
     request: &ListRequest,
     field: &str,
-) -> Result<Value, Refusal>
+) -> Result<Value, ApiError>
 where
     WafResource<T>: Document,
 {
@@ -215,7 +216,7 @@ pub(super) async fn change_tags<T: Content>(
     arn: &str,
     added: &[(String, String)],
     removed: &[String],
-) -> Result<Value, Refusal>
+) -> Result<Value, ApiError>
 where
     WafResource<T>: Document,
 {

@@ -10,7 +10,7 @@ use super::resource::{self, ListRequest, Reference};
 use super::{association, invalid};
 use crate::api::Api;
 use crate::convert::web_acl::CompiledAcl;
-use crate::error::Refusal;
+use crate::error::ApiError;
 
 #[derive(Debug, Default, Deserialize)]
 #[serde(rename_all = "PascalCase", default)]
@@ -36,7 +36,7 @@ impl WebAclRequest {
     }
 }
 
-pub(super) async fn create(api: &Api, request: WebAclRequest) -> Result<Value, Refusal> {
+pub(super) async fn create(api: &Api, request: WebAclRequest) -> Result<Value, ApiError> {
     resource::check_scope(&request.scope)?;
     let content = request.content();
     let acl = resource::new(request.name, request.description, request.tags, content);
@@ -52,16 +52,16 @@ pub(super) fn describe(state: &ClusterState, acl: WebAcl) -> Value {
     json!({"WebACL": description, "LockToken": acl.lock_token})
 }
 
-pub(super) async fn get(api: &Api, request: Reference) -> Result<Value, Refusal> {
+pub(super) async fn get(api: &Api, request: Reference) -> Result<Value, ApiError> {
     let state = api.read().await?;
     Ok(describe(&state, request.resolve(&state)?))
 }
 
-pub(super) async fn list(api: &Api, request: ListRequest) -> Result<Value, Refusal> {
+pub(super) async fn list(api: &Api, request: ListRequest) -> Result<Value, ApiError> {
     resource::list::<Rules>(&*api.read().await?, &request, "WebACLs")
 }
 
-pub(super) async fn update(api: &Api, request: WebAclRequest) -> Result<Value, Refusal> {
+pub(super) async fn update(api: &Api, request: WebAclRequest) -> Result<Value, ApiError> {
     let content = request.content();
     let WebAclRequest {
         name,
@@ -90,7 +90,7 @@ pub(super) async fn update(api: &Api, request: WebAclRequest) -> Result<Value, R
         .await
 }
 
-pub(super) async fn delete(api: &Api, request: Reference) -> Result<Value, Refusal> {
+pub(super) async fn delete(api: &Api, request: Reference) -> Result<Value, ApiError> {
     request
         .change(
             api,

@@ -20,7 +20,7 @@ use super::{certified, check_name, key_of};
 use crate::access::audit;
 use crate::api::Api;
 use crate::clock;
-use crate::error::Refusal;
+use crate::error::ApiError;
 use crate::pki::{Holder, renewal};
 use crate::store::document;
 
@@ -163,7 +163,7 @@ async fn record(
     state: &ClusterState,
     identity: &InstanceIdentity,
     agent: &str,
-) -> Result<(), Refusal> {
+) -> Result<(), ApiError> {
     let (id, now) = (&identity.instance_id, clock::now());
     let obsolete = document::readable::<Ec2Join>(state)
         .into_iter()

@@ -10,8 +10,8 @@ use tonic::Status;
 
 use crate::clock;
 use crate::convert::service::view;
-use crate::error::Refusal;
-use crate::leader::Reign;
+use crate::error::ApiError;
+use crate::leader::LeaderTerm;
 use crate::raft::Node;
 
 /// Interval for rebuilding the view, because counts change without a write to the state.
@@ -20,7 +20,7 @@ const REFRESH: Duration = Duration::from_millis(250);
 /// Sends a view immediately and after every change, until the caller disconnects.
 pub(super) async fn watch(
     node: &Node,
-    reign: &Reign,
+    leader_term: &LeaderTerm,
     id: &ServiceId,
     views: &mpsc::Sender<Result<ServiceView, Status>>,
 ) {
@@ -35,7 +35,7 @@ pub(super) async fn watch(
             _ = refresh.tick() => {}
         }
         let state = Arc::clone(&newest.borrow_and_update());
-        match view(&state, id, clock::now(), &reign.presence) {
+        match view(&state, id, clock::now(), &leader_term.presence) {
             Ok(view) => {
                 // Durations differ on every refresh, so they do not count as a change.
                 let news = without_durations(view.clone());
@@ -47,7 +47,7 @@ pub(super) async fn watch(
                 }
             }
             Err(rejection) => {
-                drop(views.send(Err(Refusal::from(rejection).into())).await);
+                drop(views.send(Err(ApiError::from(rejection).into())).await);
                 return;
             }
         }

@@ -21,7 +21,7 @@ use crate::api::aws::ecs::task;
 use crate::api::table::prelude::{Admin, InCluster, Operator, on, read, write};
 use crate::api::table::{Check, Request, Requirement, Spec, fields};
 use crate::convert::name;
-use crate::error::Refusal;
+use crate::error::ApiError;
 use crate::session::Half;
 
 /// Ample for a typed command. Scripts can use standard input.
@@ -64,7 +64,7 @@ pub(super) fn requirement(request: &Request<'_>) -> Requirement {
 /// Opens the stream that a client asks for with its first message.
 pub(super) async fn open(api: &Api, mut client: Half<ToAgent>) -> Result<Half<ToClient>, Status> {
     let caller = api.context.peer.clone();
-    let reign = api.services.reigns.current()?;
+    let leader_term = api.services.leader_terms.current()?;
     let first = client.next().await.transpose()?;
     let Some(Message::Open(open)) = first.and_then(|first| first.message) else {
         return Err(Status::invalid_argument(
@@ -75,12 +75,12 @@ pub(super) async fn open(api: &Api, mut client: Half<ToAgent>) -> Result<Half<To
     let purpose = purpose.ok_or_else(|| {
         Status::invalid_argument("this server does not support the purpose of the stream")
     })?;
-    check(purpose).map_err(Refusal::from)?;
+    check(purpose).map_err(ApiError::from)?;
     let state = api.read().await?;
     if let Some(asked) = volume_files::VolumeTransfer::of(purpose) {
         return volume_files::open_volume(
             api,
-            &reign,
+            &leader_term,
             &state,
             asked,
             (&open.cluster, caller),
@@ -89,7 +89,7 @@ pub(super) async fn open(api: &Api, mut client: Half<ToAgent>) -> Result<Half<To
         .await;
     }
     if let Wanted::InspectImage(image) = purpose {
-        let host = inspecting_host(&state, &open, image).map_err(Refusal::from)?;
+        let host = inspecting_host(&state, &open, image).map_err(ApiError::from)?;
         let request = OpenStream {
             purpose: open.purpose.clone(),
             caller,
@@ -98,13 +98,13 @@ pub(super) async fn open(api: &Api, mut client: Half<ToAgent>) -> Result<Half<To
         return api
             .services
             .streams
-            .open(&reign, &host, request, client, &api.services.stop)
+            .open(&leader_term, &host, request, client, &api.services.stop)
             .await;
     }
     let (cluster, named) = (Some(open.cluster.as_str()), Some(open.task.as_str()));
-    let task = task::find(&state, cluster, named).map_err(Refusal::from)?;
-    check_execute_is_enabled(&state, task).map_err(Refusal::from)?;
-    let container = container(&state, task, &open, purpose).map_err(Refusal::from)?;
+    let task = task::find(&state, cluster, named).map_err(ApiError::from)?;
+    check_execute_is_enabled(&state, task).map_err(ApiError::from)?;
+    let container = container(&state, task, &open, purpose).map_err(ApiError::from)?;
     info!(
         caller,
         task = %task.id,
@@ -121,10 +121,10 @@ pub(super) async fn open(api: &Api, mut client: Half<ToAgent>) -> Result<Half<To
         caller,
     };
     let instance = &task.container_instance;
-    let opened = api
-        .services
-        .streams
-        .open(&reign, instance, request, client, &api.services.stop);
+    let opened =
+        api.services
+            .streams
+            .open(&leader_term, instance, request, client, &api.services.stop);
     opened.await
 }
 

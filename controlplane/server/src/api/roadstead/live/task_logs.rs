@@ -17,7 +17,7 @@ use crate::api::Api;
 use crate::api::aws::ecs::task;
 use crate::container_logs::{Lines, LogReadOptions};
 use crate::convert::{self, name};
-use crate::error::Refusal;
+use crate::error::ApiError;
 
 /// Without a tail or a start time, a follower gets about as much history as a host stores.
 const FOLLOWED_BYTES: u64 = 20 << 20;
@@ -27,18 +27,18 @@ pub(super) async fn open(
     api: &Api,
     request: TaskLogsRequest,
 ) -> Result<Messages<LogChunk>, Status> {
-    let reign = &api.services.reigns.current()?;
+    let leader_term = &api.services.leader_terms.current()?;
     let state = &*api.read().await?;
     let (cluster, named) = (request.cluster.as_deref(), request.task.as_deref());
     let task = match task::find(state, cluster, named) {
         Ok(task) => task,
         Err(unknown) => {
             let kept = forgotten(api, state, &request).await?;
-            let kept = kept.ok_or_else(|| Refusal::from(unknown))?;
+            let kept = kept.ok_or_else(|| ApiError::from(unknown))?;
             return Ok(Box::pin(joined(None, kept)));
         }
     };
-    let container = container_of(state, task, request.container.clone()).map_err(Refusal::from)?;
+    let container = container_of(state, task, request.container.clone()).map_err(ApiError::from)?;
     let follow = request.follow.unwrap_or(false);
     let wanted = wanted(&request, task.id.clone(), container.clone());
     let open = OpenLogs {
@@ -52,7 +52,7 @@ pub(super) async fn open(
     let asked = api
         .services
         .log_relay
-        .open(reign, &task.container_instance, open)
+        .open(leader_term, &task.container_instance, open)
         .await;
     let logs = Arc::clone(&api.services.logs);
     let (is_stopped, is_disconnected) = (task.stopped(), asked.is_err());
@@ -108,7 +108,7 @@ async fn forgotten(
     request: &TaskLogsRequest,
 ) -> Result<Option<Lines>, Status> {
     let cluster = name::cluster(request.cluster.as_deref());
-    let task = name::task(request.task.as_deref()).map_err(Refusal::from)?;
+    let task = name::task(request.task.as_deref()).map_err(ApiError::from)?;
     let Some(container) = api
         .services
         .logs

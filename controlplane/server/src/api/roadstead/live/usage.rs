@@ -11,17 +11,17 @@ use tonic::Status;
 
 use crate::api::Api;
 use crate::convert::name;
-use crate::error::Refusal;
+use crate::error::ApiError;
 
 /// Queries all of a cluster's agents concurrently.
 pub(super) async fn describe(
     api: &Api,
     request: DescribeUsageRequest,
 ) -> Result<DescribeUsageResponse, Status> {
-    let reign = api.services.reigns.current()?;
+    let leader_term = api.services.leader_terms.current()?;
     let state = api.read().await?;
     let cluster = name::cluster(request.cluster.as_deref());
-    state.active_cluster(&cluster).map_err(Refusal::from)?;
+    state.active_cluster(&cluster).map_err(ApiError::from)?;
     let instances = state.container_instances.values();
     let runs_own_task = |host: &ContainerInstance| {
         state
@@ -32,7 +32,12 @@ pub(super) async fn describe(
         one.status != InstanceStatus::Inactive && (one.cluster == cluster || runs_own_task(one))
     });
     let asked = instances.map(async |instance| {
-        let usage = api.services.metrics.usage.ask(&reign, &instance.id).await;
+        let usage = api
+            .services
+            .metrics
+            .usage
+            .ask(&leader_term, &instance.id)
+            .await;
         let mut usage = named(&state, instance, usage);
         if instance.cluster != cluster {
             usage.containers.retain(|container| {

@@ -15,13 +15,13 @@ use roadstead_proto::console::{
 use crate::api::Api;
 use crate::clock;
 use crate::convert::{given, name};
-use crate::error::Refusal;
+use crate::error::ApiError;
 
 pub(super) async fn list(
     api: &Api,
     request: ListVolumeCopiesRequest,
-) -> Result<ListVolumeCopiesResponse, Refusal> {
-    let reign = api.services.reigns.current()?;
+) -> Result<ListVolumeCopiesResponse, ApiError> {
+    let leader_term = api.services.leader_terms.current()?;
     let state = api.read().await?;
     let cluster = name::cluster(request.cluster.as_deref());
     // A deleted cluster no longer borrows hosts, but its volumes stay on them.
@@ -40,7 +40,7 @@ pub(super) async fn list(
             && one.status != InstanceStatus::Inactive
     });
     let usage = &api.services.metrics.usage;
-    let asked = hosts.map(async |host| (host, usage.volume_copies(&reign, &host.id).await));
+    let asked = hosts.map(async |host| (host, usage.volume_copies(&leader_term, &host.id).await));
     let mut response = ListVolumeCopiesResponse::default();
     for (host, copies) in join_all(asked).await {
         let describe = |copy: VolumeCopy| {
@@ -108,7 +108,10 @@ fn is_visible(
     }
 }
 
-pub(super) async fn use_copy(api: &Api, request: VolumeCopyRequest) -> Result<VolumeCopy, Refusal> {
+pub(super) async fn use_copy(
+    api: &Api,
+    request: VolumeCopyRequest,
+) -> Result<VolumeCopy, ApiError> {
     let (copy, files) = match find_deleted(&*api.read().await?, &request) {
         Some(found) => found,
         None => find(api, &request).await?,
@@ -135,7 +138,7 @@ pub(super) async fn use_copy(api: &Api, request: VolumeCopyRequest) -> Result<Vo
     })
 }
 
-pub(super) async fn delete(api: &Api, request: VolumeCopyRequest) -> Result<VolumeCopy, Refusal> {
+pub(super) async fn delete(api: &Api, request: VolumeCopyRequest) -> Result<VolumeCopy, ApiError> {
     if find_deleted(&*api.read().await?, &request).is_some() {
         return Err(Rejection::invalid(format!(
             "Copy {} is a deleted volume that can still be recovered. To destroy it, run `ctl volume delete {} --purge`.",
@@ -181,7 +184,7 @@ fn find_deleted(
 async fn find(
     api: &Api,
     request: &VolumeCopyRequest,
-) -> Result<(VolumeCopy, VolumeFiles), Refusal> {
+) -> Result<(VolumeCopy, VolumeFiles), ApiError> {
     let name = given(request.name.as_deref(), "name")?;
     let wanted = given(request.copy.as_deref(), "copy")?;
     let cluster = request.cluster.clone();

@@ -17,8 +17,8 @@ use tracing::{info, warn};
 
 use crate::api::Api;
 use crate::convert::name;
-use crate::error::Refusal;
-use crate::leader::Reign;
+use crate::error::ApiError;
+use crate::leader::LeaderTerm;
 use crate::raft::Node;
 use crate::session::Half;
 use crate::{clock, id};
@@ -43,7 +43,7 @@ impl<'a> VolumeTransfer<'a> {
 /// Opens a stream to the host of a volume.
 pub(super) async fn open_volume(
     api: &Api,
-    reign: &Reign,
+    leader_term: &LeaderTerm,
     state: &ClusterState,
     asked: VolumeTransfer<'_>,
     (cluster, caller): (&str, String),
@@ -54,7 +54,7 @@ pub(super) async fn open_volume(
         VolumeTransfer::Read(read) => reading(state, cluster, read),
         VolumeTransfer::Write(write) => writing(state, cluster, write, id::volume_generation()),
     }
-    .map_err(Refusal::from)?;
+    .map_err(ApiError::from)?;
     let in_use = matches!(asked, VolumeTransfer::Read(read) if read.in_use);
     let instance = &volume.files.container_instance;
     let writes = matches!(asked, VolumeTransfer::Write(_));
@@ -66,10 +66,10 @@ pub(super) async fn open_volume(
         caller,
         ..OpenStream::default()
     };
-    let opened = api
-        .services
-        .streams
-        .open(reign, instance, request, client, &api.services.stop);
+    let opened =
+        api.services
+            .streams
+            .open(leader_term, instance, request, client, &api.services.stop);
     let opened = opened.await?;
     let (node, volume) = (Arc::clone(&api.node), Arc::new(volume));
     let unsettled = writes.then(|| {
@@ -88,7 +88,7 @@ pub(super) async fn open_volume(
             }
             if !writes {
                 return Ok(end(changed(
-                    &*node.read().await.map_err(Refusal::from)?,
+                    &*node.read().await.map_err(ApiError::from)?,
                     &volume,
                     in_use,
                 )));
@@ -262,7 +262,7 @@ fn end(failure: Option<String>) -> ToClient {
 }
 
 /// Makes the uploaded files the volume's contents. Returns the reason if that is rejected.
-async fn restore(node: &Node, volume: &Files) -> Result<Option<String>, Refusal> {
+async fn restore(node: &Node, volume: &Files) -> Result<Option<String>, ApiError> {
     let Files { id, files } = volume;
     let restored = Command::RestoreVolume {
         id: id.clone(),

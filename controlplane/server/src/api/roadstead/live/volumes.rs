@@ -11,12 +11,12 @@ use roadstead_proto::console::{
 use crate::api::Api;
 use crate::clock;
 use crate::convert::{given, name, seconds};
-use crate::error::Refusal;
+use crate::error::ApiError;
 
 pub(super) async fn list(
     api: &Api,
     request: ListVolumesRequest,
-) -> Result<ListVolumesResponse, Refusal> {
+) -> Result<ListVolumesResponse, ApiError> {
     let state = api.read().await?;
     let cluster = name::cluster(request.cluster.as_deref());
     let arns = state.arns();
@@ -73,7 +73,7 @@ pub(super) fn find_deleted<'a>(
 pub(in crate::api) async fn remove(
     api: &Api,
     request: RemoveVolumeRequest,
-) -> Result<RemoveVolumeResponse, Refusal> {
+) -> Result<RemoveVolumeResponse, ApiError> {
     let id = VolumeId {
         cluster: name::cluster(request.cluster.as_deref()),
         name: given(request.name.as_deref(), "name")?.to_owned(),

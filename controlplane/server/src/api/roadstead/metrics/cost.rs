@@ -15,7 +15,7 @@ use roadstead_store::metrics::{MetricStore, MetricsError, Point, Selection, Seri
 
 use crate::api::Api;
 use crate::convert::{name, within};
-use crate::error::Refusal;
+use crate::error::ApiError;
 use crate::metrics::{INTERVAL, now};
 
 const DAY: u64 = 86_400;
@@ -24,7 +24,7 @@ const MAX_HOSTS: usize = 100;
 pub(super) async fn describe(
     api: &Api,
     request: DescribeCostRequest,
-) -> Result<DescribeCostResponse, Refusal> {
+) -> Result<DescribeCostResponse, ApiError> {
     let since = request.since_seconds();
     if !(INTERVAL..=Tier::MINUTES.retention).contains(&since) {
         return Err(Rejection::invalid("The usage period must be 10 seconds to 14 days.").into());
@@ -151,7 +151,7 @@ fn cents(amount: f64) -> f64 {
 pub(super) async fn put_price(
     api: &Api,
     request: PutPriceRequest,
-) -> Result<PutPriceResponse, Refusal> {
+) -> Result<PutPriceResponse, ApiError> {
     let unfit = || {
         Rejection::invalid(
             "A price is a number from 0 to 1000000000 without a currency, such as 39.90.",

@@ -8,7 +8,7 @@ use super::{describe_grant, login, set_role};
 use crate::api::Api;
 use crate::api::aws::iam::user::{self, User};
 use crate::clock;
-use crate::error::Refusal;
+use crate::error::ApiError;
 use crate::store::document;
 
 const MAX_GROUPS: usize = 100;
@@ -18,7 +18,7 @@ pub(super) async fn put(
     api: &Api,
     group: &str,
     request: &wire::PutOperatorRequest,
-) -> Result<wire::PutOperatorResponse, Refusal> {
+) -> Result<wire::PutOperatorResponse, ApiError> {
     if request.name.is_some() || request.token_valid_seconds.is_some() {
         return Err(Rejection::invalid("A group cannot have a user name or a join token.").into());
     }
@@ -55,7 +55,7 @@ pub(super) async fn put(
     })
 }
 
-pub(super) fn list(state: &ClusterState) -> Result<Vec<wire::Operator>, Refusal> {
+pub(super) fn list(state: &ClusterState) -> Result<Vec<wire::Operator>, ApiError> {
     let groups = document::find::<Provider>(state, NAME)?
         .into_iter()
         .flat_map(|provider| provider.groups);
@@ -73,7 +73,7 @@ pub(super) async fn record(
     provider: &Provider,
     name: &str,
     reported: &[String],
-) -> Result<(), Refusal> {
+) -> Result<(), ApiError> {
     let groups = Vec::from_iter(
         provider
             .groups

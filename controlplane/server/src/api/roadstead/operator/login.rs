@@ -21,7 +21,7 @@ use crate::api::Api;
 use crate::api::aws::iam::user::User;
 use crate::clock;
 use crate::convert::given;
-use crate::error::Refusal;
+use crate::error::ApiError;
 use crate::issuer::{self, Claims};
 use crate::pki::{self, Holder};
 use crate::store::document;
@@ -45,7 +45,7 @@ struct Discovered {
 pub(super) async fn put_provider(
     api: &Api,
     request: wire::PutLoginProviderRequest,
-) -> Result<wire::LoginProvider, Refusal> {
+) -> Result<wire::LoginProvider, ApiError> {
     let provider = match &request.issuer {
         Some(url) => Some(discover(api, url, &request).await?),
         None => None,
@@ -68,7 +68,7 @@ async fn discover(
     api: &Api,
     url: &str,
     request: &wire::PutLoginProviderRequest,
-) -> Result<Provider, Refusal> {
+) -> Result<Provider, ApiError> {
     let issuer = url
         .strip_prefix("https://")
         .ok_or_else(|| Rejection::invalid("The issuer must begin with https://."))?;
@@ -120,11 +120,11 @@ async fn discover(
 pub(super) async fn describe_provider(
     api: &Api,
     _: wire::DescribeLoginProviderRequest,
-) -> Result<wire::LoginProvider, Refusal> {
+) -> Result<wire::LoginProvider, ApiError> {
     described(api, &*api.read().await?)
 }
 
-fn described(api: &Api, state: &ClusterState) -> Result<wire::LoginProvider, Refusal> {
+fn described(api: &Api, state: &ClusterState) -> Result<wire::LoginProvider, ApiError> {
     let Some(provider) = document::find::<Provider>(state, NAME)? else {
         return Ok(wire::LoginProvider::default());
     };
@@ -227,7 +227,7 @@ pub(in crate::api) async fn finish(api: &Api, device_code: &str) -> Result<Login
     let state = api.read().await?;
     // A user without a role is for programmatic access and cannot log in.
     let user = document::find::<User>(&state, &name)
-        .map_err(Refusal::from)?
+        .map_err(ApiError::from)?
         .filter(|user| {
             !user.grants.is_empty() || !group_grants(&state, user, clock::now()).is_empty()
         });
@@ -284,7 +284,7 @@ async fn user_info(provider: &Provider, access_token: &str) -> Result<Option<Cla
 }
 
 fn provider(state: &ClusterState) -> Result<Provider, Status> {
-    let found = document::find(state, NAME).map_err(Refusal::from)?;
+    let found = document::find(state, NAME).map_err(ApiError::from)?;
     found.ok_or_else(|| {
         Status::failed_precondition(
             "there is no identity provider; an admin can set one with `ctl operator provider`",

@@ -10,7 +10,7 @@ use crate::api::roadstead::live::volumes;
 use crate::api::roadstead::schedule;
 use crate::api::{Api, table};
 use crate::convert::{mirror, name};
-use crate::error::{Refusal, fault};
+use crate::error::{ApiError, fault};
 
 #[derive(Debug)]
 pub(super) struct Call {
@@ -19,7 +19,7 @@ pub(super) struct Call {
 }
 
 impl Call {
-    pub(super) fn authorize(&self, api: &Api) -> Result<(), Refusal> {
+    pub(super) fn authorize(&self, api: &Api) -> Result<(), ApiError> {
         match self.action {
             "roadstead:PutSchedule" => api.require("ecs:RunTask", &self.input["runTask"]),
             action => api.require(action, &self.input),
@@ -27,7 +27,7 @@ impl Call {
     }
 
     /// Runs the handler without checking permissions.
-    pub(super) async fn run(&self, api: &Api) -> Result<(), Refusal> {
+    pub(super) async fn run(&self, api: &Api) -> Result<(), ApiError> {
         let cluster = name::cluster(self.input["cluster"].as_str());
         let name = self.input["name"].as_str().unwrap_or_default().to_owned();
         match self.action {

@@ -12,7 +12,7 @@ use serde_json::json;
 use crate::access::grant::MinimumRole::Global;
 use crate::access::permission::Permission;
 use crate::api::Api;
-use crate::error::Refusal;
+use crate::error::ApiError;
 
 /// Returns the setting for a release that has none. A new project is delegated if an operator of only its cluster creates it.
 pub(super) fn current(
@@ -46,7 +46,7 @@ pub(super) fn settle(
     cluster: &ClusterName,
     stored: Option<&Project>,
     project: &mut Project,
-) -> Result<bool, Refusal> {
+) -> Result<bool, ApiError> {
     let was_delegated = stored.is_some_and(Project::is_delegated);
     if was_delegated && project.delegated.is_none() {
         // Version 0.3.0 would mount other host paths.

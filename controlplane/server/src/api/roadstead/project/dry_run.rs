@@ -11,7 +11,7 @@ use super::call::Call;
 use super::inventory;
 use crate::api::Api;
 use crate::convert::name;
-use crate::error::{Refusal, fault};
+use crate::error::{ApiError, fault};
 
 const MAX_CALLS: usize = 5000;
 
@@ -48,7 +48,7 @@ const AUTHORIZED_ACTIONS: [&str; 2] = ["ecs:RunTask", "secretsmanager:CreateSecr
 pub(super) async fn check(
     api: &Api,
     request: CheckChangesRequest,
-) -> Result<CheckChangesResponse, Refusal> {
+) -> Result<CheckChangesResponse, ApiError> {
     if request.calls.len() > MAX_CALLS {
         return Err(
             Rejection::invalid("A project can change at most 5000 resources at once.").into(),
@@ -87,7 +87,7 @@ fn check_writers(planned: &ClusterState, put: &PlannedCall) -> Result<(), Reject
     }
 }
 
-async fn check_one(api: &Api, planned: &PlannedCall) -> Result<(), Refusal> {
+async fn check_one(api: &Api, planned: &PlannedCall) -> Result<(), ApiError> {
     let action = ACTIONS
         .into_iter()
         .chain(AUTHORIZED_ACTIONS)

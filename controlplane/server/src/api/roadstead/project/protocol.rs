@@ -7,12 +7,12 @@ use roadstead_proto::console::{SwitchProtocolRequest, SwitchProtocolResponse};
 
 use crate::api::Api;
 use crate::convert::name;
-use crate::error::Refusal;
+use crate::error::ApiError;
 
 pub(super) async fn switch(
     api: &Api,
     request: SwitchProtocolRequest,
-) -> Result<SwitchProtocolResponse, Refusal> {
+) -> Result<SwitchProtocolResponse, ApiError> {
     let (tcp, http) = (
         (TargetProtocol::Tcp, ListenerProtocol::Tcp),
         (TargetProtocol::Http, ListenerProtocol::Http),

@@ -20,7 +20,7 @@ use serde_json::json;
 use crate::api::Api;
 use crate::api::table::operations;
 use crate::convert::{given, name};
-use crate::error::Refusal;
+use crate::error::ApiError;
 
 // Policies that were written for `ctl apply` have no action for releases, so each read and change is checked as the call that it is.
 operations! {
@@ -32,7 +32,7 @@ operations! {
     }
 }
 
-async fn get(api: &Api, request: wire::GetReleaseRequest) -> Result<wire::Release, Refusal> {
+async fn get(api: &Api, request: wire::GetReleaseRequest) -> Result<wire::Release, ApiError> {
     let id = ReleaseId {
         cluster: name::cluster(request.cluster.as_deref()),
         project: request.project().to_owned(),
@@ -63,7 +63,7 @@ async fn get(api: &Api, request: wire::GetReleaseRequest) -> Result<wire::Releas
 async fn list(
     api: &Api,
     request: wire::ListReleasesRequest,
-) -> Result<wire::ListReleasesResponse, Refusal> {
+) -> Result<wire::ListReleasesResponse, ApiError> {
     let state = api.read().await?;
     let releases = state.releases_of(
         &name::cluster(request.cluster.as_deref()),

@@ -21,7 +21,7 @@ use crate::actions::trail::recording;
 use crate::api::Api;
 use crate::convert::{given, mirror, name};
 use crate::effects::automation::authorize_with;
-use crate::error::{Refusal, fault};
+use crate::error::{ApiError, fault};
 use crate::store::document;
 use crate::{actions, clock};
 
@@ -34,7 +34,7 @@ const MAX_CALLS_PER_PASS: usize = 200;
 pub(super) async fn delete(
     api: &Api,
     request: DeleteProjectRequest,
-) -> Result<DeleteProjectResponse, Refusal> {
+) -> Result<DeleteProjectResponse, ApiError> {
     let (cluster, name) = (
         &name::cluster(request.cluster.as_deref()),
         given(request.name.as_deref(), "name")?,
@@ -163,7 +163,7 @@ fn authorize(
     api: &Api,
     inventory: &Inventory<'_>,
     resources: &BTreeSet<Resource>,
-) -> Result<(), Refusal> {
+) -> Result<(), ApiError> {
     let guarded = resources
         .iter()
         .filter(|resource| resource.kind != Kind::Volume || inventory.project.preview_of.is_none());
@@ -178,7 +178,7 @@ pub(super) fn authorize_expiry(
     api: &Api,
     cluster: &ClusterName,
     project: &Project,
-) -> Result<(), Refusal> {
+) -> Result<(), ApiError> {
     let inventory = Inventory {
         state: &api.newest(),
         cluster,
@@ -190,7 +190,7 @@ pub(super) fn authorize_expiry(
 }
 
 /// Checks that the caller may delete the project, and every resource of its kinds.
-fn authorize_kinds(api: &Api, cluster: &ClusterName, project: &Project) -> Result<(), Refusal> {
+fn authorize_kinds(api: &Api, cluster: &ClusterName, project: &Project) -> Result<(), ApiError> {
     let kinds = BTreeSet::from_iter(
         project
             .resources
@@ -244,7 +244,7 @@ pub(crate) async fn expire_previews(api: Api) {
     let (mut paused_until, mut authors) = (BTreeMap::new(), api.newest().authors.clone());
     loop {
         tokio::time::sleep(EXPIRY_INTERVAL).await;
-        if api.services.reigns.current().is_err() {
+        if api.services.leader_terms.current().is_err() {
             continue;
         }
         let (state, now) = (api.newest(), clock::now_for_expiry());

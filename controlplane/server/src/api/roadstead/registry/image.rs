@@ -8,13 +8,13 @@ use roadstead_proto::console as wire;
 
 use crate::api::Api;
 use crate::convert::seconds;
-use crate::error::Refusal;
+use crate::error::ApiError;
 use crate::registry::{blocking, size};
 
 pub(super) async fn list(
     api: &Api,
     request: wire::ListImagesRequest,
-) -> Result<wire::ListImagesResponse, Refusal> {
+) -> Result<wire::ListImagesResponse, ApiError> {
     let state = api.read().await?;
     let contents = state.repository(request.repository())?;
     blocking(move || {
@@ -44,7 +44,7 @@ pub(super) async fn list(
 pub(super) async fn delete(
     api: &Api,
     request: wire::DeleteImageRequest,
-) -> Result<wire::DeleteImageResponse, Refusal> {
+) -> Result<wire::DeleteImageResponse, ApiError> {
     let name = named(&*api.read().await?, request.image())?;
     api.services
         .registry
@@ -56,7 +56,7 @@ pub(super) async fn delete(
 pub(super) async fn scan(
     api: &Api,
     request: wire::ScanImageRequest,
-) -> Result<wire::ScanImageResponse, Refusal> {
+) -> Result<wire::ScanImageResponse, ApiError> {
     let state = api.read().await?;
     let name = named(&state, request.image())?;
     let (contents, mut scans) = (state.repository(&name.repository)?, Vec::new());

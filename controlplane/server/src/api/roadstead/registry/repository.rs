@@ -9,7 +9,7 @@ use crate::api::Api;
 use crate::api::aws::ecr;
 use crate::clock;
 use crate::convert::name;
-use crate::error::Refusal;
+use crate::error::ApiError;
 use crate::registry::blocking;
 use crate::registry::lifecycle::lifecycle_policy;
 use crate::registry::signature::Keys;
@@ -18,7 +18,7 @@ use crate::store::document;
 pub(super) async fn put(
     api: &Api,
     request: wire::PutRepositoryRequest,
-) -> Result<wire::RepositoryDescription, Refusal> {
+) -> Result<wire::RepositoryDescription, ApiError> {
     if !request.signing_keys().is_empty()
         && api
             .read()
@@ -55,7 +55,7 @@ pub(super) async fn put(
 fn change(
     repository: &mut Repository,
     request: &wire::PutRepositoryRequest,
-) -> Result<(), Refusal> {
+) -> Result<(), ApiError> {
     if let Some(immutable) = request.immutable {
         let exclusions: Vec<_> = request
             .exclusions
@@ -94,7 +94,7 @@ fn change(
 pub(super) async fn list(
     api: &Api,
     _: wire::ListRepositoriesRequest,
-) -> Result<wire::ListRepositoriesResponse, Refusal> {
+) -> Result<wire::ListRepositoriesResponse, ApiError> {
     let state = api.read().await?;
     let all = document::readable(&state);
     let repositories = blocking(move || {
@@ -109,7 +109,7 @@ pub(super) async fn list(
 pub(super) async fn delete(
     api: &Api,
     request: wire::DeleteRepositoryRequest,
-) -> Result<wire::DeleteRepositoryResponse, Refusal> {
+) -> Result<wire::DeleteRepositoryResponse, ApiError> {
     api.services
         .registry
         .change(

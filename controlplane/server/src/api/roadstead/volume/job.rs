@@ -13,7 +13,7 @@ use super::volume_id;
 use crate::api::Api;
 use crate::convert::{self, name};
 use crate::effects::automation::authorize_snapshot;
-use crate::error::Refusal;
+use crate::error::ApiError;
 use crate::{clock, id};
 
 pub(super) fn planner(state: &ClusterState, is_forced: bool) -> Planner<'_> {
@@ -26,7 +26,10 @@ pub(super) fn planner(state: &ClusterState, is_forced: bool) -> Planner<'_> {
     }
 }
 
-pub(super) async fn start(api: &Api, request: StartVolumeJobRequest) -> Result<VolumeJob, Refusal> {
+pub(super) async fn start(
+    api: &Api,
+    request: StartVolumeJobRequest,
+) -> Result<VolumeJob, ApiError> {
     let (id, state) = (
         volume_id(request.cluster.as_deref(), request.name.as_deref())?,
         api.read_with_volumes().await?,
@@ -68,7 +71,7 @@ pub(super) async fn start(api: &Api, request: StartVolumeJobRequest) -> Result<V
         .command(VolumeChange::StartJob(job.into()).at(clock::now()))
         .await
     {
-        Err(Refusal::Rejected(rejection)) if rejection.exception == Exception::Stale => {
+        Err(ApiError::Rejected(rejection)) if rejection.exception == Exception::Stale => {
             not_started("blocked", Some(rejection.message))
         }
         written => written.map(|()| described),
@@ -143,7 +146,7 @@ fn find_host<'a>(
 pub(super) async fn describe(
     api: &Api,
     request: DescribeVolumeJobRequest,
-) -> Result<VolumeJob, Refusal> {
+) -> Result<VolumeJob, ApiError> {
     let (state, cluster) = (api.read().await?, name::cluster(request.cluster.as_deref()));
     let job = state
         .storage
@@ -159,10 +162,10 @@ pub(super) async fn describe(
     let described = convert::volume::job(&state, job);
     let report = api
         .services
-        .reigns
+        .leader_terms
         .current()
         .ok()
-        .and_then(|reign| reign.volume_jobs.lock().get(&job.id).cloned());
+        .and_then(|leader_term| leader_term.volume_jobs.lock().get(&job.id).cloned());
     Ok(
         match report.filter(|_| described.status() == "running" && described.detail.is_none()) {
             Some(report) => VolumeJob {
@@ -176,7 +179,7 @@ pub(super) async fn describe(
     )
 }
 
-pub(super) async fn cancel(api: &Api, request: VolumeRequest) -> Result<VolumeJob, Refusal> {
+pub(super) async fn cancel(api: &Api, request: VolumeRequest) -> Result<VolumeJob, ApiError> {
     const MESSAGE: &str = "it was cancelled";
     let (id, state) = (
         volume_id(request.cluster.as_deref(), request.name.as_deref())?,

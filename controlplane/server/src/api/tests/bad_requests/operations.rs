@@ -8,7 +8,7 @@ use serde::de::DeserializeOwned;
 use serde_json::Value;
 
 use crate::api::tests::server::Server;
-use crate::error::Refusal;
+use crate::error::ApiError;
 
 pub(super) async fn call(server: &Server, name: &str, request: &Value) -> Result<Value, Fault> {
     macro_rules! methods {
@@ -56,6 +56,9 @@ where
     Resp: Message + Default + Serialize,
 {
     let request = serde_json::from_str(&request.to_string()).unwrap();
-    let response = server.grpc(method, &request).await.map_err(Refusal::from)?;
+    let response = server
+        .grpc(method, &request)
+        .await
+        .map_err(ApiError::from)?;
     Ok(serde_json::from_str(&serde_json::to_string(&response).unwrap()).unwrap())
 }

@@ -9,7 +9,7 @@ use crate::api::aws::Nothing;
 use crate::api::{Api, operations};
 use crate::convert::name;
 use crate::convert::tag::{self, Tag, pairs};
-use crate::error::Refusal;
+use crate::error::ApiError;
 
 operations! {
     [aws(Acm)] {
@@ -36,7 +36,10 @@ struct GetCertificateResponse {
 
 const END: &str = "-----END CERTIFICATE-----";
 
-async fn get(api: &Api, request: GetCertificateRequest) -> Result<GetCertificateResponse, Refusal> {
+async fn get(
+    api: &Api,
+    request: GetCertificateRequest,
+) -> Result<GetCertificateResponse, ApiError> {
     let id = name::certificate(request.certificate_arn.as_deref())?;
     let state = api.read().await?;
     let chain = &state.certificate(&id)?.chain;
@@ -61,7 +64,7 @@ type ListTagsForCertificateRequest = GetCertificateRequest;
 async fn list(
     api: &Api,
     request: ListTagsForCertificateRequest,
-) -> Result<ListTagsForCertificateResponse, Refusal> {
+) -> Result<ListTagsForCertificateResponse, ApiError> {
     let resource = resource(request.certificate_arn.as_deref())?;
     let state = api.read().await?;
     Ok(ListTagsForCertificateResponse {
@@ -78,7 +81,7 @@ struct AddTagsToCertificateRequest {
 
 type RemoveTagsFromCertificateRequest = AddTagsToCertificateRequest;
 
-async fn add(api: &Api, request: AddTagsToCertificateRequest) -> Result<Nothing, Refusal> {
+async fn add(api: &Api, request: AddTagsToCertificateRequest) -> Result<Nothing, ApiError> {
     let command = Command::Tag {
         resource: resource(request.certificate_arn.as_deref())?,
         added: pairs(request.tags),
@@ -88,7 +91,7 @@ async fn add(api: &Api, request: AddTagsToCertificateRequest) -> Result<Nothing,
     Ok(Nothing {})
 }
 
-async fn remove(api: &Api, request: RemoveTagsFromCertificateRequest) -> Result<Nothing, Refusal> {
+async fn remove(api: &Api, request: RemoveTagsFromCertificateRequest) -> Result<Nothing, ApiError> {
     let command = Command::Tag {
         resource: resource(request.certificate_arn.as_deref())?,
         added: Vec::new(),

@@ -13,11 +13,11 @@ use crate::api::aws::ec2::filter::{Filter, fits};
 use crate::api::aws::ec2::not_found;
 use crate::api::aws::ec2::tag::Done;
 use crate::convert::tag;
-use crate::error::Refusal;
+use crate::error::ApiError;
 
 const MAX_RULES: usize = 200;
 
-fn missing() -> Refusal {
+fn missing() -> ApiError {
     let text = "The specified rule does not exist in this security group.";
     Fault::new("InvalidPermission.NotFound", text).into()
 }
@@ -40,7 +40,7 @@ pub(in crate::api::aws::ec2) struct DescribeSecurityGroupRulesResponse {
 pub(in crate::api::aws::ec2) async fn describe_rules(
     api: &Api,
     request: DescribeSecurityGroupRulesRequest,
-) -> Result<DescribeSecurityGroupRulesResponse, Refusal> {
+) -> Result<DescribeSecurityGroupRulesResponse, ApiError> {
     let state = api.read().await?;
     let wanted = &request.security_group_rule_id;
     let mut found = Vec::new();
@@ -91,7 +91,7 @@ pub(in crate::api::aws::ec2) type RevokeSecurityGroupEgressRequest =
 
 impl AuthorizeSecurityGroupIngressRequest {
     /// Returns the group ID and the rules in the request.
-    fn read(mut self, state: &ClusterState, egress: bool) -> Result<(String, Vec<Rule>), Refusal> {
+    fn read(mut self, state: &ClusterState, egress: bool) -> Result<(String, Vec<Rule>), ApiError> {
         if self.ip_protocol.is_some() || self.cidr_ip.is_some() {
             let (from, to) = (self.from_port, self.to_port);
             let own = Permission::plain(self.ip_protocol.take(), from, to, self.cidr_ip.take());
@@ -116,14 +116,14 @@ pub(in crate::api::aws::ec2) struct AuthorizeResponse {
 pub(in crate::api::aws::ec2) async fn authorize_ingress(
     api: &Api,
     request: AuthorizeSecurityGroupIngressRequest,
-) -> Result<AuthorizeResponse, Refusal> {
+) -> Result<AuthorizeResponse, ApiError> {
     authorize(api, request, false).await
 }
 
 pub(in crate::api::aws::ec2) async fn authorize_egress(
     api: &Api,
     request: AuthorizeSecurityGroupEgressRequest,
-) -> Result<AuthorizeResponse, Refusal> {
+) -> Result<AuthorizeResponse, ApiError> {
     authorize(api, request, true).await
 }
 
@@ -131,7 +131,7 @@ async fn authorize(
     api: &Api,
     mut request: AuthorizeSecurityGroupIngressRequest,
     egress: bool,
-) -> Result<AuthorizeResponse, Refusal> {
+) -> Result<AuthorizeResponse, ApiError> {
     let state = api.read().await?;
     let tags = crate::api::aws::ec2::tag::initial(std::mem::take(&mut request.tag_specification));
     let (id, mut rules) = request.read(&state, egress)?;
@@ -165,14 +165,14 @@ async fn authorize(
 pub(in crate::api::aws::ec2) async fn revoke_ingress(
     api: &Api,
     request: RevokeSecurityGroupIngressRequest,
-) -> Result<Done, Refusal> {
+) -> Result<Done, ApiError> {
     revoke(api, request, false).await
 }
 
 pub(in crate::api::aws::ec2) async fn revoke_egress(
     api: &Api,
     request: RevokeSecurityGroupEgressRequest,
-) -> Result<Done, Refusal> {
+) -> Result<Done, ApiError> {
     revoke(api, request, true).await
 }
 
@@ -180,7 +180,7 @@ async fn revoke(
     api: &Api,
     mut request: AuthorizeSecurityGroupIngressRequest,
     egress: bool,
-) -> Result<Done, Refusal> {
+) -> Result<Done, ApiError> {
     let ids = std::mem::take(&mut request.security_group_rule_id);
     let (id, rules) = request.read(&*api.read().await?, egress)?;
     let revoked = change(api, &id, |group| {
@@ -232,7 +232,7 @@ pub(in crate::api::aws::ec2) struct ModifySecurityGroupRulesRequest {
 pub(in crate::api::aws::ec2) async fn modify(
     api: &Api,
     request: ModifySecurityGroupRulesRequest,
-) -> Result<Done, Refusal> {
+) -> Result<Done, ApiError> {
     let mut wanted = Vec::new();
     for update in request.security_group_rule {
         let rule = update.security_group_rule;
@@ -286,14 +286,14 @@ pub(in crate::api::aws::ec2) type UpdateSecurityGroupRuleDescriptionsEgressReque
 pub(in crate::api::aws::ec2) async fn describe_ingress(
     api: &Api,
     request: UpdateSecurityGroupRuleDescriptionsIngressRequest,
-) -> Result<Done, Refusal> {
+) -> Result<Done, ApiError> {
     update_descriptions(api, request, false).await
 }
 
 pub(in crate::api::aws::ec2) async fn describe_egress(
     api: &Api,
     request: UpdateSecurityGroupRuleDescriptionsEgressRequest,
-) -> Result<Done, Refusal> {
+) -> Result<Done, ApiError> {
     update_descriptions(api, request, true).await
 }
 
@@ -301,7 +301,7 @@ async fn update_descriptions(
     api: &Api,
     request: UpdateSecurityGroupRuleDescriptionsIngressRequest,
     egress: bool,
-) -> Result<Done, Refusal> {
+) -> Result<Done, ApiError> {
     let mut rules = Vec::new();
     for permission in request.ip_permissions {
         rules.extend(permission.rules(egress)?);
@@ -332,7 +332,7 @@ pub(in crate::api::aws::ec2) async fn tag(
     id: &str,
     added: &[(String, String)],
     removed: &[String],
-) -> Result<(), Refusal> {
+) -> Result<(), ApiError> {
     let all = groups(&*api.read().await?)?.into_iter();
     let mut owners = all.filter(|group| group.rules.iter().any(|rule| rule.id == id));
     let unknown = || {

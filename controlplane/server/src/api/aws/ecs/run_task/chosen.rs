@@ -10,7 +10,7 @@ use serde::Deserialize;
 use crate::api::aws::ecs::run_task::carry_out;
 use crate::api::{Api, operations};
 use crate::convert::{name, within};
-use crate::error::Refusal;
+use crate::error::ApiError;
 use crate::launch::TaskLaunchRequest;
 
 operations! {
@@ -38,7 +38,7 @@ struct StartTaskRequest {
     task_definition: Option<String>,
 }
 
-async fn start(api: &Api, request: StartTaskRequest) -> Result<RunTaskResponse, Refusal> {
+async fn start(api: &Api, request: StartTaskRequest) -> Result<RunTaskResponse, ApiError> {
     within(
         request.container_instances.len(),
         MAX_INSTANCES,

@@ -1,15 +1,14 @@
 //! `DeleteTaskDefinitions`. It has no gRPC clients, so its messages are defined here.
 
-use roadstead_core::Cause;
 use roadstead_core::id::TaskDefinitionId;
-use roadstead_core::{Command, Rejection};
+use roadstead_core::{Cause, Command, Rejection};
 use roadstead_proto::ecs::{Failure, TaskDefinition};
 use serde::{Deserialize, Serialize};
 
 use crate::api::{Api, operations};
 use crate::clock;
 use crate::convert::{name, task_definition as convert, within};
-use crate::error::Refusal;
+use crate::error::ApiError;
 
 operations! {
     [aws(Ecs)] {
@@ -33,7 +32,7 @@ struct DeleteTaskDefinitionsResponse {
 async fn delete(
     api: &Api,
     request: DeleteTaskDefinitionsRequest,
-) -> Result<DeleteTaskDefinitionsResponse, Refusal> {
+) -> Result<DeleteTaskDefinitionsResponse, ApiError> {
     within(request.task_definitions.len(), 10, "taskDefinitions")?;
     let mut ids = Vec::new();
     for reference in &request.task_definitions {

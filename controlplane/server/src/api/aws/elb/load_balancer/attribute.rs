@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 use super::change;
 use crate::api::Api;
 use crate::convert::name;
-use crate::error::Refusal;
+use crate::error::ApiError;
 
 /// Application load balancer attributes and their defaults.
 const KNOWN: [(&str, &str); 24] = [
@@ -85,7 +85,7 @@ pub(super) struct Attributes {
 pub(super) async fn modify(
     api: &Api,
     request: ModifyLoadBalancerAttributesRequest,
-) -> Result<Attributes, Refusal> {
+) -> Result<Attributes, ApiError> {
     let name = name::load_balancer(request.load_balancer_arn.as_deref())?;
     let settings = change(api, &name, |_, settings| {
         for attribute @ Attribute { key, value } in &request.attributes {
@@ -128,7 +128,7 @@ pub(super) struct DescribeLoadBalancerAttributesRequest {
 pub(super) async fn describe(
     api: &Api,
     request: DescribeLoadBalancerAttributesRequest,
-) -> Result<Attributes, Refusal> {
+) -> Result<Attributes, ApiError> {
     let name = name::load_balancer(request.load_balancer_arn.as_deref())?;
     let state = api.read().await?;
     Ok(told(&state.load_balancer(&name)?.settings))

@@ -13,10 +13,10 @@ use super::{change, zones};
 use crate::api::Api;
 use crate::api::aws::ec2;
 use crate::convert::name;
-use crate::error::Refusal;
+use crate::error::ApiError;
 
 /// Rejects unknown subnets and security groups.
-pub(super) fn check(state: &ClusterState, settings: &LoadBalancerSettings) -> Result<(), Refusal> {
+pub(super) fn check(state: &ClusterState, settings: &LoadBalancerSettings) -> Result<(), ApiError> {
     let unknown = |id: &&String| ec2::resource::find::<Subnet>(state, id).is_err();
     if let Some(subnet) = settings.subnets.iter().find(unknown) {
         let text = format!("The subnet ID '{subnet}' does not exist");
@@ -47,7 +47,7 @@ pub(super) fn ip_address_type(given: Option<String>) -> Result<Option<String>, R
 pub(super) async fn set_security_groups(
     api: &Api,
     request: SetSecurityGroupsRequest,
-) -> Result<SetSecurityGroupsResponse, Refusal> {
+) -> Result<SetSecurityGroupsResponse, ApiError> {
     let name = name::load_balancer(request.load_balancer_arn.as_deref())?;
     let wanted = LoadBalancerSettings {
         security_groups: request.security_groups,
@@ -88,7 +88,7 @@ pub(super) struct SetSubnetsResponse {
 pub(super) async fn set_subnets(
     api: &Api,
     request: SetSubnetsRequest,
-) -> Result<SetSubnetsResponse, Refusal> {
+) -> Result<SetSubnetsResponse, ApiError> {
     let name = name::load_balancer(request.load_balancer_arn.as_deref())?;
     let mut subnets = request.subnets;
     let mapped = request.subnet_mappings.into_iter();
@@ -125,7 +125,7 @@ pub(super) struct SetIpAddressTypeResponse {
 pub(super) async fn set_ip_address_type(
     api: &Api,
     request: SetIpAddressTypeRequest,
-) -> Result<SetIpAddressTypeResponse, Refusal> {
+) -> Result<SetIpAddressTypeResponse, ApiError> {
     let name = name::load_balancer(request.load_balancer_arn.as_deref())?;
     let wanted = ip_address_type(request.ip_address_type)?;
     let settings = change(api, &name, |_, settings| {

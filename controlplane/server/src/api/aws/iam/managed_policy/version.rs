@@ -4,13 +4,11 @@ use roadstead_core::{Exception, Rejection, Timestamp};
 use serde::{Deserialize, Serialize};
 
 use super::{ManagedPolicy, Nothing, change, checked, found, unknown};
-use crate::access::policies;
-use crate::access::policies::of_aws;
+use crate::access::policies::{self, of_aws};
 use crate::api::Api;
 use crate::clock;
-use crate::convert::date;
-use crate::convert::given;
-use crate::error::Refusal;
+use crate::convert::{date, given};
+use crate::error::ApiError;
 
 #[derive(Debug, Default, Deserialize)]
 #[serde(rename_all = "PascalCase", default)]
@@ -47,7 +45,7 @@ fn version(policy: &ManagedPolicy, with_document: bool) -> Version {
 pub(super) async fn get(
     api: &Api,
     request: GetPolicyVersionRequest,
-) -> Result<OneVersion, Refusal> {
+) -> Result<OneVersion, ApiError> {
     let arn = given(request.policy_arn.as_deref(), "PolicyArn")?;
     let wanted = given(request.version_id.as_deref(), "VersionId")?;
     let state = api.read().await?;
@@ -89,7 +87,7 @@ pub(super) struct ListPolicyVersionsResponse {
 pub(super) async fn list(
     api: &Api,
     request: ListPolicyVersionsRequest,
-) -> Result<ListPolicyVersionsResponse, Refusal> {
+) -> Result<ListPolicyVersionsResponse, ApiError> {
     let arn = given(request.policy_arn.as_deref(), "PolicyArn")?;
     let policy = found(&*api.read().await?, arn)?;
     Ok(ListPolicyVersionsResponse {
@@ -109,7 +107,7 @@ pub(super) struct CreatePolicyVersionRequest {
 pub(super) async fn create(
     api: &Api,
     request: CreatePolicyVersionRequest,
-) -> Result<OneVersion, Refusal> {
+) -> Result<OneVersion, ApiError> {
     let arn = given(request.policy_arn.as_deref(), "PolicyArn")?;
     if !request.set_as_default.unwrap_or(false) {
         let text = "SetAsDefault must be true: a policy has one version here, its newest.";
@@ -131,7 +129,7 @@ pub(super) type DeletePolicyVersionRequest = GetPolicyVersionRequest;
 pub(super) async fn delete(
     api: &Api,
     request: DeletePolicyVersionRequest,
-) -> Result<Nothing, Refusal> {
+) -> Result<Nothing, ApiError> {
     let arn = given(request.policy_arn.as_deref(), "PolicyArn")?;
     let policy = found(&*api.read().await?, arn)?;
     if request.version_id == Some(format!("v{}", policy.version)) {

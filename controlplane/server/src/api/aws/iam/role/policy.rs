@@ -7,10 +7,9 @@ use serde::{Deserialize, Serialize};
 
 use super::{Nothing, changed};
 use crate::api::Api;
-use crate::api::aws::iam::managed_policy;
-use crate::api::aws::iam::policy_document;
+use crate::api::aws::iam::{managed_policy, policy_document};
 use crate::convert::given;
-use crate::error::Refusal;
+use crate::error::ApiError;
 
 #[derive(Debug, Default, Deserialize)]
 #[serde(rename_all = "PascalCase", default)]
@@ -20,7 +19,7 @@ pub(super) struct PutRolePolicyRequest {
     policy_document: Option<String>,
 }
 
-pub(super) async fn put(api: &Api, request: PutRolePolicyRequest) -> Result<Nothing, Refusal> {
+pub(super) async fn put(api: &Api, request: PutRolePolicyRequest) -> Result<Nothing, ApiError> {
     let document = request.policy_document.unwrap_or_default();
     policy_document::check(&document, false)?;
     let change = RoleChange::PutPolicy {
@@ -48,7 +47,7 @@ pub(super) struct GetRolePolicyResponse {
 pub(super) async fn get(
     api: &Api,
     request: GetRolePolicyRequest,
-) -> Result<GetRolePolicyResponse, Refusal> {
+) -> Result<GetRolePolicyResponse, ApiError> {
     let name = RoleName::new(given(request.role_name.as_deref(), "RoleName")?);
     let policy = given(request.policy_name.as_deref(), "PolicyName")?;
     let state = api.read().await?;
@@ -69,7 +68,7 @@ pub(super) type DeleteRolePolicyRequest = GetRolePolicyRequest;
 pub(super) async fn delete(
     api: &Api,
     request: DeleteRolePolicyRequest,
-) -> Result<Nothing, Refusal> {
+) -> Result<Nothing, ApiError> {
     let policy = given(request.policy_name.as_deref(), "PolicyName")?.to_owned();
     changed(api, request.role_name, RoleChange::DeletePolicy(policy)).await
 }
@@ -95,7 +94,7 @@ pub(super) struct ListRolePoliciesResponse {
 pub(super) async fn list(
     api: &Api,
     request: ListRolePoliciesRequest,
-) -> Result<ListRolePoliciesResponse, Refusal> {
+) -> Result<ListRolePoliciesResponse, ApiError> {
     let name = RoleName::new(given(request.role_name.as_deref(), "RoleName")?);
     let state = api.read().await?;
     Ok(ListRolePoliciesResponse {
@@ -114,7 +113,7 @@ pub(super) struct AttachRolePolicyRequest {
 pub(super) async fn attach(
     api: &Api,
     request: AttachRolePolicyRequest,
-) -> Result<Nothing, Refusal> {
+) -> Result<Nothing, ApiError> {
     let arn = given(request.policy_arn.as_deref(), "PolicyArn")?;
     managed_policy::check_policy_exists(&*api.read().await?, arn)?;
     let change = RoleChange::AttachPolicy(arn.to_owned());
@@ -126,7 +125,7 @@ pub(super) type DetachRolePolicyRequest = AttachRolePolicyRequest;
 pub(super) async fn detach(
     api: &Api,
     request: DetachRolePolicyRequest,
-) -> Result<Nothing, Refusal> {
+) -> Result<Nothing, ApiError> {
     let arn = given(request.policy_arn.as_deref(), "PolicyArn")?.to_owned();
     changed(api, request.role_name, RoleChange::DetachPolicy(arn)).await
 }
@@ -136,7 +135,7 @@ pub(super) type ListAttachedRolePoliciesRequest = ListRolePoliciesRequest;
 pub(super) async fn list_attached(
     api: &Api,
     request: ListAttachedRolePoliciesRequest,
-) -> Result<managed_policy::Attached, Refusal> {
+) -> Result<managed_policy::Attached, ApiError> {
     let name = RoleName::new(given(request.role_name.as_deref(), "RoleName")?);
     let state = api.read().await?;
     Ok(managed_policy::attached(

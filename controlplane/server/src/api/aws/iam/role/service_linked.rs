@@ -8,7 +8,7 @@ use serde_json::json;
 use super::{CreateRoleRequest, DeleteRoleRequest, OneRole, create, delete};
 use crate::api::Api;
 use crate::convert::given;
-use crate::error::Refusal;
+use crate::error::ApiError;
 
 const NAMES: [(&str, &str); 3] = [
     ("ecs.amazonaws.com", "AWSServiceRoleForECS"),
@@ -34,7 +34,7 @@ pub(super) struct CreateServiceLinkedRoleRequest {
 pub(super) async fn create_linked(
     api: &Api,
     request: CreateServiceLinkedRoleRequest,
-) -> Result<OneRole, Refusal> {
+) -> Result<OneRole, ApiError> {
     let service = given(request.service.as_deref(), "AWSServiceName")?;
     let Some((_, name)) = NAMES.iter().find(|(known, _)| *known == service) else {
         let text = format!("{service} is not supported and needs no role.");
@@ -53,7 +53,7 @@ pub(super) async fn create_linked(
     };
     create(api, role).await.map_err(|refusal| match refusal {
         // Match AWS's error.
-        Refusal::Rejected(known) if known.exception == Exception::EntityAlreadyExists => {
+        ApiError::Rejected(known) if known.exception == Exception::EntityAlreadyExists => {
             let text = format!("Service role name {name} has been taken in this account.");
             Fault::new("InvalidInput", text).into()
         }
@@ -73,7 +73,7 @@ pub(super) type DeleteServiceLinkedRoleRequest = DeleteRoleRequest;
 pub(super) async fn delete_linked(
     api: &Api,
     request: DeleteServiceLinkedRoleRequest,
-) -> Result<DeleteServiceLinkedRoleResponse, Refusal> {
+) -> Result<DeleteServiceLinkedRoleResponse, ApiError> {
     let name = given(request.role_name.as_deref(), "RoleName")?;
     let deletion_task_id = format!("task/aws-service-role/{name}");
     delete(api, request).await?;
@@ -96,7 +96,7 @@ pub(super) struct GetServiceLinkedRoleDeletionStatusResponse {
 pub(super) async fn deletion_status(
     _api: &Api,
     _request: GetServiceLinkedRoleDeletionStatusRequest,
-) -> Result<GetServiceLinkedRoleDeletionStatusResponse, Refusal> {
+) -> Result<GetServiceLinkedRoleDeletionStatusResponse, ApiError> {
     Ok(GetServiceLinkedRoleDeletionStatusResponse {
         status: "SUCCEEDED",
     })

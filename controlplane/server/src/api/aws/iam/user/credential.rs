@@ -8,7 +8,7 @@ use super::{Nothing, found};
 use crate::api::aws::iam::access_key;
 use crate::api::{Api, operations};
 use crate::convert::given;
-use crate::error::Refusal;
+use crate::error::ApiError;
 
 operations! {
     [aws(Iam)] {
@@ -32,7 +32,7 @@ struct OfUser {
     _max_items: Option<i32>,
 }
 
-async fn check(api: &Api, request: &OfUser) -> Result<(), Refusal> {
+async fn check(api: &Api, request: &OfUser) -> Result<(), ApiError> {
     if let Some(name) = &request.user_name {
         found(&*api.read().await?, name)?;
     }
@@ -51,7 +51,7 @@ macro_rules! nothing {
                 is_truncated: bool,
             }
 
-            async fn $handler(api: &Api, request: OfUser) -> Result<$name, Refusal> {
+            async fn $handler(api: &Api, request: OfUser) -> Result<$name, ApiError> {
                 check(api, &request).await?;
                 Ok($name {
                     list: [],
@@ -91,14 +91,14 @@ struct ListVirtualMFADevicesResponse {
 async fn list_virtual_devices(
     _api: &Api,
     _request: ListVirtualMFADevicesRequest,
-) -> Result<ListVirtualMFADevicesResponse, Refusal> {
+) -> Result<ListVirtualMFADevicesResponse, ApiError> {
     Ok(ListVirtualMFADevicesResponse {
         devices: [],
         is_truncated: false,
     })
 }
 
-async fn delete_login_profile(api: &Api, request: OfUser) -> Result<Nothing, Refusal> {
+async fn delete_login_profile(api: &Api, request: OfUser) -> Result<Nothing, ApiError> {
     let name = given(request.user_name.as_deref(), "UserName")?;
     found(&*api.read().await?, name)?;
     let text = format!("Login Profile for User {name} cannot be found.");

@@ -5,10 +5,9 @@ use serde::{Deserialize, Serialize};
 
 use super::{Nothing, change, found};
 use crate::api::Api;
-use crate::api::aws::iam::managed_policy;
-use crate::api::aws::iam::policy_document;
+use crate::api::aws::iam::{managed_policy, policy_document};
 use crate::convert::given;
-use crate::error::Refusal;
+use crate::error::ApiError;
 
 #[derive(Debug, Default, Deserialize)]
 #[serde(rename_all = "PascalCase", default)]
@@ -21,7 +20,7 @@ pub(super) struct PutUserPolicyRequest {
 pub(super) async fn put_policy(
     api: &Api,
     request: PutUserPolicyRequest,
-) -> Result<Nothing, Refusal> {
+) -> Result<Nothing, ApiError> {
     let name = given(request.policy_name.as_deref(), "PolicyName")?;
     let text = request.policy_document.unwrap_or_default();
     policy_document::check(&text, false)?;
@@ -47,7 +46,7 @@ pub(super) struct GetUserPolicyResponse {
     policy_document: String,
 }
 
-pub(super) fn no_policy(policy: &str) -> Refusal {
+pub(super) fn no_policy(policy: &str) -> ApiError {
     let text = format!("The user policy with name {policy} cannot be found.");
     Rejection::new(Exception::NoSuchEntity, text).into()
 }
@@ -55,7 +54,7 @@ pub(super) fn no_policy(policy: &str) -> Refusal {
 pub(super) async fn get_policy(
     api: &Api,
     request: GetUserPolicyRequest,
-) -> Result<GetUserPolicyResponse, Refusal> {
+) -> Result<GetUserPolicyResponse, ApiError> {
     let name = given(request.user_name.as_deref(), "UserName")?;
     let policy = given(request.policy_name.as_deref(), "PolicyName")?;
     let user = found(&*api.read().await?, name)?;
@@ -72,7 +71,7 @@ pub(super) type DeleteUserPolicyRequest = GetUserPolicyRequest;
 pub(super) async fn delete_policy(
     api: &Api,
     request: DeleteUserPolicyRequest,
-) -> Result<Nothing, Refusal> {
+) -> Result<Nothing, ApiError> {
     let policy = given(request.policy_name.as_deref(), "PolicyName")?;
     let deleted = change(api, request.user_name.as_deref(), |user| {
         let removed = user.inline_policies.remove(policy);
@@ -102,7 +101,7 @@ pub(super) struct ListUserPoliciesResponse {
 pub(super) async fn list_policies(
     api: &Api,
     request: ListUserPoliciesRequest,
-) -> Result<ListUserPoliciesResponse, Refusal> {
+) -> Result<ListUserPoliciesResponse, ApiError> {
     let name = given(request.user_name.as_deref(), "UserName")?;
     let user = found(&*api.read().await?, name)?;
     Ok(ListUserPoliciesResponse {
@@ -121,7 +120,7 @@ pub(super) struct AttachUserPolicyRequest {
 pub(super) async fn attach(
     api: &Api,
     request: AttachUserPolicyRequest,
-) -> Result<Nothing, Refusal> {
+) -> Result<Nothing, ApiError> {
     let arn = given(request.policy_arn.as_deref(), "PolicyArn")?;
     managed_policy::check_policy_exists(&*api.read().await?, arn)?;
     let attached = change(api, request.user_name.as_deref(), |user| {
@@ -136,7 +135,7 @@ pub(super) type DetachUserPolicyRequest = AttachUserPolicyRequest;
 pub(super) async fn detach(
     api: &Api,
     request: DetachUserPolicyRequest,
-) -> Result<Nothing, Refusal> {
+) -> Result<Nothing, ApiError> {
     let arn = given(request.policy_arn.as_deref(), "PolicyArn")?;
     let detached = change(api, request.user_name.as_deref(), |user| {
         if user.attached_policies.remove(arn) {
@@ -153,7 +152,7 @@ pub(super) type ListAttachedUserPoliciesRequest = ListUserPoliciesRequest;
 pub(super) async fn list_attached(
     api: &Api,
     request: ListAttachedUserPoliciesRequest,
-) -> Result<managed_policy::Attached, Refusal> {
+) -> Result<managed_policy::Attached, ApiError> {
     let name = given(request.user_name.as_deref(), "UserName")?;
     let user = found(&*api.read().await?, name)?;
     Ok(managed_policy::attached(&user.attached_policies))

@@ -12,7 +12,7 @@ use super::super::{short_id, text, update};
 use super::{RecordSet, usual_form};
 use crate::api::Api;
 use crate::convert::dns::{encode, host_name, require, wildcard_name};
-use crate::error::{Refusal, fault};
+use crate::error::{ApiError, fault};
 
 const TYPES: [&str; 8] = ["A", "AAAA", "CAA", "CNAME", "MX", "NS", "SRV", "TXT"];
 const MAX_VALUE_BYTES: usize = 4000;
@@ -43,7 +43,7 @@ struct Change {
 pub(in super::super) async fn change(
     api: &Api,
     request: ChangeResourceRecordSetsRequest,
-) -> Result<Value, Refusal> {
+) -> Result<Value, ApiError> {
     let ChangeBatch { comment, changes } = request.change_batch;
     let size: usize = changes
         .iter()

@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 use super::super::{find, page_size, sort_key};
 use super::{AliasTarget, RecordSet, ResourceRecord, usual_form};
 use crate::api::Api;
-use crate::error::Refusal;
+use crate::error::ApiError;
 
 /// A set's name, type and identifier, in the order of a listing.
 type SetKey = (Vec<String>, String, Option<String>);
@@ -80,7 +80,7 @@ pub(in super::super) struct ListResourceRecordSetsRequest {
 pub(in super::super) async fn list(
     api: &Api,
     request: ListResourceRecordSetsRequest,
-) -> Result<Value, Refusal> {
+) -> Result<Value, ApiError> {
     let sets = all(&find(&*api.read().await?, &request.id)?);
     let size = page_size(request.max_items, 300);
     let mut sets = sets

@@ -8,9 +8,8 @@ use serde::{Deserialize, Serialize};
 
 use super::{found, value_in};
 use crate::api::{Api, operations};
-use crate::convert::seconds;
-use crate::convert::within;
-use crate::error::Refusal;
+use crate::convert::{seconds, within};
+use crate::error::ApiError;
 use crate::id;
 
 operations! {
@@ -47,7 +46,7 @@ struct BatchGetSecretValueResponse {
 async fn get_values(
     api: &Api,
     request: BatchGetSecretValueRequest,
-) -> Result<BatchGetSecretValueResponse, Refusal> {
+) -> Result<BatchGetSecretValueResponse, ApiError> {
     within(request.secret_id_list.len(), MAX_SECRETS, "SecretIdList")?;
     if request.secret_id_list.is_empty() {
         return Err(Rejection::invalid("SecretIdList must name 1 to 20 secrets.").into());
@@ -111,7 +110,7 @@ struct ListSecretVersionIdsResponse {
 async fn list_versions(
     api: &Api,
     request: ListSecretVersionIdsRequest,
-) -> Result<ListSecretVersionIdsResponse, Refusal> {
+) -> Result<ListSecretVersionIdsResponse, ApiError> {
     let state = api.read().await?;
     let secret = found(&state, request.secret_id.as_deref())?;
     let versions = secret.versions.iter().map(|one| Version {
@@ -155,7 +154,7 @@ struct GetRandomPasswordResponse {
 async fn random_password(
     _api: &Api,
     request: GetRandomPasswordRequest,
-) -> Result<GetRandomPasswordResponse, Refusal> {
+) -> Result<GetRandomPasswordResponse, ApiError> {
     Ok(GetRandomPasswordResponse {
         random_password: password(&request)?,
     })

@@ -10,7 +10,7 @@ use crate::api::aws::Nothing;
 use crate::api::{Api, operations};
 use crate::convert::tag::{self, Tag, pairs};
 use crate::convert::within;
-use crate::error::Refusal;
+use crate::error::ApiError;
 
 operations! {
     [aws(Ssm)] {
@@ -39,7 +39,7 @@ struct DeleteParametersResponse {
 async fn delete_several(
     api: &Api,
     request: DeleteParametersRequest,
-) -> Result<DeleteParametersResponse, Refusal> {
+) -> Result<DeleteParametersResponse, ApiError> {
     within(request.names.len(), MAX_NAMES, "Names")?;
     let commands = request.names.iter().map(|written| {
         let (name, _) = convert::name(Some(written))?;
@@ -83,7 +83,7 @@ fn named(kind: Option<&str>, id: Option<&str>) -> Result<ParameterName, Rejectio
 async fn list(
     api: &Api,
     request: ListTagsForResourceRequest,
-) -> Result<ListTagsForResourceResponse, Refusal> {
+) -> Result<ListTagsForResourceResponse, ApiError> {
     let name = named(
         request.resource_type.as_deref(),
         request.resource_id.as_deref(),
@@ -110,7 +110,7 @@ struct RemoveTagsFromResourceRequest {
     tag_keys: Vec<String>,
 }
 
-async fn add(api: &Api, request: AddTagsToResourceRequest) -> Result<Nothing, Refusal> {
+async fn add(api: &Api, request: AddTagsToResourceRequest) -> Result<Nothing, ApiError> {
     let name = named(
         request.resource_type.as_deref(),
         request.resource_id.as_deref(),
@@ -118,7 +118,7 @@ async fn add(api: &Api, request: AddTagsToResourceRequest) -> Result<Nothing, Re
     change(api, name, pairs(request.tags), Vec::new()).await
 }
 
-async fn remove(api: &Api, request: RemoveTagsFromResourceRequest) -> Result<Nothing, Refusal> {
+async fn remove(api: &Api, request: RemoveTagsFromResourceRequest) -> Result<Nothing, ApiError> {
     let name = named(
         request.resource_type.as_deref(),
         request.resource_id.as_deref(),
@@ -131,7 +131,7 @@ async fn change(
     name: ParameterName,
     added: Vec<(String, String)>,
     removed: Vec<String>,
-) -> Result<Nothing, Refusal> {
+) -> Result<Nothing, ApiError> {
     let command = Command::Tag {
         resource: TaggedResource::Parameter(name),
         added,

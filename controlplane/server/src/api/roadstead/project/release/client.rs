@@ -15,7 +15,7 @@ use tonic::{Code, Status};
 use crate::access::audit;
 use crate::api::table::{self, Check, Requirement};
 use crate::api::{Api, Dialect};
-use crate::error::{EXCEPTION_METADATA, Refusal, rejected};
+use crate::error::{ApiError, EXCEPTION_METADATA, rejected};
 
 pub(super) struct Client {
     pub(super) api: Api,
@@ -83,7 +83,7 @@ impl Client {
         let response = operation(action)
             .call_json(&self.api, &input)
             .await
-            .map_err(Refusal::from)?;
+            .map_err(ApiError::from)?;
         Ok(response.parse().expect("a handler returns JSON"))
     }
 
@@ -100,7 +100,7 @@ impl Client {
                 .lock()
                 .push(requirement.to_audit(&state, &context.caller));
         }
-        Ok(decision.map_err(Refusal::from)?)
+        Ok(decision.map_err(ApiError::from)?)
     }
 }
 

@@ -16,7 +16,7 @@ use super::client::{Client, invalid};
 use super::survey;
 use crate::api::Api;
 use crate::convert::mirror;
-use crate::error::Refusal;
+use crate::error::ApiError;
 use crate::store::document;
 
 /// The name under which an action is sealed.
@@ -65,8 +65,8 @@ impl Plan {
         let (project, released) = record::planned(&self.spec, &self.changes);
         let request = PutProjectRequest {
             cluster: client.cluster(),
-            project: Some(mirror::to_proto(&project).map_err(Refusal::from)?),
-            released: mirror::to_proto(&released).map_err(Refusal::from)?,
+            project: Some(mirror::to_proto(&project).map_err(ApiError::from)?),
+            released: mirror::to_proto(&released).map_err(ApiError::from)?,
         };
         client
             .call(projects_rpc::PutProject, &request)

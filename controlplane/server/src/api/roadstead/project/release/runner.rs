@@ -28,7 +28,7 @@ use super::{describe, execute};
 use crate::access::audit;
 use crate::actions::trail::{Changes, recording};
 use crate::api::Api;
-use crate::error::{DENIED, Refusal, fault};
+use crate::error::{ApiError, DENIED, fault};
 use crate::store::document;
 use crate::{actions, clock};
 
@@ -76,7 +76,7 @@ async fn follow(api: &Api, id: ReleaseId) -> ReleaseId {
         else {
             return id;
         };
-        if api.services.reigns.current().is_err() {
+        if api.services.leader_terms.current().is_err() {
             (stalls, failing_since) = Default::default();
             sleep(MAX_PAUSE).await;
             continue;
@@ -250,7 +250,7 @@ impl Runner<'_> {
             // A superseded release may have run it since the plan was made.
             Action::RunJob(job) => {
                 let record =
-                    stored_record(&state, &id.cluster, &id.project).map_err(Refusal::from)?;
+                    stored_record(&state, &id.cluster, &id.project).map_err(ApiError::from)?;
                 if record.completed_jobs.get(&step.name) == job.run.task_definition.as_ref() {
                     return Ok(None);
                 }
@@ -284,7 +284,7 @@ impl Runner<'_> {
         let undo = rollback::after_failure(&state, self.release);
         let spec = stored_record(&state, &id.cluster, &id.project)
             .and_then(|record| roadstead_project::rollback::spec(&undo, record));
-        let plan = Plan::new(client, spec.map_err(Refusal::from)?).await?;
+        let plan = Plan::new(client, spec.map_err(ApiError::from)?).await?;
         if !id.project.is_empty() {
             plan.write_record(client).await?;
         }

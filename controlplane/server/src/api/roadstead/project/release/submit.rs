@@ -24,7 +24,7 @@ use super::{describe, execute};
 use crate::api::Api;
 use crate::clock;
 use crate::convert::{given, name};
-use crate::error::{Refusal, rejected};
+use crate::error::{ApiError, rejected};
 use crate::launch::resolve;
 use crate::store::document;
 
@@ -110,7 +110,7 @@ pub(super) async fn submit(api: &Api, mut request: ReleaseRequest) -> Result<Rel
     let number = newest.map_or(1, |newest| newest.id.number + 1);
     let mut release = submission
         .into_release(api, &state, number)
-        .map_err(Refusal::from)?;
+        .map_err(ApiError::from)?;
     (release.steps, release.token) = (steps, request.client_token);
     if let Some(milliseconds) = request.progress_timeout_ms {
         release.progress_timeout = Duration::from_millis(milliseconds.unsigned_abs());
@@ -171,9 +171,9 @@ impl Submission {
                 "clientToken can have at most 64 bytes, and progressTimeoutMs cannot be negative.",
             ));
         }
-        let mut spec = spec.map_err(Refusal::from)?;
+        let mut spec = spec.map_err(ApiError::from)?;
         let stored = document::find(&state, &project::key(&cluster, &spec.record.name))
-            .map_err(Refusal::from)?;
+            .map_err(ApiError::from)?;
         let delegated =
             delegation::current(api, &state, &cluster, &spec.record.name, stored.as_ref());
         spec.record.delegated = spec.record.delegated.or(delegated);

@@ -15,8 +15,7 @@ use tracing::error;
 
 use crate::Config;
 use crate::disk::{self, DiskFull};
-use crate::serve::tls;
-use crate::serve::{self, ServerError};
+use crate::serve::{self, ServerError, tls};
 
 /// Stays in standby until the disk has free space or `stop` is cancelled.
 pub(crate) async fn wait_for_disk_space(config: &Config, full: DiskFull, stop: &CancellationToken) {

@@ -33,9 +33,9 @@ mod tests {
 
     #[test]
     fn many_changes_within_a_minute_are_told_once() {
-        let mut unrest = FlapDetector::default();
+        let mut flapping = FlapDetector::default();
         let begin = Instant::now();
-        let mut told = |seconds| unrest.grows(begin + Duration::from_secs(seconds));
+        let mut told = |seconds| flapping.grows(begin + Duration::from_secs(seconds));
         assert!((0..5).all(|second| !told(second)));
         assert!(told(59));
         assert!(!told(60));
