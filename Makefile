@@ -177,8 +177,8 @@ lint:
 	PATH=$$PATH:$(CURDIR)/target/conda/bin cargo deny --locked check licenses sources bans
 	target/javascript/node_modules/.bin/prettier --check controlplane/console/web tests/e2e/console tests/javascript
 	tests/javascript/lint.sh
-	PATH=$$PATH:$(CURDIR)/target/conda/bin ruff check tests/nfs tests/e2e/hosts_run_on_ec2 tests/e2e/released_data tests/e2e/containers_match_docker tests/e2e/ecs_clusters_are_imported \
-	    tests/e2e/on_call_is_told_and_finds_logs tests/e2e/projects tests/e2e/volumes_survive_their_host tests/e2e/aws_clients/{authors,code_deploy,listeners,live,own_cluster,vpcs}.py
+	PATH=$$PATH:$(CURDIR)/target/conda/bin ruff check tests/nfs tests/e2e/ec2_hosts tests/e2e/released_data tests/e2e/docker_parity tests/e2e/ecs_import \
+	    tests/e2e/on_call tests/e2e/projects tests/e2e/volume_snapshots tests/e2e/aws_clients/{authors,code_deploy,listeners,live,own_cluster,vpcs}.py
 	shellcheck .ci/* controlplane/console/*.sh tests/*.sh tests/*/*.sh tests/vagrant/steps/*.sh tests/e2e/*/*.sh vagrant/*.sh vagrant/ec2/*.sh
 	cd vagrant && VAGRANT_HOME=$(CURDIR)/target/vagrant VAGRANT_DOTFILE_PATH=$(CURDIR)/target/vagrant/machines \
 	    VAGRANT_CHECKPOINT_DISABLE=1 vagrant validate --ignore-provider

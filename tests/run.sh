@@ -8,8 +8,8 @@ set -euo pipefail
 cd "$(dirname "$0")/.."
 
 # These measure time, or count requests under load while hosts fail.
-timed='binary(=e2e) & test(/^(attacks_are_held|floods_are_bounded|rollouts_judge_and_undo|five_hosts::(losses|load_balancers|rollouts)'
-timed+='|five_hosts::servers::a_follower_with_a_slow_disk|clusters_are_left_alone::upgrades|tasks_reach_each_other::names)/)'
+timed='binary(=e2e) & test(/^(attacks|connection_floods|rollout_strategies|five_hosts::(losses|load_balancers|rollouts)'
+timed+='|five_hosts::servers::a_follower_with_a_slow_disk|maintenance::upgrades|task_network::names)/)'
 
 work=$(mktemp -d)
 background=

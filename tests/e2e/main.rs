@@ -3,24 +3,25 @@
 //! They are one binary, so that the harness is compiled and linked once. nextest runs each test in a process and a network of its own:
 //! see `isolate.sh` and `.config/nextest.toml`.
 
-mod acknowledged_writes_survive;
-mod attacks_are_held;
+mod action_log;
+mod attacks;
 mod aws_clients;
-mod bad_commands_are_refused;
-mod clusters_are_left_alone;
-mod commands_need_no_file;
-mod compose_files_run;
+mod cluster_registry;
+mod compose;
+mod connection_floods;
 mod console;
-mod containers_are_reached;
-mod containers_match_docker;
-mod databases_keep_their_rows;
-mod decisions_say_why;
-mod ecs_clusters_are_imported;
-mod ecs_definitions_run_unchanged;
-mod faults_are_reported;
-mod files_are_applied;
+mod container_access;
+mod cpu_architectures;
+mod database_guide;
+mod docker_parity;
+mod durability;
+mod ec2_hosts;
+mod ecs_definitions;
+mod ecs_import;
+mod fault_reports;
+mod firewalls;
 mod five_hosts;
-mod floods_are_bounded;
+mod flags_only;
 #[allow(
     dead_code,
     clippy::unwrap_used,
@@ -28,42 +29,41 @@ mod floods_are_bounded;
 )]
 #[path = "../../lb/tests/lb/harness/frames.rs"]
 mod frames;
-mod handovers_lose_no_request;
-mod hosts_follow_the_load;
-mod hosts_run_on_ec2;
-mod hosts_survive_power_loss;
-mod images_are_kept;
-mod images_come_from_registries;
+mod gpus;
+mod handovers;
+mod host_scaling;
+mod http_clients;
+mod invalid_commands;
 mod linearizability;
 mod load_balancer_guide;
-mod load_balancers_say_what_they_do;
+mod load_balancer_monitoring;
+mod maintenance;
 mod manual;
-mod metrics_are_kept;
-mod mistakes_say_what_to_do;
-mod on_call_is_told_and_finds_logs;
-mod other_clients_get_their_answer;
+mod metrics;
+mod mistakes;
+mod on_call;
+mod placement;
+mod power_loss;
+mod project_files;
 mod projects;
-mod regions_serve_the_world;
+mod regions;
 mod released_data;
-mod requests_are_read_as_they_are_meant;
-mod rollouts_judge_and_undo;
-mod rollouts_lose_no_request;
-mod rollouts_survive_the_server;
-mod secrets_reach_containers_alone;
-mod servers_compare_their_state;
-mod services_scale;
-mod stopped_tasks_say_why;
-mod tasks_are_reached_behind_firewalls;
-mod tasks_find_their_architecture;
-mod tasks_get_their_own_gpus;
-mod tasks_go_where_they_belong;
-mod tasks_outlive_agent_and_containerd;
-mod tasks_reach_each_other;
-mod three_servers_outlive_any_one;
+mod remote_registries;
+mod request_smuggling;
+mod rollout_interruptions;
+mod rollout_strategies;
+mod rollouts_under_load;
+mod secrets;
+mod server_failover;
+mod service_scaling;
+mod shared_volumes;
+mod state_comparison;
+mod stop_reasons;
+mod task_adoption;
+mod task_network;
 mod tutorial;
-mod volumes_outlive_deployments;
-mod volumes_survive_their_host;
-mod websockets_of_others;
+mod volume_snapshots;
+mod websockets;
 
 /// Fails the test if a step takes longer than a minute. `frames` expects this function beside it.
 async fn within<F: Future>(future: F) -> F::Output {

@@ -1,4 +1,4 @@
-# Hands the four hosts to tests/e2e/hosts_run_on_ec2/module_hosts.py, which starts this scenario.
+# Hands the four hosts to tests/e2e/ec2_hosts/module_hosts.py, which starts this scenario.
 # shellcheck shell=bash disable=SC2154 # systemd.sh sets the variables
 
 "$repository/target/python/bin/python" -u -B -c 'import sys, module_hosts; module_hosts.scenario(sys.argv[1:])' \

@@ -1,4 +1,4 @@
-//! The end-to-end tests in `hosts_run_on_ec2` call moto and a metadata service. These need neither.
+//! The end-to-end tests in `ec2_hosts` call moto and a metadata service. These need neither.
 
 use std::fs;
 use std::time::{Duration, UNIX_EPOCH};

@@ -6,6 +6,7 @@ mod world;
 
 use anyhow::ensure;
 use roadstead_tests::cluster::Role;
+
 use world::World;
 
 const PROJECT: &str = "

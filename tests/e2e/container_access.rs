@@ -14,6 +14,7 @@ use anyhow::{Context as _, ensure};
 use roadstead_tests::image::{self, Config, Image};
 use roadstead_tests::leftovers::processes;
 use roadstead_tests::{Cluster, binaries, eventually};
+
 use terminal::Terminal;
 
 const DEADLINE: Duration = Duration::from_secs(20);

@@ -60,7 +60,7 @@ async fn as_tutorials_have_them() -> anyhow::Result<()> {
     fs::create_dir(&folder)?;
     fs::write(folder.join(".env"), "POSTGRES_PASSWORD=example\n")?;
     let port = free_port()?;
-    let compose = include_str!("compose_files_run/compose.yaml").replace("8080", &port.to_string());
+    let compose = include_str!("compose/compose.yaml").replace("8080", &port.to_string());
     let file = folder.join("compose.yaml");
     let apply = ["apply", &file.display().to_string()];
     fs::write(&file, &compose)?;

@@ -29,7 +29,7 @@ fn run(module: &str, call: &str) -> anyhow::Result<()> {
         }))
         .env("PATH", path)
         .env("HOME", directory.path())
-        .env("PYTHONPATH", format!("{TESTS}/e2e/hosts_run_on_ec2"))
+        .env("PYTHONPATH", format!("{TESTS}/e2e/ec2_hosts"))
         .env("AWS_EC2_METADATA_DISABLED", "true")
         .status()?;
     ensure!(status.success(), "{module}.{call}: {status}");

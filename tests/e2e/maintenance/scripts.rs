@@ -11,7 +11,7 @@ async fn run(script: &str) -> anyhow::Result<()> {
         .args([
             binaries::python_with_boto3()?,
             "-B",
-            &format!("{own}/clusters_are_left_alone/{script}"),
+            &format!("{own}/maintenance/{script}"),
         ])
         .current_dir(&directory)
         .env("PYTHONPATH", format!("{own}/aws_clients"))

@@ -4,7 +4,7 @@ use roadstead_tests::Cluster;
 
 use crate::manual;
 
-const SCRIPTS: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/e2e/ecs_clusters_are_imported");
+const SCRIPTS: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/e2e/ecs_import");
 
 #[tokio::test]
 #[ignore = "takes a minute: `make test-long`"]

@@ -4,12 +4,13 @@
 use std::fs;
 use std::path::Path;
 
-use crate::frames::{ACK, Frames, PING, frame};
-use crate::within;
 use anyhow::{Context, ensure};
 use roadstead_tests::front;
 use roadstead_tests::web::free_port;
 use tokio::process::Command;
+
+use crate::frames::{ACK, Frames, PING, frame};
+use crate::within;
 
 /// Larger than the send and receive socket buffers combined, so that the client would notice a reset.
 const UPLOAD: usize = 20 * 1024 * 1024;

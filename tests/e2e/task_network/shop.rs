@@ -48,10 +48,7 @@ impl Shop {
 
     /// Runs a step of `aws.py`.
     pub(crate) fn aws(&self, step: &str) -> anyhow::Result<Value> {
-        let script = concat!(
-            env!("CARGO_MANIFEST_DIR"),
-            "/e2e/tasks_reach_each_other/aws.py"
-        );
+        let script = concat!(env!("CARGO_MANIFEST_DIR"), "/e2e/task_network/aws.py");
         let (variables, python) = (self.ctl("aws env")?, binaries::python_with_boto3()?);
         Ok(serde_json::from_str(&self.hosts[FRONT].shell(
             &format!("{variables}\n{python} '{script}' {step}"),

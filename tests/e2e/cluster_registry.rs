@@ -62,7 +62,7 @@ impl Site {
             .current_dir(&self.directory)
             .env(
                 "PYTHONPATH",
-                format!("{own}/images_are_kept:{own}/aws_clients"),
+                format!("{own}/cluster_registry:{own}/aws_clients"),
             )
             .env(
                 "PATH",

@@ -12,10 +12,7 @@ use roadstead_tests::web::{WEB, Web};
 use roadstead_tests::{Hosts, binaries, eventually, sample};
 
 const TIMEOUT: Duration = Duration::from_secs(150);
-const SCRIPT: &str = concat!(
-    env!("CARGO_MANIFEST_DIR"),
-    "/e2e/hosts_follow_the_load/driver.sh"
-);
+const SCRIPT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/e2e/host_scaling/driver.sh");
 
 /// The directory of the driver program.
 struct Driver(PathBuf);

@@ -4,10 +4,7 @@ use roadstead_tests::Cluster;
 
 use crate::manual::run;
 
-const SCRIPT: &str = concat!(
-    env!("CARGO_MANIFEST_DIR"),
-    "/e2e/containers_match_docker/compare.py"
-);
+const SCRIPT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/e2e/docker_parity/compare.py");
 
 #[tokio::test]
 async fn image_and_security_settings_have_the_same_effect() -> anyhow::Result<()> {

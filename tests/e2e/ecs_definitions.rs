@@ -6,9 +6,9 @@ use std::process::Command;
 use std::time::Duration;
 
 use anyhow::{Context, ensure};
-use roadstead_tests::http::Url;
+use roadstead_tests::http::{self, Url};
 use roadstead_tests::web::free_port;
-use roadstead_tests::{Cluster, binaries, eventually, http};
+use roadstead_tests::{Cluster, binaries, eventually};
 
 const DEADLINE: Duration = Duration::from_secs(30);
 

@@ -17,7 +17,7 @@ const DEADLINE: Duration = Duration::from_secs(60);
 async fn ctl_cloudwatch_and_prometheus_tell_what_a_service_has_done() -> anyhow::Result<()> {
     let cluster = Cluster::start().await?;
     let web = Web::start(&cluster.client, 2).await?;
-    let script = Path::new(env!("CARGO_MANIFEST_DIR")).join("e2e/metrics_are_kept/clients.py");
+    let script = Path::new(env!("CARGO_MANIFEST_DIR")).join("e2e/metrics/clients.py");
     let status = Command::new(binaries::python_with_boto3()?)
         .args([script, binaries::ctl()])
         .arg(web.url.authority())

@@ -2,11 +2,11 @@
 
 use std::time::Duration;
 
-use roadstead_tests::http::Url;
+use roadstead_tests::http::{self, Url};
 use roadstead_tests::load::{Load, Options};
 use roadstead_tests::proto::ecs::{ContainerDefinition, Task};
 use roadstead_tests::web::{self, WEB, Web};
-use roadstead_tests::{Client, Cluster, eventually, http};
+use roadstead_tests::{Client, Cluster, eventually};
 
 const DEADLINE: Duration = Duration::from_secs(60);
 

@@ -157,7 +157,7 @@ async fn hooks_a_test_listener_and_alarms_work_by_the_api_of_ecs() -> anyhow::Re
     let variables: BTreeMap<String, String> = serde_json::from_slice(&variables)?;
     let script = concat!(
         env!("CARGO_MANIFEST_DIR"),
-        "/e2e/rollouts_judge_and_undo/hooks.py"
+        "/e2e/rollout_strategies/hooks.py"
     );
     let load = Load::start(Options::new(web.url))?;
     let status = Command::new(binaries::python_with_boto3()?)

@@ -18,10 +18,10 @@ type Peer = (&'static str, &'static str);
 
 const PYTHON: &str = "/usr/bin/python3";
 const NODE: &str = "node";
-const PYTHON_SERVER: Peer = (PYTHON, include_str!("websockets_of_others/server.py"));
-const PYTHON_CLIENT: Peer = (PYTHON, include_str!("websockets_of_others/client.py"));
-const NODE_SERVER: Peer = (NODE, include_str!("websockets_of_others/server.js"));
-const NODE_CLIENT: Peer = (NODE, include_str!("websockets_of_others/client.js"));
+const PYTHON_SERVER: Peer = (PYTHON, include_str!("websockets/server.py"));
+const PYTHON_CLIENT: Peer = (PYTHON, include_str!("websockets/client.py"));
+const NODE_SERVER: Peer = (NODE, include_str!("websockets/server.js"));
+const NODE_CLIENT: Peer = (NODE, include_str!("websockets/client.js"));
 
 fn script(folder: &Path, name: &str, (_, text): Peer) -> anyhow::Result<std::path::PathBuf> {
     let file = folder.join(name);

@@ -10,14 +10,15 @@ use std::path::Path;
 use std::time::Duration;
 
 use anyhow::{Context, ensure};
-use attempt::Outcome;
-use corpus::CORPUS;
-use origins::NAMES;
 use roadstead_tests::web::free_port;
 use roadstead_tests::{eventually, front};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpStream;
 use tokio::time::timeout;
+
+use attempt::Outcome;
+use corpus::CORPUS;
+use origins::NAMES;
 
 const DEADLINE: Duration = Duration::from_secs(30);
 

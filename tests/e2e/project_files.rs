@@ -5,9 +5,9 @@ use std::fs;
 use std::time::Duration;
 
 use anyhow::ensure;
-use roadstead_tests::http::Url;
+use roadstead_tests::http::{self, Url};
 use roadstead_tests::web::free_port;
-use roadstead_tests::{Cluster, eventually, http};
+use roadstead_tests::{Cluster, eventually};
 
 const DEADLINE: Duration = Duration::from_secs(30);
 

@@ -11,7 +11,7 @@ async fn run(script: &str) -> anyhow::Result<()> {
         "PYTHONPATH={TESTS}/e2e/aws_clients PATH=$PATH:/usr/sbin:{TESTS}/../target/conda/bin"
     );
     let command = format!(
-        "{variables} {TESTS}/../target/python/bin/python -B {TESTS}/e2e/on_call_is_told_and_finds_logs/{script}.py"
+        "{variables} {TESTS}/../target/python/bin/python -B {TESTS}/e2e/on_call/{script}.py"
     );
     crate::manual::run(&cluster, tempfile::tempdir()?.path(), &command)?;
     cluster.finish().await
