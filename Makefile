@@ -27,7 +27,7 @@ programs := -p roadstead-cli --bin ctl -p roadstead-tests --bin load --bin sampl
 build-tests := $(cargo) build --locked --profile test --workspace --bins
 # The weights in .config/nextest.toml assume six slots for each core.
 slots := --test-threads $$((6 * $$(nproc)))
-# A mirror of Terraform's AWS provider; see tests/skipped.sh.
+# A mirror of Terraform's AWS provider; see tests/tools/skipped.sh.
 export TERRAFORM_PROVIDERS ?= /opt/tf-plugins
 
 .PHONY: build build-for-tests build-optimised demo demo-down package test test-server test-e2e test-long test-faults test-bootstrap test-systemd test-distribution test-arm64 test-nfs test-vagrant screenshots fuzz simulate check lint bench bench-lb bench-logs bench-network bench-volumes
@@ -46,10 +46,10 @@ build-optimised:
 demo:
 	tests/setup.sh build run
 	$(MAKE) build
-	tests/demo.sh "$(binaries)"
+	packaging/demo.sh "$(binaries)"
 
 demo-down:
-	tests/demo-down.sh "$(binaries)"
+	packaging/demo-down.sh "$(binaries)"
 
 test:
 	tests/setup.sh build
@@ -71,15 +71,15 @@ test-e2e:
 # `make test` has built, and goes on after a failure. The releases are built first, unless ROADSTEAD_RELEASED_CTL (0.1.0),
 # ROADSTEAD_CTL_0_2_0 and ROADSTEAD_CTL_0_3_0 name their `ctl`.
 long := $(cargo) nextest run --workspace --locked --test-threads $$((2 * $$(nproc))) --profile long
-ROADSTEAD_RELEASED_CTL ?= $$(tests/released.sh d64d75d)
-ROADSTEAD_CTL_0_2_0 ?= $$(tests/released.sh 4255e49)
-ROADSTEAD_CTL_0_3_0 ?= $$(tests/released.sh 4f0f6ea)
+ROADSTEAD_RELEASED_CTL ?= $$(tests/tools/released.sh d64d75d)
+ROADSTEAD_CTL_0_2_0 ?= $$(tests/tools/released.sh 4255e49)
+ROADSTEAD_CTL_0_3_0 ?= $$(tests/tools/released.sh 4f0f6ea)
 test-long:
 	tests/setup.sh build run test long
 	$(build-tests) --tests
 	first="$(ROADSTEAD_RELEASED_CTL)" && second="$(ROADSTEAD_CTL_0_2_0)" && third="$(ROADSTEAD_CTL_0_3_0)" || exit; status=0; \
 	ROADSTEAD_CTL="$(binaries)/ctl" ROADSTEAD_RELEASED_CTL="$$first" ROADSTEAD_CTL_0_2_0="$$second" ROADSTEAD_CTL_0_3_0="$$third" \
-	    $(long) --run-ignored only -E "$$(tests/skipped.sh)" || status=$$?; \
+	    $(long) --run-ignored only -E "$$(tests/tools/skipped.sh)" || status=$$?; \
 	PROPTEST_CASES=1024 $(long) -E 'package(roadstead-core) & test(/^properties::/)' || status=$$?; \
 	exit $$status
 
@@ -95,7 +95,7 @@ test-faults:
 test-bootstrap:
 	tests/setup.sh build run test
 	$(MAKE) build-for-tests
-	tests/systemd.sh "$(binaries)" --suite trixie --scenario bootstrap
+	tests/systemd/run.sh "$(binaries)" --suite trixie --scenario bootstrap
 
 # A .deb, an .rpm and a tarball in target/packages, of optimised binaries.
 package:
@@ -106,41 +106,41 @@ ifneq ($(ARCH),$(native))
 endif
 	$(MAKE) build-optimised
 	! grep --quiet ROADSTEAD_TEST_FAULTS "$(optimised)/ctl"
-	$(if $(filter-out $(native),$(ARCH)),HOST_CTL=target/$(native)-unknown-linux-gnu/debug/ctl) vagrant/package.sh "$(optimised)" target/packages
+	$(if $(filter-out $(native),$(ARCH)),HOST_CTL=target/$(native)-unknown-linux-gnu/debug/ctl) packaging/package.sh "$(optimised)" target/packages
 
 # One test of `make test` alone: the provisioning script on three hosts that run systemd.
 test-systemd:
 	tests/setup.sh build run test
 	$(MAKE) build-for-tests
-	tests/systemd.sh "$(binaries)"
+	tests/systemd/run.sh "$(binaries)"
 
 # The same on another Debian release, once with each firewall, and through a containerd upgrade. The root is cached in target/roots.
 SUITE ?= trixie
 test-distribution:
 	tests/setup.sh build run test
 	$(MAKE) build-for-tests
-	tests/systemd.sh "$(binaries)" --suite $(SUITE) --firewall firewalld
-	tests/systemd.sh "$(binaries)" --suite $(SUITE) --firewall ufw
+	tests/systemd/run.sh "$(binaries)" --suite $(SUITE) --firewall firewalld
+	tests/systemd/run.sh "$(binaries)" --suite $(SUITE) --firewall ufw
 
 # The arm64 package in an emulated machine: `ctl dev`, and then a cluster together with this machine.
 test-arm64:
 	tests/setup.sh build package run test aarch64 emulator
 	$(MAKE) build-for-tests
 	$(MAKE) build-for-tests ARCH=aarch64
-	tests/arm64.sh "$(binaries)" target/aarch64-unknown-linux-gnu/debug
+	tests/arm64/run.sh "$(binaries)" target/aarch64-unknown-linux-gnu/debug
 
 # EFS file systems on the kernel's NFS server, and volume snapshots under cgroup v2, in an emulated x86-64 machine.
 test-nfs:
 	tests/setup.sh build run test nfs
 	$(MAKE) build-for-tests
-	tests/nfs.sh "$(binaries)"
+	tests/nfs/run.sh "$(binaries)"
 
 # Three virtual machines by `vagrant up`, as users have them: limits, kills, a rollout, a reboot, a loss, an upgrade, a restore.
-# `tests/vagrant.sh` says how to keep the machines and run single steps.
+# `tests/vagrant/run.sh` says how to keep the machines and run single steps.
 test-vagrant:
 	tests/setup.sh build vagrant
 	$(MAKE) build-for-tests
-	tests/vagrant.sh "$(binaries)"
+	tests/vagrant/run.sh "$(binaries)"
 
 # Every page of the console at three widths, from its tests, and the pictures of the docs.
 screenshots:
@@ -179,14 +179,14 @@ lint:
 	tests/javascript/lint.sh
 	PATH=$$PATH:$(CURDIR)/target/conda/bin ruff check tests/nfs tests/e2e/ec2_hosts tests/e2e/released_data tests/e2e/docker_parity tests/e2e/ecs_import \
 	    tests/e2e/on_call tests/e2e/projects tests/e2e/volume_snapshots tests/e2e/aws_clients/{authors,code_deploy,listeners,live,own_cluster,vpcs}.py
-	shellcheck .ci/* controlplane/console/*.sh tests/*.sh tests/*/*.sh tests/vagrant/steps/*.sh tests/e2e/*/*.sh vagrant/*.sh vagrant/ec2/*.sh
+	shellcheck .ci/* controlplane/console/*.sh tests/*.sh tests/*/*.sh tests/vagrant/steps/*.sh tests/e2e/*/*.sh packaging/*.sh packaging/ec2/*.sh
 	cd vagrant && VAGRANT_HOME=$(CURDIR)/target/vagrant VAGRANT_DOTFILE_PATH=$(CURDIR)/target/vagrant/machines \
 	    VAGRANT_CHECKPOINT_DISABLE=1 vagrant validate --ignore-provider
 
 bench:
 	tests/setup.sh build run bench
 	$(MAKE) build-optimised more="--bin bench"
-	tests/bench.sh "$(optimised)"
+	tests/bench/run.sh "$(optimised)"
 	$(cargo-optimised) run --locked --profile dist -p roadstead-store --example day_of_metrics
 	cargo bench --locked -p roadstead-core --bench passes
 
@@ -201,7 +201,7 @@ bench-lb:
 bench-logs:
 	tests/setup.sh build run bench
 	$(MAKE) build-optimised more="--bin bench"
-	ROADSTEAD_CTL="$(optimised)/ctl" tests/isolate.sh "$(optimised)/bench" --only logs
+	ROADSTEAD_CTL="$(optimised)/ctl" tests/tools/isolate.sh "$(optimised)/bench" --only logs
 
 # The links between hosts against the plain link and Docker Swarm's overlay. The kernel carries them, so nothing is optimised.
 bench-network:

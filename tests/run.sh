@@ -37,7 +37,7 @@ cargo build --locked --profile test --workspace --bins --test e2e || status=$?
 background=$!
 finish_background
 [ $status = 0 ] || exit $status
-available=$(tests/skipped.sh)
+available=$(tests/tools/skipped.sh)
 
 stage "running the timing-sensitive tests"
 # With these two files nextest does not run cargo, which would wait for the build in the background.

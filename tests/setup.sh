@@ -56,7 +56,7 @@ need_program() {
 }
 
 need_compose() {
-    "$(dirname "$(realpath "$0")")/docker-compose.sh" version >/dev/null 2>&1 && return
+    "$(dirname "$(realpath "$0")")/tools/docker-compose.sh" version >/dev/null 2>&1 && return
     echo "missing: a recent Docker Compose (the reference for Compose files; see https://docs.docker.com/compose/install/)"
     programs+=('docker-compose>=5.5')
 }

@@ -1,5 +1,5 @@
-# An emulated arm64 host for tests/arm64.sh. Its packages are only unpacked, so creating it runs no arm64 code.
-# shellcheck shell=bash disable=SC2154 # arm64.sh sets the variables
+# An emulated arm64 host for tests/arm64/run.sh. Its packages are only unpacked, so creating it runs no arm64 code.
+# shellcheck shell=bash disable=SC2154 # run.sh sets the variables
 
 # build_root DIRECTORY
 build_root() {

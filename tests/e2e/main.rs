@@ -1,4 +1,4 @@
-//! The end-to-end tests: real binaries on a real containerd. Each module is named after a promise to users.
+//! The end-to-end tests: real binaries on a real containerd. Each module covers one topic.
 //!
 //! They are one binary, so that the harness is compiled and linked once. nextest runs each test in a process and a network of its own:
 //! see `isolate.sh` and `.config/nextest.toml`.

@@ -19,10 +19,10 @@ fn run(script: &str) -> anyhow::Result<()> {
 
 #[test]
 fn systemd_hosts_are_provisioned_upgraded_and_removed() -> anyhow::Result<()> {
-    run("systemd.sh")
+    run("systemd/run.sh")
 }
 
 #[test]
 fn the_packages_install_and_run_the_demo() -> anyhow::Result<()> {
-    run("package.sh")
+    run("package/run.sh")
 }

@@ -1,5 +1,5 @@
-# An emulated Debian host for tests/nfs.sh. It has no default route.
-# shellcheck shell=bash disable=SC2154 # nfs.sh sets the variables
+# An emulated Debian host for tests/nfs/run.sh. It has no default route.
+# shellcheck shell=bash disable=SC2154 # run.sh sets the variables
 
 # build_root DIRECTORY
 build_root() {

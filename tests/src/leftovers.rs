@@ -43,7 +43,7 @@ impl FoundProcess {
     }
 }
 
-/// Returns the directory in which a test creates the directories of its hosts. `tests/isolate.sh --in-memory` makes it a tmpfs.
+/// Returns the directory in which a test creates the directories of its hosts. `tests/tools/isolate.sh --in-memory` makes it a tmpfs.
 pub(crate) fn parent_directory() -> std::path::PathBuf {
     std::env::var_os("ROADSTEAD_TEST_DIRECTORY").map_or_else(|| "/tmp".into(), Into::into)
 }

@@ -1,4 +1,4 @@
-# shellcheck shell=bash disable=SC2154 # a part of tests/systemd.sh
+# shellcheck shell=bash disable=SC2154 # a part of tests/systemd/run.sh
 # `ctl cluster bootstrap` and `ctl host add` against a real sshd on each host.
 
 export ROADSTEAD_CONTEXT=$work/context.toml

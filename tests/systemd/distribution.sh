@@ -1,5 +1,5 @@
-# The checks that tests/systemd.sh adds on another distribution: host firewalls, capabilities and a containerd upgrade.
-# shellcheck shell=bash disable=SC2154,SC2317 # systemd.sh sets the variables, and its await calls the nested functions
+# The checks that tests/systemd/run.sh adds on another distribution: host firewalls, capabilities and a containerd upgrade.
+# shellcheck shell=bash disable=SC2154,SC2317 # run.sh sets the variables, and its await calls the nested functions
 
 # build_root SUITE DIRECTORY
 build_root() {

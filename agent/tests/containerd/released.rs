@@ -8,7 +8,7 @@ use roadstead_client::proto::ecs::ContainerDefinition;
 use crate::instance::{Instance, get, until};
 use crate::tasks::{container, id, stopped, task, web};
 
-/// The path of a `ctl` of commit d64d75d, which `tests/released.sh` builds.
+/// The path of a `ctl` of commit d64d75d, which `tests/tools/released.sh` builds.
 const RELEASED: &str = "ROADSTEAD_RELEASED_CTL";
 
 #[tokio::test]

@@ -5,8 +5,8 @@ own=$(dirname "$(realpath "$0")")
 cp "$own/file_system.tf" .
 # shellcheck source=tests/e2e/aws_clients/terraform_setup.sh
 source "$own/terraform_setup.sh"
-# shellcheck source=tests/assertions.sh
-source "$own/../../assertions.sh"
+# shellcheck source=tests/tools/assertions.sh
+source "$own/../../tools/assertions.sh"
 variables=$(ctl aws env)
 eval "$variables"
 # The policy's ARNs then have another region than the control plane's default.

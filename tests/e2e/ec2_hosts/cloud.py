@@ -22,7 +22,7 @@ from moto.moto_server.werkzeug_app import (
 from werkzeug.serving import make_server
 from werkzeug.wrappers import Request, Response
 
-assert "ROADSTEAD_HOST_NETWORK" in os.environ, "run this through tests/isolate.sh"
+assert "ROADSTEAD_HOST_NETWORK" in os.environ, "run this through tests/tools/isolate.sh"
 logging.getLogger("werkzeug").setLevel(logging.ERROR)
 
 ACCOUNT = "123456789012"

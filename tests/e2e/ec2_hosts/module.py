@@ -1,4 +1,4 @@
-"""Applies the Terraform module in vagrant/ec2 to moto."""
+"""Applies the Terraform module in packaging/ec2 to moto."""
 
 import base64
 import json
@@ -79,7 +79,7 @@ class Deployment:
             "task_role_arns": [],
             **inputs,
         }
-        shutil.copytree(REPOSITORY / "vagrant/ec2", "ec2")
+        shutil.copytree(REPOSITORY / "packaging/ec2", "ec2")
         shutil.copy(HERE / "module.tf", ".")
         self.terraform("init")
 

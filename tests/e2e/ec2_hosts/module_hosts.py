@@ -82,8 +82,8 @@ class Host:
 def build_package():
     """Packs the files that hosts need, without the minutes that package.sh spends on compression."""
     run("install", "-D", shutil.which("ctl"), "deb/usr/bin/ctl")
-    run("install", "-D", REPOSITORY / "vagrant/provision.sh", "deb/usr/lib/roadstead/provision.sh")
-    shutil.copytree(REPOSITORY / "vagrant/units", "deb/usr/lib/roadstead/units")
+    run("install", "-D", REPOSITORY / "packaging/provision.sh", "deb/usr/lib/roadstead/provision.sh")
+    shutil.copytree(REPOSITORY / "packaging/units", "deb/usr/lib/roadstead/units")
     run("mkdir", "deb/DEBIAN", "deb/usr/sbin")
     Path("deb/usr/sbin/roadstead-provision").symlink_to("../lib/roadstead/provision.sh")
     Path("deb/DEBIAN/control").write_text("Package: roadstead\nVersion: 1\nArchitecture: all\nMaintainer: test\nDescription: test\n")
@@ -177,7 +177,7 @@ def scenario(pids):
 
 def main():
     root = host_root()
-    # systemd.sh deletes the directories of runs whose process it cannot see, and this test sees only its own. The mount is private.
+    # systemd/run.sh deletes the directories of runs whose process it cannot see, and this test sees only its own. The mount is private.
     Path("hosts").mkdir()
     run("mount", "--bind", "hosts", "/var/tmp")
-    subprocess.run([REPOSITORY / "tests/systemd.sh", Path(shutil.which("ctl")).parent, "--root", root, "--scenario", "ec2"], check=True)
+    subprocess.run([REPOSITORY / "tests/systemd/run.sh", Path(shutil.which("ctl")).parent, "--root", root, "--scenario", "ec2"], check=True)

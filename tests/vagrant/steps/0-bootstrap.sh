@@ -1,4 +1,4 @@
-# shellcheck shell=bash disable=SC2154,SC2034 # a part of tests/vagrant.sh
+# shellcheck shell=bash disable=SC2154,SC2034 # a part of tests/vagrant/run.sh
 on s3 sed --in-place 's/^SELINUX=.*/SELINUX=enforcing/' /etc/selinux/config
 on s3 setenforce 1
 

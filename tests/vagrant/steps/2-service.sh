@@ -1,4 +1,4 @@
-# shellcheck shell=bash disable=SC2154,SC2034 # a part of tests/vagrant.sh
+# shellcheck shell=bash disable=SC2154,SC2034 # a part of tests/vagrant/run.sh
 say "A service of three tasks answers through both load balancers"
 strip -o "$run/sample-service" "$binaries/sample-service"
 for version in v1 v2; do

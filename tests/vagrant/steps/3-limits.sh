@@ -1,4 +1,4 @@
-# shellcheck shell=bash disable=SC2154,SC2034 # a part of tests/vagrant.sh
+# shellcheck shell=bash disable=SC2154,SC2034 # a part of tests/vagrant/run.sh
 say "A container has the limits of its definition"
 ctl task-definition register - <<'JSON'
 {

@@ -1,4 +1,4 @@
-# shellcheck shell=bash disable=SC2154,SC2034 # a part of tests/vagrant.sh
+# shellcheck shell=bash disable=SC2154,SC2034 # a part of tests/vagrant/run.sh
 say "Containers outlive an agent and a containerd that are killed, and are taken over"
 of_tasks s2 >"$run/before"
 cat "$run/before"

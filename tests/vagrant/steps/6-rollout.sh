@@ -1,4 +1,4 @@
-# shellcheck shell=bash disable=SC2154,SC2034 # a part of tests/vagrant.sh
+# shellcheck shell=bash disable=SC2154,SC2034 # a part of tests/vagrant/run.sh
 say "A containerd upgrade during a rollout loses no request"
 # Debian 13's package is an upgrade on s1, and replaces the binaries on the other hosts. NEXT_CONTAINERD can name a newer package.
 for host in "${hosts[@]}"; do

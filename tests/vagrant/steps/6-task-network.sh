@@ -1,4 +1,4 @@
-# shellcheck shell=bash disable=SC2154,SC2034 # a part of tests/vagrant.sh
+# shellcheck shell=bash disable=SC2154,SC2034 # a part of tests/vagrant/run.sh
 say "Tasks reach each other across machines by name, over routes, VXLAN and the kernel's WireGuard"
 ctl task-definition register - <<'JSON'
 {

@@ -1,4 +1,4 @@
-# shellcheck shell=bash disable=SC2154,SC2034 # a part of tests/vagrant.sh
+# shellcheck shell=bash disable=SC2154,SC2034 # a part of tests/vagrant/run.sh
 say "A host reboots: its roles come by themselves, its tasks come back, and find their volume as it was"
 ctl task-definition register - <<'JSON'
 {

@@ -1,4 +1,4 @@
-# shellcheck shell=bash disable=SC2154,SC2034 # a part of tests/vagrant.sh
+# shellcheck shell=bash disable=SC2154,SC2034 # a part of tests/vagrant/run.sh
 say "A host loses its power: the service goes on, and its tasks move"
 instance=$(on s2 cat /var/lib/roadstead/agent/container-instance-id)
 is_there() { ctl task list --service web | grep "$instance"; }

@@ -1,4 +1,4 @@
-# shellcheck shell=bash disable=SC2154,SC2034 # a part of tests/vagrant.sh
+# shellcheck shell=bash disable=SC2154,SC2034 # a part of tests/vagrant/run.sh
 # doctor_says TEXT: whatever else it finds.
 doctor_says() { { ctl doctor || true; } | grep -q -- "$1"; }
 all_are_well() { doctor_says '^roles *ok' && doctor_says '^versions *ok' && is_steady web; }

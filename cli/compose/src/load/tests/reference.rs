@@ -6,7 +6,10 @@ use serde_json::{Value, json};
 
 use super::Fixture;
 
-const REFERENCE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../tests/docker-compose.sh");
+const REFERENCE: &str = concat!(
+    env!("CARGO_MANIFEST_DIR"),
+    "/../../tests/tools/docker-compose.sh"
+);
 const PROJECTS: u64 = 30;
 /// Each line has a key of a service, then its possible values.
 const FRAGMENTS: &str = include_str!("fragments.txt");

@@ -1,4 +1,4 @@
-//! The state of a host before installation, as `inspect` in `vagrant/remote.sh` reports it.
+//! The state of a host before installation, as `inspect` in `packaging/remote.sh` reports it.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::Ipv4Addr;

@@ -1,4 +1,4 @@
-//! Uploads `vagrant/provision.sh`, the units and the binary to each host, and runs the script there.
+//! Uploads `packaging/provision.sh`, the units and the binary to each host, and runs the script there.
 
 use ring::digest::{SHA256, digest};
 use roadstead_base::error::Error;
@@ -12,19 +12,19 @@ use super::{Host, Role, Target};
 const FILES: [(&str, &[u8]); 4] = [
     (
         "units/roadstead-controlplane.service",
-        include_bytes!("../../../../../vagrant/units/roadstead-controlplane.service"),
+        include_bytes!("../../../../../packaging/units/roadstead-controlplane.service"),
     ),
     (
         "units/roadstead-agent.service",
-        include_bytes!("../../../../../vagrant/units/roadstead-agent.service"),
+        include_bytes!("../../../../../packaging/units/roadstead-agent.service"),
     ),
     (
         "units/roadstead-lb.service",
-        include_bytes!("../../../../../vagrant/units/roadstead-lb.service"),
+        include_bytes!("../../../../../packaging/units/roadstead-lb.service"),
     ),
     (
         "provision.sh",
-        include_bytes!("../../../../../vagrant/provision.sh"),
+        include_bytes!("../../../../../packaging/provision.sh"),
     ),
 ];
 

@@ -1,4 +1,4 @@
-//! Runs the functions of `vagrant/remote.sh` on a host, through the user's own `ssh`.
+//! Runs the functions of `packaging/remote.sh` on a host, through the user's own `ssh`.
 //!
 //! The remote command line is constant. Arguments and tokens travel on standard input, so neither the user's login shell nor the
 //! process list sees them.
@@ -17,7 +17,7 @@ use tokio::io::{
 use tokio::process::Command;
 use tokio::time::timeout;
 
-const SCRIPT: &str = include_str!("../../../../../vagrant/remote.sh");
+const SCRIPT: &str = include_str!("../../../../../packaging/remote.sh");
 const AS_ROOT: &str =
     r#"sh -c '[ "$(id -u)" = 0 ] || set -- sudo -n; exec "$@" bash -s -- $SSH_CONNECTION'"#;
 const NO_SSH: &str = "cannot run `ssh`; install the OpenSSH client";

@@ -1,6 +1,6 @@
 //! Generates docs/reference/aws-compatibility.md, which lists the AWS operations and fields that are supported,
 //! rejected or ignored, with reasons. It compares our request types with botocore's model (`model.json`, from
-//! tests/aws-model.py). The test fails if the page is out of date.
+//! tests/tools/aws-model.py). The test fails if the page is out of date.
 
 mod reasons;
 
@@ -99,7 +99,7 @@ fn served() -> Vec<(Service, Vec<(&'static str, Shape)>)> {
 
 fn page() -> String {
     let model: Model = serde_json::from_str(include_str!("compatibility/model.json"))
-        .expect("tests/aws-model.py writes valid JSON");
+        .expect("tests/tools/aws-model.py writes valid JSON");
     let mut page = format!(
         "# AWS API compatibility
 

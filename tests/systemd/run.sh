@@ -1,7 +1,7 @@
 #!/bin/bash
-# vagrant/provision.sh on three hosts that run systemd: installs, runs again, upgrades under load, removes.
+# packaging/provision.sh on three hosts that run systemd: installs, runs again, upgrades under load, removes.
 #
-#   tests/systemd.sh DIRECTORY [OPTIONS]     DIRECTORY is where `make build` has put ctl, load and sample-service
+#   tests/systemd/run.sh DIRECTORY [OPTIONS]     DIRECTORY is where `make build` has put ctl, load and sample-service
 #
 #   --suite SUITE        boot this Debian release, such as trixie, and also run the checks in systemd/distribution.sh
 #   --root ROOT          the same, from an existing root with the packages that file lists; ROOT is not changed
@@ -18,7 +18,7 @@ usage() { echo "usage: $0 DIRECTORY [(--suite SUITE | --root ROOT) [--firewall f
 [ $(($# % 2)) = 1 ] || usage
 [ "$(id -u)" = 0 ] || { echo "$0: containers need root" >&2; exit 1; }
 binaries=$(readlink -f "$1")
-repository=$(readlink -f "$(dirname "$0")/..")
+repository=$(readlink -f "$(dirname "$0")/../..")
 readonly binaries repository
 shift
 options=("$@")
@@ -67,8 +67,8 @@ declare -A leader=() keeper=()
 failed=yes
 
 poll_interval=0.1
-# shellcheck source=tests/assertions.sh
-. "$repository/tests/assertions.sh"
+# shellcheck source=tests/tools/assertions.sh
+. "$repository/tests/tools/assertions.sh"
 
 # ---- hosts --------------------------------------------------------------------------------------------------------
 
@@ -84,7 +84,7 @@ on() {
 provision() {
     local host=$1
     shift
-    on "$host" /vagrant/provision.sh --timeout 120 "$@"
+    on "$host" /packaging/provision.sh --timeout 120 "$@"
 }
 
 control_groups() {
@@ -178,7 +178,7 @@ boot() {
                 --register=no --keep-unit --network-bridge=bridge --capability=all \
                 "--system-call-filter=@keyring bpf @privileged" \
                 --resolv-conf=off --timezone=off --link-journal=no --console=pipe \
-                --bind-ro="$repository/vagrant:/vagrant" --bind-ro="$work/files:/files" \
+                --bind-ro="$repository/packaging:/packaging" --bind-ro="$work/files:/files" \
                 </dev/null >>"$work/$host.console" 2>&1 || ended=$?
             [ $ended = 133 ]
         do :; done
@@ -496,12 +496,12 @@ instance=$(on s3 cat /var/lib/roadstead/agent/container-instance-id)
 on s1 ctl instance drain "$instance"
 is_empty() { on s1 ctl instance describe "$instance" --output json | grep -q '"runningTasksCount": 0'; }
 await 60 "s3 without tasks" is_empty
-on s3 /vagrant/provision.sh --remove agent lb
+on s3 /packaging/provision.sh --remove agent lb
 on s1 ctl instance deregister "$instance"
 number=$(on s3 sed -n 's/^id = //p' /var/lib/roadstead/server/joined.toml)
 on s1 ctl server remove "$number"
-on s3 /vagrant/provision.sh --remove server
-says "nothing to do" on s3 /vagrant/provision.sh --remove server agent lb
+on s3 /packaging/provision.sh --remove server
+says "nothing to do" on s3 /packaging/provision.sh --remove server agent lb
 left=$(on s3 sh -c 'ls -d /var/lib/roadstead /etc/roadstead /etc/systemd/system/roadstead* /usr/local/bin/ctl /run/roadstead* /var/log/roadstead 2>/dev/null; getent passwd | grep roadstead' || true)
 [ -z "$left$(of_tasks s3)" ] || fail "left on s3: $left $(of_tasks s3)"
 [ -z "$firewall" ] || check_firewall_is_clean s3

@@ -1,23 +1,23 @@
 #!/bin/bash
 # Tests EFS file systems on the kernel's NFS server, and volume snapshots under cgroup v2.
 #
-#   tests/nfs.sh BINARIES     the directory of an x86-64 ctl
+#   tests/nfs/run.sh BINARIES     the directory of an x86-64 ctl
 #
 # The agent and the NFS server run in an emulated guest. The control plane and the clients run outside it, for speed.
 set -euo pipefail
 
 [ $# -eq 1 ] || { echo "usage: $0 BINARIES" >&2; exit 2; }
 binaries=$(realpath "$1")
-cd "$(dirname "$0")/.."
+cd "$(dirname "$0")/../.."
 readonly base=$PWD/target/roots/nfs native=10.77.9.1 guest=10.77.9.2
-# shellcheck source=tests/assertions.sh
-. tests/assertions.sh
+# shellcheck source=tests/tools/assertions.sh
+. tests/tools/assertions.sh
 # shellcheck source=tests/nfs/machine.sh
 . tests/nfs/machine.sh
 
 if [ -z "${ROADSTEAD_HOST_NETWORK-}" ]; then
     [ -d "$base" ] || build_root "$base"
-    exec tests/isolate.sh tests/nfs.sh "$binaries"
+    exec tests/tools/isolate.sh tests/nfs/run.sh "$binaries"
 fi
 
 # isolate.sh removes the files and control groups with this name.

@@ -7,7 +7,7 @@ is_recent() {
     "$@" --project-name probe --env-file /dev/null --file - config --quiet >/dev/null 2>&1 <<<'services: {a: {image: a, pre_start: []}}'
 }
 
-for binary in "$(dirname "$(realpath "$0")")/../target/conda/bin/docker-compose" docker-compose; do
+for binary in "$(dirname "$(realpath "$0")")/../../target/conda/bin/docker-compose" docker-compose; do
     if is_recent "$binary"; then
         exec "$binary" "$@"
     fi

@@ -1,7 +1,7 @@
 #!/bin/bash
 # Fails if the machine code of the tests' `ctl` has grown past its budget. Build time grows with it.
 #
-#   tests/code-size.sh CTL
+#   tests/tools/code-size.sh CTL
 #
 # Raise the budget only after looking for the cause: docs/design/0028-build-time.md says how. Lower it when the code has shrunk.
 set -euo pipefail

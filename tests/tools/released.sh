@@ -1,16 +1,16 @@
 #!/bin/bash
 # Builds the `ctl` of a release for the upgrade tests, and prints its path. The commit must be in this clone's history.
 #
-#   tests/released.sh d64d75d     release 0.1.0
-#   tests/released.sh 4255e49     release 0.2.0
-#   tests/released.sh 4f0f6ea     release 0.3.0
+#   tests/tools/released.sh d64d75d     release 0.1.0
+#   tests/tools/released.sh 4255e49     release 0.2.0
+#   tests/tools/released.sh 4f0f6ea     release 0.3.0
 set -euo pipefail
 if [[ $# -ne 1 || ! $1 =~ ^[0-9a-f]{7,40}$ ]]; then
     echo "usage: $0 COMMIT" >&2
     exit 2
 fi
 commit=$1
-cd "$(dirname "$0")/.."
+cd "$(dirname "$0")/../.."
 place=$PWD/target/released/$commit
 source=$place/source
 ctl=$place/debug/ctl

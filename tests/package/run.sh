@@ -2,7 +2,7 @@
 # The package as a newcomer gets it: installed by apt in a Debian without Rust and without this checkout, where `ctl demo`
 # shows its rollout and leaves nothing behind. tests/package/rpm.sh checks the rpm.
 #
-#   tests/package.sh DIRECTORY     DIRECTORY has ctl, load and sample-service
+#   tests/package/run.sh DIRECTORY     DIRECTORY has ctl, load and sample-service
 #
 # The Debian is a directory that mmdebstrap fills in half a minute. The demo runs there with processes, mounts and a network
 # of its own, which end with this script.
@@ -11,12 +11,12 @@ set -euo pipefail
 [ $# -eq 1 ] || { echo "usage: $0 DIRECTORY" >&2; exit 2; }
 [ "$(id -u)" = 0 ] || { echo "$0: containers need root" >&2; exit 1; }
 binaries=$(realpath "$1")
-cd "$(dirname "$0")/.."
+cd "$(dirname "$0")/../.."
 
 if [ -z "${ROADSTEAD_PACKAGE_ROOT-}" ]; then
     work=$(mktemp -d /var/tmp/roadstead-package.XXXXXX)
     trap 'rm -rf --one-file-system "$work"' EXIT
-    TAR_COMPRESSOR_LEVEL=1 DPKG_DEB_COMPRESSOR_LEVEL=1 RPM_COMPRESSOR_LEVEL=1 vagrant/package.sh "$binaries" "$work/packages"
+    TAR_COMPRESSOR_LEVEL=1 DPKG_DEB_COMPRESSOR_LEVEL=1 RPM_COMPRESSOR_LEVEL=1 packaging/package.sh "$binaries" "$work/packages"
     tests/package/rpm.sh "$work"/packages/*.rpm "$work/rpm"
     package=$(echo "$work"/packages/*.deb)
     # apt itself finds what the package depends on.
@@ -43,11 +43,11 @@ exec /usr/bin/env --ignore-environment PATH=/usr/sbin:/usr/bin:/sbin:/bin HOME=/
     cd /
     umount --lazy /old
     if command -v cargo rustc make; then
-        echo "package.sh: that Debian has a toolchain, so it proves nothing" >&2
+        echo "package/run.sh: that Debian has a toolchain, so it proves nothing" >&2
         exit 1
     fi
     test -s /etc/ssl/certs/ca-certificates.crt
     ctl demo
     ctl demo down
     roadstead-provision --help >/dev/null
-    echo "package.sh: the demo ran from the package"'
+    echo "package/run.sh: the demo ran from the package"'

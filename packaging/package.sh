@@ -1,7 +1,7 @@
 #!/bin/bash
 # Makes the packages by which hosts get Roadstead without a checkout: a .deb, an .rpm and a tarball.
 #
-#   vagrant/package.sh DIRECTORY OUTPUT     DIRECTORY: has ctl, load and sample-service; OUTPUT: gets the packages
+#   packaging/package.sh DIRECTORY OUTPUT     DIRECTORY: has ctl, load and sample-service; OUTPUT: gets the packages
 #
 # All have bin/ctl with its manual pages and completions, and in lib/roadstead the provisioning script with its units, and
 # what `ctl demo` needs. Nothing starts by itself: provision.sh makes a host run roles.
@@ -52,9 +52,9 @@ architecture=amd64
 rm -f "$output"/roadstead[_-]*{"$machine","$architecture"}.*
 mkdir -p "$root"/{bin,lib/roadstead/units} "$share"/{man/man1,doc/roadstead,bash-completion/completions,zsh/vendor-completions,fish/vendor_completions.d}
 install "$binaries/ctl" "$root/bin/ctl"
-install "$binaries"/{load,sample-service} tests/demo.sh tests/demo-down.sh vagrant/provision.sh "$root/lib/roadstead/"
+install "$binaries"/{load,sample-service} packaging/demo.sh packaging/demo-down.sh packaging/provision.sh "$root/lib/roadstead/"
 "$strip" --strip-debug "$root/bin/ctl" "$root"/lib/roadstead/{load,sample-service}
-install --mode 0644 vagrant/units/*.service "$root/lib/roadstead/units/"
+install --mode 0644 packaging/units/*.service "$root/lib/roadstead/units/"
 install --mode 0644 README.md CHANGELOG.md ARCHITECTURE.md CONTRIBUTING.md "$share/doc/roadstead/"
 cp --recursive --no-preserve=mode docs "$share/doc/roadstead/"
 install -D --mode 0644 --target-directory "$share/doc/roadstead/console" controlplane/console/web/vendor/LICENSES.txt

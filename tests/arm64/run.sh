@@ -1,21 +1,21 @@
 #!/bin/bash
 # Runs the arm64 package in an emulated machine: first `ctl dev`, then a cluster together with this x86-64 machine.
 #
-#   tests/arm64.sh NATIVE ARM64     both directories have ctl, load and sample-service
+#   tests/arm64/run.sh NATIVE ARM64     both directories have ctl, load and sample-service
 set -euo pipefail
 
 [ $# -eq 2 ] || { echo "usage: $0 NATIVE ARM64" >&2; exit 2; }
 binaries=$(realpath "$1") arm_binaries=$(realpath "$2")
-cd "$(dirname "$0")/.."
+cd "$(dirname "$0")/../.."
 readonly base=$PWD/target/roots/arm64 native=10.77.8.1 guest=10.77.8.2 poll_interval=3
-# shellcheck source=tests/assertions.sh
-. tests/assertions.sh
+# shellcheck source=tests/tools/assertions.sh
+. tests/tools/assertions.sh
 # shellcheck source=tests/arm64/machine.sh
 . tests/arm64/machine.sh
 
 if [ -z "${ROADSTEAD_HOST_NETWORK-}" ]; then
     [ -d "$base" ] || build_root "$base"
-    exec tests/isolate.sh tests/arm64.sh "$binaries" "$arm_binaries"
+    exec tests/tools/isolate.sh tests/arm64/run.sh "$binaries" "$arm_binaries"
 fi
 
 # isolate.sh removes the files and control groups with this name.
@@ -38,7 +38,7 @@ image() {
 build() { buildah --root "$work/images" --runroot "$work/images" --storage-driver vfs "$@"; }
 
 say "The arm64 packages"
-HOST_CTL=$binaries/ctl DPKG_DEB_COMPRESSOR_LEVEL=1 RPM_COMPRESSOR_LEVEL=1 vagrant/package.sh "$arm_binaries" "$work/packages"
+HOST_CTL=$binaries/ctl DPKG_DEB_COMPRESSOR_LEVEL=1 RPM_COMPRESSOR_LEVEL=1 packaging/package.sh "$arm_binaries" "$work/packages"
 says arm64 dpkg-deb --field "$work"/packages/*.deb Architecture
 says aarch64 rpm --dbpath "$work/rpm" --query --queryformat '%{ARCH}' --package "$work"/packages/*.rpm
 boot "$work"/packages/*.deb

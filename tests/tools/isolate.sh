@@ -2,7 +2,7 @@
 # Runs a command in its own network, mount and process namespaces. Tests can then use the same ports, subnets and firewall in parallel,
 # and no process outlives its test.
 #
-#   tests/isolate.sh [--in-memory] COMMAND...
+#   tests/tools/isolate.sh [--in-memory] COMMAND...
 #
 # nextest starts every end-to-end test through this script. The network has loopback and one interface with a default route, as a
 # real host has, but the route leads nowhere. ROADSTEAD_HOST_NETWORK names the original network, where test images download packages.

@@ -2,9 +2,9 @@
 # Roadstead on three virtual machines, as most users have them: `vagrant up` with vagrant/Vagrantfile, systemd, cgroup v2.
 # s1 runs Debian 12 with AppArmor. s2 and s3 run Debian 13, and s3 enforces SELinux.
 #
-#   tests/vagrant.sh DIRECTORY            DIRECTORY has ctl, load and sample-service: all steps, on new machines
-#   tests/vagrant.sh DIRECTORY keep       makes the machines and keeps them until it is interrupted
-#   tests/vagrant.sh DIRECTORY STEP...    these files of tests/vagrant/steps, on the machines that another shell keeps
+#   tests/vagrant/run.sh DIRECTORY            DIRECTORY has ctl, load and sample-service: all steps, on new machines
+#   tests/vagrant/run.sh DIRECTORY keep       makes the machines and keeps them until it is interrupted
+#   tests/vagrant/run.sh DIRECTORY STEP...    these files of tests/vagrant/steps, on the machines that another shell keeps
 #
 # libvirt, the machines and their networks live in namespaces of processes, mounts and networks that end with this script,
 # however it ends. Its files are in target/vagrant-test; the boxes and their copies in libvirt's pool stay there for the next run.
@@ -15,7 +15,7 @@ set -euo pipefail
 [ "$(id -u)" = 0 ] || { echo "$0: libvirt's networks need root" >&2; exit 1; }
 binaries=$(realpath "$1")
 shift
-repository=$(realpath "$(dirname "$0")/..")
+repository=$(realpath "$(dirname "$0")/../..")
 readonly binaries repository
 readonly own=$repository/tests/vagrant
 readonly work=$repository/target/vagrant-test
@@ -31,7 +31,7 @@ if [ -z "${ROADSTEAD_IN_NAMESPACES-}" ]; then
         # The first process of the namespaces is the child of the one that made them.
         holder=$(<"$work/lock")
         first=$(cut -d ' ' -f 1 "/proc/$holder/task/$holder/children")
-        exec nsenter --target "$first" --mount --pid --net -- "$BASH" "$repository/tests/vagrant.sh" "$binaries" "$@" 9>&-
+        exec nsenter --target "$first" --mount --pid --net -- "$BASH" "$repository/tests/vagrant/run.sh" "$binaries" "$@" 9>&-
     fi
     flock --nonblock 9 || { echo "$0: another run has the machines" >&2; exit 1; }
     echo $$ >"$work/lock"
@@ -49,8 +49,8 @@ unset ROADSTEAD_IN_NAMESPACES ROADSTEAD_ENDPOINT ROADSTEAD_CLUSTER ROADSTEAD_CON
 readonly hosts=(s1 s2 s3)
 declare -rA address=([s1]=192.168.56.11 [s2]=192.168.56.12 [s3]=192.168.56.13)
 
-# shellcheck source=tests/assertions.sh
-. "$repository/tests/assertions.sh"
+# shellcheck source=tests/tools/assertions.sh
+. "$repository/tests/tools/assertions.sh"
 
 # on HOST COMMAND...: as root of that machine. One connection serves all commands: a handshake takes seconds there.
 on() {
@@ -238,7 +238,7 @@ say "vagrant up: three machines${ROADSTEAD_KVM:+ by KVM}"
 machines up --no-tty --provision-with shell
 
 if [ "${1-}" = keep ]; then
-    say "They stay until this is interrupted; \`tests/vagrant.sh $binaries STEP\` runs a step"
+    say "They stay until this is interrupted; \`tests/vagrant/run.sh $binaries STEP\` runs a step"
     failed=no
     sleep infinity &
     wait
