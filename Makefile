@@ -30,7 +30,7 @@ slots := --test-threads $$((6 * $$(nproc)))
 # A mirror of Terraform's AWS provider; see tests/tools/skipped.sh.
 export TERRAFORM_PROVIDERS ?= /opt/tf-plugins
 
-.PHONY: build build-for-tests build-optimised demo demo-down package test test-server test-e2e test-long test-faults test-bootstrap test-systemd test-distribution test-arm64 test-nfs test-vagrant screenshots fuzz simulate check lint bench bench-lb bench-logs bench-network bench-volumes
+.PHONY: build build-for-tests build-optimised demo demo-down package test test-server test-e2e test-long test-faults test-bootstrap test-systemd test-distribution test-arm64 test-nfs test-vagrant screenshots fuzz simulate check lint released-paths bench bench-lb bench-logs bench-network bench-volumes
 
 # A panic aborts, as it does in packages. That saves the code for unwinding, which only tests need.
 build:
@@ -152,7 +152,7 @@ screenshots:
 # Each fuzz target whose name contains TEST, for MINUTES under libFuzzer: tests/fuzz/src/lib.rs. Then the load balancer's property
 # tests, with CASES inputs each instead of 256.
 CASES := 200000
-fuzzed := $(addprefix -p roadstead-,agent cli fuzz http1 lb logs scan tests wire) --lib --bin ctl
+fuzzed := $(addprefix -p roadstead-,agent compose fuzz http1 lb logs scan tests wire) --lib
 fuzz:
 	tests/setup.sh build test fuzz
 	FUZZ_DIRECTORY=$(CURDIR)/target/fuzz FUZZ_SECONDS=$$((60 * $(or $(MINUTES),10))) PROPTEST_CASES=$(CASES) \
@@ -170,6 +170,11 @@ simulate:
 check: lint
 	$(cargo) clippy --workspace --all-targets --locked -- -D warnings
 
+# Updates the copies at the paths that earlier releases documented: vagrant/README.md.
+released-paths := provision.sh units ec2
+released-paths:
+	cd vagrant && rm -r $(released-paths) && cp -r $(addprefix ../packaging/,$(released-paths)) .
+
 # Every check except Clippy, which needs a build.
 lint:
 	tests/setup.sh build check
@@ -180,6 +185,7 @@ lint:
 	PATH=$$PATH:$(CURDIR)/target/conda/bin ruff check tests/nfs tests/e2e/ec2_hosts tests/e2e/released_data tests/e2e/docker_parity tests/e2e/ecs_import \
 	    tests/e2e/on_call tests/e2e/projects tests/e2e/volume_snapshots tests/e2e/aws_clients/{authors,code_deploy,listeners,live,own_cluster,vpcs}.py
 	shellcheck .ci/* controlplane/console/*.sh tests/*.sh tests/*/*.sh tests/vagrant/steps/*.sh tests/e2e/*/*.sh packaging/*.sh packaging/ec2/*.sh
+	for path in $(released-paths); do diff -r packaging/$$path vagrant/$$path || { echo "run make released-paths"; exit 1; }; done
 	cd vagrant && VAGRANT_HOME=$(CURDIR)/target/vagrant VAGRANT_DOTFILE_PATH=$(CURDIR)/target/vagrant/machines \
 	    VAGRANT_CHECKPOINT_DISABLE=1 vagrant validate --ignore-provider
 

@@ -1,0 +1,175 @@
+#!/bin/bash
+# Installed as roadstead-ec2. See docs/guides/ec2-module.md.
+# systemd retries `boot` until it succeeds, so every step must be safe to repeat.
+set -euo pipefail
+shopt -s inherit_errexit
+
+readonly settings=/etc/roadstead data=/var/lib/roadstead token_seconds=900
+
+log() { echo "roadstead-ec2: $*" >&2; }
+fail() { log "$@"; exit 1; }
+usage() {
+    cat >&2 <<'TEXT'
+Usage: roadstead-ec2 invite [ADDRESS]
+
+Run this as root on a healthy server. It publishes the authority digest and invites any missing server.
+With ADDRESS, it first deletes the lost server at that address from the control plane.
+TEXT
+    exit 64
+}
+
+ssm() { aws ${AWS_ENDPOINT_URL:+--endpoint-url "$AWS_ENDPOINT_URL"} --region "$REGION" --output text ssm "$@"; }
+parameter() { ssm get-parameter --name "$PARAMETERS/$1" --with-decryption --query Parameter.Value; }
+operator() { ctl --endpoint "unix:$data/server/server.sock" "$@"; }
+members() { operator status --output json | jq --raw-output ".members | $1"; }
+has_all_voters() { [ "$(members "map(select(.voter)) | length >= ${#addresses[@]}")" = true ]; }
+has_joined() { [ -e "$data/$1/joined.toml" ]; }
+provision() { roadstead-provision --address "$address" --servers "$SERVERS" "$@"; }
+
+own_address() {
+    local request=(curl --fail --silent --show-error --max-time 10 --noproxy '*') token
+    token=$("${request[@]}" -X PUT -H 'X-aws-ec2-metadata-token-ttl-seconds: 60' "http://$METADATA/latest/api/token")
+    "${request[@]}" -H @- "http://$METADATA/latest/dynamic/instance-identity/document" <<<"X-aws-ec2-metadata-token: $token" |
+        jq --exit-status --raw-output .privateIp
+}
+
+# Prints the other servers that accept connections.
+running_servers() {
+    local server
+    for server in "${addresses[@]}"; do
+        if [ "$server" != "$address" ] && timeout 3 bash -c ": </dev/tcp/$server/7443" 2>/dev/null; then echo "$server"; fi
+    done
+}
+
+install_package() {
+    local file=$STATE_DIRECTORY/roadstead.${PACKAGE_URL##*.} installer=apt-get tool
+    [ ! -e "$STATE_DIRECTORY/installed" ] || return 0
+    [[ $file == *.deb ]] || installer=dnf
+    for tool in aws curl $installer; do
+        command -v "$tool" >/dev/null || fail "$tool is missing; use an AMI that has it and matches package_url"
+    done
+    curl --fail --silent --show-error --location --connect-timeout 10 --max-time 600 --output "$file" "$PACKAGE_URL"
+    sha256sum --check --status <<<"$PACKAGE_SHA256  $file" ||
+        fail "$PACKAGE_URL does not match package_sha256; correct the variable and replace this instance"
+    if [ $installer = dnf ]; then
+        dnf --quiet --assumeyes install "$file" jq
+    else
+        export DEBIAN_FRONTEND=noninteractive
+        dpkg --configure --pending
+        apt-get -qq update
+        apt-get -qq -o DPkg::Lock::Timeout=120 install --no-install-recommends "$file" jq
+    fi
+    rm "$file"
+    touch "$STATE_DIRECTORY/installed"
+}
+
+boot_agent() {
+    local digest server
+    install -d --mode 0700 $data/agent
+    grep -q '^address' $settings/agent.toml || echo "address = \"$address\"" >>$settings/agent.toml
+    if ! has_joined agent; then
+        digest=$(parameter authority)
+        [ "$digest" != pending ] || fail "waiting for the first server, ${addresses[0]}"
+        for server in $(running_servers); do
+            ctl agent join --data-dir $data/agent --server "https://$server:7443" --ec2-metadata "$METADATA" --authority "$digest" && break
+        done
+        has_joined agent || fail "cannot join through $SERVERS; check \`ctl status\` on a server"
+    fi
+    provision agent
+}
+
+create_or_join() {
+    local digest running server
+    digest=$(parameter authority)
+    running=$(running_servers)
+    # No host can join before the digest is published. The second check covers a parameter that Terraform has recreated.
+    if [ "$digest" = pending ] && [ -z "$running" ]; then
+        [ "$address" = "${addresses[0]}" ] || fail "waiting for the first server, ${addresses[0]}"
+        touch "$STATE_DIRECTORY/first"
+        provision --first server
+        return
+    fi
+    parameter server-token >"$scratch/token" ||
+        fail "waiting for an invitation; if this server replaces another, run \`roadstead-ec2 invite $address\` on a healthy server"
+    for server in $running; do
+        provision --join "$server" --token "server=$scratch/token" server && return
+    done
+    fail "cannot join through $SERVERS; check \`ctl status\` on another server"
+}
+
+boot_server() {
+    has_joined server || create_or_join
+    provision server lb
+    [ -e "$STATE_DIRECTORY/first" ] || return 0
+    operator setting set aws-accounts "$ACCOUNTS"
+    operator setting set aws-region "$REGION"
+    operator setting set aws-secrets "$AWS_SECRETS"
+    operator setting set ec2-certificates "$(<$settings/ec2.pem)"
+    operator setting set ec2-join-groups "$JOIN_GROUP"
+    invite
+    # Last, so that an unusable bucket does not block the other hosts.
+    [ -z "$BACKUP_BUCKET" ] || operator backup schedule --to "${AWS_ENDPOINT_URL:-$S3_URL}/$BACKUP_BUCKET" \
+        --bucket-region "$REGION" --recipient "$BACKUP_RECIPIENT"
+}
+
+delete_lost_server() {
+    local member=".[] | select(.endpoint == \"https://$1:7443\")" id deadline=$((SECONDS + 30))
+    [[ ,$SERVERS, == *",$1,"* && $1 != *,* ]] || fail "$1 is not a server address; use one of $SERVERS"
+    id=$(members "$member | .id")
+    [ -n "$id" ] || return 0
+    [ "$(members "$member | .trouble != null")" = true ] || fail "the server at $1 still responds; replace its instance first"
+    operator server delete "$id"
+    # A follower learns of the deletion after the leader.
+    until [ "$(members "all(.id != $id)")" = true ]; do
+        [ $SECONDS -lt $deadline ] || fail "server $id is still a member; check \`ctl status\` and try again"
+        sleep 1
+    done
+}
+
+invite() {
+    local digest deadline=$((SECONDS + token_seconds))
+    digest=$(operator authority describe --output json | jq --exit-status --raw-output .digest)
+    ssm put-parameter --name "$PARAMETERS/authority" --type String --overwrite --value="$digest" >/dev/null
+    log "published the authority digest"
+    ! has_all_voters || return 0
+    operator token create --role server --valid ${token_seconds}s >"$scratch/invitation"
+    ssm put-parameter --name "$PARAMETERS/server-token" --type SecureString --key-id "$TOKEN_KEY" --overwrite \
+        --value "file://$scratch/invitation" >/dev/null
+    log "waiting for servers to join"
+    until has_all_voters; do
+        [ $SECONDS -lt $deadline ] || fail "the invitation expired; read \`journalctl -u roadstead-ec2\` on the missing server"
+        sleep 2
+    done
+    log "all servers have joined"
+}
+
+clean_up() {
+    if [ -s "$scratch/invitation" ]; then
+        operator token delete "$(cut -d. -f2 "$scratch/invitation")" || log "cannot revoke the token; it is valid for at most $token_seconds s"
+        ssm delete-parameter --name "$PARAMETERS/server-token" || log "cannot delete $PARAMETERS/server-token; delete it yourself"
+    fi >/dev/null
+    rm -rf "$scratch"
+}
+
+case ${1-}:$#:$EUID in
+    boot:1:0) [ -n "${STATE_DIRECTORY-}" ] || fail "run \`systemctl start roadstead-ec2\` instead" ;;
+    invite:[12]:0) has_joined server || fail "this host is not in the control plane; run this on a healthy server" ;;
+    *) usage ;;
+esac
+# shellcheck source=/dev/null
+. $settings/ec2.env
+IFS=, read -r -a addresses <<<"${SERVERS:?}"
+export AWS_EC2_METADATA_SERVICE_ENDPOINT=http://${METADATA:?}/ AWS_METADATA_SERVICE_NUM_ATTEMPTS=3 AWS_PAGER=''
+scratch=$(mktemp -d /run/roadstead-ec2.XXXXXX)
+trap clean_up EXIT
+
+if [ "$1" = invite ]; then
+    [ $# = 1 ] || delete_lost_server "$2"
+    invite
+else
+    install_package
+    address=$(own_address)
+    if [ "$ROLE" = server ]; then boot_server; else boot_agent; fi
+    touch "$STATE_DIRECTORY/done"
+    log "this $ROLE is ready"
+fi
