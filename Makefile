@@ -30,11 +30,15 @@ slots := --test-threads $$((6 * $$(nproc)))
 # A mirror of Terraform's AWS provider; see tests/tools/skipped.sh.
 export TERRAFORM_PROVIDERS ?= /opt/tf-plugins
 
-.PHONY: build build-for-tests build-optimised demo demo-down package test test-server test-e2e test-long test-faults test-bootstrap test-systemd test-distribution test-arm64 test-nfs test-vagrant screenshots fuzz simulate check lint released-paths bench bench-lb bench-logs bench-network bench-volumes
+.PHONY: build client build-for-tests build-optimised demo demo-down package test test-server test-e2e test-long test-faults test-bootstrap test-systemd test-distribution test-arm64 test-nfs test-vagrant screenshots fuzz simulate check lint released-paths bench bench-lb bench-logs bench-network bench-volumes
 
 # A panic aborts, as it does in packages. That saves the code for unwinding, which only tests need.
 build:
 	CARGO_PROFILE_DEV_PANIC=abort $(cargo) build --locked $(programs)
+
+# `ctl` without the server, the agent and the load balancer.
+client:
+	CARGO_PROFILE_DEV_PANIC=abort $(cargo) build --locked --target-dir target/client -p roadstead-cli --no-default-features
 
 # The same binaries as `make test` builds them. They replace those of `make build`.
 build-for-tests:
@@ -169,6 +173,7 @@ simulate:
 # Advisories need the network; they are checked where there is one, by `cargo deny check`.
 check: lint
 	$(cargo) clippy --workspace --all-targets --locked -- -D warnings
+	$(cargo) clippy -p roadstead-cli --no-default-features --locked -- -D warnings
 
 # Updates the copies at the paths that earlier releases documented: vagrant/README.md.
 released-paths := provision.sh units ec2
