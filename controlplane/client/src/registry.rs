@@ -193,11 +193,17 @@ impl RemoteRepository {
 
     fn request(&self, method: Method, kind: &str, reference: &str) -> RequestBuilder {
         let url = format!("{}{}/{kind}/{reference}", self.base, self.name);
+        let moves_data = match method {
+            Method::HEAD => false,
+            // Without a digest, a POST only opens an upload.
+            Method::POST => !reference.is_empty(),
+            _ => kind != "manifests",
+        };
         let mut request = self
             .client
             .request(method, url)
             .header(ACCEPT, MEDIA_TYPES.join(", "));
-        if let Some(timeout) = self.blob_timeout.filter(|_| kind != "manifests") {
+        if let Some(timeout) = self.blob_timeout.filter(|_| moves_data) {
             request = request.timeout(timeout);
         }
         authorize(request, &self.authorization.lock())
