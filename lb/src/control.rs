@@ -41,7 +41,7 @@ use sockets::{Open, bind, bind_error, by_port, host_addresses};
 
 const REPORT_INTERVAL: Duration = Duration::from_secs(1);
 const ADDRESS_INTERVAL: Duration = Duration::from_secs(5);
-const MAX_SAVE: Duration = Duration::from_secs(2);
+const SAVE_TIMEOUT: Duration = Duration::from_secs(2);
 /// How long a successor waits for each target's first probe. A target whose host is down never responds.
 const FIRST_PROBES: Duration = Duration::from_secs(5);
 

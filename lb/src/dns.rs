@@ -19,7 +19,7 @@ use crate::zones::DnsTransport;
 
 const MAX_CONNECTIONS: usize = 256;
 const BACKLOG: i32 = 128;
-const MAX_CONNECTION: Duration = Duration::from_secs(10);
+const CONNECTION_TIMEOUT: Duration = Duration::from_secs(10);
 const MAX_QUERY_LENGTH: usize = 4096;
 const PAUSE: Duration = Duration::from_secs(1);
 
@@ -84,7 +84,7 @@ async fn connections(socket: &TcpListener, shared: &Arc<Shared>) {
             accepted = socket.accept(), if open.len() < MAX_CONNECTIONS => match accepted {
                 Ok((stream, client)) => {
                     let conversation = converse(stream, client.ip(), Arc::clone(shared));
-                    open.spawn(timeout(MAX_CONNECTION, conversation));
+                    open.spawn(timeout(CONNECTION_TIMEOUT, conversation));
                 }
                 Err(error) => {
                     warn!(%error, "cannot accept a DNS connection");

@@ -38,7 +38,7 @@ pub fn connections(
         loop {
             match listener.accept().await {
                 Ok((stream, _)) => return Some((stream, listener)),
-                Err(error) => warn!(%error, "cannot take a connection"),
+                Err(error) => warn!(%error, "cannot accept a connection"),
             }
             sleep(PAUSE).await;
         }

@@ -201,7 +201,7 @@ impl Statement {
         };
         let resource = |pattern: &String| {
             let pattern = condition::substitute_variables(pattern, request.context);
-            condition::matches_filled(&pattern, request.resource, |value, pattern| {
+            condition::matches_substituted(&pattern, request.resource, |value, pattern| {
                 wildcard::matches(pattern, value)
             })
         };

@@ -187,14 +187,14 @@ impl fmt::Display for NoPlacement {
         formatter.write_str(
             "was unable to place a task because no container instance met all of its requirements.",
         )?;
-        match self.0.iter().max_by_key(|(_, unfit)| *unfit) {
+        match self.0.iter().max_by_key(|(_, ineligible)| *ineligible) {
             None => {
                 write!(formatter, " Reason: {NO_INSTANCES}")
             }
-            Some((instance, unfit)) => {
+            Some((instance, ineligible)) => {
                 write!(
                     formatter,
-                    " The closest matching (container-instance {instance}) {unfit}."
+                    " The closest matching (container-instance {instance}) {ineligible}."
                 )?;
                 formatter.write_str(SEE_TROUBLESHOOTING)
             }
@@ -237,7 +237,7 @@ impl<'a> Scratch<'a> {
     }
 
     /// Returns the instances that do not fit, each with its reason.
-    pub(crate) fn unfit<'p>(&'p mut self, demand: &'p Demand<'p>) -> NoPlacement {
+    pub(crate) fn ineligible<'p>(&'p mut self, demand: &'p Demand<'p>) -> NoPlacement {
         Places::unranked(self, demand).nowhere()
     }
 

@@ -29,7 +29,7 @@ use client::{Client, RequestError, encode, list, member};
 
 const TICK: Duration = Duration::from_secs(1);
 const MAX_CONCURRENT_ORDERS: usize = 4;
-const MAX_ATTEMPT: Duration = Duration::from_secs(120);
+const ATTEMPT_TIMEOUT: Duration = Duration::from_secs(120);
 /// Timeout for challenges to reach the load balancers. A dead load balancer must not block a renewal.
 const PROPAGATION_TIMEOUT: Duration = Duration::from_secs(5);
 const MAX_TOKEN_LENGTH: usize = 128;
@@ -85,10 +85,11 @@ impl Orders {
             (None, Err(why)) if order.dns.is_some() => return self.wait(&order, why).await,
             (None, Err(why)) => Err(why.into()),
             (None, Ok(method)) => {
-                let late =
-                    |_| Err(format!("the authority has not decided within {MAX_ATTEMPT:?}").into());
+                let late = |_| {
+                    Err(format!("the authority has not decided within {ATTEMPT_TIMEOUT:?}").into())
+                };
                 timeout(
-                    MAX_ATTEMPT,
+                    ATTEMPT_TIMEOUT,
                     Box::pin(self.obtain(&order, method, leader_term)),
                 )
                 .await

@@ -6,7 +6,7 @@ use tokio::pin;
 use tokio::time::{interval_at, timeout};
 use tracing::warn;
 
-use super::{Control, MAX_SAVE, REPORT_INTERVAL, sleep_until_some};
+use super::{Control, REPORT_INTERVAL, SAVE_TIMEOUT, sleep_until_some};
 use crate::handover::Readiness;
 use crate::worker::{HANDOVER_IDLE_GRACE, Worker};
 
@@ -47,7 +47,7 @@ impl Control {
     pub(crate) async fn until_saved(&mut self) {
         let number = self.disk.newest.borrow().number;
         let saved = self.disk.saved.wait_for(|saved| *saved >= number);
-        if timeout(MAX_SAVE, saved).await.is_err() {
+        if timeout(SAVE_TIMEOUT, saved).await.is_err() {
             warn!(
                 "the newest routing table is not on disk: the next start begins with an older one"
             );

@@ -9,7 +9,7 @@ use crate::balance::FULL_WEIGHT;
 /// The number of consecutive failures after which a target is temporarily ejected.
 const EJECTION_THRESHOLD: u32 = 5;
 const FIRST_EJECTION: Duration = Duration::from_secs(10);
-const MAX_EJECTION: Duration = Duration::from_secs(300);
+const MAX_EJECTION_DURATION: Duration = Duration::from_secs(300);
 
 /// How a new target begins ("Slow start mode" of ALB's target groups).
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -96,7 +96,7 @@ impl Performance {
         // Once it is back, one more failure ejects it again.
         self.strikes.store(EJECTION_THRESHOLD - 1, Relaxed);
         let doublings = self.ejections.load(Relaxed).min(8);
-        let pause = (FIRST_EJECTION * 2_u32.pow(doublings)).min(MAX_EJECTION);
+        let pause = (FIRST_EJECTION * 2_u32.pow(doublings)).min(MAX_EJECTION_DURATION);
         let before = self.ejected_until.load(Relaxed);
         let until = self.at(now + pause);
         // If several cores get here at once, only one of them ejects the target.

@@ -16,8 +16,8 @@ use crate::program::{self, Programs};
 
 /// Time for the response to be sent before an action that breaks the connection.
 const HEAD_START: Duration = Duration::from_millis(200);
-const MAX_FAULT: Duration = Duration::from_mins(2);
-const MAX_TRIAL: Duration = Duration::from_hours(1);
+const MAX_FAULT_DURATION: Duration = Duration::from_mins(2);
+const MAX_TRIAL_DURATION: Duration = Duration::from_hours(1);
 
 /// The outcome of a successful command.
 enum CommandOutcome {
@@ -94,7 +94,7 @@ impl Maintenance {
                     CommandOutcome::Nothing
                 }
                 Kind::TryProgram(trial) => {
-                    let seconds = within(trial.seconds, MAX_TRIAL)?.as_secs();
+                    let seconds = within(trial.seconds, MAX_TRIAL_DURATION)?.as_secs();
                     info!(digest = trial.digest, seconds, "trying another program");
                     self.with_programs(move |programs| {
                         programs.begin_trial(&trial.digest, seconds)
@@ -119,7 +119,7 @@ impl Maintenance {
                         !matches!(self.role, Role::LoadBalancer),
                         "load balancers do not take part in drills"
                     );
-                    CommandOutcome::Crash(within(crash.seconds, MAX_FAULT)?)
+                    CommandOutcome::Crash(within(crash.seconds, MAX_FAULT_DURATION)?)
                 }
                 Kind::KillTask(kill) => {
                     warn!(task = kill.task_id, "a drill kills a task");
@@ -133,7 +133,7 @@ impl Maintenance {
                 }
                 Kind::CutNetwork(cut) => {
                     self.agent().and(self.programs())?;
-                    CommandOutcome::CutNetwork(within(cut.seconds, MAX_FAULT)?)
+                    CommandOutcome::CutNetwork(within(cut.seconds, MAX_FAULT_DURATION)?)
                 }
             },
         )

@@ -109,7 +109,7 @@ fn need(state: &ClusterState, service: &Service, new: &Task) -> String {
 
 /// Reports how many instances had room, and groups the rejected ones by reason.
 fn choice(state: &ClusterState, task: &Task) -> Option<String> {
-    let NoPlacement(unfit) = unfit(state, task)?;
+    let NoPlacement(ineligible) = ineligible(state, task)?;
     let (all, cluster) = (
         state.container_instances.values(),
         state.host_cluster(&task.cluster),
@@ -121,17 +121,17 @@ fn choice(state: &ClusterState, task: &Task) -> Option<String> {
         return Some("The cluster had no other instance.".to_owned());
     }
     // A user may choose an instance that the scheduler would not.
-    let unfit: Vec<_> = unfit
+    let ineligible: Vec<_> = ineligible
         .iter()
         .filter(|(id, _)| *id != task.container_instance)
         .collect();
-    let fit = all.saturating_sub(unfit.len());
+    let fit = all.saturating_sub(ineligible.len());
     let mut text = format!("{fit} of {all} instances had room");
     if fit > 1 && task.service.is_some() {
         text.push_str(", and the placement strategy chose among them");
     }
     let mut by_reason = BTreeMap::new();
-    for (id, reason) in unfit {
+    for (id, reason) in ineligible {
         by_reason
             .entry(reason)
             .and_modify(|(_, more)| *more += 1)
@@ -155,7 +155,7 @@ fn choice(state: &ClusterState, task: &Task) -> Option<String> {
     Some(text + ".")
 }
 
-fn unfit(state: &ClusterState, task: &Task) -> Option<NoPlacement> {
+fn ineligible(state: &ClusterState, task: &Task) -> Option<NoPlacement> {
     let demand = Demand::of_task(state, task)?;
-    Some(Scratch::new(state).unfit(&demand))
+    Some(Scratch::new(state).ineligible(&demand))
 }

@@ -130,7 +130,7 @@ impl DaemonPass<'_, '_> {
                     definition,
                     instance.id.clone(),
                 )),
-                Err(unfit) => self.lacks_room(&instance.id, unfit),
+                Err(ineligible) => self.lacks_room(&instance.id, ineligible),
             }
         }
         if !tasks.is_empty() {
@@ -173,8 +173,9 @@ impl DaemonPass<'_, '_> {
             }
             let instance = &pass.state.container_instances[&member.task.container_instance];
             // Keep the old task if the new one would not fit.
-            if let Err(unfit) = scratch.fits_in_place(instance, &member.task.reserved, &needed) {
-                self.lacks_room(&instance.id, unfit);
+            if let Err(ineligible) = scratch.fits_in_place(instance, &member.task.reserved, &needed)
+            {
+                self.lacks_room(&instance.id, ineligible);
                 continue;
             }
             spare -= usize::from(serves(member));
@@ -304,11 +305,13 @@ impl DaemonPass<'_, '_> {
             .push(task.id.clone());
     }
 
-    fn lacks_room(&mut self, instance: &ContainerInstanceId, unfit: Ineligible) {
+    fn lacks_room(&mut self, instance: &ContainerInstanceId, ineligible: Ineligible) {
         // Keep polling: other services may free capacity.
         self.rest = Rest::No;
         self.problem.get_or_insert_with(|| {
-            format!("was unable to place a task because (container-instance {instance}) {unfit}.")
+            format!(
+                "was unable to place a task because (container-instance {instance}) {ineligible}."
+            )
         });
     }
 

@@ -50,9 +50,9 @@ fn has_candidate(state: &ClusterState, task: &Task) -> bool {
     };
     match Scratch::new(state).places(&demand).take() {
         Ok(_) => true,
-        Err(nowhere) => nowhere.0.iter().any(|(host, unfit)| {
+        Err(nowhere) => nowhere.0.iter().any(|(host, ineligible)| {
             let total = &state.container_instances[host].registered;
-            *unfit >= Ineligible::DistinctInstance
+            *ineligible >= Ineligible::DistinctInstance
                 && Resources::default().lack(total, &demand.needed).is_none()
         }),
     }

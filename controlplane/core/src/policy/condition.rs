@@ -198,8 +198,12 @@ fn holds(operator: &str, key: &str, wanted: &OneOrMany<Scalar>, context: &Contex
         .iter()
         .map(|one| substitute_variables(&one.text(), context))
         .collect();
-    let fits =
-        |value: &String| wanted.iter().any(|one| matches_filled(one, value, compare)) != contrary;
+    let fits = |value: &String| {
+        wanted
+            .iter()
+            .any(|one| matches_substituted(one, value, compare))
+            != contrary
+    };
     Some(match quantity {
         _ if found.is_empty() => if_exists || contrary || quantity == Quantity::All,
         Quantity::One | Quantity::Any => found.iter().any(fits),
@@ -212,7 +216,7 @@ const LITERAL_STAR: &str = "\u{fdd0}";
 const LITERAL_QUESTION_MARK: &str = "\u{fdd1}";
 
 /// Compares a value with a result of [`substitute_variables`].
-pub(super) fn matches_filled(pattern: &str, value: &str, compare: Compare) -> bool {
+pub(super) fn matches_substituted(pattern: &str, value: &str, compare: Compare) -> bool {
     let mut value = Cow::from(value);
     for (character, literal) in [('*', LITERAL_STAR), ('?', LITERAL_QUESTION_MARK)] {
         if pattern.contains(literal) {

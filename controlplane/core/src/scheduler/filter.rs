@@ -141,7 +141,7 @@ impl fmt::Display for Ineligible {
 
 /// Returns why `instance` cannot run a task with the `needed` resources and `required` attributes, given that
 /// `reserved` is in use. Returns `None` if the task fits.
-pub(super) fn unfit(
+pub(super) fn ineligible(
     state: &ClusterState,
     instance: &ContainerInstance,
     reserved: &Resources,

@@ -87,7 +87,7 @@ impl<'p, 'a> Places<'p, 'a> {
                     .tally
                     .change(&Zone::of(demand, instance), |count| *count += tasks);
             }
-            if places.unfit(instance).is_none() {
+            if places.ineligible(instance).is_none() {
                 let fitting = zones.entry(Zone::of(demand, instance)).or_default();
                 fitting.push(Reverse(places.rank(instance)));
             }
@@ -142,7 +142,7 @@ impl<'p, 'a> Places<'p, 'a> {
         }
         *self.counts.entry(id).or_default() += 1;
         self.tally.change(&self.zones[zone].0, |count| *count += 1);
-        if self.unfit(instance).is_none() {
+        if self.ineligible(instance).is_none() {
             let rank = self.rank(instance);
             self.zones[zone].1.push(Reverse(rank));
         }
@@ -166,7 +166,7 @@ impl<'p, 'a> Places<'p, 'a> {
         })
     }
 
-    fn unfit(&self, instance: &ContainerInstance) -> Option<Ineligible> {
+    fn ineligible(&self, instance: &ContainerInstance) -> Option<Ineligible> {
         let (state, demand) = (self.scratch.state, self.demand);
         if instance.status == InstanceStatus::Inactive {
             return Some(Ineligible::Inactive);
@@ -188,7 +188,7 @@ impl<'p, 'a> Places<'p, 'a> {
                 status: InstanceStatus::Active,
                 ..instance.clone()
             });
-        let own = filter::unfit(
+        let own = filter::ineligible(
             state,
             as_active.as_ref().unwrap_or(instance),
             reserved,
@@ -278,7 +278,7 @@ impl<'p, 'a> Places<'p, 'a> {
         let reasons = self.members().filter_map(|one| {
             // Omit deregistered instances.
             let reason = self
-                .unfit(one)
+                .ineligible(one)
                 .filter(|reason| *reason != Ineligible::Inactive)?;
             Some((one.id.clone(), reason))
         });

@@ -121,7 +121,11 @@ fn a_task_goes_only_where_the_instance_has_the_attributes_that_it_requires() {
     let mut places = scratch.places(&demand);
     assert_eq!(places.take().unwrap().to_string(), "able");
     let nowhere = places.take().unwrap_err();
-    let reasons: Vec<_> = nowhere.0.iter().map(|(_, unfit)| *unfit).collect();
+    let reasons: Vec<_> = nowhere
+        .0
+        .iter()
+        .map(|(_, ineligible)| *ineligible)
+        .collect();
     let missing = Ineligible::MissingAttribute(demand.required[0]);
     assert_eq!(
         reasons,
@@ -362,7 +366,11 @@ fn tasks_with_a_volume_go_where_it_is_or_all_to_where_it_begins() {
             assert_eq!(places.take().unwrap().as_str(), expected);
         }
         let nowhere = places.take().unwrap_err();
-        let reasons: Vec<Ineligible> = nowhere.0.iter().map(|(_, unfit)| *unfit).collect();
+        let reasons: Vec<Ineligible> = nowhere
+            .0
+            .iter()
+            .map(|(_, ineligible)| *ineligible)
+            .collect();
         let elsewhere = reasons
             .iter()
             .filter(|one| **one == Ineligible::VolumeElsewhere);

@@ -80,7 +80,7 @@ pub fn replacement<T: Document>(
 ) -> Result<Command, Rejection> {
     let id = id::<T>(name);
     let before = state.documents.get(&id).map(ToString::to_string);
-    let after = Some(serde_json::to_string(after).map_err(|error| unfit(name, &error))?);
+    let after = Some(serde_json::to_string(after).map_err(|error| unreadable(name, &error))?);
     Ok(Command::ChangeDocument { id, before, after })
 }
 
@@ -109,11 +109,11 @@ fn id<T: Document>(name: &str) -> DocumentId {
 }
 
 fn read<T: Document>(name: &str, text: &str) -> Result<T, Rejection> {
-    serde_json::from_str(text).map_err(|error| unfit(name, &error))
+    serde_json::from_str(text).map_err(|error| unreadable(name, &error))
 }
 
 /// Builds the error for an unreadable document, which a newer version may have written.
-fn unfit(name: &str, error: &serde_json::Error) -> Rejection {
+fn unreadable(name: &str, error: &serde_json::Error) -> Rejection {
     Rejection::client(format!("{name} cannot be read: {error}. {RUN_DOCTOR}"))
 }
 

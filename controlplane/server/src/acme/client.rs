@@ -228,7 +228,7 @@ impl Client {
         let payload = encode(payload.map(Value::to_string).unwrap_or_default());
         let signed = format!("{protected}.{payload}");
         let signature = self.key.sign(&SystemRandom::new(), signed.as_bytes());
-        let signature = encode(signature.map_err(|_| "the system gives no random numbers")?);
+        let signature = encode(signature.map_err(|_| "cannot generate random numbers")?);
         Ok(json!({"protected": protected, "payload": payload, "signature": signature}).to_string())
     }
 }

@@ -18,7 +18,7 @@ use super::rollout::{
 use crate::Timestamp;
 
 /// How long a shift waits for load balancers that do not confirm the new weights.
-const MAX_SHIFT: Duration = Duration::from_secs(10);
+const MAX_SHIFT_DURATION: Duration = Duration::from_secs(10);
 
 /// The action of a deployment step.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
@@ -169,7 +169,7 @@ impl Progress {
         let duration = match self.activity()? {
             Activity::Hook(_) => Duration::from_mins(self.awaited_hook()?.timeout_minutes.into()),
             Activity::ScaleUp => return None,
-            Activity::ShiftTest | Activity::Shift { .. } => MAX_SHIFT,
+            Activity::ShiftTest | Activity::Shift { .. } => MAX_SHIFT_DURATION,
             Activity::Bake { seconds } => Duration::from_secs(seconds.into()),
         };
         Some(self.since.after(duration))

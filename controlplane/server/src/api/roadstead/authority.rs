@@ -28,7 +28,7 @@ operations! {
     }
 }
 
-const MAX_READMISSION: Duration = Duration::from_hours(7 * 24);
+const MAX_READMISSION_DURATION: Duration = Duration::from_hours(7 * 24);
 
 pub(in crate::api) fn command(change: TrustChange) -> Command {
     Command::ChangeTrust {
@@ -82,7 +82,7 @@ async fn readmit(
     request: wire::ReadmitRequest,
 ) -> Result<wire::AuthorityDescription, ApiError> {
     let time = Duration::from_secs(request.seconds());
-    if time > MAX_READMISSION {
+    if time > MAX_READMISSION_DURATION {
         return Err(
             Rejection::invalid("Expired certificates are readmitted for 7 days at most.").into(),
         );

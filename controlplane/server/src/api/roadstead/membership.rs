@@ -32,7 +32,7 @@ operations! {
 }
 
 const VALID: Duration = Duration::from_secs(60 * 60);
-const MAX_VALID: Duration = Duration::from_secs(24 * 60 * 60);
+const MAX_VALIDITY: Duration = Duration::from_secs(24 * 60 * 60);
 
 async fn remove_member(
     api: &Api,
@@ -91,7 +91,7 @@ pub(in crate::api) fn validity(seconds: Option<i32>) -> Result<Duration, Rejecti
     u64::try_from(seconds)
         .ok()
         .map(Duration::from_secs)
-        .filter(|valid| (Duration::from_secs(1)..=MAX_VALID).contains(valid))
+        .filter(|valid| (Duration::from_secs(1)..=MAX_VALIDITY).contains(valid))
         .ok_or_else(|| Rejection::invalid("validSeconds must be 1 to 86400."))
 }
 

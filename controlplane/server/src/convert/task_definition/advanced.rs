@@ -171,7 +171,6 @@ fn linux_parameters(linux: ecs::LinuxParameters) -> Result<LinuxParameters, Reje
     })
 }
 
-/// Describes the parameters as they were registered.
 /// Returns a definition that has only the advanced parameters.
 pub(super) fn to_proto(advanced: &AdvancedParameters) -> ecs::ContainerDefinition {
     let advanced = advanced.clone();
