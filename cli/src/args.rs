@@ -18,7 +18,6 @@ use clap::{CommandFactory as _, FromArgMatches as _, Parser, Subcommand};
 use clap_complete::Shell;
 use roadstead_base::context::Globals;
 use roadstead_base::error::Error;
-use roadstead_base::output::Format;
 
 use crate::command;
 use crate::command::access::context;
@@ -287,6 +286,8 @@ pub(crate) fn man_pages(directory: &Path) -> Result<(), Error> {
 
 #[cfg(test)]
 mod tests {
+    use roadstead_base::output::Format;
+
     use super::*;
 
     #[test]
