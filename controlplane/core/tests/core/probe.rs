@@ -11,11 +11,6 @@ use serde::Deserialize;
 use serde::de::value::{Error, MapDeserializer, SeqDeserializer};
 use serde::de::{self, DeserializeSeed, Deserializer, IntoDeserializer, Visitor};
 
-
-
-
-
-
 /// Returns the paths of all fields and variants. Recursive types are followed once.
 pub(crate) fn paths() -> BTreeSet<String> {
     fn walk(path: &[&str], ancestors: &[&Vec<&str>], found: &mut BTreeSet<String>) {
@@ -42,7 +37,10 @@ pub(crate) fn command_with(path: &str) -> Result<Command, Error> {
 
 fn probe(path: &[&str]) -> (Result<Command, Error>, Option<Vec<&'static str>>) {
     let children = RefCell::default();
-    let result = Command::deserialize(Probe { path: Some(path), children: &children });
+    let result = Command::deserialize(Probe {
+        path: Some(path),
+        children: &children,
+    });
     (result, children.into_inner())
 }
 
@@ -56,14 +54,21 @@ struct Probe<'a> {
 
 impl Probe<'_> {
     fn child(self, name: &str) -> Self {
-        let path = self.path.and_then(<[_]>::split_first).filter(|(first, _)| **first == name).map(|(_, rest)| rest);
+        let path = self
+            .path
+            .and_then(<[_]>::split_first)
+            .filter(|(first, _)| **first == name)
+            .map(|(_, rest)| rest);
         Self { path, ..self }
     }
 
     /// Records the names within this value, and returns whether the value is on the path.
     fn enter(self, names: &[&'static str]) -> bool {
         if self.path.is_some_and(<[_]>::is_empty) {
-            self.children.borrow_mut().get_or_insert_default().extend(names);
+            self.children
+                .borrow_mut()
+                .get_or_insert_default()
+                .extend(names);
         }
         self.path.is_some()
     }
@@ -80,7 +85,8 @@ impl IntoDeserializer<'_, Error> for Probe<'_> {
 macro_rules! numbers {
     ($($method:ident)*) => {$(
         fn $method<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Error> {
-            visitor.visit_u8(self.enter(&[]).into())
+            let rejects_zero = std::any::type_name::<V::Value>().contains("NonZero");
+            visitor.visit_u8((self.enter(&[]) || rejects_zero).into())
         }
     )*};
 }
@@ -113,10 +119,18 @@ impl<'de> Deserializer<'de> for Probe<'_> {
     }
 
     fn deserialize_option<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Error> {
-        if self.enter(&[]) { visitor.visit_some(self) } else { visitor.visit_none() }
+        if self.enter(&[]) {
+            visitor.visit_some(self)
+        } else {
+            visitor.visit_none()
+        }
     }
 
-    fn deserialize_newtype_struct<V: Visitor<'de>>(self, _: &str, visitor: V) -> Result<V::Value, Error> {
+    fn deserialize_newtype_struct<V: Visitor<'de>>(
+        self,
+        _: &str,
+        visitor: V,
+    ) -> Result<V::Value, Error> {
         visitor.visit_newtype_struct(self)
     }
 
@@ -125,24 +139,44 @@ impl<'de> Deserializer<'de> for Probe<'_> {
     }
 
     fn deserialize_map<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Error> {
-        visitor.visit_map(MapDeserializer::new(self.path.map(|_| (self, self)).into_iter()))
+        visitor.visit_map(MapDeserializer::new(
+            self.path.map(|_| (self, self)).into_iter(),
+        ))
     }
 
-    fn deserialize_tuple<V: Visitor<'de>>(self, length: usize, visitor: V) -> Result<V::Value, Error> {
+    fn deserialize_tuple<V: Visitor<'de>>(
+        self,
+        length: usize,
+        visitor: V,
+    ) -> Result<V::Value, Error> {
         // Longer tuples are the bytes of addresses and keys.
         self.enter(["0", "1", "2", "3"].get(..length).unwrap_or_default());
-        visitor.visit_seq(SeqDeserializer::new((0..length).map(|index| self.child(&index.to_string()))))
+        visitor.visit_seq(SeqDeserializer::new(
+            (0..length).map(|index| self.child(&index.to_string())),
+        ))
     }
 
-    fn deserialize_struct<V: Visitor<'de>>(self, _: &str, fields: &'static [&'static str], visitor: V) -> Result<V::Value, Error> {
+    fn deserialize_struct<V: Visitor<'de>>(
+        self,
+        _: &str,
+        fields: &'static [&'static str],
+        visitor: V,
+    ) -> Result<V::Value, Error> {
         // serde lists aliases among the fields, and rejects a field that comes under both names.
         let is_alias = |field: &&str| *field == "forward" && fields.contains(&"action");
         let fields = Vec::from_iter(fields.iter().copied().filter(|field| !is_alias(field)));
         self.enter(&fields);
-        visitor.visit_map(MapDeserializer::new(fields.into_iter().map(|field| (field, self.child(field)))))
+        visitor.visit_map(MapDeserializer::new(
+            fields.into_iter().map(|field| (field, self.child(field))),
+        ))
     }
 
-    fn deserialize_enum<V: Visitor<'de>>(self, _: &str, variants: &'static [&'static str], visitor: V) -> Result<V::Value, Error> {
+    fn deserialize_enum<V: Visitor<'de>>(
+        self,
+        _: &str,
+        variants: &'static [&'static str],
+        visitor: V,
+    ) -> Result<V::Value, Error> {
         self.enter(variants);
         let chosen = variants.iter().find(|name| self.child(name).path.is_some());
         let name = chosen.unwrap_or(&variants[0]);
@@ -160,8 +194,12 @@ impl<'de, 'a> de::EnumAccess<'de> for Variant<'a> {
     type Error = Error;
     type Variant = Probe<'a>;
 
-    fn variant_seed<S: DeserializeSeed<'de>>(self, seed: S) -> Result<(S::Value, Probe<'a>), Error> {
-        seed.deserialize(self.0.into_deserializer()).map(|name| (name, self.1))
+    fn variant_seed<S: DeserializeSeed<'de>>(
+        self,
+        seed: S,
+    ) -> Result<(S::Value, Probe<'a>), Error> {
+        seed.deserialize(self.0.into_deserializer())
+            .map(|name| (name, self.1))
     }
 }
 
@@ -181,7 +219,11 @@ impl<'de> de::VariantAccess<'de> for Probe<'_> {
         self.deserialize_tuple(length, visitor)
     }
 
-    fn struct_variant<V: Visitor<'de>>(self, fields: &'static [&'static str], visitor: V) -> Result<V::Value, Error> {
+    fn struct_variant<V: Visitor<'de>>(
+        self,
+        fields: &'static [&'static str],
+        visitor: V,
+    ) -> Result<V::Value, Error> {
         self.deserialize_struct("", fields, visitor)
     }
 }
