@@ -59,7 +59,7 @@ async fn invalid_expressions_and_rewrites_never_reach_a_routing_table() {
     let server = Server::start().await;
     let forward = forward(&server, &[]).await;
     server
-        .rejects(CREATE_LISTENER, listener("UDP", &[&forward]), "speaks UDP")
+        .rejects(CREATE_LISTENER, listener("UDP", &[&forward]), "uses UDP")
         .await;
     let arn = server
         .field(

@@ -251,7 +251,7 @@ fn rules(fixture: &Fixture) -> Vec<Case> {
         create(
             json!({"Actions": [{"Type": "redirect", "RedirectConfig": {"StatusCode": "HTTP_301"}}]}),
             INVALID,
-            "circles",
+            "redirect loop",
         ),
         create(
             json!({"Actions": [{"Type": "fixed-response", "FixedResponseConfig": {"StatusCode": "302"}}]}),
