@@ -10,10 +10,13 @@ use roadstead_core::format::{FORMAT, unknown_to};
 
 use crate::probe;
 
-/// Additions that never reach an older server, each with the reason.
+/// Additions that need not be held back, each with the reason.
 const EXEMPT: &[&str] = &[
     // Only `ctl restore` applies it, to the state of a single server.
     "BeginRestore.checks_copies",
+    // `apply` never reads it, and only a new server enforces it.
+    "RunSchedule.run.tasks.Ok.settings.execute_command",
+    "StartTasks.tasks.settings.execute_command",
 ];
 
 fn file(format: u32) -> String {
