@@ -63,7 +63,9 @@ pub async fn inspect(config: &Config) -> AgentFacts {
             .is_ok();
     let controllers = read("/sys/fs/cgroup/cgroup.controllers");
     let has = |name: &str| {
-        controllers.split_whitespace().any(|one| one == name)
+        controllers
+            .split_whitespace()
+            .any(|controller| controller == name)
             || fs::exists(format!("/sys/fs/cgroup/{name}")).unwrap_or(false)
     };
     let features = [
@@ -108,7 +110,7 @@ fn closed_chains(ruleset: &Value) -> Vec<String> {
     let names_link = |table: &Value| {
         let mut rules = objects
             .iter()
-            .map(|one| &one["rule"])
+            .map(|object| &object["rule"])
             .filter(|rule| rule["table"] == *table);
         rules.any(|rule| {
             ["8472", "51820"]
@@ -116,7 +118,7 @@ fn closed_chains(ruleset: &Value) -> Vec<String> {
                 .any(|port| rule["expr"].to_string().contains(port))
         })
     };
-    let chains = objects.iter().map(|one| &one["chain"]);
+    let chains = objects.iter().map(|object| &object["chain"]);
     let closed = chains.filter(|chain| {
         chain["hook"] == "input" && chain["policy"] == "drop" && !names_link(&chain["table"])
     });

@@ -259,7 +259,7 @@ impl<R: Runtime> Engine<R> {
         if self
             .tasks
             .get_mut(&task)
-            .is_some_and(|one| one.evict(&reason, now()))
+            .is_some_and(|task| task.evict(&reason, now()))
         {
             warn!(%task, reason, "evicting a task");
             self.evictions

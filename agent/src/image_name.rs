@@ -85,7 +85,7 @@ impl FromStr for ImageName {
             [1, 3, 4].map(|at| parts.get(at).map(|part| part.as_str().to_owned()));
         let has_registry = registry.is_some();
         let registry = registry
-            .filter(|one| one != "index.docker.io")
+            .filter(|host| host != "index.docker.io")
             .unwrap_or_else(|| DOCKER_HUB.to_owned());
         let library = if registry == DOCKER_HUB && !parts[2].contains('/') {
             "library/"

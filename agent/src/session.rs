@@ -128,7 +128,9 @@ impl Session {
         let channel = self.control_plane.connect().await?;
         let (send, receive) = mpsc::channel(QUEUE);
         let mut reports = self.network.as_ref().map(|network| network.views.reports());
-        let network = reports.as_mut().map(|one| one.borrow_and_update().clone());
+        let network = reports
+            .as_mut()
+            .map(|receiver| receiver.borrow_and_update().clone());
         self.gpus.refresh().await;
         let register = Register {
             gpu_ids: self.gpus.ids().to_vec(),
@@ -174,11 +176,11 @@ impl Session {
                     say(&send, Message::VolumeJobs(reports)).await?;
                 }
                 _ = heartbeat.tick() => {
-                    let changed = reports.as_mut().filter(|one| one.has_changed().unwrap_or(false));
+                    let changed = reports.as_mut().filter(|receiver| receiver.has_changed().unwrap_or(false));
                     let heartbeat = Heartbeat {
                         leaving: self.leaving.is_cancelled(),
                         end_notice: self.end_notice.borrow().clone(),
-                        network: changed.map(|one| one.borrow_and_update().clone()),
+                        network: changed.map(|receiver| receiver.borrow_and_update().clone()),
                         disk_pressure: *self.disk_pressure.borrow(),
                     };
                     say(&send, Message::Heartbeat(heartbeat)).await?;

@@ -246,7 +246,7 @@ impl Task {
     #[must_use]
     pub(crate) fn cpu_shares(&self) -> u64 {
         let containers = self.containers.iter();
-        let sum = containers.filter_map(|one| u64::try_from(one.definition.cpu?).ok());
+        let sum = containers.filter_map(|container| u64::try_from(container.definition.cpu?).ok());
         match self.definition.cpu_units {
             0 => sum.sum::<u64>().clamp(MIN_SHARES, MAX_SHARES),
             units => u64::from(units).clamp(MIN_SHARES, MAX_SHARES),

@@ -160,7 +160,8 @@ impl Volumes {
         let volumes = volumes.into_iter().flatten().flatten();
         let entries = volumes.flat_map(|volume| fs::read_dir(volume.path()).into_iter().flatten());
         let paths = entries.flatten().map(|entry| entry.path());
-        let is_draft = |path: &PathBuf| path.extension().is_some_and(|one| one == DRAFT);
+        let is_draft =
+            |path: &PathBuf| path.extension().is_some_and(|extension| extension == DRAFT);
         let drafts: Vec<PathBuf> = paths.filter(is_draft).collect();
         if !drafts.is_empty() {
             roadstead_client::spawn(async move {
@@ -257,7 +258,10 @@ impl Volumes {
         let mut owners = Vec::new();
         for from in &definition.volumes_from {
             let name = from.source_container.as_deref().unwrap_or_default();
-            let other = task.containers.iter().position(|one| one.name() == name);
+            let other = task
+                .containers
+                .iter()
+                .position(|container| container.name() == name);
             if let Some(container) = other.filter(|other| !seen.contains(other)) {
                 let other = Owner {
                     container,
@@ -370,7 +374,7 @@ pub(crate) fn remove_if_empty(directory: &Path) {
 
 /// Returns whether `name` is a single path component that is safe from path traversal.
 pub(crate) fn is_name(name: &str) -> bool {
-    let allowed = |one: char| one.is_ascii_alphanumeric() || "-_".contains(one);
+    let allowed = |character: char| character.is_ascii_alphanumeric() || "-_".contains(character);
     !name.is_empty() && name.chars().all(allowed)
 }
 
@@ -397,10 +401,13 @@ fn file_system(docker: &DockerVolumeConfiguration) -> Option<Source> {
     let device = option("device")?;
     let options = option("o").unwrap_or_default().split(',');
     let options: Vec<String> = options
-        .filter(|one| !one.is_empty())
+        .filter(|option| !option.is_empty())
         .map(str::to_owned)
         .collect();
-    if options.iter().any(|one| one == "bind" || one == "rbind") {
+    if options
+        .iter()
+        .any(|option| option == "bind" || option == "rbind")
+    {
         return Some(Source::Host(Path::new(device).to_owned()));
     }
     Some(Source::FileSystem {

@@ -242,7 +242,9 @@ fn tree() -> clap::Command {
 pub(crate) fn visible_tree() -> clap::Command {
     // clap cannot remove a subcommand, and its completions include hidden ones.
     let all = tree();
-    let commands = all.get_subcommands().filter(|one| !one.is_hide_set());
+    let commands = all
+        .get_subcommands()
+        .filter(|command| !command.is_hide_set());
     clap::Command::new("ctl")
         .version(VERSION)
         .about(all.get_about().cloned().unwrap_or_default())
@@ -372,7 +374,9 @@ mod tests {
                 .get_arguments()
                 .filter(|argument| argument.get_help().is_none())
                 .map(|argument| format!("{path} {}", argument.get_id()));
-            let below = command.get_subcommands().flat_map(|one| silent(one, &path));
+            let below = command
+                .get_subcommands()
+                .flat_map(|subcommand| silent(subcommand, &path));
             about.into_iter().chain(arguments).chain(below).collect()
         }
         assert_eq!(silent(&Cli::command(), ""), [""; 0]);

@@ -73,7 +73,9 @@ impl Receiver {
         let message = message.map_err(|status| Error::BrokeOff(lost(status)))?;
         let ended =
             || Error::BrokeOff("the control plane or the agent closed the connection".to_owned());
-        message.and_then(|one| one.message).ok_or_else(ended)
+        message
+            .and_then(|response| response.message)
+            .ok_or_else(ended)
     }
 }
 

@@ -116,12 +116,12 @@ fn by_weight(targets: &impl Targets, wanted: Standing, draw: u32) -> Option<usiz
 pub(crate) fn drawn<T>(draw: u32, mut each: impl Iterator<Item = (T, u32)> + Clone) -> Option<T> {
     let sum = each.clone().map(|(_, weight)| u64::from(weight)).sum();
     let mut left = u64::from(draw).checked_rem(sum)?;
-    each.find_map(|(one, weight)| match left.checked_sub(u64::from(weight)) {
+    each.find_map(|(item, weight)| match left.checked_sub(u64::from(weight)) {
         Some(rest) => {
             left = rest;
             None
         }
-        None => Some(one),
+        None => Some(item),
     })
 }
 

@@ -204,7 +204,12 @@ impl Control {
             availability_zone: self.shared.config.zone.clone(),
             uptime_milliseconds: u64::try_from(self.born.elapsed().as_millis()).unwrap_or(u64::MAX),
         };
-        let probed = || report.targets.iter().all(|one| one.reason != UNPROBED);
+        let probed = || {
+            report
+                .targets
+                .iter()
+                .all(|target| target.reason != UNPROBED)
+        };
         let ready = self.started.is_some_and(|started| {
             phase != Phase::Waiting || started.elapsed() >= FIRST_PROBES || probed()
         });

@@ -135,19 +135,27 @@ impl RoutingTable {
     /// Returns a listener's current version, unless it was deleted or has left `port`.
     pub(crate) fn find(&self, port: u16, identity: &Arc<ListenerIdentity>) -> Option<&Listener> {
         let mut listeners = self.listeners.iter();
-        listeners.find(|one| one.port == port && Arc::ptr_eq(&one.identity, identity))
+        listeners
+            .find(|listener| listener.port == port && Arc::ptr_eq(&listener.identity, identity))
     }
 
     /// Returns the listeners on `port`, at the positions that its [`SharedPort`] uses.
     pub(crate) fn listeners_on(&self, port: u16) -> &[Listener] {
-        let start = self.listeners.partition_point(|one| one.port < port);
-        let end = self.listeners.partition_point(|one| one.port <= port);
+        let start = self
+            .listeners
+            .partition_point(|listener| listener.port < port);
+        let end = self
+            .listeners
+            .partition_point(|listener| listener.port <= port);
         &self.listeners[start..end]
     }
 
     /// Forgets clients that have not made a request for a while.
     pub(crate) fn forget_idle(&self, now: Instant) {
-        let meters = self.listeners.iter().filter_map(|one| one.meter.as_ref());
+        let meters = self
+            .listeners
+            .iter()
+            .filter_map(|listener| listener.meter.as_ref());
         let web_acls = self
             .listeners
             .iter()

@@ -150,7 +150,7 @@ async fn events_are_followed_through_a_failover_and_read_without_a_quorum() -> a
     let members = Client::new(&directory.join("1.sock"))?.members().await?;
     let leader = 1 + members
         .iter()
-        .position(|one| one.leader == Some(true))
+        .position(|member| member.leader == Some(true))
         .context("no leader")?;
     let (stays, other) = (leader % 3 + 1, (leader + 1) % 3 + 1);
 

@@ -13,7 +13,7 @@ fn run(program: &str, scripts: &[&str], arguments: &[&str]) -> anyhow::Result<()
     let status = Command::new(own.join("run.sh"))
         .args([&binaries::ctl(), directory.path()])
         .arg(program)
-        .args(scripts.iter().map(|one| own.join(one)))
+        .args(scripts.iter().map(|script| own.join(script)))
         .args(arguments)
         .status()?;
     ensure!(status.success(), "{program} {scripts:?}: {status}");

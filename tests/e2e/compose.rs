@@ -17,7 +17,8 @@ const DEADLINE: Duration = Duration::from_secs(60);
 
 fn ctl(cluster: &Cluster, arguments: &[&str]) -> anyhow::Result<String> {
     let output = cluster.ctl(arguments)?;
-    let said = [output.stdout, output.stderr].map(|one| String::from_utf8_lossy(&one).into_owned());
+    let said =
+        [output.stdout, output.stderr].map(|bytes| String::from_utf8_lossy(&bytes).into_owned());
     ensure!(
         output.status.success(),
         "ctl {arguments:?}: {}",

@@ -39,7 +39,7 @@ impl FixedResponseLb {
             format!("port = {tls}\ncertificates = [\"own\"]"),
         ];
         let rule = "[[listener.rule]]\nfixed_response = { status = 200, body = \"hello\" }";
-        let listeners = listeners.map(|one| format!("[[listener]]\n{one}\n{rule}\n"));
+        let listeners = listeners.map(|listener| format!("[[listener]]\n{listener}\n{rule}\n"));
         let table = front::own_certificate(folder.path())? + &listeners.concat();
         let metrics_at = format!("127.0.0.1:{metrics}");
         let flags = [flags, &["--metrics", &metrics_at]].concat();

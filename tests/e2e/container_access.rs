@@ -198,7 +198,7 @@ async fn a_command_ends_with_its_client(cluster: &Cluster) -> anyhow::Result<()>
         anyhow::Ok(
             processes(command)?
                 .iter()
-                .filter(|one| one.command.trim() == command)
+                .filter(|process| process.command.trim() == command)
                 .count(),
         )
     };

@@ -53,8 +53,8 @@ fn run(cluster: &Cluster, script: &str) -> anyhow::Result<Result<String, String>
         .env("HOME", cluster.directory())
         .env("ROADSTEAD_ENDPOINT", endpoint)
         .output()?;
-    let [out, said] =
-        [output.stdout, output.stderr].map(|one| String::from_utf8_lossy(&one).trim().to_owned());
+    let [out, said] = [output.stdout, output.stderr]
+        .map(|bytes| String::from_utf8_lossy(&bytes).trim().to_owned());
     Ok(if output.status.success() {
         Ok(out)
     } else {

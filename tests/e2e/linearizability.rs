@@ -244,7 +244,7 @@ async fn until_all_answer(hosts: &Hosts) -> anyhow::Result<()> {
         let members = client.members().await?;
         Ok(members
             .iter()
-            .all(|one| one.trouble.is_none())
+            .all(|member| member.trouble.is_none())
             .then_some(()))
     })
     .await

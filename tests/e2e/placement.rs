@@ -104,7 +104,7 @@ async fn tasks_go_where_they_belong() -> anyhow::Result<()> {
         Ok(service
             .events
             .into_iter()
-            .find(|one| one.message().contains("no longer drains")))
+            .find(|event| event.message().contains("no longer drains")))
     })
     .await?;
     story.ctl(

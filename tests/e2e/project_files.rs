@@ -42,7 +42,8 @@ services:
 /// Runs `ctl` and returns its exit code and combined output.
 fn ctl(cluster: &Cluster, line: &str) -> anyhow::Result<(Option<i32>, String)> {
     let output = cluster.ctl(&line.split(' ').collect::<Vec<_>>())?;
-    let said = [output.stdout, output.stderr].map(|one| String::from_utf8_lossy(&one).into_owned());
+    let said =
+        [output.stdout, output.stderr].map(|bytes| String::from_utf8_lossy(&bytes).into_owned());
     Ok((output.status.code(), said.concat()))
 }
 

@@ -139,20 +139,22 @@ async fn nothing_hides_from(name: &'static str) -> anyhow::Result<()> {
     front.terminate().await?;
     let expected = whole(passed_on(&log)?);
     ensure!(
-        !expected.iter().any(|one| one.contains("smuggled")),
+        !expected.iter().any(|request| request.contains("smuggled")),
         "{expected:?}"
     );
     let outcomes = CORPUS.iter().map(|attempt| attempt.outcome);
     let outcomes = outcomes.chain(http2::CORPUS.iter().map(|attempt| attempt.outcome));
     let accepted = outcomes.filter(|outcome| *outcome == Outcome::Accepted);
-    let attempts = expected.iter().filter(|one| one.ends_with("/attempt"));
+    let attempts = expected
+        .iter()
+        .filter(|request| request.ends_with("/attempt"));
     ensure!(
         attempts.clone().count() == accepted.count(),
         "what is refused was passed on: {:?}",
         attempts.collect::<Vec<_>>()
     );
     let but = |all: &[String], others: &[String]| -> Vec<String> {
-        let unknown = all.iter().filter(|one| !others.contains(one));
+        let unknown = all.iter().filter(|request| !others.contains(request));
         unknown.cloned().collect()
     };
     // Some origins write their log with a delay.

@@ -163,7 +163,7 @@ fn has_token() -> anyhow::Result<bool> {
         let environment = fs::read(process.path().join("environ")).unwrap_or_default();
         environment
             .split(|byte| *byte == 0)
-            .any(|one| one == variable.as_bytes())
+            .any(|entry| entry == variable.as_bytes())
     };
     Ok(fs::read_dir("/proc")?.flatten().any(has))
 }

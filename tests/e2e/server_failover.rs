@@ -70,7 +70,9 @@ impl Servers {
         let client = Client::new(&self.sockets[of])?;
         eventually(DEADLINE, "a leader", async || {
             let members = client.members().await?;
-            let leader = members.iter().position(|one| one.leader == Some(true));
+            let leader = members
+                .iter()
+                .position(|member| member.leader == Some(true));
             Ok(leader)
         })
         .await

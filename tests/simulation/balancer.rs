@@ -66,8 +66,11 @@ impl Balancers {
     /// Returns the load balancers with a request in flight to `task`.
     pub(crate) fn with_requests_at(&self, task: &str) -> BTreeSet<String> {
         let traffic = lock(&self.traffic);
-        let there = traffic.flights.values().filter(|one| one.task == task);
-        there.map(|one| one.node.clone()).collect()
+        let there = traffic
+            .flights
+            .values()
+            .filter(|flight| flight.task == task);
+        there.map(|flight| flight.node.clone()).collect()
     }
 
     /// Aborts the requests that a task's container was serving when it exited.
@@ -76,8 +79,8 @@ impl Balancers {
         let there = traffic
             .flights
             .values_mut()
-            .filter(|one| one.task == task && one.arrived);
-        there.for_each(|one| one.broken = true);
+            .filter(|flight| flight.task == task && flight.arrived);
+        there.for_each(|flight| flight.broken = true);
     }
 
     /// Returns how many requests were served.
@@ -112,7 +115,7 @@ impl Balancers {
         let answered = traffic
             .flights
             .remove(&flight)
-            .is_some_and(|one| one.arrived && !one.broken);
+            .is_some_and(|flight| flight.arrived && !flight.broken);
         traffic.served += u64::from(answered);
         answered
     }
@@ -124,7 +127,7 @@ impl Balancers {
         let node = node_id(number);
         lock(&self.traffic)
             .flights
-            .retain(|_, one| one.node != node);
+            .retain(|_, flight| flight.node != node);
     }
 
     /// Persists a table if it is newer than the saved one.

@@ -43,7 +43,7 @@ fn judge(seeds: RangeInclusive<u64>, whole: bool, plan: impl Fn(u64) -> Plan) {
         }
     }
     if let Some(first) = failures.first() {
-        let others: Vec<u64> = failures[1..].iter().map(|one| one.seed).collect();
+        let others: Vec<u64> = failures[1..].iter().map(|failure| failure.seed).collect();
         panic!("{}\nother seeds that failed: {others:?}", first.story());
     }
 }

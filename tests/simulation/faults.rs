@@ -233,7 +233,7 @@ fn clone_a_host(world: &Arc<World>, random: &mut Random) {
         .state()
         .container_instances
         .get(&id)
-        .is_some_and(|one| one.agent_connected);
+        .is_some_and(|instance| instance.agent_connected);
     if let Some(leader) = world.log.leader().filter(|_| is_connected) {
         world.note(format_args!("host {host} is cloned"));
         let world = Arc::clone(world);

@@ -107,7 +107,7 @@ impl Host {
             if state
                 .tasks
                 .get(&TaskId::new(task))
-                .is_none_or(|one| one.stopped())
+                .is_none_or(|task| task.stopped())
             {
                 wrong.push(format!("{} runs {task}, which nobody wants", machine.id));
             }

@@ -162,7 +162,7 @@ impl Ensemble {
         let inner = self.inner();
         let members = inner.members.iter();
         members
-            .map(|one| (one.applied, Arc::clone(&one.state)))
+            .map(|member| (member.applied, Arc::clone(&member.state)))
             .collect()
     }
 
@@ -225,7 +225,9 @@ impl Ensemble {
             return idle;
         }
         let term = inner.term;
-        let due = |one: &mut Pending| one.server == leader && one.term == term && one.ready <= now;
+        let due = |proposal: &mut Pending| {
+            proposal.server == leader && proposal.term == term && proposal.ready <= now
+        };
         for pending in inner.pending.extract_if(.., due).collect::<Vec<_>>() {
             let results = commit(world, &mut inner, leader, pending.commands);
             let index = inner.entries.len();
@@ -235,8 +237,8 @@ impl Ensemble {
         let mine = inner
             .pending
             .iter()
-            .filter(|one| one.server == leader && one.term == term);
-        mine.map(|one| one.ready)
+            .filter(|proposal| proposal.server == leader && proposal.term == term);
+        mine.map(|proposal| proposal.ready)
             .min()
             .unwrap_or(now + Duration::from_secs(3600))
     }

@@ -107,7 +107,8 @@ impl Network {
     /// Resets a peer's connections immediately, as when a process dies on a running machine.
     pub(crate) fn reset(&self, peer: Peer) {
         let links = self.links();
-        let of = |one: &&Arc<Connection>| one.client == peer || one.server == peer;
+        let of =
+            |connection: &&Arc<Connection>| connection.client == peer || connection.server == peer;
         let closing: Vec<_> = links.connections.iter().filter(of).cloned().collect();
         drop(links);
         for connection in closing {
@@ -154,7 +155,9 @@ impl Network {
                 number: links.opened,
                 broken: CancellationToken::new(),
             });
-            links.connections.retain(|one| !one.broken.is_cancelled());
+            links
+                .connections
+                .retain(|connection| !connection.broken.is_cancelled());
             links.connections.push(Arc::clone(&connection));
             connection
         };

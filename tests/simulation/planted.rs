@@ -55,7 +55,7 @@ impl Plant {
                 let host = tasks[0].container_instance.clone();
                 for task in tasks
                     .iter_mut()
-                    .filter(|one| one.settings.distinct_instance)
+                    .filter(|task| task.settings.distinct_instance)
                 {
                     task.container_instance = host.clone();
                     task.settings.distinct_instance = false;
@@ -78,8 +78,8 @@ impl Plant {
                 let more = service
                     .iter()
                     .flat_map(|service| state.live_tasks_of(service));
-                let more = more.filter(|one| one.desired_status == DesiredStatus::Running);
-                tasks.extend(more.map(|one| one.id.clone()));
+                let more = more.filter(|task| task.desired_status == DesiredStatus::Running);
+                tasks.extend(more.map(|task| task.id.clone()));
                 assert_ne!(reason, STOPPED_BY_USER);
                 Command::StopTasks {
                     tasks,

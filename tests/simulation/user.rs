@@ -116,7 +116,7 @@ pub(crate) async fn settle(world: &Arc<World>, mut user: User) {
     for name in SERVICES {
         let deleted = |state: &ClusterState| {
             let service = state.services.get(&service_id(name));
-            service.is_none_or(|one| one.status != ServiceStatus::Active)
+            service.is_none_or(|service| service.status != ServiceStatus::Active)
         };
         while deleted(&world.state()) {
             user.create(world, name).await;
@@ -134,9 +134,10 @@ pub(crate) async fn settle(world: &Arc<World>, mut user: User) {
 
 fn definition(state: &ClusterState, family: &str, image: &str) -> Option<TaskDefinitionId> {
     let mut all = state.task_definitions.values();
-    let wanted = all
-        .find(|one| one.id.family.as_str() == family && one.content.containers[0].image == image);
-    wanted.map(|one| one.id.clone())
+    let wanted = all.find(|definition| {
+        definition.id.family.as_str() == family && definition.content.containers[0].image == image
+    });
+    wanted.map(|definition| definition.id.clone())
 }
 
 impl User {
@@ -209,7 +210,8 @@ impl User {
         let id = service_id(name);
         let state = world.state();
         let service = state.services.get(&id);
-        let Some(service) = service.filter(|one| one.status == ServiceStatus::Active) else {
+        let Some(service) = service.filter(|service| service.status == ServiceStatus::Active)
+        else {
             return false;
         };
         let before = service.spec.clone();
@@ -260,9 +262,9 @@ impl User {
     async fn drain(&mut self, world: &Arc<World>) {
         let state = world.state();
         let instances: Vec<_> = state.container_instances.values().collect();
-        let draining = |one: &&&Arc<_>| {
-            let one: &roadstead_core::state::container_instance::ContainerInstance = one;
-            one.status == InstanceStatus::Draining
+        let draining = |instance: &&&Arc<_>| {
+            let instance: &roadstead_core::state::container_instance::ContainerInstance = instance;
+            instance.status == InstanceStatus::Draining
         };
         let (id, status) = match instances.iter().find(draining) {
             Some(one) => (one.id.clone(), InstanceStatus::Active),

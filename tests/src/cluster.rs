@@ -262,6 +262,6 @@ impl Drop for Cluster {
 
 async fn has_connected_instance(client: &Client) -> anyhow::Result<bool> {
     let instances = client.container_instances().await?;
-    let connected = |one: &ContainerInstance| one.agent_connected == Some(true);
+    let connected = |instance: &ContainerInstance| instance.agent_connected == Some(true);
     Ok(!instances.is_empty() && instances.iter().all(connected))
 }

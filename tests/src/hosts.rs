@@ -185,12 +185,12 @@ impl Hosts {
                 return Ok(None);
             };
             let instances = client.container_instances().await?;
-            let ours = instances.into_iter().find(|one| {
-                let arn = one.container_instance_arn.as_deref();
+            let ours = instances.into_iter().find(|instance| {
+                let arn = instance.container_instance_arn.as_deref();
                 arn.is_some_and(|arn| arn.ends_with(&id))
             });
             Ok(ours
-                .filter(|one| one.agent_connected == Some(true))
+                .filter(|instance| instance.agent_connected == Some(true))
                 .map(|_| ()))
         })
         .await
@@ -242,7 +242,9 @@ impl Hosts {
         let client = self.client()?;
         let endpoint = eventually(START_DEADLINE, "a leader", async || {
             let members = client.members().await?;
-            let leader = members.into_iter().find(|one| one.leader == Some(true));
+            let leader = members
+                .into_iter()
+                .find(|member| member.leader == Some(true));
             Ok(leader.and_then(|leader| leader.endpoint))
         })
         .await?;

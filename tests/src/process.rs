@@ -172,8 +172,8 @@ impl Process {
         let line: Vec<_> = self
             .arguments
             .iter()
-            .filter(|one| !one.to_string_lossy().starts_with("--net="))
-            .map(|one| one.to_string_lossy())
+            .filter(|argument| !argument.to_string_lossy().starts_with("--net="))
+            .map(|argument| argument.to_string_lossy())
             .collect();
         let found = processes(&line.join(" "))?;
         let [successor] = found.as_slice() else {

@@ -72,7 +72,12 @@ impl<R: Runtime> Monitor<R> {
                 }
             }
             if !space.is_low() || baseline.is_none() {
-                baseline = Some(usage.into_iter().map(|one| (one.task, one.bytes)).collect());
+                baseline = Some(
+                    usage
+                        .into_iter()
+                        .map(|usage| (usage.task, usage.bytes))
+                        .collect(),
+                );
             }
             // Measuring takes at most a tenth of the time, or a third while space is low.
             let took = began.elapsed();
@@ -100,13 +105,13 @@ impl<R: Runtime> Monitor<R> {
         let desired = self.desired.borrow().clone().unwrap_or_default();
         let limits: BTreeMap<_, _> = desired
             .iter()
-            .map(|one| (&one.task_id, one.ephemeral_storage_gib))
+            .map(|task| (&task.task_id, task.ephemeral_storage_gib))
             .collect();
         let mut usage = Vec::new();
         for observed in report
             .tasks
             .iter()
-            .filter(|one| one.last_status != "STOPPED")
+            .filter(|task| task.last_status != "STOPPED")
         {
             let Some(task) = TaskId::parse(&observed.task_id) else {
                 continue;

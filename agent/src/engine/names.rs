@@ -26,7 +26,9 @@ impl<R: Runtime> Engine<R> {
         let mut told = BTreeSet::new();
         for (id, task) in &self.tasks {
             let containers = task.containers.iter().enumerate();
-            for (index, container) in containers.filter(|(_, one)| one.phase == Phase::Running) {
+            for (index, container) in
+                containers.filter(|(_, container)| container.phase == Phase::Running)
+            {
                 let lines = || names.lines(task, container);
                 let container = task.container_id(index);
                 if !self.told.containers.contains(&container) {

@@ -166,11 +166,9 @@ fn remove(task: &Task, plan: &mut Plan) {
 
 fn stop(task: &Task, stop_timeout: Duration, now: Instant, plan: &mut Plan) {
     if task.is_evicted() {
-        let alive = task
-            .containers
-            .iter()
-            .enumerate()
-            .filter(|(_, one)| one.phase == Phase::Running && one.stop != Stop::Killed);
+        let alive = task.containers.iter().enumerate().filter(|(_, container)| {
+            container.phase == Phase::Running && container.stop != Stop::Killed
+        });
         plan.actions
             .extend(alive.map(|(container, _)| Action::Kill {
                 task: task.definition.id.clone(),

@@ -39,7 +39,7 @@ pub(crate) async fn watch(sources: &[TerminationNotice], published: watch::Sende
         .collect();
     while !watched.is_empty() {
         join_all(watched.iter_mut().map(Watched::look)).await;
-        let notice = watched.iter().find_map(|one| one.notice.clone());
+        let notice = watched.iter().find_map(|source| source.notice.clone());
         let before = published.send_replace(notice.clone().unwrap_or_default());
         match (notice, before.is_empty()) {
             (Some(notice), true) => warn!(

@@ -200,8 +200,10 @@ impl Firewall {
                 other => other?,
             }
         }
-        let closed = bindings.iter().filter(|one| one.protocol == Protocol::Udp);
-        forget_flows(closed.map(|one| (one.host_port, None)).collect()).await;
+        let closed = bindings
+            .iter()
+            .filter(|binding| binding.protocol == Protocol::Udp);
+        forget_flows(closed.map(|binding| (binding.host_port, None)).collect()).await;
         Ok(())
     }
 

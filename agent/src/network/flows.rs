@@ -142,11 +142,11 @@ fn flow(message: &[u8]) -> Option<Flow> {
 
 /// Parses the source and destination from `CTA_TUPLE_IP` (1) and `CTA_TUPLE_PROTO` (2).
 fn ends(tuple: &[u8]) -> Option<(End, End)> {
-    let within = |kind| attributes(tuple).find(|one| one.0 == kind);
+    let within = |kind| attributes(tuple).find(|attribute| attribute.0 == kind);
     let (_, addresses, _) = within(1)?;
     let (_, protocol, _) = within(2)?;
     let address = |kind| {
-        let found = attributes(addresses).find(|one| one.0 == kind)?;
+        let found = attributes(addresses).find(|attribute| attribute.0 == kind)?;
         Some(Ipv4Addr::from(*found.1.first_chunk::<4>()?))
     };
     let mut of_protocol = attributes(protocol);
@@ -154,7 +154,7 @@ fn ends(tuple: &[u8]) -> Option<(End, End)> {
         return None;
     }
     let port = |kind| {
-        let found = attributes(protocol).find(|one| one.0 == kind)?;
+        let found = attributes(protocol).find(|attribute| attribute.0 == kind)?;
         Some(u16::from_be_bytes(*found.1.first_chunk::<2>()?))
     };
     Some(((address(1)?, port(2)?), (address(2)?, port(3)?)))

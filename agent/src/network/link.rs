@@ -220,7 +220,7 @@ impl Links {
         let found = link
             .into_iter()
             .flat_map(|link| link.attributes)
-            .find_map(|one| match one {
+            .find_map(|attribute| match attribute {
                 LinkAttribute::Mtu(mtu) => Some(mtu),
                 _ => None,
             });
@@ -275,10 +275,13 @@ fn pair(
 
 /// Returns the subnet of an interface's IPv4 address.
 fn subnet_of(address: &AddressMessage) -> Option<Subnet> {
-    let local = address.attributes.iter().find_map(|one| match one {
-        AddressAttribute::Local(IpAddr::V4(address)) => Some(*address),
-        _ => None,
-    });
+    let local = address
+        .attributes
+        .iter()
+        .find_map(|attribute| match attribute {
+            AddressAttribute::Local(IpAddr::V4(address)) => Some(*address),
+            _ => None,
+        });
     Subnet::around(local?, address.header.prefix_len)
 }
 

@@ -120,7 +120,7 @@ mod tests {
     #[test]
     fn a_server_may_have_a_comment_or_an_interface() {
         let text = "nameserver 10.0.0.2 # office\r\nnameserver fe80::1%lo\n";
-        let found: Vec<_> = sockets(text).map(|one| one.to_string()).collect();
+        let found: Vec<_> = sockets(text).map(|socket| socket.to_string()).collect();
         assert_eq!(found, ["10.0.0.2:53", "[fe80::1%1]:53"]);
     }
 

@@ -144,7 +144,7 @@ fn surplus(mut idle: Vec<Idle<'_>>, retention: Duration, full: bool) -> Vec<&str
     };
     let ranked = idle.into_iter().enumerate();
     ranked
-        .filter(|one| goes(*one))
+        .filter(|entry| goes(*entry))
         .map(|(_, image)| image.name)
         .collect()
 }

@@ -82,8 +82,8 @@ impl Secrets {
                 }
             }
             // Ignore a secrets error if all values were stored when the task was first sent.
-            let named = |(_, one): &(usize, &ContainerDefinition)| {
-                !one.secrets.is_empty() || !one.environment_files.is_empty()
+            let named = |(_, container): &(usize, &ContainerDefinition)| {
+                !container.secrets.is_empty() || !container.environment_files.is_empty()
             };
             let mut named = task.containers.iter().enumerate().filter(named).peekable();
             if named.peek().is_some()
@@ -179,7 +179,7 @@ impl Secrets {
         for entry in kept.flatten() {
             let name = entry.file_name();
             let container = name.to_str().and_then(ContainerId::parse);
-            if !container.is_some_and(|one| desired.contains(one.task().as_str())) {
+            if !container.is_some_and(|id| desired.contains(id.task().as_str())) {
                 remove(&entry.path());
             }
         }

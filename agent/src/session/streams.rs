@@ -144,7 +144,7 @@ impl<R: Runtime> Streams<R> {
         client: Outgoing,
         stop: &CancellationToken,
     ) -> End {
-        let Some(purpose) = request.purpose.clone().and_then(|one| one.purpose) else {
+        let Some(purpose) = request.purpose.clone().and_then(|wrapper| wrapper.purpose) else {
             return failed("the agent of this host is older than the server and cannot do that");
         };
         let (task, container, caller) = (&request.task_id, &request.container, &request.caller);

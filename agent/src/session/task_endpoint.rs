@@ -121,7 +121,7 @@ impl TaskEndpoint {
                 "the body is larger than 1 MiB or was not received",
             );
         };
-        let target = head.uri.path_and_query().map_or("/", |one| one.as_str());
+        let target = head.uri.path_and_query().map_or("/", |path| path.as_str());
         let is_metadata = METADATA.iter().any(|start| target.starts_with(start));
         // Fetching the corresponding metadata authenticates the caller and identifies the containers to measure.
         let measured = head

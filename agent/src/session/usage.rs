@@ -216,7 +216,7 @@ fn disks(text: &str, is_disk: impl Fn(&str) -> bool) -> (u64, u64) {
         let bytes = |at: usize| Some(fields.get(at)?.parse::<u64>().ok()? * BYTES_PER_SECTOR);
         is_disk(fields.get(2)?).then_some((bytes(5)?, bytes(9)?))
     });
-    disks.fold((0, 0), |sum, one| (sum.0 + one.0, sum.1 + one.1))
+    disks.fold((0, 0), |sum, disk| (sum.0 + disk.0, sum.1 + disk.1))
 }
 
 #[cfg(test)]

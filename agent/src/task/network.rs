@@ -26,7 +26,10 @@ impl Task {
         let definition = &self.containers[container].definition;
         let links = definition.links.iter().filter_map(|link| {
             let (name, alias) = link.split_once(':').unwrap_or((link, link));
-            let linked = self.containers.iter().find(|one| one.name() == name)?;
+            let linked = self
+                .containers
+                .iter()
+                .find(|container| container.name() == name)?;
             let address = linked.network.as_ref()?.address?;
             let names = if name == alias {
                 name.to_owned()

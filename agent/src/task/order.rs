@@ -158,7 +158,7 @@ impl Task {
             Condition::Success => ended && other.exit_code == Some(0),
             Condition::Healthy => {
                 let health = other.health.as_ref();
-                let healthy = health.is_some_and(|one| one.status == health::Status::Healthy);
+                let healthy = health.is_some_and(|health| health.status == health::Status::Healthy);
                 other.phase == Phase::Running && healthy
             }
         }
@@ -167,19 +167,25 @@ impl Task {
     /// Returns a container's dependencies and the condition that each must meet.
     fn dependencies(&self, container: usize) -> impl Iterator<Item = (usize, Condition)> {
         let definition = &self.containers[container].definition;
-        let conditions = definition.depends_on.iter().map(|one| {
-            let condition = one.condition.as_deref().unwrap_or_default();
-            (one.container_name.as_deref(), Condition::parse(condition))
+        let conditions = definition.depends_on.iter().map(|dependency| {
+            let condition = dependency.condition.as_deref().unwrap_or_default();
+            (
+                dependency.container_name.as_deref(),
+                Condition::parse(condition),
+            )
         });
         let volumes = definition.volumes_from.iter();
-        let volumes = volumes.map(|one| (one.source_container.as_deref(), Condition::Start));
+        let volumes = volumes.map(|source| (source.source_container.as_deref(), Condition::Start));
         let links = definition.links.iter();
         let links = links.map(|link| (link.split(':').next(), Condition::Start));
         let all = conditions.chain(volumes).chain(links);
         all.filter_map(|(name, condition)| {
             let name = name?;
             let mut containers = self.containers.iter();
-            Some((containers.position(|one| one.name() == name)?, condition))
+            Some((
+                containers.position(|container| container.name() == name)?,
+                condition,
+            ))
         })
     }
 }

@@ -36,7 +36,7 @@ pub(crate) async fn run(instance: &Instance, desired: DesiredTask) -> Vec<Option
     let id = desired.task_id.clone();
     instance.control_plane.desire(vec![desired]);
     let ended = instance.control_plane.status(&id, "STOPPED").await;
-    let codes = ended.containers.iter().map(|one| one.exit_code);
+    let codes = ended.containers.iter().map(|container| container.exit_code);
     let codes = codes.collect();
     instance.control_plane.desire(vec![]);
     instance.control_plane.gone(&id).await;

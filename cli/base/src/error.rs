@@ -200,7 +200,7 @@ impl Error {
             Self::ConnectionLost(_) => Some("check the servers with `ctl status`, and the result before you repeat the command".to_owned()),
             Self::IncompleteResponse => Some("check the servers with `ctl status`, and repeat the command".to_owned()),
             Self::Misspelt { meant, .. } => Some(format!("did you mean `{meant}`?")),
-            Self::Failures(failures) if failures.iter().any(|one| one.reason().starts_with("RESOURCE:")) => Some(
+            Self::Failures(failures) if failures.iter().any(|failure| failure.reason().starts_with("RESOURCE:")) => Some(
                 "no host has enough of this resource free; see `ctl instance list` and docs/guides/troubleshooting.md#a-task-cannot-be-placed".to_owned(),
             ),
             Self::Failures(failures) => {

@@ -320,7 +320,7 @@ fn without(value: &Value, name: &str) -> (Value, Value) {
     let Value::Members(members) = value else {
         return (Value::Null, value.clone());
     };
-    let (taken, rest): (Vec<_>, Vec<_>) = members.iter().cloned().partition(|(one, _)| one == name);
+    let (taken, rest): (Vec<_>, Vec<_>) = members.iter().cloned().partition(|(key, _)| key == name);
     let taken = taken.into_iter().next();
     (
         taken.map_or(Value::Null, |(_, value)| value),

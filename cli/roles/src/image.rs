@@ -73,7 +73,9 @@ impl Host {
             agent::DEFAULT_DATA_DIR,
         ]
         .map(PathBuf::from);
-        let places = self.data_dir.map_or(usual.to_vec(), |one| vec![one]);
+        let places = self
+            .data_dir
+            .map_or(usual.to_vec(), |directory| vec![directory]);
         let settings = meant(&places, self.name, self.containerd)?;
         Ok(settings.resolve()?)
     }
@@ -210,7 +212,10 @@ fn meant(
             agent::Settings::default(),
         ),
         None => {
-            let places: Vec<_> = places.iter().map(|one| one.display().to_string()).collect();
+            let places: Vec<_> = places
+                .iter()
+                .map(|path| path.display().to_string())
+                .collect();
             return Err(Error::InvalidInput(format!(
                 "no agent has been started in {}: start one first (`ctl dev` or `ctl agent run`), or select one with --data-dir, or \
                  with --name and --containerd",

@@ -183,7 +183,7 @@ pub(super) fn find_flag<'a>(command: &'a Command, word: &str) -> Option<&'a Arg>
 
 fn visible(command: &Command) -> impl Iterator<Item = &Command> {
     let all = command.get_subcommands();
-    all.filter(|one| !one.is_hide_set() && one.get_name() != "help")
+    all.filter(|subcommand| !subcommand.is_hide_set() && subcommand.get_name() != "help")
 }
 
 fn synonym(typed: &str, exists: impl Fn(&str) -> bool) -> Option<&'static str> {
@@ -216,10 +216,10 @@ fn for_command(
         let own = meant(command, typed).map(|name| format!("did you mean `{path} {name}`?"));
         let top_level = root
             .find_subcommand(typed)
-            .filter(|one| !one.has_subcommands());
+            .filter(|command| !command.has_subcommands());
         let names = Vec::from_iter(visible(command).map(Command::get_name));
         return own
-            .or_else(|| top_level.map(|one| format!("did you mean `ctl {one}`?")))
+            .or_else(|| top_level.map(|command| format!("did you mean `ctl {command}`?")))
             .or(foreign.filter(|_| ["ctl service", "ctl task"].contains(&path)))
             .or_else(|| Some(format!("the subcommands are: {}", names.join(", "))));
     }

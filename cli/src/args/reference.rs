@@ -40,7 +40,7 @@ fn description(argument: &Arg) -> String {
         let values = Vec::from_iter(
             values
                 .iter()
-                .filter(|one| !one.is_hide_set())
+                .filter(|value| !value.is_hide_set())
                 .map(PossibleValue::get_name),
         );
         if !values.is_empty() {
@@ -55,7 +55,7 @@ fn description(argument: &Arg) -> String {
 
 fn arguments(command: &Command) -> impl Iterator<Item = &Arg> {
     let all = command.get_arguments();
-    all.filter(|one| !one.is_hide_set() && one.get_long() != Some("help"))
+    all.filter(|argument| !argument.is_hide_set() && argument.get_long() != Some("help"))
 }
 
 fn table<'a>(arguments: impl Iterator<Item = &'a Arg>) -> String {
@@ -99,7 +99,7 @@ fn section(page: &mut String, path: &str, command: &Command) {
         writeln!(page, "\n```text\n{}\n```", Vec::from_iter(lines).join("\n")).unwrap();
     }
     page.push_str(&table(
-        arguments(command).filter(|one| !one.is_global_set()),
+        arguments(command).filter(|argument| !argument.is_global_set()),
     ));
     if let Some(help) = command.get_after_help() {
         let help = help.to_string();
@@ -114,7 +114,7 @@ fn section(page: &mut String, path: &str, command: &Command) {
     }
     for below in command
         .get_subcommands()
-        .filter(|one| !one.is_hide_set() && one.get_name() != "help")
+        .filter(|subcommand| !subcommand.is_hide_set() && subcommand.get_name() != "help")
     {
         section(page, &format!("{path} {below}"), below);
     }

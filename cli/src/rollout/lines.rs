@@ -116,6 +116,6 @@ fn standing(view: &ServiceView, deployment: &str) -> String {
     let mut parts = Vec::from_iter(standing.map(|(label, text)| format!("{label} {text}")));
     // Without steps, the result shows the verdict.
     let comparison = progress::comparison(view, deployment).filter(|_| !parts.is_empty());
-    parts.extend(comparison.map(|one| format!("verdict: {}", verdict(one))));
+    parts.extend(comparison.map(|comparison| format!("verdict: {}", verdict(comparison))));
     parts.join("; ")
 }

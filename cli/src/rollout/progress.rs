@@ -78,7 +78,7 @@ pub(crate) fn reported<'a>(
     let mut all = view
         .service_deployments
         .iter()
-        .filter_map(|one| Some((one, one.report.as_ref()?)));
+        .filter_map(|deployment| Some((deployment, deployment.report.as_ref()?)));
     all.find(|(_, report)| report.deployment() == deployment)
 }
 
@@ -112,7 +112,7 @@ pub(crate) fn standing(view: &ServiceView, deployment: &str) -> Vec<(&'static st
     let weight = ours
         .target_service_revision
         .as_ref()
-        .and_then(|one| one.requested_production_traffic_weight);
+        .and_then(|revision| revision.requested_production_traffic_weight);
     let weights = weight.map(|new| {
         (
             "weights",

@@ -63,9 +63,9 @@ impl Receipt {
             deployment: rollout.deployment.clone(),
             rollout_state: deployment.and_then(|deployment| deployment.rollout_state.clone()),
             rollout_state_reason: deployment
-                .filter(|one| {
-                    one.rollout_state() == "FAILED"
-                        || views::deployment::newest_failure(one).is_some()
+                .filter(|deployment| {
+                    deployment.rollout_state() == "FAILED"
+                        || views::deployment::newest_failure(deployment).is_some()
                 })
                 .and_then(|deployment| deployment.rollout_state_reason.clone()),
             comparison: progress::comparison(view, &rollout.deployment).cloned(),
@@ -151,7 +151,7 @@ impl Receipt {
         let compared = self
             .comparison
             .as_ref()
-            .map(|one| format!("\n{}", views::deployment::comparison(one)))
+            .map(|traffic| format!("\n{}", views::deployment::comparison(traffic)))
             .unwrap_or_default();
         format!(
             "{end}\n  served {}{errors}   retried {}   failed {}   cut at the deadline {}{compared}",

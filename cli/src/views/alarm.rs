@@ -25,12 +25,12 @@ pub(crate) fn cell(value: &Value) -> String {
 
 /// Returns one row for each alarm.
 pub(crate) fn alarms(response: &Value) -> String {
-    let rows = items(&response["MetricAlarms"]).map(|one| {
+    let rows = items(&response["MetricAlarms"]).map(|alarm| {
         [
-            cell(&one["AlarmName"]),
-            state(one),
-            time(one["StateUpdatedTimestamp"].as_f64()),
-            condition(one),
+            cell(&alarm["AlarmName"]),
+            state(alarm),
+            time(alarm["StateUpdatedTimestamp"].as_f64()),
+            condition(alarm),
         ]
     });
     grid(["ALARM", "STATE", "SINCE", "WHEN"], rows)
@@ -41,7 +41,7 @@ pub(crate) fn alarm(response: &Value) -> String {
     let alarm = &response["MetricAlarms"][0];
     let actions = |list: &str| joined(&Vec::from_iter(items(&alarm[list]).map(cell)));
     let dimensions = items(&alarm["Dimensions"])
-        .map(|one| format!("{}={}", cell(&one["Name"]), cell(&one["Value"])));
+        .map(|dimension| format!("{}={}", cell(&dimension["Name"]), cell(&dimension["Value"])));
     let head = fields([
         ("Alarm", cell(&alarm["AlarmName"])),
         ("When", condition(alarm)),
@@ -54,10 +54,10 @@ pub(crate) fn alarm(response: &Value) -> String {
         ("In OK", actions("OKActions")),
         ("Without data", actions("InsufficientDataActions")),
     ]);
-    let history = items(&response["AlarmHistoryItems"]).map(|one| {
+    let history = items(&response["AlarmHistoryItems"]).map(|item| {
         [
-            time(one["Timestamp"].as_f64()),
-            cell(&one["HistorySummary"]),
+            time(item["Timestamp"].as_f64()),
+            cell(&item["HistorySummary"]),
         ]
     });
     format!("{head}\n\n{}", grid(["TIME", "HISTORY"], history))
@@ -74,9 +74,9 @@ fn state(alarm: &Value) -> String {
 
 /// Returns `CPUUtilization > 70 for 2 x 60s`.
 fn condition(alarm: &Value) -> String {
-    let query = items(&alarm["Metrics"]).find(|one| one["ReturnData"] != false);
-    let watched = query.map_or(&alarm["MetricName"], |one| {
-        one.get("Expression").unwrap_or(&one["Id"])
+    let query = items(&alarm["Metrics"]).find(|query| query["ReturnData"] != false);
+    let watched = query.map_or(&alarm["MetricName"], |query| {
+        query.get("Expression").unwrap_or(&query["Id"])
     });
     let sign = COMPARISONS
         .iter()

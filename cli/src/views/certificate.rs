@@ -5,24 +5,24 @@ use roadstead_client::proto::acm::{CertificateDetail, CertificateSummary};
 
 /// Returns one row for each certificate.
 pub(crate) fn list(certificates: &[CertificateSummary]) -> String {
-    let rows = certificates.iter().map(|one| {
-        let in_use = if one.in_use == Some(true) {
+    let rows = certificates.iter().map(|certificate| {
+        let in_use = if certificate.in_use == Some(true) {
             "yes"
         } else {
             "no"
         };
-        let fails = one
+        let fails = certificate
             .order
             .as_ref()
             .is_some_and(|order| order.failure.is_some());
         let warning = if fails { " (order fails)" } else { "" };
         [
-            text(one.domain_name.as_ref()),
-            joined(&one.subject_alternative_name_summaries),
-            text(one.status.as_ref()) + warning,
-            time(one.not_after),
+            text(certificate.domain_name.as_ref()),
+            joined(&certificate.subject_alternative_name_summaries),
+            text(certificate.status.as_ref()) + warning,
+            time(certificate.not_after),
             in_use.to_owned(),
-            text(one.certificate_arn.as_ref()),
+            text(certificate.certificate_arn.as_ref()),
         ]
     });
     grid(

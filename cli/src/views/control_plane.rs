@@ -60,15 +60,15 @@ pub(crate) fn status(status: &DescribeControlPlaneResponse) -> String {
 
 /// Renders the section that lists down or degraded resources.
 pub(crate) fn problems(problems: &[Problem]) -> String {
-    let line = |one: &Problem| {
-        let cluster = one.cluster.iter().filter(|name| *name != "default");
+    let line = |problem: &Problem| {
+        let cluster = problem.cluster.iter().filter(|name| *name != "default");
         let cluster: String = cluster.map(|name| format!(" in cluster {name}")).collect();
         terminal::plain(&format!(
             "{} {}{cluster} is {}: {}",
-            one.kind(),
-            one.name(),
-            one.health(),
-            one.reason()
+            problem.kind(),
+            problem.name(),
+            problem.health(),
+            problem.reason()
         ))
     };
     let lines: Vec<String> = problems.iter().map(line).collect();
@@ -123,12 +123,22 @@ fn load_balancers(nodes: &[LoadBalancerNode]) -> String {
 
 /// Returns an explanation if there is no leader.
 fn leaderless(status: &DescribeControlPlaneResponse) -> Option<String> {
-    if status.members.iter().any(|one| one.leader == Some(true)) {
+    if status
+        .members
+        .iter()
+        .any(|member| member.leader == Some(true))
+    {
         return None;
     }
-    let voters = status.members.iter().filter(|one| one.voter == Some(true));
+    let voters = status
+        .members
+        .iter()
+        .filter(|member| member.voter == Some(true));
     let (well, all) = (
-        voters.clone().filter(|one| one.trouble.is_none()).count(),
+        voters
+            .clone()
+            .filter(|voter| voter.trouble.is_none())
+            .count(),
         voters.count(),
     );
     let needed = all / 2 + 1;

@@ -8,21 +8,21 @@ use roadstead_core::wording;
 
 /// Returns one row for each deployment, followed by the reasons for unsuccessful ones.
 pub(crate) fn deployments(deployments: &[ServiceDeployment]) -> String {
-    let rows = deployments.iter().map(|one| {
-        let report = one.report.clone().unwrap_or_default();
-        let took = one
+    let rows = deployments.iter().map(|deployment| {
+        let report = deployment.report.clone().unwrap_or_default();
+        let took = deployment
             .finished_at
-            .map(|end| format!("{:.1} s", end - one.created_at()));
+            .map(|end| format!("{:.1} s", end - deployment.created_at()));
         let compared = |show: fn(RevisionTraffic) -> String| match &report.comparison {
             Some(both) => [both.new_revision, both.old_revision]
-                .map(|one| show(one.unwrap_or_default()))
+                .map(|traffic| show(traffic.unwrap_or_default()))
                 .join(" / "),
             None => ABSENT.to_owned(),
         };
         [
-            time(one.created_at),
+            time(deployment.created_at),
             short(report.task_definition.as_ref()),
-            text(one.status.as_ref()),
+            text(deployment.status.as_ref()),
             text(took.as_ref()),
             number(report.served),
             number(report.failed),
@@ -42,13 +42,17 @@ pub(crate) fn deployments(deployments: &[ServiceDeployment]) -> String {
         "P95 NEW / OLD",
         "DEPLOYMENT",
     ];
-    let stopped = deployments.iter().filter(|one| one.stopped_at.is_some());
+    let stopped = deployments
+        .iter()
+        .filter(|deployment| deployment.stopped_at.is_some());
     let reasons: String = stopped
-        .map(|one| {
+        .map(|deployment| {
             format!(
                 "\n{}  {}",
-                time(one.created_at),
-                roadstead_base::output::terminal::plain(&wording::event(one.status_reason()))
+                time(deployment.created_at),
+                roadstead_base::output::terminal::plain(&wording::event(
+                    deployment.status_reason()
+                ))
             )
         })
         .collect();
@@ -59,13 +63,13 @@ pub(crate) fn deployments(deployments: &[ServiceDeployment]) -> String {
 
 /// Returns three lines: traffic statistics for each revision, and the verdict.
 pub(crate) fn comparison(comparison: &TrafficComparison) -> String {
-    let line = |name, one: Option<RevisionTraffic>| {
-        let one = one.unwrap_or_default();
+    let line = |name, traffic: Option<RevisionTraffic>| {
+        let traffic = traffic.unwrap_or_default();
         format!(
             "  {name:<7}  {} requests, {} errors, p95 {}\n",
-            one.requests(),
-            errors(one),
-            p95(one)
+            traffic.requests(),
+            errors(traffic),
+            p95(traffic)
         )
     };
     format!(

@@ -33,11 +33,13 @@ fn routing(record: &DnsRecord) -> String {
 }
 
 fn health(record: &DnsRecord, all: &[AddressHealth]) -> String {
-    let is_own = |one: &&AddressHealth| {
-        one.address == record.value && one.health_check == record.health_check
+    let is_own = |health: &&AddressHealth| {
+        health.address == record.value && health.health_check == record.health_check
     };
-    let (well, unhealthy): (Vec<_>, Vec<_>) =
-        all.iter().filter(is_own).partition(|one| one.healthy());
+    let (well, unhealthy): (Vec<_>, Vec<_>) = all
+        .iter()
+        .filter(is_own)
+        .partition(|health| health.healthy());
     match unhealthy.first() {
         Some(first) => {
             let why = first.last_probe.as_deref().unwrap_or("not probed yet");

@@ -57,8 +57,8 @@ pub(crate) fn listeners(listeners: &[Listener]) -> String {
 fn limits(listener: &Listener) -> String {
     let of = |key: &str| {
         let mut attributes = listener.attributes.iter();
-        let found = attributes.find(|one| one.key.as_deref() == Some(key));
-        let value = found.and_then(|one| one.value.as_deref());
+        let found = attributes.find(|attribute| attribute.key.as_deref() == Some(key));
+        let value = found.and_then(|attribute| attribute.value.as_deref());
         value.filter(|value| !["", "0"].contains(value))
     };
     let rate = of("roadstead.rate_limit.requests_per_second").map(|rate| {
@@ -79,13 +79,16 @@ fn limits(listener: &Listener) -> String {
 
 /// Returns one row for each certificate of a listener.
 pub(crate) fn certificates(certificates: &[Certificate]) -> String {
-    let rows = certificates.iter().map(|one| {
-        let default = if one.is_default == Some(true) {
+    let rows = certificates.iter().map(|certificate| {
+        let default = if certificate.is_default == Some(true) {
             "yes"
         } else {
             "no"
         };
-        [default.to_owned(), text(one.certificate_arn.as_ref())]
+        [
+            default.to_owned(),
+            text(certificate.certificate_arn.as_ref()),
+        ]
     });
     grid(["DEFAULT", "ARN"], rows)
 }
@@ -160,8 +163,8 @@ pub(crate) fn target_groups(target_groups: &[TargetGroup]) -> String {
 
 fn attribute(group: &TargetGroup, key: &str) -> String {
     let mut attributes = group.attributes.iter();
-    let found = attributes.find(|one| one.key.as_deref() == Some(key));
-    text(found.and_then(|one| one.value.as_ref()))
+    let found = attributes.find(|attribute| attribute.key.as_deref() == Some(key));
+    text(found.and_then(|attribute| attribute.value.as_ref()))
 }
 
 /// Returns `off`, or the duration and any application cookie name.
@@ -242,9 +245,9 @@ fn condition(condition: &RuleCondition) -> String {
     } else if let Some(sources) = sources {
         sources.values.join("|")
     } else if let Some(query) = &condition.query_string_config {
-        let each = query.values.iter().map(|one| {
-            let value = one.value.as_deref().unwrap_or_default();
-            let key = one.key.as_deref();
+        let each = query.values.iter().map(|pair| {
+            let value = pair.value.as_deref().unwrap_or_default();
+            let key = pair.key.as_deref();
             key.map_or_else(|| value.to_owned(), |key| format!("{key}:{value}"))
         });
         each.collect::<Vec<_>>().join("|")

@@ -17,7 +17,7 @@ pub(crate) fn describe(network: &DescribeNetworkResponse) -> String {
     let rows = network.hosts.iter().map(|host| {
         let [name, address, subnet, resolver] =
             [&host.host_name, &host.address, &host.subnet, &host.resolver]
-                .map(|one| text(one.as_ref()));
+                .map(|field| text(field.as_ref()));
         [name, address, subnet, resolver, links(&host.links)]
     });
     let hosts = grid(["HOST", "ADDRESS", "SUBNET", "RESOLVER", "LINKS"], rows);

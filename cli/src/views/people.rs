@@ -33,10 +33,12 @@ pub(crate) fn authority(authority: &AuthorityDescription) -> String {
     if authority.revoked.is_empty() {
         return fields(lines);
     }
-    let revoked = authority
-        .revoked
-        .iter()
-        .map(|one| [text(one.holder.as_ref()), time(one.revoked_at)]);
+    let revoked = authority.revoked.iter().map(|revocation| {
+        [
+            text(revocation.holder.as_ref()),
+            time(revocation.revoked_at),
+        ]
+    });
     format!("{}\n\n{}", fields(lines), grid(["REVOKED", "AT"], revoked))
 }
 

@@ -10,16 +10,20 @@ use roadstead_client::proto::ecs::{
 
 /// Returns the placement fields of a service description, in the syntax of the command-line flags.
 pub(crate) fn of_service(service: &Service) -> impl Iterator<Item = (&'static str, String)> {
-    let constraints = service
-        .placement_constraints
-        .iter()
-        .map(|one| text(one.expression.as_ref().or(one.r#type.as_ref())));
+    let constraints = service.placement_constraints.iter().map(|constraint| {
+        text(
+            constraint
+                .expression
+                .as_ref()
+                .or(constraint.r#type.as_ref()),
+        )
+    });
     let strategies = service
         .placement_strategy
         .iter()
-        .map(|one| match &one.field {
-            Some(field) => format!("{}:{field}", one.r#type()),
-            None => one.r#type().to_owned(),
+        .map(|strategy| match &strategy.field {
+            Some(field) => format!("{}:{field}", strategy.r#type()),
+            None => strategy.r#type().to_owned(),
         });
     let fields = [
         ("Scheduling", service.scheduling_strategy().to_owned()),
@@ -36,12 +40,12 @@ pub(crate) fn of_service(service: &Service) -> impl Iterator<Item = (&'static st
 
 /// Returns a capacity provider strategy on one line.
 pub(crate) fn capacity(strategy: &[CapacityProviderStrategyItem]) -> String {
-    let items = strategy.iter().map(|one| {
+    let items = strategy.iter().map(|item| {
         format!(
             "{} (weight {}, base {})",
-            one.capacity_provider(),
-            one.weight(),
-            one.base()
+            item.capacity_provider(),
+            item.weight(),
+            item.base()
         )
     });
     items.collect::<Vec<_>>().join(", ")
@@ -62,8 +66,10 @@ pub(crate) fn daemons(daemons: &[(DaemonDetail, DaemonRevision)]) -> String {
             .current_revisions
             .iter()
             .take(1)
-            .flat_map(|one| &one.capacity_providers);
-        let providers: Vec<_> = providers.map(|one| short(one.arn.as_ref())).collect();
+            .flat_map(|revision| &revision.capacity_providers);
+        let providers: Vec<_> = providers
+            .map(|provider| short(provider.arn.as_ref()))
+            .collect();
         [
             short(daemon.daemon_arn.as_ref()),
             text(daemon.status.as_ref()),
@@ -102,14 +108,14 @@ pub(crate) fn plan(plan: &PlanResponse) -> String {
         ));
     }
     if !plan.services.is_empty() {
-        let rows = plan.services.iter().map(|one| {
+        let rows = plan.services.iter().map(|outcome| {
             [
-                text(one.service.as_ref()),
-                number(one.desired_count),
-                number(one.running_before),
-                number(one.fewest_running),
-                number(one.most_running),
-                number(one.running_after),
+                text(outcome.service.as_ref()),
+                number(outcome.desired_count),
+                number(outcome.running_before),
+                number(outcome.fewest_running),
+                number(outcome.most_running),
+                number(outcome.running_after),
             ]
         });
         parts.push(grid(
@@ -124,13 +130,13 @@ pub(crate) fn plan(plan: &PlanResponse) -> String {
             rows,
         ));
     }
-    let down = plan.services.iter().filter(|one| {
-        one.fewest_running() == 0 && one.running_before() > 0 && one.running_after() > 0
+    let down = plan.services.iter().filter(|outcome| {
+        outcome.fewest_running() == 0 && outcome.running_before() > 0 && outcome.running_after() > 0
     });
-    parts.extend(down.map(|one| {
+    parts.extend(down.map(|outcome| {
         format!(
             "Service {} would have no running task for a while.",
-            one.service()
+            outcome.service()
         )
     }));
     if !plan.standalone_tasks.is_empty() {
@@ -149,13 +155,13 @@ fn moves(plan: &PlanResponse) -> String {
     if plan.moves.is_empty() {
         return "No task would start or stop.".to_owned();
     }
-    let rows = plan.moves.iter().map(|one| {
-        let after = Duration::from_secs(one.after_seconds().unsigned_abs().into());
+    let rows = plan.moves.iter().map(|task_move| {
+        let after = Duration::from_secs(task_move.after_seconds().unsigned_abs().into());
         [
-            number(one.step),
+            number(task_move.step),
             humantime::format_duration(after).to_string(),
-            text(one.service.as_ref()),
-            action(one),
+            text(task_move.service.as_ref()),
+            action(task_move),
         ]
     });
     grid(["STEP", "AFTER", "SERVICE", "ACTION"], rows)
@@ -183,11 +189,11 @@ pub(crate) fn unfinished(plan: &PlanResponse) -> Option<String> {
             "the server ran out of time for this plan, so it shows only the beginning".to_owned(),
         );
     }
-    let lines = plan.services.iter().filter_map(|one| {
+    let lines = plan.services.iter().filter_map(|outcome| {
         Some(format!(
             "\n  service {} {}",
-            one.service(),
-            one.unfinished.as_ref()?
+            outcome.service(),
+            outcome.unfinished.as_ref()?
         ))
     });
     let lines: String = lines.collect();

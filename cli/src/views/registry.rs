@@ -32,19 +32,18 @@ pub(crate) fn registry(registry: &RegistryDescription) -> String {
         ("Repair after", duration(registry.repair_after_seconds())),
         ("Refused findings", text(registry.refused_severity.as_ref())),
     ])];
-    let stored = registry.stored.iter().map(|one| {
+    let stored = registry.stored.iter().map(|storage| {
         [
-            text(one.location.as_ref()),
-            number(one.count),
-            size(one.bytes()),
+            text(storage.location.as_ref()),
+            number(storage.count),
+            size(storage.bytes()),
         ]
     });
     parts
         .extend((!registry.stored.is_empty()).then(|| grid(["LOCATION", "BLOBS", "SIZE"], stored)));
-    let caches = registry
-        .caches
-        .iter()
-        .map(|one| [&one.prefix, &one.upstream, &one.secret].map(|one| text(one.as_ref())));
+    let caches = registry.caches.iter().map(|cache| {
+        [&cache.prefix, &cache.upstream, &cache.secret].map(|field| text(field.as_ref()))
+    });
     parts.extend(
         (!registry.caches.is_empty()).then(|| grid(["CACHE", "UPSTREAM", "SECRET"], caches)),
     );
@@ -56,7 +55,7 @@ pub(crate) fn registry(registry: &RegistryDescription) -> String {
 pub(crate) fn problems(problems: &[String]) -> String {
     let lines: String = problems
         .iter()
-        .flat_map(|one| ["\n  ".to_owned(), plain(one)])
+        .flat_map(|problem| ["\n  ".to_owned(), plain(problem)])
         .collect();
     if lines.is_empty() {
         lines
@@ -68,11 +67,11 @@ pub(crate) fn problems(problems: &[String]) -> String {
 pub(crate) fn advisories(sets: &[AdvisorySet]) -> String {
     grid(
         ["RELEASE", "ADVISORIES", "IMPORTED"],
-        sets.iter().map(|one| {
+        sets.iter().map(|set| {
             [
-                one.release().to_owned(),
-                number(one.count),
-                time(one.imported_at),
+                set.release().to_owned(),
+                number(set.count),
+                time(set.imported_at),
             ]
         }),
     )
@@ -80,25 +79,25 @@ pub(crate) fn advisories(sets: &[AdvisorySet]) -> String {
 
 pub(crate) fn repositories(repositories: &[RepositoryDescription]) -> String {
     let yes = |is: bool| if is { "yes" } else { "no" }.to_owned();
-    let rows = repositories.iter().map(|one| {
-        let except = if one.exclusions.is_empty() {
+    let rows = repositories.iter().map(|repository| {
+        let except = if repository.exclusions.is_empty() {
             String::new()
         } else {
-            format!(" except {}", joined(&one.exclusions))
+            format!(" except {}", joined(&repository.exclusions))
         };
-        let tags = one
+        let tags = repository
             .image_tag_mutability()
             .trim_end_matches("_WITH_EXCLUSION")
             .to_ascii_lowercase()
             + &except;
         [
-            text(one.name.as_ref()),
-            number(one.images),
-            size(one.bytes()),
+            text(repository.name.as_ref()),
+            number(repository.images),
+            size(repository.bytes()),
             tags,
-            yes(one.scan_on_push()),
-            yes(one.lifecycle_policy.is_some()),
-            yes(one.signing_keys.is_some()),
+            yes(repository.scan_on_push()),
+            yes(repository.lifecycle_policy.is_some()),
+            yes(repository.signing_keys.is_some()),
         ]
     });
     grid(
@@ -116,14 +115,14 @@ pub(crate) fn repositories(repositories: &[RepositoryDescription]) -> String {
 }
 
 pub(crate) fn images(listed: &ListImagesResponse) -> String {
-    let rows = listed.images.iter().map(|one| {
+    let rows = listed.images.iter().map(|image| {
         [
-            joined(&one.tags),
-            short_digest(one.digest()),
-            size(one.bytes()),
-            time(one.pushed_at),
-            text(one.scan.as_ref()),
-            text(one.used_by.as_ref()),
+            joined(&image.tags),
+            short_digest(image.digest()),
+            size(image.bytes()),
+            time(image.pushed_at),
+            text(image.scan.as_ref()),
+            text(image.used_by.as_ref()),
         ]
     });
     grid(
@@ -135,14 +134,14 @@ pub(crate) fn images(listed: &ListImagesResponse) -> String {
 pub(crate) fn scans(response: &ScanImageResponse) -> String {
     let mut parts = Vec::new();
     for scan in &response.scans {
-        let rows = scan.findings.iter().map(|one| {
+        let rows = scan.findings.iter().map(|finding| {
             [
-                &one.severity,
-                &one.name,
-                &one.package,
-                &one.version,
-                &one.fixed_in,
-                &one.summary,
+                &finding.severity,
+                &finding.name,
+                &finding.package,
+                &finding.version,
+                &finding.fixed_in,
+                &finding.summary,
             ]
             .map(|cell| format!("{:.70}", text(cell.as_ref())))
         });

@@ -15,16 +15,16 @@ pub(crate) const SUSPENSIONS: [(&str, &str); 3] = [
 
 /// Returns one row for each service that scales.
 pub(crate) fn targets(response: &Value) -> String {
-    let rows = items(&response["ScalableTargets"]).map(|one| {
+    let rows = items(&response["ScalableTargets"]).map(|target| {
         let suspended = SUSPENSIONS
             .into_iter()
-            .filter(|(member, _)| one["SuspendedState"][member] == true);
+            .filter(|(member, _)| target["SuspendedState"][member] == true);
         let suspended: Vec<_> = suspended.map(|(_, word)| word.to_owned()).collect();
-        let service = cell(&one["ResourceId"]).replacen("service/", "", 1);
+        let service = cell(&target["ResourceId"]).replacen("service/", "", 1);
         [
             service,
-            cell(&one["MinCapacity"]),
-            cell(&one["MaxCapacity"]),
+            cell(&target["MinCapacity"]),
+            cell(&target["MaxCapacity"]),
             joined(&suspended),
         ]
     });
@@ -34,13 +34,13 @@ pub(crate) fn targets(response: &Value) -> String {
 /// Formats a service's scaling configuration, with one table per resource type.
 pub(crate) fn scaling(all: &Value) -> String {
     let policies =
-        items(&all["ScalingPolicies"]).map(|one| [cell(&one["PolicyName"]), effect(one)]);
-    let actions = items(&all["ScheduledActions"]).map(|one| {
-        let action = &one["ScalableTargetAction"];
+        items(&all["ScalingPolicies"]).map(|policy| [cell(&policy["PolicyName"]), effect(policy)]);
+    let actions = items(&all["ScheduledActions"]).map(|schedule| {
+        let action = &schedule["ScalableTargetAction"];
         [
-            &one["ScheduledActionName"],
-            &one["Schedule"],
-            &one["Timezone"],
+            &schedule["ScheduledActionName"],
+            &schedule["Schedule"],
+            &schedule["Timezone"],
             &action["MinCapacity"],
             &action["MaxCapacity"],
         ]
@@ -71,7 +71,7 @@ fn effect(policy: &Value) -> String {
     }
     let steps = &policy["StepScalingPolicyConfiguration"];
     let amounts: Vec<_> = items(&steps["StepAdjustments"])
-        .map(|one| cell(&one["ScalingAdjustment"]))
+        .map(|step| cell(&step["ScalingAdjustment"]))
         .collect();
     let amounts = amounts.join(" or ");
     match steps["AdjustmentType"].as_str() {
@@ -83,12 +83,12 @@ fn effect(policy: &Value) -> String {
 
 /// Returns one row for each activity.
 pub(crate) fn activities(response: &Value) -> String {
-    let rows = items(&response["ScalingActivities"]).map(|one| {
+    let rows = items(&response["ScalingActivities"]).map(|activity| {
         [
-            time(one["StartTime"].as_f64()),
-            cell(&one["Description"]),
-            cell(&one["StatusCode"]),
-            cell(&one["Cause"]),
+            time(activity["StartTime"].as_f64()),
+            cell(&activity["Description"]),
+            cell(&activity["StatusCode"]),
+            cell(&activity["Cause"]),
         ]
     });
     grid(["TIME", "ACTIVITY", "STATUS", "CAUSE"], rows)
@@ -96,10 +96,10 @@ pub(crate) fn activities(response: &Value) -> String {
 
 /// Returns one row for each task.
 pub(crate) fn protections(response: &Value) -> String {
-    let rows = items(&response["protectedTasks"]).map(|one| {
+    let rows = items(&response["protectedTasks"]).map(|task| {
         [
-            last_part(&cell(&one["taskArn"])).to_owned(),
-            time(one["expirationDate"].as_f64()),
+            last_part(&cell(&task["taskArn"])).to_owned(),
+            time(task["expirationDate"].as_f64()),
         ]
     });
     grid(["TASK", "PROTECTED UNTIL"], rows)

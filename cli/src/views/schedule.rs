@@ -5,13 +5,13 @@ use roadstead_client::proto::console::Schedule;
 
 /// Returns one row for each schedule.
 pub(crate) fn schedules(schedules: &[Schedule]) -> String {
-    let rows = schedules.iter().map(|one| {
-        let last = one.runs.first().map_or(ABSENT, |run| run.outcome());
+    let rows = schedules.iter().map(|schedule| {
+        let last = schedule.runs.first().map_or(ABSENT, |run| run.outcome());
         [
-            one.name().to_owned(),
-            when(one),
-            definition(one),
-            next(one),
+            schedule.name().to_owned(),
+            when(schedule),
+            definition(schedule),
+            next(schedule),
             last.to_owned(),
         ]
     });
@@ -55,7 +55,7 @@ fn definition(schedule: &Schedule) -> String {
         schedule
             .run_task
             .as_ref()
-            .and_then(|one| one.task_definition.as_ref()),
+            .and_then(|request| request.task_definition.as_ref()),
     )
 }
 

@@ -128,7 +128,8 @@ fn percent_range(minimum: Option<i32>, maximum: Option<i32>) -> String {
 fn load_balancers(service: &Service) -> Vec<String> {
     let parts = service.load_balancers.iter().map(|load_balancer| {
         let advanced = load_balancer.advanced_configuration.as_ref();
-        let alternate = advanced.map(|one| target_group_name(one.alternate_target_group_arn()));
+        let alternate =
+            advanced.map(|config| target_group_name(config.alternate_target_group_arn()));
         let alternate = alternate
             .map(|name| format!(" (alternate {name})"))
             .unwrap_or_default();

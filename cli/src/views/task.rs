@@ -76,13 +76,19 @@ pub(crate) fn stopped(mut tasks: Vec<Task>) -> String {
     let rows = tasks.iter().map(|task| {
         let mut containers = task.containers.iter();
         // Prefer the container that failed over those that were stopped as a result.
-        let failed = containers.clone().find(|one| one.reason.is_some());
-        let code = containers.find_map(|one| one.exit_code.filter(|code| *code != 0));
-        let code = code.or_else(|| task.containers.iter().find_map(|one| one.exit_code));
+        let failed = containers
+            .clone()
+            .find(|container| container.reason.is_some());
+        let code = containers.find_map(|container| container.exit_code.filter(|code| *code != 0));
+        let code = code.or_else(|| {
+            task.containers
+                .iter()
+                .find_map(|container| container.exit_code)
+        });
         let stop_reason = stop_reason(task);
         let reasons = [
             stop_reason.as_deref(),
-            failed.and_then(|one| one.reason.as_deref()),
+            failed.and_then(|container| container.reason.as_deref()),
         ];
         let mut reasons: Vec<_> = reasons.into_iter().flatten().collect();
         // A container that never started has the same reason as its task.
@@ -163,8 +169,8 @@ fn address(task: &Task) -> String {
     let mut interfaces = task
         .containers
         .iter()
-        .flat_map(|one| &one.network_interfaces);
-    text(interfaces.find_map(|one| one.private_ipv4_address.as_ref()))
+        .flat_map(|container| &container.network_interfaces);
+    text(interfaces.find_map(|interface| interface.private_ipv4_address.as_ref()))
 }
 
 fn ports(container: &Container) -> Vec<String> {

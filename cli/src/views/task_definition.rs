@@ -99,7 +99,12 @@ fn gpus(definition: &TaskDefinition) -> Vec<String> {
 
 fn platform(definition: &TaskDefinition) -> Vec<String> {
     let platform = definition.runtime_platform.iter();
-    let parts = platform.flat_map(|one| [&one.operating_system_family, &one.cpu_architecture]);
+    let parts = platform.flat_map(|platform| {
+        [
+            &platform.operating_system_family,
+            &platform.cpu_architecture,
+        ]
+    });
     parts.flatten().cloned().collect()
 }
 

@@ -143,7 +143,8 @@ async fn connect(endpoint: &Endpoint, authority_digest: [u8; 32]) -> Result<Chan
 }
 
 fn joined(answer: JoinResponse, key: &rcgen::KeyPair) -> Result<Joined, JoinError> {
-    let servers: Result<Vec<Endpoint>, _> = answer.servers.iter().map(|one| one.parse()).collect();
+    let servers: Result<Vec<Endpoint>, _> =
+        answer.servers.iter().map(|server| server.parse()).collect();
     Ok(Joined {
         credentials: Credentials {
             authority: answer.authority,

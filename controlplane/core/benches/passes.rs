@@ -92,7 +92,7 @@ fn populate() -> Fleet {
     for _ in 0..PASSES {
         pass(&mut fleet);
     }
-    assert!(fleet.state.services.values().all(|one| one.steady));
+    assert!(fleet.state.services.values().all(|service| service.steady));
     fleet
 }
 
@@ -134,7 +134,7 @@ fn pass(fleet: &mut Fleet) -> Duration {
     for command in commands {
         let (tasks, status) = match &command {
             Command::StartTasks { tasks, .. } => (
-                tasks.iter().map(|one| one.id.clone()).collect(),
+                tasks.iter().map(|task| task.id.clone()).collect(),
                 LastStatus::Running,
             ),
             Command::StopTasks { tasks, .. } => (tasks.clone(), LastStatus::Stopped),

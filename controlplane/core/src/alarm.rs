@@ -140,7 +140,9 @@ pub struct Alarm {
 impl Alarm {
     /// Returns the time between two evaluations: a minute, or ten seconds for an alarm that looks back five minutes at most.
     pub(crate) fn interval(&self) -> Duration {
-        let is_short = |one: &Condition| one.period_seconds.saturating_mul(one.periods) <= 300;
+        let is_short = |condition: &Condition| {
+            condition.period_seconds.saturating_mul(condition.periods) <= 300
+        };
         Duration::from_secs(if self.condition.as_ref().is_ok_and(is_short) {
             10
         } else {
@@ -291,7 +293,7 @@ mod tests {
             };
             let series: Series = digits
                 .chars()
-                .map(|one| one.to_digit(10).map(f64::from))
+                .map(|digit| digit.to_digit(10).map(f64::from))
                 .collect();
             let found =
                 condition.evaluate(before, Timestamp(0), &|_, _| Result::Ok(series.clone()));

@@ -176,8 +176,8 @@ fn group<'a>(
         cost,
         unused,
         reserved: Amount {
-            cpu_units: mean(|one| one.cpu_units),
-            memory_mib: mean(|one| one.memory_mib),
+            cpu_units: mean(|resources| resources.cpu_units),
+            memory_mib: mean(|resources| resources.memory_mib),
         },
         used: used.map(|used| used.mean),
         proposal,

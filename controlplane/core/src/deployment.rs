@@ -238,7 +238,7 @@ fn new_task(
     let former = deployment
         .connectivity
         .as_ref()
-        .map(|one| one.within(settings));
+        .map(|connectivity| connectivity.within(settings));
     NewTask {
         id,
         cluster: service.id.cluster.clone(),

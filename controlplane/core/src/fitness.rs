@@ -118,7 +118,7 @@ fn check_result(state: &ClusterState, service: &Service, task: &Task) -> CheckRe
     let checked = definition.is_some_and(|definition| {
         let mut containers = definition.content.containers.iter();
         // As in ECS, only essential containers determine a task's health.
-        containers.any(|one| one.essential && one.reports_health())
+        containers.any(|container| container.essential && container.reports_health())
     });
     if checked && task.health == HealthStatus::Unhealthy {
         return CheckResult::Unhealthy("Task failed container health checks".to_owned());

@@ -75,7 +75,7 @@ fn new_in_format_12(command: &Command) -> Option<String> {
                       constraints: &[Constraint]| {
         first([
             (
-                breaker.is_some_and(|one| one.retry_first_deployment),
+                breaker.is_some_and(|breaker| breaker.retry_first_deployment),
                 "retryFirstDeployment",
             ),
             (rollout.min_ready_seconds.is_some(), "minReadySeconds"),
@@ -270,8 +270,8 @@ fn first<const N: usize>(parts: [(bool, &'static str); N]) -> Option<&'static st
 
 fn of_definition(definition: &NewTaskDefinition) -> Option<&'static str> {
     let mut containers = definition.containers.iter();
-    let advanced =
-        containers.any(|one| !one.advanced.is_empty() || one.log_configuration.is_some());
+    let advanced = containers
+        .any(|container| !container.advanced.is_empty() || container.log_configuration.is_some());
     let has_role = definition.task_role_arn.is_some() || definition.execution_role_arn.is_some();
     let shares = definition.pid_mode.is_some() || definition.ipc_mode.is_some();
     first([
@@ -302,7 +302,7 @@ fn of_service(spec: &ServiceSpec) -> Option<&'static str> {
             "a deployment strategy, hooks or alarms",
         ),
         (
-            breaker.is_some_and(|one| one.enable),
+            breaker.is_some_and(|breaker| breaker.enable),
             "deploymentCircuitBreaker",
         ),
         (
@@ -358,7 +358,7 @@ fn of_update(update: &ServiceUpdate) -> Option<&'static str> {
 fn of_load_balancing(command: &Command) -> Option<&'static str> {
     let has_ssl_policy = |attributes: &[ListenerAttribute]| {
         let mut attributes = attributes.iter();
-        attributes.any(|one| matches!(one, ListenerAttribute::SslPolicy(_)))
+        attributes.any(|attribute| matches!(attribute, ListenerAttribute::SslPolicy(_)))
     };
     let new_listener = matches!(command,
         Command::CreateListener { attributes, .. } | Command::ModifyListener { attributes, .. } if has_ssl_policy(attributes));

@@ -249,14 +249,18 @@ pub fn rows(state: &ClusterState, observed: &HealthObservations, now: Timestamp)
             *newest = (at, &one.id).max(*newest);
         }
     }
-    rows.extend(state.services.values().filter_map(|one| {
-        let traffic = observed.traffic.get(&one.id).copied().unwrap_or_default();
-        let mut row = service::row(state, one, traffic, now)?;
-        let failure = failures.get(&one.id).filter(|(at, _)| {
+    rows.extend(state.services.values().filter_map(|service| {
+        let traffic = observed
+            .traffic
+            .get(&service.id)
+            .copied()
+            .unwrap_or_default();
+        let mut row = service::row(state, service, traffic, now)?;
+        let failure = failures.get(&service.id).filter(|(at, _)| {
             row.health == Health::Down || row.health == Health::Degraded && now.since(*at) < RECENT
         });
         row.failed_task = failure.map(|(_, task)| (*task).clone());
-        let mut tags = one.spec.settings.tags.iter();
+        let mut tags = service.spec.settings.tags.iter();
         row.project = tags
             .find(|(key, _)| key == crate::state::document::project::TAG)
             .map(|(_, name)| name.clone());
@@ -266,7 +270,7 @@ pub fn rows(state: &ClusterState, observed: &HealthObservations, now: Timestamp)
         state
             .container_instances
             .values()
-            .filter_map(|one| instance::row(state, one, observed, now)),
+            .filter_map(|host| instance::row(state, host, observed, now)),
     );
     rows.into_iter().map(|row| (row.key(), row)).collect()
 }

@@ -55,8 +55,9 @@ impl Member<'_> {
     #[must_use]
     pub fn overlap_with(&self, other: &Self) -> Option<Ipv4Net> {
         let mut networks = self.facts.networks.iter().copied();
-        let hidden =
-            networks.find(|one| one.prefix_len() >= WIDEST_NETWORK && other.subnet.overlaps(*one));
+        let hidden = networks.find(|network| {
+            network.prefix_len() >= WIDEST_NETWORK && other.subnet.overlaps(*network)
+        });
         hidden.filter(|_| !self.shares_host_with(other))
     }
 
@@ -79,7 +80,7 @@ impl ClusterState {
         let host = self.network.hosts.get(id)?;
         let instance = self.container_instances.get(id);
         Some(Member {
-            instance: instance.filter(|one| one.status != InstanceStatus::Inactive)?,
+            instance: instance.filter(|instance| instance.status != InstanceStatus::Inactive)?,
             subnet: host.subnet?,
             facts: host.facts.as_ref()?,
         })

@@ -127,7 +127,7 @@ pub fn foresee(
             .state
             .services
             .get(id)
-            .and_then(|one| unfinished(&plan.state, one));
+            .and_then(|service| unfinished(&plan.state, service));
     }
     Ok(plan)
 }
@@ -186,7 +186,9 @@ impl PlanSimulation<'_> {
         let mut scratch = Scratch::new(&state);
         let (mut commands, mut times) = (Vec::new(), Vec::new());
         let awake = self.resting.awake(&state).into_iter();
-        for service in awake.filter(|one| state.may_use_hosts(&one.id.cluster, self.cluster)) {
+        for service in
+            awake.filter(|service| state.may_use_hosts(&service.id.cluster, self.cluster))
+        {
             self.note_milestone(service);
             let step = deployment::advance(&state, &mut scratch, service, self.now, &mut self.ids);
             if step.rest == Rest::No {
@@ -210,7 +212,7 @@ impl PlanSimulation<'_> {
             && deployment
                 .progress
                 .activity()
-                .is_some_and(|one| one != Activity::ScaleUp)
+                .is_some_and(|activity| activity != Activity::ScaleUp)
             && self.noted.insert((deployment.id, deployment.progress.step))
         {
             let milestone = Milestone {
@@ -224,8 +226,8 @@ impl PlanSimulation<'_> {
     }
 
     fn next_step(&self) -> usize {
-        let of_moves = self.plan.moves.last().map(|one| one.step);
-        let of_milestones = self.plan.milestones.last().map(|one| one.step);
+        let of_moves = self.plan.moves.last().map(|task_move| task_move.step);
+        let of_milestones = self.plan.milestones.last().map(|milestone| milestone.step);
         of_moves.max(of_milestones).unwrap_or(0) + 1
     }
 
@@ -300,7 +302,7 @@ fn unfinished(state: &ClusterState, service: &Service) -> Option<String> {
     let has_to_leave = |task: &Task| {
         let instance = state.container_instances.get(&task.container_instance);
         task.desired_status == DesiredStatus::Running
-            && instance.is_some_and(|one| !one.is_in_service())
+            && instance.is_some_and(|instance| !instance.is_in_service())
     };
     let left = state
         .live_tasks_of(&service.id)

@@ -104,7 +104,9 @@ pub fn evaluate<'p>(
     policies: impl IntoIterator<Item = &'p Policy>,
     request: &Request<'_>,
 ) -> Decision {
-    let statements = policies.into_iter().flat_map(|one| one.statements.iter());
+    let statements = policies
+        .into_iter()
+        .flat_map(|policy| policy.statements.iter());
     let decisions = statements.map(|statement| statement.decision(request, None));
     decisions.max().unwrap_or(Decision::Nothing)
 }

@@ -207,7 +207,7 @@ pub fn named<T, const KNOWN: usize>(
 ) -> Result<T, Rejection> {
     let names = known.each_ref().map(|(name, _)| *name).join(", ");
     let mut known = known.into_iter();
-    let found = known.find_map(|(known, one)| (known == name).then_some(one));
+    let found = known.find_map(|(known, value)| (known == name).then_some(value));
     found.ok_or_else(|| {
         Rejection::validation(format!("{field} must be one of {names}, not '{name}'"))
     })

@@ -277,17 +277,21 @@ impl<'a> Scratch<'a> {
         field: &SpreadField,
         constraints: &[&Constraint],
     ) -> usize {
-        let queries = || constraints.iter().filter_map(|one| one.query());
+        let queries = || {
+            constraints
+                .iter()
+                .filter_map(|constraint| constraint.query())
+        };
         let texts = queries().map(|query| query.as_str().to_owned()).collect();
         let known = self.breadths.entry((cluster.clone(), field.clone(), texts));
         *known.or_insert_with(|| {
             let cluster = self.state.host_cluster(cluster);
-            let ready = self.state.container_instances.values().filter(|one| {
-                one.cluster == *cluster
-                    && one.takes_tasks()
-                    && queries().all(|query| query.matches(self.state, one))
+            let ready = self.state.container_instances.values().filter(|instance| {
+                instance.cluster == *cluster
+                    && instance.takes_tasks()
+                    && queries().all(|query| query.matches(self.state, instance))
             });
-            let values: BTreeSet<_> = ready.map(|one| field.of(one)).collect();
+            let values: BTreeSet<_> = ready.map(|instance| field.of(instance)).collect();
             values.len()
         })
     }

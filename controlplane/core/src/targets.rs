@@ -68,7 +68,7 @@ pub fn groups(state: &ClusterState) -> Vec<GroupTargets> {
     let serving = state
         .services
         .values()
-        .filter(|one| one.status != ServiceStatus::Inactive);
+        .filter(|service| service.status != ServiceStatus::Inactive);
     for service in serving {
         for group in service.spec.target_groups() {
             let Some(entry) = found.get_mut(group) else {
@@ -93,7 +93,7 @@ pub fn targets_of(
         .spec
         .load_balancers
         .iter()
-        .find(|one| one.target_groups().any(|own| own == group));
+        .find(|balancer| balancer.target_groups().any(|own| own == group));
     let tasks = state
         .live_tasks_of(&service.id)
         .filter(|task| is_target(task));
@@ -102,7 +102,7 @@ pub fn targets_of(
         .get(group)
         .is_some_and(|group| group.spec.protocol.has_udp());
     tasks.filter_map(move |task| {
-        let balancer = balancer.filter(|one| one.group(task.is_alternate()) == group)?;
+        let balancer = balancer.filter(|balancer| balancer.group(task.is_alternate()) == group)?;
         let instance = state.container_instances.get(&task.container_instance)?;
         let host_port =
             |protocol| task.host_port(&balancer.container_name, protocol, balancer.container_port);

@@ -52,7 +52,7 @@ pub fn judge(state: &ClusterState, reports: &Reports, now: Timestamp) -> Vec<Com
     for service in state
         .services
         .values()
-        .filter(|one| !one.spec.load_balancers.is_empty())
+        .filter(|service| !service.spec.load_balancers.is_empty())
     {
         for task in state.live_tasks_of(&service.id) {
             let mut groups = service.spec.target_groups_of(task);
@@ -137,7 +137,11 @@ fn health(
 
 fn verdict(seen: &[Option<&TargetHealth>], known: Option<&TargetHealth>) -> Option<TargetHealth> {
     let mut told = seen.iter().flatten();
-    if !seen.is_empty() && seen.iter().all(|one| *one == Some(&TargetHealth::Healthy)) {
+    if !seen.is_empty()
+        && seen
+            .iter()
+            .all(|health| *health == Some(&TargetHealth::Healthy))
+    {
         return Some(TargetHealth::Healthy);
     }
     let unhealthy = |health: &&&TargetHealth| matches!(health, TargetHealth::Unhealthy { .. });

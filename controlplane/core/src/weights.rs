@@ -75,13 +75,13 @@ impl<'a> Weights<'a> {
         for service in state
             .services
             .values()
-            .filter(|one| one.status != ServiceStatus::Inactive)
+            .filter(|service| service.status != ServiceStatus::Inactive)
         {
             for balancer in service
                 .spec
                 .load_balancers
                 .iter()
-                .filter(|one| one.advanced.is_some())
+                .filter(|balancer| balancer.advanced.is_some())
             {
                 let pair = Pair {
                     balancer,
@@ -124,7 +124,7 @@ impl<'a> Weights<'a> {
             if let Some(groups) = action.forwards_mut()
                 && groups
                     .iter()
-                    .any(|one| self.0.contains_key(&one.target_group))
+                    .any(|group| self.0.contains_key(&group.target_group))
                 && let Some(weighted) = choose(groups, self.split(&listener.id, rule, groups))
             {
                 *groups = weighted;
@@ -149,7 +149,7 @@ impl<'a> Weights<'a> {
                 .balancer
                 .advanced
                 .as_ref()
-                .and_then(|one| one.test_rule.as_ref());
+                .and_then(|advanced| advanced.test_rule.as_ref());
             let is_test = test_rule.is_some_and(|test| test.names(listener, rule));
             let share = if is_test {
                 pair.shares.test

@@ -155,7 +155,14 @@ mod tests {
         let differences = between(found, wanted, scope).into_iter();
         let text = |text: Option<String>| text.unwrap_or_else(|| "-".to_owned());
         differences
-            .map(|one| format!("{}: {} > {}", one.path, text(one.from), text(one.to)))
+            .map(|difference| {
+                format!(
+                    "{}: {} > {}",
+                    difference.path,
+                    text(difference.from),
+                    text(difference.to)
+                )
+            })
             .collect()
     }
 

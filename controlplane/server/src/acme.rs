@@ -347,7 +347,7 @@ fn method(state: &ClusterState, order: &Order) -> Result<Method, String> {
     let unhosted = order.unhosted_domain(state);
     let listeners = state.listeners.values();
     let listeners: Vec<_> = listeners
-        .map(|one| (one.protocol.name(), one.port))
+        .map(|listener| (listener.protocol.name(), listener.port))
         .collect();
     let method = order.method(&listeners).filter(|_| !order.has_wildcard());
     if order.dns.is_some() && unhosted.is_none() {
@@ -369,7 +369,7 @@ async fn in_force(leader_term: &LeaderTerm, revision: u64) {
             .presence
             .reports()
             .iter()
-            .map(|one| one.table_revision)
+            .map(|report| report.table_revision)
             .min()
     };
     while oldest() < Some(revision) && reported.changed().await.is_ok() {}

@@ -143,7 +143,9 @@ impl maintenance_server::Maintenance for Hosts {
             .map(|role| (role, caller::itself(&request, role)));
         let mut answers = request.into_inner();
         let Answer { role, id, .. } = answers.message().await?.unwrap_or_default();
-        let itself = may_be.iter().find(|(one, _)| one.name() == role);
+        let itself = may_be
+            .iter()
+            .find(|(candidate, _)| candidate.name() == role);
         itself
             .ok_or_else(|| Status::invalid_argument("the first message must name a role"))?
             .1(&id)?;

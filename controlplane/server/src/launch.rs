@@ -140,12 +140,12 @@ impl TaskLaunchRequest {
         let unknown = self
             .overrides
             .iter()
-            .find(|one| definition.container(&one.name).is_none());
+            .find(|container| definition.container(&container.name).is_none());
         let bad = |(name, _): &(String, String)| name.is_empty() || name.contains('=');
         if self
             .overrides
             .iter()
-            .any(|one| one.environment.iter().any(bad))
+            .any(|container| container.environment.iter().any(bad))
         {
             return Err(Rejection::invalid(
                 "overrides have an environment name that is empty or contains '='.",
@@ -155,7 +155,9 @@ impl TaskLaunchRequest {
             let secrets = definition.container(&one.name);
             let secrets = secrets.map_or(&[][..], |container| &container.advanced.secrets);
             let mut names = one.environment.iter().map(|(name, _)| name);
-            if let Some(name) = names.find(|name| secrets.iter().any(|one| one.name == **name)) {
+            if let Some(name) =
+                names.find(|name| secrets.iter().any(|secret| secret.name == **name))
+            {
                 return Err(Rejection::invalid(format!(
                     "The secret name must be unique and not shared with any new or existing environment variables set on the container, such as '{name}'."
                 )));
@@ -263,7 +265,12 @@ impl TaskLaunchRequest {
     fn settings_for(&self, definition: &TaskDefinition) -> TaskSettings {
         let mut settings = self.settings.clone();
         if self.propagate_tags {
-            let own = |key: &String| self.settings.tags.iter().any(|(one, _)| one == key);
+            let own = |key: &String| {
+                self.settings
+                    .tags
+                    .iter()
+                    .any(|(existing, _)| existing == key)
+            };
             let propagated = definition.content.tags.iter();
             let propagated = propagated.filter(|(key, _)| !own(key));
             settings.tags.extend(propagated.cloned());
@@ -326,14 +333,18 @@ fn read_settings(request: &RunTaskRequest) -> Result<(bool, TaskSettings), Rejec
             "clientToken may have at most 64 characters.",
         ));
     }
-    let fargate = providers.iter().any(|one| one.name.starts_with("FARGATE"));
+    let fargate = providers
+        .iter()
+        .any(|provider| provider.name.starts_with("FARGATE"));
     let settings = TaskSettings {
         launch_type: launch_type.or(fargate.then_some(LaunchType::Fargate)),
         subnets: network
             .as_ref()
             .map(|network| network.subnets.clone())
             .unwrap_or_default(),
-        security_groups: network.map(|one| one.security_groups).unwrap_or_default(),
+        security_groups: network
+            .map(|network| network.security_groups)
+            .unwrap_or_default(),
         tags,
         execute_command: request.enable_execute_command(),
         client_token: token.map(|token| ClientToken {
@@ -360,7 +371,9 @@ pub(crate) fn check_instances(
     );
     let can_grow = HostGroup::providers(state, cluster).next().is_some();
     if can_grow
-        || instances.any(|one| one.cluster == *cluster && one.status != InstanceStatus::Inactive)
+        || instances.any(|instance| {
+            instance.cluster == *cluster && instance.status != InstanceStatus::Inactive
+        })
     {
         return Ok(());
     }

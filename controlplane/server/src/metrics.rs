@@ -135,8 +135,8 @@ impl Metrics {
         let connected = state
             .container_instances
             .values()
-            .filter(|one| one.agent_connected);
-        let connected: Vec<_> = connected.map(|one| one.id.clone()).collect();
+            .filter(|instance| instance.agent_connected);
+        let connected: Vec<_> = connected.map(|instance| instance.id.clone()).collect();
         let asked = connected.into_iter().map(|instance| async move {
             let usage = self.usage.ask(leader_term, &instance).await;
             let usage = usage.inspect_err(|reason| debug!(%instance, reason, "no sample"));

@@ -101,7 +101,7 @@ pub(crate) fn sign(
     }
     let own = params.signed_by(key, &issuer(authority(state)?)?)?.pem();
     let predecessor = state.trust.predecessor();
-    Ok(own + predecessor.map_or("", |one| &one.cross_certificate))
+    Ok(own + predecessor.map_or("", |predecessor| &predecessor.cross_certificate))
 }
 
 /// Issues credentials for a server that has no peer to request them from: the first server, or a restored one.

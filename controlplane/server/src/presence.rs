@@ -349,8 +349,8 @@ impl Presence {
             .flat_map(|node| [&node.before, &node.counts]);
         counted.filter_map(|counts| counts.get(&deployment)).fold(
             Counts::default(),
-            |mut sum, one| {
-                add(&mut sum, *one);
+            |mut sum, counts| {
+                add(&mut sum, *counts);
                 sum
             },
         )

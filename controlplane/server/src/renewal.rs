@@ -112,7 +112,7 @@ fn next_step(
     };
     let rotation = state.trust.rotation.as_ref();
     // Regardless of expiry dates, give every holder time to move to the newest CA.
-    if rotation.is_some_and(|one| now.since(one.at) < config.certificate_lifetime) {
+    if rotation.is_some_and(|rotation| now.since(rotation.at) < config.certificate_lifetime) {
         return Ok(None);
     }
     if CertificateDetails::of(&current.certificate)?

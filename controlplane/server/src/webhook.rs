@@ -149,7 +149,7 @@ pub(crate) async fn resolve(url: &Url) -> Result<Vec<SocketAddr>, String> {
     let found = tokio::net::lookup_host((host, port)).await;
     let found = found.map_err(|error| format!("cannot resolve {host}: {error}"))?;
     found
-        .map(|one| check_address(one.ip()).map(|()| one))
+        .map(|address| check_address(address.ip()).map(|()| address))
         .collect()
 }
 

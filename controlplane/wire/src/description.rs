@@ -64,7 +64,10 @@ pub(crate) type Member<'a> = (String, &'a str, &'a Value);
 pub(crate) fn members<'a>(request: &str, given: &'a [(String, Value)]) -> Vec<Member<'a>> {
     let top = |(name, value): &'a (String, Value)| (name.clone(), name.as_str(), value);
     let mut members: Vec<Member<'a>> = given.iter().map(top).collect();
-    let Some(description) = DESCRIPTIONS.iter().find(|one| one.request == request) else {
+    let Some(description) = DESCRIPTIONS
+        .iter()
+        .find(|description| description.request == request)
+    else {
         return members;
     };
     let is_wrapper = |(_, name, _): &Member<'a>| contains(description.wrappers, name);
@@ -88,8 +91,12 @@ pub(crate) fn members<'a>(request: &str, given: &'a [(String, Value)]) -> Vec<Me
 
 /// Returns the error message for a list given in place of a request.
 pub(crate) fn about_a_list(request: &str) -> &'static str {
-    let description = DESCRIPTIONS.iter().find(|one| one.request == request);
-    description.map_or("expected fields in {}, found a list", |one| one.list)
+    let description = DESCRIPTIONS
+        .iter()
+        .find(|description| description.request == request);
+    description.map_or("expected fields in {}, found a list", |description| {
+        description.list
+    })
 }
 
 /// Returns the single description in a response. Several would be ambiguous, and give `None`.
@@ -105,5 +112,7 @@ fn unwrapped<'a>(name: &str, value: &'a Value) -> Option<(String, &'a [(String, 
 }
 
 fn contains(names: &[&str], name: &str) -> bool {
-    names.iter().any(|one| one.eq_ignore_ascii_case(name))
+    names
+        .iter()
+        .any(|candidate| candidate.eq_ignore_ascii_case(name))
 }

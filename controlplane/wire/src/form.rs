@@ -24,7 +24,7 @@ struct Node {
 /// Fails if a parameter is malformed or a limit is exceeded.
 pub(crate) fn parse(text: &str) -> Result<Vec<(String, Value)>, String> {
     let (mut root, mut parts) = (Node::default(), 0);
-    for parameter in text.split('&').filter(|one| !one.is_empty()) {
+    for parameter in text.split('&').filter(|parameter| !parameter.is_empty()) {
         let (name, value) = parameter.split_once('=').unwrap_or((parameter, ""));
         let unfit = || format!("the parameter {name} is not correctly form-encoded");
         let (name, value) = (

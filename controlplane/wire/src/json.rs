@@ -170,8 +170,10 @@ impl Parser<'_> {
     /// Parses a number, `true`, `false` or `null`. Also accepts the capitalized forms from YAML and Python.
     fn word(&mut self) -> Result<Value, String> {
         let rest = &self.text[self.at..];
-        let belongs = |one: char| one.is_alphanumeric() || "+-._".contains(one);
-        let written = &rest[..rest.find(|one| !belongs(one)).unwrap_or(rest.len())];
+        let belongs = |character: char| character.is_alphanumeric() || "+-._".contains(character);
+        let written = &rest[..rest
+            .find(|character| !belongs(character))
+            .unwrap_or(rest.len())];
         let value = match written {
             "null" | "Null" | "NULL" => Value::Null,
             "true" | "True" | "TRUE" => Value::Bool(true),
@@ -220,7 +222,11 @@ impl Parser<'_> {
     fn malformed(&self, what: &str) -> String {
         let before = &self.text[..self.at];
         let line = 1 + before.matches('\n').count();
-        let column = 1 + before.chars().rev().take_while(|one| *one != '\n').count();
+        let column = 1 + before
+            .chars()
+            .rev()
+            .take_while(|character| *character != '\n')
+            .count();
         format!("line {line}, column {column}: {what}")
     }
 }

@@ -236,7 +236,7 @@ pub fn read(request: &Parts, body: &[u8]) -> Result<Call, Fault> {
             let target = request.headers.get("x-amz-target");
             let target = target.and_then(|target| target.to_str().ok());
             let (mark, operation) = target
-                .and_then(|one| one.split_once('.'))
+                .and_then(|target| target.split_once('.'))
                 .unwrap_or_default();
             let text = text()?;
             let input = if text.trim().is_empty() {

@@ -345,7 +345,7 @@ impl<'a> Reader<'a> {
         }
         let mut around = self.around.iter().rev();
         let owner =
-            around.find(|(_, fields)| fields.iter().any(|one| one.eq_ignore_ascii_case(name)));
+            around.find(|(_, fields)| fields.iter().any(|field| field.eq_ignore_ascii_case(name)));
         match owner {
             None => UNKNOWN.to_owned(),
             Some((path, _)) if path.is_empty() => {
@@ -376,7 +376,7 @@ fn clears(message: &str, member: &str, value: &Value) -> bool {
 /// Returns whether a value is empty. In a verbatim map such as labels, only null values count as empty.
 fn says_nothing(value: &Value, verbatim: bool) -> bool {
     match value {
-        Value::Members(labels) if verbatim => labels.iter().all(|(_, one)| *one == Value::Null),
+        Value::Members(labels) if verbatim => labels.iter().all(|(_, value)| *value == Value::Null),
         other => other.is_empty(),
     }
 }

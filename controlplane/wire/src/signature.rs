@@ -195,7 +195,7 @@ fn canonical_request(
 ) -> Result<String, SignatureError> {
     let names: Vec<&str> = signed_headers.split(';').collect();
     // Reject duplicates, which could expand a small request into a huge canonical one.
-    if !names.is_sorted_by(|one, next| one < next) {
+    if !names.is_sorted_by(|name, next| name < next) {
         return Err(SignatureError::Incomplete("the order of SignedHeaders"));
     }
     // This header selects the operation, so it must be signed.
@@ -258,8 +258,9 @@ fn canonical_path(path: &str) -> String {
 }
 
 fn canonical_query(query: &str) -> String {
-    let parameters = query.split('&').filter(|one| !one.is_empty());
-    let parameters = parameters.map(|one| one.split_once('=').unwrap_or((one, "")));
+    let parameters = query.split('&').filter(|parameter| !parameter.is_empty());
+    let parameters =
+        parameters.map(|parameter| parameter.split_once('=').unwrap_or((parameter, "")));
     let again = |text: &str| decoded(text, false).map(|text| encoded(text.as_bytes()));
     let mut parameters: Vec<(String, String)> = parameters
         .filter(|(name, _)| *name != "X-Amz-Signature")
@@ -278,7 +279,9 @@ fn canonical_query(query: &str) -> String {
 }
 
 fn parameter<'a>(query: &'a str, name: &str) -> Option<&'a str> {
-    let mut parameters = query.split('&').filter_map(|one| one.split_once('='));
+    let mut parameters = query
+        .split('&')
+        .filter_map(|parameter| parameter.split_once('='));
     parameters.find_map(|(other, value)| (other == name).then_some(value))
 }
 

@@ -233,7 +233,7 @@ mod tests {
             })
             .collect();
         let places: Vec<usize> = parts.iter().map(|part| part.as_ptr().addr()).collect();
-        assert!(places.is_sorted_by(|one, next| one + 1 == *next));
+        assert!(places.is_sorted_by(|address, next| address + 1 == *next));
     }
 
     #[test]

@@ -49,7 +49,10 @@ impl Change {
 
 /// Returns one of these messages, mostly with a few changes.
 pub(crate) fn mutated<M: AsRef<[u8]>>(messages: &[M]) -> impl Strategy<Value = Vec<u8>> + use<M> {
-    let messages: Vec<_> = messages.iter().map(|one| one.as_ref().to_vec()).collect();
+    let messages: Vec<_> = messages
+        .iter()
+        .map(|message| message.as_ref().to_vec())
+        .collect();
     (select(messages), vec(change(), 0..5)).prop_map(|(mut bytes, changes)| {
         for change in changes {
             change.apply(&mut bytes);

@@ -55,7 +55,7 @@ pub(super) fn host_addresses() -> Vec<String> {
     let interfaces = nix::ifaddrs::getifaddrs()
         .inspect_err(|error| warn!(%error, "cannot read the addresses of this host"));
     let interfaces = interfaces.into_iter().flatten();
-    let all = interfaces.filter_map(|one| Some(one.address?.as_sockaddr_in()?.ip()));
+    let all = interfaces.filter_map(|interface| Some(interface.address?.as_sockaddr_in()?.ip()));
     let sorted: BTreeSet<_> = all.filter(|address| !address.is_loopback()).collect();
     let first = sorted.iter().take(MAX_HOST_ADDRESSES);
     first.map(ToString::to_string).collect()

@@ -210,8 +210,8 @@ mod tests {
             let request = Request::builder()
                 .version(Version::HTTP_2)
                 .uri("https://a.net/");
-            let add = |request: http::request::Builder, one: &&str| {
-                request.header("content-length", *one)
+            let add = |request: http::request::Builder, length: &&str| {
+                request.header("content-length", *length)
             };
             let request = all.iter().fold(request, add);
             check(&request.body(()).unwrap().into_parts().0)

@@ -122,7 +122,7 @@ async fn send_http1(
             pool_timeout.min(MAX_IDLE_WITHOUT_RETRY)
         };
         let reused = target.pool().take(client.worker, now, age);
-        reused.filter(|one| outgoing.is_replayable() || one.transport_ref().is_open())
+        reused.filter(|connection| outgoing.is_replayable() || connection.transport_ref().is_open())
     };
     let mut connection = match reused {
         Some(connection) => connection,

@@ -27,9 +27,15 @@ pub(super) fn own_group(
     forward: &Forward<Arc<TargetGroup>>,
     draw: u32,
 ) -> Option<&Arc<TargetGroup>> {
-    let own = forward.groups.iter().filter(|one| !one.group.remote);
+    let own = forward
+        .groups
+        .iter()
+        .filter(|weighted| !weighted.group.remote);
     // Rotate the number, because its current value just selected a remote group.
-    drawn(draw.rotate_left(8), own.map(|one| (&one.group, one.weight)))
+    drawn(
+        draw.rotate_left(8),
+        own.map(|weighted| (&weighted.group, weighted.weight)),
+    )
 }
 
 /// Returns the failover group to use instead of `group`, if any. A paused group queues its requests instead.
@@ -42,7 +48,8 @@ pub(super) fn failover<'a>(
     let arn = group.failover.as_ref()?;
     let serves = |group: &TargetGroup| {
         let mut targets = group.targets.iter();
-        targets.any(|one| one.is_healthy() && !one.is_draining() && !tried.excludes(one))
+        targets
+            .any(|target| target.is_healthy() && !target.is_draining() && !tried.excludes(target))
     };
     if serves(group) || group.waiting.paused_until > Some(now) {
         return None;

@@ -246,7 +246,8 @@ impl<'a> Search<'a> {
                         counts.of(client.worker).failed.add(1);
                     }
                     let full = [Standing::Full, Standing::Crowded];
-                    let is_full = (0..seen.count()).any(|one| full.contains(&seen.standing(one)));
+                    let is_full =
+                        (0..seen.count()).any(|index| full.contains(&seen.standing(index)));
                     let refusal = if is_full {
                         Refusal::Overload
                     } else {

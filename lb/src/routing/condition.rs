@@ -51,9 +51,9 @@ impl Condition {
             Self::Method(methods) => methods.iter().any(|method| method == asked.method),
             Self::Query(wanted) => {
                 let query = asked.query.unwrap_or_default();
-                let given = query.split('&').filter(|one| !one.is_empty());
+                let given = query.split('&').filter(|parameter| !parameter.is_empty());
                 given.map(split).any(|parameter| {
-                    let fits = |one: &QueryParameter| one.fits(parameter);
+                    let fits = |expected: &QueryParameter| expected.fits(parameter);
                     wanted.iter().any(fits)
                 })
             }

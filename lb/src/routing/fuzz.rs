@@ -96,14 +96,20 @@ impl Wanted {
             Self::Method(methods) => methods.contains(&request.method),
             Self::Query(parameters) => {
                 let query = request.query.clone().unwrap_or_default();
-                query.split('&').filter(|one| !one.is_empty()).any(|one| {
-                    let key: String = one.chars().take_while(|one| *one != '=').collect();
-                    let value: String = one.chars().skip(key.len() + 1).collect();
-                    parameters.iter().any(|(own, wanted)| {
-                        let is_key = own.as_ref().is_none_or(|own| folded(own, &key));
-                        is_key && folded(wanted, &value)
+                query
+                    .split('&')
+                    .filter(|parameter| !parameter.is_empty())
+                    .any(|parameter| {
+                        let key: String = parameter
+                            .chars()
+                            .take_while(|character| *character != '=')
+                            .collect();
+                        let value: String = parameter.chars().skip(key.len() + 1).collect();
+                        parameters.iter().any(|(own, wanted)| {
+                            let is_key = own.as_ref().is_none_or(|own| folded(own, &key));
+                            is_key && folded(wanted, &value)
+                        })
                     })
-                })
             }
             Self::Source(ranges) => {
                 let own = bits(request.source);
@@ -282,7 +288,7 @@ proptest! {
         request in request(),
     ) {
         let built: Vec<_> = rules.iter().enumerate().map(|(number, wanted)| rule(wanted, number)).collect();
-        let expected = rules.iter().position(|wanted| wanted.iter().all(|one| one.holds(&request)));
+        let expected = rules.iter().position(|wanted| wanted.iter().all(|condition| condition.holds(&request)));
         let headers = request.headers();
         let taken = route(&built, &request.asked(&headers));
         let number = |rule: Option<&Rule<usize>>| rule.map(|rule| match &rule.action {
@@ -354,7 +360,7 @@ proptest! {
                 prop_assert_eq!(location.as_bytes(), expected.as_bytes());
             }
             // Only a control character prevents a redirect.
-            None => prop_assert!(expected.chars().any(|one| one.is_ascii_control() && one != '\t')),
+            None => prop_assert!(expected.chars().any(|character| character.is_ascii_control() && character != '\t')),
         }
     }
 }

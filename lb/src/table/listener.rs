@@ -177,7 +177,7 @@ fn tcp(
         Action::Redirect(_) | Action::Fixed(_) => None,
     });
     // A raw relayed connection cannot be wrapped in TLS toward the target.
-    let mut names = forwards.flatten().map(|one| one.group.as_str());
+    let mut names = forwards.flatten().map(|weighted| weighted.group.as_str());
     let tls = names.find(|name| groups.get(name) == Some(&Transport::Tls));
     if let Some(group) = tls {
         let (listener, group) = (listener(), group.to_owned());

@@ -135,9 +135,9 @@ fn read_conditions(listener: &str, rule: &lb::Rule) -> Result<Vec<Condition>, Ta
         conditions.push(Condition::Header(name, folding(&header.patterns)));
     }
     for query in &rule.query_strings {
-        let parameters = query.parameters.iter().map(|one| QueryParameter {
-            key: one.key.as_deref().map(Pattern::folding),
-            value: Pattern::folding(&one.value),
+        let parameters = query.parameters.iter().map(|parameter| QueryParameter {
+            key: parameter.key.as_deref().map(Pattern::folding),
+            value: Pattern::folding(&parameter.value),
         });
         conditions.push(Condition::Query(parameters.collect()));
     }

@@ -35,7 +35,8 @@ impl Claims {
     /// Returns whether one connection can reach both listeners.
     pub(super) fn shares_address(&self, other: &Self) -> bool {
         let mut addresses = self.addresses.iter();
-        self.addresses == other.addresses || addresses.any(|one| other.addresses.contains(one))
+        self.addresses == other.addresses
+            || addresses.any(|address| other.addresses.contains(address))
     }
 }
 
@@ -56,8 +57,8 @@ impl SharedPort {
             return None;
         }
         let each = || claims.iter().enumerate();
-        let hosts = each().map(|(position, one)| (&one.host_names, position));
-        let certificates = each().map(|(position, one)| (&one.certificate_names, position));
+        let hosts = each().map(|(position, claim)| (&claim.host_names, position));
+        let certificates = each().map(|(position, claim)| (&claim.certificate_names, position));
         let (mut exact, mut patterns) = (HashMap::<_, Vec<_>>::new(), Vec::new());
         for (names, position) in hosts.chain(certificates) {
             for name in names {
@@ -72,7 +73,7 @@ impl SharedPort {
         patterns.sort_by_key(|(pattern, _)| Reverse(pattern.len()));
         let patterns = patterns.into_iter();
         Some(Self {
-            addresses: claims.iter().map(|one| one.addresses.clone()).collect(),
+            addresses: claims.iter().map(|claim| claim.addresses.clone()).collect(),
             exact,
             patterns: patterns
                 .map(|(pattern, position)| (Pattern::folding(pattern), position))
@@ -86,7 +87,12 @@ impl SharedPort {
 
     /// Returns the listeners that a connection to `local` can reach. The first one gets the names that none of them claims.
     pub(crate) fn reachable(&self, local: Option<IpAddr>) -> impl Iterator<Item = usize> + Clone {
-        let is_taken = |address: &IpAddr| self.addresses.iter().flatten().any(|one| one == address);
+        let is_taken = |address: &IpAddr| {
+            self.addresses
+                .iter()
+                .flatten()
+                .any(|candidate| candidate == address)
+        };
         let taken = local.filter(is_taken);
         (0..self.addresses.len()).filter(move |position| {
             let own = &self.addresses[*position];
@@ -106,7 +112,7 @@ impl SharedPort {
         let exact = exact.into_iter().flatten().copied();
         let mut claimants = exact.chain(matching.map(|(_, position)| *position));
         let reachable = self.reachable(local);
-        claimants.find(|position| reachable.clone().any(|one| one == *position))
+        claimants.find(|position| reachable.clone().any(|candidate| candidate == *position))
     }
 }
 
@@ -119,7 +125,10 @@ mod tests {
         Claims {
             host_names: texts(hosts),
             certificate_names: texts(certificates),
-            addresses: addresses.iter().map(|one| one.parse().unwrap()).collect(),
+            addresses: addresses
+                .iter()
+                .map(|address| address.parse().unwrap())
+                .collect(),
         }
     }
 

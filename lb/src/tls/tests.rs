@@ -43,15 +43,19 @@ fn a_certificate_that_cannot_be_shown_is_refused_for_what_is_wrong() {
         change(&mut certificate);
         Certificate::read(&certificate, &ring::default_provider()).unwrap_err()
     };
-    let foreign = |one: &mut lb::Certificate| one.private_key = certificate("b", &[]).private_key;
+    let foreign =
+        |changed: &mut lb::Certificate| changed.private_key = certificate("b", &[]).private_key;
     assert_eq!(refused(foreign), CertificateError::Mismatch);
-    assert_eq!(refused(|one| one.chain.clear()), CertificateError::Chain);
     assert_eq!(
-        refused(|one| one.chain = one.private_key.clone()),
+        refused(|certificate| certificate.chain.clear()),
         CertificateError::Chain
     );
     assert_eq!(
-        refused(|one| one.private_key.clear()),
+        refused(|certificate| certificate.chain = certificate.private_key.clone()),
+        CertificateError::Chain
+    );
+    assert_eq!(
+        refused(|certificate| certificate.private_key.clear()),
         CertificateError::Key
     );
 }

@@ -78,8 +78,11 @@ impl Http2Pool {
     /// Reserves a stream slot on an open connection with spare capacity.
     pub(crate) fn take(&self, worker: usize) -> Option<Http2Connection> {
         self.0.with(worker, |connections| {
-            let mut open = connections.iter().filter(|one| !one.requests.is_closed());
-            let with_room = open.find(|one| one.usage.streams.load(Relaxed) < MAX_STREAMS);
+            let mut open = connections
+                .iter()
+                .filter(|connection| !connection.requests.is_closed());
+            let with_room =
+                open.find(|connection| connection.usage.streams.load(Relaxed) < MAX_STREAMS);
             with_room.map(Connection::enter)
         })
     }
@@ -97,7 +100,9 @@ impl Http2Pool {
     /// Drops connections that are closed, or have been unused for long.
     pub(crate) fn trim(&self, worker: usize) {
         self.0.with(worker, |connections| {
-            connections.retain(|one| !one.requests.is_closed() && !one.usage.is_old());
+            connections.retain(|connection| {
+                !connection.requests.is_closed() && !connection.usage.is_old()
+            });
         });
     }
 

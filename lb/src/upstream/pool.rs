@@ -67,8 +67,9 @@ impl Pool {
         now: Instant,
         age: Duration,
     ) -> Option<Box<Http1Connection>> {
-        let is_fresh = |one: &mut Box<Http1Connection>| {
-            one.unused_since()
+        let is_fresh = |connection: &mut Box<Http1Connection>| {
+            connection
+                .unused_since()
                 .is_some_and(|since| now.saturating_duration_since(since) < age)
         };
         self.0.with(worker, |kept| {
@@ -97,9 +98,9 @@ impl Pool {
     /// Closes the connections of a worker that are older than `age` or that the target has closed.
     pub(crate) fn trim(&self, worker: usize, age: Duration) {
         self.0.with(worker, |kept| {
-            kept.retain_mut(|one| {
-                one.transport().is_quiet()
-                    && one
+            kept.retain_mut(|connection| {
+                connection.transport().is_quiet()
+                    && connection
                         .unused_since()
                         .is_some_and(|since| since.elapsed() < age)
             });

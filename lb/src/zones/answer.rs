@@ -78,8 +78,8 @@ impl Zones {
         let entries = zone.find(name);
         let chosen = choose(entries.unwrap_or_default(), kind, client);
         // The records of one answer have one TTL (RFC 2181 5.2).
-        if let Some(ttl) = chosen.iter().map(|one| one.ttl).min() {
-            let record = |one: &Entry| Record::from_rdata(name.clone(), ttl, one.data.clone());
+        if let Some(ttl) = chosen.iter().map(|entry| entry.ttl).min() {
+            let record = |entry: &Entry| Record::from_rdata(name.clone(), ttl, entry.data.clone());
             response.add_answers(chosen.into_iter().map(record));
         } else {
             response.add_authority(zone.soa.clone());
@@ -117,7 +117,7 @@ impl Zone {
         let ancestors =
             (self.soa.name.iter().len()..name.iter().len()).map(|labels| name.trim_to(labels));
         let closest = ancestors
-            .take_while(|one| self.names.contains_key(one))
+            .take_while(|ancestor| self.names.contains_key(ancestor))
             .last()?;
         Some(self.names.get(&closest.prepend_label("*").ok()?)?)
     }
@@ -125,21 +125,23 @@ impl Zone {
 
 fn choose(entries: &[Entry], asked: RecordType, client: IpAddr) -> Vec<&Entry> {
     // An alias answers for every type, and ANY gets one type (RFC 8482).
-    let first = entries.first().map(|one| one.data.record_type());
+    let first = entries.first().map(|entry| entry.data.record_type());
     let kind = first
         .filter(|first| *first == RecordType::CNAME || asked == RecordType::ANY)
         .unwrap_or(asked);
-    let of_kind = entries.iter().filter(|one| one.data.record_type() == kind);
+    let of_kind = entries
+        .iter()
+        .filter(|entry| entry.data.record_type() == kind);
     if !kind.is_ip_addr() {
         return of_kind.collect();
     }
-    let ranked: Vec<_> = of_kind.map(|one| (rank(one, client), one)).collect();
+    let ranked: Vec<_> = of_kind.map(|entry| (rank(entry, client), entry)).collect();
     let least = ranked.iter().map(|(rank, _)| rank).min();
     let best = ranked.iter().filter(|(rank, _)| Some(rank) == least);
-    let mut best: Vec<&Entry> = best.map(|(_, one)| *one).collect();
-    if best.iter().any(|one| one.weight != best[0].weight) {
+    let mut best: Vec<&Entry> = best.map(|(_, entry)| *entry).collect();
+    if best.iter().any(|entry| entry.weight != best[0].weight) {
         // Resolvers reorder records, so weights work only if a single address is returned.
-        let weighted = best.iter().map(|one| (*one, one.weight));
+        let weighted = best.iter().map(|entry| (*entry, entry.weight));
         return Vec::from_iter(drawn(rand::random(), weighted));
     }
     best.shuffle(&mut rand::rng());

@@ -36,7 +36,10 @@ fn ask(zones: &Zones, asked: &str, kind: RecordType, over: DnsTransport) -> Mess
 
 fn addresses(zones: &Zones) -> Vec<String> {
     let answers = ask(zones, "www.shop.test", RecordType::A, DnsTransport::Udp).answers;
-    answers.iter().map(|one| one.data.to_string()).collect()
+    answers
+        .iter()
+        .map(|record| record.data.to_string())
+        .collect()
 }
 
 #[test]
@@ -100,7 +103,8 @@ fn what_is_missing_is_told_from_what_is_not_ours() {
 
 #[test]
 fn a_long_answer_needs_tcp() {
-    let zones = zones(&["a", "b", "c"].map(|one| json!({"type": "TXT", "value": one.repeat(255)})));
+    let zones =
+        zones(&["a", "b", "c"].map(|letter| json!({"type": "TXT", "value": letter.repeat(255)})));
     let over = |over| ask(&zones, "www.shop.test", RecordType::TXT, over);
     assert!(over(DnsTransport::Udp).metadata.truncation);
     assert_eq!(over(DnsTransport::Tcp).answers.len(), 3);

@@ -15,7 +15,7 @@ fn of(deployment: &str, backend: std::net::SocketAddr) -> Target {
 fn counted(report: &NodeReport, deployment: &str) -> [u64; 4] {
     let mut all = report.deployments.iter();
     let one = all
-        .find(|one| one.arn == "web" && one.name == deployment)
+        .find(|traffic| traffic.arn == "web" && traffic.name == deployment)
         .unwrap();
     [
         one.by_target[1],

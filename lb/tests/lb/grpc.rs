@@ -46,7 +46,7 @@ impl server::ServerStreamingService<CodeRange> for Sums {
 
     fn call(&mut self, request: Request<CodeRange>) -> Self::Future {
         Box::pin(async move {
-            let numbers = (1..=request.into_inner().from).map(|one| Ok(number(one)));
+            let numbers = (1..=request.into_inner().from).map(|value| Ok(number(value)));
             let answers: Answers = Box::pin(futures_util::stream::iter(numbers));
             Ok(Response::new(answers))
         })
@@ -77,7 +77,7 @@ impl server::StreamingService<CodeRange> for Sums {
     fn call(&mut self, request: Request<Streaming<CodeRange>>) -> Self::Future {
         Box::pin(async move {
             let numbers = request.into_inner();
-            let answers: Answers = Box::pin(numbers.map(|one| Ok(number(one?.from * 2))));
+            let answers: Answers = Box::pin(numbers.map(|range| Ok(number(range?.from * 2))));
             Ok(Response::new(answers))
         })
     }
@@ -141,7 +141,12 @@ async fn many_messages_for_one() {
     let request = Request::new(number(1000));
     let call = client.server_streaming(request, path("/sums/Down"), Codec::default());
     let answers = within(call).await.unwrap().into_inner();
-    let numbers = within(answers.map(|one| one.unwrap().from).collect::<Vec<_>>()).await;
+    let numbers = within(
+        answers
+            .map(|answer| answer.unwrap().from)
+            .collect::<Vec<_>>(),
+    )
+    .await;
     assert!(numbers.into_iter().eq(1..=1000));
 }
 

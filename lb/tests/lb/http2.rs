@@ -298,7 +298,10 @@ async fn a_request_that_its_client_takes_back_frees_the_target() {
     hung_up.abort();
     lb.retarget(&[draining(&leaving, LONG)]).await;
     let report = lb.until(|report| report.targets[0].drained).await;
-    let counts = report.counts.iter().map(|one| one.failed + one.cut);
+    let counts = report
+        .counts
+        .iter()
+        .map(|counts| counts.failed + counts.cut);
     assert_eq!(counts.sum::<u64>(), 0);
 }
 

@@ -83,7 +83,7 @@ async fn each_request_gets_the_rules_access_list_and_counters_of_its_host() {
         let counts = report
             .listeners
             .iter()
-            .map(|one| one.by_load_balancer.iter().sum::<u64>());
+            .map(|listener| listener.by_load_balancer.iter().sum::<u64>());
         counts.eq([1, 2, 2])
     })
     .await;

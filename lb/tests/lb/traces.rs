@@ -13,8 +13,11 @@ async fn traced(sample_percent: f64, collector: Option<&Backend>) -> (Lb, Backen
         text([header("traceparent"), header("x-amzn-trace-id")].join(" "))
     })
     .await;
-    let otlp_endpoint =
-        collector.map(|one| format!("http://{}/v1/traces", one.address).parse().unwrap());
+    let otlp_endpoint = collector.map(|collector| {
+        format!("http://{}/v1/traces", collector.address)
+            .parse()
+            .unwrap()
+    });
     let traces = Some(Traces {
         sample_percent,
         otlp_endpoint,

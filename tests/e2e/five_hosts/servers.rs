@@ -256,7 +256,7 @@ async fn a_server_whose_disk_is_full_steps_aside_and_comes_back() -> anyhow::Res
             let members = client.members().await?;
             Ok(members
                 .iter()
-                .all(|one| one.trouble.is_none())
+                .all(|member| member.trouble.is_none())
                 .then_some(()))
         })
         .await?;

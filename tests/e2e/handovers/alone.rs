@@ -97,7 +97,7 @@ impl Alone {
     pub(crate) fn successor(&mut self) -> anyhow::Result<Pid> {
         let old = i32::try_from(self.balancer.pid()?)?;
         let found = processes(&self.line())?;
-        let others: Vec<_> = found.iter().filter(|one| one.pid != old).collect();
+        let others: Vec<_> = found.iter().filter(|process| process.pid != old).collect();
         let [successor] = others.as_slice() else {
             bail!("no successor of {old}, or several: {found:?}");
         };

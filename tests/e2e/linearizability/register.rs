@@ -120,7 +120,7 @@ impl Calls {
             Outcome::Nothing | Outcome::Unknown => None,
         });
         let first = done.next();
-        first.is_some() && done.any(|one| Some(one) != first)
+        first.is_some() && done.any(|other| Some(other) != first)
     }
 
     /// Whether some sequential order explains the history.

@@ -84,7 +84,7 @@ async fn certificates_and_the_authority_renew_themselves_under_load() -> anyhow:
     // Force every role to reconnect, now that none of the original certificates is in use.
     let leader = json(&hosts[0], "status")?["members"]
         .as_array()
-        .and_then(|all| all.iter().position(|one| one["leader"] == true));
+        .and_then(|all| all.iter().position(|member| member["leader"] == true));
     let server = hosts.host(leader.expect("one leads")).role(Role::Server)?;
     server.kill()?;
     server.start_again()?;

@@ -146,7 +146,7 @@ async fn an_alarm_rolls_a_managed_daemon_back_before_it_reaches_the_second_host(
     let stopped = client.tasks("guard", "STOPPED").await?;
     let hosts: Vec<_> = stopped
         .iter()
-        .map(|one| &one.container_instance_arn)
+        .map(|task| &task.container_instance_arn)
         .collect();
     assert!(matches!(hosts[..], [old, new] if old == new), "{hosts:?}");
     assert!(!story.ctl("service events guard")?.contains("is draining"));

@@ -73,12 +73,12 @@ impl Shop {
         let has_vxlan = network
             .settings
             .as_ref()
-            .is_some_and(|one| one.mode() != "wireguard");
+            .is_some_and(|settings| settings.mode() != "wireguard");
         let (mut routes, mut neighbours, mut forwarding) = (Vec::new(), Vec::new(), Vec::new());
         for peer in network
             .hosts
             .iter()
-            .filter(|one| one.container_instance_id() != id)
+            .filter(|host| host.container_instance_id() != id)
         {
             routes.extend([
                 peer.subnet().to_owned(),
@@ -92,7 +92,7 @@ impl Shop {
             let link = peer
                 .links
                 .iter()
-                .find(|one| one.container_instance_id() == id)
+                .find(|link| link.container_instance_id() == id)
                 .context("a link")?;
             let interface = match link.state() {
                 "routes" => "eth0",
@@ -131,7 +131,7 @@ fn same(
     expected: impl IntoIterator<Item = impl ToString>,
 ) -> anyhow::Result<()> {
     let found: BTreeSet<String> = lines.lines().map(str::to_owned).collect();
-    let expected: BTreeSet<String> = expected.into_iter().map(|one| one.to_string()).collect();
+    let expected: BTreeSet<String> = expected.into_iter().map(|item| item.to_string()).collect();
     ensure!(
         found == expected,
         "{what}: {found:?} instead of {expected:?}"

@@ -137,7 +137,7 @@ impl Shop {
         self.network()?
             .hosts
             .into_iter()
-            .find(|one| one.container_instance_id() == id)
+            .find(|member| member.container_instance_id() == id)
             .context("the host has no subnet")
     }
 

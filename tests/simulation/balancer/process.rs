@@ -95,7 +95,7 @@ impl Process {
             incarnation,
             random,
             table: None,
-            saved: saved.as_ref().map_or(0, |one| one.revision),
+            saved: saved.as_ref().map_or(0, |table| table.revision),
             targets: BTreeMap::new(),
             requests: BTreeMap::new(),
             counts: BTreeMap::new(),
@@ -126,7 +126,7 @@ impl Process {
                 biased;
                 Some(table) = tables.recv() => self.receive(table),
                 () = sleep_until(next) => {
-                    while let Some(first) = self.due.first_entry().filter(|one| one.key().0 <= Instant::now()) {
+                    while let Some(first) = self.due.first_entry().filter(|entry| entry.key().0 <= Instant::now()) {
                         let what = first.remove();
                         self.happen(what);
                     }
@@ -159,7 +159,7 @@ impl Process {
     }
 
     fn receive(&mut self, table: Table) {
-        let known = self.table.as_ref().map_or(0, |one| one.revision);
+        let known = self.table.as_ref().map_or(0, |current| current.revision);
         if self.table.is_some() && table.revision <= known {
             return;
         }
@@ -170,10 +170,11 @@ impl Process {
         let mut before = std::mem::take(&mut self.targets);
         for group in &table.target_groups {
             let arn = &group.target_group_arn;
-            let known = |one: &Table| {
-                one.target_groups
+            let known = |table: &Table| {
+                table
+                    .target_groups
                     .iter()
-                    .any(|one| one.target_group_arn == *arn)
+                    .any(|candidate| candidate.target_group_arn == *arn)
             };
             if !self.table.as_ref().is_some_and(known) {
                 self.plan(Duration::from_millis(10), ScheduledEvent::Ask(arn.clone()));
@@ -279,7 +280,7 @@ impl Process {
             .world
             .hosts
             .iter()
-            .find(|one| one.machine().address == address)
+            .find(|host| host.machine().address == address)
         else {
             return ConnectResult::Silence;
         };
@@ -293,7 +294,7 @@ impl Process {
         }
         let machine = host.machine();
         let container = machine.containers.get(task);
-        match container.filter(|one| u32::from(one.host_port) == port) {
+        match container.filter(|container| u32::from(container.host_port) == port) {
             Some(container) => ConnectResult::Container(container.image),
             None => ConnectResult::Nobody,
         }
@@ -302,7 +303,7 @@ impl Process {
     fn requests_at(&self, key: &Key) -> usize {
         self.requests
             .values()
-            .filter(|one| one.target == *key)
+            .filter(|request| request.target == *key)
             .count()
     }
 
@@ -333,7 +334,7 @@ impl Process {
         });
         self.reports.send_replace(NodeReport {
             node_id: node_id(self.number),
-            table_revision: self.table.as_ref().map_or(0, |one| one.revision),
+            table_revision: self.table.as_ref().map_or(0, |table| table.revision),
             targets: targets.collect(),
             counts: self.counts.values().cloned().collect(),
             incarnation: self.incarnation.clone(),

@@ -220,8 +220,9 @@ impl Machine {
         for task in &tasks {
             self.step_task(world, task, now);
         }
-        self.records
-            .retain(|_, one| one.wanted != DesiredPhase::Gone || one.phase != Phase::Stopped);
+        self.records.retain(|_, record| {
+            record.wanted != DesiredPhase::Gone || record.phase != Phase::Stopped
+        });
         let pending = self
             .records
             .values()
@@ -307,7 +308,12 @@ impl Machine {
             .first()
             .and_then(|mapping| mapping.host_port);
         let fixed = u16::try_from(fixed.unwrap_or(0)).unwrap_or(0);
-        if fixed != 0 && self.containers.values().any(|one| one.host_port == fixed) {
+        if fixed != 0
+            && self
+                .containers
+                .values()
+                .any(|container| container.host_port == fixed)
+        {
             record.phase = Phase::Pending {
                 due: now + RETRY_INTERVAL,
             };
@@ -338,7 +344,8 @@ impl Machine {
 
     /// Removes the containers that are due to exit. Returns their tasks and the time of the next exit.
     pub(crate) fn end_containers(&mut self, now: Instant) -> (Vec<String>, Option<Instant>) {
-        let due = |_: &String, one: &mut Container| one.exit_at.is_some_and(|at| at <= now);
+        let due =
+            |_: &String, container: &mut Container| container.exit_at.is_some_and(|at| at <= now);
         let ended = self
             .containers
             .extract_if(.., due)
@@ -346,7 +353,10 @@ impl Machine {
             .collect();
         (
             ended,
-            self.containers.values().filter_map(|one| one.exit_at).min(),
+            self.containers
+                .values()
+                .filter_map(|container| container.exit_at)
+                .min(),
         )
     }
 
@@ -375,7 +385,7 @@ impl Record {
         let cause = self.cause.filter(|_| self.phase == Phase::Stopped);
         let (stop_code, stopped_reason) = cause.unwrap_or_default();
         let container = self.definition.containers.first();
-        let checked = container.is_some_and(|one| one.health_check.is_some());
+        let checked = container.is_some_and(|container| container.health_check.is_some());
         let health = match self.phase {
             Phase::Running { since } if checked && since.elapsed() >= Duration::from_secs(1) => {
                 "HEALTHY"
@@ -383,7 +393,7 @@ impl Record {
             _ => "UNKNOWN",
         };
         let mappings = container
-            .map(|one| one.port_mappings.as_slice())
+            .map(|container| container.port_mappings.as_slice())
             .unwrap_or_default();
         let binding = |port: Option<i32>| PortBinding {
             container_port: u32::try_from(port.unwrap_or(0)).unwrap_or(0),
@@ -396,11 +406,13 @@ impl Record {
             last_status: status.to_owned(),
             containers: vec![ObservedContainer {
                 name: container
-                    .and_then(|one| one.name.clone())
+                    .and_then(|container| container.name.clone())
                     .unwrap_or_default(),
                 last_status: container_status.to_owned(),
                 health_status: health.to_owned(),
-                port_bindings: bindings.map(|one| binding(one.container_port)).collect(),
+                port_bindings: bindings
+                    .map(|mapping| binding(mapping.container_port))
+                    .collect(),
                 ..ObservedContainer::default()
             }],
             stop_code: stop_code.to_owned(),

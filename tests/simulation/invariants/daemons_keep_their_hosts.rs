@@ -15,7 +15,7 @@ pub(crate) fn check(world: &World, before: &ClusterState, after: &ClusterState) 
     for daemon in after
         .services
         .values()
-        .filter(|one| one.spec.settings.is_daemon())
+        .filter(|service| service.spec.settings.is_daemon())
     {
         let id = &daemon.id;
         let mut seen = BTreeSet::new();
@@ -30,7 +30,7 @@ pub(crate) fn check(world: &World, before: &ClusterState, after: &ClusterState) 
             .spec
             .settings
             .managed_daemon()
-            .is_some_and(|one| one.critical);
+            .is_some_and(|daemon| daemon.critical);
         for task in before
             .live_tasks_of(id)
             .filter(|task| critical && task.was_healthy)
@@ -58,8 +58,9 @@ pub(crate) fn flapping(state: &ClusterState, service: &Service) -> Option<String
         .map(|task| &task.container_instance)
         .collect();
     let mut hosts = state.container_instances.values();
-    let host =
-        hosts.find(|one| one.status != InstanceStatus::Active || !served.contains(&one.id))?;
+    let host = hosts.find(|instance| {
+        instance.status != InstanceStatus::Active || !served.contains(&instance.id)
+    })?;
     Some(format!(
         "{} is drained, or has no task of {}",
         host.id, service.id

@@ -21,11 +21,11 @@ pub(crate) fn check(world: &World, before: &ClusterState, command: &Command, aft
         && after
             .tasks
             .get(task)
-            .is_some_and(|one| one.draining_until.is_none())
+            .is_some_and(|task| task.draining_until.is_none())
         && before
             .tasks
             .get(task)
-            .is_some_and(|one| one.draining_until.is_some())
+            .is_some_and(|task| task.draining_until.is_some())
     {
         let nodes: BTreeSet<String> = before
             .load_balancer_nodes

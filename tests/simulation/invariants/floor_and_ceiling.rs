@@ -20,7 +20,7 @@ pub(crate) fn check(world: &World, before: &ClusterState, command: &Command, aft
         Command::StartTasks { tasks, .. } => {
             let started = tasks
                 .iter()
-                .filter_map(|one| after.tasks.get(&one.id)?.service_id());
+                .filter_map(|task| after.tasks.get(&task.id)?.service_id());
             // Daemons are counted per host and have their own invariant.
             let started = started.filter(|id| !after.services[id].spec.settings.is_daemon());
             for id in started.collect::<BTreeSet<_>>() {
@@ -32,12 +32,12 @@ pub(crate) fn check(world: &World, before: &ClusterState, command: &Command, aft
         } if reason != STOPPED_BY_USER => {
             let stopped = tasks
                 .iter()
-                .filter_map(|one| before.tasks.get(one)?.service_id());
+                .filter_map(|id| before.tasks.get(id)?.service_id());
             let stopped = stopped.filter(|id| {
                 after
                     .services
                     .get(id)
-                    .is_some_and(|one| !one.spec.settings.is_daemon())
+                    .is_some_and(|service| !service.spec.settings.is_daemon())
             });
             for id in stopped.collect::<BTreeSet<_>>() {
                 floor(world, before, &id, after, *at);

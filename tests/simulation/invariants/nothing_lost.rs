@@ -78,11 +78,11 @@ pub(crate) fn wishes_are_kept(world: &World) {
         let service = state.services.get(id);
         let kept = match wish {
             ExpectedService::Unknown => true,
-            ExpectedService::Is(spec) => {
-                service.is_some_and(|one| one.status == ServiceStatus::Active && one.spec == **spec)
-            }
+            ExpectedService::Is(spec) => service.is_some_and(|service| {
+                service.status == ServiceStatus::Active && service.spec == **spec
+            }),
             ExpectedService::Deleted => {
-                service.is_none_or(|one| one.status != ServiceStatus::Active)
+                service.is_none_or(|service| service.status != ServiceStatus::Active)
             }
         };
         if !kept {

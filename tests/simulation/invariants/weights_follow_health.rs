@@ -13,9 +13,10 @@ use crate::world::World;
 pub(crate) fn check(world: &World, before: &ClusterState, after: &ClusterState) {
     for (id, service) in &after.services {
         let primary = service.primary();
-        let earlier = before.services.get(id).map(|one| one.primary());
-        let has_moved = earlier
-            .is_some_and(|one| (one.id, one.progress.step) != (primary.id, primary.progress.step));
+        let earlier = before.services.get(id).map(|service| service.primary());
+        let has_moved = earlier.is_some_and(|earlier| {
+            (earlier.id, earlier.progress.step) != (primary.id, primary.progress.step)
+        });
         let group = service.spec.target_groups().nth(primary.alternate.into());
         let Some(group) = group.filter(|_| has_moved && primary.progress.side_by_side) else {
             continue;
@@ -41,9 +42,9 @@ fn weight(state: &ClusterState, group: &TargetGroupName) -> u32 {
     let forwards = state
         .listeners
         .values()
-        .flat_map(|one| weights.in_force(one).default.forwards().to_vec());
+        .flat_map(|listener| weights.in_force(listener).default.forwards().to_vec());
     forwards
-        .filter(|one| one.target_group == *group)
-        .map(|one| one.weight)
+        .filter(|forward| forward.target_group == *group)
+        .map(|forward| forward.weight)
         .sum()
 }

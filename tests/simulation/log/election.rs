@@ -118,7 +118,7 @@ fn spread(world: &World, inner: &mut Inner, now: Instant) {
             if let Leadership::Here { term } = member.belief {
                 inner
                     .pending
-                    .retain(|one| one.server != server || one.term != term);
+                    .retain(|proposal| proposal.server != server || proposal.term != term);
             }
             inner.members[server].belief = belief;
         }

@@ -79,8 +79,8 @@ impl Replica {
         let before = inner
             .pending
             .iter()
-            .filter(|one| one.server == leader)
-            .map(|one| one.ready);
+            .filter(|proposal| proposal.server == leader)
+            .map(|proposal| proposal.ready);
         let ready = before
             .max()
             .unwrap_or_else(Instant::now)

@@ -19,7 +19,7 @@ const DEADLINE: Duration = Duration::from_secs(20);
 /// Kills all processes of the named agent: containerd, shims, loggers and containers.
 pub(crate) async fn kill_everything(name: &str) -> anyhow::Result<()> {
     eventually(DEADLINE, "the end of all processes", async || {
-        let mut running: Vec<i32> = processes(name)?.iter().map(|one| one.pid).collect();
+        let mut running: Vec<i32> = processes(name)?.iter().map(|process| process.pid).collect();
         running.extend(contained(name)?);
         for pid in &running {
             // Fails only if the process has just exited.
@@ -48,7 +48,7 @@ pub(crate) fn forget_memory(name: &str) -> anyhow::Result<()> {
         let path = entry?.path();
         if path
             .file_name()
-            .is_some_and(|one| one.to_string_lossy().contains(name))
+            .is_some_and(|file_name| file_name.to_string_lossy().contains(name))
         {
             fs::remove_dir_all(&path)
                 .with_context(|| format!("cannot remove {}", path.display()))?;

@@ -82,7 +82,7 @@ pub(super) fn evictions(space: Space, tasks: &[Usage]) -> Vec<Eviction> {
                 "the task wrote {used} MiB to its own file systems, and its limit is {} GiB. Raise ephemeralStorage, or store the data in a shared volume",
                 limit / GIB
             )
-        } else if offenders.iter().any(|one| one.task == task.task) {
+        } else if offenders.iter().any(|offender| offender.task == task.task) {
             format!(
                 "the task wrote {used} MiB to its own file systems, and its host had only {} MiB of disk space left",
                 space.free / MIB
@@ -121,7 +121,7 @@ mod tests {
     fn evicted(space: Space, tasks: &[Usage]) -> Vec<String> {
         evictions(space, tasks)
             .iter()
-            .map(|one| one.task.to_string())
+            .map(|eviction| eviction.task.to_string())
             .collect()
     }
 

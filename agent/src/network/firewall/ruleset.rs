@@ -176,7 +176,11 @@ impl Rule {
     /// Returns whether the rule accepts all bridge traffic in one direction.
     fn accepts(&self, way: &str, bridge: &str) -> bool {
         let between = self.between(way, bridge);
-        between.is_some_and(|between| between.iter().all(|one| one.get("counter").is_some()))
+        between.is_some_and(|between| {
+            between
+                .iter()
+                .all(|statement| statement.get("counter").is_some())
+        })
     }
 
     /// Like `accepts`, for a rule with an `iptables` comment. nft lists the comment as `xt`, in some versions without a
@@ -187,7 +191,9 @@ impl Rule {
             return false;
         };
         comment.get("xt").is_some_and(is_comment)
-            && counter.iter().all(|one| one.get("counter").is_some())
+            && counter
+                .iter()
+                .all(|statement| statement.get("counter").is_some())
     }
 
     /// Returns the statements between the bridge interface match and the accept verdict.
@@ -208,11 +214,13 @@ impl Rule {
         let has = |statement: &Value, names: &[&str]| {
             names.iter().any(|name| statement.get(name).is_some())
         };
-        self.expr.iter().any(|one| has(one, &["drop", "reject"]))
+        self.expr
+            .iter()
+            .any(|statement| has(statement, &["drop", "reject"]))
             && self
                 .expr
                 .iter()
-                .all(|one| has(one, &["drop", "reject", "counter", "log", "limit"]))
+                .all(|statement| has(statement, &["drop", "reject", "counter", "log", "limit"]))
     }
 
     /// Returns whether the rule is a bare `-j REJECT` from `iptables-nft`. nft lists iptables extensions as `xt`, in

@@ -109,7 +109,7 @@ flush chain ip {table} asking
     );
     for (subnet, server) in subnets
         .iter()
-        .flat_map(|one| server.map(|server| (one, server)))
+        .flat_map(|subnet| server.map(|server| (subnet, server)))
     {
         for protocol in ["udp", "tcp"] {
             let from = format!("iifname \"{bridge}\" ip saddr {subnet}");

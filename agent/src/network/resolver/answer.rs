@@ -217,14 +217,17 @@ fn records(query: &Query, found: &Records, ttl: u32) -> Vec<Record> {
         RecordType::A | RecordType::ANY => found
             .addresses
             .iter()
-            .map(|one| record(RData::A(A((*one).into()))))
+            .map(|address| record(RData::A(A((*address).into()))))
             .collect(),
         RecordType::SRV => {
-            let services = found.services.iter().filter_map(|one| {
-                let target = Name::from_labels(one.target.split('.').map(str::as_bytes)).ok()?;
-                Some(SRV::new(1, 1, u16::try_from(one.port).ok()?, target))
+            let services = found.services.iter().filter_map(|service| {
+                let target =
+                    Name::from_labels(service.target.split('.').map(str::as_bytes)).ok()?;
+                Some(SRV::new(1, 1, u16::try_from(service.port).ok()?, target))
             });
-            services.map(|one| record(RData::SRV(one))).collect()
+            services
+                .map(|service| record(RData::SRV(service)))
+                .collect()
         }
         _ => Vec::new(),
     }
@@ -388,7 +391,7 @@ mod tests {
         ] {
             let answer = ask(&question(name, kind), client, Protocol::Udp, 0);
             assert_eq!(
-                answer.map(|one| (one.metadata.response_code, one.answers.len())),
+                answer.map(|message| (message.metadata.response_code, message.answers.len())),
                 expected,
                 "{name} {client}"
             );

@@ -89,14 +89,16 @@ impl Prober {
         network: Arc<Network>,
         mut followed: watch::Receiver<Option<Arc<Topology>>>,
     ) {
-        let has_peers =
-            |one: &Option<Arc<Topology>>| one.as_ref().is_some_and(|one| !one.peers.is_empty());
+        let has_peers = |one: &Option<Arc<Topology>>| {
+            one.as_ref()
+                .is_some_and(|topology| !topology.peers.is_empty())
+        };
         let mut arrivals = Arrivals::new();
         while let Some(topology) = followed
             .wait_for(has_peers)
             .await
             .ok()
-            .and_then(|one| one.clone())
+            .and_then(|topology| topology.clone())
         {
             // Spread the probes over the interval, because a burst would overflow the socket buffer.
             let pause = topology.probe_interval.div_f64(topology.peers.len() as f64);

@@ -130,11 +130,11 @@ impl Routes {
             .iter()
             .find(|route| Some(route.interface) == own_interface);
         let all = self.others.iter().map(|route| route.destination);
-        let all = all.filter(|one| {
-            !is_default_route(*one) && !own.is_some_and(|own| own.destination.contains(one))
+        let all = all.filter(|network| {
+            !is_default_route(*network) && !own.is_some_and(|own| own.destination.contains(network))
         });
         let mut networks: Vec<Ipv4Net> = all.chain([bridge]).collect();
-        networks.sort_by_key(|one| (one.addr(), one.prefix_len()));
+        networks.sort_by_key(|network| (network.addr(), network.prefix_len()));
         networks.dedup();
         // A /32 route within a listed network is redundant.
         networks.dedup_by(|later, earlier| earlier.contains(&*later) && later.prefix_len() == 32);
@@ -221,8 +221,8 @@ pub(super) async fn holder(
         .map_err(failed("list the addresses"))?;
     Ok(found
         .into_iter()
-        .flat_map(|one| one.attributes)
-        .find_map(|one| match one {
+        .flat_map(|message| message.attributes)
+        .find_map(|attribute| match attribute {
             AddressAttribute::Label(name) if name != "lo" => Some((own, name)),
             _ => None,
         }))
@@ -245,7 +245,7 @@ fn parse(message: &RouteMessage) -> Route {
             RouteAttribute::Gateway(RouteAddress::Inet(via)) => route.via = Some(*via),
             RouteAttribute::Oif(interface) => route.interface = *interface,
             RouteAttribute::Metrics(metrics) => {
-                route.mtu = metrics.iter().find_map(|one| match one {
+                route.mtu = metrics.iter().find_map(|metric| match metric {
                     RouteMetric::Mtu(mtu) => Some(*mtu),
                     _ => None,
                 });

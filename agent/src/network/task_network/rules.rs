@@ -144,9 +144,16 @@ fn translate(
 ) {
     for (name, udp) in [("tcp_translations", false), ("udp_translations", true)] {
         let end = |address, port| format!("{} . {port}", Ipv4Addr::from_bits(address));
-        let translations = view.translations.iter().filter(|one| one.udp == udp);
-        let pairs =
-            translations.map(|one| (end(one.address, one.port), end(one.to_address, one.to_port)));
+        let translations = view
+            .translations
+            .iter()
+            .filter(|translation| translation.udp == udp);
+        let pairs = translations.map(|translation| {
+            (
+                end(translation.address, translation.port),
+                end(translation.to_address, translation.to_port),
+            )
+        });
         table.map(
             name,
             "type ipv4_addr . inet_service : ipv4_addr . inet_service;",
@@ -160,7 +167,7 @@ fn translate(
     table.set(
         "hairpins",
         "type ipv4_addr . ipv4_addr;",
-        addresses.map(|one| format!("{one} . {one}")),
+        addresses.map(|address| format!("{address} . {address}")),
     );
 
     let translations = "dnat ip to ip daddr . tcp dport map @tcp_translations

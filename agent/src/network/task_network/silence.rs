@@ -44,7 +44,7 @@ pub(super) fn avoiding(
 fn leave_out(records: &mut BTreeMap<String, Records>, is_silent: impl Fn(&u32) -> bool) {
     let targets = records
         .iter()
-        .filter(|(_, one)| one.addresses.iter().all(&is_silent));
+        .filter(|(_, record)| record.addresses.iter().all(&is_silent));
     let targets: BTreeSet<_> = targets.map(|(name, _)| name.clone()).collect();
     for one in records.values_mut() {
         remove_unless_all(&mut one.addresses, &is_silent);

@@ -48,7 +48,7 @@ impl Views {
         if let Some(address) = address {
             let guards = |one: &Option<AppliedView>| {
                 one.iter()
-                    .flat_map(|one| &one.view.tasks)
+                    .flat_map(|applied| &applied.view.tasks)
                     .any(|task| task.address == address.to_bits())
             };
             if timeout(DEADLINE, self.in_force.subscribe().wait_for(guards))

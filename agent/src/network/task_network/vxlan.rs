@@ -71,7 +71,7 @@ pub(super) async fn keep_peers(
         });
         let mut missing: BTreeSet<_> = entries.collect();
         let found = neighbours.get().set_address_family(family).execute();
-        let found = found.try_filter(|one| ready(one.header.ifindex == index));
+        let found = found.try_filter(|neighbour| ready(neighbour.header.ifindex == index));
         for message in found
             .try_collect::<Vec<_>>()
             .await
@@ -122,15 +122,18 @@ fn entry(message: &NeighbourMessage) -> Option<(Ipv4Addr, Vec<u8>)> {
 
 /// Returns the source address and the port of a VXLAN interface.
 fn endpoint(link: &LinkMessage) -> (Option<Ipv4Addr>, u16) {
-    let information = link.attributes.iter().flat_map(|one| match one {
-        LinkAttribute::LinkInfo(all) => all.as_slice(),
-        _ => &[],
-    });
-    let settings = information.flat_map(|one| match one {
+    let information = link
+        .attributes
+        .iter()
+        .flat_map(|attribute| match attribute {
+            LinkAttribute::LinkInfo(all) => all.as_slice(),
+            _ => &[],
+        });
+    let settings = information.flat_map(|info| match info {
         LinkInfo::Data(InfoData::Vxlan(all)) => all.as_slice(),
         _ => &[],
     });
-    settings.fold((None, 0), |(source, port), one| match one {
+    settings.fold((None, 0), |(source, port), setting| match setting {
         InfoVxlan::Local(source) => (Some(*source), port),
         InfoVxlan::Port(port) => (source, *port),
         _ => (source, port),

@@ -26,9 +26,13 @@ pub(crate) async fn run(registry: Arc<ClusterRegistry>, images: Arc<Images>) {
         let wanted: Vec<_> = desired
             .borrow_and_update()
             .iter()
-            .flat_map(|one| one.prefetches.clone())
+            .flat_map(|state| state.prefetches.clone())
             .collect();
-        begun.retain(|deployment, _| wanted.iter().any(|one| one.deployment == *deployment));
+        begun.retain(|deployment, _| {
+            wanted
+                .iter()
+                .any(|prefetch| prefetch.deployment == *deployment)
+        });
         for prefetch in wanted {
             begun.entry(prefetch.deployment).or_insert_with(|| {
                 let unwanted = CancellationToken::new();

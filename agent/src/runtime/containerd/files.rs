@@ -128,7 +128,11 @@ mod tests {
     fn a_definition_s_servers_and_domains_replace_the_machine_s() {
         let machine = "search x\nnameserver 10.0.0.1\noptions ndots:1\n";
         let own = |servers: &[&str], domains: &[&str]| {
-            let owned = |all: &[&str]| all.iter().map(|one| (*one).to_owned()).collect::<Vec<_>>();
+            let owned = |all: &[&str]| {
+                all.iter()
+                    .map(|text| (*text).to_owned())
+                    .collect::<Vec<_>>()
+            };
             own_resolv_conf(machine, &owned(servers), &owned(domains))
         };
         assert_eq!(own(&[], &[]), machine);

@@ -74,7 +74,7 @@ impl Containerd {
         let in_force = self.network.views.wait_for_applied_view(assigned).await;
         let in_force = in_force.map_err(|error| at(Step::Network)(error.into()))?;
         let names = Names {
-            resolver: in_force.as_ref().and_then(|one| one.resolver.as_ref()),
+            resolver: in_force.as_ref().and_then(|view| view.resolver.as_ref()),
             cluster: &launch.task.cluster,
             hostname: &hostname,
             address: launch.network.address,
@@ -181,7 +181,7 @@ impl Containerd {
                 let attached = if launch.joins {
                     network.join(address, place).await
                 } else {
-                    let gateway = assigned.and(in_force.as_ref()).map(|one| one.gateway);
+                    let gateway = assigned.and(in_force.as_ref()).map(|view| view.gateway);
                     network
                         .attach(&launch.namespace, address, gateway, place)
                         .await

@@ -151,7 +151,7 @@ fn linux(of: &SpecInputs) -> Result<Linux, SpecError> {
         .devices(
             of.devices
                 .iter()
-                .map(|one| one.device.clone())
+                .map(|device| device.device.clone())
                 .collect::<Vec<_>>(),
         )
         .sysctl(sysctls(of));

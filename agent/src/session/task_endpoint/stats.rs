@@ -75,7 +75,7 @@ impl Stats {
         let id = ContainerId::parse(metadata["DockerId"].as_str()?)?;
         let sample = Sample::read(self.runtime.usage(&id)?);
         let mut samples = self.previous.lock();
-        samples.retain(|_, one| one.at.elapsed().is_ok_and(|age| age < RETENTION));
+        samples.retain(|_, sample| sample.at.elapsed().is_ok_and(|age| age < RETENTION));
         let mut stats = sample.describe(samples.get(&id));
         stats["id"] = id.to_string().into();
         stats["name"] = metadata["DockerName"].clone();
@@ -148,7 +148,7 @@ impl Sample {
                 sample
                     .networks
                     .values()
-                    .filter_map(|one| one.get(counter))
+                    .filter_map(|counters| counters.get(counter))
                     .sum::<u64>()
             };
             let rate =

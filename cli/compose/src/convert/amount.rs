@@ -3,7 +3,7 @@
 /// Returns MiB, rounded up: `64m`, `1.5gb`, or a number of bytes.
 pub(super) fn mebibytes(text: &str) -> Option<i32> {
     let text = text.trim().to_ascii_lowercase();
-    let digits = text.trim_end_matches(|one: char| one.is_ascii_alphabetic());
+    let digits = text.trim_end_matches(|character: char| character.is_ascii_alphabetic());
     let unit = match &text[digits.len()..] {
         "" | "b" => 1.0,
         "k" | "kb" | "kib" => 1024.0,
@@ -25,9 +25,10 @@ pub(super) fn seconds(text: &str) -> Option<i32> {
     let mut rest = text.trim();
     let mut seconds = 0.0;
     while !rest.is_empty() && text != "0" {
-        let number = rest.find(|one: char| !one.is_ascii_digit() && one != '.')?;
+        let number =
+            rest.find(|character: char| !character.is_ascii_digit() && character != '.')?;
         let (amount, behind) = rest.split_at(number);
-        let length = behind.find(|one: char| one.is_ascii_digit());
+        let length = behind.find(|character: char| character.is_ascii_digit());
         let (unit, behind) = behind.split_at(length.unwrap_or(behind.len()));
         let unit = match unit {
             "us" => 0.000_001,

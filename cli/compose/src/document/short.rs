@@ -37,8 +37,8 @@ pub fn rule(value: Value) -> Value {
 pub fn service(value: Value) -> Value {
     each(value, |name, value| match (name.as_str(), value) {
         ("loadBalancers", Value::List(values)) => {
-            let renamed = values.into_iter().map(|one| {
-                each(one, |name, value| match name.as_str() {
+            let renamed = values.into_iter().map(|balancer| {
+                each(balancer, |name, value| match name.as_str() {
                     "targetGroup" => ("targetGroupArn".to_owned(), value),
                     _ => (name, value),
                 })

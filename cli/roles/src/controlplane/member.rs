@@ -68,7 +68,7 @@ pub(super) fn apply(
         BTreeMap::new()
     };
     config.contacts = context::endpoints(servers)?;
-    config.contacts.retain(|one| *one != endpoint);
+    config.contacts.retain(|contact| *contact != endpoint);
     config.remote = Some(Remote { endpoint, bind });
     Ok(())
 }

@@ -158,7 +158,7 @@ fn exports(variables: &Variables) -> String {
 fn is_aws_region(region: &str) -> bool {
     let parts: Vec<&str> = region.split('-').collect();
     let letters =
-        |part: &&str| !part.is_empty() && part.bytes().all(|one| one.is_ascii_lowercase());
+        |part: &&str| !part.is_empty() && part.bytes().all(|byte| byte.is_ascii_lowercase());
     match parts.as_slice() {
         [first, middle @ .., last] => {
             first.len() == 2
@@ -166,7 +166,7 @@ fn is_aws_region(region: &str) -> bool {
                 && !middle.is_empty()
                 && middle.iter().all(letters)
                 && last.len() == 1
-                && last.bytes().all(|one| one.is_ascii_digit())
+                && last.bytes().all(|byte| byte.is_ascii_digit())
         }
         _ => false,
     }
@@ -185,7 +185,8 @@ async fn key(connection: &Connection, control_plane: &str) -> Result<StoredAcces
         }
     }
     let user = std::env::var("USER").unwrap_or_default();
-    let letter = |one: &char| one.is_ascii_alphanumeric() || "_+=,.@-".contains(*one);
+    let letter =
+        |character: &char| character.is_ascii_alphanumeric() || "_+=,.@-".contains(*character);
     let user: String = user.chars().filter(letter).take(64).collect();
     let user = if user.is_empty() {
         "operator".to_owned()

@@ -74,7 +74,7 @@ pub(crate) fn login(args: &Login, environment: &Environment) -> Result<(), Error
         &args
             .server
             .clone()
-            .map_or_else(|| before.endpoints.clone(), |one| vec![one]),
+            .map_or_else(|| before.endpoints.clone(), |server| vec![server]),
     )?;
     let mut outcome = Err(Error::InvalidInput(
         "pass --server and --authority; `ctl operator provider` prints their values".to_owned(),

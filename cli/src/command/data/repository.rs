@@ -153,7 +153,7 @@ async fn put(settings: Settings, create: bool, connection: &Connection) -> Resul
         &connection
             .call(image_registry_rpc::PutRepository, &request)
             .await?,
-        |one| views::registry::repositories(std::slice::from_ref(one)),
+        |repository| views::registry::repositories(std::slice::from_ref(repository)),
     )
 }
 

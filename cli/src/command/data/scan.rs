@@ -67,7 +67,7 @@ pub(crate) async fn run(
         SEVERITIES
             .iter()
             .rev()
-            .position(|one| one.eq_ignore_ascii_case(severity))
+            .position(|level| level.eq_ignore_ascii_case(severity))
     };
     let worst = response
         .scans

@@ -254,7 +254,7 @@ async fn rollback(connection: &Connection, secret: String) -> Result<(), Error> 
         .await?;
     let at = |stage: &str| {
         let mut versions = described.version_ids_to_stages.iter();
-        let found = versions.find(|(_, of)| of.stages.iter().any(|one| one == stage));
+        let found = versions.find(|(_, of)| of.stages.iter().any(|label| label == stage));
         found.map(|(id, _)| id.clone())
     };
     let Some(previous) = at(PREVIOUS) else {

@@ -250,7 +250,7 @@ async fn resolve_certificates(connection: &Connection, project: &mut Project) ->
         .as_ref()
         .and_then(|request| request.domain_name.as_ref());
     let listeners = project.load_balancers.iter_mut();
-    for listener in listeners.flat_map(|one| &mut one.listeners) {
+    for listener in listeners.flat_map(|balancer| &mut balancer.listeners) {
         for certificate in &mut listener.request.certificates {
             if let Some(named) = certificate
                 .certificate_arn

@@ -171,9 +171,11 @@ async fn look(
             "a drill requires a healthy cluster; {trouble}"
         )));
     }
-    let service = services
-        .iter()
-        .find(|one| wanted.map_or(one.desired_count() >= 2, |name| one.service_name() == name));
+    let service = services.iter().find(|service| {
+        wanted.map_or(service.desired_count() >= 2, |name| {
+            service.service_name() == name
+        })
+    });
     let Some(service) = service else {
         return wanted.map_or(Ok((roles, None)), |name| {
             Err(Error::InvalidInput(format!(
@@ -295,13 +297,13 @@ async fn counts(connection: &Connection) -> Result<BTreeMap<String, (u64, u64)>,
         let requests = node
             .listeners
             .iter()
-            .flat_map(|one| one.by_target.iter().chain(&one.by_load_balancer))
+            .flat_map(|listener| listener.by_target.iter().chain(&listener.by_load_balancer))
             .sum();
-        let by_targets: u64 = node.target_groups.iter().map(|one| one.failed).sum();
+        let by_targets: u64 = node.target_groups.iter().map(|group| group.failed).sum();
         let own_errors = node
             .listeners
             .iter()
-            .filter_map(|one| one.by_load_balancer.get(4));
+            .filter_map(|listener| listener.by_load_balancer.get(4));
         // Most target failures are also counted in the load balancer's own 5xx responses.
         let failed = by_targets.max(own_errors.sum());
         (node.node_id + &node.incarnation, (requests, failed))

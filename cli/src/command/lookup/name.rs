@@ -66,8 +66,8 @@ pub(crate) async fn certificate(connection: &Connection, name: &str) -> Result<S
         return Ok(name.to_owned());
     }
     let all = certificate::list(connection).await?;
-    let known = |one: &&CertificateSummary| {
-        let mut names = one.subject_alternative_name_summaries.iter();
+    let known = |certificate: &&CertificateSummary| {
+        let mut names = certificate.subject_alternative_name_summaries.iter();
         names.any(|known| known.eq_ignore_ascii_case(name))
     };
     let found: Vec<_> = all.iter().filter(known).collect();

@@ -28,11 +28,11 @@ pub(crate) async fn tasks(
     connection: &Connection,
     given: Vec<String>,
 ) -> Result<Vec<String>, Error> {
-    if !given.iter().any(|one| may_be_short(one)) {
+    if !given.iter().any(|id| may_be_short(id)) {
         return Ok(given);
     }
     let arns = task::every_arn(connection).await?;
-    let ids = given.into_iter().map(|one| only("task", one, &arns));
+    let ids = given.into_iter().map(|id| only("task", id, &arns));
     ids.collect()
 }
 
@@ -41,9 +41,9 @@ pub(crate) async fn instances(
     connection: &Connection,
     given: Vec<String>,
 ) -> Result<Vec<String>, Error> {
-    let is_complete = |one: &String| {
-        one.starts_with("arn:")
-            || (one.len() == FULL_ID_LEN && one.bytes().all(|byte| byte.is_ascii_hexdigit()))
+    let is_complete = |id: &String| {
+        id.starts_with("arn:")
+            || (id.len() == FULL_ID_LEN && id.bytes().all(|byte| byte.is_ascii_hexdigit()))
     };
     if given.iter().all(is_complete) {
         return Ok(given);
@@ -57,19 +57,17 @@ pub(crate) async fn instances(
             .await
             .unwrap_or_default();
     }
-    let needs_names = given
-        .iter()
-        .any(|one| !is_complete(one) && !may_be_short(one));
+    let needs_names = given.iter().any(|id| !is_complete(id) && !may_be_short(id));
     let hosts = instance::describe_all(connection, if needs_names { &arns } else { &[] }).await?;
-    let resolve = |one: String| {
+    let resolve = |identifier: String| {
         let named = hosts
             .iter()
-            .filter(|host| host.ec2_instance_id() == one && !may_be_short(&one));
+            .filter(|host| host.ec2_instance_id() == identifier && !may_be_short(&identifier));
         match Vec::from_iter(named)[..] {
-            [] => only("container instance", one, &arns),
+            [] => only("container instance", identifier, &arns),
             [host] => Ok(last_part(host.container_instance_arn()).to_owned()),
             _ => Err(Error::InvalidInput(format!(
-                "several container instances have the host name {one}; use an ID from `ctl instance list`"
+                "several container instances have the host name {identifier}; use an ID from `ctl instance list`"
             ))),
         }
     };
@@ -78,7 +76,7 @@ pub(crate) async fn instances(
 
 fn may_be_short(text: &str) -> bool {
     (MIN_PREFIX_LEN..FULL_ID_LEN).contains(&text.len())
-        && text.bytes().all(|one| one.is_ascii_hexdigit())
+        && text.bytes().all(|byte| byte.is_ascii_hexdigit())
 }
 
 /// Returns the only ID that starts with `given`. An unmatched prefix is passed through, because the control plane may

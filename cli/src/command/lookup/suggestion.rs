@@ -134,7 +134,7 @@ async fn names(kind: Kind, connection: &Connection) -> Result<Vec<String>, Error
                 .await?
                 .load_balancers;
             all.into_iter()
-                .filter_map(|one| one.load_balancer_name)
+                .filter_map(|balancer| balancer.load_balancer_name)
                 .collect()
         }
     })

@@ -220,7 +220,7 @@ async fn arn(connection: &Connection, given: &str) -> Result<String, Error> {
     let mut arns = all(connection)
         .await?
         .into_iter()
-        .filter_map(|one| one.daemon_arn);
+        .filter_map(|daemon| daemon.daemon_arn);
     let found = arns.find(|arn| arn == given || last_part(arn) == given);
     found.ok_or_else(|| {
         Error::InvalidInput(format!("daemon {given} not found; see `ctl daemon list`"))
@@ -242,7 +242,7 @@ async fn describe(
     let newest = daemon
         .current_revisions
         .first()
-        .and_then(|one| one.arn.clone());
+        .and_then(|revision| revision.arn.clone());
     let request = DescribeDaemonRevisionsRequest {
         daemon_revision_arns: Vec::from_iter(newest),
     };

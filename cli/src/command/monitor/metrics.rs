@@ -158,7 +158,7 @@ pub(crate) async fn run(command: Command, connection: &Connection) -> Result<(),
                 let rows = response
                     .metrics
                     .iter()
-                    .map(|one| [one.name().to_owned(), one.labels.join(", ")]);
+                    .map(|metric| [metric.name().to_owned(), metric.labels.join(", ")]);
                 grid(["METRIC", "LABELS"], rows)
             })
         }

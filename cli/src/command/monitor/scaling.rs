@@ -265,8 +265,8 @@ async fn delete(connection: &Connection, delete: Delete) -> Result<(), Error> {
             let policies = connection
                 .auto_scaling("DescribeScalingPolicies", request.clone())
                 .await?;
-            let names =
-                items(&policies["ScalingPolicies"]).filter_map(|one| one["PolicyName"].as_str());
+            let names = items(&policies["ScalingPolicies"])
+                .filter_map(|policy| policy["PolicyName"].as_str());
             (
                 "DeregisterScalableTarget",
                 format!("{resource} no longer scales"),

@@ -148,9 +148,9 @@ mod tests {
         let conditions = conditions.build().unwrap();
         let configs = conditions
             .into_iter()
-            .filter_map(|one| one.http_header_config);
+            .filter_map(|condition| condition.http_header_config);
         let configs: Vec<_> = configs
-            .map(|one| (one.http_header_name, one.values))
+            .map(|config| (config.http_header_name, config.values))
             .collect();
         let expected = [
             ("x-beta", texts(&["yes"])),

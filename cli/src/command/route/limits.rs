@@ -88,7 +88,10 @@ mod tests {
             deny: Some("10.0.0.0/8,192.0.2.0/24".into()),
             ..Args::default()
         };
-        let values = args.attributes().into_iter().filter_map(|one| one.value);
+        let values = args
+            .attributes()
+            .into_iter()
+            .filter_map(|attribute| attribute.value);
         assert!(values.eq(["0", "", "10.0.0.0/8,192.0.2.0/24"]));
     }
 
@@ -99,7 +102,10 @@ mod tests {
             deny: Some("somebody".into()),
             ..Args::default()
         };
-        let values = args.attributes().into_iter().filter_map(|one| one.value);
+        let values = args
+            .attributes()
+            .into_iter()
+            .filter_map(|attribute| attribute.value);
         assert!(values.eq(["192.0.2.66/32,2001:db8::1/128,10.0.0.0/8", "somebody"]));
     }
 }

@@ -163,7 +163,7 @@ fn add_last_probes(
     let nodes = traffic.load_balancer_nodes.into_iter();
     let reports = nodes.flat_map(|node| node.targets);
     let of_group =
-        reports.filter(|one| one.target_group_arn == group && !one.last_probe.is_empty());
+        reports.filter(|report| report.target_group_arn == group && !report.last_probe.is_empty());
     let mut probes: HashMap<String, Vec<String>> = HashMap::new();
     for report in of_group {
         let of_target = probes.entry(report.target_id).or_default();

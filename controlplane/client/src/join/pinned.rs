@@ -78,7 +78,7 @@ impl Pinned {
     ) -> Result<Arc<WebPkiServerVerifier>, rustls::Error> {
         let authority = shown
             .iter()
-            .find(|one| Sha256::digest(one)[..] == self.authority_digest)
+            .find(|certificate| Sha256::digest(certificate)[..] == self.authority_digest)
             .ok_or(CertificateError::UnknownIssuer)?;
         let mut roots = RootCertStore::empty();
         roots.add(authority.clone().into_owned())?;

@@ -115,7 +115,9 @@ fn choice(state: &ClusterState, task: &Task) -> Option<String> {
         state.host_cluster(&task.cluster),
     );
     let all = all
-        .filter(|one| one.cluster == *cluster && one.status != InstanceStatus::Inactive)
+        .filter(|instance| {
+            instance.cluster == *cluster && instance.status != InstanceStatus::Inactive
+        })
         .count();
     if all == 1 {
         return Some("The cluster had no other instance.".to_owned());

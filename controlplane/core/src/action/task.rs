@@ -71,8 +71,8 @@ fn checks(old: &Task, new: &Task) -> Vec<String> {
     }
     for container in &new.containers {
         let mut former = old.containers.iter();
-        let is_known =
-            former.any(|one| one.name == container.name && one.health == container.health);
+        let is_known = former
+            .any(|previous| previous.name == container.name && previous.health == container.health);
         if container.health == HealthStatus::Unhealthy && !is_known {
             let why = because(container.reason.as_deref());
             steps.push(format!(

@@ -37,7 +37,10 @@ fn service_summary(state: &ClusterState, id: &ServiceId) -> Option<String> {
             " Tasks on hosts whose agent is not connected: {unreachable}."
         ));
     }
-    match service.deployment_in_progress().map(|one| &one.progress) {
+    match service
+        .deployment_in_progress()
+        .map(|deployment| &deployment.progress)
+    {
         Some(progress) if progress.paused => text.push_str(" Its deployment is paused."),
         Some(progress) if progress.activity().is_some() => {
             text.push_str(&format!(" Its deployment {}.", progress.describe()));
@@ -105,12 +108,12 @@ impl Name {
         let tasks = tasks.map(|task| Subject::Task(task.id.clone()));
         let mut found: BTreeSet<_> = services
             .chain(tasks)
-            .filter(|one| self.means(one))
+            .filter(|subject| self.means(subject))
             .collect();
         for instance in state
             .container_instances
             .values()
-            .filter(|one| one.cluster == *cluster)
+            .filter(|instance| instance.cluster == *cluster)
         {
             let subject = Subject::Instance(instance.id.clone());
             if self.means(&subject) || (self.allows(&subject) && instance.host_name == self.text) {
@@ -127,7 +130,10 @@ impl Name {
             action.task.clone().map(Subject::Task),
             action.instance.clone().map(Subject::Instance),
         ];
-        subjects.into_iter().flatten().filter(|one| self.means(one))
+        subjects
+            .into_iter()
+            .flatten()
+            .filter(|subject| self.means(subject))
     }
 
     fn allows(&self, subject: &Subject) -> bool {
@@ -300,16 +306,19 @@ impl Subject {
                     service: name.clone(),
                 },
             ),
-            Self::Instance(id) => state.container_instances.get(id).map(|one| {
-                let agent = if one.agent_connected {
+            Self::Instance(id) => state.container_instances.get(id).map(|instance| {
+                let agent = if instance.agent_connected {
                     "connected"
                 } else {
                     "not connected"
                 };
-                let (name, tasks) = (display::instance_name(one), state.live_tasks_on(id).count());
+                let (name, tasks) = (
+                    display::instance_name(instance),
+                    state.live_tasks_on(id).count(),
+                );
                 format!(
                     "Instance {name} is {}, and its agent is {agent}. Tasks on it: {tasks}.",
-                    status(&one.status)
+                    status(&instance.status)
                 )
             }),
         };

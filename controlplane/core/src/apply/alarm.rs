@@ -59,13 +59,13 @@ impl ClusterState {
         at: Timestamp,
     ) -> Result<Vec<Event>, Rejection> {
         let status = self.alarms.get_mut(&name);
-        let status = status.filter(|status| status.calls.iter().any(|one| one.id == call));
+        let status = status.filter(|status| status.calls.iter().any(|pending| pending.id == call));
         let Some(status) = status.map(Arc::make_mut) else {
             return Err(Rejection::stale(format!(
                 "alarm {name} has no pending call {call}"
             )));
         };
-        status.calls.retain(|one| one.id != call);
+        status.calls.retain(|pending| pending.id != call);
         status.note(HistoryKind::Action, outcome, at);
         Ok(vec![Event::AlarmChanged(name)])
     }

@@ -68,13 +68,13 @@ impl ClusterState {
             };
             provider.starts_with("FARGATE") || self.documents.contains_key(&id)
         };
-        if let Some(unknown) = providers.iter().find(|one| !is_stored(one)) {
+        if let Some(unknown) = providers.iter().find(|provider| !is_stored(provider)) {
             return Err(Rejection::invalid(format!(
                 "The specified capacity provider '{unknown}' was not found."
             )));
         }
         let mut strategy = default_strategy.iter();
-        if let Some(other) = strategy.find(|one| !providers.contains(&one.name)) {
+        if let Some(other) = strategy.find(|provider| !providers.contains(&provider.name)) {
             return Err(Rejection::invalid(format!(
                 "The capacity provider '{}' of the default strategy is not among those of the cluster.",
                 other.name
@@ -103,7 +103,7 @@ impl ClusterState {
             let is_known = |(name, value): &(String, String)| {
                 name == known && values.contains(&value.as_str())
             };
-            if let Some((name, value)) = settings.iter().find(|one| !is_known(one)) {
+            if let Some((name, value)) = settings.iter().find(|setting| !is_known(setting)) {
                 return Err(Rejection::invalid(format!(
                     "settings may have {known} with one of {}, not {name} with '{value}'.",
                     values.join(", ")
@@ -134,10 +134,9 @@ impl ClusterState {
                 "The Cluster cannot be deleted while Services are active.",
             ));
         }
-        let has_instances = self
-            .container_instances
-            .values()
-            .any(|one| in_cluster(&one.cluster) && one.status != InstanceStatus::Inactive);
+        let has_instances = self.container_instances.values().any(|instance| {
+            in_cluster(&instance.cluster) && instance.status != InstanceStatus::Inactive
+        });
         if has_instances {
             return Err(Rejection::new(
                 Exception::ClusterContainsContainerInstancesException,

@@ -19,7 +19,8 @@ const RESERVED_ATTRIBUTE_PREFIXES: [&str; 2] = ["ecs.", "roadstead."];
 
 fn check_attributes(attributes: &[(String, String)]) -> Result<(), Rejection> {
     let named = |name: &str| {
-        let fits = |one: char| one.is_ascii_alphanumeric() || "-_./\\".contains(one);
+        let fits =
+            |character: char| character.is_ascii_alphanumeric() || "-_./\\".contains(character);
         (1..=MAX_ATTRIBUTE_LENGTH).contains(&name.len()) && name.chars().all(fits)
     };
     for (name, value) in attributes {

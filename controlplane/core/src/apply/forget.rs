@@ -25,7 +25,11 @@ impl ClusterState {
         }
         for id in services {
             let ended = |status| status == ServiceStatus::Inactive;
-            if self.services.get(id).is_some_and(|one| ended(one.status)) {
+            if self
+                .services
+                .get(id)
+                .is_some_and(|service| ended(service.status))
+            {
                 self.services.remove(id);
                 events.push(Event::ServiceForgotten(id.clone()));
             }
@@ -33,7 +37,7 @@ impl ClusterState {
         for id in container_instances {
             let ended = |status| status == InstanceStatus::Inactive;
             let instance = self.container_instances.get(id);
-            if instance.is_some_and(|one| ended(one.status)) {
+            if instance.is_some_and(|instance| ended(instance.status)) {
                 self.container_instances.remove(id);
                 self.network.forget_host(id);
                 self.forget_fences_on(id);

@@ -71,7 +71,8 @@ impl ClusterState {
         let mut tasks = self.live_tasks_on(id);
         let stranded = tasks.find(|task| {
             let service = self.service_of(task);
-            is_stranded(&task.cluster) && !service.is_some_and(|one| one.spec.settings.is_daemon())
+            is_stranded(&task.cluster)
+                && !service.is_some_and(|service| service.spec.settings.is_daemon())
         });
         stranded.map_or(Ok(()), |task| {
             Err(Rejection::client(format!(

@@ -22,9 +22,9 @@ impl ClusterState {
         let live = self
             .join_tokens
             .iter()
-            .filter(|(_, one)| one.expires_at > at);
+            .filter(|(_, token)| token.expires_at > at);
         let mut live: OrdMap<_, _> = live
-            .map(|(id, one)| (id.clone(), Arc::clone(one)))
+            .map(|(id, token)| (id.clone(), Arc::clone(token)))
             .collect();
         if live.len() >= MAX_TOKENS {
             return Err(Rejection::client(format!(

@@ -79,7 +79,7 @@ impl ClusterState {
     /// Records that the rules or the members of a security group have changed. Routing tables list the clients that groups admit.
     pub(super) fn security_groups_changed(&mut self) {
         let mut balancers = self.load_balancers.values();
-        if balancers.any(|one| one.settings.enforces_security_groups)
+        if balancers.any(|balancer| balancer.settings.enforces_security_groups)
             || crate::network::vpc::has_subnets(self)
         {
             self.routing_version = self.version;
@@ -101,9 +101,13 @@ impl ClusterState {
         }
         let leaves = |listener: &Listener| listener.id.load_balancer == *name;
         let all = self.listeners.values().map(AsRef::as_ref);
-        let (leaving, staying): (Vec<&Listener>, Vec<&Listener>) = all.partition(|one| leaves(one));
+        let (leaving, staying): (Vec<&Listener>, Vec<&Listener>) =
+            all.partition(|listener| leaves(listener));
         self.check_traffic_remains(&staying, force)?;
-        let listeners: Vec<_> = leaving.into_iter().map(|one| one.id.clone()).collect();
+        let listeners: Vec<_> = leaving
+            .into_iter()
+            .map(|listener| listener.id.clone())
+            .collect();
         for listener in listeners {
             self.listeners.remove(&listener);
         }
@@ -237,13 +241,16 @@ impl ClusterState {
         self.listeners
             .values()
             .map(AsRef::as_ref)
-            .filter(|one| one.id != *leaving)
+            .filter(|listener| listener.id != *leaving)
             .collect()
     }
 
     fn check_action(&self, action: &Action) -> Result<(), Rejection> {
         action.check()?;
-        let mut groups = action.forwards().iter().map(|one| &one.target_group);
+        let mut groups = action
+            .forwards()
+            .iter()
+            .map(|forward| &forward.target_group);
         match groups.find(|group| !self.target_groups.contains_key(*group)) {
             Some(missing) => Err(group_not_found(missing)),
             None => Ok(()),
@@ -258,7 +265,7 @@ impl ClusterState {
         let active = self
             .services
             .values()
-            .filter(|one| one.status == ServiceStatus::Active);
+            .filter(|service| service.status == ServiceStatus::Active);
         for service in active {
             for group in service.spec.target_groups() {
                 // A group that is already unreachable loses nothing.

@@ -50,7 +50,10 @@ impl ClusterState {
     }
 
     fn check_room_for_log_group(&self, group: &str) -> Result<(), Rejection> {
-        let said = self.log_groups.values().filter(|one| !one.says_nothing());
+        let said = self
+            .log_groups
+            .values()
+            .filter(|group| !group.says_nothing());
         if said.count() < MAX_GROUPS || self.log_groups.contains_key(group) {
             return Ok(());
         }
@@ -93,11 +96,11 @@ impl ClusterState {
             ));
         }
         // Prune old tombstones, which every holder of the logs should have seen by now.
-        let over = self.log_groups.iter().filter(|(_, one)| {
-            one.says_nothing()
-                && one
+        let over = self.log_groups.iter().filter(|(_, group)| {
+            group.says_nothing()
+                && group
                     .deleted_at
-                    .is_some_and(|one| one.0 + TOMBSTONE_RETENTION_MS < at.0)
+                    .is_some_and(|deleted_at| deleted_at.0 + TOMBSTONE_RETENTION_MS < at.0)
         });
         let over: Vec<String> = over.map(|(name, _)| name.clone()).collect();
         for name in over {

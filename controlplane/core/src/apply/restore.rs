@@ -42,7 +42,7 @@ impl ClusterState {
             at,
             grace,
             load_balancers: nodes
-                .flat_map(|one| one.location.addresses.clone())
+                .flat_map(|node| node.location.addresses.clone())
                 .collect(),
             finished: false,
         });

@@ -63,7 +63,7 @@ impl ClusterState {
             }
             Err(why) => Err(why),
         };
-        schedule.runs.retain(|one| one.due != run.due);
+        schedule.runs.retain(|existing| existing.due != run.due);
         schedule.runs.push_front(Run {
             due: run.due,
             tasks,
@@ -94,7 +94,12 @@ impl ClusterState {
         let Some(schedule) = self.schedules.get_mut(&id).map(Arc::make_mut) else {
             return;
         };
-        let has_it = |run: &&mut Run| run.tasks.iter().flatten().any(|one| *one == task.id);
+        let has_it = |run: &&mut Run| {
+            run.tasks
+                .iter()
+                .flatten()
+                .any(|task_id| *task_id == task.id)
+        };
         if let Some(run) = schedule.runs.iter_mut().find(has_it) {
             run.ends.insert(
                 task.id.clone(),
@@ -114,7 +119,7 @@ impl ClusterState {
     }
 
     fn check_schedule_version(&self, id: &ScheduleId, seen: Option<u64>) -> Result<(), Rejection> {
-        if self.schedules.get(id).map(|one| one.version) == seen {
+        if self.schedules.get(id).map(|schedule| schedule.version) == seen {
             return Ok(());
         }
         Err(Rejection::stale(format!(

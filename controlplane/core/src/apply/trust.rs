@@ -40,7 +40,7 @@ impl ClusterState {
             TrustChange::Retire { number } if number != self.trust.number() => Err(changed()),
             TrustChange::Retire { number } => {
                 let rotation = Arc::make_mut(&mut self.trust).rotation.as_mut();
-                let retired = rotation.and_then(|one| one.predecessor.take());
+                let retired = rotation.and_then(|rotation| rotation.predecessor.take());
                 Ok(Vec::from_iter(
                     retired.map(|_| Event::AuthorityRetired(number - 1)),
                 ))

@@ -27,7 +27,7 @@ pub(super) fn propose(definition: &TaskDefinition, peak: Amount) -> Option<TaskD
     if content
         .requires_compatibilities
         .iter()
-        .any(|one| one == "FARGATE")
+        .any(|compatibility| compatibility == "FARGATE")
     {
         // These candidates include all Fargate sizes. Keep the smallest valid one that is large enough.
         let sizes =

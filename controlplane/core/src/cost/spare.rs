@@ -115,7 +115,7 @@ fn demand<'a>(state: &'a ClusterState, task: &'a Task) -> Option<Demand<'a>> {
     // Daemon tasks are not moved to another host.
     if state
         .service_of(task)
-        .is_some_and(|one| one.spec.settings.is_daemon())
+        .is_some_and(|service| service.spec.settings.is_daemon())
     {
         return None;
     }

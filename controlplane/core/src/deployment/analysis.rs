@@ -94,9 +94,9 @@ pub fn compare(new: &Window, old: &Window, analysis: TrafficAnalysis) -> Option<
 
 fn has_more_errors(new: &ResponseStats, old: &ResponseStats, analysis: TrafficAnalysis) -> bool {
     let margin = f64::from(analysis.error_permille.unwrap_or(DEFAULT_ERROR_PERMILLE)) / 1000.0;
-    let [ours, theirs] = [new, old].map(|one| Rate {
-        count: one.errors,
-        of: one.requests,
+    let [ours, theirs] = [new, old].map(|traffic| Rate {
+        count: traffic.errors,
+        of: traffic.requests,
     });
     new.errors >= MIN_ERRORS && ours.share() - theirs.share() >= margin && ours.exceeds(theirs)
 }

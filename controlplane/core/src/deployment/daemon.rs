@@ -102,14 +102,16 @@ impl DaemonPass<'_, '_> {
         // The instances were selected for the newest revision, but an older one may have stricter requirements.
         let required = service.requirements(deployment.id, definition);
         let can_run = |instance: &ContainerInstance| {
-            required.iter().all(|one| one.met_by(instance))
+            required
+                .iter()
+                .all(|requirement| requirement.met_by(instance))
                 && !crate::scheduler::lacks_subnet(state, instance, &required)
         };
         let mut tasks = Vec::new();
         for instance in self
             .reach
             .instances()
-            .filter(|one| !occupied.contains(&one.id) && can_run(one))
+            .filter(|instance| !occupied.contains(&instance.id) && can_run(instance))
         {
             if service.spec.settings.scheduling == Scheduling::Daemon
                 && scratch.awaits_daemon(instance)
@@ -151,22 +153,23 @@ impl DaemonPass<'_, '_> {
         }
         let needed = definition.reservation();
         // An old task with pending health is assumed to be serving. A new task must be healthy first.
-        let serves = |one: &Member<'_>| {
-            one.healthy() || (!one.newest && one.runs() && one.fitness == Fitness::Pending)
+        let serves = |member: &Member<'_>| {
+            member.healthy()
+                || (!member.newest && member.runs() && member.fitness == Fitness::Pending)
         };
-        let serving = pass.members.iter().filter(|one| serves(one)).count();
+        let serving = pass.members.iter().filter(|member| serves(member)).count();
         let mut spare = serving.saturating_sub(pass.floor);
         let mut spare_healthy = pass
             .members
             .iter()
-            .filter(|one| one.healthy())
+            .filter(|member| member.healthy())
             .count()
             .saturating_sub(pass.floor);
-        let is_due = |one: &&Member<'_>| {
-            !one.newest && !one.protected && !matches!(one.fitness, Fitness::Unhealthy(_))
+        let is_due = |member: &&Member<'_>| {
+            !member.newest && !member.protected && !matches!(member.fitness, Fitness::Unhealthy(_))
         };
         let mut old: Vec<_> = pass.members.iter().filter(is_due).collect();
-        old.sort_by_key(|one| (one.healthy(), one.task.created_at, &one.task.id));
+        old.sort_by_key(|member| (member.healthy(), member.task.created_at, &member.task.id));
         for member in old {
             if (serves(member) && spare == 0) || (member.healthy() && spare_healthy == 0) {
                 continue;
@@ -191,8 +194,10 @@ impl DaemonPass<'_, '_> {
         if minutes == 0 || service.deployments.len() == 1 || service.primary().rolls_back {
             return None;
         }
-        let newest = self.pass.members.iter().filter(|one| one.newest);
-        let since = newest.filter_map(|one| one.task.running_since).max()?;
+        let newest = self.pass.members.iter().filter(|member| member.newest);
+        let since = newest
+            .filter_map(|member| member.task.running_since)
+            .max()?;
         Some(since.after(Duration::from_secs(60) * minutes))
     }
 
@@ -268,8 +273,10 @@ impl DaemonPass<'_, '_> {
             now,
             ..
         } = *self.pass;
-        let healthy = self.pass.members.iter().filter(|one| one.healthy());
-        let recovered: BTreeSet<_> = healthy.map(|one| &one.task.container_instance).collect();
+        let healthy = self.pass.members.iter().filter(|member| member.healthy());
+        let recovered: BTreeSet<_> = healthy
+            .map(|member| &member.task.container_instance)
+            .collect();
         for instance in state.container_instances.values() {
             let drained = instance.cluster == service.id.cluster
                 && instance.drained_by.contains(&service.id.service);
@@ -331,7 +338,7 @@ impl DaemonPass<'_, '_> {
         );
         let untold = self
             .problem
-            .filter(|one| service.problem.as_ref() != Some(one));
+            .filter(|problem| service.problem.as_ref() != Some(problem));
         commands.extend(untold.map(|message| Command::ReportProblem {
             service: service.id.clone(),
             message,

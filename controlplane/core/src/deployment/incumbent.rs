@@ -44,18 +44,19 @@ fn most_proved<'a>(
     if service.status != ServiceStatus::Active {
         return None;
     }
-    let serving = older.filter(|one| one.alternate == service.serves_from_alternate());
-    let mut older = serving.filter(|one| one.rollout_state != RolloutState::Failed);
+    let serving =
+        older.filter(|deployment| deployment.alternate == service.serves_from_alternate());
+    let mut older = serving.filter(|deployment| deployment.rollout_state != RolloutState::Failed);
     // A deployment that has taken all traffic and finished baking counts as completed: only cleanup remains.
-    let completed = |one: &&Deployment| {
-        one.rollout_state == RolloutState::Completed
-            || (one.progress.side_by_side && !one.progress.keeps_old_tasks())
+    let completed = |deployment: &&Deployment| {
+        deployment.rollout_state == RolloutState::Completed
+            || (deployment.progress.side_by_side && !deployment.progress.keeps_old_tasks())
     };
-    let proved = |one: &&Deployment| service.completed.contains(&one.task_definition);
-    let runs = |one: &&Deployment| {
+    let proved = |deployment: &&Deployment| service.completed.contains(&deployment.task_definition);
+    let runs = |deployment: &&Deployment| {
         state.live_tasks_of(&service.id).any(|task| {
             let of = task.service.as_ref().map(|of| of.deployment);
-            of == Some(one.id)
+            of == Some(deployment.id)
                 && task.desired_status == DesiredStatus::Running
                 && task.last_status == LastStatus::Running
         })
@@ -67,7 +68,7 @@ fn most_proved<'a>(
         .primary()
         .source
         .filter(|_| state.settings.restarts_sources);
-    found.or_else(|| older.find(|one| Some(one.id) == source))
+    found.or_else(|| older.find(|deployment| Some(deployment.id) == source))
 }
 
 /// Returns the command that lets a rollout restart the deployment from which it began, even if that one never completed.
@@ -77,10 +78,9 @@ fn most_proved<'a>(
 pub fn source_activation(state: &ClusterState) -> Option<Command> {
     let is_needed = |service: &Service| {
         let source = service.primary().source;
-        let has_source = service
-            .deployments
-            .iter()
-            .any(|one| Some(one.id) == source && one.rollout_state != RolloutState::Failed);
+        let has_source = service.deployments.iter().any(|deployment| {
+            Some(deployment.id) == source && deployment.rollout_state != RolloutState::Failed
+        });
         has_source && service.status == ServiceStatus::Active && incumbent(state, service).is_none()
     };
     (!state.settings.restarts_sources && state.services.values().any(|service| is_needed(service)))
@@ -120,15 +120,15 @@ impl<'a> Pass<'a> {
         let primary = self.service.primary();
         let failed = primary.rollout_state == RolloutState::Failed;
         // The incumbent also replaces a failed deployment's tasks that must leave their instance.
-        let newest = self.members.iter().filter(|one| match failed {
-            true => one.at_home,
-            false => one.newest,
+        let newest = self.members.iter().filter(|member| match failed {
+            true => member.at_home,
+            false => member.newest,
         });
-        let healthy = newest.filter(|one| one.healthy()).count();
+        let healthy = newest.filter(|member| member.healthy()).count();
         let level = match primary.rollout_state {
             // The primary has taken over, and starts any remaining tasks itself.
             RolloutState::InProgress
-                if healthy > 0 && self.members.iter().all(|one| one.newest) =>
+                if healthy > 0 && self.members.iter().all(|member| member.newest) =>
             {
                 0
             }
@@ -147,8 +147,8 @@ impl<'a> Pass<'a> {
     }
 
     fn healthy_older(&self) -> usize {
-        let older = self.members.iter().filter(|one| one.stands_in());
-        older.filter(|one| one.healthy()).count()
+        let older = self.members.iter().filter(|member| member.stands_in());
+        older.filter(|member| member.healthy()).count()
     }
 
     /// Returns the incumbent's pending replacement tasks that are still needed, preferring those already running.
@@ -156,14 +156,18 @@ impl<'a> Pass<'a> {
         let Some(incumbent) = self.incumbent else {
             return BTreeSet::new();
         };
-        let awaited = |one: &&Member<'a>| {
-            let of = one.task.service.as_ref().map(|of| of.deployment);
-            one.stands_in() && one.fitness == Fitness::Pending && of == Some(incumbent.id)
+        let awaited = |member: &&Member<'a>| {
+            let of = member.task.service.as_ref().map(|of| of.deployment);
+            member.stands_in() && member.fitness == Fitness::Pending && of == Some(incumbent.id)
         };
         let mut tasks: Vec<_> = self.members.iter().filter(awaited).collect();
-        tasks.sort_by_key(|one| (!one.runs(), one.task.created_at, &one.task.id));
+        tasks.sort_by_key(|member| (!member.runs(), member.task.created_at, &member.task.id));
         let needed = self.needed_older().saturating_sub(self.healthy_older());
-        tasks.iter().take(needed).map(|one| &one.task.id).collect()
+        tasks
+            .iter()
+            .take(needed)
+            .map(|member| &member.task.id)
+            .collect()
     }
 }
 

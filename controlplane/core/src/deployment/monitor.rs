@@ -56,13 +56,13 @@ fn change(
     // Skip rollbacks: symptoms of the original failure may linger, and are not the rollback's fault.
     let deployment = service
         .deployment_in_progress()
-        .filter(|one| !one.rolls_back)?;
+        .filter(|deployment| !deployment.rolls_back)?;
     if let Some(failed) = alarm(state, service, || reported.deployment_id()) {
         return Some(failed);
     }
     let rollout = &service.spec.rollout;
     let comparison = reported.compare(deployment, rollout.analysis);
-    if let Some(worse) = comparison.filter(|one| one.verdict.is_worse()) {
+    if let Some(worse) = comparison.filter(|comparison| comparison.verdict.is_worse()) {
         if rollout.rolls_back_on_regression() {
             return Some(DeploymentChange::Fail {
                 failure: Failure::Worse(worse),

@@ -143,15 +143,18 @@ impl<'a> Pass<'a> {
             definition.is_some_and(|definition| definition.content.has_replica_volumes());
         // Daemons and numbered replicas are replaced in place, so one at a time may always be missing.
         let floor = floor.min(desired.saturating_sub(usize::from(reach.is_some() || is_numbered)));
-        let healthy = members.iter().filter(|one| one.healthy());
-        let ready_at = healthy.filter_map(|one| service.ready_at(one.task)).min();
+        let healthy = members.iter().filter(|member| member.healthy());
+        let ready_at = healthy
+            .filter_map(|member| service.ready_at(member.task))
+            .min();
         let trial_ends = ready_at.filter(|at| {
             service
                 .min_ready()
                 .is_some_and(|wait| now.awaits(*at, wait))
         });
-        let writes = definition.is_some_and(|one| {
-            one.content.writes_to_shared_volume() || one.content.writable_host_path().is_some()
+        let writes = definition.is_some_and(|definition| {
+            definition.content.writes_to_shared_volume()
+                || definition.content.writable_host_path().is_some()
         });
         Self {
             awaits_images: awaits_images.is_some(),
@@ -193,7 +196,7 @@ impl<'a> Pass<'a> {
     /// reconnects.
     pub(super) fn is_stranded(&self) -> bool {
         let (state, service) = (self.state, self.service);
-        let is_silent = |one: &Member<'_>| !one.healthy() && self.is_on_silent_host(one);
+        let is_silent = |member: &Member<'_>| !member.healthy() && self.is_on_silent_host(member);
         if self.healthy_home() >= self.desired || !self.members.iter().any(is_silent) {
             return false;
         }
@@ -232,7 +235,7 @@ impl<'a> Pass<'a> {
         let lost = self
             .members
             .iter()
-            .filter(|one| one.healthy() && leaving.contains(&one.task.id));
+            .filter(|member| member.healthy() && leaving.contains(&member.task.id));
         let lost = lost.count();
         lost == 0 || self.healthy() - lost >= self.floor
     }
@@ -254,7 +257,7 @@ impl<'a> Pass<'a> {
             .is_some_and(|deployment| {
                 let progress = &deployment.progress;
                 progress.stage() < Stage::ScaleUp
-                    || (progress.paused && self.members.iter().any(|one| !one.newest))
+                    || (progress.paused && self.members.iter().any(|member| !member.newest))
             })
     }
 
@@ -273,8 +276,8 @@ impl<'a> Pass<'a> {
     }
 
     pub(super) fn healthy_home(&self) -> usize {
-        let at_home = self.members.iter().filter(|one| one.at_home);
-        at_home.filter(|one| one.healthy()).count()
+        let at_home = self.members.iter().filter(|member| member.at_home);
+        at_home.filter(|member| member.healthy()).count()
     }
 
     /// Returns whether the service is in its desired state, with no tasks starting or stopping.
@@ -296,8 +299,8 @@ impl<'a> Pass<'a> {
                 let needed = (self.desired * criteria.healthy_percent as usize)
                     .div_ceil(100)
                     .max(1);
-                let is_clean =
-                    self.leaving + self.others == 0 && self.members.iter().all(|one| one.newest);
+                let is_clean = self.leaving + self.others == 0
+                    && self.members.iter().all(|member| member.newest);
                 self.healthy_home() >= needed && (criteria.defers_cleanup || is_clean)
             })
     }

@@ -14,15 +14,14 @@ const CAPABILITY: &str = "roadstead.capability.prefetch";
 #[must_use]
 pub fn begin(state: &ClusterState, service: &Service, now: Timestamp) -> Option<Command> {
     // Skip rollbacks, which are urgent, and side-by-side deployments, which keep the old tasks until all new ones run.
-    let deployment = service
-        .deployment_in_progress()
-        .filter(|one| one.prefetch.is_none() && !one.rolls_back && !one.progress.side_by_side)?;
+    let deployment = service.deployment_in_progress().filter(|deployment| {
+        deployment.prefetch.is_none() && !deployment.rolls_back && !deployment.progress.side_by_side
+    })?;
     let definition = state.task_definitions.get(&deployment.task_definition)?;
     let is_capable = |host: &_| {
-        state
-            .container_instances
-            .get(host)
-            .is_some_and(|one| one.takes_tasks() && one.attribute(CAPABILITY).is_some())
+        state.container_instances.get(host).is_some_and(|instance| {
+            instance.takes_tasks() && instance.attribute(CAPABILITY).is_some()
+        })
     };
     if images(state, deployment).is_empty()
         || state
@@ -68,9 +67,9 @@ pub fn images(state: &ClusterState, deployment: &Deployment) -> BTreeSet<String>
         .task_definitions
         .get(&deployment.task_definition)
         .into_iter()
-        .flat_map(|one| &one.content.containers);
+        .flat_map(|definition| &definition.content.containers);
     containers
-        .filter(|one| one.advanced.repository_credentials.is_none())
-        .map(|one| one.image.clone())
+        .filter(|container| container.advanced.repository_credentials.is_none())
+        .map(|container| container.image.clone())
         .collect()
 }

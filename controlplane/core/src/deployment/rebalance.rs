@@ -29,7 +29,11 @@ pub(super) fn mark_moves(members: &mut [Member<'_>]) {
     for new in 0..members.len() {
         let replaced = members[new].task.settings.replaces.as_ref();
         // Members are sorted by ID.
-        let old = replaced.and_then(|id| members.binary_search_by(|one| one.task.id.cmp(id)).ok());
+        let old = replaced.and_then(|id| {
+            members
+                .binary_search_by(|member| member.task.id.cmp(id))
+                .ok()
+        });
         let Some(old) = old.filter(|old| members[new].at_home && members[*old].at_home) else {
             continue;
         };
@@ -67,7 +71,7 @@ pub(super) fn advance(
         return idle(calm_at);
     }
     let mut movable: BTreeMap<&ContainerInstanceId, Vec<_>> = BTreeMap::new();
-    for member in pass.members.iter().filter(|one| !one.protected) {
+    for member in pass.members.iter().filter(|member| !member.protected) {
         movable
             .entry(&member.task.container_instance)
             .or_default()
@@ -148,7 +152,7 @@ fn is_even(
             .container_instances
             .get(&member.task.container_instance);
         *counts
-            .entry(instance.and_then(|one| field.of(one)))
+            .entry(instance.and_then(|instance| field.of(instance)))
             .or_default() += 1;
     }
     let (Some(fewest), Some(most @ 2..)) = (

@@ -52,15 +52,16 @@ impl Resting {
             self.services.remove(service);
         }
         self.services
-            .retain(|_, one| one.until.is_none_or(|until| now < until));
+            .retain(|_, sleeper| sleeper.until.is_none_or(|until| now < until));
         self.seen = state.clone();
     }
 
     /// Wakes services whose sweep offset has passed since the last call.
     pub fn sweep(&mut self, now: Timestamp) {
         let since = std::mem::replace(&mut self.swept, now);
-        let ahead = |one: &Sleeper| (one.moment - since.0).rem_euclid(SWEEP_MILLISECONDS);
-        self.services.retain(|_, one| ahead(one) >= now.0 - since.0);
+        let ahead = |sleeper: &Sleeper| (sleeper.moment - since.0).rem_euclid(SWEEP_MILLISECONDS);
+        self.services
+            .retain(|_, sleeper| ahead(sleeper) >= now.0 - since.0);
     }
 
     pub fn wake_all(&mut self) {
@@ -73,7 +74,7 @@ impl Resting {
         // Both maps have the same order.
         let mut resting = self.services.keys().peekable();
         let awake = state.services.iter().filter(|(id, _)| {
-            while resting.next_if(|one| one < id).is_some() {}
+            while resting.next_if(|resting_id| resting_id < id).is_some() {}
             resting.next_if_eq(id).is_none()
         });
         let mut awake: Vec<_> = awake.map(|(_, service)| service).collect();
@@ -83,7 +84,10 @@ impl Resting {
 
     /// Returns the earliest wake-up time.
     pub(crate) fn next_end(&self) -> Option<Timestamp> {
-        self.services.values().filter_map(|one| one.until).min()
+        self.services
+            .values()
+            .filter_map(|sleeper| sleeper.until)
+            .min()
     }
 
     /// Returns whether this pass can skip the service.
@@ -140,8 +144,9 @@ fn changed_services(before: &ClusterState, after: &ClusterState) -> BTreeSet<Ser
     }
     for cluster in clusters {
         let all = after.services.values();
-        let daemons = all.filter(|one| one.spec.settings.is_daemon() && one.id.cluster == *cluster);
-        services.extend(daemons.map(|one| one.id.clone()));
+        let daemons = all
+            .filter(|service| service.spec.settings.is_daemon() && service.id.cluster == *cluster);
+        services.extend(daemons.map(|daemon| daemon.id.clone()));
     }
     for item in before.services.diff(&after.services) {
         let (DiffItem::Add(id, _)

@@ -30,7 +30,7 @@ impl Turns {
         awake: Vec<&'a Arc<Service>>,
     ) -> Vec<&'a Arc<Service>> {
         let size = |service: &Service| u64::from(service.spec.desired_count.max(1));
-        if awake.iter().map(|one| size(one)).sum::<u64>() <= MAX_TASKS_PER_PASS {
+        if awake.iter().map(|service| size(service)).sum::<u64>() <= MAX_TASKS_PER_PASS {
             return awake;
         }
         if self.due.len() > state.services.len() {
@@ -38,8 +38,8 @@ impl Turns {
         }
         let (mut chosen, mut others): (Vec<_>, Vec<_>) = awake
             .into_iter()
-            .partition(|one| one.spec.settings.is_daemon());
-        others.sort_by_cached_key(|one| (self.due.get(&one.id).copied(), size(one)));
+            .partition(|service| service.spec.settings.is_daemon());
+        others.sort_by_cached_key(|service| (self.due.get(&service.id).copied(), size(service)));
         let full = self.looked_at + MAX_TASKS_PER_PASS;
         for service in others {
             if self.looked_at >= full {

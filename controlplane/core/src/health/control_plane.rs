@@ -33,7 +33,7 @@ pub(super) fn rows(
             state
                 .certificates
                 .values()
-                .map(|one| certificate(state, one, now)),
+                .map(|entry| certificate(state, entry, now)),
         )
         .chain(observed.alarms.iter().map(|name| alarm(state, name)))
         .chain(problems)
@@ -52,10 +52,10 @@ fn capacity_provider(group: &HostGroup) -> Option<Row> {
 }
 
 fn servers(observed: &HealthObservations) -> impl Iterator<Item = Row> {
-    let voters = observed.servers.iter().filter(|one| one.votes);
+    let voters = observed.servers.iter().filter(|server| server.votes);
     let (all, present) = (
         voters.clone().count(),
-        voters.filter(|one| one.trouble.is_none()).count(),
+        voters.filter(|voter| voter.trouble.is_none()).count(),
     );
     observed.servers.iter().map(move |server| {
         let (role, health) = match (server.leads, server.votes) {

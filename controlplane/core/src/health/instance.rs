@@ -79,11 +79,11 @@ fn conditions(
     let clone = host
         .rejected_clone
         .as_ref()
-        .filter(|one| one.is_recent(now));
-    let clone = clone.filter(|one| one.address != host.address).map(|one| {
+        .filter(|clone| clone.is_recent(now));
+    let clone = clone.filter(|clone| clone.address != host.address).map(|clone| {
         format!(
             "It is registered at {}, and an agent at {} claims the same identity. If that host is a clone, run `ctl agent delete` there and join it again.",
-            host.address, one.address
+            host.address, clone.address
         )
     });
     disk.into_iter().chain(clone).collect()

@@ -16,7 +16,7 @@ pub(super) fn rows(state: &ClusterState) -> impl Iterator<Item = Row> {
     let schedules = state
         .schedules
         .iter()
-        .filter_map(|(id, one)| schedule(state, id, one));
+        .filter_map(|(id, entry)| schedule(state, id, entry));
     let backups = readable::<backup_schedule::Schedule>(state)
         .into_iter()
         .filter_map(|backup| Some(failed(Kind::Backup, BACKUPS, &backup.failure?.1)));

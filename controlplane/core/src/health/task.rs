@@ -65,7 +65,7 @@ pub(super) fn failed_at(task: &Task) -> Option<Timestamp> {
 fn has_succeeded(task: &Task) -> bool {
     /// Exit code (SIGTERM) of a sidecar that is stopped after the work is done.
     const TERMINATED: i32 = 143;
-    let codes = || task.containers.iter().map(|one| one.exit_code);
+    let codes = || task.containers.iter().map(|container| container.exit_code);
     codes().any(|code| code == Some(0)) && codes().all(|code| matches!(code, Some(0 | TERMINATED)))
 }
 
@@ -79,10 +79,11 @@ pub(super) fn trouble(state: &ClusterState, task: &Task, now: Timestamp) -> Opti
         .service_of(task)
         .is_some_and(|service| fitness(state, service, task, now) == Fitness::Pending);
     let mut containers = task.containers.iter();
-    let blocked = containers.find_map(|one| {
-        one.reason
+    let blocked = containers.find_map(|container| {
+        container
+            .reason
             .as_ref()
-            .filter(|_| one.last_status == LastStatus::Pending)
+            .filter(|_| container.last_status == LastStatus::Pending)
     });
     let what = if let Some(reason) = blocked.filter(|_| host.agent_connected) {
         format!("cannot start: {reason}")

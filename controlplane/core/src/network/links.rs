@@ -69,9 +69,11 @@ impl LinkEvaluator {
         reports: &BTreeMap<ContainerInstanceId, Report>,
         now: Timestamp,
     ) -> Vec<Command> {
-        let connected = state.members().filter(|one| one.instance.agent_connected);
+        let connected = state
+            .members()
+            .filter(|member| member.instance.agent_connected);
         let hosts: Vec<_> = connected
-            .filter_map(|one| Some((one, reports.get(&one.instance.id)?)))
+            .filter_map(|member| Some((member, reports.get(&member.instance.id)?)))
             .filter(|(_, report)| report.is_fresh(now))
             .collect();
         let before = std::mem::take(&mut self.worse_since);

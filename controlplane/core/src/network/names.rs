@@ -67,16 +67,16 @@ pub fn registered_port(task: &Task, registry: &ServiceRegistry) -> Option<u16> {
     if task.assigned_address.is_some() {
         return Some(port);
     }
-    let containers = task.containers.iter().filter(|one| {
+    let containers = task.containers.iter().filter(|container| {
         registry
             .container_name
             .as_ref()
-            .is_none_or(|name| *name == one.name)
+            .is_none_or(|name| *name == container.name)
     });
-    let mut bindings = containers.flat_map(|one| &one.port_bindings);
+    let mut bindings = containers.flat_map(|container| &container.port_bindings);
     bindings
-        .find(|one| one.container_port == port)
-        .map(|one| one.host_port)
+        .find(|binding| binding.container_port == port)
+        .map(|binding| binding.host_port)
 }
 
 /// Returns whether a task must be removed from DNS before it is stopped.

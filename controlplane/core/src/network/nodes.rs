@@ -17,14 +17,14 @@ pub fn host_of<'a>(state: &'a ClusterState, node: &LoadBalancerNode) -> Option<M
     let namespace = &node.network_namespace;
     let alike = state
         .members()
-        .filter(|one| !namespace.is_empty() && one.instance.network_namespace == *namespace);
+        .filter(|member| !namespace.is_empty() && member.instance.network_namespace == *namespace);
     // Several instances can match: cloned machines share namespace names, and a host that rejoined may have left a
     // stale instance.
-    alike.max_by_key(|one| {
-        let has_address = one
+    alike.max_by_key(|member| {
+        let has_address = member
             .address()
             .is_some_and(|address| node.location.addresses.contains(&address));
-        (has_address, one.instance.registered_at)
+        (has_address, member.instance.registered_at)
     })
 }
 
@@ -89,8 +89,8 @@ impl<'a> Nodes<'a> {
         } = self;
         let ranked = located.iter().filter_map(|&(node, host)| {
             let is_here = host.is_some_and(|host| host.shares_host_with(from));
-            let address =
-                address_of(state, node, host, from).filter(|one| is_here || !one.is_loopback())?;
+            let address = address_of(state, node, host, from)
+                .filter(|address| is_here || !address.is_loopback())?;
             let zone = host
                 .and_then(|host| host.instance.attribute(ZONE))
                 .unwrap_or(&node.location.zone);
@@ -123,7 +123,7 @@ fn address_of(
                 .addresses
                 .iter()
                 .copied()
-                .min_by_key(|one| one.to_bits() ^ own)
+                .min_by_key(|address| address.to_bits() ^ own)
         }
     })
 }

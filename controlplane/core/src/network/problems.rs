@@ -13,10 +13,10 @@ pub fn of_hosts(
 ) -> Vec<String> {
     let members: Vec<Member> = state.members().collect();
     let instances = state.container_instances.values();
-    let instances =
-        instances.filter(|one| one.status != InstanceStatus::Inactive && wanted(&one.id));
+    let instances = instances
+        .filter(|instance| instance.status != InstanceStatus::Inactive && wanted(&instance.id));
     let mut problems: Vec<String> = instances
-        .filter_map(|one| of_host(state, one, &members))
+        .filter_map(|instance| of_host(state, instance, &members))
         .collect();
     for (index, one) in members.iter().enumerate() {
         let others = members[..index]
@@ -109,20 +109,21 @@ impl ClusterState {
             problems.extend(self.port_conflicts(name));
             let hidden = self
                 .listeners_of(name)
-                .find(|one| !self.is_default_on_port(one));
+                .find(|listener| !self.is_default_on_port(listener));
             let Some(listener) = hidden.filter(|_| !balancer.settings.internal) else {
                 continue;
             };
             let claims = self.claims(balancer);
             let older = self
                 .sharing_port_with(listener)
-                .filter(|one| one.port_rank < listener.port_rank);
-            let older = older.filter_map(|one| self.load_balancers.get(&one.id.load_balancer));
-            let older = Vec::from_iter(older.map(|one| self.claims(one)));
+                .filter(|other| other.port_rank < listener.port_rank);
+            let older =
+                older.filter_map(|listener| self.load_balancers.get(&listener.id.load_balancer));
+            let older = Vec::from_iter(older.map(|balancer| self.claims(balancer)));
             let is_taken = |name: &String| {
-                older
-                    .iter()
-                    .any(|one| one.hosts.contains(name) || one.certificates.contains_key(name))
+                older.iter().any(|claims| {
+                    claims.hosts.contains(name) || claims.certificates.contains_key(name)
+                })
             };
             if claims.hosts.len() == 1
                 && claims.certificates.keys().all(is_taken)

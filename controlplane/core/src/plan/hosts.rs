@@ -130,5 +130,5 @@ pub(super) fn loss(state: &ClusterState, id: &ContainerInstanceId, at: Timestamp
 
 pub(super) fn is_reached(state: &ClusterState, task: &Task) -> bool {
     let instance = state.container_instances.get(&task.container_instance);
-    instance.is_some_and(|one| one.agent_connected)
+    instance.is_some_and(|instance| instance.agent_connected)
 }

@@ -191,17 +191,17 @@ fn holds(operator: &str, key: &str, wanted: &OneOrMany<Scalar>, context: &Contex
     let found = found.map_or(&[][..], |(_, values)| values.as_slice());
     if operator == "Null" {
         let is_absent = found.is_empty().to_string();
-        return Some(wanted.iter().any(|one| one.text() == is_absent));
+        return Some(wanted.iter().any(|value| value.text() == is_absent));
     }
     let (quantity, if_exists, compare, contrary) = read(operator)?;
     let wanted: Vec<String> = wanted
         .iter()
-        .map(|one| substitute_variables(&one.text(), context))
+        .map(|value| substitute_variables(&value.text(), context))
         .collect();
     let fits = |value: &String| {
         wanted
             .iter()
-            .any(|one| matches_substituted(one, value, compare))
+            .any(|pattern| matches_substituted(pattern, value, compare))
             != contrary
     };
     Some(match quantity {

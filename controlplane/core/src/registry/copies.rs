@@ -116,10 +116,11 @@ pub fn problems(registry: &Registry, members: usize, present: &BTreeSet<u64>) ->
     let mut problems = Vec::new();
     let missing: BTreeSet<_> = with(0).map(|(digest, _)| digest).collect();
     if !missing.is_empty() {
-        let hit = registry.repositories.iter().filter(|(_, one)| {
-            one.links
+        let hit = registry.repositories.iter().filter(|(_, repository)| {
+            repository
+                .links
                 .keys()
-                .chain(one.images.keys())
+                .chain(repository.images.keys())
                 .any(|digest| missing.contains(digest))
         });
         let names: String = hit

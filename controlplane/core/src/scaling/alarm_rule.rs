@@ -20,7 +20,7 @@ const MAX_WINDOW: u32 = 7 * 24 * 60 * 60;
 
 /// Returns every alarm.
 pub fn rules(state: &ClusterState) -> Result<Vec<alarm::Alarm>, Rejection> {
-    Ok(all(state)?.iter().map(|one| one.said.rule()).collect())
+    Ok(all(state)?.iter().map(|alarm| alarm.said.rule()).collect())
 }
 
 impl PutMetricAlarmRequest {
@@ -95,7 +95,7 @@ impl PutMetricAlarmRequest {
         let returned: Vec<_> = self
             .metrics
             .iter()
-            .filter(|one| one.return_data != Some(false))
+            .filter(|query| query.return_data != Some(false))
             .collect();
         let [returned] = returned[..] else {
             return Err("exactly one of Metrics must have ReturnData true".to_owned());
@@ -107,7 +107,7 @@ impl PutMetricAlarmRequest {
         let of_queries = self
             .metrics
             .iter()
-            .filter_map(|one| one.metric_stat.as_ref()?.period);
+            .filter_map(|query| query.metric_stat.as_ref()?.period);
         let period_seconds = number("Period", self.period.or(of_queries.max()), 60, MAX_WINDOW)?;
         if period_seconds % 10 != 0 {
             return Err(Rejection::validation(
@@ -128,7 +128,7 @@ impl PutMetricAlarmRequest {
             ("breaching", MissingData::Breaching),
             ("notBreaching", MissingData::NotBreaching),
         ];
-        let threshold = self.threshold.filter(|one| one.is_finite());
+        let threshold = self.threshold.filter(|threshold| threshold.is_finite());
         Ok(Condition {
             watched,
             period_seconds,
@@ -166,13 +166,13 @@ fn metric(
     dimensions: &[Dimension],
     statistic: Option<&str>,
 ) -> Metric {
-    let [namespace, name] = names.map(|one| one.clone().unwrap_or_default());
+    let [namespace, name] = names.map(|name| name.clone().unwrap_or_default());
     Metric {
         namespace,
         name,
         dimensions: dimensions
             .iter()
-            .map(|one| (one.name.clone(), one.value.clone()))
+            .map(|dimension| (dimension.name.clone(), dimension.value.clone()))
             .collect(),
         statistic: statistic.unwrap_or("Average").to_owned(),
     }

@@ -177,7 +177,7 @@ impl CustomizedMetricSpecification {
         let dimensions: Option<_> = dimensions
             .into_iter()
             .flatten()
-            .map(|one| one.name.zip(one.value))
+            .map(|dimension| dimension.name.zip(dimension.value))
             .collect();
         let dimensions = dimensions.ok_or("A dimension needs Name and Value")?;
         Ok(Metric {

@@ -40,9 +40,9 @@ impl Bounds {
         actions: &[ScheduledAction],
         now: Timestamp,
     ) -> Option<(Self, &str)> {
-        let is_due = |one: &&ScheduledAction| one.next(now).is_some_and(|next| next <= now);
+        let is_due = |action: &&ScheduledAction| action.next(now).is_some_and(|next| next <= now);
         let mut due: Vec<_> = actions.iter().filter(is_due).collect();
-        due.sort_by_cached_key(|one| one.calendar.last_until(now.min(one.end)));
+        due.sort_by_cached_key(|action| action.calendar.last_until(now.min(action.end)));
         for action in &due {
             let most = action.most.unwrap_or(self.most);
             self.least = action.least.unwrap_or(self.least.min(most));

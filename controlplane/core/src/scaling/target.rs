@@ -37,7 +37,7 @@ impl Bounds {
         let from = state
             .services
             .get(id)
-            .filter(|one| one.is_scalable())?
+            .filter(|service| service.is_scalable())?
             .spec
             .desired_count;
         let to = self.nearest(from);
@@ -74,7 +74,10 @@ impl Target {
         signals: &[Signal<'_>],
         now: Timestamp,
     ) -> Option<ScalingChange> {
-        let service = state.services.get(id).filter(|one| one.is_scalable())?;
+        let service = state
+            .services
+            .get(id)
+            .filter(|service| service.is_scalable())?;
         let from = service.spec.desired_count;
         let situation = Situation {
             state,
@@ -88,7 +91,7 @@ impl Target {
             deployed_at: service.primary().updated_at,
             signals: signals
                 .iter()
-                .filter_map(|one| Some((self.policies.get(one.policy)?, one)))
+                .filter_map(|signal| Some((self.policies.get(signal.policy)?, signal)))
                 .collect(),
             now,
         };
@@ -146,7 +149,7 @@ impl<'a> Situation<'a> {
     /// Returns the largest scale-out request. Tasks that are starting, or were added during the cooldown, count towards
     /// it.
     fn out(&self) -> Option<ScalingProposal<'a>> {
-        let last = self.last.map(|one| &one.change);
+        let last = self.last.map(|activity| &activity.change);
         let wishes = self.signals.iter().filter_map(|&(policy, signal)| {
             let since = signal.evaluation.since;
             if !signal.fires()

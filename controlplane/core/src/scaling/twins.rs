@@ -51,8 +51,11 @@ impl<'a> Twins<'a> {
 
 fn pairs(state: &ClusterState) -> BTreeMap<&str, &str> {
     let mut pairs = BTreeMap::new();
-    let services = state.services.values().filter(|one| one.is_scalable());
-    for balancer in services.flat_map(|one| &one.spec.load_balancers) {
+    let services = state
+        .services
+        .values()
+        .filter(|service| service.is_scalable());
+    for balancer in services.flat_map(|service| &service.spec.load_balancers) {
         if let Some(advanced) = &balancer.advanced {
             let (one, other) = (
                 balancer.target_group.as_str(),

@@ -32,7 +32,7 @@ pub fn groups<'a>(
     }
     if strategy
         .iter()
-        .all(|one| has_hosts(state, cluster, &one.name))
+        .all(|provider| has_hosts(state, cluster, &provider.name))
     {
         strategy.iter().collect()
     } else {

@@ -72,15 +72,18 @@ impl<'a> DaemonScope<'a> {
         let managed = self.spec.settings.managed_daemon();
         !self.deleted
             && instance.cluster == self.id.cluster
-            && managed.is_none_or(|one| one.covers(instance.attribute(capacity::ATTRIBUTE)))
-            && self.required.iter().all(|one| one.met_by(instance))
+            && managed.is_none_or(|daemon| daemon.covers(instance.attribute(capacity::ATTRIBUTE)))
+            && self
+                .required
+                .iter()
+                .all(|requirement| requirement.met_by(instance))
             && self.constraints.iter().all(holds)
     }
 
     /// Returns the instances that should have a task now. Their number is the desired count.
     pub(crate) fn instances(&self) -> impl Iterator<Item = &'a ContainerInstance> {
         let all = self.state.container_instances.values().map(AsRef::as_ref);
-        all.filter(|one| self.includes(one))
+        all.filter(|instance| self.includes(instance))
     }
 
     pub(crate) fn count(&self) -> u32 {
@@ -90,7 +93,7 @@ impl<'a> DaemonScope<'a> {
     /// Returns whether a task is on one of these instances. Only those count towards floor and ceiling.
     pub(crate) fn counts(&self, task: &Task) -> bool {
         let instance = self.state.container_instances.get(&task.container_instance);
-        instance.is_some_and(|one| self.includes(one))
+        instance.is_some_and(|instance| self.includes(instance))
     }
 
     fn includes(&self, instance: &ContainerInstance) -> bool {
@@ -101,13 +104,16 @@ impl<'a> DaemonScope<'a> {
 /// Returns the instances on which a critical daemon is not up.
 pub(super) fn awaiting(state: &ClusterState) -> BTreeSet<&ContainerInstanceId> {
     let mut awaiting = BTreeSet::new();
-    let critical = state.services.values().filter(|one| one.is_critical());
-    for reach in critical.filter_map(|one| DaemonScope::of(state, one)) {
+    let critical = state
+        .services
+        .values()
+        .filter(|service| service.is_critical());
+    for reach in critical.filter_map(|service| DaemonScope::of(state, service)) {
         let tasks = state
             .live_tasks_of(reach.id)
             .filter(|task| is_up(state, task));
         let served: BTreeSet<_> = tasks.map(|task| &task.container_instance).collect();
-        let all = reach.instances().map(|one| &one.id);
+        let all = reach.instances().map(|instance| &instance.id);
         awaiting.extend(all.filter(|id| !served.contains(id)));
     }
     awaiting
@@ -116,7 +122,7 @@ pub(super) fn awaiting(state: &ClusterState) -> BTreeSet<&ContainerInstanceId> {
 /// Returns whether a task runs and passes its health checks, if it has any.
 fn is_up(state: &ClusterState, task: &Task) -> bool {
     let definition = state.task_definitions.get(&task.task_definition);
-    let checked = definition.is_some_and(|one| one.is_checked());
+    let checked = definition.is_some_and(|definition| definition.is_checked());
     task.desired_status == DesiredStatus::Running
         && task.last_status == LastStatus::Running
         && (!checked || task.health == HealthStatus::Healthy)

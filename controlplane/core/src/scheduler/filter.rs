@@ -148,7 +148,9 @@ pub(super) fn ineligible(
     needed: &Resources,
     required: &[Requirement],
 ) -> Option<Ineligible> {
-    let missing = required.iter().find(|one| !one.met_by(instance));
+    let missing = required
+        .iter()
+        .find(|requirement| !requirement.met_by(instance));
     match instance.status {
         InstanceStatus::Inactive => Some(Ineligible::Inactive),
         InstanceStatus::Draining => Some(Ineligible::Draining),

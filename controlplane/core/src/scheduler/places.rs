@@ -115,8 +115,9 @@ impl<'p, 'a> Places<'p, 'a> {
             .filter_map(|(at, (zone, fitting))| {
                 let Reverse((own, memory, id)) = fitting.peek()?;
                 let provider = zone.provider.map(|at| self.demand.capacity[at]);
-                let turn =
-                    provider.map_or(0, |one| capacity::turn(one, self.tally.of_provider(zone)));
+                let turn = provider.map_or(0, |provider| {
+                    capacity::turn(provider, self.tally.of_provider(zone))
+                });
                 let keys = self.tally.keys(self.demand.strategy, zone, own);
                 Some(((turn, (keys, *memory, *id)), at))
             })
@@ -160,9 +161,9 @@ impl<'p, 'a> Places<'p, 'a> {
             let host = state.container_instances.get(*id);
             host.is_some_and(|host| state.may_use_hosts(self.demand.cluster, &host.cluster))
         });
-        state.container_instances.values().filter(move |one| {
-            (one.cluster == cluster || tied == Some(&one.id))
-                && chosen.as_ref().is_none_or(|chosen| one.id == *chosen)
+        state.container_instances.values().filter(move |instance| {
+            (instance.cluster == cluster || tied == Some(&instance.id))
+                && chosen.as_ref().is_none_or(|chosen| instance.id == *chosen)
         })
     }
 
@@ -198,7 +199,7 @@ impl<'p, 'a> Places<'p, 'a> {
         let broken = demand
             .constraints
             .iter()
-            .filter_map(|one| self.breaks(one, instance));
+            .filter_map(|constraint| self.breaks(constraint, instance));
         let is_unprepared = instance.cluster != *demand.cluster && !SHARED_HOST.met_by(instance);
         let unprepared = is_unprepared.then_some(Ineligible::MissingAttribute(SHARED_HOST));
         let lacks = own
@@ -275,12 +276,12 @@ impl<'p, 'a> Places<'p, 'a> {
     }
 
     pub(crate) fn nowhere(&self) -> NoPlacement {
-        let reasons = self.members().filter_map(|one| {
+        let reasons = self.members().filter_map(|instance| {
             // Omit deregistered instances.
             let reason = self
-                .ineligible(one)
+                .ineligible(instance)
                 .filter(|reason| *reason != Ineligible::Inactive)?;
-            Some((one.id.clone(), reason))
+            Some((instance.id.clone(), reason))
         });
         NoPlacement(reasons.collect())
     }

@@ -64,8 +64,8 @@ pub(crate) fn choose<'a>(
         let (zone, heap) = zones.iter_mut().max_by_key(|(zone, heap)| {
             let head = heap.peek()?;
             let provider = zone.provider.map(|at| demand.capacity[at]);
-            let turn = provider.map_or(usize::MAX, |one| {
-                capacity::turn(one, tally.of_provider(zone) - 1)
+            let turn = provider.map_or(usize::MAX, |provider| {
+                capacity::turn(provider, tally.of_provider(zone) - 1)
             });
             Some((
                 head.unproven,

@@ -83,7 +83,7 @@ fn place(
 fn placed(placements: Vec<Result<String, NoPlacement>>) -> Vec<String> {
     placements
         .into_iter()
-        .map(|one| one.expect("it fits"))
+        .map(|placement| placement.expect("it fits"))
         .collect()
 }
 
@@ -258,35 +258,43 @@ fn naive(
     let mut instances: Vec<ContainerInstance> = state
         .container_instances
         .values()
-        .map(|one| (**one).clone())
+        .map(|instance| (**instance).clone())
         .collect();
     let mut on: BTreeMap<ContainerInstanceId, usize> = BTreeMap::new();
     let mut choose = || {
-        let of = |one: &ContainerInstance| on.get(&one.id).copied().unwrap_or(0);
-        let key = |one: &ContainerInstance| -> Vec<usize> {
+        let of = |instance: &ContainerInstance| on.get(&instance.id).copied().unwrap_or(0);
+        let key = |instance: &ContainerInstance| -> Vec<usize> {
             let keys = strategy.iter().map(|strategy| match strategy {
-                Strategy::Spread(SpreadField::Instance) => of(one),
+                Strategy::Spread(SpreadField::Instance) => of(instance),
                 Strategy::Random => unreachable!("it has no order to compare with"),
                 Strategy::Spread(SpreadField::Attribute(name)) => {
                     let same = instances
                         .iter()
-                        .filter(|other| other.attribute(name) == one.attribute(name));
+                        .filter(|other| other.attribute(name) == instance.attribute(name));
                     same.map(of).sum()
                 }
                 Strategy::Binpack(BinpackField::Cpu) => {
-                    (one.registered.cpu_units - one.reserved.cpu_units) as usize
+                    (instance.registered.cpu_units - instance.reserved.cpu_units) as usize
                 }
                 Strategy::Binpack(BinpackField::Memory) => {
-                    (one.registered.memory_mib - one.reserved.memory_mib) as usize
+                    (instance.registered.memory_mib - instance.reserved.memory_mib) as usize
                 }
             });
             keys.collect()
         };
-        let fits = instances
-            .iter()
-            .enumerate()
-            .filter(|(_, one)| one.reserved.lack(&one.registered, needed).is_none());
-        let best = fits.min_by_key(|(_, one)| (key(one), one.reserved.memory_mib, one.id.clone()));
+        let fits = instances.iter().enumerate().filter(|(_, instance)| {
+            instance
+                .reserved
+                .lack(&instance.registered, needed)
+                .is_none()
+        });
+        let best = fits.min_by_key(|(_, instance)| {
+            (
+                key(instance),
+                instance.reserved.memory_mib,
+                instance.id.clone(),
+            )
+        });
         let at = best.map(|(at, _)| at)?;
         instances[at].reserved.reserve(needed);
         *on.entry(instances[at].id.clone()).or_default() += 1;
@@ -373,7 +381,7 @@ fn tasks_with_a_volume_go_where_it_is_or_all_to_where_it_begins() {
             .collect();
         let elsewhere = reasons
             .iter()
-            .filter(|one| **one == Ineligible::VolumeElsewhere);
+            .filter(|reason| **reason == Ineligible::VolumeElsewhere);
         assert_eq!(elsewhere.count(), 2, "{reasons:?}");
         // The message explains why the volume's own host cannot fit a third task.
         assert!(

@@ -111,7 +111,7 @@ impl ClusterState {
     pub fn alarm_state(&self, name: &str) -> AlarmState {
         self.alarms
             .get(name)
-            .map(|one| one.last.to)
+            .map(|status| status.last.to)
             .unwrap_or_default()
     }
 
@@ -126,8 +126,8 @@ impl ClusterState {
     pub fn alarms_that_roll_back(&self, service: &ServiceId) -> impl Iterator<Item = &str> {
         self.alarms
             .iter()
-            .filter(move |(_, one)| {
-                one.last.to == AlarmState::Alarm && one.rolls_back.contains(service)
+            .filter(move |(_, status)| {
+                status.last.to == AlarmState::Alarm && status.rolls_back.contains(service)
             })
             .map(|(name, _)| name.as_str())
     }

@@ -78,7 +78,7 @@ impl ClusterState {
     pub fn cluster_counts(&self, cluster: &ClusterName) -> ClusterCounts {
         let mut counts = ClusterCounts::default();
         let instances = self.container_instances.values();
-        for instance in instances.filter(|one| one.status != InstanceStatus::Inactive) {
+        for instance in instances.filter(|instance| instance.status != InstanceStatus::Inactive) {
             counts.container_instances += usize::from(instance.cluster == *cluster);
             let tasks = self.live_tasks_on(&instance.id);
             for task in tasks.filter(|task| task.cluster == *cluster) {

@@ -120,7 +120,7 @@ impl Listener {
     pub fn forwards_to(&self, group: &TargetGroupName) -> bool {
         let rules = self.rules.iter().map(|(_, rule)| &rule.action);
         let mut forwards = rules.chain([&self.default]).flat_map(Action::forwards);
-        forwards.any(|one| one.target_group == *group)
+        forwards.any(|forward| forward.target_group == *group)
     }
 }
 

@@ -29,7 +29,10 @@ impl ClusterState {
     /// Returns the groups that active task definitions write to, and those explicitly created or configured.
     #[must_use]
     pub fn named_log_groups(&self) -> BTreeMap<String, Option<LogGroup>> {
-        let definitions = self.task_definitions.values().filter(|one| one.active());
+        let definitions = self
+            .task_definitions
+            .values()
+            .filter(|definition| definition.active());
         let written = definitions.flat_map(|definition| {
             let family = &definition.id.family;
             let containers = definition.content.containers.iter();

@@ -69,7 +69,7 @@ fn replace_requested_regions(value: &mut Value, region: &str) {
     match value {
         Value::Array(values) => values
             .iter_mut()
-            .for_each(|one| replace_requested_regions(one, region)),
+            .for_each(|item| replace_requested_regions(item, region)),
         Value::Object(fields) => {
             // The values of `Null` are booleans.
             for (name, value) in fields.iter_mut().filter(|(name, _)| *name != "Null") {

@@ -58,7 +58,9 @@ impl ClusterState {
     /// Returns whether a restore is in progress, during which hosts receive no updates.
     #[must_use]
     pub fn is_being_restored(&self) -> bool {
-        self.restore.as_ref().is_some_and(|one| !one.finished)
+        self.restore
+            .as_ref()
+            .is_some_and(|restore| !restore.finished)
     }
 
     /// Adds a cause to the report of a stop that was requested after the backup. Otherwise it would count as a failure of the service.

@@ -141,7 +141,7 @@ impl Secret {
         }
         if self.versions.len() > MAX_VERSIONS {
             let stages = &self.stages;
-            let unused = |one: &SecretVersion| stages.values().all(|id| *id != one.id);
+            let unused = |version: &SecretVersion| stages.values().all(|id| *id != version.id);
             if let Some(oldest) = self.versions.iter().position(unused) {
                 self.versions.remove(oldest);
             }

@@ -162,7 +162,7 @@ impl ServiceSpec {
         let alternate = task.is_alternate();
         self.load_balancers
             .iter()
-            .map(move |one| one.group(alternate))
+            .map(move |balancer| balancer.group(alternate))
     }
 }
 
@@ -367,7 +367,7 @@ impl Service {
     /// Returns the minimum ready time of the deployment in progress. A rollback has none, because its revision has worked.
     pub(crate) fn min_ready(&self) -> Option<Duration> {
         self.deployment_in_progress()
-            .filter(|one| !one.rolls_back)?;
+            .filter(|deployment| !deployment.rolls_back)?;
         let seconds = self.spec.rollout.min_ready_seconds?;
         (seconds > 0).then(|| Duration::from_secs(seconds.into()))
     }
@@ -383,9 +383,12 @@ impl Service {
     #[must_use]
     pub fn serving_revision(&self) -> &TaskDefinitionId {
         let mut deployments = self.deployments.iter();
-        let proven =
-            deployments.find(|one| one.rolls_back || one.rollout_state == RolloutState::Completed);
-        proven.map_or(&self.spec.task_definition, |one| &one.task_definition)
+        let proven = deployments.find(|deployment| {
+            deployment.rolls_back || deployment.rollout_state == RolloutState::Completed
+        });
+        proven.map_or(&self.spec.task_definition, |deployment| {
+            &deployment.task_definition
+        })
     }
 }
 

@@ -36,13 +36,16 @@ impl ClusterState {
     /// Fails if the resource does not exist.
     pub fn tags(&self, resource: &TaggedResource) -> Result<&[(String, String)], Rejection> {
         let found = match resource {
-            TaggedResource::Cluster(name) => self.clusters.get(name).map(|one| &one.tags),
-            TaggedResource::Service(id) => self.services.get(id).map(|one| &one.spec.settings.tags),
+            TaggedResource::Cluster(name) => self.clusters.get(name).map(|cluster| &cluster.tags),
+            TaggedResource::Service(id) => self
+                .services
+                .get(id)
+                .map(|service| &service.spec.settings.tags),
             TaggedResource::TaskDefinition(id) => {
                 let definition = self.task_definitions.get(id);
-                definition.map(|one| &one.content.tags)
+                definition.map(|definition| &definition.content.tags)
             }
-            TaggedResource::LogGroup(name) => self.log_groups.get(name).map(|one| &one.tags),
+            TaggedResource::LogGroup(name) => self.log_groups.get(name).map(|group| &group.tags),
             TaggedResource::LoadBalancer(name) => Some(&self.load_balancer(name)?.tags),
             TaggedResource::TargetGroup(name) => {
                 let group = self.target_groups.get(name);

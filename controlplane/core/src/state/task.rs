@@ -263,15 +263,18 @@ impl Task {
         protocol: Protocol,
         container_port: u16,
     ) -> Option<u16> {
-        let container = self.containers.iter().find(|one| one.name == container)?;
+        let container = self
+            .containers
+            .iter()
+            .find(|candidate| candidate.name == container)?;
         let bound = container
             .port_bindings
             .iter()
-            .filter(|one| one.protocol == protocol);
+            .filter(|binding| binding.protocol == protocol);
         bound
             .clone()
-            .find(|one| one.container_port == container_port)
-            .map(|one| one.host_port)
+            .find(|binding| binding.container_port == container_port)
+            .map(|binding| binding.host_port)
     }
 }
 

@@ -207,8 +207,12 @@ impl TaskDefinition {
     #[must_use]
     pub fn reservation(&self) -> Resources {
         let content = &self.content;
-        let memory: fn(&ContainerDefinition) -> u32 =
-            |one| one.memory_reservation_mib.or(one.memory_mib).unwrap_or(0);
+        let memory: fn(&ContainerDefinition) -> u32 = |container| {
+            container
+                .memory_reservation_mib
+                .or(container.memory_mib)
+                .unwrap_or(0)
+        };
         let sum = |amount: fn(&ContainerDefinition) -> u32| {
             content
                 .containers
@@ -216,11 +220,14 @@ impl TaskDefinition {
                 .map(amount)
                 .fold(0, u32::saturating_add)
         };
-        let ports = content.containers.iter().flat_map(|one| &one.port_mappings);
+        let ports = content
+            .containers
+            .iter()
+            .flat_map(|container| &container.port_mappings);
         Resources {
             cpu_units: content
                 .cpu_units
-                .unwrap_or_else(|| sum(|one| one.cpu_units)),
+                .unwrap_or_else(|| sum(|container| container.cpu_units)),
             memory_mib: content.memory_mib.unwrap_or_else(|| sum(memory)),
             gpus: content.gpus(),
             gpu_ids: BTreeSet::new(),
@@ -263,7 +270,7 @@ impl TaskDefinition {
         self.content
             .containers
             .iter()
-            .any(|one| one.essential && one.reports_health())
+            .any(|container| container.essential && container.reports_health())
     }
 
     /// Returns whether a schedule or rule of this cluster that names only the family may run it.

@@ -73,13 +73,15 @@ impl Trust {
     /// Returns the certificate generation for a holder that joins now.
     #[must_use]
     pub fn generation(&self, holder: &str) -> u32 {
-        self.revocations.get(holder).map_or(0, |one| one.generation)
+        self.revocations
+            .get(holder)
+            .map_or(0, |revocation| revocation.generation)
     }
 
     /// Returns the number of the current CA.
     #[must_use]
     pub fn number(&self) -> u32 {
-        self.rotation.as_ref().map_or(1, |one| one.number)
+        self.rotation.as_ref().map_or(1, |rotation| rotation.number)
     }
 
     /// Returns the previous CA, if it is still trusted.
@@ -101,7 +103,11 @@ impl ClusterState {
     /// Returns the current CA.
     #[must_use]
     pub fn authority(&self) -> Option<&Authority> {
-        let rotated = self.trust.rotation.as_ref().map(|one| &one.authority);
+        let rotated = self
+            .trust
+            .rotation
+            .as_ref()
+            .map(|rotation| &rotation.authority);
         rotated.or(self.identity.authority.as_ref())
     }
 
@@ -109,7 +115,7 @@ impl ClusterState {
     #[must_use]
     pub fn trusted_authorities(&self) -> Option<String> {
         let before = self.trust.predecessor();
-        let before = before.map_or("", |one| &one.authority.certificate);
+        let before = before.map_or("", |predecessor| &predecessor.authority.certificate);
         Some(format!("{}{before}", self.authority()?.certificate))
     }
 }

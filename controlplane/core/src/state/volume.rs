@@ -201,8 +201,9 @@ impl ClusterState {
         id: &VolumeId,
         host: &ContainerInstanceId,
     ) -> Result<(), Rejection> {
-        let of_cluster = |one: &Arc<ContainerInstance>| {
-            self.may_use_hosts(&id.cluster, &one.cluster) && one.status != InstanceStatus::Inactive
+        let of_cluster = |instance: &Arc<ContainerInstance>| {
+            self.may_use_hosts(&id.cluster, &instance.cluster)
+                && instance.status != InstanceStatus::Inactive
         };
         if self.container_instances.get(host).is_some_and(of_cluster) {
             return Ok(());

@@ -30,7 +30,7 @@ fn a_placement_says_what_the_service_lacked_and_which_instance_was_ruled_out() {
     let (_, actions) = history();
     let placed = actions
         .iter()
-        .rfind(|one| one.kind == Kind::Placement)
+        .rfind(|action| action.kind == Kind::Placement)
         .unwrap();
     for part in [
         "on an instance without its agent",
@@ -46,14 +46,16 @@ fn a_placement_says_what_the_service_lacked_and_which_instance_was_ruled_out() {
 #[test]
 fn every_placement_and_every_service_event_is_told_once_and_in_order() {
     let (state, actions) = history();
-    let placed = actions.iter().filter(|one| one.kind == Kind::Placement);
+    let placed = actions
+        .iter()
+        .filter(|action| action.kind == Kind::Placement);
     assert_eq!(placed.count(), state.tasks.len());
     for service in state.services.values() {
         let own = actions
             .iter()
-            .filter(|one| one.service.as_ref() == Some(&service.id.service));
+            .filter(|action| action.service.as_ref() == Some(&service.id.service));
         let told: Vec<_> = own
-            .map(|one| one.message.clone())
+            .map(|action| action.message.clone())
             .filter(|text| text.starts_with('('))
             .collect();
         let events: Vec<_> = service
@@ -81,8 +83,8 @@ fn a_service_without_room_names_the_host_and_its_event_keeps_the_words_of_ecs() 
         summary.contains("closest matching instance ") && !summary.contains("Troubleshooting"),
         "{summary}"
     );
-    let mut events = state.services.values().flat_map(|one| &one.events);
-    assert!(events.any(|one| one.message.ends_with("Amazon ECS Developer Guide.")));
+    let mut events = state.services.values().flat_map(|service| &service.events);
+    assert!(events.any(|event| event.message.ends_with("Amazon ECS Developer Guide.")));
 }
 
 #[test]

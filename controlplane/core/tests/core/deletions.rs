@@ -55,7 +55,7 @@ fn attributes_that_people_give_outlive_the_agent_and_hide_its_own() {
             .iter()
             .map(|(name, value)| ((*name).to_owned(), (*value).to_owned()))
             .collect(),
-        removed: removed.iter().map(|one| (*one).to_owned()).collect(),
+        removed: removed.iter().map(|name| (*name).to_owned()).collect(),
     };
     let rack = |state: &ClusterState| {
         let found = state.container_instances[&instance.id].attribute("rack");

@@ -97,10 +97,13 @@ fn every_stored_state_and_log_still_loads() {
         assert_eq!(state.schedules.is_empty(), version < 8);
         assert_eq!(state.scaling_activities.is_empty(), version < 9);
         let mut services = state.services.values();
-        assert_eq!(services.all(|one| one.history.is_empty()), version < 8);
+        assert_eq!(
+            services.all(|service| service.history.is_empty()),
+            version < 8
+        );
         assert!(!state.tasks.is_empty() && !state.services.is_empty() && !log.is_empty());
         let mut listeners = state.listeners.values();
-        assert!(listeners.any(|one| !one.default.forwards().is_empty()));
+        assert!(listeners.any(|listener| !listener.default.forwards().is_empty()));
         let mut replica = ClusterState::default();
         for command in log {
             // The log also contains rejected commands.
@@ -127,19 +130,19 @@ fn every_stored_state_and_log_still_loads() {
             assert_eq!(state.storage.repositories.is_empty(), version < 13);
             let mut instances = state.container_instances.values();
             assert_eq!(
-                instances.any(|one| one.disk_pressure && one.rejected_clone.is_some()),
+                instances
+                    .any(|instance| instance.disk_pressure && instance.rejected_clone.is_some()),
                 version >= 13
             );
             let mut services = state.services.values();
             assert_eq!(
-                services
-                    .any(|one| one.pinned_to.is_some()
-                        && one.spec.rollout.min_ready_seconds.is_some()),
+                services.any(|service| service.pinned_to.is_some()
+                    && service.spec.rollout.min_ready_seconds.is_some()),
                 version >= 13
             );
             let mut balancers = state.load_balancers.values();
             assert_eq!(
-                balancers.any(|one| one.settings.enforces_security_groups),
+                balancers.any(|balancer| balancer.settings.enforces_security_groups),
                 version >= 13
             );
             let mut tasks = state.tasks.values();

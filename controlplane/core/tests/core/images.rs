@@ -44,7 +44,7 @@ fn tasks_get_the_image_that_the_first_one_of_their_deployment_has_found() {
     let (mut state, _log) = world.into_parts();
     let of = |state: &ClusterState, service: &str| -> Vec<Arc<Task>> {
         let tasks = state.tasks.values().cloned();
-        let name = |task: &Task| task.service.as_ref().map(|one| one.name.to_string());
+        let name = |task: &Task| task.service.as_ref().map(|owner| owner.name.to_string());
         tasks
             .filter(|task| name(task).as_deref() == Some(service))
             .collect()

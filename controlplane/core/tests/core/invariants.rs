@@ -80,14 +80,14 @@ pub(crate) fn requirements_met(state: &ClusterState) {
 /// No instance has two tasks of a daemon, and none is kept draining by a daemon that is gone.
 pub(crate) fn daemons_keep_to_their_instances(state: &ClusterState) {
     let services = state.services.values();
-    for daemon in services.filter(|one| one.spec.settings.is_daemon()) {
+    for daemon in services.filter(|service| service.spec.settings.is_daemon()) {
         let (id, mut seen) = (&daemon.id, BTreeSet::new());
         for task in state.live_tasks_of(id) {
             let on = &task.container_instance;
             assert!(seen.insert(on), "{id} has two tasks on {on}");
         }
-        let drains = state.container_instances.values().any(|one| {
-            one.status == InstanceStatus::Draining && one.drained_by.contains(&id.service)
+        let drains = state.container_instances.values().any(|instance| {
+            instance.status == InstanceStatus::Draining && instance.drained_by.contains(&id.service)
         });
         assert!(
             !drains || daemon.status != ServiceStatus::Inactive,

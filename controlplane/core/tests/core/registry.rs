@@ -54,7 +54,7 @@ fn check_references(registry: &Registry) {
     let mut named: Vec<_> = registry
         .advisories
         .values()
-        .map(|one| &one.digest)
+        .map(|advisories| &advisories.digest)
         .collect();
     for contents in registry.repositories.values() {
         let images = || contents.images.values();

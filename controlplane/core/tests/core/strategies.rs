@@ -138,7 +138,7 @@ fn a_worse_revision_is_reported_once_where_nobody_asks_for_a_rollback() {
     let events = world.service(0).events.iter();
     assert_eq!(
         events
-            .filter(|one| one.message.contains("failed 9 of 100 requests"))
+            .filter(|event| event.message.contains("failed 9 of 100 requests"))
             .count(),
         1
     );

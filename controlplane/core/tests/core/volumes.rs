@@ -30,7 +30,7 @@ fn data() -> VolumeId {
 fn removed(state: &ClusterState) -> Vec<(&ContainerInstanceId, u64)> {
     let removed = state.removed_volumes.keys();
     removed
-        .map(|one| (&one.container_instance, one.generation))
+        .map(|volume| (&volume.container_instance, volume.generation))
         .collect()
 }
 
@@ -54,7 +54,7 @@ fn restored_files_may_be_on_another_host() {
     let (mut state, _) = world.into_parts();
     let before = state.volumes[&data()].clone();
     let mut instances = state.container_instances.keys();
-    let other = instances.find(|one| **one != before.container_instance);
+    let other = instances.find(|id| **id != before.container_instance);
     let other = other.expect("the world has several").clone();
     restore(&mut state, &other).unwrap();
     let after = &state.volumes[&data()];

@@ -12,8 +12,8 @@ use crate::fleet::{Fleet, cluster, member_of};
 #[test]
 fn the_constraints_of_a_service_and_of_its_definition_both_hold_and_are_stored() {
     let mut fleet = Fleet::new(&["a1", "a2", "b1"]);
-    let definition = fleet.register("web", |one| {
-        one.placement_constraints = vec![member_of("ec2InstanceId =~ .1")];
+    let definition = fleet.register("web", |definition| {
+        definition.placement_constraints = vec![member_of("ec2InstanceId =~ .1")];
     });
     fleet.create("web", 3, |spec| {
         spec.task_definition = definition;

@@ -49,7 +49,7 @@ impl Fleet {
         self.state
             .container_instances
             .values()
-            .map(|one| one.status)
+            .map(|instance| instance.status)
             .collect()
     }
 
@@ -129,7 +129,9 @@ fn a_rollout_goes_host_by_host_and_bakes_in_between() {
 #[test]
 fn an_old_task_stays_where_the_new_one_would_not_fit() {
     let mut fleet = guarded(true);
-    let huge = fleet.register("guard", |one| one.memory_mib = Some(MEMORY_MIB));
+    let huge = fleet.register("guard", |definition| {
+        definition.memory_mib = Some(MEMORY_MIB)
+    });
     assert_eq!(
         fleet
             .update("guard", |update| update.task_definition = Some(huge))

@@ -103,7 +103,7 @@ fn a_cluster_borrows_hosts_until_it_has_one_and_its_data_stays_usable() {
     create_in_prod(&mut fleet, "db", vec![data]);
     let counts = [prod(), crate::fleet::cluster()].map(|name| fleet.state.cluster_counts(&name));
     assert_eq!(
-        counts.map(|one| (one.container_instances, one.running_tasks)),
+        counts.map(|counts| (counts.container_instances, counts.running_tasks)),
         [(0, 2), (1, 0)]
     );
 

@@ -14,7 +14,9 @@ fn the_clock_jumps_also_while_a_service_waits_for_room() {
         spec.settings.placement_constraints = vec![Constraint::DistinctInstance];
     });
     fleet.settle();
-    let unchecked = fleet.register("web", |one| one.containers[0].health_check = None);
+    let unchecked = fleet.register("web", |definition| {
+        definition.containers[0].health_check = None
+    });
     let plan = fleet.update("web", |update| update.task_definition = Some(unchecked));
     assert_eq!(steps(&plan), ["+web@a3", "-web@a1", "+web@a1", "-web@a2"]);
     assert_eq!(plan.moves[3].after.as_secs(), 80);
@@ -81,7 +83,11 @@ fn a_plan_passes_hooks_and_waits_out_bake_times() {
             continues_at_timeout: false,
         }]);
     });
-    let activities: Vec<_> = plan.milestones.iter().map(|one| &one.activity).collect();
+    let activities: Vec<_> = plan
+        .milestones
+        .iter()
+        .map(|milestone| &milestone.activity)
+        .collect();
     assert_eq!(
         activities,
         [

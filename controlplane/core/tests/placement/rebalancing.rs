@@ -78,7 +78,7 @@ proptest! {
         prop_assert!(outcome.most <= (desired * maximum / 100) as usize);
         let placed = fleet.hosts("web");
         let close = |one: &str, other: &str| placed.matches(one).count() <= placed.matches(other).count() + 1;
-        for (one, other) in hosts.iter().flat_map(|one| hosts.iter().map(move |other| (one, other))) {
+        for (one, other) in hosts.iter().flat_map(|host| hosts.iter().map(move |other| (host, other))) {
             prop_assert!(close(&one[..1], &other[..1]), "{placed}");
             prop_assert!(one[..1] != other[..1] || close(one, other), "{placed}");
         }

@@ -93,9 +93,9 @@ impl Fleet {
 
 /// Returns the steps of a plan, with `+web@a1` for a start and `-web@a1` for a stop.
 pub(crate) fn steps(plan: &Plan) -> Vec<String> {
-    let written = |one: &Move| {
-        let task = &plan.state.tasks[&one.task];
-        let sign = if one.to == DesiredStatus::Running {
+    let written = |task_move: &Move| {
+        let task = &plan.state.tasks[&task_move.task];
+        let sign = if task_move.to == DesiredStatus::Running {
             '+'
         } else {
             '-'
@@ -105,7 +105,9 @@ pub(crate) fn steps(plan: &Plan) -> Vec<String> {
             task.task_definition.family, task.container_instance
         )
     };
-    let steps = plan.moves.chunk_by(|one, next| one.step == next.step);
+    let steps = plan
+        .moves
+        .chunk_by(|previous, next| previous.step == next.step);
     steps
         .map(|moves| moves.iter().map(written).collect::<Vec<_>>().join(" "))
         .collect()

@@ -12,7 +12,10 @@ fn looks(fleet: &Fleet, passes: usize) -> BTreeMap<String, usize> {
     let (mut turns, mut looks) = (Turns::default(), BTreeMap::new());
     for _ in 0..passes {
         let chosen = turns.choose(&fleet.state, Resting::default().awake(&fleet.state));
-        let tasks: u32 = chosen.iter().map(|one| one.spec.desired_count).sum();
+        let tasks: u32 = chosen
+            .iter()
+            .map(|service| service.spec.desired_count)
+            .sum();
         assert!(tasks < 15_000, "a pass has {tasks} tasks");
         for service in chosen {
             *looks.entry(service.id.service.to_string()).or_default() += 1;

@@ -95,12 +95,12 @@ pub(super) fn listeners<'a>(
         .map(|(name, _)| name)
         .collect();
     let balancers = current.load_balancers.iter();
-    let all = balancers.flat_map(|(name, all)| all.iter().map(move |one| (name, one)));
+    let all = balancers.flat_map(|(name, all)| all.iter().map(move |listener| (name, listener)));
     all.filter_map(move |(balancer, (listener, rules))| {
         let own = project
             .load_balancers
             .iter()
-            .find(|one| one.name == *balancer);
+            .find(|candidate| candidate.name == *balancer);
         if own.is_some_and(|own| has(own, listener)) {
             return None;
         }
@@ -125,7 +125,8 @@ fn services_behind<'a>(
     let mut all = BTreeSet::new();
     for group in &groups {
         let services = current.services.iter();
-        let behind = services.filter(|(_, service)| groups_of(service).any(|one| one == group));
+        let behind =
+            services.filter(|(_, service)| groups_of(service).any(|candidate| candidate == group));
         let mut behind = behind.map(|(name, _)| name).peekable();
         behind.peek()?;
         all.extend(behind);
@@ -140,12 +141,18 @@ fn rules(project: &Spec, current: &Current) -> Vec<Change> {
         let there = current.load_balancers.get(&balancer.name);
         for (listener, rules) in there.into_iter().flatten() {
             let mut listeners = balancer.listeners.iter();
-            let Some(own) = listeners.find(|one| one.request.port == listener.port) else {
+            let Some(own) = listeners.find(|candidate| candidate.request.port == listener.port)
+            else {
                 continue;
             };
             let unnamed = |rule: &&Rule| {
-                let priority = rule.priority.as_deref().and_then(|one| one.parse().ok());
-                !own.rules.iter().any(|one| one.priority == priority)
+                let priority = rule
+                    .priority
+                    .as_deref()
+                    .and_then(|priority| priority.parse().ok());
+                !own.rules
+                    .iter()
+                    .any(|candidate| candidate.priority == priority)
             };
             deleted.extend(rules.iter().filter(unnamed).map(|rule| {
                 let port = listener.port.unwrap_or_default();
@@ -206,7 +213,7 @@ pub(super) fn services_not_in_file<'a>(
 
 fn is_named(project: &Spec, service: &str) -> bool {
     let mut services = project.services.iter();
-    services.any(|one| one.service_name.as_deref() == Some(service))
+    services.any(|candidate| candidate.service_name.as_deref() == Some(service))
 }
 
 /// Returns the deletions of the listeners and rules that an earlier run created, and that the project no longer has. A port that
@@ -253,12 +260,12 @@ pub fn belongs_to(service: &Service, project: &str) -> bool {
 
 fn has(balancer: &LoadBalancer, listener: &Listener) -> bool {
     let mut listeners = balancer.listeners.iter();
-    listeners.any(|one| one.request.port == listener.port)
+    listeners.any(|candidate| candidate.request.port == listener.port)
 }
 
 pub(super) fn groups_of(service: &Service) -> impl Iterator<Item = &str> {
     let arns = service.load_balancers.iter();
-    arns.filter_map(|one| one.target_group_arn.as_deref().map(target_group_name))
+    arns.filter_map(|balancer| balancer.target_group_arn.as_deref().map(target_group_name))
 }
 
 pub(super) fn groups<'a>(actions: impl IntoIterator<Item = &'a Target>) -> BTreeSet<String> {

@@ -19,7 +19,7 @@ use crate::spec::{self, Spec};
 
 pub(super) fn plan(project: &Spec, current: &Current) -> Vec<Change> {
     let groups = project.target_groups.iter();
-    let mut changes: Vec<Change> = groups.map(|one| target_group(one, current)).collect();
+    let mut changes: Vec<Change> = groups.map(|group| target_group(group, current)).collect();
     for balancer in &project.load_balancers {
         let there = current.load_balancers.get(&balancer.name);
         let action = match there {
@@ -88,7 +88,7 @@ fn target_group(wanted: &CreateTargetGroupRequest, current: &Current) -> Change 
     if !switches
         && differences
             .iter()
-            .any(|one| fixed.contains(&one.path.as_str()))
+            .any(|difference| fixed.contains(&difference.path.as_str()))
     {
         let what = format!(
             "the protocol of a target group cannot be changed: delete its service and the listeners and rules that forward to it, run \
@@ -141,10 +141,10 @@ fn listener(
             said.load_balancer_arn = None;
             said.share_port = None;
             let outdated = wanted.outdated.iter();
-            let outdated = outdated.filter(|one| listener.attributes.contains(one));
+            let outdated = outdated.filter(|attribute| listener.attributes.contains(attribute));
             said.attributes
-                .extend(outdated.map(|one| ListenerAttribute {
-                    key: one.key.clone(),
+                .extend(outdated.map(|attribute| ListenerAttribute {
+                    key: attribute.key.clone(),
                     value: Some(String::new()),
                 }));
             let actions = (
@@ -300,12 +300,12 @@ fn forward(config: ForwardActionConfig) -> ForwardActionConfig {
             weight: group.weight.or(Some(1)),
         });
     let sticky = config.target_group_stickiness_config;
-    let sticky = sticky.filter(|one| one.enabled == Some(true));
+    let sticky = sticky.filter(|stickiness| stickiness.enabled == Some(true));
     ForwardActionConfig {
         target_groups: groups.collect(),
-        target_group_stickiness_config: sticky.map(|one| TargetGroupStickinessConfig {
+        target_group_stickiness_config: sticky.map(|stickiness| TargetGroupStickinessConfig {
             enabled: Some(true),
-            duration_seconds: one.duration_seconds.or(Some(3600)),
+            duration_seconds: stickiness.duration_seconds.or(Some(3600)),
         }),
     }
 }

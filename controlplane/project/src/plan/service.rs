@@ -164,7 +164,8 @@ fn with_exposed(wanted: &CreateServiceRequest, service: &Service) -> CreateServi
     let mut wanted = wanted.clone();
     for had in &service.load_balancers {
         let name = defaults::exposed_group_name(service, had.container_port());
-        let is_it = |one: &LoadBalancer| target_group_name(one.target_group_arn()) == name;
+        let is_it =
+            |balancer: &LoadBalancer| target_group_name(balancer.target_group_arn()) == name;
         if is_it(had) && !wanted.load_balancers.iter().any(is_it) {
             wanted.load_balancers.push(had.clone());
         }
@@ -199,7 +200,7 @@ fn names(
         let current = service
             .deployments
             .first()
-            .map(|one| &one.service_connect_configuration);
+            .map(|deployment| &deployment.service_connect_configuration);
         if compare(
             "serviceConnectConfiguration",
             json(&current),

@@ -93,7 +93,7 @@ impl Resumption {
         waited: Duration,
     ) -> Result<(), Status> {
         let mut agents = hosts.inspect(&InspectHostsRequest::default()).await?;
-        agents.retain(|one| one.role() == Role::Agent.name());
+        agents.retain(|host| host.role() == Role::Agent.name());
         let state = node.newest();
         let unknown_tasks =
             Vec::from_iter(agents.iter().flat_map(|agent| unknown_tasks(&state, agent)));
@@ -156,20 +156,21 @@ fn unknown_tasks(state: &ClusterState, agent: &RoleReport) -> Vec<String> {
 async fn announce(state: &ClusterState, restore: &Restore, hosts: &Hosts, config: &Config) {
     let Some(remote) = &config.remote else { return };
     let instances = state.container_instances.values();
-    let absent = instances.filter(|one| {
-        one.status != InstanceStatus::Inactive && !hosts.is_attending(Role::Agent, one.id.as_str())
+    let absent = instances.filter(|instance| {
+        instance.status != InstanceStatus::Inactive
+            && !hosts.is_attending(Role::Agent, instance.id.as_str())
     });
-    let agents = absent.filter_map(|one| {
+    let agents = absent.filter_map(|instance| {
         Some(SocketAddr::new(
-            one.address.parse().ok()?,
+            instance.address.parse().ok()?,
             announcement::AGENT_PORT,
         ))
     });
     let mut nodes = state
         .load_balancer_nodes
         .values()
-        .filter(|one| hosts.is_attending(Role::LoadBalancer, one.id.as_str()));
-    let back = Vec::from_iter(nodes.by_ref().flat_map(|one| &one.location.addresses));
+        .filter(|node| hosts.is_attending(Role::LoadBalancer, node.id.as_str()));
+    let back = Vec::from_iter(nodes.by_ref().flat_map(|node| &node.location.addresses));
     let absent = restore
         .load_balancers
         .iter()

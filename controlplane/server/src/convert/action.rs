@@ -34,7 +34,7 @@ fn final_action(arns: &Arns, action: &Action) -> elb::Action {
                 _ => None,
             },
             forward_config: Some(elb::ForwardActionConfig {
-                target_groups: groups.iter().map(|one| tuple(arns, one)).collect(),
+                target_groups: groups.iter().map(|group| tuple(arns, group)).collect(),
                 target_group_stickiness_config: Some(elb::TargetGroupStickinessConfig {
                     enabled: Some(stickiness.is_some()),
                     duration_seconds: stickiness.map(count),

@@ -201,7 +201,7 @@ pub(super) fn one_of(key: &str, value: &str, [no, yes]: [&str; 2]) -> Result<boo
 }
 
 fn algorithm(value: &str) -> Result<Algorithm, Rejection> {
-    let known = Algorithm::ALL.map(|one| (one.name(), one));
+    let known = Algorithm::ALL.map(|algorithm| (algorithm.name(), algorithm));
     named(ALGORITHM, known, value)
 }
 

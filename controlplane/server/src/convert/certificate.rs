@@ -55,7 +55,7 @@ pub(crate) fn detail(
         status: Some(status.to_owned()),
         not_before: issued.then(|| seconds(certificate.not_before)),
         not_after: issued.then(|| seconds(certificate.not_after)),
-        in_use_by: users.map(|one| arns.listener(&one.id)).collect(),
+        in_use_by: users.map(|listener| arns.listener(&listener.id)).collect(),
         r#type: Some(kind.to_owned()),
         failure_reason: None,
         order: order.map(|order| acm::Order {

@@ -42,10 +42,12 @@ pub(super) fn to_proto(condition: &Condition) -> elb::RuleCondition {
                 Some(elb::HttpRequestMethodConditionConfig { values });
         }
         Condition::QueryString(parameters) => {
-            let values = parameters.iter().map(|one| elb::QueryStringKeyValuePair {
-                key: one.key.clone(),
-                value: Some(one.value.clone()),
-            });
+            let values = parameters
+                .iter()
+                .map(|parameter| elb::QueryStringKeyValuePair {
+                    key: parameter.key.clone(),
+                    value: Some(parameter.value.clone()),
+                });
             described.query_string_config = Some(elb::QueryStringConditionConfig {
                 values: values.collect(),
             });
@@ -148,9 +150,9 @@ fn without_regexes(field: &str, condition: &elb::RuleCondition) -> Result<Condit
         "query-string" => {
             let config = condition.query_string_config.as_ref();
             let config = needed(field, "queryStringConfig", config)?;
-            let parameters = config.values.iter().map(|one| QueryParameter {
-                key: one.key.clone(),
-                value: one.value.clone().unwrap_or_default(),
+            let parameters = config.values.iter().map(|parameter| QueryParameter {
+                key: parameter.key.clone(),
+                value: parameter.value.clone().unwrap_or_default(),
             });
             Condition::QueryString(parameters.collect())
         }

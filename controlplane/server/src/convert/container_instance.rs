@@ -77,7 +77,10 @@ capacity_provider_name: instance.attribute(capacity::ATTRIBUTE).map(str::to_owne
 
 fn resources(resources: &Resources, registered: &Resources) -> Vec<ecs::Resource> {
     let ports = |protocol: Protocol| {
-        let of = resources.ports.iter().filter(|(one, _)| *one == protocol);
+        let of = resources
+            .ports
+            .iter()
+            .filter(|(candidate, _)| *candidate == protocol);
         of.map(|(_, port)| port.to_string()).collect()
     };
     let mut list = vec![

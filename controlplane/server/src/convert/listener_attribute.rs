@@ -56,7 +56,7 @@ pub(crate) fn from_proto(
 /// Splits a comma-separated list. The core crate validates each range.
 fn ranges(value: &str) -> Vec<String> {
     let each = value.split(',').map(str::trim);
-    each.filter(|one| !one.is_empty())
+    each.filter(|range| !range.is_empty())
         .map(str::to_owned)
         .collect()
 }

@@ -57,7 +57,7 @@ pub(crate) fn revision(
         return task_definition(reference);
     };
     let found = state.services.get(&id);
-    let found = found.filter(|one| one.status == ServiceStatus::Active);
+    let found = found.filter(|service| service.status == ServiceStatus::Active);
     let missing = || {
         Rejection::new(
             Exception::ServiceNotFoundException,

@@ -27,9 +27,9 @@ pub(crate) fn constraints(
     given: &[ecs::PlacementConstraint],
 ) -> Result<Vec<Constraint>, Rejection> {
     within(given.len(), MAX_CONSTRAINTS, "placementConstraints")?;
-    let constraint = |(at, one): (usize, &ecs::PlacementConstraint)| match (
-        one.r#type(),
-        one.expression(),
+    let constraint = |(at, constraint): (usize, &ecs::PlacementConstraint)| match (
+        constraint.r#type(),
+        constraint.expression(),
     ) {
         ("distinctInstance", "") => Ok(Constraint::DistinctInstance),
         ("sameInstance", "") => Ok(Constraint::SameInstance),
@@ -148,7 +148,7 @@ pub(crate) fn with_default_rebalancing(
     let default = match state
         .services
         .get(id)
-        .filter(|one| one.status == ServiceStatus::Active)
+        .filter(|service| service.status == ServiceStatus::Active)
     {
         Some(known) => known.spec.settings.availability_zone_rebalancing,
         None => (!spec.settings.is_daemon()).then_some(true),

@@ -52,13 +52,13 @@ pub(super) fn mutual_authentication(
 }
 
 pub(crate) fn certificates(given: &[elb::Certificate]) -> Result<Vec<CertificateId>, Rejection> {
-    let ids = given.iter().map(|one| {
-        if one.is_default.is_some() {
+    let ids = given.iter().map(|certificate| {
+        if certificate.is_default.is_some() {
             return Err(Rejection::validation(
                 "isDefault cannot be set; the default certificate is the one in the listener's own settings",
             ));
         }
-        name::certificate(one.certificate_arn.as_deref())
+        name::certificate(certificate.certificate_arn.as_deref())
     });
     ids.collect()
 }
@@ -97,7 +97,7 @@ impl ProtocolSettings<'_> {
                     changed.certificates = default.clone();
                     changed
                         .certificates
-                        .extend(others.filter(|one| !default.contains(one)));
+                        .extend(others.filter(|id| !default.contains(id)));
                 }
                 if let Some(authority) = self.client_authority()? {
                     changed.client_authority = authority;

@@ -53,9 +53,13 @@ pub(crate) fn to_proto(state: &ClusterState, service: &Service) -> ecs::Service 
         task_definition: Some(arns.task_definition(&spec.task_definition)),
         deployment_configuration: Some(configuration::to_proto(spec)),
         deployments: deployments
-            .map(|(index, one)| deployment(state, service, one, index))
+            .map(|(index, entry)| deployment(state, service, entry, index))
             .collect(),
-        events: service.events.iter().map(|one| event(one)).collect(),
+        events: service
+            .events
+            .iter()
+            .map(|service_event| event(service_event))
+            .collect(),
         created_at: Some(seconds(service.created_at)),
         placement_strategy: own_strategy(spec).iter().map(strategy_to_proto).collect(),
         health_check_grace_period_seconds: (!spec.load_balancers.is_empty()
@@ -89,7 +93,7 @@ fn counts(state: &ClusterState, service: &Service, of: Option<DeploymentId>) -> 
             && of.is_none_or(|of| {
                 task.service
                     .as_ref()
-                    .is_some_and(|one| one.deployment == of)
+                    .is_some_and(|owner| owner.deployment == of)
             })
     });
     for task in counted {

@@ -175,12 +175,12 @@ fn protocol_version(name: Option<&str>) -> Result<ProtocolVersion, Rejection> {
     let Some(name) = name else {
         return Ok(ProtocolVersion::default());
     };
-    let known = ProtocolVersion::ALL.map(|one| (one.name(), one));
+    let known = ProtocolVersion::ALL.map(|version| (version.name(), version));
     named("protocolVersion", known, name)
 }
 
 fn health_check_protocol(name: &str) -> Result<HealthCheckProtocol, Rejection> {
-    let known = HealthCheckProtocol::ALL.map(|one| (one.name(), one));
+    let known = HealthCheckProtocol::ALL.map(|protocol| (protocol.name(), protocol));
     named("healthCheckProtocol", known, name)
 }
 

@@ -83,7 +83,7 @@ pub(crate) fn to_proto(state: &ClusterState, task: &Task) -> ecs::Task {
             .map(|instance| seconds(instance.connection_changed_at.max(task.created_at))),
         container_instance_arn: (!task.container_instance.is_unplaced()).then(|| {
             arns.container_instance(
-                instance.map_or(&task.cluster, |one| &one.cluster),
+                instance.map_or(&task.cluster, |instance| &instance.cluster),
                 &task.container_instance,
             )
         }),
@@ -158,7 +158,11 @@ fn containers(
     task: &Task,
     definition: &TaskDefinition,
 ) -> Vec<ecs::Container> {
-    let observed = |name: &str| task.containers.iter().find(|one| one.name == name);
+    let observed = |name: &str| {
+        task.containers
+            .iter()
+            .find(|container| container.name == name)
+    };
     let each = definition.content.containers.iter();
     each.map(|container| ecs::Container {
         gpu_ids: task
@@ -179,13 +183,13 @@ fn container(
 ) -> ecs::Container {
     let arns = state.arns();
     let bindings = observed
-        .map(|one| one.port_bindings.as_slice())
+        .map(|container| container.port_bindings.as_slice())
         .unwrap_or_default();
-    let binding = |one: &roadstead_core::state::task::PortBinding| ecs::NetworkBinding {
+    let binding = |binding: &roadstead_core::state::task::PortBinding| ecs::NetworkBinding {
         bind_ip: Some("0.0.0.0".to_owned()),
-        container_port: Some(i32::from(one.container_port)),
-        host_port: Some(i32::from(one.host_port)),
-        protocol: Some(one.protocol.name().to_owned()),
+        container_port: Some(i32::from(binding.container_port)),
+        host_port: Some(i32::from(binding.host_port)),
+        protocol: Some(binding.protocol.name().to_owned()),
     };
     // A task has at most one address, so its attachment reuses the task ID.
     let interface = |address: Ipv4Addr| ecs::NetworkInterface {
@@ -197,23 +201,23 @@ fn container(
     } else {
         LastStatus::Pending
     };
-    let status = observed.map_or(unreported, |one| one.last_status);
+    let status = observed.map_or(unreported, |container| container.last_status);
     ecs::Container {
         container_arn: Some(arns.container(&task.cluster, &task.id, &definition.name)),
         task_arn: Some(arns.task(&task.cluster, &task.id)),
         name: Some(definition.name.clone()),
         image: Some(definition.image.clone()),
-        image_digest: observed.and_then(|one| one.image_digest.clone()),
-        runtime_id: observed.and_then(|one| one.runtime_id.clone()),
+        image_digest: observed.and_then(|container| container.image_digest.clone()),
+        runtime_id: observed.and_then(|container| container.runtime_id.clone()),
         last_status: Some(last_status(status).to_owned()),
-        exit_code: observed.and_then(|one| one.exit_code),
-        reason: observed.and_then(|one| one.reason.clone()),
+        exit_code: observed.and_then(|container| container.exit_code),
+        reason: observed.and_then(|container| container.reason.clone()),
         network_bindings: bindings.iter().map(binding).collect(),
         health_status: Some(
             current_health(
                 state,
                 task,
-                observed.map_or(HealthStatus::Unknown, |one| one.health),
+                observed.map_or(HealthStatus::Unknown, |container| container.health),
             )
             .to_owned(),
         ),
@@ -230,14 +234,14 @@ fn overrides(task: &Task) -> ecs::TaskOverride {
         name: Some(name.clone()),
         value: Some(value.clone()),
     };
-    let one = |one: &ContainerOverride| ecs::ContainerOverride {
-        name: Some(one.name.clone()),
-        command: one.command.clone(),
-        environment: one.environment.iter().map(pair).collect(),
-        cpu: signed(one.size.cpu_units),
-        memory: signed(one.size.memory_mib),
-        memory_reservation: signed(one.size.memory_reservation_mib),
-        resource_requirements: gpu::to_proto(one.size.gpus),
+    let one = |overrides: &ContainerOverride| ecs::ContainerOverride {
+        name: Some(overrides.name.clone()),
+        command: overrides.command.clone(),
+        environment: overrides.environment.iter().map(pair).collect(),
+        cpu: signed(overrides.size.cpu_units),
+        memory: signed(overrides.size.memory_mib),
+        memory_reservation: signed(overrides.size.memory_reservation_mib),
+        resource_requirements: gpu::to_proto(overrides.size.gpus),
     };
     let size = task.settings.size;
     ecs::TaskOverride {

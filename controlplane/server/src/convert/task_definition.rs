@@ -47,7 +47,7 @@ pub(crate) fn from_request(
     let known = ["EC2", "FARGATE"];
     if let Some(other) = requires_compatibilities
         .iter()
-        .find(|one| !known.contains(&one.as_str()))
+        .find(|compatibility| !known.contains(&compatibility.as_str()))
     {
         return Err(Rejection::client(format!(
             "requiresCompatibilities '{other}' is not supported; use EC2 or FARGATE."
@@ -66,7 +66,7 @@ pub(crate) fn from_request(
     };
     let containers: Result<Vec<_>, Rejection> = container_definitions
         .into_iter()
-        .map(|one| container::from_proto(one, network_mode))
+        .map(|definition| container::from_proto(definition, network_mode))
         .collect();
     Ok(NewTaskDefinition {
         family: Family::new(family.unwrap_or_default()),
@@ -94,7 +94,7 @@ pub(crate) fn from_request(
         empty_fields: None,
         // A missing or negative ephemeral storage size becomes 0, which validation rejects.
         ephemeral_storage_gib: ephemeral_storage
-            .map(|one| u32::try_from(one.size_in_gi_b()).unwrap_or(0)),
+            .map(|storage| u32::try_from(storage.size_in_gi_b()).unwrap_or(0)),
     })
 }
 
@@ -209,15 +209,15 @@ pub(crate) fn to_proto(arns: &Arns, definition: &TaskDefinition) -> ecs::TaskDef
 
 fn platform_to_proto(platform: RuntimePlatform) -> ecs::RuntimePlatform {
     ecs::RuntimePlatform {
-        cpu_architecture: platform.cpu_architecture.map(|one| {
-            match one {
+        cpu_architecture: platform.cpu_architecture.map(|architecture| {
+            match architecture {
                 CpuArchitecture::X86_64 => "X86_64",
                 CpuArchitecture::Arm64 => "ARM64",
             }
             .to_owned()
         }),
-        operating_system_family: platform.operating_system_family.map(|one| {
-            match one {
+        operating_system_family: platform.operating_system_family.map(|family| {
+            match family {
                 OperatingSystemFamily::Linux => "LINUX",
             }
             .to_owned()

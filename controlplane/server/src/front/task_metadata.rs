@@ -186,15 +186,17 @@ fn metadata(state: &ClusterState, asking: &CallingTask<'_>, rest: &[&str]) -> Op
         [] => Some(container(state, task, definition, own)),
         ["task" | "taskWithTags"] => {
             let containers = definition.content.containers.iter();
-            let containers = containers.map(|one| container(state, task, definition, one));
+            let containers = containers.map(|container_definition| {
+                container(state, task, definition, container_definition)
+            });
             let instance = state.container_instances.get(&task.container_instance);
-            let zone = instance.and_then(|one| one.attribute("ecs.availability-zone"));
+            let zone = instance.and_then(|instance| instance.attribute("ecs.availability-zone"));
             let mut told = json!({
                 "Cluster": state.arns().cluster(&task.cluster),
                 "TaskARN": state.arns().task(&task.cluster, &task.id),
                 "Family": definition.id.family.as_str(),
                 "Revision": definition.id.revision.to_string(),
-                "ServiceName": task.service.as_ref().map(|one| one.name.as_str()),
+                "ServiceName": task.service.as_ref().map(|service| service.name.as_str()),
                 "DesiredStatus": convert::task::desired_status(task.desired_status),
                 "KnownStatus": convert::task::last_status(task.last_status),
                 "PullStartedAt": date(task.times.pull_started),
@@ -239,14 +241,16 @@ fn container(
     let observed = task
         .containers
         .iter()
-        .find(|one| one.name == container.name);
-    let status = observed.map_or("PENDING", |one| convert::task::last_status(one.last_status));
-    let runtime_id = observed.and_then(|one| one.runtime_id.clone());
+        .find(|candidate| candidate.name == container.name);
+    let status = observed.map_or("PENDING", |observed| {
+        convert::task::last_status(observed.last_status)
+    });
+    let runtime_id = observed.and_then(|observed| observed.runtime_id.clone());
     let ports = observed
-        .map_or(&[][..], |one| one.port_bindings.as_slice())
+        .map_or(&[][..], |observed| observed.port_bindings.as_slice())
         .iter();
-    let ports = ports.map(|one| {
-        json!({"ContainerPort": one.container_port, "HostPort": one.host_port, "Protocol": one.protocol.name()})
+    let ports = ports.map(|binding| {
+        json!({"ContainerPort": binding.container_port, "HostPort": binding.host_port, "Protocol": binding.protocol.name()})
     });
     let log = container.log_configuration.as_ref();
     let network = json!({
@@ -267,7 +271,7 @@ fn container(
     let mut labels = container.docker_labels.clone();
     labels.extend(own_labels.map(|(key, value)| (format!("com.amazonaws.ecs.{key}"), value)));
     let health = container.health_check.as_ref().map(|_| {
-        let status = match observed.map(|one| one.health) {
+        let status = match observed.map(|observed| observed.health) {
             Some(HealthStatus::Healthy) => "HEALTHY",
             Some(HealthStatus::Unhealthy) => "UNHEALTHY",
             Some(HealthStatus::Unknown) | None => "UNKNOWN",
@@ -275,27 +279,28 @@ fn container(
         json!({"status": status})
     });
     let volumes = container.advanced.mount_points.iter();
-    let volumes = volumes
-        .map(|one| json!({"DockerName": one.source_volume, "Destination": one.container_path}));
+    let volumes = volumes.map(
+        |mount| json!({"DockerName": mount.source_volume, "Destination": mount.container_path}),
+    );
     let volumes: Vec<Value> = volumes.collect();
     without_nothing(json!({
         "DockerId": runtime_id,
         "DockerName": runtime_id,
         "Name": container.name,
         "Image": container.image,
-        "ImageID": observed.and_then(|one| one.image_digest.clone()),
+        "ImageID": observed.and_then(|observed| observed.image_digest.clone()),
         "Labels": labels,
         "Health": health,
         "Volumes": (!volumes.is_empty()).then_some(volumes),
         "DesiredStatus": convert::task::desired_status(task.desired_status),
         "KnownStatus": status,
-        "ExitCode": observed.and_then(|one| one.exit_code),
+        "ExitCode": observed.and_then(|observed| observed.exit_code),
         "Limits": {"CPU": container.cpu_units, "Memory": container.memory_mib},
         "CreatedAt": date(Some(task.created_at)),
         "StartedAt": date(task.times.started),
         "Type": "NORMAL",
         "LogDriver": log.map(|_| "awslogs"),
-        "LogOptions": log.map(|one| &one.options),
+        "LogOptions": log.map(|log| &log.options),
         "ContainerARN": state.arns().container(&task.cluster, &task.id, &container.name),
         "Networks": [network],
         "Ports": ports.collect::<Vec<_>>(),

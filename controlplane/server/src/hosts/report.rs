@@ -99,7 +99,7 @@ impl Hosts {
         let instances = state
             .container_instances
             .values()
-            .filter(|one| one.status != InstanceStatus::Inactive);
+            .filter(|instance| instance.status != InstanceStatus::Inactive);
         let agents = instances.map(|instance| {
             let has_session = leader_term
                 .as_ref()

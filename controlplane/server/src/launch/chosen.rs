@@ -21,8 +21,9 @@ impl TaskLaunchRequest {
         let (mut tasks, mut refused) = (Vec::new(), Vec::new());
         for instance in &self.instances {
             let known = state.container_instances.get(instance);
-            let known = known.filter(|one| one.cluster == *state.host_cluster(&self.cluster));
-            let reason = match known.map(|one| one.status) {
+            let known =
+                known.filter(|instance| instance.cluster == *state.host_cluster(&self.cluster));
+            let reason = match known.map(|instance| instance.status) {
                 None => "MISSING",
                 Some(InstanceStatus::Inactive) => "INACTIVE",
                 Some(InstanceStatus::Active | InstanceStatus::Draining) => {

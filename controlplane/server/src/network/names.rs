@@ -30,7 +30,7 @@ pub(super) fn of(state: &ClusterState) -> Names {
     for service in state
         .services
         .values()
-        .filter(|one| one.status != ServiceStatus::Inactive)
+        .filter(|service| service.status != ServiceStatus::Inactive)
     {
         let tasks: Vec<&Task> = named_tasks(state, service).collect();
         let name = format!("{}.{}", service.id.service, zone(&service.id.cluster));

@@ -31,7 +31,7 @@ pub(crate) fn of_host(
             .networks
             .iter()
             .take(MAX_NETWORKS)
-            .filter_map(|one| network(*one))
+            .filter_map(|cidr| network(*cidr))
             .collect(),
         mtu: report.mtu.min(u16::MAX.into()),
         wireguard_key: Some(report.wireguard_key.clone())
@@ -59,7 +59,9 @@ pub(crate) fn node_report_command(
 ) -> Option<Command> {
     let addresses = report.host_addresses.iter().take(MAX_ADDRESSES);
     let location = Location {
-        addresses: addresses.filter_map(|one| one.parse().ok()).collect(),
+        addresses: addresses
+            .filter_map(|address| address.parse().ok())
+            .collect(),
         bind: report
             .bind
             .parse()
@@ -106,6 +108,12 @@ pub(super) fn network(cidr: Cidr) -> Option<Ipv4Net> {
 fn text(said: &str) -> String {
     said.chars()
         .take(MAX_TEXT_LENGTH)
-        .map(|one| if one.is_control() { ' ' } else { one })
+        .map(|character| {
+            if character.is_control() {
+                ' '
+            } else {
+                character
+            }
+        })
         .collect()
 }

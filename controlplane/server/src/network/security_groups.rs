@@ -55,8 +55,8 @@ impl SecurityGroups {
         let instances = state
             .container_instances
             .values()
-            .filter(|one| one.status != InstanceStatus::Inactive);
-        for address in instances.filter_map(|one| one.address.parse().ok()) {
+            .filter(|instance| instance.status != InstanceStatus::Inactive);
+        for address in instances.filter_map(|instance| instance.address.parse().ok()) {
             groups.hosts.insert(address);
             groups.join(default_vpc, &[], address);
         }
@@ -156,7 +156,7 @@ impl SecurityGroups {
                 if let Some(Peer::Group(named)) = &rule.peer {
                     let members = self.members.get(named).into_iter().flatten();
                     groups.entry(named.clone()).or_default().members =
-                        members.map(|one| one.to_bits()).collect();
+                        members.map(|address| address.to_bits()).collect();
                 }
             }
         }
@@ -167,7 +167,8 @@ impl SecurityGroups {
     pub(super) fn problems_of(&self, state: &ClusterState, service: &Service) -> Vec<String> {
         let definition = state.task_definitions.get(&service.spec.task_definition);
         if service.status != ServiceStatus::Active
-            || definition.is_none_or(|one| one.content.network_mode != NetworkMode::Awsvpc)
+            || definition
+                .is_none_or(|definition| definition.content.network_mode != NetworkMode::Awsvpc)
         {
             return Vec::new();
         }

@@ -56,12 +56,16 @@ fn published_health_check_port(state: &ClusterState, target: &Target) -> Option<
 fn own_address(state: &ClusterState, from: &Member, target: &Target) -> Option<(String, u32)> {
     let task = state.tasks.get(&TaskId::new(&target.target_id))?;
     let address = task.assigned_address?;
-    let mut bindings = task.containers.iter().flat_map(|one| &one.port_bindings);
+    let mut bindings = task
+        .containers
+        .iter()
+        .flat_map(|container| &container.port_bindings);
     let published = match target.udp_port {
         0 => (Protocol::Tcp, target.port),
         port => (Protocol::Udp, port),
     };
-    let binding = bindings.find(|one| (one.protocol, u32::from(one.host_port)) == published)?;
+    let binding =
+        bindings.find(|binding| (binding.protocol, u32::from(binding.host_port)) == published)?;
     let host = state.member(&task.container_instance)?;
     state
         .reaches_directly(from, &host)
@@ -82,11 +86,11 @@ fn keep_internal(table: &mut Table, state: &ClusterState) {
             .chain([&listener.default]);
         let groups = actions
             .flat_map(Action::forwards)
-            .map(|one| arns.target_group(&one.target_group));
+            .map(|group| arns.target_group(&group.target_group));
         if state
             .load_balancers
             .get(&listener.id.load_balancer)
-            .is_some_and(|one| one.settings.internal)
+            .is_some_and(|balancer| balancer.settings.internal)
         {
             internal.insert(arns.listener(&listener.id));
             internal_groups.extend(groups);
@@ -94,11 +98,9 @@ fn keep_internal(table: &mut Table, state: &ClusterState) {
             other_groups.extend(groups);
         }
     }
-    for listener in table
-        .listeners
-        .iter_mut()
-        .filter(|one| internal.contains(&one.listener_arn) && one.allowed_source_ips.is_empty())
-    {
+    for listener in table.listeners.iter_mut().filter(|listener| {
+        internal.contains(&listener.listener_arn) && listener.allowed_source_ips.is_empty()
+    }) {
         let hosts = state.members().flat_map(|host| {
             host.address()
                 .map(Ipv4Net::from)
@@ -106,8 +108,8 @@ fn keep_internal(table: &mut Table, state: &ClusterState) {
                 .chain([host.subnet.0])
         });
         let public = hosts
-            .filter(|one| !one.addr().is_private())
-            .map(|one| one.to_string());
+            .filter(|network| !network.addr().is_private())
+            .map(|network| network.to_string());
         listener.allowed_source_ips = PRIVATE
             .map(str::to_owned)
             .into_iter()

@@ -94,10 +94,13 @@ fn ports_on(state: &ClusterState, host: &Member) -> Vec<Port> {
         let aliases = state
             .service_of(task)
             .into_iter()
-            .filter_map(|one| one.service_connect_of(task))
-            .flat_map(|one| &one.aliases);
+            .filter_map(|service| service.service_connect_of(task))
+            .flat_map(|connect| &connect.aliases);
         let aliases = aliases.filter_map(|alias| alias.ports(definition?));
-        let bindings = task.containers.iter().flat_map(|one| &one.port_bindings);
+        let bindings = task
+            .containers
+            .iter()
+            .flat_map(|container| &container.port_bindings);
         ports.extend(bindings.map(|binding| {
             Port {
                 protocol: binding.protocol,

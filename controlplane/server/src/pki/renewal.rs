@@ -69,10 +69,12 @@ impl<'a> PresentedCertificate<'a> {
         let mut trusted = state
             .trust
             .predecessor()
-            .map(|one| &one.authority)
+            .map(|predecessor| &predecessor.authority)
             .into_iter()
             .chain([current]);
-        if is_of_predecessor && !trusted.any(|one| has_signed(one, own, others, details.ends)) {
+        if is_of_predecessor
+            && !trusted.any(|authority| has_signed(authority, own, others, details.ends))
+        {
             return Err(CertificateRejection::Foreign);
         }
         let holder = Holder::of(own).ok_or(CertificateRejection::Foreign)?;

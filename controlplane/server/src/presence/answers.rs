@@ -25,7 +25,9 @@ impl Windows {
     pub(super) fn add(&mut self, last: Option<&NodeReport>, report: &NodeReport, now: Timestamp) {
         let last = last.filter(|last| last.incarnation == report.incarnation);
         let known = last.iter().flat_map(|last| &last.deployments);
-        let known: BTreeMap<_, _> = known.map(|one| ((&one.arn, &one.name), one)).collect();
+        let known: BTreeMap<_, _> = known
+            .map(|traffic| ((&traffic.arn, &traffic.name), traffic))
+            .collect();
         let nothing = Traffic::default();
         for traffic in &report.deployments {
             let before = known

@@ -83,7 +83,10 @@ impl Formats {
     /// Rejects the commands if an older member would misread any of them.
     pub(super) fn check(&self, commands: &[Command]) -> Result<(), Rejection> {
         for (id, format) in self.0.lock().iter() {
-            if let Some(what) = commands.iter().find_map(|one| unknown_to(*format, one)) {
+            if let Some(what) = commands
+                .iter()
+                .find_map(|command| unknown_to(*format, command))
+            {
                 return Err(Rejection::client(format!(
                     "Server {id} runs an older version, which does not know {what}. Upgrade all servers first; `ctl doctor` names them."
                 )));

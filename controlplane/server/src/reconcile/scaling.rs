@@ -42,7 +42,7 @@ async fn repeat(log: &impl Log, metrics: &Reader) {
         (commands, passes) = pass.await;
         // A user may have changed bounds or suspended scaling meanwhile, which `apply` cannot see.
         if !passes.seen.documents.ptr_eq(&log.newest().documents) {
-            commands.retain(|one| !is_policy_command(one));
+            commands.retain(|command| !is_policy_command(command));
         }
         propose("scaling", log, &commands).await;
     }
@@ -104,7 +104,7 @@ impl Passes {
             self.autoscaler.follow(Rules {
                 alarms: alarms
                     .into_iter()
-                    .map(|one| (one.name.clone(), one))
+                    .map(|alarm| (alarm.name.clone(), alarm))
                     .collect(),
                 targets,
             });
@@ -124,7 +124,7 @@ impl Passes {
         commands.extend(
             decided
                 .into_iter()
-                .filter(|one| !(bounds_change && is_policy_command(one))),
+                .filter(|command| !(bounds_change && is_policy_command(command))),
         );
         Ok(commands)
     }

@@ -38,9 +38,11 @@ pub(crate) struct AgentRegistryService(pub(crate) Arc<Registry>);
 pub(crate) fn desired_images(state: &ClusterState, host: &ContainerInstanceId) -> DesiredImages {
     let settings = &state.registry.settings;
     let prefetches = state.services.values().filter_map(|service| {
-        let deployment = service
-            .deployment_in_progress()
-            .filter(|one| one.prefetching_hosts().any(|one| one == host))?;
+        let deployment = service.deployment_in_progress().filter(|deployment| {
+            deployment
+                .prefetching_hosts()
+                .any(|candidate| candidate == host)
+        })?;
         let images = prefetch::images(state, deployment).into_iter().collect();
         Some(Prefetch {
             service: service.id.service.to_string(),
@@ -247,10 +249,10 @@ impl ImageSources for AgentRegistryService {
         // The report does not name a cluster, and several clusters may share the host.
         let state = self.0.node.newest();
         let mut services = state.services.values();
-        let Some(service) = services.find(|one| {
-            one.id.service.as_str() == service
-                && one.primary().id == DeploymentId(deployment)
-                && state.may_use_hosts(&one.id.cluster, &instance.cluster)
+        let Some(service) = services.find(|candidate| {
+            candidate.id.service.as_str() == service
+                && candidate.primary().id == DeploymentId(deployment)
+                && state.may_use_hosts(&candidate.id.cluster, &instance.cluster)
         }) else {
             return Ok(Response::new(ReportPrefetchResponse { try_again: false }));
         };
@@ -264,7 +266,10 @@ impl ImageSources for AgentRegistryService {
         let is_taken = self.0.node.write(command).await?.is_ok();
         let awaited = desired_images(&self.0.node.newest(), &instance.id).prefetches;
         Ok(Response::new(ReportPrefetchResponse {
-            try_again: is_taken && awaited.iter().any(|one| one.deployment == deployment),
+            try_again: is_taken
+                && awaited
+                    .iter()
+                    .any(|prefetch| prefetch.deployment == deployment),
         }))
     }
 }

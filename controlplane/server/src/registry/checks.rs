@@ -102,8 +102,8 @@ impl Registry {
             attached.extend(
                 tagged
                     .into_iter()
-                    .chain(contents.referrers(image).map(|(one, _)| one))
-                    .map(|one| (image, one)),
+                    .chain(contents.referrers(image).map(|(digest, _)| digest))
+                    .map(|digest| (image, digest)),
             );
         }
         let mut left = MAX_SIGNATURES;

@@ -104,7 +104,7 @@ impl Manifest {
             media_type,
             artifact_type: document
                 .artifact_type
-                .filter(|one| !one.is_empty())
+                .filter(|artifact_type| !artifact_type.is_empty())
                 .or(config_type)
                 .map(bounded)
                 .transpose()?,
@@ -160,10 +160,12 @@ impl Document {
         };
         let said = said.filter(|said| MEDIA_TYPES.contains(said));
         let own = self.media_type.as_deref().filter(|own| !own.is_empty());
-        let found = fitting
-            .iter()
-            .copied()
-            .find(|one| [said, own].into_iter().flatten().all(|named| named == *one));
+        let found = fitting.iter().copied().find(|media_type| {
+            [said, own]
+                .into_iter()
+                .flatten()
+                .all(|named| named == *media_type)
+        });
         found.ok_or_else(|| {
             invalid(&format!(
                 "its mediaType and its Content-Type must both be {}",
@@ -185,7 +187,7 @@ impl Descriptor {
     fn into_child(self) -> Result<Child, Rejection> {
         let platform = self
             .platform
-            .map(|one| bounded(format!("{}/{}", one.os, one.architecture)));
+            .map(|platform| bounded(format!("{}/{}", platform.os, platform.architecture)));
         Ok(Child {
             digest: self.digest.parse()?,
             platform: platform.transpose()?,

@@ -59,7 +59,7 @@ impl Registry {
                     || image
                         .artifact_type
                         .as_ref()
-                        .is_some_and(|one| types.contains(one)))
+                        .is_some_and(|artifact_type| types.contains(artifact_type)))
         });
         let (mut page, mut bytes) = (Vec::<Referrer>::new(), 0);
         for (digest, image) in found {

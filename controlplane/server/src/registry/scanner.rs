@@ -165,7 +165,7 @@ impl Registry {
             .registry
             .advisories
             .get(&release)
-            .map(|one| one.digest.clone())
+            .map(|advisories| advisories.digest.clone())
         else {
             return Ok(Scan::NoAdvisories(release));
         };

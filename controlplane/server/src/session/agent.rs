@@ -220,13 +220,13 @@ impl<L: Log> Agents<L> {
             return Ok(());
         };
         let recorded = known.rejected_clone.as_ref();
-        if recorded.is_none_or(|one| now.since(one.seen_at) >= RejectedClone::RECORDED_EVERY) {
+        if recorded.is_none_or(|clone| now.since(clone.seen_at) >= RejectedClone::RECORDED_EVERY) {
             warn!(instance = %agent.id, registered = known.address, rejected = agent.address, "two agents have the same identity");
             let clone = RejectedClone {
                 address: agent.address.clone(),
                 first_seen_at: known
                     .clone_at(&agent.address, now)
-                    .map_or(now, |one| one.first_seen_at),
+                    .map_or(now, |clone| clone.first_seen_at),
                 seen_at: now,
             };
             let command = Command::ReportInstanceCondition {
@@ -266,7 +266,7 @@ impl<L: Log> Agents<L> {
             .await?;
         outcomes
             .into_iter()
-            .try_for_each(|one| one.map_err(|rejection| error::rejected(&rejection)))?;
+            .try_for_each(|outcome| outcome.map_err(|rejection| error::rejected(&rejection)))?;
         let Some(check) = agent_volumes::copy_check(&self.log.newest(), &id, copies) else {
             return Ok(());
         };

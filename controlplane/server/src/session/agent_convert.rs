@@ -29,7 +29,7 @@ const MAX_GPU_ID_BYTES: usize = 256;
 /// Validates and converts a registration.
 pub(super) fn registration(register: agent::Register) -> Result<InstanceRegistration, Status> {
     let id = register.container_instance_id;
-    if id.len() != 32 || !id.chars().all(|one| one.is_ascii_hexdigit()) {
+    if id.len() != 32 || !id.chars().all(|character| character.is_ascii_hexdigit()) {
         return Err(Status::invalid_argument(
             "container_instance_id must have 32 hex digits",
         ));
@@ -120,7 +120,7 @@ fn namesake_volumes(
     for (id, volume) in state
         .volumes
         .iter()
-        .filter(|(_, one)| one.container_instance == *host)
+        .filter(|(_, volume)| volume.container_instance == *host)
     {
         by_name
             .entry(&id.name)
@@ -164,7 +164,7 @@ fn desired_task(
         let changes = task
             .overrides
             .iter()
-            .find(|one| container.name.as_ref() == Some(&one.name));
+            .find(|changes| container.name.as_ref() == Some(&changes.name));
         if let Some(changes) = changes {
             merge(&mut container, &changes.command, &changes.environment);
         }
@@ -225,13 +225,15 @@ pub(super) fn names_variable(
 ) -> bool {
     let task = state.tasks.get(task);
     let definition = task.and_then(|task| state.task_definitions.get(&task.task_definition));
-    let containers = definition.iter().flat_map(|one| &one.content.containers);
-    let own = containers.filter(|one| one.name == container);
+    let containers = definition
+        .iter()
+        .flat_map(|definition| &definition.content.containers);
+    let own = containers.filter(|candidate| candidate.name == container);
     let overrides = task.iter().flat_map(|task| &task.overrides);
-    let overrides = overrides.filter(|one| one.name == container);
+    let overrides = overrides.filter(|candidate| candidate.name == container);
     let mut named = own
-        .flat_map(|one| &one.environment)
-        .chain(overrides.flat_map(|one| &one.environment));
+        .flat_map(|container| &container.environment)
+        .chain(overrides.flat_map(|changes| &changes.environment));
     named.any(|(name, _)| name == variable)
 }
 

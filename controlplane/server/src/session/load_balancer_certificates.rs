@@ -118,7 +118,11 @@ mod tests {
             ..Table::default()
         };
         leave_out(&mut table, &BTreeSet::from(["lost".to_owned()]));
-        let left: Vec<_> = table.listeners.iter().map(|one| one.port).collect();
+        let left: Vec<_> = table
+            .listeners
+            .iter()
+            .map(|listener| listener.port)
+            .collect();
         assert_eq!(left, [80, 443]);
         assert_eq!(table.listeners[1].certificate_arns, ["there"]);
     }

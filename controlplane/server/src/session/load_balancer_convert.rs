@@ -32,26 +32,26 @@ pub(super) fn table(state: &ClusterState, servers: Vec<String>) -> lb::Table {
     let arns = state.arns();
     let weights = Weights::of(state);
     let mut listeners = Vec::from_iter(state.listeners.values());
-    listeners.sort_by_key(|one| one.port_rank);
+    listeners.sort_by_key(|listener| listener.port_rank);
     lb::Table {
         revision: state.routing_version,
         control_plane_id: state.identity.control_plane_id.clone(),
         listeners: listeners
             .into_iter()
-            .map(|one| lb::Listener {
-                idle_timeout_seconds: idle_timeout(state, one).unwrap_or(0),
-                drops_invalid_headers: one.protocol.is_http()
+            .map(|stored| lb::Listener {
+                idle_timeout_seconds: idle_timeout(state, stored).unwrap_or(0),
+                drops_invalid_headers: stored.protocol.is_http()
                     && state
                         .load_balancers
-                        .get(&one.id.load_balancer)
+                        .get(&stored.id.load_balancer)
                         .is_some_and(|balancer| balancer.settings.drops_invalid_headers()),
-                ..listener(&arns, &weights.in_force(one))
+                ..listener(&arns, &weights.in_force(stored))
             })
             .flat_map(split_by_transport)
             .collect(),
         target_groups: targets::groups(state)
             .into_iter()
-            .map(|one| target_group(&arns, one))
+            .map(|group| target_group(&arns, group))
             .collect(),
         servers,
         region: state.identity.region.clone(),
@@ -92,7 +92,7 @@ pub(super) fn add_documents(table: &mut lb::Table, state: &ClusterState) -> Resu
             }
             Method::Http => {
                 let listeners = table.listeners.iter_mut();
-                for listener in listeners.filter(|one| one.protocol == "HTTP") {
+                for listener in listeners.filter(|listener| listener.protocol == "HTTP") {
                     listener.rules.insert(0, challenge_rule(&challenge));
                 }
             }
@@ -298,7 +298,7 @@ pub(super) fn node_id(report: &lb::NodeReport) -> Result<NodeId, Status> {
         || id.len() > 64
         || !id
             .chars()
-            .all(|one| one.is_ascii_alphanumeric() || one == '-')
+            .all(|character| character.is_ascii_alphanumeric() || character == '-')
     {
         return Err(Status::invalid_argument(
             "node_id must have 1 to 64 letters, digits or hyphens",
@@ -325,16 +325,16 @@ pub(super) fn report(
             *server_errors.entry(&traffic.name).or_default() += errors;
         }
     }
-    let counted = report.counts.iter().filter_map(|one| {
+    let counted = report.counts.iter().filter_map(|reported| {
         // Requests to a target group that no service uses belong to no deployment.
-        let deployment = one.deployment.strip_prefix("ecs-svc/")?.parse().ok()?;
+        let deployment = reported.deployment.strip_prefix("ecs-svc/")?.parse().ok()?;
         let counts = Counts {
-            served: one.served,
-            retried: one.retried,
-            failed: one.failed,
-            cut: one.cut,
+            served: reported.served,
+            retried: reported.retried,
+            failed: reported.failed,
+            cut: reported.cut,
             server_errors: server_errors
-                .get(one.deployment.as_str())
+                .get(reported.deployment.as_str())
                 .copied()
                 .unwrap_or(0),
         };

@@ -17,9 +17,9 @@ pub(super) fn to_proto(arns: &Arns, arn: String, rule: &Rule) -> lb::Rule {
             }),
             Condition::HttpRequestMethod(values) => built.http_request_methods.clone_from(values),
             Condition::QueryString(parameters) => {
-                let parameters = parameters.iter().map(|one| lb::QueryParameter {
-                    key: one.key.clone(),
-                    value: one.value.clone(),
+                let parameters = parameters.iter().map(|parameter| lb::QueryParameter {
+                    key: parameter.key.clone(),
+                    value: parameter.value.clone(),
                 });
                 built.query_strings.push(lb::QueryString {
                     parameters: parameters.collect(),
@@ -59,9 +59,9 @@ pub(super) fn default_to_proto(arns: &Arns, arn: String, action: &Action) -> lb:
     };
     match action {
         Action::Forward { groups, stickiness } => {
-            let forward = groups.iter().map(|one| lb::WeightedTargetGroup {
-                target_group_arn: arns.target_group(&one.target_group),
-                weight: one.weight,
+            let forward = groups.iter().map(|group| lb::WeightedTargetGroup {
+                target_group_arn: arns.target_group(&group.target_group),
+                weight: group.weight,
             });
             built.forward = forward.collect();
             built.stickiness_seconds = stickiness.unwrap_or(0);

@@ -9,7 +9,9 @@ use roadstead_proto::lb;
 pub(super) fn add(table: &mut lb::Table, state: &ClusterState) {
     let arns = state.arns();
     let listeners = state.listeners.values();
-    let listeners: BTreeMap<_, _> = listeners.map(|one| (arns.listener(&one.id), one)).collect();
+    let listeners: BTreeMap<_, _> = listeners
+        .map(|listener| (arns.listener(&listener.id), listener))
+        .collect();
     let aliases = zones::names_pointing_to_balancers(state);
     for entry in &mut table.listeners {
         let Some((listener, balancer)) = listeners.get(&entry.listener_arn).and_then(|listener| {

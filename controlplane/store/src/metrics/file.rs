@@ -187,7 +187,7 @@ impl Change {
         series: &Series,
         points: &[Point],
     ) -> Result<(), MetricsError> {
-        for some in points.chunk_by(|one, next| one.at / tier.window == next.at / tier.window) {
+        for some in points.chunk_by(|point, next| point.at / tier.window == next.at / tier.window) {
             let changed = self.merge_chunk(Window::around(tier, some[0].at), series, some)?;
             if let (Some(whole), Some(coarser)) = (changed, tier.coarser()) {
                 self.merge(coarser, series, &coarser.roll_up(&whole))?;

@@ -55,7 +55,7 @@ impl Selector {
         let name = self
             .0
             .iter()
-            .find(|one| one.label == NAME && one.pattern.is_none() && !one.negated);
+            .find(|matcher| matcher.label == NAME && matcher.pattern.is_none() && !matcher.negated);
         name.map(|name| Series::new(&name.value, &[]))
             .unwrap_or_default()
     }
@@ -63,17 +63,17 @@ impl Selector {
     /// Tells whether a series is selected.
     #[must_use]
     pub fn matches(&self, series: &Series) -> bool {
-        self.0.iter().all(|one| {
-            let value = if one.label == NAME {
+        self.0.iter().all(|matcher| {
+            let value = if matcher.label == NAME {
                 series.name()
             } else {
-                series.label(&one.label)
+                series.label(&matcher.label)
             };
-            let fits = one
+            let fits = matcher
                 .pattern
                 .as_ref()
-                .map_or(value == one.value, |pattern| pattern.is_match(value));
-            fits != one.negated
+                .map_or(value == matcher.value, |pattern| pattern.is_match(value));
+            fits != matcher.negated
         })
     }
 }

@@ -29,7 +29,10 @@ fn a_value_takes_the_type_that_is_wanted() {
     assert_eq!(read.name.as_deref(), Some("7"));
     assert_eq!((read.cpu, read.memory), (Some(256), Some(512)));
     assert_eq!(read.essential, Some(false));
-    let values = read.environment.iter().map(|one| one.value.as_deref());
+    let values = read
+        .environment
+        .iter()
+        .map(|variable| variable.value.as_deref());
     assert_eq!(values.collect::<Vec<_>>(), [Some("1.10"), Some("true")]);
 }
 

@@ -119,18 +119,18 @@ impl Rule {
             },
             source_ips: self.source_ip,
             forward: forward.collect(),
-            redirect: self.redirect.map(|one| lb::Redirect {
-                protocol: one.protocol,
-                host: one.host,
-                port: one.port,
-                path: one.path,
-                query: one.query,
-                status_code: one.status,
+            redirect: self.redirect.map(|redirect| lb::Redirect {
+                protocol: redirect.protocol,
+                host: redirect.host,
+                port: redirect.port,
+                path: redirect.path,
+                query: redirect.query,
+                status_code: redirect.status,
             }),
-            fixed_response: self.fixed_response.map(|one| lb::FixedResponse {
-                status_code: one.status,
-                content_type: one.content_type,
-                body: one.body,
+            fixed_response: self.fixed_response.map(|response| lb::FixedResponse {
+                status_code: response.status,
+                content_type: response.content_type,
+                body: response.body,
             }),
             ..lb::Rule::default()
         }

@@ -37,7 +37,9 @@ pub(crate) fn certificate(arn: &str, names: &[&str]) -> lb::Certificate {
 pub(crate) fn https(table: &mut lb::Table, certificates: &[lb::Certificate]) {
     let listener = &mut table.listeners[0];
     "HTTPS".clone_into(&mut listener.protocol);
-    let arns = certificates.iter().map(|one| one.certificate_arn.clone());
+    let arns = certificates
+        .iter()
+        .map(|certificate| certificate.certificate_arn.clone());
     listener.certificate_arns = arns.collect();
     table.certificates = certificates.to_vec();
 }

@@ -27,8 +27,8 @@ impl Process {
     pub(super) fn ask(&mut self, group: String) {
         let pause = self.random.milliseconds(40, 160);
         let mut table = self.table.iter().flat_map(|table| &table.target_groups);
-        let found = table.find(|one| one.target_group_arn == group);
-        let Some(deployment) = found.map(|one| one.deployment.clone()) else {
+        let found = table.find(|candidate| candidate.target_group_arn == group);
+        let Some(deployment) = found.map(|group| group.deployment.clone()) else {
             return;
         };
         if let Some(chosen) = self.route(&group) {
@@ -41,13 +41,16 @@ impl Process {
     fn route(&mut self, group: &str) -> Option<String> {
         let listeners = self.table.iter().flat_map(|table| &table.listeners);
         let mut forwards = listeners
-            .flat_map(|one| &one.rules)
+            .flat_map(|listener| &listener.rules)
             .map(|rule| &rule.forward);
-        let forward =
-            forwards.find(|forward| forward.iter().any(|one| one.target_group_arn == group))?;
+        let forward = forwards.find(|forward| {
+            forward
+                .iter()
+                .any(|weighted| weighted.target_group_arn == group)
+        })?;
         let lots: Vec<_> = forward
             .iter()
-            .flat_map(|one| std::iter::repeat_n(one, one.weight as usize))
+            .flat_map(|weighted| std::iter::repeat_n(weighted, weighted.weight as usize))
             .collect();
         Some(self.random.pick(&lots).target_group_arn.clone())
     }
@@ -56,8 +59,9 @@ impl Process {
         let able = |state: Option<State>| {
             let of_group = self.targets.range((group.to_owned(), String::new())..);
             let of_group = of_group.take_while(|(key, _)| key.0 == group);
-            let fit = of_group.filter(|(key, one)| !one.draining && !tried.contains(key));
-            let fit = fit.filter(|(_, one)| state.is_none_or(|state| one.health.state == state));
+            let fit = of_group.filter(|(key, target)| !target.draining && !tried.contains(key));
+            let fit =
+                fit.filter(|(_, target)| state.is_none_or(|state| target.health.state == state));
             fit.map(|(key, _)| key.clone()).collect::<Vec<_>>()
         };
         let mut fit = able(Some(State::Healthy));
@@ -97,7 +101,7 @@ impl Process {
             return;
         };
         let target = self.targets.get(&request.target);
-        let found = target.map(|one| self.look(&one.address, one.port, &request.target.1));
+        let found = target.map(|target| self.look(&target.address, target.port, &request.target.1));
         match found {
             Some(ConnectResult::Container(_)) => {
                 self.world.balancers.arrive(request.flight);
@@ -153,22 +157,22 @@ impl Process {
 
     /// Triggers a report when a request to a draining target ends, since it may have been the last.
     fn let_go(&mut self, key: &Key) {
-        self.changed |= self.targets.get(key).is_some_and(|one| one.draining);
+        self.changed |= self.targets.get(key).is_some_and(|target| target.draining);
     }
 
     pub(super) fn cut_overdue(&mut self) {
         let now = Instant::now();
-        let overdue = |one: &super::Target| one.deadline.is_some_and(|at| at <= now);
+        let overdue = |target: &super::Target| target.deadline.is_some_and(|at| at <= now);
         let keys: Vec<Key> = self
             .targets
             .iter_mut()
-            .filter(|(_, one)| overdue(one))
-            .map(|(key, one)| {
-                one.cut = true;
+            .filter(|(_, target)| overdue(target))
+            .map(|(key, target)| {
+                target.cut = true;
                 key.clone()
             })
             .collect();
-        let cut = |_: &u64, one: &mut Request| keys.contains(&one.target);
+        let cut = |_: &u64, request: &mut Request| keys.contains(&request.target);
         for (_, request) in self.requests.extract_if(.., cut).collect::<Vec<_>>() {
             self.world.balancers.land(request.flight);
             self.count(&request.deployment).cut += 1;

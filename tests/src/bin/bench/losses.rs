@@ -68,7 +68,7 @@ async fn spread_again(client: &Client) -> anyhow::Result<()> {
         let instances = client.container_instances().await?;
         let connected = instances
             .iter()
-            .filter(|one| one.agent_connected == Some(true));
+            .filter(|instance| instance.agent_connected == Some(true));
         Ok((connected.count() == 2).then_some(()))
     })
     .await?;

@@ -49,7 +49,7 @@ pub(crate) async fn measure(count: usize, tasks: usize, decisions: usize) -> any
             let deployments = describe(&client, name).await?.deployments;
             let is_over = deployments
                 .iter()
-                .all(|one| one.rollout_state() == "COMPLETED");
+                .all(|deployment| deployment.rollout_state() == "COMPLETED");
             Ok(is_over.then_some(()))
         })
         .await?;

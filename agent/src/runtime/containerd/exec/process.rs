@@ -34,7 +34,10 @@ pub(super) fn beside(
     if let Some(size) = &execute.terminal {
         process["consoleSize"] = json!({"width": size.columns, "height": size.rows});
         // Set a default `TERM` like Docker, unless the container defines one.
-        if !environment.iter().any(|one| one.starts_with("TERM=")) {
+        if !environment
+            .iter()
+            .any(|variable| variable.starts_with("TERM="))
+        {
             environment.push("TERM=xterm".to_owned());
         }
     }

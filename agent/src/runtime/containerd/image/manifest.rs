@@ -65,7 +65,11 @@ pub(super) fn for_this_machine(index: &ImageIndex) -> Result<&Descriptor, ImageE
     manifests
         .iter()
         .find(|manifest| manifest.platform().as_ref().is_some_and(fits))
-        .or_else(|| manifests.iter().find(|one| one.platform().is_none()))
+        .or_else(|| {
+            manifests
+                .iter()
+                .find(|manifest| manifest.platform().is_none())
+        })
         .ok_or_else(|| {
             let platforms = manifests
                 .iter()

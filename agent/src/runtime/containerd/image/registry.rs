@@ -33,7 +33,7 @@ pub(crate) struct Registries {
 
 impl Registries {
     fn are_insecure(&self, registry: &str) -> bool {
-        is_loopback(registry) || self.insecure.iter().any(|one| one == registry)
+        is_loopback(registry) || self.insecure.iter().any(|host| host == registry)
     }
 }
 

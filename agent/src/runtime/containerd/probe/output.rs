@@ -90,8 +90,8 @@ fn text(printed: &[u8]) -> String {
     // The tail may start in the middle of a UTF-8 character.
     let cut = printed.iter().take(3).take_while(continues).count();
     let text = String::from_utf8_lossy(&printed[cut..]).replace("\r\n", "\n");
-    let safe = text.chars().map(|one| match one {
-        '\n' | '\t' => one,
+    let safe = text.chars().map(|character| match character {
+        '\n' | '\t' => character,
         '\r' => '\n',
         control if control.is_control() => char::REPLACEMENT_CHARACTER,
         other => other,

@@ -39,8 +39,13 @@ fn of_session(leader: i32, all: &[Process]) -> BTreeSet<i32> {
     let mut found = BTreeSet::new();
     loop {
         let before = found.len();
-        let belongs = |one: &&Process| one.session == leader || found.contains(&one.parent);
-        let more: Vec<i32> = all.iter().filter(belongs).map(|one| one.pid).collect();
+        let belongs =
+            |process: &&Process| process.session == leader || found.contains(&process.parent);
+        let more: Vec<i32> = all
+            .iter()
+            .filter(belongs)
+            .map(|process| process.pid)
+            .collect();
         found.extend(more);
         if found.len() == before {
             return found;

@@ -47,7 +47,7 @@ pub(super) fn process(of: &SpecInputs) -> Result<Process, SpecError> {
     let security = &of.definition.docker_security_options;
     let no_new_privileges = security
         .iter()
-        .any(|one| one.starts_with("no-new-privileges"));
+        .any(|option| option.starts_with("no-new-privileges"));
     let process = ProcessBuilder::default()
         .terminal(of.definition.pseudo_terminal == Some(true))
         .user(user.build()?)
@@ -195,7 +195,7 @@ pub(super) fn allowed(of: &SpecInputs) -> Capabilities {
     }
     let kept = CAPABILITIES
         .into_iter()
-        .filter(|one| !dropped.contains(one));
+        .filter(|capability| !dropped.contains(capability));
     kept.chain(named(&own.add)).collect()
 }
 

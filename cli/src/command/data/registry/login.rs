@@ -48,7 +48,7 @@ pub(super) async fn run(flags: &Login, connection: &Connection) -> Result<(), Er
         let tools = flags
             .with
             .as_deref()
-            .map_or_else(|| installed.collect(), |one| vec![one]);
+            .map_or_else(|| installed.collect(), |tool| vec![tool]);
         if tools.is_empty() {
             return Err(Error::InvalidInput("none of docker, podman, buildah and skopeo is installed; `--output json` prints the password".to_owned()));
         }

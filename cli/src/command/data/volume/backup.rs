@@ -133,7 +133,9 @@ impl Destination {
             Ok(_) => fs::canonicalize(file)?,
             Err(_) => file.to_owned(),
         };
-        let parent = path.parent().filter(|one| !one.as_os_str().is_empty());
+        let parent = path
+            .parent()
+            .filter(|parent| !parent.as_os_str().is_empty());
         let draft = NamedTempFile::new_in(parent.unwrap_or(Path::new(".")))?;
         Ok(Self::File(draft, path))
     }
@@ -180,7 +182,7 @@ impl<W: Write + Send> Sink for Unsynced<W> {
 
 fn is_compressed(file: &Path) -> bool {
     let extension = file.extension().map(OsStr::to_ascii_lowercase);
-    extension.is_some_and(|one| one == "gz" || one == "tgz")
+    extension.is_some_and(|extension| extension == "gz" || extension == "tgz")
 }
 
 fn about(file: &Path, error: &io::Error) -> Error {

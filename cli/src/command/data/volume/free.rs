@@ -44,8 +44,8 @@ pub(super) async fn wait(connection: &Connection, volume: &str) -> Result<(), Er
 
 pub(super) async fn tasks(connection: &Connection, volume: &str) -> Result<Vec<Task>, Error> {
     let mut volumes = super::list(connection).await?.volumes.into_iter();
-    let found = volumes.find(|one| one.name.as_deref() == Some(volume));
-    let tasks = found.map(|one| one.task_arns).unwrap_or_default();
+    let found = volumes.find(|candidate| candidate.name.as_deref() == Some(volume));
+    let tasks = found.map(|volume| volume.task_arns).unwrap_or_default();
     if tasks.is_empty() {
         return Ok(Vec::new());
     }
@@ -80,5 +80,5 @@ async fn ends(connection: &Connection, task: &Task) -> Result<bool, Error> {
     Ok(described
         .services
         .iter()
-        .all(|one| one.desired_count == Some(0)))
+        .all(|service| service.desired_count == Some(0)))
 }

@@ -55,7 +55,7 @@ async fn has_cluster(connection: &Connection) -> Result<bool, Error> {
     let named = connection.cluster.iter().cloned().collect();
     let described = cluster::describe(connection, named).await?;
     let mut clusters = described.clusters.iter();
-    Ok(clusters.any(|one| one.status.as_deref() == Some("ACTIVE")))
+    Ok(clusters.any(|cluster| cluster.status.as_deref() == Some("ACTIVE")))
 }
 
 /// Returns a revision, or the newest active one of a family.

@@ -84,7 +84,7 @@ async fn apply_and_watch(
         code: 4,
         failure: Some(format!("region {region} degraded after the change: {why}")),
     };
-    if let Some(rollout) = rollouts.iter().find(|one| one.receipt.is_worse()) {
+    if let Some(rollout) = rollouts.iter().find(|rollout| rollout.receipt.is_worse()) {
         return Err(worse(format!(
             "the new revision of {} fails more often or is slower",
             rollout.service

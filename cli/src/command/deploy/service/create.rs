@@ -140,13 +140,16 @@ async fn definition(
     }
     let definition = if is_new {
         let balanced = request.load_balancers.iter();
-        if let Some(other) = balanced.clone().find(|one| one.container_name() != name) {
+        if let Some(other) = balanced
+            .clone()
+            .find(|balancer| balancer.container_name() != name)
+        {
             return Err(Error::InvalidInput(format!(
                 "--load-balancer names container {}, but with --image the container is named after the service: {name}",
                 other.container_name()
             )));
         }
-        ports.extend(balanced.filter_map(|one| u16::try_from(one.container_port()).ok()));
+        ports.extend(balanced.filter_map(|balancer| u16::try_from(balancer.container_port()).ok()));
         ports.sort_unstable();
         ports.dedup();
         edits.create(connection, name, &ports, size).await?

@@ -117,7 +117,7 @@ pub(super) async fn list(connection: &Connection, service: &str) -> Result<(), E
         let listed = page.service_deployments.into_iter();
         Ok((
             listed
-                .filter_map(|one| one.service_deployment_arn)
+                .filter_map(|deployment| deployment.service_deployment_arn)
                 .collect(),
             page.next_token,
         ))
@@ -139,8 +139,8 @@ pub(super) async fn list(connection: &Connection, service: &str) -> Result<(), E
     // The leader has live counters for recent deployments that are not persisted yet.
     for live in view(connection, service).await?.service_deployments {
         let mut listed = all.service_deployments.iter_mut();
-        if let Some(stored) =
-            listed.find(|one| one.service_deployment_arn == live.service_deployment_arn)
+        if let Some(stored) = listed
+            .find(|deployment| deployment.service_deployment_arn == live.service_deployment_arn)
         {
             *stored = live;
         }

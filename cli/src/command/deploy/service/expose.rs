@@ -93,11 +93,11 @@ async fn target(
     service: &Service,
     port: Option<i32>,
 ) -> Result<LoadBalancer, Error> {
-    let is_meant = |one: &LoadBalancer| port.is_none() || one.container_port == port;
+    let is_meant = |balancer: &LoadBalancer| port.is_none() || balancer.container_port == port;
     let mut found: Vec<_> = service
         .load_balancers
         .iter()
-        .filter(|one| is_meant(one))
+        .filter(|balancer| is_meant(balancer))
         .cloned()
         .collect();
     if found.is_empty() {
@@ -110,7 +110,7 @@ async fn target(
             let ports = container
                 .port_mappings
                 .iter()
-                .filter(|one| one.protocol() != "udp");
+                .filter(|mapping| mapping.protocol() != "udp");
             let targets = ports.map(|mapping| LoadBalancer {
                 container_name: container.name.clone(),
                 container_port: mapping.container_port,
@@ -138,8 +138,15 @@ async fn certificate_for(connection: &Connection, host: &str) -> Result<String, 
         .map(|(_, parent)| format!("*.{parent}"));
     let covers = |name: &String| name == host || Some(name) == wildcard.as_ref();
     let all = certificate::list(connection).await?;
-    let mut valid = all.iter().filter(|one| one.status() == "ISSUED");
-    match valid.find(|one| one.subject_alternative_name_summaries.iter().any(covers)) {
+    let mut valid = all
+        .iter()
+        .filter(|certificate| certificate.status() == "ISSUED");
+    match valid.find(|certificate| {
+        certificate
+            .subject_alternative_name_summaries
+            .iter()
+            .any(covers)
+    }) {
         Some(known) => Ok(known.certificate_arn().to_owned()),
         None => order::request(connection, &[host.to_owned()]).await,
     }
@@ -169,7 +176,7 @@ async fn create_group(
     Ok(created
         .target_groups
         .into_iter()
-        .find_map(|one| one.target_group_arn))
+        .find_map(|group| group.target_group_arn))
 }
 
 async fn attach(

@@ -6,7 +6,10 @@ use roadstead_core::wording;
 /// Prints the warnings that the server recorded when the service's newest deployment began.
 pub(in crate::command) fn print_warnings(service: Option<&Service>) {
     let Some(service) = service else { return };
-    let began = service.deployments.first().and_then(|one| one.created_at);
+    let began = service
+        .deployments
+        .first()
+        .and_then(|deployment| deployment.created_at);
     let events = service
         .events
         .iter()

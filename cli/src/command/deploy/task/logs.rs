@@ -100,7 +100,7 @@ async fn ended(
     container: Option<&str>,
 ) -> Result<(), Error> {
     match super::describe(connection, vec![task.clone()]).await {
-        Ok(described) if described.tasks.iter().any(|one| runs(one, container)) => {
+        Ok(described) if described.tasks.iter().any(|task| runs(task, container)) => {
             let reason = "the control plane or the agent closed the stream".to_owned();
             Err(Error::LogBrokeOff { task, reason })
         }
@@ -120,13 +120,14 @@ async fn ended(
 
 /// Returns whether a container may still produce output. `container` may be `None` for a single-container task.
 fn runs(task: &Task, container: Option<&str>) -> bool {
-    let meant = |one: &&Container| container.is_none() || one.name.as_deref() == container;
+    let meant =
+        |candidate: &&Container| container.is_none() || candidate.name.as_deref() == container;
     task.last_status.as_deref() != Some("STOPPED")
         && task
             .containers
             .iter()
             .filter(meant)
-            .any(|one| one.last_status.as_deref() != Some("STOPPED"))
+            .any(|container| container.last_status.as_deref() != Some("STOPPED"))
 }
 
 async fn print(mut stream: Streaming<LogChunk>, task: String, format: Format) -> Result<(), Error> {

@@ -212,7 +212,7 @@ pub(crate) fn only_essential<'a>(
     containers: &'a [ContainerDefinition],
     named: Option<&str>,
 ) -> Result<&'a str, Error> {
-    let name = |one: &'a ContainerDefinition| one.name.as_deref().unwrap_or_default();
+    let name = |container: &'a ContainerDefinition| container.name.as_deref().unwrap_or_default();
     let names: Vec<&str> = containers.iter().map(name).collect();
     if let Some(named) = named {
         let found = names.iter().find(|name| **name == named);
@@ -223,7 +223,9 @@ pub(crate) fn only_essential<'a>(
             ))
         });
     }
-    let essential = containers.iter().filter(|one| one.essential != Some(false));
+    let essential = containers
+        .iter()
+        .filter(|container| container.essential != Some(false));
     match essential.map(name).collect::<Vec<_>>().as_slice() {
         [only] => Ok(only),
         _ => Err(Error::InvalidInput(format!(
@@ -245,7 +247,7 @@ pub(crate) fn set(request: &mut RunTaskRequest, name: &str, flags: ContainerOver
     for variable in flags.environment {
         container
             .environment
-            .retain(|one| one.name != variable.name);
+            .retain(|existing| existing.name != variable.name);
         container.environment.push(variable);
     }
 }
@@ -258,7 +260,7 @@ fn container<'a>(request: &'a mut RunTaskRequest, name: &str) -> &'a mut Contain
         .container_overrides;
     let at = overrides
         .iter()
-        .position(|one| one.name.as_deref() == Some(name));
+        .position(|container| container.name.as_deref() == Some(name));
     let at = at.unwrap_or_else(|| {
         overrides.push(ContainerOverride {
             name: Some(name.to_owned()),

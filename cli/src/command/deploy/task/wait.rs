@@ -135,13 +135,13 @@ async fn next(
 
 fn find<'a>(task: &'a Task, container: &str) -> Option<&'a Container> {
     let mut containers = task.containers.iter();
-    containers.find(|one| one.name.as_deref() == Some(container))
+    containers.find(|candidate| candidate.name.as_deref() == Some(container))
 }
 
 fn stage(task: &Task, container: &str) -> Stage {
     let found = find(task, container);
-    let exit_code = found.and_then(|one| one.exit_code);
-    let status = found.and_then(|one| one.last_status.as_deref());
+    let exit_code = found.and_then(|container| container.exit_code);
+    let status = found.and_then(|container| container.last_status.as_deref());
     match (task.last_status.as_deref(), status) {
         (Some("STOPPED"), _) => Stage::Ended(exit_code),
         _ if exit_code.is_some() => Stage::Ended(exit_code),
@@ -158,7 +158,7 @@ fn has_started(task: &Task, container: &str) -> bool {
 }
 
 fn reason(task: &Task, container: &str) -> String {
-    let own = find(task, container).and_then(|one| one.reason.clone());
+    let own = find(task, container).and_then(|container| container.reason.clone());
     // A container that failed to start has the same reason as its task.
     let own = own.filter(|own| !task.stopped_reason().contains(own.as_str()));
     let reasons = task.stopped_reason.clone().into_iter().chain(own);

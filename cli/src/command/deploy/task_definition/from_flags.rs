@@ -106,7 +106,7 @@ impl Edits {
         let family = one_off_family(copy.family());
         check_family(connection, &family).await?;
         copy.family = Some(family);
-        copy.tags.retain(|one| one.key != tag().key);
+        copy.tags.retain(|existing| existing.key != tag().key);
         copy.tags.push(tag());
         Ok(copy)
     }
@@ -125,7 +125,10 @@ impl Edits {
             return Ok(request);
         }
         let name = only_essential(containers, self.container.as_deref())?.to_owned();
-        for container in containers.iter_mut().filter(|one| one.name() == name) {
+        for container in containers
+            .iter_mut()
+            .filter(|container| container.name() == name)
+        {
             self.change_environment(container)?;
         }
         Ok(request)
@@ -136,7 +139,7 @@ impl Edits {
             let Some(at) = container
                 .environment
                 .iter()
-                .position(|one| one.name() == name)
+                .position(|variable| variable.name() == name)
             else {
                 return Err(Error::InvalidInput(format!(
                     "--unset-env: container {} does not set {name} in its `environment`",
@@ -159,7 +162,7 @@ impl Edits {
             }
             container
                 .environment
-                .retain(|one| one.name != variable.name);
+                .retain(|existing| existing.name != variable.name);
             container.environment.push(variable);
         }
         Ok(())
@@ -202,7 +205,7 @@ pub(crate) async fn register_once(
         let arn = newest
             .task_definition
             .as_ref()
-            .and_then(|one| one.task_definition_arn.clone());
+            .and_then(|definition| definition.task_definition_arn.clone());
         let previewed = DescribeTaskDefinitionResponse {
             task_definition: preview.task_definition,
             tags: request.tags.clone(),
@@ -259,7 +262,7 @@ mod tests {
         assert!(containers[0].environment.is_empty());
         let variables = containers[1].environment.iter();
         Ok(variables
-            .map(|one| format!("{}={}", one.name(), one.value()))
+            .map(|variable| format!("{}={}", variable.name(), variable.value()))
             .collect())
     }
 

@@ -26,9 +26,16 @@ pub(in crate::command) fn set(
 /// # Errors
 /// Fails with the `--image` flags that are needed.
 pub(super) fn check(containers: &[ContainerDefinition]) -> Result<(), Error> {
-    let open = containers.iter().filter(|one| one.image.is_none());
+    let open = containers
+        .iter()
+        .filter(|container| container.image.is_none());
     let missing: Vec<_> = open
-        .map(|one| format!("--image {}=IMAGE", one.name.as_deref().unwrap_or("NAME")))
+        .map(|container| {
+            format!(
+                "--image {}=IMAGE",
+                container.name.as_deref().unwrap_or("NAME")
+            )
+        })
         .collect();
     if missing.is_empty() {
         return Ok(());

@@ -165,17 +165,17 @@ impl Step {
 
 /// Describes the first unhealthy role or unstable service, if any.
 pub(super) fn trouble(roles: &[RoleReport], services: &[Service]) -> Option<String> {
-    let short = services.iter().find(|one| {
-        one.running_count != one.desired_count
-            || one.pending_count() > 0
-            || one.deployments.len() > 1
+    let short = services.iter().find(|service| {
+        service.running_count != service.desired_count
+            || service.pending_count() > 0
+            || service.deployments.len() > 1
     });
-    let short = short.map(|one| {
+    let short = short.map(|service| {
         format!(
             "service {} is not stable: {} of {} tasks are running",
-            one.service_name(),
-            one.running_count(),
-            one.desired_count()
+            service.service_name(),
+            service.running_count(),
+            service.desired_count()
         )
     });
     roles.iter().find_map(role_reports::trouble).or(short)
@@ -183,7 +183,7 @@ pub(super) fn trouble(roles: &[RoleReport], services: &[Service]) -> Option<Stri
 
 fn runs(role: &RoleReport, task: &str) -> bool {
     let agent = role.facts.as_ref().and_then(|facts| facts.agent.as_ref());
-    agent.is_some_and(|agent| agent.tasks.iter().any(|one| one.id() == task))
+    agent.is_some_and(|agent| agent.tasks.iter().any(|candidate| candidate.id() == task))
 }
 
 /// Identifies a role's host by hostname and network namespace.

@@ -152,7 +152,7 @@ async fn label(connection: &Connection, arn: &str) -> Result<String, Error> {
     let balancer = response
         .target_groups
         .iter()
-        .find_map(|one| one.load_balancer_arns.first());
+        .find_map(|group| group.load_balancer_arns.first());
     let balancer =
         balancer.ok_or_else(|| Error::InvalidInput(format!("no listener forwards to {group}")))?;
     let balancer = threshold::resource(balancer).trim_start_matches("loadbalancer/");

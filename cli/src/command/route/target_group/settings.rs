@@ -244,7 +244,7 @@ mod tests {
 
     fn given(settings: &Settings) -> Vec<(String, String)> {
         let attributes = settings.attributes().unwrap().into_iter();
-        let pairs = attributes.filter_map(|one| Some((one.key?, one.value?)));
+        let pairs = attributes.filter_map(|attribute| Some((attribute.key?, attribute.value?)));
         pairs.collect()
     }
 

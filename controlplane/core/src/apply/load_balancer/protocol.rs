@@ -170,13 +170,13 @@ impl ClusterState {
         certificates: &[CertificateId],
     ) -> Result<Vec<Event>, Rejection> {
         self.change_certificates(id, |known| {
-            if let Some(default) = known.first().filter(|one| certificates.contains(one)) {
+            if let Some(default) = known.first().filter(|certificate| certificates.contains(certificate)) {
                 return Err(Rejection::new(
                     Exception::OperationNotPermitted,
                     format!("certificate '{default}' is the listener's default; modify the listener to give it another"),
                 ));
             }
-            known.retain(|one| !certificates.contains(one));
+            known.retain(|certificate| !certificates.contains(certificate));
             Ok(())
         })
     }

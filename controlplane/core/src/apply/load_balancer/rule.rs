@@ -95,7 +95,7 @@ impl ClusterState {
         let known = self.listeners.get(listener);
         let mut changed = known.ok_or_else(|| rule_not_found(id))?.as_ref().clone();
         changed.rule_mut(id)?;
-        changed.rules.retain(|(one, _)| one != id);
+        changed.rules.retain(|(rule_id, _)| rule_id != id);
         self.replace_listener(changed, force)
     }
 }

@@ -27,15 +27,15 @@ impl ClusterState {
         let servers = self
             .servers
             .values()
-            .flat_map(|one| one.endpoint.split(['/', ':']));
+            .flat_map(|server| server.endpoint.split(['/', ':']));
         let instances = self
             .container_instances
             .values()
-            .map(|one| one.address.as_str());
+            .map(|instance| instance.address.as_str());
         let nodes = self
             .load_balancer_nodes
             .values()
-            .flat_map(|one| one.location.addresses.iter().copied());
+            .flat_map(|node| node.location.addresses.iter().copied());
         servers
             .chain(instances)
             .filter_map(|text| text.parse().ok())

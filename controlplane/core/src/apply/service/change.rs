@@ -20,7 +20,7 @@ impl ClusterState {
         let is_under_way = |service: &&Arc<Service>| {
             service
                 .deployment_in_progress()
-                .is_some_and(|one| one.id == deployment)
+                .is_some_and(|current| current.id == deployment)
         };
         let Some(service) = self.services.get(id).filter(is_under_way) else {
             let message = format!(

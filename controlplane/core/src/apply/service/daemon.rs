@@ -26,15 +26,16 @@ impl ClusterState {
         let definition = self
             .task_definitions
             .get(&spec.task_definition)
-            .map(|one| &one.content);
-        let of_definition = definition.map_or(&[][..], |one| &one.placement_constraints);
+            .map(|definition| &definition.content);
+        let of_definition =
+            definition.map_or(&[][..], |definition| &definition.placement_constraints);
         check_constraints(&settings.placement_constraints, of_definition)?;
         if !settings.is_daemon() {
             return Ok(());
         }
         let mistakes = [
             (
-                definition.is_some_and(|one| one.shared_volumes().next().is_some()),
+                definition.is_some_and(|definition| definition.shared_volumes().next().is_some()),
                 "a shared volume, which is on one instance only; give the volume a host sourcePath",
             ),
             (spec.rollout.min_ready_seconds > Some(0), "minReadySeconds"),
@@ -74,10 +75,10 @@ impl ClusterState {
         id: &ServiceId,
         count: u32,
     ) -> Result<Vec<Event>, Rejection> {
-        let service = self.services.get_mut(id).filter(|one| {
-            one.status == ServiceStatus::Active
-                && one.spec.settings.is_daemon()
-                && one.spec.desired_count != count
+        let service = self.services.get_mut(id).filter(|service| {
+            service.status == ServiceStatus::Active
+                && service.spec.settings.is_daemon()
+                && service.spec.desired_count != count
         });
         let Some(service) = service.map(Arc::make_mut) else {
             return Err(Rejection::stale(format!("service {id} needs no new count")));
@@ -97,14 +98,14 @@ impl ClusterState {
         let has_worked = |service: &Service| task.was_healthy || !service.completed.is_empty();
         let service = self
             .service_of(task)
-            .filter(|one| one.is_critical() && has_worked(one));
-        let Some(id) = service.map(|one| one.id.clone()) else {
+            .filter(|service| service.is_critical() && has_worked(service));
+        let Some(id) = service.map(|service| service.id.clone()) else {
             return;
         };
         let on = &task.container_instance;
         let instance = self.container_instances.get_mut(on);
         if let Some(instance) = instance
-            .filter(|one| one.is_in_service())
+            .filter(|instance| instance.is_in_service())
             .map(Arc::make_mut)
             && instance.drained_by.insert(id.service.clone())
         {
@@ -125,7 +126,7 @@ impl ClusterState {
     ) -> Result<Vec<Event>, Rejection> {
         let instance = self.container_instances.get_mut(&on);
         let Some(instance) = instance
-            .filter(|one| one.drained_by.contains(&id.service))
+            .filter(|instance| instance.drained_by.contains(&id.service))
             .map(Arc::make_mut)
         else {
             return Err(Rejection::stale(format!(

@@ -78,7 +78,7 @@ impl ClusterState {
         }
         let must_wait = self
             .service_of(task)
-            .is_some_and(|one| one.min_ready().is_some());
+            .is_some_and(|service| service.min_ready().is_some());
         if let Some(task) = self.tasks.get_mut(&task.id).map(Arc::make_mut) {
             task.was_healthy = true;
             task.healthy_since = task.healthy_since.or(must_wait.then_some(at));
@@ -161,7 +161,7 @@ impl ClusterState {
                 let port = task
                     .containers
                     .iter()
-                    .flat_map(|one| &one.port_bindings)
+                    .flat_map(|container| &container.port_bindings)
                     .next();
                 let port = port.map_or(0, |binding| binding.host_port);
                 let message = format!(

@@ -29,7 +29,9 @@ impl ClusterState {
             )));
         };
         let breaker = service.spec.deployment_configuration.circuit_breaker;
-        let rollback = breaker.is_some_and(|one| one.rollback).then_some(rollback);
+        let rollback = breaker
+            .is_some_and(|breaker| breaker.rollback)
+            .then_some(rollback);
         Ok(self.give_up(id, Failure::CircuitBreaker, rollback, at))
     }
 
@@ -106,7 +108,9 @@ impl ClusterState {
         }
         // With no tasks left, it cannot serve as a comparison baseline or a rollback target.
         self.with_service(id, |service| {
-            service.deployments.retain(|one| one.id != from);
+            service
+                .deployments
+                .retain(|deployment| deployment.id != from);
         });
     }
 
@@ -119,9 +123,9 @@ impl ClusterState {
         }
         let kept = incumbent(self, service).filter(|_| primary.progress.keeps_old_tasks());
         let mut older = service.deployments.iter().skip(1);
-        if let Some(last) =
-            kept.or_else(|| older.find(|one| one.rollout_state == RolloutState::Completed))
-        {
+        if let Some(last) = kept.or_else(|| {
+            older.find(|deployment| deployment.rollout_state == RolloutState::Completed)
+        }) {
             return Some(RollbackTarget {
                 task_definition: last.task_definition.clone(),
                 images: last.images.clone(),

@@ -22,7 +22,7 @@ impl ClusterState {
             let found = service
                 .history
                 .iter_mut()
-                .find(|one| one.deployment.id == deployment);
+                .find(|entry| entry.deployment.id == deployment);
             if let Some(past) = found.map(Arc::make_mut) {
                 past.awaits_receipt = false;
                 past.deployment.receipt.get_or_insert(counts);

@@ -37,7 +37,9 @@ impl ClusterState {
             return;
         }
         let definition = self.task_definitions.get(&spec.task_definition);
-        if let Some(path) = definition.and_then(|one| one.content.writable_host_path()) {
+        if let Some(path) =
+            definition.and_then(|definition| definition.content.writable_host_path())
+        {
             let message = format!(
                 "{WARNING}during a deployment, the old and the new task can both write to host path {path}. If it holds a \
                  database, set minimumHealthyPercent to 0 and maximumPercent to 100, and add the sameInstance placement constraint."

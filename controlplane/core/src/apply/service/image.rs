@@ -13,7 +13,7 @@ impl ClusterState {
             return;
         };
         let instance = self.container_instances.get(&task.container_instance);
-        let architecture = instance.and_then(|one| one.attribute(ARCHITECTURE));
+        let architecture = instance.and_then(|instance| instance.attribute(ARCHITECTURE));
         let found = task.containers.iter().filter_map(|container| {
             Some(ResolvedImage {
                 container: container.name.clone(),
@@ -29,13 +29,16 @@ impl ClusterState {
             return;
         };
         let deployments = &service.deployments;
-        let Some(at) = deployments.iter().position(|one| one.id == of.deployment) else {
+        let Some(at) = deployments
+            .iter()
+            .position(|deployment| deployment.id == of.deployment)
+        else {
             return;
         };
         let known = |new: &ResolvedImage| {
             let mut images = deployments[at].images.iter();
-            images.any(|one| {
-                (&one.container, &one.architecture) == (&new.container, &new.architecture)
+            images.any(|image| {
+                (&image.container, &image.architecture) == (&new.container, &new.architecture)
             })
         };
         let new: Vec<ResolvedImage> = found.into_iter().filter(|image| !known(image)).collect();

@@ -120,7 +120,7 @@ impl ClusterState {
         let stored = before.deployment_configuration;
         let definition = |id| self.task_definitions.get(id);
         let old = definition(&before.task_definition)
-            .map(|one| DeploymentConfiguration::default_for(one));
+            .map(|definition| DeploymentConfiguration::default_for(definition));
         let new = update.task_definition.as_ref().and_then(definition);
         let chosen = DeploymentConfiguration {
             circuit_breaker: None,
@@ -227,7 +227,7 @@ impl ClusterState {
         let of = |task: &Arc<Task>| task.service.as_ref().map(|of| of.deployment);
         let with_tasks: BTreeSet<_> = self.live_tasks_of(id).filter_map(of).collect();
         let newest = service.primary().id;
-        let source = incumbent_of_next(self, service).map(|one| one.id);
+        let source = incumbent_of_next(self, service).map(|deployment| deployment.id);
         let newest_runs = self.live_tasks_of(id).any(|task| {
             of(task) == Some(newest)
                 && task.instruction() == DesiredStatus::Running
@@ -287,8 +287,9 @@ impl ClusterState {
                 next.with_steps(&service.spec, source)
             };
             // Keep a completed deployment even if it has no tasks, so it can replace those it has just lost.
-            service.deployments.retain(|one| {
-                with_tasks.contains(&one.id) || one.rollout_state == RolloutState::Completed
+            service.deployments.retain(|deployment| {
+                with_tasks.contains(&deployment.id)
+                    || deployment.rollout_state == RolloutState::Completed
             });
             service.deployments.push_front(next);
             self.routing_version = self.version;
@@ -398,7 +399,7 @@ impl ClusterState {
         primary.updated_at = at;
         primary.receipt = Some(counts);
         let definition = primary.task_definition.clone();
-        service.completed.retain(|one| *one != definition);
+        service.completed.retain(|revision| *revision != definition);
         service.completed.insert(0, definition);
         service.completed.truncate(COMPLETED_TO_KEEP);
         service.archive(at);

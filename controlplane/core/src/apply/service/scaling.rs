@@ -22,11 +22,11 @@ impl ClusterState {
             kind: DocumentKind::ScalableTarget,
             name: format!("service/{id}"),
         };
-        let may_scale = |one: &&Arc<Service>| {
-            let deploys = one.primary().rollout_state == RolloutState::InProgress;
+        let may_scale = |service: &&Arc<Service>| {
+            let deploys = service.primary().rollout_state == RolloutState::InProgress;
             let must_wait = deploys && to < from && change.base.is_some();
-            one.is_scalable()
-                && one.spec.desired_count == from
+            service.is_scalable()
+                && service.spec.desired_count == from
                 && !must_wait
                 && self.documents.contains_key(&target)
         };

@@ -104,7 +104,7 @@ impl ClusterState {
             if !is_extended
                 && !balancer
                     .target_groups()
-                    .any(|one| self.target_group_in_use(one))
+                    .any(|group| self.target_group_in_use(group))
             {
                 return Err(Rejection::invalid(format!(
                     "The target group with targetGroupArn {} does not have an associated load balancer.",
@@ -134,7 +134,10 @@ pub(super) fn check_numbers(spec: &ServiceSpec) -> Result<(), Rejection> {
     if !(100..=10_000).contains(&configuration.maximum_percent) {
         return Err(Rejection::invalid("maximumPercent must be 100 to 10000."));
     }
-    if let Some((kind, value)) = configuration.circuit_breaker.and_then(|one| one.threshold) {
+    if let Some((kind, value)) = configuration
+        .circuit_breaker
+        .and_then(|breaker| breaker.threshold)
+    {
         require(
             value > 0 && (kind == ThresholdType::Count || value <= 100),
             "The value of thresholdConfiguration must be at least 1, and as a percentage at most 100.",

@@ -109,7 +109,7 @@ impl ClusterState {
             if let Some(missing) = definition
                 .requirements()
                 .into_iter()
-                .find(|one| !one.met_by(instance))
+                .find(|requirement| !requirement.met_by(instance))
             {
                 return Err(Rejection::stale(format!(
                     "container instance {} has no attribute {missing}",
@@ -210,7 +210,7 @@ impl ClusterState {
     /// Rejects a task if its instance has since received another task of the same group. All tasks in a batch share a
     /// group.
     fn check_distinct(&self, tasks: &[NewTask]) -> Result<(), Rejection> {
-        let Some(first) = tasks.first().filter(|one| one.settings.distinct_instance) else {
+        let Some(first) = tasks.first().filter(|task| task.settings.distinct_instance) else {
             return Ok(());
         };
         let family = format!("family:{}", first.task_definition.family);
@@ -220,7 +220,7 @@ impl ClusterState {
             None => Kind::Group(first.group.as_ref().unwrap_or(&family)),
         };
         let mut occupied = kind.occupied(self, &first.cluster);
-        let mut wanted = tasks.iter().map(|one| &one.container_instance);
+        let mut wanted = tasks.iter().map(|task| &task.container_instance);
         match wanted.find(|id| !occupied.insert(*id)) {
             None => Ok(()),
             Some(id) => Err(Rejection::stale(format!(
@@ -231,7 +231,7 @@ impl ClusterState {
 
     fn is_of_daemon(&self, new: &NewTask) -> bool {
         let service = new.service_id().and_then(|id| self.services.get(&id));
-        service.is_some_and(|one| one.spec.settings.is_daemon())
+        service.is_some_and(|service| service.spec.settings.is_daemon())
     }
 
     pub(super) fn check_start_of_service(&self, new: &NewTask) -> Result<(), Rejection> {
@@ -245,7 +245,7 @@ impl ClusterState {
             } else {
                 Some(service.primary())
             };
-            starts.is_some_and(|one| one.id == of.deployment)
+            starts.is_some_and(|deployment| deployment.id == of.deployment)
         };
         match service.filter(may_start) {
             Some(_) => Ok(()),

@@ -125,7 +125,7 @@ impl ClusterState {
         let waiting: Vec<TaskId> = self.tasks_with_volume(&id).cloned().collect();
         let has_started = |task: &TaskId| {
             let mut containers = self.tasks[task].containers.iter();
-            containers.any(|one| one.last_status != LastStatus::Pending)
+            containers.any(|container| container.last_status != LastStatus::Pending)
         };
         if waiting.iter().any(has_started) {
             self.unused(&id)?;

@@ -29,8 +29,12 @@ impl<'a> Pass<'a> {
             0 if self.floor > 0 => {
                 let full = self.members.len() >= self.ceiling;
                 let awaits = self.awaits_newest() || !awaited.is_empty();
-                let unhealthy = |one: &Member<'_>| matches!(one.fitness, Fitness::Unhealthy(_));
-                let has_to_leave = self.members.iter().any(|one| one.drains && unhealthy(one));
+                let unhealthy =
+                    |member: &Member<'_>| matches!(member.fitness, Fitness::Unhealthy(_));
+                let has_to_leave = self
+                    .members
+                    .iter()
+                    .any(|member| member.drains && unhealthy(member));
                 let makes_room = full && !awaits && (replaced == 0 || has_to_leave);
                 if makes_room {
                     // This stop takes the place of one `at_home` task's stop.
@@ -72,7 +76,7 @@ impl<'a> Pass<'a> {
         let full = self.members.len() >= self.ceiling;
         let held = self.is_held();
         // A new task that has only just become healthy may still crash, so it replaces no old one yet.
-        let unproven = |one: &&Member<'_>| self.on_trial && one.newest && one.healthy();
+        let unproven = |member: &&Member<'_>| self.on_trial && member.newest && member.healthy();
         let proven = healthy - self.members.iter().filter(unproven).count();
         let spare = |member: &Member<'_>| {
             // While the deployment is failed or held, old tasks carry the traffic. Stop one early only to free the slot
@@ -92,7 +96,7 @@ impl<'a> Pass<'a> {
             .filter(|member| !member.protected)
             .filter(|member| !self.awaits_images || !member.stands_in())
             .collect();
-        outgoing.sort_by_key(|one| (!one.drains, one.task.created_at, &one.task.id));
+        outgoing.sort_by_key(|member| (!member.drains, member.task.created_at, &member.task.id));
         for (gone, member) in outgoing.into_iter().enumerate() {
             if gone < spare(member) {
                 add(scaling.clone(), member.task);
@@ -109,7 +113,11 @@ impl<'a> Pass<'a> {
     /// They may still be running, and stopping them frees no usable capacity. So they stop only once the desired count
     /// is healthy without them, or if the ceiling blocks their replacements.
     fn may_give_up(&self) -> usize {
-        let lost = self.members.iter().filter(|one| one.is_lost()).count();
+        let lost = self
+            .members
+            .iter()
+            .filter(|member| member.is_lost())
+            .count();
         let healthy_home = self.healthy_home();
         if healthy_home >= self.desired {
             lost
@@ -121,8 +129,8 @@ impl<'a> Pass<'a> {
     }
 
     fn awaits_newest(&self) -> bool {
-        let mut newest = self.members.iter().filter(|one| one.newest);
-        newest.any(|one| one.fitness == Fitness::Pending)
+        let mut newest = self.members.iter().filter(|member| member.newest);
+        newest.any(|member| member.fitness == Fitness::Pending)
     }
 
     /// Returns how many of the primary deployment's unhealthy tasks may stop: those with a healthy replacement, or all
@@ -131,7 +139,7 @@ impl<'a> Pass<'a> {
         let unhealthy = self
             .members
             .iter()
-            .filter(|one| one.at_home && !one.stays() && !one.is_lost())
+            .filter(|member| member.at_home && !member.stays() && !member.is_lost())
             .count();
         if self.failed() {
             // A failed deployment starts no replacements, and these tasks may be the only ones still serving.
@@ -151,13 +159,17 @@ impl<'a> Pass<'a> {
 
     /// Returns the tasks in excess of the desired count.
     fn surplus(&self) -> Vec<&'a Task> {
-        let staying: Vec<&Member<'a>> = self.members.iter().filter(|one| one.stays()).collect();
+        let staying: Vec<&Member<'a>> = self
+            .members
+            .iter()
+            .filter(|member| member.stays())
+            .collect();
         let too_many = staying.len().saturating_sub(self.desired);
         if too_many == 0 {
             return Vec::new();
         }
-        let free = staying.into_iter().filter(|one| !one.protected);
-        let candidates = free.map(|one| (one.task.as_ref(), one.healthy()));
+        let free = staying.into_iter().filter(|member| !member.protected);
+        let candidates = free.map(|member| (member.task.as_ref(), member.healthy()));
         surplus::choose(self.state, self.service, candidates, too_many)
     }
 }

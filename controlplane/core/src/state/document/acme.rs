@@ -195,7 +195,7 @@ impl Order {
 
     pub fn failed(self, why: &str, now: Timestamp) -> Self {
         let pause = PAUSES[(self.failures as usize).min(PAUSES.len() - 1)];
-        let printable = why.chars().filter(|one| !one.is_control());
+        let printable = why.chars().filter(|character| !character.is_control());
         Self {
             due: now.after(Duration::from_secs(pause)),
             failures: self.failures.saturating_add(1),

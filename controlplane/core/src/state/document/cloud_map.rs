@@ -105,8 +105,8 @@ pub fn dns_name(state: &ClusterState, arn: &str) -> Result<Option<DnsName>, Reje
         settings
             .dns_config
             .iter()
-            .flat_map(|one| &one.dns_records)
-            .any(|one| one.r#type == kind)
+            .flat_map(|config| &config.dns_records)
+            .any(|record| record.r#type == kind)
     };
     let namespace = find(state, &settings.namespace_id)?;
     Ok(namespace.map(|namespace| DnsName {
@@ -119,8 +119,9 @@ pub fn dns_name(state: &ClusterState, arn: &str) -> Result<Option<DnsName>, Reje
 /// Looks up a namespace by the name or ARN in an ECS request.
 pub fn namespace_named(state: &ClusterState, text: &str) -> Result<Option<Resource>, Rejection> {
     let mut all = super::readable::<Resource>(state).into_iter();
-    Ok(all.find(|one| {
-        one.service().is_none() && (one.id == id_of(text) || one.name.eq_ignore_ascii_case(text))
+    Ok(all.find(|resource| {
+        resource.service().is_none()
+            && (resource.id == id_of(text) || resource.name.eq_ignore_ascii_case(text))
     }))
 }
 
@@ -128,7 +129,7 @@ pub fn namespace_named(state: &ClusterState, text: &str) -> Result<Option<Resour
 pub fn zones(state: &ClusterState) -> Result<Vec<String>, Rejection> {
     let all = super::readable::<Resource>(state).into_iter();
     Ok(all
-        .filter(|one| one.kind == Kind::DnsNamespace)
-        .map(|one| one.name.to_ascii_lowercase())
+        .filter(|resource| resource.kind == Kind::DnsNamespace)
+        .map(|namespace| namespace.name.to_ascii_lowercase())
         .collect())
 }

@@ -115,7 +115,7 @@ impl Repository {
             && self
                 .exclusions
                 .iter()
-                .any(|one| wildcard::matches(&one.filter, tag));
+                .any(|exclusion| wildcard::matches(&exclusion.filter, tag));
         self.mutability.starts_with("MUTABLE") != is_excluded
     }
 }

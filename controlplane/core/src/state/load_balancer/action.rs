@@ -269,12 +269,12 @@ mod tests {
     #[test]
     fn a_redirect_to_where_the_request_came_is_refused() {
         assert!(refused(&redirect(|_| {})).contains("loop"));
-        assert!(refused(&redirect(|one| one.query = "a=b".into())).contains("loop"));
+        assert!(refused(&redirect(|redirect| redirect.query = "a=b".into())).contains("loop"));
         for change in [
             |one: &mut Redirect| one.protocol = "HTTPS".into(),
-            |one: &mut Redirect| one.port = "8443".into(),
-            |one: &mut Redirect| one.host = "www.#{host}".into(),
-            |one: &mut Redirect| one.path = "/v2/#{path}".into(),
+            |redirect: &mut Redirect| redirect.port = "8443".into(),
+            |redirect: &mut Redirect| redirect.host = "www.#{host}".into(),
+            |redirect: &mut Redirect| redirect.path = "/v2/#{path}".into(),
         ] {
             assert!(redirect(change).check().is_ok());
         }
@@ -284,11 +284,11 @@ mod tests {
     fn what_would_break_out_of_the_header_is_refused() {
         for change in [
             |one: &mut Redirect| one.host = "a b".into(),
-            |one: &mut Redirect| one.host = "evil.example/".into(),
-            |one: &mut Redirect| one.path = "/a\r\nset-cookie: b".into(),
-            |one: &mut Redirect| one.query = "a\n".into(),
-            |one: &mut Redirect| one.port = "0".into(),
-            |one: &mut Redirect| one.protocol = "ftp".into(),
+            |redirect: &mut Redirect| redirect.host = "evil.example/".into(),
+            |redirect: &mut Redirect| redirect.path = "/a\r\nset-cookie: b".into(),
+            |redirect: &mut Redirect| redirect.query = "a\n".into(),
+            |redirect: &mut Redirect| redirect.port = "0".into(),
+            |redirect: &mut Redirect| redirect.protocol = "ftp".into(),
         ] {
             refused(&redirect(change));
         }
@@ -352,7 +352,7 @@ mod tests {
                 }],
                 stickiness: Some(60),
             },
-            redirect(|one| one.protocol = "HTTPS".into()),
+            redirect(|redirect| redirect.protocol = "HTTPS".into()),
             Action::FixedResponse(FixedResponse {
                 status_code: 503,
                 content_type: "text/plain".into(),

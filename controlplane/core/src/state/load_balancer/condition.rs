@@ -91,7 +91,13 @@ impl Condition {
             | Self::SourceIp(values) => values.iter().map(String::as_str).collect(),
             Self::QueryString(parameters) => parameters
                 .iter()
-                .flat_map(|one| one.key.as_deref().into_iter().chain([one.value.as_str()]))
+                .flat_map(|parameter| {
+                    parameter
+                        .key
+                        .as_deref()
+                        .into_iter()
+                        .chain([parameter.value.as_str()])
+                })
                 .collect(),
         }
     }
@@ -160,7 +166,9 @@ pub fn check(conditions: &[Condition]) -> Result<(), Rejection> {
             "a rule must have 1 to 5 condition values",
         ));
     }
-    let patterns = conditions.iter().filter(|one| one.has_wildcards());
+    let patterns = conditions
+        .iter()
+        .filter(|condition| condition.has_wildcards());
     let wildcards = patterns.flat_map(Condition::texts).flat_map(str::bytes);
     if wildcards.filter(|byte| b"*?".contains(byte)).count() > MAX_WILDCARDS {
         return Err(Rejection::validation(
@@ -170,7 +178,11 @@ pub fn check(conditions: &[Condition]) -> Result<(), Rejection> {
     for (at, condition) in conditions.iter().enumerate() {
         condition.check()?;
         let before = &conditions[..at];
-        if !condition.may_repeat() && before.iter().any(|one| one.field() == condition.field()) {
+        if !condition.may_repeat()
+            && before
+                .iter()
+                .any(|other| other.field() == condition.field())
+        {
             return Err(Rejection::validation(format!(
                 "a rule must have at most one {} condition",
                 condition.field()

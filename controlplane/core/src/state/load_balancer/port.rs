@@ -33,12 +33,13 @@ impl ClusterState {
         port: u16,
     ) -> Result<(), Rejection> {
         let instances = self.container_instances.values();
-        let shared = instances
-            .filter(|one| one.status != InstanceStatus::Inactive && self.has_load_balancer(one));
+        let shared = instances.filter(|instance| {
+            instance.status != InstanceStatus::Inactive && self.has_load_balancer(instance)
+        });
         for instance in shared {
             if let Some(task) = self
                 .live_tasks_on(&instance.id)
-                .find(|one| has(one, (transport, port)))
+                .find(|task| has(task, (transport, port)))
             {
                 return Err(Rejection::new(
                     Exception::ResourceInUse,
@@ -56,9 +57,10 @@ impl ClusterState {
     /// Returns the addresses of container instances whose hosts run a load balancer.
     pub fn load_balancer_addresses(&self) -> impl Iterator<Item = &str> {
         let instances = self.container_instances.values();
-        let shared = instances
-            .filter(|one| one.status != InstanceStatus::Inactive && self.has_load_balancer(one));
-        shared.map(|one| one.address.as_str())
+        let shared = instances.filter(|instance| {
+            instance.status != InstanceStatus::Inactive && self.has_load_balancer(instance)
+        });
+        shared.map(|instance| instance.address.as_str())
     }
 
     fn has_load_balancer(&self, instance: &ContainerInstance) -> bool {
@@ -69,6 +71,10 @@ impl ClusterState {
 }
 
 fn has(task: &Task, port: (Protocol, u16)) -> bool {
-    let mut bindings = task.containers.iter().flat_map(|one| &one.port_bindings);
-    task.reserved.ports.contains(&port) || bindings.any(|one| (one.protocol, one.host_port) == port)
+    let mut bindings = task
+        .containers
+        .iter()
+        .flat_map(|container| &container.port_bindings);
+    task.reserved.ports.contains(&port)
+        || bindings.any(|binding| (binding.protocol, binding.host_port) == port)
 }

@@ -89,6 +89,6 @@ impl ClusterState {
         certificate: &'a CertificateId,
     ) -> impl Iterator<Item = &'a Listener> {
         let listeners = self.listeners.values().map(AsRef::as_ref);
-        listeners.filter(move |one| one.protocol.certificates().contains(certificate))
+        listeners.filter(move |listener| listener.protocol.certificates().contains(certificate))
     }
 }

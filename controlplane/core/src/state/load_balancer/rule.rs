@@ -76,7 +76,7 @@ impl ListenerRef {
 
 impl Listener {
     pub(crate) fn rule_mut(&mut self, id: &RuleId) -> Result<&mut Rule, Rejection> {
-        let found = self.rules.iter_mut().find(|(one, _)| one == id);
+        let found = self.rules.iter_mut().find(|(rule_id, _)| rule_id == id);
         found
             .map(|(_, rule)| rule)
             .ok_or_else(|| rule_not_found(id))
@@ -87,7 +87,7 @@ impl Listener {
         self.rules.sort_by_key(|(_, rule)| rule.priority);
         let priorities = self.rules.iter().map(|(_, rule)| rule.priority);
         let mut neighbours = priorities.clone().zip(priorities.skip(1));
-        match neighbours.find(|(one, next)| one == next) {
+        match neighbours.find(|(priority, next)| priority == next) {
             Some((priority, _)) => Err(priority_in_use(priority)),
             None => Ok(()),
         }

@@ -131,10 +131,10 @@ impl ClusterState {
                     // A pattern such as `*` would take the traffic of all other load balancers.
                     let specific = patterns
                         .iter()
-                        .filter(|one| one.contains(char::is_alphanumeric));
+                        .filter(|pattern| pattern.contains(char::is_alphanumeric));
                     claims
                         .hosts
-                        .extend(specific.map(|one| one.to_ascii_lowercase()));
+                        .extend(specific.map(|pattern| pattern.to_ascii_lowercase()));
                 }
             }
             let certificates = listener.protocol.certificates().iter();
@@ -205,7 +205,7 @@ impl ClusterState {
     fn incompatibility(&self, one: &Listener, other: &Listener) -> Option<String> {
         let is_internal = |listener: &Listener| {
             let balancer = self.load_balancers.get(&listener.id.load_balancer);
-            balancer.is_some_and(|one| one.settings.internal)
+            balancer.is_some_and(|balancer| balancer.settings.internal)
         };
         let protocols = [one.protocol.name(), other.protocol.name()];
         if !one.protocol.is_http() || !other.protocol.is_http() {

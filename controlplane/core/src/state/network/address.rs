@@ -18,10 +18,10 @@ impl Host {
         }
         let later = subnet
             .task_addresses()
-            .filter(|one| Some(*one) > self.last_assigned);
+            .filter(|address| Some(*address) > self.last_assigned);
         let address = later
             .chain(subnet.task_addresses())
-            .find(|one| !self.taken.contains_key(one))?;
+            .find(|address| !self.taken.contains_key(address))?;
         self.taken.insert(address, None);
         self.last_assigned = Some(address);
         Some(address)

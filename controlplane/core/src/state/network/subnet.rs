@@ -101,26 +101,28 @@ impl Network {
         let networks = facts.flat_map(|facts| facts.networks.iter().copied());
         // Agents that share a machine see each other's subnets.
         let mut foreign: Vec<Ipv4Net> = networks
-            .filter(|one| !assigned.contains(&Subnet(*one)))
+            .filter(|network| !assigned.contains(&Subnet(*network)))
             .collect();
         foreign.extend(
             hosts
                 .map(Ipv4Net::from)
-                .filter(|host| !assigned.iter().any(|one| one.overlaps(*host))),
+                .filter(|host| !assigned.iter().any(|subnet| subnet.overlaps(*host))),
         );
         let range = match self.settings.range {
             Some(range) => {
                 // The operator may have deliberately chosen part of a wider range routed to a VPN.
-                foreign.retain(|one| one.prefix_len() >= range.prefix_len());
+                foreign.retain(|network| network.prefix_len() >= range.prefix_len());
                 range
             }
-            None => RANGES
-                .into_iter()
-                .find(|range| !foreign.iter().any(|one| Subnet(*range).overlaps(*one)))?,
+            None => RANGES.into_iter().find(|range| {
+                !foreign
+                    .iter()
+                    .any(|network| Subnet(*range).overlaps(*network))
+            })?,
         };
         let mut subnets = range.subnets(PREFIX).ok()?.map(Subnet);
         subnets.find(|subnet| {
-            !assigned.contains(subnet) && !foreign.iter().any(|one| subnet.overlaps(*one))
+            !assigned.contains(subnet) && !foreign.iter().any(|network| subnet.overlaps(*network))
         })
     }
 }

@@ -88,8 +88,8 @@ pub(crate) fn groups_on<'a>(
 impl Expression {
     fn holds<'a>(&self, instance: &ContainerInstance, groups: &dyn Fn() -> Vec<&'a str>) -> bool {
         match self {
-            Self::Any(parts) => parts.iter().any(|one| one.holds(instance, groups)),
-            Self::All(parts) => parts.iter().all(|one| one.holds(instance, groups)),
+            Self::Any(parts) => parts.iter().any(|part| part.holds(instance, groups)),
+            Self::All(parts) => parts.iter().all(|part| part.holds(instance, groups)),
             Self::Not(inner) => !inner.holds(instance, groups),
             Self::Passes(subject, test) => {
                 let passes = |value: &str| test.passes(subject, value);
@@ -111,7 +111,7 @@ impl Test {
     fn passes(&self, subject: &Subject, value: &str) -> bool {
         match self {
             Self::Exists => true,
-            Self::In(wanted) => wanted.iter().any(|one| one == value),
+            Self::In(wanted) => wanted.iter().any(|candidate| candidate == value),
             Self::Compares(holds, wanted) => compare(subject, value, wanted).is_some_and(holds),
             Self::Matches(pattern) => pattern.is_match(value),
         }

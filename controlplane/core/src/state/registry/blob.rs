@@ -161,7 +161,7 @@ impl Registry {
     pub(crate) fn remove_copy(&mut self, id: &BlobId, location: Location) -> Result<(), Rejection> {
         self.of_generation(id)?
             .copies
-            .retain(|one| *one != location);
+            .retain(|copy| *copy != location);
         Ok(())
     }
 

@@ -81,9 +81,9 @@ impl Contents {
             digest: digest.clone(),
             platform: None,
         }]);
-        all.filter(|one| {
+        all.filter(|child| {
             self.images
-                .get(&one.digest)
+                .get(&child.digest)
                 .is_some_and(|image| image.is_runnable)
         })
         .collect()
@@ -159,7 +159,7 @@ impl Edit<'_> {
                 .contents
                 .images
                 .values()
-                .map(|one| one.blobs.len() + one.children.len());
+                .map(|image| image.blobs.len() + image.children.len());
             self.check_room(references.sum(), MAX_REFERENCES, "layers in its images")?;
             self.registry.add_reference(digest)?;
             for blob in &image.blobs {

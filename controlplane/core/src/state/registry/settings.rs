@@ -145,17 +145,21 @@ impl ClusterState {
         let services = self
             .services
             .values()
-            .filter(|one| one.status == ServiceStatus::Active);
+            .filter(|service| service.status == ServiceStatus::Active);
         let deployed: BTreeSet<_> = services
-            .flat_map(|one| &one.deployments)
-            .map(|one| &one.task_definition)
+            .flat_map(|service| &service.deployments)
+            .map(|deployment| &deployment.task_definition)
             .collect();
         for definition in self
             .task_definitions
             .values()
-            .filter(|one| one.active() || deployed.contains(&one.id))
+            .filter(|definition| definition.active() || deployed.contains(&definition.id))
         {
-            let mut images = definition.content.containers.iter().map(|one| &one.image);
+            let mut images = definition
+                .content
+                .containers
+                .iter()
+                .map(|container| &container.image);
             if let Some(image) = images.find(|image| {
                 before.own_image(image).is_some()
                     && after.own_image(image).is_none()

@@ -78,8 +78,9 @@ impl Users {
             let pulled = task
                 .containers
                 .iter()
-                .filter(|one| containers.contains_key(one.name.as_str()));
-            let pulled = pulled.filter_map(|one| one.image_digest.as_ref()?.parse().ok());
+                .filter(|container| containers.contains_key(container.name.as_str()));
+            let pulled =
+                pulled.filter_map(|container| container.image_digest.as_ref()?.parse().ok());
             users
                 .deployed
                 .extend(pulled.clone().filter(|_| task.service.is_some()));
@@ -197,7 +198,7 @@ fn named<'a>(state: &'a ClusterState, repository: &str) -> ImageReferences<'a> {
             .content
             .containers
             .iter()
-            .filter(|one| one.image.contains(last_part))
+            .filter(|container| container.image.contains(last_part))
         {
             let image = state.registry.settings.served_image(&container.image);
             if let Some(image) = image.filter(|image| image.repository == repository) {

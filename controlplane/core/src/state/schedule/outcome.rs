@@ -95,8 +95,8 @@ pub(crate) fn outcome(state: &ClusterState, schedule: &Schedule, run: &Run) -> O
     };
     match tasks
         .iter()
-        .find(|one| has_failed_job(state, one))
-        .map(|one| &one.id)
+        .find(|task| has_failed_job(state, task))
+        .map(|task| &task.id)
         .or(run.failed.as_ref())
     {
         Some(id) => Some(Outcome::Failed(
@@ -105,7 +105,7 @@ pub(crate) fn outcome(state: &ClusterState, schedule: &Schedule, run: &Run) -> O
         )),
         None => tasks
             .iter()
-            .all(|one| one.stopped())
+            .all(|task| task.stopped())
             .then_some(Outcome::Succeeded),
     }
 }

@@ -55,7 +55,7 @@ impl ServiceLoadBalancer {
     fn alternate(&self) -> Option<&TargetGroupName> {
         self.advanced
             .as_ref()
-            .map(|one| &one.alternate_target_group)
+            .map(|config| &config.alternate_target_group)
     }
 
     pub(crate) fn group(&self, alternate: bool) -> &TargetGroupName {
@@ -68,8 +68,9 @@ impl ServiceLoadBalancer {
 impl ClusterState {
     /// Returns whether a service shifts requests between this target group and another one.
     pub(crate) fn is_paired(&self, group: &TargetGroupName) -> bool {
-        self.balancers()
-            .any(|(_, one)| one.advanced.is_some() && one.target_groups().any(|own| own == group))
+        self.balancers().any(|(_, balancer)| {
+            balancer.advanced.is_some() && balancer.target_groups().any(|own| own == group)
+        })
     }
 
     pub(in crate::state) fn balancers(
@@ -78,13 +79,13 @@ impl ClusterState {
         let services = self
             .services
             .values()
-            .filter(|one| one.status != ServiceStatus::Inactive);
+            .filter(|service| service.status != ServiceStatus::Inactive);
         services.flat_map(|service| {
             service
                 .spec
                 .load_balancers
                 .iter()
-                .map(|one| (&service.id, one))
+                .map(|balancer| (&service.id, balancer))
         })
     }
 
@@ -100,7 +101,7 @@ impl ClusterState {
         if let Some(alone) = spec
             .load_balancers
             .iter()
-            .find(|one| one.advanced.is_none())
+            .find(|balancer| balancer.advanced.is_none())
         {
             return Err(Rejection::invalid(format!(
                 "This strategy needs a second target group beside {}. Create one, and name it as \
@@ -110,7 +111,7 @@ impl ClusterState {
         }
         let definition = self.task_definitions.get(&spec.task_definition);
         require(
-            !definition.is_some_and(|one| one.content.writes_to_shared_volume()),
+            !definition.is_some_and(|definition| definition.content.writes_to_shared_volume()),
             "This strategy runs old and new tasks at once, and both would write to one volume. Use ROLLING.",
         )
     }
@@ -156,7 +157,7 @@ impl ClusterState {
                 .action_of(rule)
                 .map(Action::forwards)
                 .unwrap_or_default();
-            if !forwards.iter().any(|one| is_own(&one.target_group)) {
+            if !forwards.iter().any(|forward| is_own(&forward.target_group)) {
                 return Err(Rejection::invalid(format!(
                     "{member} must be a rule that forwards to target group {} or {}.",
                     balancer.target_group, advanced.alternate_target_group

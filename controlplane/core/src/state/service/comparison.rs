@@ -41,7 +41,7 @@ pub struct Comparison {
 impl fmt::Display for Comparison {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Self { new, old, verdict } = self;
-        let milliseconds = |one: &Summary| one.p95_microseconds as f64 / 1000.0;
+        let milliseconds = |summary: &Summary| summary.p95_microseconds as f64 / 1000.0;
         match verdict {
             Verdict::TooFewRequests => formatter.write_str("has too few requests to be compared"),
             Verdict::NotWorse => formatter.write_str("answers no worse than the old one"),

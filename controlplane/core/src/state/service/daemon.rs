@@ -54,7 +54,11 @@ pub struct ManagedDaemon {
 impl ManagedDaemon {
     /// Returns whether the daemon covers the instances of `provider`. `None` means instances without a provider.
     pub(crate) fn covers(&self, provider: Option<&str>) -> bool {
-        let named = |name| self.capacity_providers.iter().any(|one| one == name);
+        let named = |name| {
+            self.capacity_providers
+                .iter()
+                .any(|provider| provider == name)
+        };
         self.capacity_providers.is_empty() || provider.map_or(self.covers_ungrouped, named)
     }
 }
@@ -66,7 +70,7 @@ impl Service {
         self.spec
             .settings
             .managed_daemon()
-            .is_some_and(|one| one.critical)
+            .is_some_and(|daemon| daemon.critical)
             && self.status == ServiceStatus::Active
             && !(self.completed.is_empty() && self.primary().rollout_state == RolloutState::Failed)
     }

@@ -97,11 +97,14 @@ impl Service {
     #[must_use]
     pub fn service_connect_of(&self, task: &Task) -> Option<&ServiceConnect> {
         let own = task.service.as_ref()?.deployment;
-        let deployment = self.deployments.iter().find(|one| one.id == own);
-        let former = deployment.and_then(|one| one.connectivity.as_ref());
+        let deployment = self
+            .deployments
+            .iter()
+            .find(|deployment| deployment.id == own);
+        let former = deployment.and_then(|deployment| deployment.connectivity.as_ref());
         former
-            .map_or(&self.spec.settings.service_connect, |one| {
-                &one.service_connect
+            .map_or(&self.spec.settings.service_connect, |connectivity| {
+                &connectivity.service_connect
             })
             .as_ref()
     }
@@ -115,9 +118,9 @@ impl ClientAlias {
             .content
             .containers
             .iter()
-            .flat_map(|one| &one.port_mappings);
+            .flat_map(|container| &container.port_mappings);
         let own = mappings
-            .find(|one| one.name.as_ref() == Some(&self.port_name))?
+            .find(|mapping| mapping.name.as_ref() == Some(&self.port_name))?
             .container_port;
         Some((self.port.unwrap_or(own), own))
     }
@@ -130,7 +133,7 @@ pub fn is_dns_name(text: &str) -> bool {
         (1..=63).contains(&label.len())
             && label
                 .bytes()
-                .all(|one| one.is_ascii_alphanumeric() || b"-_".contains(&one))
+                .all(|byte| byte.is_ascii_alphanumeric() || b"-_".contains(&byte))
     };
     text.len() <= 253 && text.split('.').all(fits)
 }
@@ -169,9 +172,9 @@ impl ServiceSettings {
             .content
             .containers
             .iter()
-            .flat_map(|one| &one.port_mappings);
+            .flat_map(|container| &container.port_mappings);
         let mut leads_to: BTreeMap<u16, u16> = mappings
-            .map(|one| (one.container_port, one.container_port))
+            .map(|mapping| (mapping.container_port, mapping.container_port))
             .collect();
         for alias @ ClientAlias {
             dns_name,
@@ -209,10 +212,10 @@ impl ServiceRegistry {
             .content
             .containers
             .iter()
-            .filter(|one| one.name == name);
+            .filter(|container| container.name == name);
         if containers
-            .flat_map(|one| &one.port_mappings)
-            .any(|one| one.container_port == port)
+            .flat_map(|container| &container.port_mappings)
+            .any(|mapping| mapping.container_port == port)
         {
             return Ok(());
         }

@@ -59,7 +59,7 @@ impl Service {
     ) {
         let of = task.service.as_ref().map(|of| of.deployment);
         let mut deployments = self.deployments.iter_mut();
-        if let Some(deployment) = deployments.find(|one| Some(one.id) == of) {
+        if let Some(deployment) = deployments.find(|deployment| Some(deployment.id) == of) {
             let more = u32::from(counts);
             deployment.failed_tasks = deployment.failed_tasks.saturating_add(more);
             deployment.newest_failure = Some(reason);
@@ -72,7 +72,7 @@ impl Service {
     pub(crate) fn note_healthy(&mut self) {
         self.forgive();
         let breaker = self.spec.deployment_configuration.circuit_breaker;
-        let resets = breaker.and_then(|one| one.reset_on_healthy_task) != Some(false);
+        let resets = breaker.and_then(|breaker| breaker.reset_on_healthy_task) != Some(false);
         let primary = &mut self.deployments[0];
         if resets && primary.rollout_state == RolloutState::InProgress {
             primary.failed_tasks = 0;

@@ -36,10 +36,11 @@ impl Service {
         let primary = self.primary();
         let current = (!self.is_archived()).then_some((primary, &self.spec));
         let past = (0..self.history.len()).map(|index| &self.history[index]);
-        let kept = past.filter(move |one| one.deployment.id == primary.id || !one.has_expired(now));
+        let kept =
+            past.filter(move |entry| entry.deployment.id == primary.id || !entry.has_expired(now));
         current
             .into_iter()
-            .chain(kept.map(|one| (&one.deployment, &one.spec)))
+            .chain(kept.map(|entry| (&entry.deployment, &entry.spec)))
     }
 
     /// Returns the deployments that have just ended, and have no receipt yet.

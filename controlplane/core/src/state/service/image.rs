@@ -31,9 +31,9 @@ impl ClusterState {
     pub fn needed_images(&self, cluster: &ClusterName) -> BTreeSet<String> {
         let mut images = BTreeSet::new();
         let definitions = self.task_definitions.values();
-        let newest = definitions.filter(|one| {
-            let newest = self.families.get(&one.id.family);
-            one.active() && newest == Some(&one.id.revision.get())
+        let newest = definitions.filter(|definition| {
+            let newest = self.families.get(&definition.id.family);
+            definition.active() && newest == Some(&definition.id.revision.get())
         });
         for definition in newest {
             let containers = definition.content.containers.iter();
@@ -49,11 +49,15 @@ impl ClusterState {
         for service in services {
             for deployment in &service.deployments {
                 let definition = self.task_definitions.get(&deployment.task_definition);
-                for container in definition.iter().flat_map(|one| &one.content.containers) {
+                for container in definition
+                    .iter()
+                    .flat_map(|definition| &definition.content.containers)
+                {
                     let resolved = deployment.images.iter();
                     let resolved = resolved.filter(|image| image.container == container.name);
-                    images
-                        .extend(resolved.map(|one| format!("{}@{}", container.image, one.digest)));
+                    images.extend(
+                        resolved.map(|image| format!("{}@{}", container.image, image.digest)),
+                    );
                     images.insert(container.image.clone());
                 }
             }
@@ -72,7 +76,7 @@ impl ClusterState {
             let deployment = service
                 .deployments
                 .iter()
-                .find(|one| one.id == of.deployment)?;
+                .find(|deployment| deployment.id == of.deployment)?;
             let architecture = instance.attribute(ARCHITECTURE);
             deployment.images.iter().find(|image| {
                 image.container == container.name && image.architecture.as_deref() == architecture

@@ -68,8 +68,11 @@ impl Progress {
     /// Plans a deployment. One that replaces nothing has nothing to shift or to compare: only its hooks are left.
     pub(super) fn plan(spec: &ServiceSpec, replaces: bool, at: Timestamp) -> Self {
         let configuration = &spec.rollout;
-        let mut advanced = spec.load_balancers.iter().flat_map(|one| &one.advanced);
-        let has_test_rule = advanced.any(|one| one.test_rule.is_some());
+        let mut advanced = spec
+            .load_balancers
+            .iter()
+            .flat_map(|balancer| &balancer.advanced);
+        let has_test_rule = advanced.any(|config| config.test_rule.is_some());
         let hooks = configuration.hooks.as_deref().unwrap_or_default();
         let side_by_side = replaces && configuration.shifts_traffic();
         let bake_seconds = if replaces {

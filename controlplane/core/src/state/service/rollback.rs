@@ -47,7 +47,8 @@ impl Service {
             return Some(&earlier.task_definition);
         }
         let mut completed = self.completed.iter();
-        completed.find(|one| **one != self.spec.task_definition && self.has_worked(one))
+        completed
+            .find(|revision| **revision != self.spec.task_definition && self.has_worked(revision))
     }
 
     /// Returns the images that a rollback to `revision` restores. Its tags may have been pushed again since it ran.
@@ -57,8 +58,9 @@ impl Service {
             self.earlier_images_of_current_revision()
         } else {
             let mut past = self.past_deployments().map(|(deployment, _)| deployment);
-            past.find(|one| {
-                one.task_definition == *revision && one.rollout_state == RolloutState::Completed
+            past.find(|deployment| {
+                deployment.task_definition == *revision
+                    && deployment.rollout_state == RolloutState::Completed
             })
         };
         deployment.map_or(&[], |deployment| &deployment.images)
@@ -79,7 +81,7 @@ impl Service {
                 excluded.push(deployment);
             } else if deployment.rollout_state == RolloutState::Completed
                 && !deployment.images.is_empty()
-                && !excluded.iter().any(|one| same_images(one, deployment))
+                && !excluded.iter().any(|other| same_images(other, deployment))
             {
                 return Some(deployment);
             }
@@ -97,7 +99,7 @@ impl Service {
     /// Judges a revision that has completed a deployment by how its last deployment ended.
     fn has_worked(&self, revision: &TaskDefinitionId) -> bool {
         let mut past = self.past_deployments();
-        let last = past.find(|(one, _)| one.task_definition == *revision);
+        let last = past.find(|(deployment, _)| deployment.task_definition == *revision);
         last.is_none_or(|(deployment, successor)| worked(deployment, successor))
     }
 }

@@ -75,12 +75,12 @@ impl ClusterState {
     pub(crate) fn scaling_end(&self, id: &ServiceId) -> Option<ActivityEnd> {
         let change = &self
             .last_scaling(id)
-            .filter(|one| one.end.is_none())?
+            .filter(|activity| activity.end.is_none())?
             .change;
         if self
             .services
             .get(id)
-            .is_none_or(|one| one.spec.desired_count != change.to)
+            .is_none_or(|service| service.spec.desired_count != change.to)
         {
             return Some(ActivityEnd::Overridden);
         }

@@ -149,7 +149,7 @@ impl ServiceSettings {
 
     /// Returns the settings that a new task inherits from the service.
     pub(crate) fn of_task(&self, service: &ServiceId, definition: &TaskDefinition) -> TaskSettings {
-        let fargate = |one: &CapacityProvider| one.name.starts_with("FARGATE");
+        let fargate = |provider: &CapacityProvider| provider.name.starts_with("FARGATE");
         let provided = self.capacity_providers.iter().any(fargate);
         TaskSettings {
             launch_type: self.launch_type.or(provided.then_some(LaunchType::Fargate)),
@@ -216,7 +216,9 @@ pub fn check_capacity(
             )));
         }
     }
-    let with_base = providers.iter().filter(|one| one.base.unwrap_or(0) > 0);
+    let with_base = providers
+        .iter()
+        .filter(|provider| provider.base.unwrap_or(0) > 0);
     if with_base.count() > 1 {
         return Err(Rejection::invalid(
             "Only one capacity provider of a strategy may have a base.",

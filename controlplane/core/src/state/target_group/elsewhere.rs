@@ -64,7 +64,9 @@ impl ClusterState {
                 "may have at most {MAX_ADDRESSES} remote addresses"
             ));
         }
-        let mut used = self.balancers().flat_map(|(_, one)| one.target_groups());
+        let mut used = self
+            .balancers()
+            .flat_map(|(_, balancer)| balancer.target_groups());
         if !remote.is_empty() && used.any(|group| group == name) {
             return refuse("belongs to a service; give the remote addresses a group of their own");
         }
@@ -86,7 +88,7 @@ impl ClusterState {
 
     pub(crate) fn check_none_fails_over_to(&self, name: &TargetGroupName) -> Result<(), Rejection> {
         let mut groups = self.target_groups.values();
-        match groups.find(|one| one.spec.elsewhere.failover.as_ref() == Some(name)) {
+        match groups.find(|group| group.spec.elsewhere.failover.as_ref() == Some(name)) {
             None => Ok(()),
             Some(user) => Err(Rejection::new(
                 Exception::ResourceInUse,
@@ -100,7 +102,7 @@ impl ClusterState {
         name: &TargetGroupName,
     ) -> Result<(), Rejection> {
         let group = self.target_groups.get(name);
-        if group.is_none_or(|one| one.spec.elsewhere.remote.is_empty()) {
+        if group.is_none_or(|group| group.spec.elsewhere.remote.is_empty()) {
             return Ok(());
         }
         Err(Rejection::invalid(format!(

@@ -29,7 +29,7 @@ impl TaskDefinition {
     #[must_use]
     pub fn sized(&self, task: Size, containers: &[ContainerOverride]) -> Cow<'_, Self> {
         let usual = Size::default();
-        if task == usual && containers.iter().all(|one| one.size == usual) {
+        if task == usual && containers.iter().all(|container| container.size == usual) {
             return Cow::Borrowed(self);
         }
         let mut sized = self.clone();
@@ -37,7 +37,10 @@ impl TaskDefinition {
         content.cpu_units = task.cpu_units.or(content.cpu_units);
         content.memory_mib = task.memory_mib.or(content.memory_mib);
         for container in &mut content.containers {
-            let Some(other) = containers.iter().find(|one| one.name == container.name) else {
+            let Some(other) = containers
+                .iter()
+                .find(|candidate| candidate.name == container.name)
+            else {
                 continue;
             };
             let size = other.size;

@@ -183,7 +183,11 @@ impl AdvancedParameters {
             if name.is_empty() || name.contains('=') || secret.value_from.is_empty() {
                 return invalid("Each of 'secrets' needs a 'name' without '=' and a 'valueFrom'.");
             }
-            let same = self.secrets.iter().filter(|one| one.name == *name).count();
+            let same = self
+                .secrets
+                .iter()
+                .filter(|secret| secret.name == *name)
+                .count();
             if same > 1 || environment.contains(name.as_str()) {
                 return invalid(&format!(
                     "The secret name must be unique and not shared with any new or existing environment variables set on the container, such as '{name}'."
@@ -228,13 +232,17 @@ impl AdvancedParameters {
         if let Some(other) = self
             .dns_servers
             .iter()
-            .find(|one| one.parse::<IpAddr>().is_err())
+            .find(|server| server.parse::<IpAddr>().is_err())
         {
             return invalid(&format!(
                 "'dnsServers' has '{other}', which is not an IP address."
             ));
         }
-        if let Some(other) = self.dns_search_domains.iter().find(|one| !is_hostname(one)) {
+        if let Some(other) = self
+            .dns_search_domains
+            .iter()
+            .find(|domain| !is_hostname(domain))
+        {
             return invalid(&format!(
                 "'dnsSearchDomains' has '{other}', which is not a domain name."
             ));

@@ -11,8 +11,8 @@ impl ClusterState {
     pub fn unused_task_definitions(&self) -> Vec<TaskDefinitionId> {
         let all = self.task_definitions.values();
         let mut deleted: BTreeSet<_> = all
-            .filter(|one| one.deleted_at.is_some())
-            .map(|one| &one.id)
+            .filter(|definition| definition.deleted_at.is_some())
+            .map(|definition| &definition.id)
             .collect();
         if deleted.is_empty() {
             return Vec::new();

@@ -68,7 +68,9 @@ impl NewTaskDefinition {
                 .zip(self.memory_mib)
                 .is_some_and(|(cpu, memory)| {
                     let mut all = CONFIGURATIONS.iter();
-                    all.any(|one| one.cpu_units == cpu && one.has(memory))
+                    all.any(|configuration| {
+                        configuration.cpu_units == cpu && configuration.has(memory)
+                    })
                 })
     }
 
@@ -76,7 +78,7 @@ impl NewTaskDefinition {
         if !self
             .requires_compatibilities
             .iter()
-            .any(|one| one == "FARGATE")
+            .any(|compatibility| compatibility == "FARGATE")
         {
             return Ok(());
         }
@@ -94,11 +96,14 @@ impl NewTaskDefinition {
         let Some(memory) = self.memory_mib else {
             return refuse("Fargate requires that 'memory' be defined at the task level.");
         };
-        let valid = match CONFIGURATIONS.iter().find(|one| one.cpu_units == cpu) {
+        let valid = match CONFIGURATIONS
+            .iter()
+            .find(|configuration| configuration.cpu_units == cpu)
+        {
             Some(configuration) if configuration.has(memory) => return Ok(()),
             Some(configuration) => configuration.to_string(),
             None => {
-                let all = CONFIGURATIONS.map(|one| one.cpu_units.to_string());
+                let all = CONFIGURATIONS.map(|configuration| configuration.cpu_units.to_string());
                 format!("'cpu' may be {}.", all.join(", "))
             }
         };

@@ -95,7 +95,7 @@ impl LogConfiguration {
         if let Some(other) = self
             .options
             .keys()
-            .find(|one| !known.contains(&one.as_str()))
+            .find(|option| !known.contains(&option.as_str()))
         {
             return invalid(format!(
                 "Log driver {driver} has no option '{other}'; it supports {}.",

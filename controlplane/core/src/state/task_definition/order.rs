@@ -14,9 +14,12 @@ impl NewTaskDefinition {
         // Detect cycles: each round removes the containers that have no remaining dependencies.
         let mut left: Vec<&ContainerDefinition> = self.containers.iter().collect();
         while !left.is_empty() {
-            let names: BTreeSet<&str> = left.iter().map(|one| one.name.as_str()).collect();
+            let names: BTreeSet<&str> = left
+                .iter()
+                .map(|container| container.name.as_str())
+                .collect();
             let before = left.len();
-            left.retain(|one| one.waits_for().any(|name| names.contains(name)));
+            left.retain(|container| container.waits_for().any(|name| names.contains(name)));
             if left.len() == before {
                 let names: Vec<&str> = names.into_iter().collect();
                 return refuse(format!(
@@ -69,9 +72,12 @@ impl ContainerDefinition {
     /// Returns the containers that this one depends on.
     fn waits_for(&self) -> impl Iterator<Item = &str> {
         let advanced = &self.advanced;
-        let depends_on = advanced.depends_on.iter().map(|one| one.container.as_str());
+        let depends_on = advanced
+            .depends_on
+            .iter()
+            .map(|dependency| dependency.container.as_str());
         let volumes = advanced.volumes_from.iter();
-        let volumes = volumes.map(|one| one.source_container.as_str());
+        let volumes = volumes.map(|source| source.source_container.as_str());
         depends_on.chain(volumes).chain(self.linked())
     }
 

@@ -83,29 +83,31 @@ impl TaskDefinition {
             NetworkMode::Bridge | NetworkMode::Host | NetworkMode::None => None,
         };
         let logs = content.containers.iter();
-        let drivers = logs.filter_map(|one| Some(one.log_configuration.as_ref()?.driver));
+        let drivers =
+            logs.filter_map(|container| Some(container.log_configuration.as_ref()?.driver));
         let drivers = drivers.chain(content.log_router().map(|_| LogDriver::Firelens));
-        let files = content.containers.iter().any(|one| {
-            one.readonly_root_filesystem == Some(true) || one.working_directory.is_some()
+        let files = content.containers.iter().any(|container| {
+            container.readonly_root_filesystem == Some(true)
+                || container.working_directory.is_some()
         });
         let advanced = content.network_mode == NetworkMode::None
             || content.pid_mode.is_some()
             || content.ipc_mode.is_some()
             || !content.volumes.is_empty()
-            || content.containers.iter().any(|one| {
-                let check = one.health_check.as_ref();
+            || content.containers.iter().any(|container| {
+                let check = container.health_check.as_ref();
                 let is_port_probe_target = check.and_then(|check| check.command.first());
                 let is_port_probe_target =
                     is_port_probe_target.is_some_and(|kind| !kind.starts_with("CMD"));
-                is_port_probe_target || !one.advanced.is_empty()
+                is_port_probe_target || !container.advanced.is_empty()
             });
         let extended =
             !content.networks().is_empty() || content.container_extensions().next().is_some();
         let platform = content.runtime_platform.unwrap_or_default();
         let architecture = platform.cpu_architecture.map(Requirement::from);
-        let system = platform.operating_system_family.map(|one| Requirement {
+        let system = platform.operating_system_family.map(|family| Requirement {
             attribute: "ecs.os-type",
-            value: Some(match one {
+            value: Some(match family {
                 OperatingSystemFamily::Linux => "linux",
             }),
         });

@@ -131,29 +131,36 @@ fn fargate_takes_the_pairs_of_cpu_and_memory_that_ecs_has() {
 #[test]
 fn a_refusal_of_fargate_lists_what_is_valid() {
     assert_eq!(
-        refusal(|one| one.memory_mib = Some(4096)),
+        refusal(|definition| definition.memory_mib = Some(4096)),
         "No Fargate configuration exists for given values: 256 CPU, 4096 memory. \
          With 256 CPU units, 'memory' may be 512, 1024 or 2048 MiB."
     );
     assert!(
-        refusal(|one| one.cpu_units = Some(300))
+        refusal(|definition| definition.cpu_units = Some(300))
             .ends_with("'cpu' may be 256, 512, 1024, 2048, 4096, 8192, 16384.")
     );
-    assert!(refusal(|one| one.cpu_units = None).contains("'cpu' be defined at the task level"));
-    assert!(refusal(|one| one.network_mode = NetworkMode::Bridge).contains("'awsvpc'"));
+    assert!(
+        refusal(|definition| definition.cpu_units = None)
+            .contains("'cpu' be defined at the task level")
+    );
+    assert!(
+        refusal(|definition| definition.network_mode = NetworkMode::Bridge).contains("'awsvpc'")
+    );
 }
 
 #[test]
 fn a_host_port_that_is_not_the_containers_is_refused_where_there_is_none() {
-    let text = refusal(|one| one.containers[0].port_mappings[0].host_port = 8080);
+    let text = refusal(|definition| definition.containers[0].port_mappings[0].host_port = 8080);
     assert!(text.starts_with("When networkMode=awsvpc,"), "{text}");
 }
 
 #[test]
 fn tags_and_log_options_that_ecs_does_not_have_are_refused_by_name() {
     let tag = |key: &str| (key.to_owned(), "1".to_owned());
-    assert!(refusal(|one| one.tags = vec![tag("aws:team")]).contains("aws:team"));
-    assert!(refusal(|one| one.tags = vec![tag("team"), tag("team")]).contains("twice"));
+    assert!(refusal(|definition| definition.tags = vec![tag("aws:team")]).contains("aws:team"));
+    assert!(
+        refusal(|definition| definition.tags = vec![tag("team"), tag("team")]).contains("twice")
+    );
     let log = |option: &str| {
         Some(LogConfiguration {
             secret_options: Vec::new(),
@@ -161,9 +168,11 @@ fn tags_and_log_options_that_ecs_does_not_have_are_refused_by_name() {
             options: BTreeMap::from([(option.to_owned(), "shop".to_owned())]),
         })
     };
-    let text = refusal(|one| one.containers[0].log_configuration = log("awslogs-gruop"));
+    let text =
+        refusal(|definition| definition.containers[0].log_configuration = log("awslogs-gruop"));
     assert!(text.contains("no option 'awslogs-gruop'"), "{text}");
-    let text = refusal(|one| one.containers[0].log_configuration = log("awslogs-region"));
+    let text =
+        refusal(|definition| definition.containers[0].log_configuration = log("awslogs-region"));
     assert!(text.contains("requires options: awslogs-group"), "{text}");
 }
 
@@ -189,7 +198,7 @@ fn a_definition_requires_what_an_older_agent_would_drop() {
     let requirements = registered(definition).requirements();
     let requirements: Vec<_> = requirements
         .iter()
-        .map(|one| (one.attribute, one.value))
+        .map(|requirement| (requirement.attribute, requirement.value))
         .collect();
     assert_eq!(
         requirements,

@@ -55,7 +55,7 @@ impl NewTaskDefinition {
         self.check_order()?;
         self.check_fargate()?;
         let mut constraints = self.placement_constraints.iter();
-        if !constraints.all(|one| matches!(one, Constraint::MemberOf(_))) {
+        if !constraints.all(|constraint| matches!(constraint, Constraint::MemberOf(_))) {
             return refuse(
                 "placementConstraints of a task definition must be memberOf; give distinctInstance to the service or to RunTask.",
             );
@@ -104,7 +104,9 @@ impl NewTaskDefinition {
         if container
             .stop_timeout
             .is_some_and(|seconds| seconds > MAX_STOP_TIMEOUT)
-            && fargate.clone().any(|one| one == "FARGATE")
+            && fargate
+                .clone()
+                .any(|compatibility| compatibility == "FARGATE")
         {
             return invalid("'stopTimeout' may be at most 120 seconds on Fargate.");
         }

@@ -177,11 +177,14 @@ impl NewTaskDefinition {
 
     pub fn writable_host_paths(&self) -> impl Iterator<Item = &str> {
         let containers = self.containers.iter();
-        let points = containers.flat_map(|one| &one.advanced.mount_points);
+        let points = containers.flat_map(|container| &container.advanced.mount_points);
         let writable = points.filter(|point| point.read_only != Some(true));
         writable.filter_map(|point| {
             let mut volumes = self.volumes.iter();
-            match &volumes.find(|one| one.name == point.source_volume)?.source {
+            match &volumes
+                .find(|volume| volume.name == point.source_volume)?
+                .source
+            {
                 VolumeSource::HostPath(path) => Some(path.as_str()),
                 VolumeSource::Task | VolumeSource::Docker(_) | VolumeSource::Efs(_) => None,
             }
@@ -294,7 +297,7 @@ impl DockerVolume {
     fn is_remote_mount(&self) -> bool {
         let options = self.driver_opts.get("o").map_or("", String::as_str);
         let mut options = options.split(',');
-        let bound = options.any(|one| one == "bind" || one == "rbind");
+        let bound = options.any(|option| option == "bind" || option == "rbind");
         self.driver_opts.contains_key("device") && !bound
     }
 
@@ -311,7 +314,7 @@ impl DockerVolume {
         }
         let known = ["type", "device", "o", "size"];
         let mut options = self.driver_opts.keys();
-        if let Some(other) = options.find(|one| !known.contains(&one.as_str())) {
+        if let Some(other) = options.find(|option| !known.contains(&option.as_str())) {
             return invalid(&format!(
                 "'dockerVolumeConfiguration.driverOpts' has '{other}'; the local driver supports type, device, o and size."
             ));

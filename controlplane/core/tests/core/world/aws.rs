@@ -110,7 +110,7 @@ impl World {
         });
         let family = Family::new("web");
         let oldest = self.state.revisions(&family).next();
-        if let Some(id) = oldest.map(|one| one.id.clone()) {
+        if let Some(id) = oldest.map(|definition| definition.id.clone()) {
             let at = self.now;
             self.must(&Command::DeregisterTaskDefinition { id: id.clone(), at });
             self.must(&Command::DeleteTaskDefinition { id, at });

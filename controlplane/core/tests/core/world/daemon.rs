@@ -70,7 +70,7 @@ impl World {
     pub(super) fn delete_daemon(&mut self) {
         let id = guard();
         let daemon = self.state.services.get(&id);
-        if daemon.is_some_and(|one| one.status == ServiceStatus::Active) {
+        if daemon.is_some_and(|daemon| daemon.status == ServiceStatus::Active) {
             self.must(&Command::DeleteService {
                 id,
                 force: true,

@@ -95,7 +95,7 @@ impl World {
             .default
             .forwards()
             .iter()
-            .map(|one| one.weight)
+            .map(|group| group.weight)
             .collect()
     }
 

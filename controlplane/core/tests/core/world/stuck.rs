@@ -144,9 +144,9 @@ impl World {
     pub(crate) fn begin_failed_rollouts_anew(&mut self) {
         for index in 0..SERVICES.len() {
             let service = self.state.services.get(&service_id(index));
-            let failed = |one: &Arc<Service>| {
-                one.status == ServiceStatus::Active
-                    && one.primary().rollout_state == RolloutState::Failed
+            let failed = |service: &Arc<Service>| {
+                service.status == ServiceStatus::Active
+                    && service.primary().rollout_state == RolloutState::Failed
             };
             if service.is_some_and(failed) {
                 self.force_new_deployment(index);

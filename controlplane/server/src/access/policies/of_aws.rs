@@ -268,7 +268,7 @@ pub(crate) fn arns() -> impl Iterator<Item = String> {
 
 /// Suggests a policy that has the same name under a different path.
 pub(crate) fn meant(name: &str) -> Option<&'static str> {
-    let short = |one: &str| one.rsplit('/').next().map(str::to_owned);
+    let short = |path: &str| path.rsplit('/').next().map(str::to_owned);
     let mut all = AWS.iter().map(|(known, _)| *known);
     all.find(|known| *known != name && short(known) == short(name))
 }

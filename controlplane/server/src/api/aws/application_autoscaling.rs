@@ -50,7 +50,7 @@ impl Tagged for ScalableTarget {
 
     fn of_arn(state: &ClusterState, wanted: &str) -> Result<(String, Self), ApiError> {
         let mut targets = document::readable::<Self>(state).into_iter();
-        let Some(found) = targets.find(|one| arn(state, &one.resource) == wanted) else {
+        let Some(found) = targets.find(|target| arn(state, &target.resource) == wanted) else {
             let text = format!("No scalable target has the ARN {wanted}");
             return Err(Fault::new("ResourceNotFoundException", text).into());
         };
@@ -83,11 +83,11 @@ fn missing(resource: &str) -> ApiError {
 
 /// Rejects any namespace or dimension other than an ECS service's desired count.
 fn check(namespace: Option<&str>, dimension: Option<&str>) -> Result<(), ApiError> {
-    if namespace.is_some_and(|one| one != NAMESPACE) {
+    if namespace.is_some_and(|namespace| namespace != NAMESPACE) {
         let text = "ServiceNamespace must be ecs: only services of Amazon ECS scale here";
         return Err(invalid(text));
     }
-    if dimension.is_some_and(|one| one != DIMENSION) {
+    if dimension.is_some_and(|dimension| dimension != DIMENSION) {
         let text = format!("ScalableDimension must be {DIMENSION}");
         return Err(invalid(text));
     }
@@ -195,7 +195,7 @@ fn check_service(state: &ClusterState, resource: &str) -> Result<(), ApiError> {
     match state
         .services
         .get(&id)
-        .filter(|one| one.status == ServiceStatus::Active)
+        .filter(|service| service.status == ServiceStatus::Active)
     {
         Some(service) if !service.spec.settings.is_daemon() => Ok(()),
         Some(_) => Err(invalid(format!(
@@ -250,22 +250,22 @@ async fn describe(
     let state = api.read().await?;
     let wanted = &request.resource_ids;
     let targets = document::readable::<ScalableTarget>(&state).into_iter();
-    let targets = targets.filter(|one| wanted.is_empty() || wanted.contains(&one.resource));
-    let targets = targets.map(|one| ScalableTargetDescription {
+    let targets = targets.filter(|target| wanted.is_empty() || wanted.contains(&target.resource));
+    let targets = targets.map(|target| ScalableTargetDescription {
         service_namespace: NAMESPACE,
         scalable_dimension: DIMENSION,
-        min_capacity: one.least,
-        max_capacity: one.most,
-        role_arn: one.role.unwrap_or_else(|| {
+        min_capacity: target.least,
+        max_capacity: target.most,
+        role_arn: target.role.unwrap_or_else(|| {
             let account = &state.identity.account;
             format!(
                 "arn:aws:iam::{account}:role/aws-service-role/ecs.application-autoscaling.amazonaws.com/AWSServiceRoleForApplicationAutoScaling_ECSService"
             )
         }),
-        creation_time: seconds(one.created_at),
-        suspended_state: one.suspended,
-        arn: arn(&state, &one.resource),
-        resource_id: one.resource,
+        creation_time: seconds(target.created_at),
+        suspended_state: target.suspended,
+        arn: arn(&state, &target.resource),
+        resource_id: target.resource,
     });
     Ok(DescribeScalableTargetsResponse {
         scalable_targets: targets.collect(),

@@ -105,9 +105,9 @@ fn new_resource(kind: Kind, name: String, tags: Vec<Tag>) -> Result<Resource, Ap
 async fn store(resource: Resource, api: &Api, taken: &'static str) -> Result<Resource, ApiError> {
     let namesake = |state: &ClusterState| {
         let mut all = document::readable::<Resource>(state).into_iter();
-        Ok::<_, ApiError>(all.find(|one| {
-            one.namespace_id() == resource.namespace_id()
-                && one.name.eq_ignore_ascii_case(&resource.name)
+        Ok::<_, ApiError>(all.find(|existing| {
+            existing.namespace_id() == resource.namespace_id()
+                && existing.name.eq_ignore_ascii_case(&resource.name)
         }))
     };
     let state = document::change(api, &resource.id, |state, _| match namesake(state)? {
@@ -162,7 +162,7 @@ impl ListRequest {
     /// Returns the services or namespaces that match every filter.
     fn select(&self, state: &ClusterState, services: bool) -> Result<Vec<Resource>, ApiError> {
         let mut all = document::readable::<Resource>(state);
-        all.retain(|one| one.service().is_some() == services);
+        all.retain(|resource| resource.service().is_some() == services);
         for filter in &self.filters {
             let value: fn(&Resource) -> &str = match (filter.name.as_str(), services) {
                 ("NAME" | "HTTP_NAME", false) => |one| &one.name,
@@ -175,9 +175,10 @@ impl ListRequest {
                 }
             };
             let begins = filter.condition.as_deref() == Some("BEGINS_WITH");
-            all.retain(|one| {
+            all.retain(|resource| {
                 filter.values.iter().any(|wanted| {
-                    value(one) == id_of(wanted) || (begins && value(one).starts_with(wanted))
+                    value(resource) == id_of(wanted)
+                        || (begins && value(resource).starts_with(wanted))
                 })
             });
         }
@@ -216,7 +217,7 @@ fn active_services(state: &ClusterState) -> impl Iterator<Item = &Service> {
         .services
         .values()
         .map(AsRef::as_ref)
-        .filter(|one| one.status == ServiceStatus::Active)
+        .filter(|service| service.status == ServiceStatus::Active)
 }
 
 fn fault(code: &'static str, text: String) -> ApiError {

@@ -70,14 +70,16 @@ fn find(state: &ClusterState, name: &str) -> Result<Alarm, ApiError> {
     }
     let found = tracking_alarms(state)?
         .into_iter()
-        .find(|one| one.name == name);
+        .find(|alarm| alarm.name == name);
     found.map(Alarm::from).ok_or_else(|| unknown(name))
 }
 
 /// Rejects changes to an alarm owned by a scaling policy.
 fn check_owner(state: &ClusterState, name: &str) -> Result<(), Rejection> {
     if name.starts_with(TRACKING_PREFIX)
-        && tracking_alarms(state)?.iter().any(|one| one.name == name)
+        && tracking_alarms(state)?
+            .iter()
+            .any(|alarm| alarm.name == name)
     {
         return Err(Rejection::validation(format!(
             "Alarm {name} belongs to a scaling policy; change or delete that policy"
@@ -152,36 +154,38 @@ async fn describe(
 ) -> Result<DescribeAlarmsResponse, ApiError> {
     let state = api.read().await?;
     let types = &request.alarm_types;
-    let wanted = types.is_empty() || types.iter().any(|one| one == "MetricAlarm");
+    let wanted = types.is_empty() || types.iter().any(|alarm_type| alarm_type == "MetricAlarm");
     let (names, prefix) = (&request.alarm_names, &request.alarm_name_prefix);
     let alarms = all(&state)?.into_iter();
-    let alarms = alarms.filter(|one| {
-        let name = &one.said.alarm_name;
+    let alarms = alarms.filter(|alarm| {
+        let name = &alarm.said.alarm_name;
         let begins = prefix
             .as_ref()
             .is_none_or(|prefix| name.starts_with(prefix));
         let has_state = request
             .state_value
             .as_ref()
-            .is_none_or(|one| one == state.alarm_state(name).name());
+            .is_none_or(|value| value == state.alarm_state(name).name());
         wanted && has_state && begins && (names.is_empty() || names.contains(name))
     });
-    let alarms = alarms.map(|one| {
-        let at = seconds(one.changed_at);
-        let actions_enabled = Some(one.said.actions_enabled.unwrap_or(true));
-        let status = state.alarms.get(&one.said.alarm_name);
+    let alarms = alarms.map(|alarm| {
+        let at = seconds(alarm.changed_at);
+        let actions_enabled = Some(alarm.said.actions_enabled.unwrap_or(true));
+        let status = state.alarms.get(&alarm.said.alarm_name);
         MetricAlarm {
-            state_value: state.alarm_state(&one.said.alarm_name).name(),
-            alarm_arn: arn(&state, &one.said.alarm_name),
+            state_value: state.alarm_state(&alarm.said.alarm_name).name(),
+            alarm_arn: arn(&state, &alarm.said.alarm_name),
             said: PutMetricAlarmRequest {
                 actions_enabled,
-                ..one.said
+                ..alarm.said
             },
             alarm_configuration_updated_timestamp: at,
             state_reason: status
-                .map_or("Unchecked: Initial alarm creation", |one| &one.last.reason)
+                .map_or("Unchecked: Initial alarm creation", |status| {
+                    &status.last.reason
+                })
                 .to_owned(),
-            state_updated_timestamp: status.map_or(at, |one| seconds(one.since)),
+            state_updated_timestamp: status.map_or(at, |status| seconds(status.since)),
         }
     });
     let mut metric_alarms: Vec<_> = alarms.collect();

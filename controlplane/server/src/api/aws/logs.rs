@@ -151,7 +151,7 @@ async fn describe(
     let groups = state.named_log_groups();
     let is_deleted = |name: &String| {
         let said = state.log_groups.get(name);
-        said.is_some_and(|one| one.deleted_at.is_some() && one.created_at.is_none())
+        said.is_some_and(|group| group.deleted_at.is_some() && group.created_at.is_none())
     };
     let mut groups = groups.iter().filter(|(name, _)| {
         if is_deleted(name) {

@@ -209,10 +209,12 @@ impl<'a> Search<'a> {
     async fn find(&mut self, query: &Query) -> Result<ActionPage, Status> {
         let node = self.node;
         let mut others = node.members();
-        others.retain(|one| one.id != node.id() && !self.unreachable.contains(&one.endpoint));
+        others.retain(|member| {
+            member.id != node.id() && !self.unreachable.contains(&member.endpoint)
+        });
         let asked = others
             .iter()
-            .map(|one| timeout(PEER_QUERY_TIMEOUT, find_at(node, &one.endpoint, query)));
+            .map(|member| timeout(PEER_QUERY_TIMEOUT, find_at(node, &member.endpoint, query)));
         let (here, answers) = tokio::join!(find_here(node, query.clone()), join_all(asked));
         let mut found = here?;
         for (other, answer) in others.into_iter().zip(answers) {

@@ -134,8 +134,8 @@ async fn revoke(api: &Api, request: wire::RevokeRequest) -> Result<wire::Revoked
     })];
     let instance = state.container_instances.get(&ContainerInstanceId::new(id));
     // Deregister the instance, so that its tasks are replaced and it leaves the task network.
-    if let Some(instance) =
-        instance.filter(|one| role == Role::Agent && one.status != InstanceStatus::Inactive)
+    if let Some(instance) = instance
+        .filter(|instance| role == Role::Agent && instance.status != InstanceStatus::Inactive)
     {
         let id = instance.id.clone();
         commands.push(Command::DeregisterContainerInstance {
@@ -169,7 +169,7 @@ fn description(state: &ClusterState) -> Result<wire::AuthorityDescription, ApiEr
         expires_at: Some(ends(&current.certificate)?),
         predecessor_expires_at: trust
             .predecessor()
-            .map(|one| ends(&one.authority.certificate))
+            .map(|predecessor| ends(&predecessor.authority.certificate))
             .transpose()?,
         readmits_until: trust
             .readmits_until

@@ -41,7 +41,7 @@ const MAX_SESSIONS_PER_USER: usize = 50;
 /// Returns a token's session, if it is still valid.
 pub(crate) fn of_token(state: &ClusterState, token: &str) -> Result<ConsoleSession, Fault> {
     find(state, token)
-        .filter(|one| one.has_begun)
+        .filter(|session| session.has_begun)
         .ok_or_else(|| refusal("Your session has ended."))
 }
 
@@ -55,7 +55,7 @@ pub(crate) async fn begin(api: &Api, code: &str) -> Result<String, ApiError> {
     let (id, _) = code.split_once('.').unwrap_or_default();
     let token = new_token(id);
     document::change(api, id, |state, _| {
-        let link = find(state, code).filter(|one| !one.has_begun);
+        let link = find(state, code).filter(|session| !session.has_begun);
         let link = link
             .ok_or_else(|| refusal("This link was used already, or is older than 10 minutes."))?;
         Ok(Some(ConsoleSession {
@@ -90,9 +90,9 @@ pub(crate) async fn link(
     };
     let (mut own, over): (Vec<ConsoleSession>, _) = document::readable(&state)
         .into_iter()
-        .partition(|one: &ConsoleSession| holds(one, &state));
-    own.retain(|one| one.name == link.name);
-    own.sort_by_key(|one| Reverse(one.until));
+        .partition(|session: &ConsoleSession| holds(session, &state));
+    own.retain(|session| session.name == link.name);
+    own.sort_by_key(|session| Reverse(session.until));
     for old in over
         .iter()
         .chain(own.iter().skip(MAX_SESSIONS_PER_USER - 1))
@@ -117,9 +117,9 @@ pub(in crate::api) fn removals(
 ) -> Result<Vec<Command>, Rejection> {
     let own = document::readable::<ConsoleSession>(state)
         .into_iter()
-        .filter(|one| one.name == name);
+        .filter(|session| session.name == name);
     Ok(own
-        .map(|one| document::removal::<ConsoleSession>(state, &one.id))
+        .map(|session| document::removal::<ConsoleSession>(state, &session.id))
         .collect())
 }
 
@@ -194,18 +194,21 @@ async fn end_all(
 ) -> Result<wire::EndConsoleSessionsResponse, ApiError> {
     let state = api.read().await?;
     let mut sessions = document::readable::<ConsoleSession>(&state);
-    sessions.retain(|one| {
+    sessions.retain(|session| {
         request
             .user
             .as_ref()
-            .is_none_or(|name| name == one.principal.name())
+            .is_none_or(|name| name == session.principal.name())
     });
     for session in &sessions {
         end(session, api).await?;
     }
     Ok(wire::EndConsoleSessionsResponse {
         ended: Some(count(
-            sessions.iter().filter(|one| holds(one, &state)).count(),
+            sessions
+                .iter()
+                .filter(|session| holds(session, &state))
+                .count(),
         )),
     })
 }

@@ -36,7 +36,7 @@ async fn put_zone(api: &Api, request: wire::PutZoneRequest) -> Result<wire::Zone
     let servers: Result<Vec<_>, _> = request
         .name_servers
         .iter()
-        .map(|one| host_name(one))
+        .map(|server| host_name(server))
         .collect();
     let servers = servers?;
     let state = document::change(api, &name, |state, known: Option<Zone>| {
@@ -84,7 +84,10 @@ async fn list_zones(
     let zones = Zone::public(&*api.read().await?)?;
     let zones = zones.into_iter().map(to_proto).collect();
     let reports = report::newest(&api.node, &api.services.leader_terms).await;
-    let health = reports.into_iter().flat_map(|one| one.addresses).collect();
+    let health = reports
+        .into_iter()
+        .flat_map(|report| report.addresses)
+        .collect();
     Ok(wire::ListZonesResponse { zones, health })
 }
 
@@ -100,8 +103,9 @@ async fn delete_record(
     let name = wildcard_name(request.name())?;
     change_zone_of(api, &name, |zone| {
         let mut records = zone.records.iter();
-        let at =
-            records.position(|one| one.name == name && Some(&one.value) == request.value.as_ref());
+        let at = records.position(|record| {
+            record.name == name && Some(&record.value) == request.value.as_ref()
+        });
         let missing = || not_found(&format!("{name} has no record with this value"));
         zone.records.remove(at.ok_or_else(missing)?);
         Ok(())

@@ -52,7 +52,7 @@ async fn list(
 ) -> Result<ListEnvironmentFilesResponse, ApiError> {
     let state = api.read().await?;
     let files = state.environment_files.iter();
-    let files = files.map(|(object, one)| file(object, one.changed_at));
+    let files = files.map(|(object, stored)| file(object, stored.changed_at));
     Ok(ListEnvironmentFilesResponse {
         environment_files: files.collect(),
     })

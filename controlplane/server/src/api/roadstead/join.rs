@@ -97,7 +97,7 @@ impl join_server::Join for Join {
         let mut state = self.api.newest();
         if state.authority().is_none()
             || CertificateDetails::of(&certificate)
-                .is_ok_and(|one| one.authority > state.trust.number())
+                .is_ok_and(|details| details.authority > state.trust.number())
         {
             let _place = self.place()?;
             state = self.api.read().await?;

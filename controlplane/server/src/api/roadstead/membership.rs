@@ -140,9 +140,9 @@ async fn list_tokens(
     let live = state
         .join_tokens
         .values()
-        .filter(|one| one.expires_at > now);
+        .filter(|token| token.expires_at > now);
     Ok(ListJoinTokensResponse {
-        join_tokens: live.map(|one| to_proto(one)).collect(),
+        join_tokens: live.map(|token| to_proto(token)).collect(),
     })
 }
 

@@ -66,7 +66,7 @@ pub(crate) async fn query(
         }
     });
     Ok(wire::QueryMetricsResponse {
-        series: series.filter(|one| !one.values.is_empty()).collect(),
+        series: series.filter(|series| !series.values.is_empty()).collect(),
         start: Some(start),
         end: Some(end),
     })

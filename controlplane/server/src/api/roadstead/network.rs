@@ -55,7 +55,7 @@ fn changed(
     let mode = given.mode.as_deref().unwrap_or(name(before.mode));
     let mode = [Mode::Auto, Mode::Vxlan, Mode::WireGuard]
         .into_iter()
-        .find(|one| name(*one).eq_ignore_ascii_case(mode));
+        .find(|candidate| name(*candidate).eq_ignore_ascii_case(mode));
     Ok(NetworkSettings {
         mode: mode
             .ok_or_else(|| Rejection::invalid("The mode must be auto, vxlan or wireguard."))?,

@@ -62,7 +62,7 @@ fn read_change(
         within(given.len(), MAX_INSTANCES, field)?;
         given
             .iter()
-            .map(|one| instance(copy, cluster, Some(one)))
+            .map(|reference| instance(copy, cluster, Some(reference)))
             .collect()
     };
     let mut change = Change {
@@ -104,7 +104,7 @@ fn describe(before: &ClusterState, change: &Change, plan: &Plan) -> wire::PlanRe
                 .state
                 .services
                 .get(id)
-                .map(|one| count(one.spec.desired_count)),
+                .map(|service| count(service.spec.desired_count)),
             running_before: Some(count(outcome.before)),
             fewest_running: Some(count(outcome.fewest)),
             most_running: Some(count(outcome.most)),
@@ -113,19 +113,19 @@ fn describe(before: &ClusterState, change: &Change, plan: &Plan) -> wire::PlanRe
         });
     let hosts = change.drained.iter().chain(&change.lost);
     let left = hosts.flat_map(|id| plan.state.live_tasks_on(id));
-    let milestones = plan.milestones.iter().map(|one| wire::PlannedMove {
-        step: Some(count(one.step)),
-        after_seconds: Some(count(one.after.as_secs())),
-        action: Some(one.activity.clone()),
-        service: Some(one.service.service.to_string()),
+    let milestones = plan.milestones.iter().map(|milestone| wire::PlannedMove {
+        step: Some(count(milestone.step)),
+        after_seconds: Some(count(milestone.after.as_secs())),
+        action: Some(milestone.activity.clone()),
+        service: Some(milestone.service.service.to_string()),
         ..Default::default()
     });
     let moves = plan.moves.iter().take(MAX_MOVES);
     let mut moves: Vec<_> = moves
-        .map(|one| describe_move(before, &plan.state, one))
+        .map(|planned_move| describe_move(before, &plan.state, planned_move))
         .chain(milestones)
         .collect();
-    moves.sort_by_key(|one| one.step);
+    moves.sort_by_key(|planned_move| planned_move.step);
     moves.truncate(MAX_MOVES);
     wire::PlanResponse {
         omitted_moves: Some(count(
@@ -159,7 +159,7 @@ fn describe_move(before: &ClusterState, after: &ClusterState, planned: &Move) ->
             .contains_key(&task.id)
             .then(|| task.id.to_string()),
         container_instance: Some(task.container_instance.to_string()),
-        host_name: instance.map(|one| one.host_name.clone()),
+        host_name: instance.map(|instance| instance.host_name.clone()),
     }
 }
 
@@ -173,7 +173,8 @@ async fn change_attributes(
         &cluster,
         request.container_instance.as_deref(),
     )?;
-    let pair = |one: &wire::Attribute| (one.name().to_owned(), one.value().to_owned());
+    let pair =
+        |attribute: &wire::Attribute| (attribute.name().to_owned(), attribute.value().to_owned());
     let command = Command::ChangeAttributes {
         container_instance: id.clone(),
         added: request.added.iter().map(pair).collect(),
@@ -182,7 +183,8 @@ async fn change_attributes(
     let state = api.write(command).await?;
     let changed = state.container_instances.get(&id);
     Ok(wire::ChangeAttributesResponse {
-        container_instance: changed.map(|one| convert::container_instance::to_proto(&state, one)),
+        container_instance: changed
+            .map(|instance| convert::container_instance::to_proto(&state, instance)),
     })
 }
 
@@ -204,7 +206,8 @@ async fn move_instance(
     let state = api.write(command).await?;
     let moved = state.container_instances.get(&id);
     Ok(wire::MoveContainerInstanceResponse {
-        container_instance: moved.map(|one| convert::container_instance::to_proto(&state, one)),
+        container_instance: moved
+            .map(|instance| convert::container_instance::to_proto(&state, instance)),
     })
 }
 
@@ -218,7 +221,7 @@ fn instance(
     if state
         .container_instances
         .get(&id)
-        .is_some_and(|one| one.cluster == *cluster)
+        .is_some_and(|instance| instance.cluster == *cluster)
     {
         return Ok(id);
     }

@@ -176,22 +176,21 @@ fn note_failure(
 async fn observe_servers(api: &Api, observed: &mut HealthObservations) -> Result<(), ApiError> {
     let status = control_plane::describe(api, DescribeControlPlaneRequest {}).await?;
     let summary = api.services.logs.summary();
-    let servers = status.members.into_iter().map(|one| Server {
-        id: one.id(),
-        host: one
-            .endpoint()
-            .parse()
-            .ok()
-            .and_then(|endpoint: roadstead_client::Endpoint| endpoint.host().map(str::to_owned)),
-        disk_pressure: summary.disk_pressure.contains(&one.id().unsigned_abs()),
-        leads: one.leader(),
-        votes: one.voter(),
-        trouble: one.trouble,
-    });
+    let servers =
+        status.members.into_iter().map(|member| Server {
+            id: member.id(),
+            host: member.endpoint().parse().ok().and_then(
+                |endpoint: roadstead_client::Endpoint| endpoint.host().map(str::to_owned),
+            ),
+            disk_pressure: summary.disk_pressure.contains(&member.id().unsigned_abs()),
+            leads: member.leader(),
+            votes: member.voter(),
+            trouble: member.trouble,
+        });
     observed.servers = servers.collect();
     let nodes = status.load_balancers.into_iter();
     observed.load_balancers = nodes
-        .map(|one| (one.id().to_owned(), one.trouble))
+        .map(|node| (node.id().to_owned(), node.trouble))
         .collect();
     observed.problems.extend([
         ("task network", status.network_problems),

@@ -56,18 +56,20 @@ async fn description(
         .registry
         .advisories
         .iter()
-        .map(|(release, one)| advisory_set(release, one))
+        .map(|(release, set)| advisory_set(release, set))
         .collect();
     Ok(wire::RegistryDescription {
         address: settings.address,
         addresses: settings.addresses.into_iter().collect(),
         grace_period_seconds: Some(settings.grace_period.as_secs()),
         repair_after_seconds: Some(settings.repair_after.as_secs()),
-        refused_severity: settings.refused_severity.map(|one| one.name().to_owned()),
-        bucket: settings.bucket.map(|one| wire::RegistryBucket {
-            url: Some(bucket_url::public(&one.url)),
-            region: Some(one.region),
-            secret: Some(one.secret),
+        refused_severity: settings
+            .refused_severity
+            .map(|severity| severity.name().to_owned()),
+        bucket: settings.bucket.map(|bucket| wire::RegistryBucket {
+            url: Some(bucket_url::public(&bucket.url)),
+            region: Some(bucket.region),
+            secret: Some(bucket.secret),
         }),
         caches: settings.cache_rules.into_iter().map(cache).collect(),
         advisories,
@@ -112,21 +114,21 @@ async fn configure(
         .as_deref()
         .map(severity)
         .transpose()?;
-    let mut bucket = request.bucket.map(|one| Bucket {
-        url: one.url().to_owned(),
-        region: one.region().to_owned(),
-        secret: one.secret().to_owned(),
+    let mut bucket = request.bucket.map(|bucket| Bucket {
+        url: bucket.url().to_owned(),
+        region: bucket.region().to_owned(),
+        secret: bucket.secret().to_owned(),
     });
     if let Some(bucket) = &mut bucket {
         api.services.registry.check_bucket(&state, bucket).await?;
         bucket.keep_url_of(state.registry.settings.bucket.as_ref());
     }
-    let rule = request.put_cache.map(|one| {
+    let rule = request.put_cache.map(|rule| {
         (
-            one.prefix().to_owned(),
+            rule.prefix().to_owned(),
             CacheRule {
-                upstream: one.upstream().to_owned(),
-                secret: one.secret,
+                upstream: rule.upstream().to_owned(),
+                secret: rule.secret,
                 created_at: clock::now(),
             },
         )
@@ -156,7 +158,7 @@ async fn configure(
             .address
             .clone()
             .or(settings.address.take())
-            .filter(|one| settings.addresses.contains(one));
+            .filter(|address| settings.addresses.contains(address));
         settings.grace_period = request
             .grace_period_seconds
             .map_or(settings.grace_period, Duration::from_secs);
@@ -182,8 +184,9 @@ fn severity(name: &str) -> Result<Option<Severity>, Rejection> {
         Some(Severity::Low),
         None,
     ];
-    let found = choices.into_iter().find(|one| {
-        one.map_or("NONE", Severity::name)
+    let found = choices.into_iter().find(|choice| {
+        choice
+            .map_or("NONE", Severity::name)
             .eq_ignore_ascii_case(name)
     });
     found.ok_or_else(|| {

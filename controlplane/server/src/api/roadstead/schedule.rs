@@ -70,7 +70,9 @@ pub(super) async fn put(
     run_task.started_by = Some(format!("{STARTED_BY}{:.64}", id.name));
     let put = api.change(|state| {
         let known = state.schedules.get(&id);
-        let mut schedule = known.map(|one| Schedule::clone(one)).unwrap_or_default();
+        let mut schedule = known
+            .map(|existing| Schedule::clone(existing))
+            .unwrap_or_default();
         schedule.request = scheduled::write(state, &run_task)?;
         schedule.skip_if_running = request.skip_if_running == Some(true);
         // Reapplying the same schedule must not postpone the next run.
@@ -92,7 +94,7 @@ pub(super) async fn put(
         let put = Command::PutSchedule {
             id: id.clone(),
             schedule,
-            before: known.map(|one| one.version),
+            before: known.map(|existing| existing.version),
         };
         // Saving a schedule unchanged takes it over.
         let automations = vec![Automation::Schedule(id.clone())];

@@ -210,13 +210,19 @@ async fn list(
 ) -> Result<wire::ListSettingsResponse, ApiError> {
     let state = api.read().await?;
     Ok(wire::ListSettingsResponse {
-        settings: SETTINGS.iter().map(|one| one.describe(&state)).collect(),
+        settings: SETTINGS
+            .iter()
+            .map(|setting| setting.describe(&state))
+            .collect(),
     })
 }
 
 async fn put(api: &Api, request: wire::PutSettingRequest) -> Result<wire::Setting, ApiError> {
-    let Some(setting) = SETTINGS.iter().find(|one| one.name == request.name()) else {
-        let names = SETTINGS.map(|one| one.name).join(", ");
+    let Some(setting) = SETTINGS
+        .iter()
+        .find(|setting| setting.name == request.name())
+    else {
+        let names = SETTINGS.map(|setting| setting.name).join(", ");
         let message = format!(
             "There is no setting '{:.100}'. The settings are {names}.",
             request.name()

@@ -67,17 +67,17 @@ pub(super) fn to_proto(arns: &Arns, balancers: &[ServiceLoadBalancer]) -> Vec<ec
         Some(rule) => arns.rule(listener, rule),
         None => arns.listener(listener),
     };
-    let advanced = |one: &AdvancedConfiguration| ecs::AdvancedConfiguration {
-        alternate_target_group_arn: Some(arns.target_group(&one.alternate_target_group)),
-        production_listener_rule: one.production_rule.as_ref().map(rule),
-        test_listener_rule: one.test_rule.as_ref().map(rule),
-        role_arn: one.role_arn.clone(),
+    let advanced = |advanced: &AdvancedConfiguration| ecs::AdvancedConfiguration {
+        alternate_target_group_arn: Some(arns.target_group(&advanced.alternate_target_group)),
+        production_listener_rule: advanced.production_rule.as_ref().map(rule),
+        test_listener_rule: advanced.test_rule.as_ref().map(rule),
+        role_arn: advanced.role_arn.clone(),
     };
-    let balancer = |one: &ServiceLoadBalancer| ecs::LoadBalancer {
-        target_group_arn: Some(arns.target_group(&one.target_group)),
-        container_name: Some(one.container_name.clone()),
-        container_port: Some(i32::from(one.container_port)),
-        advanced_configuration: one.advanced.as_ref().map(advanced),
+    let balancer = |balancer: &ServiceLoadBalancer| ecs::LoadBalancer {
+        target_group_arn: Some(arns.target_group(&balancer.target_group)),
+        container_name: Some(balancer.container_name.clone()),
+        container_port: Some(i32::from(balancer.container_port)),
+        advanced_configuration: balancer.advanced.as_ref().map(advanced),
     };
     balancers.iter().map(balancer).collect()
 }

@@ -44,23 +44,25 @@ pub(crate) fn choice<T, const KNOWN: usize>(
 }
 
 pub(super) fn name_of<T: PartialEq + Copy>(known: &[(&str, T)], value: T) -> Option<String> {
-    let found = known.iter().find(|(_, one)| *one == value);
+    let found = known.iter().find(|(_, candidate)| *candidate == value);
     found.map(|(name, _)| (*name).to_owned())
 }
 
 pub(super) fn circuit_breaker(
     given: Option<&ecs::DeploymentConfiguration>,
 ) -> Result<Option<CircuitBreaker>, Rejection> {
-    let Some(given) = given.and_then(|one| one.deployment_circuit_breaker.as_ref()) else {
+    let Some(given) =
+        given.and_then(|configuration| configuration.deployment_circuit_breaker.as_ref())
+    else {
         return Ok(None);
     };
-    let threshold = given.threshold_configuration.as_ref().map(|one| {
+    let threshold = given.threshold_configuration.as_ref().map(|threshold| {
         let kind = choice(
             "thresholdConfiguration.type",
             THRESHOLDS,
-            one.r#type.as_deref(),
+            threshold.r#type.as_deref(),
         )?;
-        let both = kind.zip(unsigned(one.value, "thresholdConfiguration.value")?);
+        let both = kind.zip(unsigned(threshold.value, "thresholdConfiguration.value")?);
         both.ok_or_else(|| Rejection::invalid("thresholdConfiguration needs a type and a value."))
     });
     Ok(Some(CircuitBreaker {
@@ -78,21 +80,29 @@ pub(super) fn rollout(
     let Some(given) = given else {
         return Ok(RolloutConfiguration::default());
     };
-    let canary = given.canary_configuration.map(|one| {
+    let canary = given.canary_configuration.map(|canary| {
         let bake = bake_seconds(
-            one.canary_bake_time_in_minutes,
-            one.canary_bake_time_in_seconds,
+            canary.canary_bake_time_in_minutes,
+            canary.canary_bake_time_in_seconds,
         )?;
         step(
             TrafficStep::CANARY,
             "canaryPercent",
-            one.canary_percent,
+            canary.canary_percent,
             bake,
         )
     });
-    let linear = given.linear_configuration.map(|one| {
-        let bake = bake_seconds(one.step_bake_time_in_minutes, one.step_bake_time_in_seconds)?;
-        step(TrafficStep::LINEAR, "stepPercent", one.step_percent, bake)
+    let linear = given.linear_configuration.map(|linear| {
+        let bake = bake_seconds(
+            linear.step_bake_time_in_minutes,
+            linear.step_bake_time_in_seconds,
+        )?;
+        step(
+            TrafficStep::LINEAR,
+            "stepPercent",
+            linear.step_percent,
+            bake,
+        )
     });
     let hooks = (!given.lifecycle_hooks.is_empty())
         .then(|| all(&given.lifecycle_hooks).iter().map(hook).collect());
@@ -103,10 +113,10 @@ pub(super) fn rollout(
         canary: canary.transpose()?,
         linear: linear.transpose()?,
         hooks: hooks.transpose()?,
-        alarms: given.alarms.as_ref().map(|one| DeploymentAlarms {
-            names: one.alarm_names.clone(),
-            enable: one.enable(),
-            rollback: one.rollback(),
+        alarms: given.alarms.as_ref().map(|alarms| DeploymentAlarms {
+            names: alarms.alarm_names.clone(),
+            enable: alarms.enable(),
+            rollback: alarms.rollback(),
         }),
         early_success: given
             .early_success_criteria
@@ -220,13 +230,13 @@ pub(super) fn to_proto(spec: &ServiceSpec) -> ecs::DeploymentConfiguration {
     ecs::DeploymentConfiguration {
         maximum_percent: Some(count(limits.maximum_percent)),
         minimum_healthy_percent: Some(count(limits.minimum_healthy_percent)),
-        deployment_circuit_breaker: limits.circuit_breaker.map(|one| {
+        deployment_circuit_breaker: limits.circuit_breaker.map(|breaker| {
             ecs::DeploymentCircuitBreaker {
-                enable: Some(one.enable),
-                rollback: Some(one.rollback),
-                reset_on_healthy_task: one.reset_on_healthy_task,
-                retry_first_deployment: one.retry_first_deployment.then_some(true),
-                threshold_configuration: one.threshold.map(|(kind, value)| {
+                enable: Some(breaker.enable),
+                rollback: Some(breaker.rollback),
+                reset_on_healthy_task: breaker.reset_on_healthy_task,
+                retry_first_deployment: breaker.retry_first_deployment.then_some(true),
+                threshold_configuration: breaker.threshold.map(|(kind, value)| {
                     ecs::ThresholdConfiguration {
                         r#type: name_of(&THRESHOLDS, kind),
                         value: Some(count(value)),
@@ -234,30 +244,32 @@ pub(super) fn to_proto(spec: &ServiceSpec) -> ecs::DeploymentConfiguration {
                 }),
             }
         }),
-        alarms: rollout.alarms.as_ref().map(|one| ecs::DeploymentAlarms {
-            alarm_names: one.names.clone(),
-            rollback: Some(one.rollback),
-            enable: Some(one.enable),
+        alarms: rollout.alarms.as_ref().map(|alarms| ecs::DeploymentAlarms {
+            alarm_names: alarms.names.clone(),
+            rollback: Some(alarms.rollback),
+            enable: Some(alarms.enable),
         }),
-        strategy: rollout.strategy.and_then(|one| name_of(&STRATEGIES, one)),
+        strategy: rollout
+            .strategy
+            .and_then(|strategy| name_of(&STRATEGIES, strategy)),
         bake_time_in_minutes: rollout.bake_seconds.and_then(minutes),
         bake_time_in_seconds: rollout.bake_seconds.and_then(odd_seconds),
         lifecycle_hooks: rollout.hooks.iter().flatten().map(hook_to_proto).collect(),
-        linear_configuration: rollout.linear.map(|one| ecs::LinearConfiguration {
-            step_percent: Some(percent(one.permille)),
-            step_bake_time_in_minutes: minutes(one.bake_seconds),
-            step_bake_time_in_seconds: odd_seconds(one.bake_seconds),
+        linear_configuration: rollout.linear.map(|linear| ecs::LinearConfiguration {
+            step_percent: Some(percent(linear.permille)),
+            step_bake_time_in_minutes: minutes(linear.bake_seconds),
+            step_bake_time_in_seconds: odd_seconds(linear.bake_seconds),
         }),
-        canary_configuration: rollout.canary.map(|one| ecs::CanaryConfiguration {
-            canary_percent: Some(percent(one.permille)),
-            canary_bake_time_in_minutes: minutes(one.bake_seconds),
-            canary_bake_time_in_seconds: odd_seconds(one.bake_seconds),
+        canary_configuration: rollout.canary.map(|canary| ecs::CanaryConfiguration {
+            canary_percent: Some(percent(canary.permille)),
+            canary_bake_time_in_minutes: minutes(canary.bake_seconds),
+            canary_bake_time_in_seconds: odd_seconds(canary.bake_seconds),
         }),
-        early_success_criteria: rollout.early_success.map(|one| {
+        early_success_criteria: rollout.early_success.map(|criteria| {
             ecs::DeploymentEarlySuccessCriteria {
-                enable: Some(one.enable),
-                healthy_percent: Some(count(one.healthy_percent)),
-                source_service_revision_cleanup: name_of(&CLEANUPS, one.defers_cleanup),
+                enable: Some(criteria.enable),
+                healthy_percent: Some(count(criteria.healthy_percent)),
+                source_service_revision_cleanup: name_of(&CLEANUPS, criteria.defers_cleanup),
             }
         }),
         min_ready_seconds: rollout.min_ready_seconds.map(count),

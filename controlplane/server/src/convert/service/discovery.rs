@@ -20,7 +20,7 @@ pub(crate) fn registries(
     listed: &[ecs::ServiceRegistry],
 ) -> Result<Option<Vec<ServiceRegistry>>, Rejection> {
     within(listed.len(), 1, "serviceRegistries")?;
-    let read = all(listed).iter().map(|one| registry(state, one));
+    let read = all(listed).iter().map(|entry| registry(state, entry));
     (!listed.is_empty()).then(|| read.collect()).transpose()
 }
 
@@ -127,11 +127,11 @@ fn port(number: Option<i32>, member: &str) -> Result<Option<u16>, Rejection> {
 }
 
 pub(super) fn registries_to_proto(settings: &ServiceSettings) -> Vec<ecs::ServiceRegistry> {
-    let registry = |one: &ServiceRegistry| ecs::ServiceRegistry {
-        registry_arn: Some(one.arn.clone()),
-        port: one.port.map(i32::from),
-        container_name: one.container_name.clone(),
-        container_port: one.container_port.map(i32::from),
+    let registry = |registry: &ServiceRegistry| ecs::ServiceRegistry {
+        registry_arn: Some(registry.arn.clone()),
+        port: registry.port.map(i32::from),
+        container_name: registry.container_name.clone(),
+        container_port: registry.container_port.map(i32::from),
     };
     settings.registries.iter().map(registry).collect()
 }
@@ -143,6 +143,6 @@ pub(super) fn service_connect_to_proto(
     let connect = settings
         .service_connect
         .as_ref()
-        .filter(|one| one.namespace.is_some())?;
+        .filter(|connect| connect.namespace.is_some())?;
     serde_json::from_str(&connect.sent).ok()
 }

@@ -53,7 +53,7 @@ impl Entry<'_> {
     pub(super) fn is_under_way(self) -> bool {
         self.service
             .deployment_in_progress()
-            .is_some_and(|one| one.id == self.deployment.id)
+            .is_some_and(|deployment| deployment.id == self.deployment.id)
     }
 
     fn revision_arn(self, id: DeploymentId) -> Option<String> {
@@ -64,7 +64,7 @@ impl Entry<'_> {
     pub(crate) fn status(self) -> &'static str {
         if let Some(rollback) = self.deployment.rolled_back_by {
             let mut all = entries(self.state, self.service, self.deployment.updated_at);
-            return match all.find(|one| one.deployment.id == rollback) {
+            return match all.find(|entry| entry.deployment.id == rollback) {
                 Some(one) if one.is_under_way() => "ROLLBACK_IN_PROGRESS",
                 Some(one) if one.deployment.rollout_state == RolloutState::Completed => {
                     "ROLLBACK_SUCCESSFUL"
@@ -245,7 +245,9 @@ impl Entry<'_> {
         };
         ecs::ServiceDeploymentAlarms {
             status: self.monitor_status(alarms.is_some(), !triggered.is_empty()),
-            alarm_names: alarms.map(|one| one.names.clone()).unwrap_or_default(),
+            alarm_names: alarms
+                .map(|alarms| alarms.names.clone())
+                .unwrap_or_default(),
             triggered_alarm_names: triggered,
         }
     }
@@ -312,10 +314,10 @@ impl Entry<'_> {
 }
 
 fn comparison(comparison: Comparison) -> ecs::TrafficComparison {
-    let traffic = |one: Summary| ecs::RevisionTraffic {
-        requests: Some(one.requests.cast_signed()),
-        errors: Some(one.errors.cast_signed()),
-        p95_milliseconds: Some(one.p95_microseconds as f64 / 1000.0),
+    let traffic = |summary: Summary| ecs::RevisionTraffic {
+        requests: Some(summary.requests.cast_signed()),
+        errors: Some(summary.errors.cast_signed()),
+        p95_milliseconds: Some(summary.p95_microseconds as f64 / 1000.0),
     };
     let verdict = match comparison.verdict {
         Verdict::TooFewRequests => "TOO_FEW_REQUESTS",

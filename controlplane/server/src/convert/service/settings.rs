@@ -29,7 +29,7 @@ pub(super) fn from_request(
         ));
     }
     let controller = request.deployment_controller.as_ref();
-    let controller = controller.and_then(|one| one.r#type.as_deref());
+    let controller = controller.and_then(|controller| controller.r#type.as_deref());
     if let Some(other) =
         controller.filter(|controller| !["ECS", "CODE_DEPLOY"].contains(controller))
     {
@@ -154,11 +154,11 @@ pub(crate) fn launch_type(given: Option<&str>) -> Result<Option<LaunchType>, Rej
 pub(crate) fn capacity_providers(
     given: &[ecs::CapacityProviderStrategyItem],
 ) -> Result<Vec<CapacityProvider>, Rejection> {
-    let provider = |one: &ecs::CapacityProviderStrategyItem| {
+    let provider = |item: &ecs::CapacityProviderStrategyItem| {
         Ok(CapacityProvider {
-            name: one.capacity_provider.clone().unwrap_or_default(),
-            weight: unsigned(one.weight, "weight")?,
-            base: unsigned(one.base, "base")?,
+            name: item.capacity_provider.clone().unwrap_or_default(),
+            weight: unsigned(item.weight, "weight")?,
+            base: unsigned(item.base, "base")?,
         })
     };
     given.iter().map(provider).collect()
@@ -167,10 +167,10 @@ pub(crate) fn capacity_providers(
 pub(crate) fn strategy_to_proto(
     strategy: &[CapacityProvider],
 ) -> Vec<ecs::CapacityProviderStrategyItem> {
-    let item = |one: &CapacityProvider| ecs::CapacityProviderStrategyItem {
-        capacity_provider: Some(one.name.clone()),
-        weight: one.weight.map(count),
-        base: one.base.map(count),
+    let item = |provider: &CapacityProvider| ecs::CapacityProviderStrategyItem {
+        capacity_provider: Some(provider.name.clone()),
+        weight: provider.weight.map(count),
+        base: provider.base.map(count),
     };
     strategy.iter().map(item).collect()
 }

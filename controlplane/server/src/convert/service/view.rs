@@ -43,13 +43,14 @@ pub(crate) fn view(
             server_errors: number(counts.server_errors),
         }
     };
-    let reported = |one: Entry<'_>| {
+    let reported = |entry: Entry<'_>| {
         let mut awaiting = service.awaiting_receipts(now);
-        if !one.is_under_way() && !awaiting.any(|past| past.deployment.id == one.deployment.id) {
-            return one.reported(None, None);
+        if !entry.is_under_way() && !awaiting.any(|past| past.deployment.id == entry.deployment.id)
+        {
+            return entry.reported(None, None);
         }
-        let compared = presence.compare(one.deployment, one.spec.rollout.analysis);
-        one.reported(Some(presence.counts(one.deployment.id)), compared)
+        let compared = presence.compare(entry.deployment, entry.spec.rollout.analysis);
+        entry.reported(Some(presence.counts(entry.deployment.id)), compared)
     };
     Ok(console::ServiceView {
         service_deployments: entries(state, service, now)
@@ -92,7 +93,7 @@ fn task_view(
     } else if task
         .target_health
         .values()
-        .any(|one| matches!(one, TargetHealth::Unhealthy { .. }))
+        .any(|health| matches!(health, TargetHealth::Unhealthy { .. }))
     {
         Some("unhealthy")
     } else if healthy {

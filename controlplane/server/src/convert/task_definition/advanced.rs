@@ -64,14 +64,14 @@ pub(super) fn from_proto(
     };
     Ok(AdvancedParameters {
         extensions: None,
-        mount_points: each(container.mount_points, |one| MountPoint {
-            source_volume: one.source_volume.unwrap_or_default(),
-            container_path: one.container_path.unwrap_or_default(),
-            read_only: one.read_only,
+        mount_points: each(container.mount_points, |mount| MountPoint {
+            source_volume: mount.source_volume.unwrap_or_default(),
+            container_path: mount.container_path.unwrap_or_default(),
+            read_only: mount.read_only,
         }),
-        volumes_from: each(container.volumes_from, |one| VolumeFrom {
-            source_container: one.source_container.unwrap_or_default(),
-            read_only: one.read_only,
+        volumes_from: each(container.volumes_from, |source| VolumeFrom {
+            source_container: source.source_container.unwrap_or_default(),
+            read_only: source.read_only,
         }),
         secrets: each(container.secrets, secret_from_proto),
         firelens: container
@@ -79,16 +79,17 @@ pub(super) fn from_proto(
             .map(firelens_from_proto)
             .transpose()?,
         environment_files: files.collect::<Result<_, _>>()?,
-        repository_credentials: credentials.and_then(|one| given(one.credentials_parameter)),
+        repository_credentials: credentials
+            .and_then(|credentials| given(credentials.credentials_parameter)),
         depends_on: depends_on.collect::<Result<_, _>>()?,
         links: container.links,
         start_timeout: unsigned(container.start_timeout, "startTimeout")?,
         restart_policy: container.restart_policy.map(restart_policy).transpose()?,
         version_consistency,
         hostname: given(container.hostname),
-        extra_hosts: each(container.extra_hosts, |one| HostEntry {
-            hostname: one.hostname.unwrap_or_default(),
-            ip_address: one.ip_address.unwrap_or_default(),
+        extra_hosts: each(container.extra_hosts, |host| HostEntry {
+            hostname: host.hostname.unwrap_or_default(),
+            ip_address: host.ip_address.unwrap_or_default(),
         }),
         dns_servers: container.dns_servers,
         dns_search_domains: container.dns_search_domains,
@@ -96,14 +97,14 @@ pub(super) fn from_proto(
             .linux_parameters
             .map(linux_parameters)
             .transpose()?,
-        ulimits: each(container.ulimits, |one| Ulimit {
-            name: one.name.unwrap_or_default(),
-            soft: one.soft_limit.unwrap_or_default(),
-            hard: one.hard_limit.unwrap_or_default(),
+        ulimits: each(container.ulimits, |ulimit| Ulimit {
+            name: ulimit.name.unwrap_or_default(),
+            soft: ulimit.soft_limit.unwrap_or_default(),
+            hard: ulimit.hard_limit.unwrap_or_default(),
         }),
-        system_controls: each(container.system_controls, |one| {
-            let value = one.value.unwrap_or_default();
-            (one.namespace.unwrap_or_default(), value)
+        system_controls: each(container.system_controls, |control| {
+            let value = control.value.unwrap_or_default();
+            (control.namespace.unwrap_or_default(), value)
         }),
         privileged: container.privileged,
         interactive: container.interactive,
@@ -147,21 +148,21 @@ fn restart_policy(policy: ecs::ContainerRestartPolicy) -> Result<RestartPolicy, 
 
 fn linux_parameters(linux: ecs::LinuxParameters) -> Result<LinuxParameters, Rejection> {
     let capabilities = linux.capabilities.unwrap_or_default();
-    let tmpfs = linux.tmpfs.into_iter().map(|one| {
+    let tmpfs = linux.tmpfs.into_iter().map(|mount| {
         Ok(Tmpfs {
-            container_path: one.container_path.unwrap_or_default(),
-            size_mib: unsigned(one.size, "linuxParameters.tmpfs.size")?.unwrap_or(0),
-            mount_options: one.mount_options,
+            container_path: mount.container_path.unwrap_or_default(),
+            size_mib: unsigned(mount.size, "linuxParameters.tmpfs.size")?.unwrap_or(0),
+            mount_options: mount.mount_options,
         })
     });
     let shared_memory = linux.shared_memory_size;
     Ok(LinuxParameters {
         add: capabilities.add,
         drop: capabilities.drop,
-        devices: each(linux.devices, |one| Device {
-            host_path: one.host_path.unwrap_or_default(),
-            container_path: given(one.container_path),
-            permissions: one.permissions,
+        devices: each(linux.devices, |device| Device {
+            host_path: device.host_path.unwrap_or_default(),
+            container_path: given(device.container_path),
+            permissions: device.permissions,
         }),
         init_process_enabled: linux.init_process_enabled,
         shared_memory_mib: unsigned(shared_memory, "linuxParameters.sharedMemorySize")?,
@@ -177,14 +178,14 @@ pub(super) fn to_proto(advanced: &AdvancedParameters) -> ecs::ContainerDefinitio
     let credentials = advanced.repository_credentials;
     let consistency = advanced.version_consistency;
     ecs::ContainerDefinition {
-        mount_points: each(advanced.mount_points, |one| ecs::MountPoint {
-            source_volume: Some(one.source_volume),
-            container_path: Some(one.container_path),
-            read_only: one.read_only,
+        mount_points: each(advanced.mount_points, |mount| ecs::MountPoint {
+            source_volume: Some(mount.source_volume),
+            container_path: Some(mount.container_path),
+            read_only: mount.read_only,
         }),
-        volumes_from: each(advanced.volumes_from, |one| ecs::VolumeFrom {
-            source_container: Some(one.source_container),
-            read_only: one.read_only,
+        volumes_from: each(advanced.volumes_from, |source| ecs::VolumeFrom {
+            source_container: Some(source.source_container),
+            read_only: source.read_only,
         }),
         secrets: each(advanced.secrets, secret_to_proto),
         firelens_configuration: advanced.firelens.map(|router| ecs::FirelensConfiguration {
@@ -198,35 +199,35 @@ pub(super) fn to_proto(advanced: &AdvancedParameters) -> ecs::ContainerDefinitio
         repository_credentials: credentials.map(|secret| ecs::RepositoryCredentials {
             credentials_parameter: Some(secret),
         }),
-        depends_on: each(advanced.depends_on, |one| ecs::ContainerDependency {
-            container_name: Some(one.container),
-            condition: Some(one.condition.name().to_owned()),
+        depends_on: each(advanced.depends_on, |dependency| ecs::ContainerDependency {
+            container_name: Some(dependency.container),
+            condition: Some(dependency.condition.name().to_owned()),
         }),
         links: advanced.links,
         start_timeout: advanced.start_timeout.map(count),
         restart_policy: advanced
             .restart_policy
-            .map(|one| ecs::ContainerRestartPolicy {
-                enabled: Some(one.enabled),
-                ignored_exit_codes: one.ignored_exit_codes,
-                restart_attempt_period: one.restart_attempt_period.map(count),
+            .map(|policy| ecs::ContainerRestartPolicy {
+                enabled: Some(policy.enabled),
+                ignored_exit_codes: policy.ignored_exit_codes,
+                restart_attempt_period: policy.restart_attempt_period.map(count),
             }),
         version_consistency: consistency.map(|enabled| match enabled {
             true => "enabled".to_owned(),
             false => "disabled".to_owned(),
         }),
         hostname: advanced.hostname,
-        extra_hosts: each(advanced.extra_hosts, |one| ecs::HostEntry {
-            hostname: Some(one.hostname),
-            ip_address: Some(one.ip_address),
+        extra_hosts: each(advanced.extra_hosts, |host| ecs::HostEntry {
+            hostname: Some(host.hostname),
+            ip_address: Some(host.ip_address),
         }),
         dns_servers: advanced.dns_servers,
         dns_search_domains: advanced.dns_search_domains,
         linux_parameters: advanced.linux_parameters.map(linux_to_proto),
-        ulimits: each(advanced.ulimits, |one| ecs::Ulimit {
-            name: Some(one.name),
-            soft_limit: Some(one.soft),
-            hard_limit: Some(one.hard),
+        ulimits: each(advanced.ulimits, |ulimit| ecs::Ulimit {
+            name: Some(ulimit.name),
+            soft_limit: Some(ulimit.soft),
+            hard_limit: Some(ulimit.hard),
         }),
         system_controls: each(advanced.system_controls, |(name, value)| {
             ecs::SystemControl {
@@ -249,17 +250,17 @@ fn linux_to_proto(linux: LinuxParameters) -> ecs::LinuxParameters {
     let some = !add.is_empty() || !drop.is_empty();
     ecs::LinuxParameters {
         capabilities: some.then_some(ecs::KernelCapabilities { add, drop }),
-        devices: each(linux.devices, |one| ecs::Device {
-            host_path: Some(one.host_path),
-            container_path: one.container_path,
-            permissions: one.permissions,
+        devices: each(linux.devices, |device| ecs::Device {
+            host_path: Some(device.host_path),
+            container_path: device.container_path,
+            permissions: device.permissions,
         }),
         init_process_enabled: linux.init_process_enabled,
         shared_memory_size: linux.shared_memory_mib.map(count),
-        tmpfs: each(linux.tmpfs, |one| ecs::Tmpfs {
-            container_path: Some(one.container_path),
-            size: Some(count(one.size_mib)),
-            mount_options: one.mount_options,
+        tmpfs: each(linux.tmpfs, |mount| ecs::Tmpfs {
+            container_path: Some(mount.container_path),
+            size: Some(count(mount.size_mib)),
+            mount_options: mount.mount_options,
         }),
         max_swap: linux.max_swap_mib.map(count),
         swappiness: linux.swappiness.map(count),

@@ -43,7 +43,7 @@ pub(in crate::convert) fn amount(
 /// Parses a number with up to three decimal places into thousandths.
 fn thousandths(text: &str) -> Option<u64> {
     let (whole, fraction) = text.split_once('.').unwrap_or((text, ""));
-    let digits = |text: &str| text.bytes().all(|one| one.is_ascii_digit());
+    let digits = |text: &str| text.bytes().all(|byte| byte.is_ascii_digit());
     if fraction.len() > 3
         || !digits(whole)
         || !digits(fraction)

@@ -213,8 +213,8 @@ pub(crate) fn to_proto(container: &ContainerDefinition) -> ecs::ContainerDefinit
         host_port: Some(i32::from(mapping.host_port)),
         protocol: Some(mapping.protocol.name().to_owned()),
         name: mapping.name.clone(),
-        app_protocol: mapping.app_protocol.map(|one| {
-            match one {
+        app_protocol: mapping.app_protocol.map(|protocol| {
+            match protocol {
                 AppProtocol::Http => "http",
                 AppProtocol::Http2 => "http2",
                 AppProtocol::Grpc => "grpc",

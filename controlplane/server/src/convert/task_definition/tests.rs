@@ -76,7 +76,9 @@ fn shop() -> RegisterTaskDefinitionRequest {
 fn a_definition_is_described_as_it_was_registered_with_the_defaults_that_clients_expect() {
     let (request, described) = (shop(), described(shop()));
     let attributes = described.requires_attributes.iter();
-    let attributes: Vec<_> = attributes.filter_map(|one| one.name.as_deref()).collect();
+    let attributes: Vec<_> = attributes
+        .filter_map(|attribute| attribute.name.as_deref())
+        .collect();
     assert_eq!(
         attributes,
         [
@@ -147,18 +149,21 @@ fn a_value_that_would_have_no_effect_is_refused_by_name() {
     template.runtime_platform = platform("${ARCHITECTURE}", "LINUX");
     for (message, named) in [
         (
-            refusal(|one| one.network_mode = text("macvlan")),
+            refusal(|request| request.network_mode = text("macvlan")),
             "'macvlan'",
         ),
         (
-            refusal(|one| one.requires_compatibilities = vec!["EXTERNAL".to_owned()]),
+            refusal(|request| request.requires_compatibilities = vec!["EXTERNAL".to_owned()]),
             "'EXTERNAL'",
         ),
         (
-            refusal(|one| one.container_definitions[0].log_configuration = log("gelf")),
+            refusal(|request| request.container_definitions[0].log_configuration = log("gelf")),
             "Log driver 'gelf'",
         ),
-        (refusal(|one| one.pid_mode = text("none")), "pidMode 'none'"),
+        (
+            refusal(|request| request.pid_mode = text("none")),
+            "pidMode 'none'",
+        ),
         (
             from_request(windows).unwrap_err().message,
             "'WINDOWS_SERVER_2022_CORE'",

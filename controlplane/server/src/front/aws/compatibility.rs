@@ -131,7 +131,7 @@ To update it, run `UPDATE=1 cargo nextest run -p roadstead-server compatibility`
                 *of == name
                     && operations
                         .iter()
-                        .any(|one| wildcard::matches(one, operation))
+                        .any(|pattern| wildcard::matches(pattern, operation))
             });
             let inert = inert.flat_map(|(.., members, why)| {
                 members.iter().map(|member| ((*member).to_owned(), *why))
@@ -146,10 +146,13 @@ To update it, run `UPDATE=1 cargo nextest run -p roadstead-server compatibility`
         }
         let is_served = |operation: &&String| requests.iter().any(|(own, _)| own == *operation);
         let mut absent: BTreeMap<&str, Vec<&str>> = BTreeMap::new();
-        for operation in known.keys().filter(|one| !is_served(one)) {
+        for operation in known.keys().filter(|operation| !is_served(operation)) {
             let mut reasons = ABSENT.iter();
             let found = reasons.find(|(of, patterns, _)| {
-                *of == name && patterns.iter().any(|one| wildcard::matches(one, operation))
+                *of == name
+                    && patterns
+                        .iter()
+                        .any(|pattern| wildcard::matches(pattern, operation))
             });
             let why = found.map_or(ELSEWHERE, |(.., why)| why);
             absent.entry(why).or_default().push(operation);

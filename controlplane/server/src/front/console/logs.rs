@@ -226,10 +226,10 @@ async fn readable(
 /// A container that has never run has no log.
 fn has_begun(task: &Task, name: &str) -> bool {
     let mut containers = task.containers.iter();
-    containers.any(|one| {
-        one.name == name
-            && (one.last_status == LastStatus::Running
-                || one.exit_code.is_some()
+    containers.any(|container| {
+        container.name == name
+            && (container.last_status == LastStatus::Running
+                || container.exit_code.is_some()
                 || task.running_since.is_some())
     })
 }

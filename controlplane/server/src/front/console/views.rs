@@ -61,15 +61,15 @@ pub(super) async fn service(asked: &ConsoleCall) -> Outcome {
                 && task.cluster == id.cluster
         });
         let deployments = entries(state, service, clock::now()).enumerate();
-        let deployments = deployments.filter(|(age, one)| {
-            *age < MAX_DEPLOYMENTS || named.deployment == Some(one.deployment.id.0.to_string())
+        let deployments = deployments.filter(|(age, entry)| {
+            *age < MAX_DEPLOYMENTS || named.deployment == Some(entry.deployment.id.0.to_string())
         });
         let mut described = convert::service::to_proto(state, service);
         described.events.clear();
         Some(json!({
             "service": described,
             "tasks": tasks(tab, state, own),
-            "deployments": Value::from_iter(deployments.map(|(_, one)| deployment(one))),
+            "deployments": Value::from_iter(deployments.map(|(_, entry)| deployment(entry))),
             "rollback": rollback(state, service),
             "listeners": listeners(state, service),
             "urls": convert::service::urls(state, service),
@@ -139,7 +139,7 @@ pub(super) fn deployments_in(state: &ClusterState, cluster: &ClusterName) -> Val
     let mut all: Vec<_> = services
         .flat_map(|service| entries(state, service, clock::now()).take(MAX_DEPLOYMENTS))
         .collect();
-    all.sort_by_key(|one| Reverse(one.deployment.created_at));
+    all.sort_by_key(|entry| Reverse(entry.deployment.created_at));
     all.into_iter()
         .take(MAX_DEPLOYMENTS)
         .map(deployment)
@@ -198,7 +198,7 @@ fn deployment(entry: Entry<'_>) -> Value {
     let source = entry
         .service
         .all_deployments(deployment.created_at)
-        .find(|(one, _)| Some(one.id) == deployment.source);
+        .find(|(candidate, _)| Some(candidate.id) == deployment.source);
     let mut described = json!(entry.reported(None, None));
     described["steps"] = (0..progress.steps.len())
         .map(|step| progress.describe_step(step))
@@ -210,7 +210,7 @@ fn deployment(entry: Entry<'_>) -> Value {
     described["rollsBack"] = deployment.rolls_back.into();
     described["newestFailure"] = deployment.newest_failure.as_deref().into();
     described["sourceDefinition"] = source
-        .map(|(one, _)| one.task_definition.to_string())
+        .map(|(source, _)| source.task_definition.to_string())
         .into();
     described
 }

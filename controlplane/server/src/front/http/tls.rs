@@ -57,7 +57,10 @@ impl Tls {
 
     async fn own(&self, state: &ClusterState) -> Result<Arc<ServerConfig>, Failure> {
         // A client's CA file may predate a rotation, so sign with the previous authority for as long as it is trusted.
-        let predecessor = state.trust.predecessor().map(|one| &one.authority);
+        let predecessor = state
+            .trust
+            .predecessor()
+            .map(|predecessor| &predecessor.authority);
         let authority = predecessor
             .map_or_else(|| pki::authority(state), Ok)?
             .clone();
@@ -89,8 +92,8 @@ fn imported<'a>(state: &'a ClusterState, name: &str) -> Option<&'a Arc<Certifica
         None => domain.eq_ignore_ascii_case(name),
     };
     let all = state.certificates.values();
-    let fitting = all.filter(|one| one.domains.iter().any(is_for));
-    fitting.max_by_key(|one| one.not_after)
+    let fitting = all.filter(|certificate| certificate.domains.iter().any(is_for));
+    fitting.max_by_key(|certificate| certificate.not_after)
 }
 
 async fn of_certificate(

@@ -14,7 +14,7 @@ pub(super) fn sample(round: &mut Round<'_>, state: &ClusterState) {
     for service in state
         .services
         .values()
-        .filter(|one| one.status == ServiceStatus::Active)
+        .filter(|service| service.status == ServiceStatus::Active)
     {
         let id = &service.id;
         let labels = [
@@ -41,7 +41,7 @@ pub(super) fn sample(round: &mut Round<'_>, state: &ClusterState) {
     for instance in state
         .container_instances
         .values()
-        .filter(|one| one.status != InstanceStatus::Inactive)
+        .filter(|instance| instance.status != InstanceStatus::Inactive)
     {
         let [_, instances, tasks] = clusters.entry(&instance.cluster).or_default();
         *instances += 1;

@@ -91,12 +91,12 @@ fn target_groups(round: &mut Round<'_>, state: &ClusterState, pairs: &[Pair<'_>]
 fn deployments(round: &mut Round<'_>, state: &ClusterState, pairs: &[Pair<'_>]) {
     let mut known = BTreeMap::new();
     for service in state.services.values() {
-        known.extend(
-            service
-                .deployments
-                .iter()
-                .map(|one| (one.id.to_string(), (&service.id, &one.task_definition))),
-        );
+        known.extend(service.deployments.iter().map(|deployment| {
+            (
+                deployment.id.to_string(),
+                (&service.id, &deployment.task_definition),
+            )
+        }));
     }
     for ((group, deployment), counted) in count(pairs, |report| &report.deployments) {
         let Some((id, revision)) = known.get(deployment) else {
@@ -129,7 +129,10 @@ fn count<'a>(
     let key = |traffic: &'a Traffic| (traffic.arn.as_str(), traffic.name.as_str());
     let (nothing, mut all) = (Traffic::default(), BTreeMap::<_, Counted>::new());
     for (earlier, report) in pairs {
-        let earlier: BTreeMap<_, _> = list(earlier).iter().map(|one| (key(one), one)).collect();
+        let earlier: BTreeMap<_, _> = list(earlier)
+            .iter()
+            .map(|traffic| (key(traffic), traffic))
+            .collect();
         for now in list(report) {
             let before = earlier.get(&key(now)).copied().unwrap_or(&nothing);
             all.entry(key(now))

@@ -229,7 +229,7 @@ fn tasks<'a>(
     };
     let earlier = since.iter().flat_map(|(before, _)| &before.containers);
     let earlier: BTreeMap<_, _> = earlier
-        .map(|one| ((one.task(), one.container()), counters(one)))
+        .map(|usage| ((usage.task(), usage.container()), counters(usage)))
         .collect();
     let growth = since.map(|(_, span)| span).unwrap_or_default();
     let mut tasks = BTreeMap::new();

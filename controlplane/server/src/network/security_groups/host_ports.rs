@@ -40,7 +40,7 @@ impl SecurityGroups {
             clients: self
                 .hosts
                 .union(&self.load_balancers)
-                .map(|one| one.to_bits())
+                .map(|address| address.to_bits())
                 .collect(),
             rules: rules.filter(admits_range).cloned().collect(),
             open_tcp_ports: ports(Protocol::Tcp),
@@ -52,7 +52,8 @@ impl SecurityGroups {
 /// Returns the host ports that the user asked for: fixed ones, and dynamic ones in `bridge` mode that no load balancer routes to.
 fn open_ports(state: &ClusterState, task: &Task) -> Vec<(Protocol, u16)> {
     let definition = state.task_definitions.get(&task.task_definition);
-    let Some(definition) = definition.filter(|one| one.content.network_mode == NetworkMode::Bridge)
+    let Some(definition) =
+        definition.filter(|definition| definition.content.network_mode == NetworkMode::Bridge)
     else {
         let published = BTreeSet::from_iter(
             definition
@@ -73,10 +74,10 @@ fn open_ports(state: &ClusterState, task: &Task) -> Vec<(Protocol, u16)> {
         .content
         .containers
         .iter()
-        .flat_map(|one| &one.port_mappings);
+        .flat_map(|container| &container.port_mappings);
     let fixed = mappings
-        .filter(|one| one.host_port != 0)
-        .map(|one| (one.protocol, one.host_port));
+        .filter(|mapping| mapping.host_port != 0)
+        .map(|mapping| (mapping.protocol, mapping.host_port));
     let balancers = state
         .service_of(task)
         .map_or(&[][..], |service| &service.spec.load_balancers);
@@ -84,10 +85,10 @@ fn open_ports(state: &ClusterState, task: &Task) -> Vec<(Protocol, u16)> {
         let bindings = container.port_bindings.iter().filter(|binding| {
             let mut targets = balancers
                 .iter()
-                .filter(|one| one.container_name == container.name);
-            !targets.any(|one| {
-                one.container_port == binding.container_port
-                    && transports(state, one).contains(&binding.protocol)
+                .filter(|balancer| balancer.container_name == container.name);
+            !targets.any(|balancer| {
+                balancer.container_port == binding.container_port
+                    && transports(state, balancer).contains(&binding.protocol)
             })
         });
         bindings.map(|binding| (binding.protocol, binding.host_port))

@@ -102,8 +102,9 @@ impl SecurityGroups {
                 })
                 .collect();
             let listeners = table.listeners.iter_mut();
-            for listener in listeners.filter(|one| {
-                one.listener_arn == arn && (one.protocol == "UDP") == (transport == Protocol::Udp)
+            for listener in listeners.filter(|listener| {
+                listener.listener_arn == arn
+                    && (listener.protocol == "UDP") == (transport == Protocol::Udp)
             }) {
                 restrict(listener, &IpNet::aggregate(&admitted));
             }
@@ -250,14 +251,14 @@ fn restrict(listener: &mut lb::Listener, admitted: &[IpNet]) {
             .collect()
     };
     // Two ranges are either nested or disjoint.
-    let both = own.iter().flat_map(|one| {
-        admitted.iter().filter_map(
-            move |other| match (one.contains(other), other.contains(one)) {
+    let both = own.iter().flat_map(|range| {
+        admitted.iter().filter_map(move |other| {
+            match (range.contains(other), other.contains(range)) {
                 (true, _) => Some(other),
-                (false, true) => Some(one),
+                (false, true) => Some(range),
                 (false, false) => None,
-            },
-        )
+            }
+        })
     });
     listener.allowed_source_ips = both.map(ToString::to_string).collect();
     if listener.allowed_source_ips.is_empty() {
@@ -275,7 +276,10 @@ mod tests {
             allowed_source_ips: allowed.iter().map(ToString::to_string).collect(),
             ..lb::Listener::default()
         };
-        let admitted: Vec<IpNet> = admitted.iter().map(|one| one.parse().unwrap()).collect();
+        let admitted: Vec<IpNet> = admitted
+            .iter()
+            .map(|range| range.parse().unwrap())
+            .collect();
         restrict(&mut listener, &admitted);
         (listener.allowed_source_ips, listener.denied_source_ips)
     }

@@ -16,14 +16,14 @@ pub(super) fn targets(state: &ClusterState) -> Result<BTreeMap<ServiceId, Target
     let mut policies = by_resource(state)?;
     let targets = document::readable::<ScalableTarget>(state)
         .into_iter()
-        .filter_map(|one| {
+        .filter_map(|scalable| {
             let target = Target {
-                bounds: one.bounds(),
-                scale_out_suspended: one.suspended.dynamic_scaling_out_suspended,
-                scale_in_suspended: one.suspended.dynamic_scaling_in_suspended,
-                policies: policies.remove(&one.resource).unwrap_or_default(),
+                bounds: scalable.bounds(),
+                scale_out_suspended: scalable.suspended.dynamic_scaling_out_suspended,
+                scale_in_suspended: scalable.suspended.dynamic_scaling_in_suspended,
+                policies: policies.remove(&scalable.resource).unwrap_or_default(),
             };
-            Some((service_of(&one.resource)?, target))
+            Some((service_of(&scalable.resource)?, target))
         });
     Ok(targets.collect())
 }

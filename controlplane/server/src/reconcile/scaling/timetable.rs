@@ -38,13 +38,13 @@ pub(crate) fn timetables(
         }
     }
     let targets = document::readable::<ScalableTarget>(state).into_iter();
-    let targets = targets.filter(|one| !one.suspended.scheduled_scaling_suspended);
+    let targets = targets.filter(|target| !target.suspended.scheduled_scaling_suspended);
     let timetables = targets.filter_map(|target| {
         let mut actions = by_resource.remove(&target.resource)?;
         for action in &mut actions {
             action.after = action.after.max(target.scheduled_until);
         }
-        let next = actions.iter().filter_map(|one| one.next(now)).min()?;
+        let next = actions.iter().filter_map(|action| action.next(now)).min()?;
         Some(Timetable {
             target,
             actions,

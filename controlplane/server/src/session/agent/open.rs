@@ -167,7 +167,7 @@ impl<L: Log> Session<L> {
             .newest()
             .container_instances
             .get(&self.id)
-            .map(|one| one.disk_pressure);
+            .map(|instance| instance.disk_pressure);
         if known == Some(!pressure) {
             let command = Command::ReportInstanceCondition {
                 id: self.id.clone(),

@@ -68,8 +68,8 @@ impl Front<'_> {
                 .await?
                 .listeners
                 .into_iter();
-            let on_port = listeners.filter(|one| one.port == Some(port.into()));
-            found.extend(on_port.map(|one| ((is_other, one.port_rank()), one)));
+            let on_port = listeners.filter(|listener| listener.port == Some(port.into()));
+            found.extend(on_port.map(|listener| ((is_other, listener.port_rank()), listener)));
         }
         Ok(found
             .into_iter()
@@ -87,7 +87,10 @@ impl Front<'_> {
         let known = load_balancer::list(connection, Vec::new())
             .await?
             .load_balancers;
-        if !known.iter().any(|one| one.load_balancer_name() == owner) {
+        if !known
+            .iter()
+            .any(|balancer| balancer.load_balancer_name() == owner)
+        {
             let request = CreateLoadBalancerRequest {
                 name: Some(owner.to_owned()),
                 ..Default::default()
@@ -125,8 +128,9 @@ impl Front<'_> {
             let mut groups = action
                 .forward_config
                 .iter()
-                .flat_map(|one| &one.target_groups);
-            action.target_group_arn() == group || groups.any(|one| one.target_group_arn() == group)
+                .flat_map(|config| &config.target_groups);
+            action.target_group_arn() == group
+                || groups.any(|candidate| candidate.target_group_arn() == group)
         };
         match self.add_rule(listener, forward).await? {
             Some(known) if !known.actions.iter().any(leads_there) => {
@@ -163,7 +167,7 @@ impl Front<'_> {
             let mut hosts = condition
                 .host_header_config
                 .iter()
-                .flat_map(|one| &one.values);
+                .flat_map(|config| &config.values);
             hosts.any(|host| host.eq_ignore_ascii_case(self.host))
         };
         let is_own = |rule: &&Rule| matches!(rule.conditions.as_slice(), [only] if has_host(only));
@@ -173,7 +177,7 @@ impl Front<'_> {
         check_no_default_login(&rules, self.host)?;
         let priorities = rules
             .iter()
-            .filter_map(|one| one.priority().parse::<i32>().ok());
+            .filter_map(|rule| rule.priority().parse::<i32>().ok());
         let request = CreateRuleRequest {
             transforms: Vec::new(),
             listener_arn: Some(listener.to_owned()),

@@ -41,7 +41,7 @@ fn mebibytes(text: &str) -> Result<i32, String> {
 
 fn split(text: &str) -> (&str, String) {
     let text = text.trim();
-    let number = text.trim_end_matches(|one: char| one.is_ascii_alphabetic());
+    let number = text.trim_end_matches(|character: char| character.is_ascii_alphabetic());
     (number.trim(), text[number.len()..].to_ascii_lowercase())
 }
 
@@ -56,16 +56,17 @@ impl Size {
     /// Overrides the container's size, raising any task-level limit as needed. If the definition has only a task-level
     /// limit, overrides that limit instead.
     pub(super) fn set(self, request: &mut RunTaskRequest, of: &TaskDefinition, name: &str) {
-        let named = |one: &&ContainerDefinition| one.name.as_deref() == Some(name);
+        let named = |container: &&ContainerDefinition| container.name.as_deref() == Some(name);
         let (own, others): (Vec<_>, Vec<_>) = of.container_definitions.iter().partition(named);
         let Some(own) = own.first() else { return };
-        let cpu = |one: &ContainerDefinition| one.cpu.filter(|units| *units > 0);
-        let memory = |one: &ContainerDefinition| one.memory.or(one.memory_reservation);
+        let cpu = |container: &ContainerDefinition| container.cpu.filter(|units| *units > 0);
+        let memory =
+            |container: &ContainerDefinition| container.memory.or(container.memory_reservation);
         let of_task = |wanted: Option<i32>,
                        task: Option<&String>,
                        amount: &dyn Fn(&ContainerDefinition) -> Option<i32>| {
             let task = task.and_then(|text| text.parse::<i32>().ok())?;
-            let others = others.iter().filter_map(|one| amount(one));
+            let others = others.iter().filter_map(|container| amount(container));
             let needed = others.fold(wanted?, i32::saturating_add);
             let fits = needed <= task && amount(own).is_some();
             (!fits).then(|| needed.to_string())
@@ -102,10 +103,11 @@ impl Size {
             .tasks
             .iter()
             .filter_map(|task| task.overrides.as_ref());
-        let known = |one: &TaskOverride| {
-            let mut containers = one.container_overrides.iter();
-            let of_task = one.cpu.is_some() || one.memory.is_some();
-            of_task || containers.any(|one| one.cpu.is_some() || one.memory.is_some())
+        let known = |overrides: &TaskOverride| {
+            let mut containers = overrides.container_overrides.iter();
+            let of_task = overrides.cpu.is_some() || overrides.memory.is_some();
+            of_task
+                || containers.any(|container| container.cpu.is_some() || container.memory.is_some())
         };
         if self != Self::default() && !overrides.clone().all(known) {
             eprintln!(
@@ -154,7 +156,7 @@ mod tests {
             let container = overrides.container_overrides.first();
             (
                 overrides.memory.clone(),
-                container.and_then(|one| one.memory),
+                container.and_then(|container| container.memory),
             )
         };
         assert_eq!(resized(None, Some(300)), (None, Some(1000)));

@@ -157,7 +157,7 @@ impl<'a> Parser<'a> {
 
     fn subject(&mut self) -> Result<Subject, QueryError> {
         let before = self.rest;
-        let end = before.find(|one| !is_name_char(one));
+        let end = before.find(|character| !is_name_char(character));
         Ok(match self.take(end.unwrap_or(before.len())) {
             "agentConnected" => Subject::AgentConnected,
             "agentVersion" => Subject::AgentVersion,
@@ -191,11 +191,11 @@ impl<'a> Parser<'a> {
                 return Ok(word.to_owned());
             }
             Subject::AgentConnected => (
-                word.parse().ok().map(|one: bool| one.to_string()),
+                word.parse().ok().map(|value: bool| value.to_string()),
                 "true or false",
             ),
             Subject::RunningTasksCount => (
-                word.parse().ok().map(|one: u32| one.to_string()),
+                word.parse().ok().map(|count: u32| count.to_string()),
                 "a whole number",
             ),
             Subject::AgentVersion => (
@@ -203,7 +203,7 @@ impl<'a> Parser<'a> {
                 "a version such as 1.2.3",
             ),
             Subject::RegisteredAt => (
-                seconds(word).map(|one| one.to_string()),
+                seconds(word).map(|timestamp| timestamp.to_string()),
                 "a date such as 2026-06-18 or 2026-06-18T22:28:28Z",
             ),
         };
@@ -239,15 +239,16 @@ impl<'a> Parser<'a> {
 
     /// Consumes the first matching spelling. Keywords match case-insensitively, and only as whole words.
     fn skip(&mut self, spellings: &[&str]) -> bool {
-        let found = spellings.iter().find(|one| {
+        let found = spellings.iter().find(|spelling| {
             self.rest
-                .split_at_checked(one.len())
+                .split_at_checked(spelling.len())
                 .is_some_and(|(head, tail)| {
-                    let goes_on = one.ends_with(is_name_char) && tail.starts_with(is_name_char);
-                    head.eq_ignore_ascii_case(one) && !goes_on
+                    let goes_on =
+                        spelling.ends_with(is_name_char) && tail.starts_with(is_name_char);
+                    head.eq_ignore_ascii_case(spelling) && !goes_on
                 })
         });
-        self.take(found.map_or(0, |one| one.len()));
+        self.take(found.map_or(0, |spelling| spelling.len()));
         found.is_some()
     }
 

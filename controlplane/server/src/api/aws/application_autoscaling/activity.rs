@@ -75,24 +75,24 @@ pub(super) async fn describe(
         if request
             .resource_id
             .as_ref()
-            .is_none_or(|one| *one == format!("service/{id}"))
+            .is_none_or(|resource| *resource == format!("service/{id}"))
         {
             found.extend(
                 activities
                     .iter()
-                    .filter(|one| one.id <= first)
-                    .map(|one| (id, one)),
+                    .filter(|activity| activity.id <= first)
+                    .map(|activity| (id, activity)),
             );
         }
     }
-    found.sort_by_key(|(_, one)| Reverse(one.id));
+    found.sort_by_key(|(_, activity)| Reverse(activity.id));
     Ok(DescribeScalingActivitiesResponse {
         scaling_activities: found
             .iter()
             .take(size)
-            .map(|(id, one)| described(&state, id, one))
+            .map(|(id, activity)| described(&state, id, activity))
             .collect(),
-        next_token: found.get(size).map(|(_, one)| one.id.to_string()),
+        next_token: found.get(size).map(|(_, activity)| activity.id.to_string()),
     })
 }
 
@@ -102,7 +102,10 @@ fn described(
     activity: &ScalingActivity,
 ) -> ScalingActivityDescription {
     let to = activity.change.to;
-    let problem = state.services.get(id).and_then(|one| one.problem.as_ref());
+    let problem = state
+        .services
+        .get(id)
+        .and_then(|service| service.problem.as_ref());
     let (status_code, progress) = match (activity.end, problem) {
         (Some((ActivityEnd::Successful, _)), _) => (
             "Successful",

@@ -169,22 +169,24 @@ pub(super) async fn describe(
     let state = api.read().await?;
     let (names, resource) = (&request.policy_names, &request.resource_id);
     let policies = document::readable::<ScalingPolicy>(&state).into_iter();
-    let policies = policies.filter(|one| {
-        let is_of = resource.as_ref().is_none_or(|name| *name == one.resource);
-        is_of && (names.is_empty() || names.contains(&one.name))
+    let policies = policies.filter(|policy| {
+        let is_of = resource
+            .as_ref()
+            .is_none_or(|name| *name == policy.resource);
+        is_of && (names.is_empty() || names.contains(&policy.name))
     });
     let alarms = rules(&state)?;
-    let policies = policies.map(|one| ScalingPolicyDescription {
-        alarms: alarms_of(&state, &alarms, &one),
-        arn: arn(&state, &one),
-        policy_name: one.name,
+    let policies = policies.map(|policy| ScalingPolicyDescription {
+        alarms: alarms_of(&state, &alarms, &policy),
+        arn: arn(&state, &policy),
+        policy_name: policy.name,
         service_namespace: NAMESPACE,
-        resource_id: one.resource,
+        resource_id: policy.resource,
         scalable_dimension: DIMENSION,
-        policy_type: one.kind,
-        target_tracking_scaling_policy_configuration: one.tracking,
-        step_scaling_policy_configuration: one.steps,
-        creation_time: seconds(one.created_at),
+        policy_type: policy.kind,
+        target_tracking_scaling_policy_configuration: policy.tracking,
+        step_scaling_policy_configuration: policy.steps,
+        creation_time: seconds(policy.created_at),
     });
     Ok(DescribeScalingPoliciesResponse {
         scaling_policies: policies.collect(),

@@ -131,22 +131,24 @@ pub(super) async fn describe(
     let state = api.read().await?;
     let (names, resource) = (&request.scheduled_action_names, &request.resource_id);
     let actions = document::readable::<ScheduledAction>(&state).into_iter();
-    let actions = actions.filter(|one| {
-        let is_of = resource.as_ref().is_none_or(|name| *name == one.resource);
-        is_of && (names.is_empty() || names.contains(&one.name))
+    let actions = actions.filter(|action| {
+        let is_of = resource
+            .as_ref()
+            .is_none_or(|name| *name == action.resource);
+        is_of && (names.is_empty() || names.contains(&action.name))
     });
-    let actions = actions.map(|one| ScheduledActionDescription {
-        arn: arn(&state, &one),
-        scheduled_action_name: one.name,
+    let actions = actions.map(|action| ScheduledActionDescription {
+        arn: arn(&state, &action),
+        scheduled_action_name: action.name,
         service_namespace: NAMESPACE,
-        schedule: one.schedule,
-        timezone: one.timezone,
-        resource_id: one.resource,
+        schedule: action.schedule,
+        timezone: action.timezone,
+        resource_id: action.resource,
         scalable_dimension: DIMENSION,
-        start_time: one.start,
-        end_time: one.end,
-        scalable_target_action: one.action,
-        creation_time: seconds(one.created_at),
+        start_time: action.start,
+        end_time: action.end,
+        scalable_target_action: action.action,
+        creation_time: seconds(action.created_at),
     });
     Ok(DescribeScheduledActionsResponse {
         scheduled_actions: actions.collect(),

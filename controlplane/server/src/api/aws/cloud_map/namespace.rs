@@ -75,7 +75,7 @@ pub(super) async fn list(api: &Api, request: ListRequest) -> Result<Value, ApiEr
     let found: Vec<_> = request
         .select(&state, false)?
         .iter()
-        .map(|one| describe(&state, one))
+        .map(|namespace| describe(&state, namespace))
         .collect();
     Ok(json!({"Namespaces": found}))
 }
@@ -86,12 +86,12 @@ pub(super) async fn delete(api: &Api, request: IdRequest) -> Result<Operation, A
         let name = existing(state, id)?.name;
         let within = document::readable::<Resource>(state)
             .into_iter()
-            .find(|one| one.namespace_id() == Some(id));
+            .find(|resource| resource.namespace_id() == Some(id));
         let connected =
-            active_services(state).find(|one| one.spec.settings.namespace() == Some(&name));
+            active_services(state).find(|service| service.spec.settings.namespace() == Some(&name));
         match within
-            .map(|one| one.name)
-            .or_else(|| connected.map(|one| one.id.to_string()))
+            .map(|resource| resource.name)
+            .or_else(|| connected.map(|service| service.id.to_string()))
         {
             Some(user) => Err(fault(
                 "ResourceInUse",
@@ -142,7 +142,7 @@ pub(crate) fn for_cluster(
 }
 
 pub(super) fn existing(state: &ClusterState, id: &str) -> Result<Resource, ApiError> {
-    let found = find(state, id)?.filter(|one| one.service().is_none());
+    let found = find(state, id)?.filter(|resource| resource.service().is_none());
     found.ok_or_else(|| {
         fault(
             "NamespaceNotFound",

@@ -107,7 +107,7 @@ pub(super) async fn list(api: &Api, request: ListRequest) -> Result<Value, ApiEr
     let found: Vec<_> = request
         .select(&state, true)?
         .iter()
-        .map(|one| describe(&state, one))
+        .map(|service| describe(&state, service))
         .collect();
     Ok(json!({"Services": found}))
 }
@@ -192,7 +192,7 @@ fn registered<'a>(
                 .settings
                 .registries
                 .iter()
-                .find(|one| id_of(&one.arn) == id)?,
+                .find(|registry| id_of(&registry.arn) == id)?,
         ))
     })
 }
@@ -202,7 +202,7 @@ fn check(config: &DnsConfig) -> Result<(), ApiError> {
     if (1..=2).contains(&records.len())
         && records
             .iter()
-            .all(|one| matches!(one.r#type.as_str(), "A" | "SRV"))
+            .all(|record| matches!(record.r#type.as_str(), "A" | "SRV"))
     {
         return Ok(());
     }
@@ -212,7 +212,7 @@ fn check(config: &DnsConfig) -> Result<(), ApiError> {
 }
 
 fn existing(state: &ClusterState, id: &str) -> Result<Resource, ApiError> {
-    let found = find(state, id)?.filter(|one| one.service().is_some());
+    let found = find(state, id)?.filter(|resource| resource.service().is_some());
     found.ok_or_else(|| {
         fault(
             "ServiceNotFound",
@@ -225,7 +225,7 @@ fn describe(state: &ClusterState, service: &Resource) -> CloudMapServiceDescript
     let settings = service.service().cloned();
     let has_records = settings
         .as_ref()
-        .is_some_and(|one| one.dns_config.is_some());
+        .is_some_and(|settings| settings.dns_config.is_some());
     CloudMapServiceDescription {
         summary: summary(service, state),
         settings,

@@ -38,7 +38,7 @@ pub(super) async fn set(api: &Api, request: SetAlarmStateRequest) -> Result<Noth
     ];
     let to = named(
         "StateValue",
-        states.map(|one| (one.name(), one)),
+        states.map(|state| (state.name(), state)),
         &request.state_value,
     )?;
     if request.state_reason.chars().count() > MAX_REASON_LENGTH {
@@ -147,17 +147,19 @@ pub(super) async fn history(
         Rejection::validation("NextToken is not valid; list again from the beginning")
     })?;
     let state = api.read().await?;
-    let alarms = state
-        .alarms
-        .iter()
-        .filter(|(name, _)| request.alarm_name.as_ref().is_none_or(|one| one == *name));
+    let alarms = state.alarms.iter().filter(|(name, _)| {
+        request
+            .alarm_name
+            .as_ref()
+            .is_none_or(|wanted| wanted == *name)
+    });
     let mut items: Vec<_> = alarms
         .flat_map(|(name, status)| status.history.iter().rev().map(move |item| (name, item)))
         .filter(|(_, item)| {
             request
                 .history_item_type
                 .as_ref()
-                .is_none_or(|one| one == kind(item.kind))
+                .is_none_or(|wanted| wanted == kind(item.kind))
         })
         .collect();
     items.sort_by_key(|(_, item)| item.at);

@@ -29,7 +29,7 @@ pub(super) fn arn(state: &ClusterState, id: &TaskDefinitionId) -> String {
     if state
         .task_definitions
         .get(id)
-        .is_some_and(|one| !one.content.for_daemons)
+        .is_some_and(|definition| !definition.content.for_daemons)
     {
         return state.arns().task_definition(id);
     }
@@ -45,8 +45,11 @@ pub(in crate::api) fn find<'a>(
 ) -> Result<&'a TaskDefinition, Rejection> {
     let text = given(reference, "daemonTaskDefinition")?;
     let (family, revision) = name::task_definition(Some(text))?;
-    let found = state.revisions(&family).rfind(|one| {
-        one.content.for_daemons && revision.map_or(one.active(), |wanted| wanted == one.id.revision)
+    let found = state.revisions(&family).rfind(|definition| {
+        definition.content.for_daemons
+            && revision.map_or(definition.active(), |wanted| {
+                wanted == definition.id.revision
+            })
     });
     found.map(AsRef::as_ref).ok_or_else(|| {
         Rejection::client(format!("'{text}' does not match a daemon task definition."))
@@ -151,9 +154,9 @@ async fn register(
     // Another client may have registered since.
     let found = state
         .revisions(&content.family)
-        .rfind(|one| one.content == content);
+        .rfind(|definition| definition.content == content);
     Ok(DaemonDefinitionArnResponse {
-        daemon_task_definition_arn: found.map(|one| arn(&state, &one.id)),
+        daemon_task_definition_arn: found.map(|definition| arn(&state, &definition.id)),
     })
 }
 
@@ -299,24 +302,24 @@ async fn list(
     .is_some();
     let descending = one_of(request.sort.as_deref(), "sort", &["ASC", "DESC"])? == Some("DESC");
     let state = api.read().await?;
-    let wanted = state.task_definitions.values().filter(|one| {
-        let family = &one.id.family;
-        one.content.for_daemons
+    let wanted = state.task_definitions.values().filter(|definition| {
+        let family = &definition.id.family;
+        definition.content.for_daemons
             && family.as_str().starts_with(&request.family_prefix)
             && request
                 .family
                 .as_ref()
                 .is_none_or(|wanted| wanted == family.as_str())
-            && (status == "ALL" || status == life(one).status)
+            && (status == "ALL" || status == life(definition).status)
             && (!only_last
                 || state
                     .revisions(family)
                     .next_back()
-                    .is_some_and(|last| last.id == one.id))
+                    .is_some_and(|last| last.id == definition.id))
     });
-    let items = wanted.map(|one| Item {
-        key: format!("{} {:010}", one.id.family, one.id.revision),
-        text: arn(&state, &one.id),
+    let items = wanted.map(|definition| Item {
+        key: format!("{} {:010}", definition.id.family, definition.id.revision),
+        text: arn(&state, &definition.id),
     });
     let (arns, next_token) = page(
         items,

@@ -61,16 +61,16 @@ pub(super) fn find<'a>(
     };
     let (service, _) = named(state, cluster, name).filter(|_| of_kind == kind)?;
     let id = DeploymentId(number.parse().ok()?);
-    all(service).find(|one| one.deployment.id == id)
+    all(service).find(|entry| entry.deployment.id == id)
 }
 
 impl DaemonDeploymentRef<'_> {
     fn status(self) -> &'static str {
-        let newer = all(self.service).take_while(|one| one.deployment.id != self.deployment.id);
-        let next = newer.last().map(|one| one.deployment);
+        let newer = all(self.service).take_while(|entry| entry.deployment.id != self.deployment.id);
+        let next = newer.last().map(|entry| entry.deployment);
         let rollback = next
-            .filter(|one| one.rolls_back)
-            .map(|one| one.rollout_state);
+            .filter(|deployment| deployment.rolls_back)
+            .map(|deployment| deployment.rollout_state);
         match (self.deployment.rollout_state, rollback) {
             (RolloutState::Completed, _) => "SUCCESSFUL",
             (RolloutState::InProgress, _) if next.is_none() => "IN_PROGRESS",
@@ -154,9 +154,9 @@ async fn list(
 ) -> Result<ListDaemonDeploymentsResponse, ApiError> {
     let state = api.read().await?;
     let (service, _) = super::find(&state, request.daemon_arn.as_deref())?;
-    let wanted = all(service).filter(|one| {
-        let at = seconds(one.deployment.created_at);
-        (request.status.is_empty() || request.status.iter().any(|status| status == one.status()))
+    let wanted = all(service).filter(|entry| {
+        let at = seconds(entry.deployment.created_at);
+        (request.status.is_empty() || request.status.iter().any(|status| status == entry.status()))
             && request.created_at.before.is_none_or(|before| at < before)
             && request.created_at.after.is_none_or(|after| at > after)
     });

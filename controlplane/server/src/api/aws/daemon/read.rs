@@ -40,8 +40,15 @@ pub(super) async fn list(
     let state = api.read().await?;
     state.active_cluster(&cluster)?;
     let providers = &request.capacity_provider_arns;
-    let is_wanted = |own: &String| providers.iter().any(|one| arn::short_name(one) == own);
-    let daemons = state.services.values().filter_map(|one| as_daemon(one));
+    let is_wanted = |own: &String| {
+        providers
+            .iter()
+            .any(|provider| arn::short_name(provider) == own)
+    };
+    let daemons = state
+        .services
+        .values()
+        .filter_map(|service| as_daemon(service));
     let wanted = daemons.filter(|(service, daemon)| {
         service.id.cluster == cluster
             && (providers.is_empty() || daemon.capacity_providers.iter().any(is_wanted))
@@ -78,7 +85,7 @@ pub(super) async fn describe(
     let revisions = service
         .deployments
         .iter()
-        .map(|one| counted(&state, service, daemon, one.id));
+        .map(|deployment| counted(&state, service, daemon, deployment.id));
     let detail = DaemonDetail {
         daemon_arn,
         cluster_arn: Some(state.arns().cluster(&service.id.cluster)),
@@ -108,8 +115,8 @@ pub(super) fn counted(
     let mut without = service.spec.desired_count;
     let mut providers = Vec::new();
     let tasks = state.live_tasks_of(&service.id);
-    for task in tasks.filter(|one| {
-        one.desired_status == DesiredStatus::Running && one.last_status == LastStatus::Running
+    for task in tasks.filter(|task| {
+        task.desired_status == DesiredStatus::Running && task.last_status == LastStatus::Running
     }) {
         let instance = &state.container_instances[&task.container_instance];
         without = without.saturating_sub(u32::from(instance.takes_daemons()));
@@ -126,7 +133,7 @@ pub(super) fn counted(
         running_count: Some(count(
             providers
                 .iter()
-                .filter(|one| **one == Some(name.as_str()))
+                .filter(|provider| **provider == Some(name.as_str()))
                 .count(),
         )),
     };

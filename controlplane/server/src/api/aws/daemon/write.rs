@@ -36,8 +36,8 @@ pub(super) async fn create(
     let known = state
         .services
         .get(&id)
-        .filter(|one| one.status != ServiceStatus::Inactive);
-    if known.is_some_and(|one| one.spec.settings.managed_daemon().is_none()) {
+        .filter(|service| service.status != ServiceStatus::Inactive);
+    if known.is_some_and(|service| service.spec.settings.managed_daemon().is_none()) {
         return Err(Rejection::invalid(format!(
             "There is a service named {id}, and a daemon cannot share a name with a service."
         ))
@@ -179,7 +179,7 @@ fn set_providers(
     within(given.len(), MAX_PROVIDERS, "capacityProviderArns")?;
     let names: Vec<String> = given
         .iter()
-        .map(|one| arn::short_name(one).to_owned())
+        .map(|provider| arn::short_name(provider).to_owned())
         .collect();
     if names.is_empty() || names == daemon.capacity_providers {
         return Ok(());

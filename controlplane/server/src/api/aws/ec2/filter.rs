@@ -27,7 +27,7 @@ pub(super) fn fits(
             Fault::new("InvalidParameterValue", text)
         })?;
         let mut patterns = filter.value.iter();
-        fits &= patterns.any(|pattern| found.iter().any(|one| wildcard::matches(pattern, one)));
+        fits &= patterns.any(|pattern| found.iter().any(|value| wildcard::matches(pattern, value)));
     }
     Ok(fits)
 }

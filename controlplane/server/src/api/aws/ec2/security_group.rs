@@ -278,13 +278,13 @@ fn user_of(state: &ClusterState, id: &str) -> Result<Option<String>, ApiError> {
     }
     let is_named = |names: &[String]| names.iter().any(|name| name == id);
     let mut balancers = state.load_balancers.values();
-    let balancer = balancers.find(|one| is_named(&one.settings.security_groups));
+    let balancer = balancers.find(|balancer| is_named(&balancer.settings.security_groups));
     if let Some(balancer) = balancer {
         return Ok(Some(format!("load balancer {}", balancer.name)));
     }
     let mut services = state.services.values();
-    let service = services.find(|one| {
-        one.status == ServiceStatus::Active && is_named(one.spec.settings.security_groups())
+    let service = services.find(|service| {
+        service.status == ServiceStatus::Active && is_named(service.spec.settings.security_groups())
     });
     if let Some(service) = service {
         return Ok(Some(format!("service {}", service.id)));

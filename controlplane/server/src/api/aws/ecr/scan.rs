@@ -99,7 +99,7 @@ pub(super) async fn describe(
     let numbered = all
         .iter()
         .enumerate()
-        .map(|(number, one)| (format!("{number:09}"), one));
+        .map(|(number, finding)| (format!("{number:09}"), finding));
     let (page, next) = page_of(numbered, request.next_token.as_deref(), request.max_results)?;
     let mut findings = summary(scan);
     if let Some(summary) = &mut findings {

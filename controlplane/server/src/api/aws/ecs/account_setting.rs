@@ -105,18 +105,21 @@ async fn list(
     let mut settings = document::readable::<Setting>(&*api.read().await?);
     if request.effective_settings.unwrap_or(false) {
         for (name, _) in KNOWN {
-            if settings.iter().all(|one| one.name != name) {
+            if settings.iter().all(|setting| setting.name != name) {
                 settings.push(usual(api, name)?);
             }
         }
         settings.sort_by(|one, other| one.name.cmp(&other.name));
     }
-    settings.retain(|one| {
-        request.name.as_ref().is_none_or(|name| one.name == *name)
+    settings.retain(|setting| {
+        request
+            .name
+            .as_ref()
+            .is_none_or(|name| setting.name == *name)
             && request
                 .value
                 .as_ref()
-                .is_none_or(|value| one.value == *value)
+                .is_none_or(|value| setting.value == *value)
     });
     Ok(ListAccountSettingsResponse { settings })
 }

@@ -65,8 +65,9 @@ async fn list(
     state.active_cluster(&cluster)?;
     let arns = state.arns();
     let hosts = state.container_instances.values();
-    let hosts =
-        hosts.filter(|one| one.cluster == cluster && one.status != InstanceStatus::Inactive);
+    let hosts = hosts.filter(|instance| {
+        instance.cluster == cluster && instance.status != InstanceStatus::Inactive
+    });
     let all = hosts.flat_map(|host| {
         let arn = arns.container_instance(&cluster, &host.id);
         let attributes = host.all_attributes().into_iter();
@@ -77,10 +78,10 @@ async fn list(
             target_id: arn.clone(),
         })
     });
-    let wanted = all.filter(|one| {
+    let wanted = all.filter(|attribute| {
         let (name, value) = (&request.attribute_name, &request.attribute_value);
-        name.as_ref().is_none_or(|name| one.name == *name)
-            && value.as_ref().is_none_or(|value| one.value == *value)
+        name.as_ref().is_none_or(|name| attribute.name == *name)
+            && value.as_ref().is_none_or(|value| attribute.value == *value)
     });
     Ok(ListAttributesResponse {
         attributes: wanted.collect(),
@@ -102,9 +103,17 @@ struct DeleteAttributesRequest {
 }
 
 async fn put(api: &Api, request: PutAttributesRequest) -> Result<ListAttributesResponse, ApiError> {
-    change(api, request.cluster.as_deref(), request.attributes, |one| {
-        (vec![(one.name.clone(), one.value.clone())], Vec::new())
-    })
+    change(
+        api,
+        request.cluster.as_deref(),
+        request.attributes,
+        |attribute| {
+            (
+                vec![(attribute.name.clone(), attribute.value.clone())],
+                Vec::new(),
+            )
+        },
+    )
     .await
 }
 
@@ -112,9 +121,12 @@ async fn remove(
     api: &Api,
     request: DeleteAttributesRequest,
 ) -> Result<ListAttributesResponse, ApiError> {
-    change(api, request.cluster.as_deref(), request.attributes, |one| {
-        (Vec::new(), vec![one.name.clone()])
-    })
+    change(
+        api,
+        request.cluster.as_deref(),
+        request.attributes,
+        |attribute| (Vec::new(), vec![attribute.name.clone()]),
+    )
     .await
 }
 
@@ -138,7 +150,7 @@ async fn change(
         let target =
             target.map_err(|_| Rejection::invalid("targetId must name a container instance."))?;
         let known = state.container_instances.get(&target);
-        if known.is_none_or(|one| one.cluster != cluster) {
+        if known.is_none_or(|instance| instance.cluster != cluster) {
             let text = format!("There is no container instance {target} in cluster {cluster}.");
             return Err(Fault::new("TargetNotFoundException", text).into());
         }

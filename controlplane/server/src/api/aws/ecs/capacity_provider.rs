@@ -142,7 +142,7 @@ pub(in crate::api) async fn set_default_strategy(
     let strategy = convert::capacity_providers(&request.strategy)?;
     check_capacity(None, &strategy)?;
     let mut capacity_providers = cluster.capacity_providers.clone();
-    for name in strategy.into_iter().map(|one| one.name) {
+    for name in strategy.into_iter().map(|provider| provider.name) {
         if capacity_providers.contains(&name) {
             continue;
         }
@@ -242,7 +242,7 @@ async fn describe(
     let wanted: Vec<&str> = request
         .capacity_providers
         .iter()
-        .map(|one| short(one))
+        .map(|provider| short(provider))
         .collect();
     let own = BUILT_IN_PROVIDERS.map(|name| CapacityProviderDescription {
         capacity_provider_arn: arn(api, name),
@@ -255,12 +255,12 @@ async fn describe(
     let kept = document::readable::<CapacityProvider>(&state).into_iter();
     let mut all: Vec<CapacityProviderDescription> = own
         .into_iter()
-        .chain(kept.map(|one| told(api, one)))
+        .chain(kept.map(|provider| told(api, provider)))
         .collect();
-    let is_stored = |name: &&str| all.iter().any(|one| one.name == **name);
+    let is_stored = |name: &&str| all.iter().any(|provider| provider.name == **name);
     let failures = wanted.iter().filter(|name| !is_stored(name));
     let failures = failures.map(|name| missing(arn(api, name))).collect();
-    all.retain(|one| wanted.is_empty() || wanted.contains(&one.name.as_str()));
+    all.retain(|provider| wanted.is_empty() || wanted.contains(&provider.name.as_str()));
     Ok(DescribeCapacityProvidersResponse {
         capacity_providers: all,
         failures,
@@ -316,7 +316,8 @@ async fn delete(
     let provider = document::find(&state, name)?.ok_or_else(|| unknown(name))?;
     let deleted = document::change::<CapacityProvider>(api, name, |state, _| {
         let mut clusters = state.clusters.values();
-        let user = clusters.find(|one| one.capacity_providers.iter().any(|own| own == name));
+        let user =
+            clusters.find(|cluster| cluster.capacity_providers.iter().any(|own| own == name));
         match user {
             None => Ok(None),
             Some(cluster) => Err(refuse(format!(

@@ -192,7 +192,9 @@ const DEFAULT_SETTING: (&str, &str) = ("containerInsights", "disabled");
 fn settings(given: Vec<ClusterSetting>) -> Vec<(String, String)> {
     let text = Option::unwrap_or_default;
     let given = given.into_iter();
-    given.map(|one| (text(one.name), text(one.value))).collect()
+    given
+        .map(|setting| (text(setting.name), text(setting.value)))
+        .collect()
 }
 
 pub(super) fn found(

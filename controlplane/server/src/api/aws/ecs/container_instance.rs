@@ -30,17 +30,17 @@ pub(super) async fn list(
     let state = api.read().await?;
     state.active_cluster(&cluster)?;
     let arns = state.arns();
-    let listed = state.container_instances.values().filter(|one| {
-        let shown = wanted.map_or(one.status != InstanceStatus::Inactive, |wanted| {
-            one.status == wanted
+    let listed = state.container_instances.values().filter(|instance| {
+        let shown = wanted.map_or(instance.status != InstanceStatus::Inactive, |wanted| {
+            instance.status == wanted
         });
-        one.cluster == cluster
+        instance.cluster == cluster
             && shown
             && filter
                 .as_ref()
-                .is_none_or(|query| query.matches(&state, one))
+                .is_none_or(|query| query.matches(&state, instance))
     });
-    let all = listed.map(|one| arns.container_instance(&cluster, &one.id));
+    let all = listed.map(|instance| arns.container_instance(&cluster, &instance.id));
     let (container_instance_arns, next_token) = page(
         all,
         &PaginationParams::hundred(request.next_token.as_deref(), request.max_results),
@@ -70,7 +70,7 @@ pub(super) async fn describe(
         let id = name::container_instance(Some(reference))?;
         // A task's host may be borrowed from another cluster.
         let instance = state.container_instances.get(&id);
-        match instance.filter(|one| state.may_use_hosts(&cluster, &one.cluster)) {
+        match instance.filter(|instance| state.may_use_hosts(&cluster, &instance.cluster)) {
             Some(instance) => response
                 .container_instances
                 .push(convert::to_proto(&state, instance)),
@@ -99,7 +99,7 @@ pub(super) async fn deregister(
         at: clock::now(),
     };
     let state = api.write(command).await?;
-    let instance = found(&state, &cluster, &id).map(|one| convert::to_proto(&state, one));
+    let instance = found(&state, &cluster, &id).map(|instance| convert::to_proto(&state, instance));
     Ok(DeregisterContainerInstanceResponse {
         container_instance: instance,
     })
@@ -130,7 +130,7 @@ pub(super) async fn update_state(
             reason: Some(reason.to_owned()),
             detail: None,
         };
-        match found(&state, &cluster, &id).map(|one| one.status) {
+        match found(&state, &cluster, &id).map(|instance| instance.status) {
             None => response.failures.push(failure("MISSING")),
             Some(InstanceStatus::Inactive) => response.failures.push(failure("INACTIVE")),
             Some(InstanceStatus::Active | InstanceStatus::Draining) => {
@@ -143,7 +143,7 @@ pub(super) async fn update_state(
                 let instance = found(&state, &cluster, &id);
                 response
                     .container_instances
-                    .extend(instance.map(|one| convert::to_proto(&state, one)));
+                    .extend(instance.map(|instance| convert::to_proto(&state, instance)));
             }
         }
     }
@@ -158,7 +158,7 @@ fn found<'a>(
     state
         .container_instances
         .get(id)
-        .filter(|one| one.cluster == *cluster)
+        .filter(|instance| instance.cluster == *cluster)
         .map(AsRef::as_ref)
 }
 

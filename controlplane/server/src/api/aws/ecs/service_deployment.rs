@@ -38,7 +38,8 @@ fn found<'a>(state: &'a ClusterState, reference: &str, kind: &str) -> Option<Ent
         service: ServiceName::new(service),
     };
     let number: u64 = number.parse().ok().filter(|_| named == kind)?;
-    entries(state, state.services.get(&id)?, clock::now()).find(|one| one.deployment.id.0 == number)
+    entries(state, state.services.get(&id)?, clock::now())
+        .find(|entry| entry.deployment.id.0 == number)
 }
 
 async fn list(
@@ -50,12 +51,12 @@ async fn list(
     let state = api.read().await?;
     let wire::CreatedAt { before, after } = request.created_at.unwrap_or_default();
     let all = entries(&state, state.service(&id)?, clock::now());
-    let listed = all.clone().filter(|one| {
-        let created = seconds(one.deployment.created_at);
+    let listed = all.clone().filter(|entry| {
+        let created = seconds(entry.deployment.created_at);
         before.is_none_or(|before| created < before)
             && after.is_none_or(|after| created > after)
             && (request.status.is_empty()
-                || request.status.iter().any(|status| status == one.status()))
+                || request.status.iter().any(|status| status == entry.status()))
     });
     let items = listed.map(|Entry { deployment, .. }| Item {
         key: format!("{:020} {}", deployment.created_at.0, deployment.id.0),
@@ -68,7 +69,7 @@ async fn list(
         descending: true,
     };
     let (numbers, next_token) = page(items, &wanted)?;
-    let on_page = all.filter(|one| numbers.contains(&one.deployment.id.0.to_string()));
+    let on_page = all.filter(|entry| numbers.contains(&entry.deployment.id.0.to_string()));
     Ok(wire::ListServiceDeploymentsResponse {
         service_deployments: on_page.map(Entry::brief).collect(),
         next_token,

@@ -153,23 +153,25 @@ impl Filter {
 
     fn takes(&self, task: &Task) -> bool {
         task.desired_status == self.desired
-            && self.launch_type.is_none_or(|one| task.launch_type() == one)
+            && self
+                .launch_type
+                .is_none_or(|launch_type| task.launch_type() == launch_type)
             && self
                 .instance
                 .as_ref()
-                .is_none_or(|one| task.container_instance == *one)
+                .is_none_or(|instance| task.container_instance == *instance)
             && self
                 .family
                 .as_ref()
-                .is_none_or(|one| task.task_definition.family == *one)
+                .is_none_or(|family| task.task_definition.family == *family)
             && self
                 .started_by
                 .as_ref()
-                .is_none_or(|one| task.started_by.as_ref() == Some(one))
+                .is_none_or(|started_by| task.started_by.as_ref() == Some(started_by))
             && self
                 .service
                 .as_ref()
-                .is_none_or(|one| task.service_id().as_ref() == Some(one))
+                .is_none_or(|service| task.service_id().as_ref() == Some(service))
     }
 }
 

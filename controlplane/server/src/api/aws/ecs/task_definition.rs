@@ -120,10 +120,12 @@ fn parsed(request: RegisterTaskDefinitionRequest) -> Result<NewTaskDefinition, R
 /// Describes the newest revision with that content: another client may have registered since.
 fn registered(state: &ClusterState, content: &NewTaskDefinition) -> RegisterTaskDefinitionResponse {
     let mut revisions = state.revisions(&content.family).rev();
-    let found = revisions.find(|one| one.content == *content);
+    let found = revisions.find(|definition| definition.content == *content);
     RegisterTaskDefinitionResponse {
-        task_definition: found.map(|one| convert::to_proto(&state.arns(), one)),
-        tags: found.map(|one| convert::tags(one)).unwrap_or_default(),
+        task_definition: found.map(|definition| convert::to_proto(&state.arns(), definition)),
+        tags: found
+            .map(|definition| convert::tags(definition))
+            .unwrap_or_default(),
     }
 }
 
@@ -131,7 +133,7 @@ pub(super) async fn describe(
     api: &Api,
     request: DescribeTaskDefinitionRequest,
 ) -> Result<DescribeTaskDefinitionResponse, ApiError> {
-    if let Some(other) = request.include.iter().find(|one| *one != "TAGS") {
+    if let Some(other) = request.include.iter().find(|field| *field != "TAGS") {
         return Err(unknown("include", other, "TAGS").into());
     }
     let state = api.read().await?;
@@ -140,7 +142,10 @@ pub(super) async fn describe(
         Some(revision) => state
             .task_definitions
             .get(&TaskDefinitionId { family, revision }),
-        None => state.revisions(&family).rev().find(|one| one.active()),
+        None => state
+            .revisions(&family)
+            .rev()
+            .find(|definition| definition.active()),
     };
     let found = found.ok_or_else(|| {
         let named = request.task_definition.as_deref().unwrap_or_default();
@@ -176,7 +181,7 @@ pub(super) async fn deregister(
     let described = state
         .task_definitions
         .get(&id)
-        .map(|one| convert::to_proto(&state.arns(), one));
+        .map(|definition| convert::to_proto(&state.arns(), definition));
     Ok(DeregisterTaskDefinitionResponse {
         task_definition: described.map(|definition| in_dialect(api, definition)),
     })
@@ -203,19 +208,22 @@ pub(super) async fn list(
     let arns = state.arns();
     // The prefix is an exact family here, unlike in ListTaskDefinitionFamilies.
     let wanted = request.family_prefix.map(Family::new);
-    let matches = |one: &TaskDefinition| {
-        convert::status(one) == status
-            && !one.content.for_daemons
+    let matches = |definition: &TaskDefinition| {
+        convert::status(definition) == status
+            && !definition.content.for_daemons
             && wanted
                 .as_ref()
-                .is_none_or(|family| one.id.family == *family)
+                .is_none_or(|family| definition.id.family == *family)
     };
-    let found = state.task_definitions.values().filter(|one| matches(one));
+    let found = state
+        .task_definitions
+        .values()
+        .filter(|definition| matches(definition));
     // Sort by family, then numerically: `web:10` comes after `web:9`. A space sorts before every character allowed in a
     // name.
-    let all = found.map(|one| Item {
-        key: format!("{} {:010}", one.id.family, one.id.revision),
-        text: arns.task_definition(&one.id),
+    let all = found.map(|definition| Item {
+        key: format!("{} {:010}", definition.id.family, definition.id.revision),
+        text: arns.task_definition(&definition.id),
     });
     let (task_definition_arns, next_token) = page(
         all,
@@ -249,8 +257,8 @@ pub(super) async fn families(
     let all = state
         .task_definitions
         .values()
-        .filter(|one| !one.content.for_daemons)
-        .map(|one| &one.id.family);
+        .filter(|definition| !definition.content.for_daemons)
+        .map(|definition| &definition.id.family);
     let all: BTreeSet<&Family> = all.collect();
     let found = all
         .into_iter()
@@ -270,8 +278,8 @@ fn active_families(state: &ClusterState) -> BTreeSet<&Family> {
     state
         .task_definitions
         .values()
-        .filter(|one| one.active())
-        .map(|one| &one.id.family)
+        .filter(|definition| definition.active())
+        .map(|definition| &definition.id.family)
         .collect()
 }
 

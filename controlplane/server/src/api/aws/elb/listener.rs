@@ -122,11 +122,11 @@ pub(super) async fn describe(
         let message = format!("Load balancer '{name}' not found");
         return Err(Rejection::new(Exception::LoadBalancerNotFound, message).into());
     }
-    let listed = state
-        .listeners
-        .values()
-        .filter(|one| of.as_ref().is_none_or(|name| one.id.load_balancer == *name));
-    let listed = listed.map(|one| convert::to_proto(&arns, &weights.described(one)));
+    let listed = state.listeners.values().filter(|listener| {
+        of.as_ref()
+            .is_none_or(|name| listener.id.load_balancer == *name)
+    });
+    let listed = listed.map(|listener| convert::to_proto(&arns, &weights.described(listener)));
     Ok(DescribeListenersResponse {
         listeners: told(api, listed.collect()),
     })

@@ -208,12 +208,12 @@ fn described(
 ) -> Result<Vec<LoadBalancer>, Rejection> {
     let (arns, subnets) = (state.arns(), Subnets::from_state(state));
     let find = |name: &LoadBalancerName| {
-        let found = state.load_balancers.get(name).map(|one| LoadBalancer {
-            vpc_id: Some(subnets.vpc(&one.settings.subnets).to_owned()),
-            availability_zones: zones(state, &one.settings.subnets),
-            dns_name: state.dns_name(one),
+        let found = state.load_balancers.get(name).map(|balancer| LoadBalancer {
+            vpc_id: Some(subnets.vpc(&balancer.settings.subnets).to_owned()),
+            availability_zones: zones(state, &balancer.settings.subnets),
+            dns_name: state.dns_name(balancer),
             canonical_hosted_zone_id: Some(load_balancer_zone_id(name)),
-            ..load_balancer_to_proto(&arns, one)
+            ..load_balancer_to_proto(&arns, balancer)
         });
         found.ok_or_else(|| {
             Rejection::new(

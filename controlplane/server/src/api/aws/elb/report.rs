@@ -24,7 +24,10 @@ const REPORT_POLL_INTERVAL: Duration = Duration::from_millis(20);
 pub(in crate::api) async fn newest(node: &Node, leader_terms: &LeaderTerms) -> Vec<NodeReport> {
     if let Ok(leader_term) = leader_terms.current() {
         let reports = leader_term.presence.reports();
-        return reports.iter().map(|one| one.as_ref().clone()).collect();
+        return reports
+            .iter()
+            .map(|report| report.as_ref().clone())
+            .collect();
     }
     let asked = async {
         let mut console = ConsoleClient::new(forward::channel(node).await?)
@@ -50,9 +53,9 @@ pub(super) async fn remote_health(
     let described = addresses.iter().map(|address| {
         let id = address.to_string();
         let said = reports.iter().flat_map(|report| &report.targets);
-        let said = said.filter(|one| one.target_group_arn == group && one.target_id == id);
-        let worst = said.min_by_key(|one| one.state == "healthy");
-        let unhealthy = worst.filter(|one| !one.reason.is_empty());
+        let said = said.filter(|target| target.target_group_arn == group && target.target_id == id);
+        let worst = said.min_by_key(|target| target.state == "healthy");
+        let unhealthy = worst.filter(|target| !target.reason.is_empty());
         TargetHealthDescription {
             target: Some(TargetDescription {
                 id: Some(address.ip().to_string()),
@@ -60,9 +63,13 @@ pub(super) async fn remote_health(
                 availability_zone: None,
             }),
             target_health: Some(TargetHealth {
-                state: Some(worst.map_or("unavailable", |one| &one.state).to_owned()),
-                reason: unhealthy.map(|one| one.reason.clone()),
-                description: unhealthy.map(|one| one.description.clone()),
+                state: Some(
+                    worst
+                        .map_or("unavailable", |target| &target.state)
+                        .to_owned(),
+                ),
+                reason: unhealthy.map(|target| target.reason.clone()),
+                description: unhealthy.map(|target| target.description.clone()),
             }),
             ..TargetHealthDescription::default()
         }
@@ -81,7 +88,7 @@ pub(super) async fn refusal(
     let told = |report: &NodeReport| {
         let begin = format!("port {port} is not open: ");
         let mut troubles = report.trouble.split("; ");
-        troubles.find_map(|one| Some(one.strip_prefix(&begin)?.to_owned()))
+        troubles.find_map(|trouble| Some(trouble.strip_prefix(&begin)?.to_owned()))
     };
     let before = before.iter().filter(|report| told(report).is_some());
     let before: BTreeSet<&str> = before.map(|report| &*report.node_id).collect();
@@ -94,7 +101,10 @@ pub(super) async fn refusal(
         if let Some(refusal) = news.find_map(told) {
             return Some(refusal);
         }
-        if reports.iter().all(|one| one.table_revision >= revision) {
+        if reports
+            .iter()
+            .all(|report| report.table_revision >= revision)
+        {
             return None;
         }
         sleep(REPORT_POLL_INTERVAL).await;

@@ -162,10 +162,11 @@ pub(super) async fn describe(
         state.load_balancer(&balancer)?;
         let listeners = state.listeners.values();
         let listeners: Vec<_> = listeners
-            .filter(|one| one.id.load_balancer == balancer)
+            .filter(|listener| listener.id.load_balancer == balancer)
             .collect();
         let all = state.target_groups.keys();
-        let reached = all.filter(|group| listeners.iter().any(|one| one.forwards_to(group)));
+        let reached =
+            all.filter(|group| listeners.iter().any(|listener| listener.forwards_to(group)));
         names.extend(reached.cloned());
     } else if names.is_empty() {
         names = state.target_groups.keys().cloned().collect();
@@ -200,14 +201,14 @@ pub(super) async fn health(
     let remote = report::remote_health(api, &arn, &addresses).await;
     let found = targets::groups(&state)
         .into_iter()
-        .find(|one| one.group.name == name);
-    let targets = found.map(|one| one.targets).unwrap_or_default();
+        .find(|entry| entry.group.name == name);
+    let targets = found.map(|entry| entry.targets).unwrap_or_default();
     let in_use = state.target_group_in_use(&name);
     let described = targets.iter();
     let described = described.map(|target| target_health(&state, &name, in_use, target));
-    let is_wanted = |one: &elb::TargetHealthDescription| {
+    let is_wanted = |description: &elb::TargetHealthDescription| {
         let is_one = |wanted: &elb::TargetDescription| {
-            let own = one.target.as_ref();
+            let own = description.target.as_ref();
             own.is_some_and(|own| {
                 own.id == wanted.id && (wanted.port.is_none() || own.port == wanted.port)
             })
@@ -218,9 +219,11 @@ pub(super) async fn health(
         target_health_descriptions: described
             .chain(remote)
             .filter(is_wanted)
-            .map(|one| elb::TargetHealthDescription {
-                task_arn: one.task_arn.filter(|_| !api.context.dialect.is_aws()),
-                ..one
+            .map(|description| elb::TargetHealthDescription {
+                task_arn: description
+                    .task_arn
+                    .filter(|_| !api.context.dialect.is_aws()),
+                ..description
             })
             .collect(),
     })
@@ -256,7 +259,7 @@ fn described(
         let found = state
             .target_groups
             .get(name)
-            .map(|one| convert::to_proto(state, one));
+            .map(|group| convert::to_proto(state, group));
         found.ok_or_else(|| not_found(name))
     };
     names.iter().map(find).collect()

@@ -68,7 +68,10 @@ pub(in crate::api) async fn identify(
         TokenError::Invalid(_) => invalid(&error.to_string()),
     })?;
     let audience = claims.texts("aud");
-    if !audience.iter().any(|one| provider.clients.contains(one)) {
+    if !audience
+        .iter()
+        .any(|client| provider.clients.contains(client))
+    {
         return Err(invalid("Incorrect token audience"));
     }
     let keys = ["aud", "sub", "amr", "azp"].into_iter();
@@ -272,7 +275,7 @@ async fn add_client(
 ) -> Result<Nothing, ApiError> {
     let client = given(request.client_id.as_deref(), "ClientID")?;
     change(api, request.arn.as_deref(), |provider| {
-        if !provider.clients.iter().any(|one| one == client) {
+        if !provider.clients.iter().any(|existing| existing == client) {
             provider.clients.push(client.to_owned());
         }
     })
@@ -285,7 +288,7 @@ async fn remove_client(
 ) -> Result<Nothing, ApiError> {
     let client = given(request.client_id.as_deref(), "ClientID")?;
     change(api, request.arn.as_deref(), |provider| {
-        provider.clients.retain(|one| one != client);
+        provider.clients.retain(|existing| existing != client);
     })
     .await
 }

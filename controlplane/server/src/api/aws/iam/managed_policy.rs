@@ -302,7 +302,7 @@ async fn list(api: &Api, request: ListPoliciesRequest) -> Result<ListPoliciesRes
     let scope = request.scope.unwrap_or_else(|| "All".to_owned());
     let mut policies: Vec<PolicyDescription> = document::readable(&state)
         .into_iter()
-        .map(|one| told(&state, one))
+        .map(|policy| told(&state, policy))
         .collect();
     if scope == "AWS" {
         policies.clear();
@@ -312,8 +312,8 @@ async fn list(api: &Api, request: ListPoliciesRequest) -> Result<ListPoliciesRes
     }
     let prefix = request.path_prefix.unwrap_or_default();
     let only_attached = request.only_attached.unwrap_or(false);
-    policies.retain(|one| {
-        one.path.starts_with(&prefix) && (!only_attached || one.attachment_count > 0)
+    policies.retain(|policy| {
+        policy.path.starts_with(&prefix) && (!only_attached || policy.attachment_count > 0)
     });
     Ok(ListPoliciesResponse {
         policies,

@@ -53,7 +53,7 @@ fn parse(text: &str, is_trust: bool) -> Result<Policy, Rejection> {
 fn check_members(document: &Value) -> Result<(), String> {
     check_names(document, &TOP, "the document")?;
     let version = document.get("Version").and_then(Value::as_str);
-    if let Some(version) = version.filter(|one| !VERSIONS.contains(one)) {
+    if let Some(version) = version.filter(|version| !VERSIONS.contains(version)) {
         return Err(format!(
             "Version must be {}, not {version}",
             VERSIONS.join(" or ")

@@ -211,7 +211,7 @@ async fn list(api: &Api, request: ListRolesRequest) -> Result<ListRolesResponse,
     let page: Vec<Role> = roles
         .by_ref()
         .take(most)
-        .map(|one| told(&state, one))
+        .map(|role| told(&state, role))
         .collect();
     let is_truncated = roles.next().is_some();
     let last = page.last().map(|role| role.role_name.clone());

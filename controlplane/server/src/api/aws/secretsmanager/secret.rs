@@ -205,11 +205,13 @@ pub(super) async fn list(
             there.push(secret);
         }
     }
-    let (names, next_token) = page(there.iter().map(|one| one.name.to_string()), &wanted)?;
+    let (names, next_token) = page(there.iter().map(|secret| secret.name.to_string()), &wanted)?;
     let secrets = names.into_iter().map(SecretName::new);
     let secrets = secrets.filter_map(|name| state.secrets.get(&name));
     Ok(ListSecretsResponse {
-        secret_list: secrets.map(|one| convert::entry(&state, one)).collect(),
+        secret_list: secrets
+            .map(|secret| convert::entry(&state, secret))
+            .collect(),
         next_token,
     })
 }

@@ -38,7 +38,11 @@ pub(super) fn read(record: DnsRecord) -> Result<Record, Rejection> {
     require(record.ttl() <= 86_400, "the TTL must be 0 to 86400 seconds")?;
     require(record.weight() <= 255, "the weight must be 0 to 255")?;
     require(
-        record.near.len() <= 16 && record.near.iter().all(|one| one.parse::<IpNet>().is_ok()),
+        record.near.len() <= 16
+            && record
+                .near
+                .iter()
+                .all(|network| network.parse::<IpNet>().is_ok()),
         "near takes up to 16 networks like 192.0.2.0/24",
     )?;
     let is_plain = record.weight.is_none()
@@ -77,7 +81,7 @@ fn is_health_check(url: &Url) -> bool {
 
 /// Adds a validated record, replacing any with the same name and value. A CNAME replaces the name's existing CNAME.
 pub(super) fn put(zone: &mut Zone, new: Record) -> Result<(), Rejection> {
-    let is_alias = |one: &Record| one.r#type == "CNAME";
+    let is_alias = |record: &Record| record.r#type == "CNAME";
     let is_replaced = |old: &Record| old.value == new.value || (is_alias(old) && is_alias(&new));
     zone.records
         .retain(|old| old.name != new.name || !is_replaced(old));
@@ -96,6 +100,6 @@ pub(super) fn put(zone: &mut Zone, new: Record) -> Result<(), Rejection> {
     )?;
     zone.records.push(new);
     zone.records
-        .sort_by_key(|one| (one.name.clone(), one.value.clone()));
+        .sort_by_key(|record| (record.name.clone(), record.value.clone()));
     Ok(())
 }

@@ -411,7 +411,10 @@ mod tests {
             .filter(|check| !["health", "permissions", "settings"].contains(check))
         {
             assert_eq!(
-                found.iter().filter(|one| one.check == check).count(),
+                found
+                    .iter()
+                    .filter(|finding| finding.check == check)
+                    .count(),
                 1,
                 "{check}"
             );

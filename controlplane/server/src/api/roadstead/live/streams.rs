@@ -71,7 +71,10 @@ pub(super) async fn open(api: &Api, mut client: Half<ToAgent>) -> Result<Half<To
             "the first message of a stream must be `open`",
         ));
     };
-    let purpose = open.purpose.as_ref().and_then(|one| one.purpose.as_ref());
+    let purpose = open
+        .purpose
+        .as_ref()
+        .and_then(|purpose| purpose.purpose.as_ref());
     let purpose = purpose.ok_or_else(|| {
         Status::invalid_argument("this server does not support the purpose of the stream")
     })?;
@@ -199,8 +202,11 @@ fn container(
         _ => named,
     };
     let name = container_of(state, task, named)?;
-    let observed = task.containers.iter().find(|one| one.name == name);
-    let status = observed.map_or(task.last_status, |one| one.last_status);
+    let observed = task
+        .containers
+        .iter()
+        .find(|container| container.name == name);
+    let status = observed.map_or(task.last_status, |container| container.last_status);
     match status.max(task.last_status) {
         LastStatus::Pending => Err(Rejection::invalid(format!(
             "container '{name}' of task {} is not running yet; see `ctl task describe`.",
@@ -220,12 +226,12 @@ fn listener(state: &ClusterState, task: &Task, port: u32) -> Option<String> {
     let content = &state.task_definitions.get(&task.task_definition)?.content;
     let maps = |mapping: &PortMapping| u32::from(mapping.container_port) == port;
     let mut containers = content.containers.iter();
-    let found = containers.find(|one| one.port_mappings.iter().any(maps));
+    let found = containers.find(|container| container.port_mappings.iter().any(maps));
     let shared = match content.network_mode {
         NetworkMode::Awsvpc | NetworkMode::Host => content.containers.first(),
         NetworkMode::Bridge | NetworkMode::None => None,
     };
-    found.or(shared).map(|one| one.name.clone())
+    found.or(shared).map(|container| container.name.clone())
 }
 
 /// Describes the operation for the log, never including the streamed data.

@@ -174,9 +174,12 @@ pub(in crate::api) fn container_of(
 ) -> Result<String, Rejection> {
     let definition = state.task_definitions.get(&task.task_definition);
     let containers = definition
-        .map(|one| one.content.containers.as_slice())
+        .map(|definition| definition.content.containers.as_slice())
         .unwrap_or_default();
-    let names: Vec<&str> = containers.iter().map(|one| one.name.as_str()).collect();
+    let names: Vec<&str> = containers
+        .iter()
+        .map(|container| container.name.as_str())
+        .collect();
     match (named, names.as_slice()) {
         (Some(named), _) if names.contains(&named.as_str()) => Ok(named),
         (None, [only]) => Ok((*only).to_owned()),

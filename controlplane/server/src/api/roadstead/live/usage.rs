@@ -28,8 +28,9 @@ pub(super) async fn describe(
             .live_tasks_on(&host.id)
             .any(|task| task.cluster == cluster)
     };
-    let instances = instances.filter(|one| {
-        one.status != InstanceStatus::Inactive && (one.cluster == cluster || runs_own_task(one))
+    let instances = instances.filter(|instance| {
+        instance.status != InstanceStatus::Inactive
+            && (instance.cluster == cluster || runs_own_task(instance))
     });
     let asked = instances.map(async |instance| {
         let usage = api

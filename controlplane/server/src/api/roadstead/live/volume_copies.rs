@@ -35,9 +35,9 @@ pub(super) async fn list(
         state.active_cluster(&cluster)?;
     }
     let hosts = state.container_instances.values();
-    let hosts = hosts.filter(|one| {
-        (state.may_use_hosts(&cluster, &one.cluster) || volume_hosts.contains(&one.id))
-            && one.status != InstanceStatus::Inactive
+    let hosts = hosts.filter(|instance| {
+        (state.may_use_hosts(&cluster, &instance.cluster) || volume_hosts.contains(&instance.id))
+            && instance.status != InstanceStatus::Inactive
     });
     let usage = &api.services.metrics.usage;
     let asked = hosts.map(async |host| (host, usage.volume_copies(&leader_term, &host.id).await));
@@ -192,7 +192,7 @@ async fn find(
     let copy = listed
         .copies
         .into_iter()
-        .find(|one| one.name() == name && one.copy() == wanted);
+        .find(|copy| copy.name() == name && copy.copy() == wanted);
     let Some((copy, generation)) = copy.zip(wanted.parse().ok()) else {
         let message = match &listed.unreachable_hosts[..] {
             [] => format!(

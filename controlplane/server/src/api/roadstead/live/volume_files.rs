@@ -203,11 +203,13 @@ fn host(
         state.host_cluster(&id.cluster),
     );
     let mut hosts = instances
-        .filter(|one| one.cluster == *cluster && one.status != InstanceStatus::Inactive)
-        .map(|one| &one.id);
+        .filter(|instance| {
+            instance.cluster == *cluster && instance.status != InstanceStatus::Inactive
+        })
+        .map(|instance| &instance.id);
     if !asked.is_empty() {
         let asked = arn::short_name(asked);
-        let found = hosts.find(|one| one.as_str() == asked);
+        let found = hosts.find(|host| host.as_str() == asked);
         return found.cloned().ok_or_else(|| {
             Rejection::client(format!(
                 "There is no container instance {asked} in cluster {}.",
@@ -216,7 +218,10 @@ fn host(
         });
     }
     let hosts: Vec<_> = hosts.collect();
-    let own = state.volumes.get(id).map(|one| &one.container_instance);
+    let own = state
+        .volumes
+        .get(id)
+        .map(|volume| &volume.container_instance);
     match (own.filter(|own| hosts.contains(own)), hosts.as_slice()) {
         (Some(own), _) => Ok(own.clone()),
         (None, [only]) => Ok((*only).clone()),

@@ -27,7 +27,7 @@ pub(super) async fn list(
         Volume {
             name: Some(id.name.clone()),
             container_instance_arn: Some(arns.container_instance(
-                instance.map_or(&cluster, |one| &one.cluster),
+                instance.map_or(&cluster, |instance| &instance.cluster),
                 &volume.container_instance,
             )),
             host_name: instance.map(|instance| instance.host_name.clone()),

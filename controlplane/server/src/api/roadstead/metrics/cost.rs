@@ -120,12 +120,16 @@ fn group(group: Group<'_>) -> GroupCost {
 }
 
 fn proposal(sized: &TaskDefinition, saving: f64) -> SizeProposal {
-    let containers = sized.content.containers.iter().map(|one| ContainerSize {
-        name: Some(one.name.clone()),
-        cpu: Some(one.cpu_units),
-        memory: one.memory_mib,
-        memory_reservation: one.memory_reservation_mib,
-    });
+    let containers = sized
+        .content
+        .containers
+        .iter()
+        .map(|container| ContainerSize {
+            name: Some(container.name.clone()),
+            cpu: Some(container.cpu_units),
+            memory: container.memory_mib,
+            memory_reservation: container.memory_reservation_mib,
+        });
     SizeProposal {
         task_definition: Some(sized.id.to_string()),
         size: Some(size((&sized.reservation()).into())),

@@ -72,13 +72,13 @@ pub(super) async fn scan(
             .findings(&state, &scan)
             .await?
             .into_iter()
-            .map(|one| wire::ImageFinding {
-                name: Some(one.name),
-                severity: Some(one.severity.name().to_owned()),
-                package: Some(one.package),
-                version: Some(one.version),
-                fixed_in: one.fixed_in,
-                summary: Some(one.summary),
+            .map(|finding| wire::ImageFinding {
+                name: Some(finding.name),
+                severity: Some(finding.severity.name().to_owned()),
+                package: Some(finding.package),
+                version: Some(finding.version),
+                fixed_in: finding.fixed_in,
+                summary: Some(finding.summary),
             });
         let (status, description) = (Some(scan.status().to_owned()), Some(scan.describe()));
         scans.push(wire::ImageScan {
@@ -115,7 +115,7 @@ fn named(state: &ClusterState, text: &str) -> Result<ImageName, Rejection> {
         let [digest] = contents
             .images
             .keys()
-            .filter(|one| one.hex().starts_with(digits))
+            .filter(|digest| digest.hex().starts_with(digits))
             .collect::<Vec<_>>()[..]
         else {
             return Err(Rejection::invalid(format!(

@@ -99,7 +99,7 @@ pub(super) async fn list(
     let all = document::readable(&state);
     let repositories = blocking(move || {
         all.into_iter()
-            .map(|one| description(&state, one))
+            .map(|repository| description(&state, repository))
             .collect()
     })
     .await?;
@@ -139,7 +139,7 @@ fn description(state: &ClusterState, repository: Repository) -> wire::Repository
         exclusions: repository
             .exclusions
             .into_iter()
-            .map(|one| one.filter)
+            .map(|exclusion| exclusion.filter)
             .collect(),
         scan_on_push: Some(repository.scanning.scan_on_push),
         lifecycle_policy: repository.lifecycle_policy,

@@ -38,7 +38,10 @@ pub(in crate::api::table) fn registered<'a>(
             let id = TaskDefinitionId { family, revision };
             state.task_definitions.get(&id)
         }
-        None => state.revisions(&family).rev().find(|one| one.active()),
+        None => state
+            .revisions(&family)
+            .rev()
+            .find(|definition| definition.active()),
     }
 }
 

@@ -169,9 +169,9 @@ impl Permission {
             peers.push((Peer::Ipv6(range.cidr_ipv6), range.description));
         }
         let groups = self.groups.into_iter();
-        peers.extend(groups.map(|one| (Peer::Group(one.group_id), one.description)));
+        peers.extend(groups.map(|group| (Peer::Group(group.group_id), group.description)));
         let lists = self.prefix_list_ids.into_iter();
-        peers.extend(lists.map(|one| (Peer::PrefixList(one.prefix_list_id), one.description)));
+        peers.extend(lists.map(|list| (Peer::PrefixList(list.prefix_list_id), list.description)));
         let rule = |(peer, description)| Rule {
             protocol: protocol.clone(),
             from: ports.0,
@@ -187,7 +187,8 @@ fn check_range(text: &str, longest: u8) -> Result<(), Fault> {
     let parts = text.split_once('/');
     let is_range = parts.is_some_and(|(address, length)| {
         let fits = |address: IpAddr| address.is_ipv4() == (longest == 32);
-        address.parse().is_ok_and(fits) && length.parse::<u8>().is_ok_and(|one| one <= longest)
+        address.parse().is_ok_and(fits)
+            && length.parse::<u8>().is_ok_and(|length| length <= longest)
     });
     if is_range {
         return Ok(());
@@ -246,8 +247,12 @@ pub(super) fn permissions(
 ) -> Vec<PermissionDescription> {
     let mut told: Vec<PermissionDescription> = Vec::new();
     for rule in rules.iter().filter(|rule| rule.egress == egress) {
-        let same = |one: &PermissionDescription| {
-            (&one.ip_protocol, one.from_port, one.to_port) == (&rule.protocol, rule.from, rule.to)
+        let same = |permission: &PermissionDescription| {
+            (
+                &permission.ip_protocol,
+                permission.from_port,
+                permission.to_port,
+            ) == (&rule.protocol, rule.from, rule.to)
         };
         let at = told.iter().position(same).unwrap_or_else(|| {
             told.push(PermissionDescription {
@@ -343,7 +348,7 @@ mod tests {
         rules.extend(tcp(443, "10.0.0.0/8").rules(false).unwrap());
         rules.push(Rule::everywhere(id::security_group_rule()));
         let told = permissions(&rules, false, "1");
-        let ports: Vec<_> = told.iter().map(|one| one.from_port).collect();
+        let ports: Vec<_> = told.iter().map(|permission| permission.from_port).collect();
         assert_eq!(ports, [Some(80), Some(443)]);
         assert_eq!(told[0].ip_ranges.len(), 2);
         assert_eq!(permissions(&rules, true, "1").len(), 1);

@@ -185,12 +185,12 @@ async fn revoke(
     let (id, rules) = request.read(&*api.read().await?, egress)?;
     let revoked = change(api, &id, |group| {
         for rule in &rules {
-            let known = |one: &Rule| one.allows_the_same(rule);
+            let known = |existing: &Rule| existing.allows_the_same(rule);
             let at = group.rules.iter().position(known).ok_or_else(missing)?;
             group.rules.remove(at);
         }
         for id in &ids {
-            let known = |one: &Rule| one.id == *id;
+            let known = |existing: &Rule| existing.id == *id;
             let at = group.rules.iter().position(known).ok_or_else(missing)?;
             group.rules.remove(at);
         }
@@ -255,7 +255,9 @@ pub(in crate::api::aws::ec2) async fn modify(
                 return Err(Fault::new("InvalidParameterValue", text).into());
             };
             let mut known = group.rules.iter_mut();
-            let known = known.find(|one| one.id == *id).ok_or_else(missing)?;
+            let known = known
+                .find(|existing| existing.id == *id)
+                .ok_or_else(missing)?;
             known.copy_permissions_from(rule);
         }
         Ok(())
@@ -311,7 +313,7 @@ async fn update_descriptions(
     let described = change(api, &id, |group| {
         for rule in &rules {
             let mut known = group.rules.iter_mut();
-            let known = known.find(|one| one.allows_the_same(rule));
+            let known = known.find(|existing| existing.allows_the_same(rule));
             known.ok_or_else(missing)?.copy_permissions_from(rule);
         }
         for one in &by_id {

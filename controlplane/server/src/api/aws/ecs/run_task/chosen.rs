@@ -45,7 +45,7 @@ async fn start(api: &Api, request: StartTaskRequest) -> Result<RunTaskResponse, 
         "containerInstances",
     )?;
     let instances = request.container_instances.iter();
-    let instances = instances.map(|one| name::container_instance(Some(one)));
+    let instances = instances.map(|reference| name::container_instance(Some(reference)));
     let instances = instances.collect::<Result<Vec<_>, _>>()?;
     if instances.is_empty() {
         let text = "containerInstances must name 1 to 10 container instances.";

@@ -57,8 +57,9 @@ async fn delete(
         match outcome {
             Ok(()) => {
                 let known = state.task_definitions.get(id);
-                deleted
-                    .extend(known.map(|one| super::in_dialect(api, convert::to_proto(&arns, one))));
+                deleted.extend(known.map(|definition| {
+                    super::in_dialect(api, convert::to_proto(&arns, definition))
+                }));
             }
             Err(rejection) => failures.push(Failure {
                 arn: Some(arns.task_definition(id)),

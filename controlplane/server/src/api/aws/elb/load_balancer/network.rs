@@ -92,7 +92,7 @@ pub(super) async fn set_subnets(
     let name = name::load_balancer(request.load_balancer_arn.as_deref())?;
     let mut subnets = request.subnets;
     let mapped = request.subnet_mappings.into_iter();
-    subnets.extend(mapped.map(|one| one.subnet_id));
+    subnets.extend(mapped.map(|mapping| mapping.subnet_id));
     let wanted = LoadBalancerSettings {
         subnets,
         ..LoadBalancerSettings::default()

@@ -41,7 +41,7 @@ pub(super) fn fits(filters: &[Filter], secret: &Secret) -> Result<bool, Rejectio
                 )));
             }
         };
-        let begins = |wanted: &str| own.iter().any(|one| one.starts_with(wanted));
+        let begins = |wanted: &str| own.iter().any(|value| value.starts_with(wanted));
         let is_one = |wanted: &String| match wanted.strip_prefix('!') {
             Some(unwanted) => !begins(unwanted),
             None => begins(wanted),

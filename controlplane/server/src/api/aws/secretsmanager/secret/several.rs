@@ -113,17 +113,17 @@ async fn list_versions(
 ) -> Result<ListSecretVersionIdsResponse, ApiError> {
     let state = api.read().await?;
     let secret = found(&state, request.secret_id.as_deref())?;
-    let versions = secret.versions.iter().map(|one| Version {
-        version_id: one.id.clone(),
-        version_stages: secret.stages_of(&one.id),
-        created_date: seconds(one.created_at),
+    let versions = secret.versions.iter().map(|version| Version {
+        version_id: version.id.clone(),
+        version_stages: secret.stages_of(&version.id),
+        created_date: seconds(version.created_at),
     });
     let all = request.include_deprecated.unwrap_or(false);
     Ok(ListSecretVersionIdsResponse {
         arn: state.arns().secret(&secret.name),
         name: secret.name.to_string(),
         versions: versions
-            .filter(|one| all || !one.version_stages.is_empty())
+            .filter(|version| all || !version.version_stages.is_empty())
             .collect(),
     })
 }
@@ -164,7 +164,7 @@ fn password(request: &GetRandomPasswordRequest) -> Result<String, Rejection> {
     let length = usize::try_from(request.password_length.unwrap_or(USUAL_PASSWORD));
     let length = length
         .ok()
-        .filter(|one| (1..=MAX_PASSWORD_LENGTH).contains(one));
+        .filter(|length| (1..=MAX_PASSWORD_LENGTH).contains(length));
     let length = length.ok_or_else(|| Rejection::invalid("PasswordLength must be 1 to 4096."))?;
     let kinds: [(bool, Vec<char>); 5] = [
         (!request.exclude_lowercase, ('a'..='z').collect()),
@@ -176,7 +176,7 @@ fn password(request: &GetRandomPasswordRequest) -> Result<String, Rejection> {
     let excluded = &request.exclude_characters;
     let kinds = kinds.into_iter().filter(|(wanted, _)| *wanted);
     let kinds = kinds.map(|(_, mut letters)| {
-        letters.retain(|one| !excluded.contains(*one));
+        letters.retain(|character| !excluded.contains(*character));
         letters
     });
     let kinds: Vec<Vec<char>> = kinds.filter(|letters| !letters.is_empty()).collect();
@@ -215,11 +215,11 @@ mod tests {
             let made = password(&request).unwrap();
             assert_eq!(made.len(), 3);
             assert!(
-                made.contains(|one: char| one.is_ascii_lowercase()),
+                made.contains(|character: char| character.is_ascii_lowercase()),
                 "{made}"
             );
             assert!(
-                made.contains(|one: char| one.is_ascii_uppercase()),
+                made.contains(|character: char| character.is_ascii_uppercase()),
                 "{made}"
             );
             assert!(made.contains(['7', '8', '9']), "{made}");
