@@ -106,8 +106,8 @@ pub async fn run(
     let identity = Identity::load(&config.data_dir)?;
     name::claim(&config)?;
     config.subnet = Some(settle(config.subnet, &config.bridge(), &config.data_dir)?);
-    let own =
-        (config.containerd == config::Containerd::Own).then(|| ManagedContainerd::of(&config));
+    let own = (config.containerd == config::Containerd::Own)
+        .then(|| ManagedContainerd::from_config(&config));
     if let Some(own) = &own {
         own.ensure().await?;
     }
@@ -354,8 +354,8 @@ pub async fn remove(config: &Config) -> Result<(), AgentError> {
     let network = Arc::new(Network::new(config)?);
     if config.data_dir.exists() {
         let _lock = lock(&config.data_dir)?;
-        let own =
-            (config.containerd == config::Containerd::Own).then(|| ManagedContainerd::of(config));
+        let own = (config.containerd == config::Containerd::Own)
+            .then(|| ManagedContainerd::from_config(config));
         if let Some(own) = &own {
             // Only containerd knows which shims are still running.
             own.ensure().await?;
@@ -413,7 +413,7 @@ pub async fn remove_image(config: &Config, name: &str) -> Result<(), AgentError>
 async fn stored_images(config: &Config) -> Result<Images, AgentError> {
     config.check()?;
     if config.containerd == config::Containerd::Own {
-        ManagedContainerd::of(config).ensure().await?;
+        ManagedContainerd::from_config(config).ensure().await?;
     }
     Ok(images(config).await?)
 }

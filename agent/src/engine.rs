@@ -221,7 +221,7 @@ impl<R: Runtime> Engine<R> {
         for desired in desired {
             let id = TaskId::parse(&desired.task_id);
             if let Some(record) = id.as_ref().and_then(|id| self.left_alone.get(id)) {
-                if DesiredTaskState::of(desired) != DesiredTaskState::Running {
+                if DesiredTaskState::from_proto(desired) != DesiredTaskState::Running {
                     let (task, path) = (&desired.task_id, record.path.display());
                     warn!(task, %path, "cannot stop a task whose record cannot be read");
                 }
@@ -231,7 +231,7 @@ impl<R: Runtime> Engine<R> {
             if let Some(task) = known {
                 gone.remove(&task.definition.id);
                 let failed = task.lacks_secrets(&desired.secrets_error, now);
-                if task.want(DesiredTaskState::of(desired), now) || failed {
+                if task.want(DesiredTaskState::from_proto(desired), now) || failed {
                     self.dirty.insert(task.definition.id.clone());
                 }
                 continue;

@@ -104,7 +104,7 @@ impl Network {
             namespaces: config.run_dir().join("netns"),
             links: Links::new()?,
             firewall: Firewall::new(config),
-            interfaces: Interfaces::of(&config.name),
+            interfaces: Interfaces::for_agent(&config.name),
             resolver: resolver::Files(config.run_dir().join("network")),
             views: Views::default(),
         })

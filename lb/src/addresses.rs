@@ -19,7 +19,7 @@ const MAX_TRACKED_CLIENTS: usize = 65_536;
 struct Source(IpAddr);
 
 impl Source {
-    fn of(address: IpAddr) -> Self {
+    fn from_address(address: IpAddr) -> Self {
         Self(match address.to_canonical() {
             IpAddr::V6(address) => {
                 let network = address.to_bits() & !u128::from(u64::MAX);
@@ -33,25 +33,25 @@ impl Source {
 /// How many connections each address has.
 #[derive(Debug)]
 pub(crate) struct Connections {
-    most: usize,
+    max: usize,
     open: Mutex<HashMap<Source, usize>>,
 }
 
 impl Connections {
-    /// Creates a limiter that allows `most` connections per address.
-    pub(crate) fn new(most: usize) -> Self {
+    /// Creates a limiter that allows `max` connections per address.
+    pub(crate) fn new(max: usize) -> Self {
         Self {
-            most,
+            max,
             open: Mutex::default(),
         }
     }
 
     /// Admits a connection, or returns `None` if the address is at its limit.
     pub(crate) fn admit(self: &Arc<Self>, address: IpAddr) -> Option<AddressPermit> {
-        let source = Source::of(address);
+        let source = Source::from_address(address);
         let mut open = self.open.lock();
         let count = open.entry(source).or_insert(0);
-        if *count >= self.most {
+        if *count >= self.max {
             return None;
         }
         *count += 1;
@@ -132,7 +132,7 @@ impl Meter {
     /// # Errors
     /// Returns how long the address must wait when it makes too many.
     pub(crate) fn take(&self, address: IpAddr, now: Instant) -> Result<(), Duration> {
-        let source = Source::of(address);
+        let source = Source::from_address(address);
         let mut due = self.due.lock();
         if due.len() >= MAX_TRACKED_CLIENTS && !due.contains_key(&source) {
             // Idle addresses are evicted every second. Scanning for them here would let a client that fills the map

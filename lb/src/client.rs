@@ -90,8 +90,8 @@ impl Client {
         let logged = session.filter(|_| shared.access_log.is_some());
         Self {
             negotiated: session.and_then(Negotiated::from_session),
-            tls: logged.map(Handshake::of),
-            certificate: session.and_then(ClientCertificate::of),
+            tls: logged.map(Handshake::from_session),
+            certificate: session.and_then(ClientCertificate::from_session),
             scheme: if session.is_some() { "https" } else { "http" },
             forwarded_for: HeaderValue::try_from(address.to_string())
                 .expect("an address is written in visible ASCII characters"),

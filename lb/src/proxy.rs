@@ -327,7 +327,7 @@ async fn forward(
     headers::join_cookies(&mut head);
     let responder = record.responder().clone();
     let (kind, asked) = (
-        Kind::of(&head),
+        Kind::from_request(&head),
         headers::asked(&head, responder.client.address),
     );
     let mut search = Search::new(&responder, asked, kind, begun);

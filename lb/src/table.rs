@@ -107,7 +107,7 @@ pub(crate) struct TargetGroup {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct QueuePolicy {
     /// The maximum queue length.
-    pub(crate) most: usize,
+    pub(crate) max: usize,
     /// The queue timeout. If `None`, a request without a target is rejected immediately.
     pub(crate) max_wait: Option<Duration>,
     /// Until then every request waits, even if there are targets.

@@ -138,9 +138,9 @@ impl Target {
     }
 
     /// Sets the limit on concurrent requests. `None` means unlimited.
-    pub(crate) fn set_most_requests(&self, most: Option<NonZeroU32>) {
-        let most = most.map_or(REQUESTS, |most| most.get().into());
-        self.most_requests.store(most, Release);
+    pub(crate) fn set_most_requests(&self, max: Option<NonZeroU32>) {
+        let max = max.map_or(REQUESTS, |max| max.get().into());
+        self.most_requests.store(max, Release);
     }
 
     /// Sets whether the target is in the load balancer's zone.

@@ -40,9 +40,9 @@ impl WaitQueue {
         self.calls.load(SeqCst)
     }
 
-    /// Joins the queue and returns the number of earlier waiters, or `None` if `most` requests are already queued.
-    pub(crate) fn enter(self: &Arc<Self>, most: usize) -> Option<(Waiter, usize)> {
-        let step = |waiting| (waiting < most).then_some(waiting + 1);
+    /// Joins the queue and returns the number of earlier waiters, or `None` if `max` requests are already queued.
+    pub(crate) fn enter(self: &Arc<Self>, max: usize) -> Option<(Waiter, usize)> {
+        let step = |waiting| (waiting < max).then_some(waiting + 1);
         let entered = self.waiting.fetch_update(SeqCst, SeqCst, step);
         let room = Arc::clone(self);
         entered.ok().map(|before| (Waiter { room }, before))

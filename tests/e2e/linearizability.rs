@@ -224,13 +224,13 @@ async fn go_through(
         );
         clients.go_on(between).await?;
     }
-    let least = match fault {
+    let min = match fault {
         Fault::Stop => Duration::from_secs(10),
         // Longer than elections take.
         Fault::Part | Fault::PartOneWay | Fault::FullDisk => Duration::from_secs(3),
         _ => Duration::ZERO,
     };
-    while begun.elapsed() < least {
+    while begun.elapsed() < min {
         clients.go_on(1).await?;
     }
     end(hosts, fault, victim).await?;

@@ -15,7 +15,7 @@ const LAST_LINES: usize = 60;
 /// Runs all these seeds, continuing after failures. Does nothing if `ROADSTEAD_SEED` is set.
 fn runs(seeds: RangeInclusive<u64>) {
     if named().is_none() {
-        judge(seeds, false, Plan::of);
+        judge(seeds, false, Plan::from_seed);
     }
 }
 
@@ -122,7 +122,7 @@ fn a_volume_has_one_writer_through_moves_and_failovers() {
     }
     let mut trace = Vec::new();
     for seed in FIRST_VOLUME_SEED..FIRST_VOLUME_SEED + 10 {
-        let outcome = run(seed, Plan::of(seed));
+        let outcome = run(seed, Plan::from_seed(seed));
         assert!(outcome.violation.is_none(), "{}", outcome.story());
         trace.extend(outcome.trace);
     }
@@ -152,7 +152,7 @@ fn a_volume_survives_clock_steps_restores_and_renames() {
 fn seeds_that_the_environment_names() {
     if let Some(seeds) = named() {
         let one = seeds.start() == seeds.end();
-        judge(seeds, one, Plan::of);
+        judge(seeds, one, Plan::from_seed);
     }
 }
 
@@ -165,14 +165,17 @@ fn hours_of_faults_break_no_invariant() {
     let seeds = named().unwrap_or(1001..=1000 + hours);
     judge(seeds, false, |seed| Plan {
         faults: Duration::from_hours(1),
-        ..Plan::of(seed)
+        ..Plan::from_seed(seed)
     });
 }
 
 #[test]
 fn a_seed_repeats_its_run_line_by_line() {
     for seed in [2, 3, 4, 5, FIRST_VOLUME_SEED] {
-        let (once, again) = (run(seed, Plan::of(seed)), run(seed, Plan::of(seed)));
+        let (once, again) = (
+            run(seed, Plan::from_seed(seed)),
+            run(seed, Plan::from_seed(seed)),
+        );
         let differs = once
             .trace
             .iter()

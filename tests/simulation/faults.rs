@@ -18,12 +18,12 @@ pub(crate) async fn run(world: Arc<World>) {
     let mut random = Random::new(world.seed, "faults");
     sleep(random.milliseconds(1_000, 5_000)).await;
     loop {
-        let most = match world.plan.trouble {
+        let max = match world.plan.trouble {
             FaultScope::Servers => 49,
             FaultScope::Balancers => 89,
             FaultScope::Everything => 139,
         };
-        match random.between(0, most) {
+        match random.between(0, max) {
             0..=11 => crash(&world, &mut random),
             12..=14 => interrupt_a_snapshot(&world, &mut random),
             15..=24 => world.log.depose(&world),
@@ -194,8 +194,8 @@ fn cut_off_a_balancer(world: &Arc<World>, random: &mut Random) {
         others = vec![Peer::Host(random.index(HOSTS))];
     }
     // Sometimes long enough for the control plane to deregister the load balancer.
-    let most = if random.chance(15) { 40_000 } else { 8_000 };
-    let lasts = random.milliseconds(300, most);
+    let max = if random.chance(15) { 40_000 } else { 8_000 };
+    let lasts = random.milliseconds(300, max);
     cut(world, random, own, &others, lasts);
 }
 

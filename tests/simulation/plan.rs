@@ -61,7 +61,7 @@ pub(crate) struct Plan {
 
 impl Plan {
     /// Derives a plan from a seed.
-    pub(crate) fn of(seed: u64) -> Self {
+    pub(crate) fn from_seed(seed: u64) -> Self {
         let has_volume = seed >= FIRST_VOLUME_SEED;
         let scenario = (seed >= FIRST_SCENARIO_SEED).then_some(match seed % 3 {
             0 => Scenario::ClockStep,

@@ -254,7 +254,7 @@ fn run(seed: u64, plant: Plant) -> (f64, Vec<u32>) {
         .block_on(async {
             let plan = Plan {
                 trouble: FaultScope::Servers,
-                ..Plan::of(seed)
+                ..Plan::from_seed(seed)
             };
             let world = World::new(seed, plan, simulation::begin(seed));
             let (load, counts) = story(&world, plant).await;

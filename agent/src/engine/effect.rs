@@ -192,7 +192,7 @@ impl<R: Runtime> Engine<R> {
             .values()
             .flat_map(|task| task.places.values());
         let taken = Allocations::by(self.tasks.values()).and(places);
-        let names = Names::of(&self.tasks);
+        let names = Names::from_tasks(&self.tasks);
         let obstacle = self.obstacle(self.tasks.get(id)?);
         let task = self.tasks.get_mut(id)?;
         // The task's volumes may have failed over while this host was down.

@@ -19,7 +19,7 @@ pub(super) struct PublishedNames {
 
 impl<R: Runtime> Engine<R> {
     pub(super) fn update_hosts_files(&mut self) {
-        let names = Names::of(&self.tasks);
+        let names = Names::from_tasks(&self.tasks);
         if names != self.told.names {
             self.told.containers.clear();
         }

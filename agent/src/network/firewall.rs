@@ -85,7 +85,10 @@ impl Firewall {
     pub(super) fn new(config: &Config) -> Self {
         // The bare name could be an nft keyword.
         let table = format!("{}-agent", config.name);
-        let (bridge, tasks) = (config.bridge(), Interfaces::of(&config.name).of_tasks());
+        let (bridge, tasks) = (
+            config.bridge(),
+            Interfaces::for_agent(&config.name).of_tasks(),
+        );
         Self {
             metadata_rules: crate::host::ec2::firewall_rules(config, &table, [&bridge, &tasks]),
             table,

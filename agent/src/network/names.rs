@@ -35,7 +35,7 @@ struct ClusterNames {
 impl Names {
     /// Collects the names of the tasks that can receive traffic.
     #[must_use]
-    pub(crate) fn of(tasks: &BTreeMap<TaskId, Task>) -> Self {
+    pub(crate) fn from_tasks(tasks: &BTreeMap<TaskId, Task>) -> Self {
         let mut clusters = BTreeMap::<String, ClusterNames>::new();
         for task in tasks.values().filter(|task| !task.is_ending()) {
             let Some(service) = task.definition.group.strip_prefix(SERVICE_GROUP_PREFIX) else {
@@ -193,7 +193,7 @@ mod tests {
         .into();
         let seen = |tasks: &BTreeMap<TaskId, Task>, id: &str| {
             let of = &tasks[&TaskId::parse(id).unwrap()];
-            Names::of(tasks).lines(of, &of.containers[0])
+            Names::from_tasks(tasks).lines(of, &of.containers[0])
         };
         let elsewhere = "10.0.0.1\tdb\n10.0.0.2\tdb\n10.0.0.1\tdb.default.internal\n\
                          10.0.0.2\tdb.default.internal\n10.0.0.3\tshop-db\n\

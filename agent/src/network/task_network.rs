@@ -124,7 +124,7 @@ impl TaskNetwork {
     async fn pass(&mut self, view: Option<&Arc<NetworkView>>) -> Result<(), NetworkError> {
         let underlay = self.survey().await?;
         let Some(view) = view else { return Ok(()) };
-        let topology = Topology::of(view);
+        let topology = Topology::from_view(view);
         let network = Arc::clone(&self.network);
         if !self
             .done

@@ -137,7 +137,7 @@ impl ClusterRegistry {
         &self,
         source: &BlobSource,
         digest: &str,
-        most: u64,
+        max: u64,
     ) -> Result<Chunks, Status> {
         let opened = async {
             BlobsClient::new(Box::pin(self.connect(source)).await?)
@@ -147,7 +147,7 @@ impl ClusterRegistry {
                 .await
         };
         let chunks = within(SOURCE_IDLE_TIMEOUT, opened).await?.into_inner();
-        let chunks = stream::try_unfold((chunks, most), |(mut chunks, left)| async move {
+        let chunks = stream::try_unfold((chunks, max), |(mut chunks, left)| async move {
             let Some(chunk) = within(SOURCE_IDLE_TIMEOUT, chunks.message()).await? else {
                 return Ok(None);
             };

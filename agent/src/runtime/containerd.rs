@@ -107,7 +107,7 @@ impl Containerd {
             client,
             socket: socket(config),
             own: (config.containerd == config::Containerd::Own)
-                .then(|| ManagedContainerd::of(config)),
+                .then(|| ManagedContainerd::from_config(config)),
             images: Arc::new(images),
             network,
             freezer: Arc::new(cgroups.freezer()),
@@ -200,7 +200,7 @@ async fn connect(config: &Config) -> Result<Client, ContainerdError> {
 fn socket(config: &Config) -> PathBuf {
     match &config.containerd {
         config::Containerd::Socket(path) => path.clone(),
-        config::Containerd::Own => ManagedContainerd::of(config).socket(),
+        config::Containerd::Own => ManagedContainerd::from_config(config).socket(),
     }
 }
 

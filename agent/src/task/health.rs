@@ -64,7 +64,7 @@ impl Check {
     /// Builds the check from its definition. Returns `None` if it is disabled or empty.
     #[must_use]
     pub fn of(definition: &HealthCheck) -> Option<Self> {
-        let probe = Probe::of(&definition.command)?;
+        let probe = Probe::from_command(&definition.command)?;
         let seconds = |value: Option<i32>, default: u32| {
             let seconds = value.and_then(|value| u32::try_from(value).ok());
             Duration::from_secs(seconds.unwrap_or(default).into())

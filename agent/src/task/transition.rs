@@ -43,7 +43,7 @@ impl Task {
         let containers = desired.containers.iter().cloned().map(Container::new);
         let mut task = Self {
             definition,
-            wanted: DesiredTaskState::of(desired),
+            wanted: DesiredTaskState::from_proto(desired),
             containers: containers.collect(),
             cause: None,
             times: Times::default(),
@@ -382,7 +382,7 @@ impl StopCause {
 
 impl DesiredTaskState {
     #[must_use]
-    pub(crate) fn of(desired: &DesiredTask) -> Self {
+    pub(crate) fn from_proto(desired: &DesiredTask) -> Self {
         match desired.desired_status.as_str() {
             "STOPPED" => Self::Stopped,
             _ => Self::Running,

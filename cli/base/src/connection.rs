@@ -80,7 +80,7 @@ impl Connection {
 
     async fn call_encoded(&self, path: &'static str, request: Bytes) -> Result<Bytes, Error> {
         let method = path.rsplit('/').next().unwrap_or_default();
-        self.retry(CallKind::of(method), async |channel| {
+        self.retry(CallKind::from_method(method), async |channel| {
             let transport = Transport::new(channel).max_decoding_message_size(MAX_BYTES);
             transport.call(path, request.clone()).await
         })

@@ -350,7 +350,7 @@ fn a_note_about_the_connection_goes_with_the_next_view() {
 
 #[test]
 fn the_receipt_for_people() {
-    let receipt = Receipt::of(&rollout(), &end());
+    let receipt = Receipt::from_view(&rollout(), &end());
     expect![[r#"
         web is at web:2 after 3.2 s (ecs-svc/2)
           served 960   retried 2   failed 0   cut at the deadline 0"#]]
@@ -359,7 +359,7 @@ fn the_receipt_for_people() {
 
 #[test]
 fn the_receipt_as_one_object() {
-    let receipt = Receipt::of(&rollout(), &end());
+    let receipt = Receipt::from_view(&rollout(), &end());
     expect![[r#"
         {
           "durationMs": 3240,
@@ -402,7 +402,7 @@ fn a_rollout_that_failed_has_a_receipt_that_says_so() {
 
 #[test]
 fn the_receipt_of_a_rollout_that_was_given_up_says_where_the_service_is_not() {
-    let text = Receipt::of(&rollout(), &failing("gone")).text(&rollout());
+    let text = Receipt::from_view(&rollout(), &failing("gone")).text(&rollout());
     assert!(
         text.starts_with("web did not reach web:2 (ecs-svc/2)"),
         "{text}"

@@ -44,7 +44,7 @@ pub(crate) struct Receipt {
 
 impl Receipt {
     /// Extracts the rollout's receipt from a view. Missing counters default to 0.
-    pub(crate) fn of(rollout: &Rollout, view: &ServiceView) -> Self {
+    pub(crate) fn from_view(rollout: &Rollout, view: &ServiceView) -> Self {
         let counted = view
             .receipts
             .iter()
@@ -91,7 +91,7 @@ impl Receipt {
     pub(crate) fn update(&mut self, rollout: &Rollout, view: &ServiceView) {
         let service = view.service.as_ref();
         if service.is_some_and(|s| progress::find(s, &rollout.deployment).is_some()) {
-            *self = Self::of(rollout, view);
+            *self = Self::from_view(rollout, view);
         } else if let Some(reason) = progress::rolled_back(view, &rollout.deployment) {
             // The rollback finished between two views.
             self.rollout_state = Some("FAILED".to_owned());
@@ -102,7 +102,7 @@ impl Receipt {
 
     /// Returns an empty receipt, for an update that started no deployment or has no view yet.
     pub(crate) fn nothing(current: &Rollout, rollout_state: Option<String>) -> Self {
-        let nothing = Self::of(current, &ServiceView::default());
+        let nothing = Self::from_view(current, &ServiceView::default());
         Self {
             rollout_state,
             ..nothing

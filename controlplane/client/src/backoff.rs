@@ -6,17 +6,17 @@ use std::time::Duration;
 #[derive(Debug, Clone)]
 pub struct Backoff {
     first: Duration,
-    most: Duration,
+    max: Duration,
     next: Duration,
 }
 
 impl Backoff {
-    /// Creates a backoff that starts at `first` and is capped at `most`.
+    /// Creates a backoff that starts at `first` and is capped at `max`.
     #[must_use]
-    pub fn new(first: Duration, most: Duration) -> Self {
+    pub fn new(first: Duration, max: Duration) -> Self {
         Self {
             first,
-            most,
+            max,
             next: first,
         }
     }
@@ -24,7 +24,7 @@ impl Backoff {
     /// Returns the next delay, chosen at random between 50% and 100% of the current backoff.
     pub fn pause(&mut self) -> Duration {
         let pause = self.next;
-        self.next = (self.next * 2).min(self.most);
+        self.next = (self.next * 2).min(self.max);
         pause.mul_f64(rand::random_range(0.5..=1.0))
     }
 

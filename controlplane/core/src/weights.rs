@@ -70,7 +70,7 @@ pub struct Weights<'a>(BTreeMap<&'a TargetGroupName, Pair<'a>>);
 impl<'a> Weights<'a> {
     /// Reads them from a snapshot.
     #[must_use]
-    pub fn of(state: &'a ClusterState) -> Self {
+    pub fn from_state(state: &'a ClusterState) -> Self {
         let mut pairs = BTreeMap::new();
         for service in state
             .services

@@ -179,7 +179,7 @@ impl Orders {
         leader_term: &LeaderTerm,
     ) -> Result<Timestamp, Failure> {
         let state = self.store.newest();
-        let account = Account::of(&state)?;
+        let account = Account::from_state(&state)?;
         let key = self.sealing.open(Account::NAME, &account.key).await?;
         let ca_bundle = account.ca_bundle.as_deref();
         let account_url = Some(account.url.clone());

@@ -113,7 +113,7 @@ impl Api {
     pub(crate) fn for_author(&self, author: &Author) -> Self {
         let mut api = self.in_region(Some(&author.region));
         api.context = RequestContext {
-            origin: Origin::of(author),
+            origin: Origin::from_author(author),
             is_deferred: true,
             ..RequestContext::native(Some(author.principal.clone()), author.name.clone())
         };

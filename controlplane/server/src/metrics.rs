@@ -75,7 +75,7 @@ impl Metrics {
     }
 
     pub(crate) fn reader(&self) -> Reader {
-        Reader::of(&self.store)
+        Reader::from_store(&self.store)
     }
 
     /// Samples while this server leads, and maintains its store, until `stop` is cancelled.
@@ -146,7 +146,7 @@ impl Metrics {
         let hosts = answers.filter_map(std::future::ready).collect().await;
         let sampled = self.write(move |_| {
             (
-                Batch::of(&sampler.sample(at, &state, hosts, reports)),
+                Batch::from_points(&sampler.sample(at, &state, hosts, reports)),
                 sampler,
             )
         });

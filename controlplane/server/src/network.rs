@@ -85,7 +85,7 @@ fn told<'a>(
     mut problems: Vec<String>,
     services: impl Iterator<Item = &'a Service>,
 ) -> Vec<String> {
-    let groups = SecurityGroups::of(state);
+    let groups = SecurityGroups::from_state(state);
     problems.extend(services.flat_map(|service| groups.problems_of(state, service)));
     if problems.len() > MAX_PROBLEMS {
         let more = problems.drain(MAX_PROBLEMS..).count();

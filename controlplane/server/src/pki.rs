@@ -152,7 +152,7 @@ pub(crate) struct CertificateDetails {
 
 impl CertificateDetails {
     /// Parses the first certificate in `pem`.
-    pub(crate) fn of(pem: &str) -> Result<Self, PkiError> {
+    pub(crate) fn from_pem(pem: &str) -> Result<Self, PkiError> {
         let der = CertificateDer::from_pem_slice(pem.as_bytes())?;
         let (_, certificate) =
             x509_parser::parse_x509_certificate(&der).map_err(|_| PkiError::Unreadable)?;
@@ -248,7 +248,7 @@ mod tests {
     }
 
     fn holder_of(pem: &str) -> Holder {
-        Holder::of(&CertificateDer::from_pem_slice(pem.as_bytes()).unwrap()).unwrap()
+        Holder::from_certificate(&CertificateDer::from_pem_slice(pem.as_bytes()).unwrap()).unwrap()
     }
 
     #[test]

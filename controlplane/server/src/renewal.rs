@@ -27,7 +27,7 @@ pub(crate) fn before_start(config: &Config) {
         let Some(known) = Credentials::load(&Credentials::directory(&config.data_dir))? else {
             return Ok(());
         };
-        let ends = CertificateDetails::of(&known.certificate)?.ends;
+        let ends = CertificateDetails::from_pem(&known.certificate)?.ends;
         if is_due(ends, config.certificate_lifetime, clock::now()) {
             renew_own(config, &offline::read(&config.data_dir)?.state, &known)?;
         }
@@ -84,7 +84,7 @@ fn renew_own(
         return Ok(None);
     };
     // A state that is still catching up must not revert the certificate to an earlier CA.
-    if CertificateDetails::of(&known.certificate)?.authority > state.trust.number() {
+    if CertificateDetails::from_pem(&known.certificate)?.authority > state.trust.number() {
         return Ok(None);
     }
     let shown = PresentedCertificate::check(state, &known.certificate)?;
@@ -115,7 +115,7 @@ fn next_step(
     if rotation.is_some_and(|rotation| now.since(rotation.at) < config.certificate_lifetime) {
         return Ok(None);
     }
-    if CertificateDetails::of(&current.certificate)?
+    if CertificateDetails::from_pem(&current.certificate)?
         .ends
         .since(now)
         < config.authority_lifetime / 3
@@ -125,7 +125,7 @@ fn next_step(
     let Some(predecessor) = state.trust.predecessor() else {
         return Ok(None);
     };
-    let has_ended = CertificateDetails::of(&predecessor.authority.certificate)?.ends < now;
+    let has_ended = CertificateDetails::from_pem(&predecessor.authority.certificate)?.ends < now;
     let number = state.trust.number();
     Ok(has_ended.then_some(TrustChange::Retire { number }))
 }

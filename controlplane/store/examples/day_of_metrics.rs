@@ -43,10 +43,10 @@ fn main() -> Result<(), Box<dyn Error>> {
             } else {
                 0.0
             };
-            *point = Point::of(at, ((seed >> 32) % largest) as f64 / divisor);
+            *point = Point::from_value(at, ((seed >> 32) % largest) as f64 / divisor);
             point.value += before;
         }
-        store.record(&Batch::of(&points))?;
+        store.record(&Batch::from_points(&points))?;
         if at % 600 == 590 {
             store.settle(at)?;
         }

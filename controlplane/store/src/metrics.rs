@@ -126,7 +126,7 @@ impl MetricStore {
             point.add(&more);
             points.push((series, point));
         }
-        let batch = Batch::of(&points);
+        let batch = Batch::from_points(&points);
         self.grow(|change| change.append_to_journal(&batch))?;
         self.remember(&batch)?;
         Ok(batch)
@@ -240,7 +240,7 @@ impl MetricStore {
         for chunk in recent.values_mut() {
             let mut points = chunk::decode(&chunk.bytes)?;
             points.retain(|point| point.at >= oldest);
-            *chunk = Chunk::of(&points);
+            *chunk = Chunk::from_points(&points);
         }
         recent.retain(|_, chunk| !chunk.bytes.is_empty());
         Ok(())

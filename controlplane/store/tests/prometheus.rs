@@ -66,7 +66,7 @@ fn samples() -> Vec<(Series, Point)> {
             }
             let mut push = |name, le, value| {
                 let labels = [("service", service), ("task", task), ("le", le)];
-                points.push((Series::new(name, &labels), Point::of(at, value)));
+                points.push((Series::new(name, &labels), Point::from_value(at, value)));
             };
             push("memory", "", random());
             push("hits_total", "", totals[0]);
@@ -158,9 +158,9 @@ fn answers_equal_those_of_prometheus() {
     let (filed, recent): (Vec<_>, Vec<_>) = points
         .into_iter()
         .partition(|(_, point)| point.at < END - 500);
-    store.record(&Batch::of(&filed)).unwrap();
+    store.record(&Batch::from_points(&filed)).unwrap();
     store.settle(END).unwrap();
-    store.record(&Batch::of(&recent)).unwrap();
+    store.record(&Batch::from_points(&recent)).unwrap();
 
     let (start, end, mut compared) = (START - 60, END + 400, 0);
     let steps = Steps {

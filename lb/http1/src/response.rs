@@ -128,7 +128,7 @@ struct Line {
 
 impl Lines {
     /// Returns an empty list of lines of `head`, with room for `count`.
-    pub fn of(head: Bytes, count: usize) -> Self {
+    pub fn from_head(head: Bytes, count: usize) -> Self {
         Self {
             head,
             lines: Vec::with_capacity(count),

@@ -187,19 +187,19 @@ mod tests {
                 ("x-forwarded-for", addresses),
             ])
         };
-        let most = vec!["192.0.2.1"; MAX_PROXIES - 1].join(", ");
-        assert_eq!(through(&most), Ok(()));
+        let max = vec!["192.0.2.1"; MAX_PROXIES - 1].join(", ");
+        assert_eq!(through(&max), Ok(()));
         assert_eq!(
-            through(&format!("{most}, ,")),
+            through(&format!("{max}, ,")),
             Ok(()),
             "nothing is no address"
         );
-        let too_many = through(&format!("{most}, 192.0.2.1"));
+        let too_many = through(&format!("{max}, 192.0.2.1"));
         assert_eq!(too_many, Err(Refusal::TooManyProxies));
         let two_hosts = [
             ("host", "a"),
             ("host", "b"),
-            ("x-forwarded-for", &format!("{most}, a, b")),
+            ("x-forwarded-for", &format!("{max}, a, b")),
         ];
         assert!(matches!(checked(&two_hosts), Err(Refusal::BadRequest(_))));
     }

@@ -158,7 +158,7 @@ async fn send_http1(
             let repeatable = outgoing.is_replayable() && !failure.answered;
             let can_advance_step =
                 !failure.sent || (repeatable && tried.may_repeat(target, sent_at));
-            let why = Failure::of(&failure.error);
+            let why = Failure::from_error(&failure.error);
             if !can_advance_step {
                 return Err(fail(ticket, why));
             }

@@ -100,7 +100,7 @@ pub(super) fn asked(head: &request::Parts, source: IpAddr) -> RequestAttributes<
         method: head.method.as_str(),
         host: host(head),
         path: head.uri.path(),
-        readings: Readings::of(head.uri.path()),
+        readings: Readings::from_path(head.uri.path()),
         query: head.uri.query(),
         headers: &head.headers,
         source,

@@ -19,7 +19,7 @@ pub(super) enum Kind {
 }
 
 impl Kind {
-    pub(super) fn of(head: &request::Parts) -> Self {
+    pub(super) fn from_request(head: &request::Parts) -> Self {
         if head.version != Version::HTTP_2 || head.method != Method::POST {
             return Self::Request;
         }
@@ -63,7 +63,7 @@ mod tests {
         let kind = |version, method, content_type: &str| {
             let request = Request::builder().version(version).method(method);
             let request = request.header("content-type", content_type).body(());
-            Kind::of(&request.unwrap().into_parts().0)
+            Kind::from_request(&request.unwrap().into_parts().0)
         };
         let (old, new) = (Version::HTTP_11, Version::HTTP_2);
         for (version, method, content_type, expected) in [

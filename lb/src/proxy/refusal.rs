@@ -68,7 +68,7 @@ pub(crate) enum Failure {
 
 impl Failure {
     /// Returns the kind of failure of an exchange.
-    pub(super) fn of(error: &ExchangeError) -> Self {
+    pub(super) fn from_error(error: &ExchangeError) -> Self {
         match error {
             ExchangeError::Malformed(_) => Self::Malformed,
             ExchangeError::Target(_) | ExchangeError::Closed | ExchangeError::Client(_) => {

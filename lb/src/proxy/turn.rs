@@ -84,7 +84,7 @@ impl Turn {
                 clock.begin();
             }
             Some(_) | None => {
-                let entered = group.room.enter(waiting.most);
+                let entered = group.room.enter(waiting.max);
                 let (waiter, before) = entered.ok_or(Refusal::Overload)?;
                 self.waiter = Some(waiter);
                 if before == 0 && group.targets.iter().all(|target| target.is_draining()) {

@@ -61,11 +61,11 @@ proptest! {
         let first = stream.parts().next().unwrap_or_default();
         prop_assert_eq!(&read_all(first, &bytes[first.len()..]), &whole);
         let (read, taken) = whole;
-        let most = match bytes.strip_prefix(SIGNATURE) {
+        let max = match bytes.strip_prefix(SIGNATURE) {
             None => MAX_V1_HEADER_BYTES,
             Some(_) => SIGNATURE.len() + 4 + MAX_PAYLOAD,
         };
-        prop_assert!(taken <= most, "{} of {}", taken, most);
+        prop_assert!(taken <= max, "{} of {}", taken, max);
         if read.is_err() {
             return Ok(());
         }

@@ -45,7 +45,7 @@ fn draft(targets: &[(&str, u16, Option<i64>)]) -> Draft {
             transport: Transport::Plain,
             proxy_protocol: None,
             waiting: QueuePolicy {
-                most: 0,
+                max: 0,
                 max_wait: None,
                 paused_until: None,
             },

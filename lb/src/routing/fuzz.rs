@@ -137,7 +137,7 @@ impl Request {
             method: self.method,
             host: &self.host,
             path: &self.spelled_path,
-            readings: Readings::of(&self.spelled_path),
+            readings: Readings::from_path(&self.spelled_path),
             query: self.query.as_deref(),
             headers,
             source: self.source,
@@ -186,8 +186,8 @@ fn address() -> impl Strategy<Value = IpAddr> {
 
 fn range() -> impl Strategy<Value = (IpAddr, u8)> {
     (address(), 0_u8..=128).prop_map(|(ip, length)| {
-        let most = if ip.is_ipv4() { 32 } else { 128 };
-        (ip, length.min(most))
+        let max = if ip.is_ipv4() { 32 } else { 128 };
+        (ip, length.min(max))
     })
 }
 
@@ -327,7 +327,7 @@ proptest! {
             method: "GET",
             host: &host,
             path: &path,
-            readings: Readings::of(&path),
+            readings: Readings::from_path(&path),
             query: query.as_deref(),
             headers: &headers,
             source: [127, 0, 0, 1].into(),

@@ -18,7 +18,7 @@ pub(crate) struct Readings {
 
 impl Readings {
     /// Returns a path's interpretations, or `None` if all servers take it literally.
-    pub(crate) fn of(path: &str) -> Option<Box<Self>> {
+    pub(crate) fn from_path(path: &str) -> Option<Box<Self>> {
         if is_plain(path.as_bytes()) {
             return None;
         }
@@ -192,7 +192,7 @@ mod tests {
             ("/a//", "/a//", Some("/a/")),
             ("/a/.", "/a/.", Some("/a/")),
         ] {
-            let Some(readings) = Readings::of(path) else {
+            let Some(readings) = Readings::from_path(path) else {
                 assert_eq!((path, None), (strict, lenient));
                 continue;
             };
@@ -204,7 +204,7 @@ mod tests {
 
     #[test]
     fn most_paths_are_what_they_say() {
-        assert!(Readings::of("/a/b.c/d").is_none());
+        assert!(Readings::from_path("/a/b.c/d").is_none());
     }
 
     #[test]
@@ -217,7 +217,7 @@ mod tests {
     #[test]
     fn a_pattern_may_have_an_escaped_separator() {
         let pattern = PathPattern::new("/projects/a%2fb");
-        let readings = Readings::of("/projects/a%2Fb").unwrap();
+        let readings = Readings::from_path("/projects/a%2Fb").unwrap();
         assert!(pattern.matches(Reading::Strict(&readings.strict)));
         assert!(pattern.matches(Reading::Lenient(&readings.lenient.unwrap())));
         assert!(!pattern.matches(Reading::Strict(b"/projects/a/b")));
@@ -235,14 +235,18 @@ mod tests {
             ("/x%2Fy", false),
             ("/x/../", false),
         ] {
-            assert_eq!(Readings::of(path).unwrap().are_more, are_more, "{path}");
+            assert_eq!(
+                Readings::from_path(path).unwrap().are_more,
+                are_more,
+                "{path}"
+            );
         }
     }
 
     proptest! {
         #[test]
         fn the_lenient_reading_has_no_segment_that_leads_elsewhere(path in "/([a-c./]|%2[eEfF]|%61){0,24}") {
-            let readings = Readings::of(&path);
+            let readings = Readings::from_path(&path);
             let plain = readings.map_or(path, |readings| text(&readings.lenient.unwrap_or(readings.strict)));
             prop_assert!(plain.starts_with('/'));
             prop_assert!(!plain.contains("//"), "{plain}");

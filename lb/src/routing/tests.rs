@@ -9,7 +9,7 @@ fn asked<'a>(headers: &'a HeaderMap, host: &'a str, path: &'a str) -> RequestAtt
         method: "GET",
         host,
         path,
-        readings: Readings::of(path),
+        readings: Readings::from_path(path),
         query,
         headers,
         source: [10, 0, 0, 9].into(),

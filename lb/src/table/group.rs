@@ -124,7 +124,7 @@ pub(super) fn read(group: &lb::TargetGroup) -> Result<GroupDraft, TableError> {
         remote: group.remote,
         failover: Some(group.failover_arn.clone()).filter(|arn| !arn.is_empty()),
         waiting: QueuePolicy {
-            most: usize::try_from(group.waiting).unwrap_or(usize::MAX),
+            max: usize::try_from(group.waiting).unwrap_or(usize::MAX),
             max_wait: seconds(group.waiting_seconds),
             paused_until: (group.paused_until > 0).then(|| instant_of(group.paused_until)),
         },

@@ -57,10 +57,10 @@ impl<A: Atomic> Gate<A> {
         Self(A::zero())
     }
 
-    /// Counts a new request. Returns false if the target is draining or already has `most` requests.
-    pub(super) fn begin(&self, most: u64) -> bool {
+    /// Counts a new request. Returns false if the target is draining or already has `max` requests.
+    pub(super) fn begin(&self, max: u64) -> bool {
         self.0
-            .step(|value| (value & DRAINING == 0 && value & REQUESTS < most).then_some(value + 1))
+            .step(|value| (value & DRAINING == 0 && value & REQUESTS < max).then_some(value + 1))
     }
 
     /// Ends a request. Returns whether it was the last one of a draining target.

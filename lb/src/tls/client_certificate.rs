@@ -22,7 +22,7 @@ pub(crate) struct ClientCertificate(Vec<(HeaderName, HeaderValue)>);
 
 impl ClientCertificate {
     /// Builds the headers for the client's certificate, if it presented one.
-    pub(crate) fn of(session: &ServerConnection) -> Option<Self> {
+    pub(crate) fn from_session(session: &ServerConnection) -> Option<Self> {
         let leaf = session.peer_certificates()?.first()?;
         match X509Certificate::from_der(leaf) {
             Ok((_rest, certificate)) => Some(Self::read(&certificate, leaf)),

@@ -15,7 +15,7 @@ pub(crate) struct Handshake {
 
 impl Handshake {
     /// Returns the result of a completed handshake.
-    pub(crate) fn of(session: &ServerConnection) -> Self {
+    pub(crate) fn from_session(session: &ServerConnection) -> Self {
         let protocol = session
             .protocol_version()
             .and_then(|version| version.as_str());

@@ -11,15 +11,15 @@ use super::Http1Connection;
 /// A bounded list of connections for each worker.
 #[derive(Debug)]
 pub(super) struct PerWorkerPool<T> {
-    most: usize,
+    max: usize,
     workers: Box<[Mutex<Vec<T>>]>,
 }
 
 impl<T> PerWorkerPool<T> {
-    /// Creates a pool that holds up to `most` connections per worker.
-    pub(super) fn new(workers: usize, most: usize) -> Self {
+    /// Creates a pool that holds up to `max` connections per worker.
+    pub(super) fn new(workers: usize, max: usize) -> Self {
         Self {
-            most,
+            max,
             workers: (0..workers).map(|_| Mutex::default()).collect(),
         }
     }
@@ -32,7 +32,7 @@ impl<T> PerWorkerPool<T> {
     /// Adds a connection, unless the pool is full or `closed`, checked under the lock, returns true.
     pub(super) fn put(&self, worker: usize, one: T, closed: impl Fn() -> bool) {
         self.with(worker, |kept| {
-            if kept.len() < self.most && !closed() {
+            if kept.len() < self.max && !closed() {
                 kept.push(one);
             }
         });
@@ -53,9 +53,9 @@ impl<T> PerWorkerPool<T> {
 pub(crate) struct Pool(PerWorkerPool<Box<Http1Connection>>);
 
 impl Pool {
-    /// Returns a pool that keeps at most `most` connections for each worker.
-    pub(crate) fn new(workers: usize, most: usize) -> Self {
-        Self(PerWorkerPool::new(workers, most))
+    /// Returns a pool that keeps at most `max` connections for each worker.
+    pub(crate) fn new(workers: usize, max: usize) -> Self {
+        Self(PerWorkerPool::new(workers, max))
     }
 
     /// Returns the most recently used connection that has been idle for less than `age`.

@@ -136,8 +136,8 @@ fn choose(entries: &[Entry], asked: RecordType, client: IpAddr) -> Vec<&Entry> {
         return of_kind.collect();
     }
     let ranked: Vec<_> = of_kind.map(|entry| (rank(entry, client), entry)).collect();
-    let least = ranked.iter().map(|(rank, _)| rank).min();
-    let best = ranked.iter().filter(|(rank, _)| Some(rank) == least);
+    let min = ranked.iter().map(|(rank, _)| rank).min();
+    let best = ranked.iter().filter(|(rank, _)| Some(rank) == min);
     let mut best: Vec<&Entry> = best.map(|(_, entry)| *entry).collect();
     if best.iter().any(|entry| entry.weight != best[0].weight) {
         // Resolvers reorder records, so weights work only if a single address is returned.

@@ -261,12 +261,12 @@ async fn a_body_that_is_none_is_refused_and_never_whole_for_its_target() {
     let mut recorder = Recorder::of_parts().await;
     let lb = Lb::start(&[target("b", recorder.address())]).await;
     let mut failures = Vec::new();
-    for (name, fields, body, most) in bodies::BROKEN {
+    for (name, fields, body, max) in bodies::BROKEN {
         let _rule = Rule(name);
         let mut connection = begun(&mut recorder, &lb, fields, body).await;
         let answer = last_is(&mut connection, 400).await;
         let got = recorder.next().await;
-        if answer.is_err() || !most.starts_with(&got) {
+        if answer.is_err() || !max.starts_with(&got) {
             failures.push(format!(
                 "{name}: the target gets {got:?}, and the client {answer:?}"
             ));
@@ -280,11 +280,11 @@ async fn a_body_that_breaks_off_is_never_whole_for_its_target() {
     let mut recorder = Recorder::of_parts().await;
     let lb = Lb::start(&[target("b", recorder.address())]).await;
     let mut failures = Vec::new();
-    for (name, fields, body, most) in bodies::SHORT {
+    for (name, fields, body, max) in bodies::SHORT {
         let _rule = Rule(name);
         drop(begun(&mut recorder, &lb, fields, body).await);
         let got = recorder.next().await;
-        if !most.starts_with(&got) {
+        if !max.starts_with(&got) {
             failures.push(format!("{name}: the target gets {got:?}"));
         }
     }

@@ -20,7 +20,7 @@ fn finds(plant: Plant, finder: Name) {
 fn scenario_finds(scenario: Scenario, plant: Plant) {
     let seeds = SEEDS.map(|seed| seed + FIRST_SCENARIO_SEED - 1);
     finds_in(
-        seeds.filter(|seed| Plan::of(*seed).scenario == Some(scenario)),
+        seeds.filter(|seed| Plan::from_seed(*seed).scenario == Some(scenario)),
         plant,
         Name::SingleWriter,
     );
@@ -28,7 +28,7 @@ fn scenario_finds(scenario: Scenario, plant: Plant) {
 
 fn finds_in(mut seeds: impl Iterator<Item = u64>, plant: Plant, finder: Name) {
     let found = seeds.find_map(|seed| {
-        let outcome = run(seed, Plan::of(seed).with(plant, finder));
+        let outcome = run(seed, Plan::from_seed(seed).with(plant, finder));
         Some((seed, outcome.violation?))
     });
     let (seed, violation) = found.unwrap_or_else(|| panic!("{finder:?} did not find {plant:?}"));

@@ -38,7 +38,7 @@ pub(crate) fn check(world: &World, before: &ClusterState, after: &ClusterState) 
 }
 
 fn weight(state: &ClusterState, group: &TargetGroupName) -> u32 {
-    let weights = Weights::of(state);
+    let weights = Weights::from_state(state);
     let forwards = state
         .listeners
         .values()

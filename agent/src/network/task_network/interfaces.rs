@@ -13,7 +13,7 @@ pub(in crate::network) struct Interfaces {
 }
 
 impl Interfaces {
-    pub(in crate::network) fn of(agent: &str) -> Self {
+    pub(in crate::network) fn for_agent(agent: &str) -> Self {
         Self {
             tag: (hash(agent) >> 48) as u16,
         }

@@ -40,7 +40,7 @@ pub(super) struct Peer {
 }
 
 impl Topology {
-    pub(super) fn of(view: &NetworkView) -> Self {
+    pub(super) fn from_view(view: &NetworkView) -> Self {
         let peer = |peer: &agent::Peer| Peer {
             id: peer.container_instance_id.clone(),
             host: peer.host.unwrap_or_default().into(),

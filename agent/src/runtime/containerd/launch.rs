@@ -51,7 +51,7 @@ struct RuncOptions {
 impl Containerd {
     pub(super) async fn launch_container(&self, launch: &Launch) -> Result<(), RuntimeError> {
         let id = &launch.id;
-        let attempt = Attempt::of(id);
+        let attempt = Attempt::for_container(id);
         let at = |step: Step| move |cause: Cause| attempt.failed(step, cause);
         let oci_runtime = self.oci_runtime_for(launch)?;
         let ready = self.images.ready(&launch.image.digest).await;
@@ -322,7 +322,7 @@ impl Containerd {
                 .await,
         )
         .map_err(|error| attempt.failed(Step::Process, open_files::explain(definition, error)))?;
-        let attempt = Attempt::of(id);
+        let attempt = Attempt::for_container(id);
         let start = StartRequest {
             container_id: id.to_string(),
             ..StartRequest::default()

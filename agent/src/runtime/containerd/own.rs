@@ -76,7 +76,7 @@ pub struct ManagedContainerd {
 impl ManagedContainerd {
     /// Returns a handle to an agent's containerd, without starting it.
     #[must_use]
-    pub fn of(config: &Config) -> Self {
+    pub fn from_config(config: &Config) -> Self {
         Self {
             directory: config.data_dir.join("containerd"),
             run_dir: config.run_dir(),

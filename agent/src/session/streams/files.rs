@@ -26,7 +26,14 @@ pub(super) async fn read(
     stop: &CancellationToken,
 ) -> End {
     let send = client.clone();
-    let work = move || read::run(&Root::of(process)?, &files.path, ArchiveKind::Copy, send);
+    let work = move || {
+        read::run(
+            &Root::for_process(process)?,
+            &files.path,
+            ArchiveKind::Copy,
+            send,
+        )
+    };
     carry_out(work, client, stop).await
 }
 
@@ -52,7 +59,7 @@ pub(super) async fn write(
     let send = client.clone();
     let work = move || {
         let archive = Archive::new(from_client);
-        write::run(&Root::of(process)?, &files, archive, &send)
+        write::run(&Root::for_process(process)?, &files, archive, &send)
     };
     carry_out(work, client, stop).await
 }

@@ -40,7 +40,7 @@ impl Check {
             (seconds, _) => Duration::from_secs(seconds.into()),
         };
         Self {
-            probe: Probe::of(&image.test).unwrap_or(Probe::Running),
+            probe: Probe::from_command(&image.test).unwrap_or(Probe::Running),
             interval: duration(overrides.interval, image.interval, 30),
             timeout: duration(overrides.timeout, image.timeout, 30),
             start_interval: None,

@@ -19,7 +19,7 @@ pub enum Probe {
 impl Probe {
     /// Parses a health check's `command`. Returns `None` if it is disabled, empty or malformed.
     #[must_use]
-    pub(super) fn of(command: &[String]) -> Option<Self> {
+    pub(super) fn from_command(command: &[String]) -> Option<Self> {
         let (kind, rest) = command.split_first()?;
         let target = || {
             let target = rest.first()?.strip_prefix(':')?;
@@ -55,7 +55,7 @@ mod tests {
 
     fn read(command: &[&str]) -> Option<Probe> {
         let command: Vec<String> = command.iter().map(|word| (*word).to_owned()).collect();
-        Probe::of(&command)
+        Probe::from_command(&command)
     }
 
     #[test]

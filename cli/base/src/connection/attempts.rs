@@ -23,7 +23,7 @@ pub(super) enum CallKind {
 }
 
 impl CallKind {
-    pub(super) fn of(method: &str) -> Self {
+    pub(super) fn from_method(method: &str) -> Self {
         let is_read = |verb| method.starts_with(verb);
         // A submission has an idempotency token.
         if ["Describe", "Get", "List", "PlanRelease", "SubmitRelease"]

@@ -269,12 +269,12 @@ async fn carry_out(
     });
     let too_many = counted
         .zip(most_failed)
-        .filter(|((_, failed), most)| failed > most);
+        .filter(|((_, failed), max)| failed > max);
     let too_late =
         (seconds > limit).then(|| format!("recovery took more than {} s", limit.as_secs()));
     let trouble = well.err().or(too_late).or_else(|| {
         too_many
-            .map(|((_, failed), most)| format!("{failed} requests failed, and the limit is {most}"))
+            .map(|((_, failed), max)| format!("{failed} requests failed, and the limit is {max}"))
     });
     Ok(DrillReceipt {
         fault: Some(fault.name().to_owned()),

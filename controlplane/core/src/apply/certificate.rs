@@ -38,7 +38,7 @@ impl ClusterState {
         if self.sealing_key.is_none() {
             return Err(Rejection::stale("the sealing key is not available yet"));
         }
-        for (what, length, most) in [
+        for (what, length, max) in [
             (
                 "certificate chain",
                 certificate.chain.len(),
@@ -46,9 +46,9 @@ impl ClusterState {
             ),
             ("private key", certificate.sealed_key.len(), MAX_KEY_BYTES),
         ] {
-            if length > most {
+            if length > max {
                 return Err(Rejection::validation(format!(
-                    "the {what} has {length} bytes; at most {most} are allowed"
+                    "the {what} has {length} bytes; at most {max} are allowed"
                 )));
             }
         }

@@ -187,11 +187,11 @@ impl ClusterState {
     }
 }
 
-pub(super) fn check_description(text: Option<&str>, most: usize) -> Result<(), Rejection> {
-    if text.is_none_or(|text| text.len() <= most) {
+pub(super) fn check_description(text: Option<&str>, max: usize) -> Result<(), Rejection> {
+    if text.is_none_or(|text| text.len() <= max) {
         return Ok(());
     }
     Err(Rejection::invalid(format!(
-        "Description may have at most {most} bytes."
+        "Description may have at most {max} bytes."
     )))
 }

@@ -86,7 +86,7 @@ pub(super) struct Pass<'a> {
 impl<'a> Pass<'a> {
     pub(super) fn new(state: &'a ClusterState, service: &'a Service, now: Timestamp) -> Self {
         let primary = service.primary().id;
-        let reach = DaemonScope::of(state, service);
+        let reach = DaemonScope::for_service(state, service);
         let is_old = |task: &Task| {
             task.service
                 .as_ref()

@@ -92,11 +92,11 @@ pub(super) fn advance(
         task.settings.replaces = movable.get_mut(from)?.pop().cloned();
         Some(task)
     };
-    let most = pass
+    let max = pass
         .room()
         .min(pass.desired.div_ceil(4))
         .min(MAX_CONCURRENT_MOVES);
-    let tasks: Vec<_> = std::iter::from_fn(next).take(most).collect();
+    let tasks: Vec<_> = std::iter::from_fn(next).take(max).collect();
     if tasks.is_empty() {
         // Wake at the service's own sweep offset, so that services do not all wake at once when an instance settles.
         let first = settling.into_iter().min();
@@ -155,7 +155,7 @@ fn is_even(
             .entry(instance.and_then(|instance| field.of(instance)))
             .or_default() += 1;
     }
-    let (Some(fewest), Some(most @ 2..)) = (
+    let (Some(fewest), Some(max @ 2..)) = (
         counts.values().copied().min(),
         counts.values().copied().max(),
     ) else {
@@ -163,6 +163,6 @@ fn is_even(
     };
     let constraints =
         definition.constraints_with(&pass.service.spec.settings.placement_constraints);
-    most <= fewest + 1
+    max <= fewest + 1
         && counts.len() >= scratch.breadth(&pass.service.id.cluster, field, &constraints)
 }

@@ -67,7 +67,7 @@ pub struct Nodes<'a> {
 
 impl<'a> Nodes<'a> {
     #[must_use]
-    pub fn of(state: &'a ClusterState, silent: &'a BTreeSet<NodeId>) -> Self {
+    pub fn from_state(state: &'a ClusterState, silent: &'a BTreeSet<NodeId>) -> Self {
         let nodes = state.load_balancer_nodes.values();
         Self {
             state,

@@ -32,7 +32,7 @@ pub fn collect(
         // A new image may still get its index, its subject or its task definition.
         expired.retain(|digest| now.since(contents.images[*digest].pushed_at) >= grace);
         if !expired.is_empty() {
-            let users = Users::of(state, name);
+            let users = Users::for_repository(state, name);
             let unused = expired.into_iter().filter(|digest| !users.uses(digest));
             let images =
                 some(unused.map(|digest| (digest.clone(), contents.images[digest].pushed_at)));

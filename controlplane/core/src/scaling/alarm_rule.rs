@@ -114,8 +114,8 @@ impl PutMetricAlarmRequest {
                 "Period must be a multiple of 10 seconds",
             ));
         }
-        let most = MAX_PERIODS.min(MAX_WINDOW / period_seconds);
-        let periods = number("EvaluationPeriods", self.evaluation_periods, 1, most)?;
+        let max = MAX_PERIODS.min(MAX_WINDOW / period_seconds);
+        let periods = number("EvaluationPeriods", self.evaluation_periods, 1, max)?;
         let comparisons = [
             ("GreaterThanThreshold", Comparison::Greater),
             ("GreaterThanOrEqualToThreshold", Comparison::GreaterOrEqual),
@@ -155,10 +155,10 @@ impl PutMetricAlarmRequest {
     }
 }
 
-fn number(field: &str, given: Option<i32>, default: u32, most: u32) -> Result<u32, Rejection> {
+fn number(field: &str, given: Option<i32>, default: u32, max: u32) -> Result<u32, Rejection> {
     let number = given.map_or(Ok(default), u32::try_from).ok();
-    let number = number.filter(|number| (1..=most).contains(number));
-    number.ok_or_else(|| Rejection::validation(format!("{field} must be 1 to {most}")))
+    let number = number.filter(|number| (1..=max).contains(number));
+    number.ok_or_else(|| Rejection::validation(format!("{field} must be 1 to {max}")))
 }
 
 fn metric(

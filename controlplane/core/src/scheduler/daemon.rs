@@ -25,7 +25,7 @@ pub(crate) struct DaemonScope<'a> {
 
 impl<'a> DaemonScope<'a> {
     /// Returns `None` for a replica service.
-    pub(crate) fn of(state: &'a ClusterState, service: &'a Service) -> Option<Self> {
+    pub(crate) fn for_service(state: &'a ClusterState, service: &'a Service) -> Option<Self> {
         let mut reach = Self::of_spec(state, &service.id, &service.spec)?;
         reach.deleted = service.status != ServiceStatus::Active;
         let architecture = service.primary().architecture;
@@ -108,7 +108,7 @@ pub(super) fn awaiting(state: &ClusterState) -> BTreeSet<&ContainerInstanceId> {
         .services
         .values()
         .filter(|service| service.is_critical());
-    for reach in critical.filter_map(|service| DaemonScope::of(state, service)) {
+    for reach in critical.filter_map(|service| DaemonScope::for_service(state, service)) {
         let tasks = state
             .live_tasks_of(reach.id)
             .filter(|task| is_up(state, task));

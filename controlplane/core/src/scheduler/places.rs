@@ -85,10 +85,14 @@ impl<'p, 'a> Places<'p, 'a> {
             if tasks > 0 {
                 places
                     .tally
-                    .change(&Zone::of(demand, instance), |count| *count += tasks);
+                    .change(&Zone::for_instance(demand, instance), |count| {
+                        *count += tasks
+                    });
             }
             if places.ineligible(instance).is_none() {
-                let fitting = zones.entry(Zone::of(demand, instance)).or_default();
+                let fitting = zones
+                    .entry(Zone::for_instance(demand, instance))
+                    .or_default();
                 fitting.push(Reverse(places.rank(instance)));
             }
         }

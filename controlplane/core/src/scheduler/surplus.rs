@@ -53,7 +53,7 @@ pub(crate) fn choose<'a>(
     for (id, tasks) in &mut left {
         tasks.sort_by_key(|&(task, healthy)| (!healthy, task.created_at, &task.id));
         let instance = &instances[*id];
-        let zone = Zone::of(&demand, instance);
+        let zone = Zone::for_instance(&demand, instance);
         tally.change(&zone, |count| *count += tasks.len());
         zones
             .entry(zone)

@@ -18,7 +18,7 @@ pub(super) struct Zone<'a> {
 }
 
 impl<'a> Zone<'a> {
-    pub(super) fn of(demand: &Demand<'_>, instance: &'a ContainerInstance) -> Self {
+    pub(super) fn for_instance(demand: &Demand<'_>, instance: &'a ContainerInstance) -> Self {
         let value = |strategy: &Strategy| match strategy {
             Strategy::Spread(SpreadField::Attribute(name)) => instance.attribute(name),
             Strategy::Spread(SpreadField::Instance) | Strategy::Binpack(_) | Strategy::Random => {

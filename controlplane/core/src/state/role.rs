@@ -75,7 +75,7 @@ impl Role {
         }
         let policies = self.inline_policies.iter();
         let policies = policies.map(|(name, document)| name.len() + document.len());
-        for (what, length, most) in [
+        for (what, length, max) in [
             (
                 "The trust policy",
                 self.trust_policy.len(),
@@ -97,10 +97,10 @@ impl Role {
                 MAX_ATTACHED,
             ),
         ] {
-            if length > most {
+            if length > max {
                 return Err(Rejection::new(
                     Exception::LimitExceeded,
-                    format!("{what} of role {name} may have at most {most}, not {length}."),
+                    format!("{what} of role {name} may have at most {max}, not {length}."),
                 ));
             }
         }

@@ -205,9 +205,9 @@ pub(crate) fn check(
     if length.contains(&text.len()) && text.bytes().all(is_letter) {
         return Ok(());
     }
-    let (least, most) = (length.start(), length.end());
+    let (min, max) = (length.start(), length.end());
     Err(Rejection::invalid(format!(
-        "{field} must have {least} to {most} of {letters}."
+        "{field} must have {min} to {max} of {letters}."
     )))
 }
 

@@ -141,12 +141,12 @@ impl TargetGroupSpec {
     /// Reports the first invalid value.
     pub fn check(&self) -> Result<(), Rejection> {
         let check = &self.health_check;
-        let within = |name: &str, value: u32, least: u32, most: u32| {
-            if (least..=most).contains(&value) {
+        let within = |name: &str, value: u32, min: u32, max: u32| {
+            if (min..=max).contains(&value) {
                 return Ok(());
             }
             Err(Rejection::validation(format!(
-                "{name} must be {least} to {most}, not {value}"
+                "{name} must be {min} to {max}, not {value}"
             )))
         };
         if !check.path.starts_with('/')
@@ -180,13 +180,13 @@ impl TargetGroupSpec {
         }
         self.stickiness.check()?;
         self.capacity.check()?;
-        let (matcher, least, most) = if self.uses_grpc_health_check() {
+        let (matcher, min, max) = if self.uses_grpc_health_check() {
             ("grpcCode", 0, 99)
         } else {
             ("httpCode", 200, 499)
         };
         let ordered =
-            |(from, to): &(u16, u16)| (least..=most).contains(from) && from <= to && *to <= most;
+            |(from, to): &(u16, u16)| (min..=max).contains(from) && from <= to && *to <= max;
         if check.success_codes.len() > MAX_CODE_RANGES {
             return Err(Rejection::validation(format!(
                 "matcher.{matcher} must name at most {MAX_CODE_RANGES} codes or ranges"
@@ -194,7 +194,7 @@ impl TargetGroupSpec {
         }
         if check.success_codes.is_empty() || !check.success_codes.iter().all(ordered) {
             return Err(Rejection::validation(format!(
-                "matcher.{matcher} must name codes from {least} to {most}"
+                "matcher.{matcher} must name codes from {min} to {max}"
             )));
         }
         Ok(())

@@ -320,7 +320,7 @@ fn containers_use_a_load_balancer_of_their_zone_unless_it_is_silent() {
         fleet
             .state
             .members()
-            .flat_map(|host| nodes::Nodes::of(&fleet.state, silent).nearest(&host))
+            .flat_map(|host| nodes::Nodes::from_state(&fleet.state, silent).nearest(&host))
             .collect()
     };
     assert_eq!(nearest(&BTreeSet::new()), [address(8), address(9)]);

@@ -27,12 +27,13 @@ pub(crate) enum Caller {
 }
 
 impl Caller {
-    pub(crate) fn of(connection: &Extensions) -> Self {
+    pub(crate) fn from_connection(connection: &Extensions) -> Self {
         if let Some(local) = connection.get::<UdsConnectInfo>() {
             return Self::Local(local.peer_cred.map(|user| user.uid()));
         }
         let remote = connection.get::<TlsConnectInfo<TcpConnectInfo>>();
-        let holder = remote.and_then(|remote| Holder::of(remote.peer_certs()?.first()?));
+        let holder =
+            remote.and_then(|remote| Holder::from_certificate(remote.peer_certs()?.first()?));
         holder.map_or(Self::Nobody, Self::Holder)
     }
 
@@ -133,7 +134,7 @@ pub(crate) fn itself<T>(
     request: &Request<T>,
     role: Role,
 ) -> impl Fn(&str) -> Result<(), Status> + use<T> {
-    let caller = Caller::of(request.extensions());
+    let caller = Caller::from_connection(request.extensions());
     move |id| match &caller {
         Caller::Local(_) => Ok(()),
         Caller::Holder(holder) if holder.role == role && holder.id.eq_ignore_ascii_case(id) => {

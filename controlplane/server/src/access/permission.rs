@@ -39,7 +39,7 @@ pub(crate) struct Origin {
 
 impl Origin {
     /// Returns the origin of the request in which an author was recorded.
-    pub(crate) fn of(author: &Author) -> Option<Self> {
+    pub(crate) fn from_author(author: &Author) -> Option<Self> {
         Some(Self {
             address: SocketAddr::new(author.address?, 0),
             secure: author.is_secure,
@@ -140,7 +140,7 @@ impl<'a> Actor<'a> {
         let Some(rights) = self.rights(state) else {
             return Ok(());
         };
-        let mut context = context(state, &author.principal, Origin::of(author));
+        let mut context = context(state, &author.principal, Origin::from_author(author));
         context.insert(REGION_KEY.to_owned(), vec![author.region.clone()]);
         context.extend(request_keys);
         check_all(state, &author.principal, &rights, permissions, context)

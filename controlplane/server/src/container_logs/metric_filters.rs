@@ -103,7 +103,7 @@ impl Filters {
                     series
                         .entry(at / Tier::SECONDS.step)
                         .or_default()
-                        .add(&Point::of(at, value));
+                        .add(&Point::from_value(at, value));
                 }
             }
         }

@@ -62,7 +62,7 @@ pub(super) async fn respond(api: &Api, from: Origin, request: Request<Incoming>)
         let Route {
             repository,
             resource,
-        } = Route::of(head.uri.path())?;
+        } = Route::from_path(head.uri.path())?;
         let (caller, state) = identify(api, &head).await?;
         user = Some(caller.arn(&state));
         let asked = OciRequest {

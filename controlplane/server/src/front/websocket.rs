@@ -23,9 +23,9 @@ pub(super) struct WebSockets {
 }
 
 impl WebSockets {
-    pub(super) fn new(most: usize, largest_message: usize, stop: &CancellationToken) -> Self {
+    pub(super) fn new(max: usize, largest_message: usize, stop: &CancellationToken) -> Self {
         Self {
-            places: Arc::new(Semaphore::new(most)),
+            places: Arc::new(Semaphore::new(max)),
             settings: WebSocketConfig::default()
                 .max_message_size(Some(largest_message))
                 .max_frame_size(Some(largest_message)),

@@ -156,7 +156,7 @@ impl Hosts {
         if let Some(details) = facts
             .certificate
             .take()
-            .and_then(|pem| CertificateDetails::of(&pem).ok())
+            .and_then(|pem| CertificateDetails::from_pem(&pem).ok())
         {
             role.certificate_expires_at = Some(seconds(details.ends));
             role.certificate_is_late =

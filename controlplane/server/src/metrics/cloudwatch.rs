@@ -50,7 +50,7 @@ pub(crate) struct Datapoint {
 pub(crate) struct Reader(Option<Arc<MetricStore>>);
 
 impl Reader {
-    pub(super) fn of(store: &Arc<MetricStore>) -> Self {
+    pub(super) fn from_store(store: &Arc<MetricStore>) -> Self {
         Self(Some(Arc::clone(store)))
     }
 
@@ -236,9 +236,9 @@ mod tests {
         for at in (start - 10..start + 70).step_by(10) {
             let points = samples
                 .iter()
-                .map(|(series, value)| (series.clone(), Point::of(at, *value)));
+                .map(|(series, value)| (series.clone(), Point::from_value(at, *value)));
             store
-                .record(&Batch::of(&points.collect::<Vec<_>>()))
+                .record(&Batch::from_points(&points.collect::<Vec<_>>()))
                 .unwrap();
         }
         statistics.map(|statistic| {

@@ -74,7 +74,7 @@ struct Round<'a> {
 
 impl Round<'_> {
     fn gauge(&mut self, name: &str, labels: &Labels<'_>, value: f64) {
-        self.point(name, labels, Point::of(self.at, value));
+        self.point(name, labels, Point::from_value(self.at, value));
     }
 
     /// Rounds to three decimals, which halves the storage size.
@@ -111,7 +111,7 @@ impl Round<'_> {
                 count,
                 sum: increase,
                 value,
-                ..Point::of(at, increase / count)
+                ..Point::from_value(at, increase / count)
             },
         ));
     }

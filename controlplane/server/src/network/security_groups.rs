@@ -39,7 +39,7 @@ pub(super) struct SecurityGroups {
 }
 
 impl SecurityGroups {
-    pub(super) fn of(state: &ClusterState) -> Self {
+    pub(super) fn from_state(state: &ClusterState) -> Self {
         let subnets = Arc::new(Subnets::from_state(state));
         let default_vpc = &subnets.default_vpc;
         let load_balancers = nodes::sources(state);

@@ -33,14 +33,14 @@ struct Port {
 }
 
 impl<'a> Translations<'a> {
-    pub(super) fn of(state: &'a ClusterState, silent: &'a BTreeSet<NodeId>) -> Self {
+    pub(super) fn from_state(state: &'a ClusterState, silent: &'a BTreeSet<NodeId>) -> Self {
         let ports = state
             .members()
             .map(|host| (host, ports_on(state, &host)))
             .collect();
         Self {
             state,
-            nodes: Nodes::of(state, silent),
+            nodes: Nodes::from_state(state, silent),
             ports,
         }
     }

@@ -23,13 +23,13 @@ pub(crate) struct Views<'a> {
 }
 
 impl<'a> Views<'a> {
-    pub(crate) fn of(state: &'a ClusterState, silent: &'a BTreeSet<NodeId>) -> Self {
+    pub(crate) fn from_state(state: &'a ClusterState, silent: &'a BTreeSet<NodeId>) -> Self {
         Self {
             state,
-            groups: SecurityGroups::of(state),
+            groups: SecurityGroups::from_state(state),
             names: names::of(state),
             networks: super::named::NamedNetworks::from_state(state),
-            translations: Translations::of(state, silent),
+            translations: Translations::from_state(state, silent),
         }
     }
 

@@ -57,7 +57,7 @@ impl Holder {
     }
 
     /// Parses a certificate. The caller must have verified it against the CA.
-    pub(crate) fn of(der: &CertificateDer<'_>) -> Option<Self> {
+    pub(crate) fn from_certificate(der: &CertificateDer<'_>) -> Option<Self> {
         let certificate = webpki::EndEntityCert::try_from(der).ok()?;
         let (mut named, mut generation, mut has_logged_in, mut cluster) = (None, 0, false, None);
         for name in certificate.valid_dns_names() {

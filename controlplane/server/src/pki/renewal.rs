@@ -58,7 +58,8 @@ pub(crate) struct PresentedCertificate<'a> {
 
 impl<'a> PresentedCertificate<'a> {
     pub(crate) fn check(state: &ClusterState, pem: &'a str) -> Result<Self, CertificateRejection> {
-        let details = CertificateDetails::of(pem).map_err(|_| CertificateRejection::Foreign)?;
+        let details =
+            CertificateDetails::from_pem(pem).map_err(|_| CertificateRejection::Foreign)?;
         let chain: Vec<_> = CertificateDer::pem_slice_iter(pem.as_bytes())
             .flatten()
             .collect();
@@ -77,7 +78,7 @@ impl<'a> PresentedCertificate<'a> {
         {
             return Err(CertificateRejection::Foreign);
         }
-        let holder = Holder::of(own).ok_or(CertificateRejection::Foreign)?;
+        let holder = Holder::from_certificate(own).ok_or(CertificateRejection::Foreign)?;
         if holder.is_revoked(&state.trust) {
             return Err(CertificateRejection::Revoked(holder.name()));
         }
@@ -223,7 +224,7 @@ mod tests {
             .unwrap()
             .renewed(&rotated, LIFETIME, clock::now())
             .unwrap();
-        assert_eq!(CertificateDetails::of(&new).unwrap().authority, 2);
+        assert_eq!(CertificateDetails::from_pem(&new).unwrap().authority, 2);
         PresentedCertificate::check(&before, &new).unwrap();
         change(&mut rotated, TrustChange::Retire { number: 2 });
         PresentedCertificate::check(&rotated, &new).unwrap();

@@ -22,7 +22,7 @@ pub(super) struct PeerReachability {
 }
 
 impl PeerReachability {
-    pub(super) fn of(member: MemberId) -> Self {
+    pub(super) fn for_member(member: MemberId) -> Self {
         Self {
             member,
             open: false,
@@ -73,7 +73,7 @@ mod tests {
     #[test]
     fn one_line_tells_that_a_member_is_away() {
         let begin = Instant::now();
-        let mut hearing = PeerReachability::of(2);
+        let mut hearing = PeerReachability::for_member(2);
         let told = (0..40).filter(|step| {
             let now = begin + Duration::from_millis(100) * *step;
             hearing.asks(now);
@@ -91,7 +91,7 @@ mod tests {
     #[test]
     fn a_question_that_was_dropped_was_not_answered() {
         let now = Instant::now();
-        let mut hearing = PeerReachability::of(2);
+        let mut hearing = PeerReachability::for_member(2);
         hearing.asks(now);
         hearing.asks(now);
         assert!(hearing.silent_since.is_some());

@@ -116,7 +116,7 @@ impl RaftNetworkFactory<TypeConfig> for Peers {
     async fn new_client(&mut self, target: MemberId, node: &BasicNode) -> Peer {
         Peer {
             target,
-            hearing: PeerReachability::of(target),
+            hearing: PeerReachability::for_member(target),
             endpoint: node.addr.parse(),
             peers: self.clone(),
             large: None,

@@ -59,7 +59,7 @@ pub(super) async fn issue_views<L: Log>(log: Arc<L>, leader_term: Arc<LeaderTerm
             if is_due {
                 let state = Arc::clone(&state);
                 let issue = roadstead_client::spawn_blocking(move || {
-                    let views = Views::of(&state, &silent);
+                    let views = Views::from_state(&state, &silent);
                     for (host, agent) in agents
                         .iter()
                         .filter_map(|(id, agent)| Some((state.member(id)?, agent)))

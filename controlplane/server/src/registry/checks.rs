@@ -36,7 +36,7 @@ impl Registry {
             return Ok(());
         }
         let (snapshot, repository) = (Arc::clone(state), name.to_owned());
-        if blocking(move || Users::of(&snapshot, &repository))
+        if blocking(move || Users::for_repository(&snapshot, &repository))
             .await?
             .is_deployed(digest)
         {

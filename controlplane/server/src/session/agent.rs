@@ -284,7 +284,7 @@ impl AgentSession for Agents {
         request: Request<Streaming<AgentMessage>>,
     ) -> Result<Response<Self::SessionStream>, Status> {
         let itself = caller::itself(&request, Role::Agent);
-        let caller = caller::Caller::of(request.extensions());
+        let caller = caller::Caller::from_connection(request.extensions());
         let admit = move |instance: &InstanceRegistration| {
             itself(instance.id.as_str())?;
             caller.check_cluster(&self.log.newest(), instance)

@@ -30,7 +30,7 @@ const WAKE_TIMEOUT_SECONDS: u32 = 60;
 /// Builds the full routing table, including the endpoints of all servers.
 pub(super) fn table(state: &ClusterState, servers: Vec<String>) -> lb::Table {
     let arns = state.arns();
-    let weights = Weights::of(state);
+    let weights = Weights::from_state(state);
     let mut listeners = Vec::from_iter(state.listeners.values());
     listeners.sort_by_key(|listener| listener.port_rank);
     lb::Table {

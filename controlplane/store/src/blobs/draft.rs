@@ -33,7 +33,7 @@ impl Disk {
         while let Some(chunk) = chunks.try_next().await? {
             file = blocking(move || append(file.as_file(), &chunk).map(|_| file)).await?;
         }
-        blocking(move || Draft::of(file.into_temp_path())).await
+        blocking(move || Draft::from_path(file.into_temp_path())).await
     }
 
     /// Durably stores a draft as the blob `name`.
@@ -62,7 +62,7 @@ impl Disk {
 }
 
 impl Draft {
-    pub(super) fn of(path: TempPath) -> io::Result<Self> {
+    pub(super) fn from_path(path: TempPath) -> io::Result<Self> {
         Self::hash(path, &SHA256)
     }
 

@@ -72,7 +72,7 @@ impl Disk {
             let (lock, draft) = (locked(&path)?, disk.new_draft()?.into_temp_path());
             fs::rename(path, &draft)?;
             drop(lock);
-            Draft::of(draft)
+            Draft::from_path(draft)
         })
         .await
     }

@@ -19,10 +19,10 @@ pub struct Batch(pub Vec<u8>);
 impl Batch {
     /// Packs points.
     #[must_use]
-    pub fn of(points: &[(Series, Point)]) -> Self {
+    pub fn from_points(points: &[(Series, Point)]) -> Self {
         let mut plain = Vec::new();
         for (series, point) in points {
-            append(&mut plain, series, &Chunk::of(&[*point]).bytes);
+            append(&mut plain, series, &Chunk::from_points(&[*point]).bytes);
         }
         Self::pack(&plain)
     }

@@ -27,7 +27,7 @@ pub(super) struct Chunk {
 }
 
 impl Chunk {
-    pub(super) fn of(points: &[Point]) -> Self {
+    pub(super) fn from_points(points: &[Point]) -> Self {
         let mut chunk = Self::default();
         for point in points {
             chunk.push(point);
@@ -43,7 +43,7 @@ impl Chunk {
         } else {
             let mut points = decode(&self.bytes)?;
             tier.merge(&mut points, &[*point]);
-            *self = Self::of(&points);
+            *self = Self::from_points(&points);
         }
         Ok(())
     }
@@ -177,19 +177,19 @@ mod tests {
         let mut points = Vec::new();
         for one in numbers {
             for other in numbers {
-                let mut point = Point::of(0, one);
-                point.add(&Point::of((points.len() as u64).pow(2), other));
+                let mut point = Point::from_value(0, one);
+                point.add(&Point::from_value((points.len() as u64).pow(2), other));
                 points.push(point);
             }
         }
-        assert_eq!(decode(&Chunk::of(&points).bytes).unwrap(), points);
+        assert_eq!(decode(&Chunk::from_points(&points).bytes).unwrap(), points);
     }
 
     #[test]
     fn the_format_stays_and_an_idle_series_takes_a_byte_for_each_point() {
-        let points = [10, 20, 30].map(|at| Point::of(at, 0.5));
+        let points = [10, 20, 30].map(|at| Point::from_value(at, 0.5));
         let bytes = [GAP | COUNT | SUM, 10, 4, 209, 15, 0, 0];
-        assert_eq!(Chunk::of(&points).bytes, bytes);
+        assert_eq!(Chunk::from_points(&points).bytes, bytes);
         assert!(decode(&bytes[..4]).is_err());
     }
 }

@@ -56,7 +56,7 @@ pub struct Content {
 }
 
 impl Content {
-    fn of(series: &Series, chunk: &[u8]) -> Self {
+    fn from_chunk(series: &Series, chunk: &[u8]) -> Self {
         let mut checksum = crc32fast::Hasher::new();
         checksum.update(series.0.as_bytes());
         checksum.update(chunk);
@@ -209,14 +209,16 @@ impl Change {
             .map(|old| old.value().to_vec());
         let mut points = chunk::decode(old.as_deref().unwrap_or_default())?;
         window.tier.merge(&mut points, more);
-        let new = Chunk::of(&points).bytes;
+        let new = Chunk::from_points(&points).bytes;
         if old.as_ref() == Some(&new) {
             return Ok(None);
         }
         chunks.insert(series.0.as_str(), new.as_slice())?;
 
-        let old = old.map(|old| Content::of(series, &old)).unwrap_or_default();
-        let new = Content::of(series, &new);
+        let old = old
+            .map(|old| Content::from_chunk(series, &old))
+            .unwrap_or_default();
+        let new = Content::from_chunk(series, &new);
         let mut windows = self.0.open_table(WINDOWS)?;
         let (bytes, digest) = windows
             .get(window.key())?

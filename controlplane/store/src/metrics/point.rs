@@ -20,7 +20,7 @@ pub struct Point {
 impl Point {
     /// Returns the point of one sample.
     #[must_use]
-    pub fn of(at: u64, value: f64) -> Self {
+    pub fn from_value(at: u64, value: f64) -> Self {
         Self {
             at,
             count: 1.0,

@@ -17,8 +17,8 @@ fn web() -> Series {
 
 /// A sample every ten seconds, whose value is its second.
 fn samples(seconds: Range<u64>) -> Batch {
-    let point = |second| (web(), Point::of(START + second, second as f64));
-    Batch::of(&seconds.step_by(10).map(point).collect::<Vec<_>>())
+    let point = |second| (web(), Point::from_value(START + second, second as f64));
+    Batch::from_points(&seconds.step_by(10).map(point).collect::<Vec<_>>())
 }
 
 fn points(store: &MetricStore, tier: Tier) -> Vec<Point> {
@@ -74,11 +74,11 @@ fn a_prefix_selects_whole_values() {
     let series = |service| {
         (
             Series::new("cpu", &[("service", service), ("task", "a")]),
-            Point::of(START, 1.0),
+            Point::from_value(START, 1.0),
         )
     };
     store
-        .record(&Batch::of(&["we", "web", "web2"].map(series)))
+        .record(&Batch::from_points(&["we", "web", "web2"].map(series)))
         .unwrap();
     assert_eq!(counts(&store), [1, 1, 1]);
     store.settle(START).unwrap();
@@ -135,10 +135,11 @@ fn a_large_window_is_copied_in_pages() {
     let long = |name: &str| {
         (
             Series::new(&name.repeat(PAGE_BYTES / 2), &[]),
-            Point::of(START, 1.0),
+            Point::from_value(START, 1.0),
         )
     };
-    one.record(&Batch::of(&["a", "b", "c"].map(long))).unwrap();
+    one.record(&Batch::from_points(&["a", "b", "c"].map(long)))
+        .unwrap();
     one.settle(START).unwrap();
     assert_eq!(copy(&one, &other), 6);
     assert_eq!(one.windows().unwrap(), other.windows().unwrap());
@@ -149,10 +150,12 @@ fn added_samples_count_once_in_whatever_order_their_copies_come() {
     let directories = [(); 2].map(|()| tempdir().unwrap());
     let [one, other] = directories.each_ref().map(open);
     let first = one
-        .add(vec![(web(), Point::of(START + 1, 2.0)); 2])
+        .add(vec![(web(), Point::from_value(START + 1, 2.0)); 2])
         .unwrap();
     one.settle(START).unwrap();
-    let late = one.add(vec![(web(), Point::of(START + 7, -9.0))]).unwrap();
+    let late = one
+        .add(vec![(web(), Point::from_value(START + 7, -9.0))])
+        .unwrap();
     for batch in [&late, &late, &first] {
         other.record(batch).unwrap();
     }
@@ -169,11 +172,13 @@ fn known_series_take_samples_when_new_ones_are_refused() {
     let sample = |id: usize| {
         (
             Series::new("jobs", &[("id", &id.to_string())]),
-            Point::of(START, 1.0),
+            Point::from_value(START, 1.0),
         )
     };
     store
-        .record(&Batch::of(&(0..MAX_ADDED).map(sample).collect::<Vec<_>>()))
+        .record(&Batch::from_points(
+            &(0..MAX_ADDED).map(sample).collect::<Vec<_>>(),
+        ))
         .unwrap();
     assert!(matches!(
         store.add(vec![sample(MAX_ADDED)]),

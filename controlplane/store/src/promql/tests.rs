@@ -17,10 +17,10 @@ fn asker() -> impl Fn(&str) -> String {
     ];
     let points = series.iter().flat_map(|(name, label, values)| {
         let samples = (START..).step_by(10).zip(*values);
-        samples.map(|(at, value)| (Series::new(name, &[*label]), Point::of(at, *value)))
+        samples.map(|(at, value)| (Series::new(name, &[*label]), Point::from_value(at, *value)))
     });
     store
-        .record(&Batch::of(&points.collect::<Vec<_>>()))
+        .record(&Batch::from_points(&points.collect::<Vec<_>>()))
         .unwrap();
     let now = (START + 30) * 1000;
     move |text| {

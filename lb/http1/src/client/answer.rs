@@ -140,7 +140,7 @@ fn parse_with<'a>(
         .reason
         .filter(|reason| status.canonical_reason() != Some(reason));
     let reason = reason.map(|reason| bytes.slice_ref(reason.as_bytes()));
-    let mut fields = Fields::new(minor, Lines::of(bytes.clone(), head.headers.len()));
+    let mut fields = Fields::new(minor, Lines::from_head(bytes.clone(), head.headers.len()));
     for header in &*head.headers {
         fields.add(header.name, header.value)?;
     }

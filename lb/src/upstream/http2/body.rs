@@ -66,7 +66,7 @@ impl Part {
         }
     }
 
-    fn of(frame: Frame<Bytes>) -> Option<Self> {
+    fn from_frame(frame: Frame<Bytes>) -> Option<Self> {
         let frame = match frame.into_data() {
             Ok(data) => return Some(Self::Data(data)),
             Err(frame) => frame,
@@ -129,7 +129,7 @@ impl ReplayBuffer {
         let polled = Pin::new(&mut self.received).poll_frame(cx);
         self.waits = polled.is_pending();
         Poll::Ready(match ready!(polled) {
-            Some(Ok(frame)) => Part::of(frame).map(Ok),
+            Some(Ok(frame)) => Part::from_frame(frame).map(Ok),
             Some(Err(error)) => {
                 self.broke_off = true;
                 Some(Err(error))

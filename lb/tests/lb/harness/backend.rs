@@ -86,9 +86,9 @@ impl Backend {
         .await
     }
 
-    /// Serves HTTP/2 with prior knowledge. Each connection sends GOAWAY after `most` requests.
+    /// Serves HTTP/2 with prior knowledge. Each connection sends GOAWAY after `max` requests.
     pub(crate) async fn http2<B, F>(
-        most: usize,
+        max: usize,
         handler: impl Fn(Request<Incoming>) -> F + Clone + Send + Sync + 'static,
     ) -> Self
     where
@@ -110,7 +110,7 @@ impl Backend {
                 let mut connection = std::pin::pin!(connection);
                 tokio::select! {
                     _ended = connection.as_mut() => return,
-                    _ = requests.wait_for(|number| *number >= most) => {}
+                    _ = requests.wait_for(|number| *number >= max) => {}
                 }
                 connection.as_mut().graceful_shutdown();
                 drop(connection.await);

@@ -53,7 +53,7 @@ impl Gets {
     fn behind(self, head: &str) -> Gets<String> {
         match self {
             This(whole) => This(format!("{head}{whole}")),
-            NoEnd(most) => NoEnd(format!("{head}{most}")),
+            NoEnd(max) => NoEnd(format!("{head}{max}")),
             BadGateway => BadGateway,
         }
     }
@@ -63,7 +63,7 @@ impl Gets<String> {
     pub(super) fn is(&self, answer: &str) -> bool {
         match self {
             This(whole) => answer == whole,
-            NoEnd(most) => most.starts_with(answer),
+            NoEnd(max) => max.starts_with(answer),
             BadGateway => answer == BAD_GATEWAY,
         }
     }

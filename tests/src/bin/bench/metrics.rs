@@ -41,11 +41,11 @@ pub(crate) async fn measure(seconds: u64) -> anyhow::Result<()> {
     )
     .await?;
 
-    let (worked, mut most) = (cpu(server)?, empty);
+    let (worked, mut max) = (cpu(server)?, empty);
     let mut second = tokio::time::interval(Duration::from_secs(1));
     for _ in 0..=seconds {
         second.tick().await;
-        most = most.max(resident(server)?);
+        max = max.max(resident(server)?);
     }
     let share = (cpu(server)? - worked).as_secs_f64() / seconds as f64;
     ensure!(are_all_sampled(&cluster)?, "the samples have stopped");
@@ -58,7 +58,7 @@ pub(crate) async fn measure(seconds: u64) -> anyhow::Result<()> {
     );
     println!(
         "| most memory, RSS | {:.0} MiB, and {:.0} before the tasks |",
-        mebibytes(most),
+        mebibytes(max),
         mebibytes(empty)
     );
     drop(agents);

@@ -118,8 +118,8 @@ impl Steps {
             ),
             ("told to go until drained and ended", &self.drain),
         ] {
-            let (median, most) = (millis(samples.median()), millis(samples.quantile(0.9)));
-            println!("| {step} | {median:.0} | {most:.0} |");
+            let (median, max) = (millis(samples.median()), millis(samples.quantile(0.9)));
+            println!("| {step} | {median:.0} | {max:.0} |");
         }
     }
 }

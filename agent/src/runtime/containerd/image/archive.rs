@@ -46,8 +46,8 @@ struct Part {
 
 impl Read for Part {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
-        let most = usize::try_from(self.rest.size).unwrap_or(usize::MAX);
-        let wanted = buffer.len().min(most);
+        let max = usize::try_from(self.rest.size).unwrap_or(usize::MAX);
+        let wanted = buffer.len().min(max);
         let length = self
             .archive
             .read_at(&mut buffer[..wanted], self.rest.offset)?;

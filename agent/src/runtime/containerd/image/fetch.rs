@@ -143,7 +143,7 @@ impl Images {
         name: &ImageName,
         login: Option<&Login>,
     ) -> Result<Arc<Ready>, ImageError> {
-        let registry = Registry::of(name, login, &self.registries).await?;
+        let registry = Registry::for_image(name, login, &self.registries).await?;
         let ResolvedManifest {
             manifest,
             bytes,

@@ -17,7 +17,7 @@ impl Images {
         let bytes = if let Some(bytes) = self.config_in_cluster(name).await? {
             bytes
         } else {
-            let registry = Registry::of(name, None, &self.registries).await?;
+            let registry = Registry::for_image(name, None, &self.registries).await?;
             let resolved = self.resolve(name, &registry).await?;
             self.fetch_config(name, &registry, &resolved.manifest)
                 .await?

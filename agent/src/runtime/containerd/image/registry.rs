@@ -44,7 +44,7 @@ pub(super) struct Registry {
 
 impl Registry {
     /// Connects to an image's registry, using the task's login or else the configured credentials.
-    pub(super) async fn of(
+    pub(super) async fn for_image(
         name: &ImageName,
         login: Option<&Login>,
         registries: &Registries,

@@ -29,7 +29,7 @@ pub(super) struct Attempt<'a> {
 
 impl<'a> Attempt<'a> {
     /// Starts timing a container's next state transition.
-    pub(super) fn of(id: &'a ContainerId) -> Self {
+    pub(super) fn for_container(id: &'a ContainerId) -> Self {
         let began = Instant::now();
         Self { id, began }
     }
@@ -78,7 +78,7 @@ mod tests {
     fn only_a_containerd_that_is_gone_is_worth_another_attempt() {
         let id = ContainerId::parse("a1-0").unwrap();
         let status = |code| ContainerdError::from(tonic::Status::new(code, "x"));
-        let failed = |step, code| Attempt::of(&id).failed(step, status(code).into());
+        let failed = |step, code| Attempt::for_container(&id).failed(step, status(code).into());
         let gone = failed(Step::Start, Code::Unavailable);
         assert!(matches!(gone, RuntimeError::Unavailable(_)), "{gone:?}");
         for (step, expected) in [
@@ -94,7 +94,7 @@ mod tests {
         let refused = failed(Step::Process, Code::Unknown);
         assert!(matches!(refused, RuntimeError::Start { .. }), "{refused:?}");
         let image = ImageError::from(status(Code::DeadlineExceeded));
-        let slow = Attempt::of(&id).failed(Step::Create, image.into());
+        let slow = Attempt::for_container(&id).failed(Step::Create, image.into());
         assert!(matches!(slow, RuntimeError::Timeout { .. }), "{slow:?}");
     }
 }

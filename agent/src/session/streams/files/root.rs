@@ -20,7 +20,7 @@ const ATTEMPTS: usize = 64;
 pub(super) struct Root(File);
 
 impl Root {
-    pub(super) fn of(process: u32) -> io::Result<Self> {
+    pub(super) fn for_process(process: u32) -> io::Result<Self> {
         Self::at(format!("/proc/{process}/root"))
     }
 

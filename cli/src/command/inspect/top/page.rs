@@ -86,12 +86,12 @@ fn units(units: Option<f64>) -> String {
 }
 
 #[expect(clippy::cast_precision_loss, reason = "three digits are shown")]
-fn of(used: Option<i64>, most: Option<i64>) -> String {
+fn of(used: Option<i64>, max: Option<i64>) -> String {
     let amount = |bytes: i64| bytes_text(bytes as f64);
-    match (used, most) {
+    match (used, max) {
         (None, _) => ABSENT.to_owned(),
         (Some(used), None) => amount(used),
-        (Some(used), Some(most)) => format!("{} of {}", amount(used), amount(most)),
+        (Some(used), Some(max)) => format!("{} of {}", amount(used), amount(max)),
     }
 }
 

@@ -45,12 +45,12 @@ pub(super) fn curves(metrics: &[Curves], since: &str) -> String {
 
 fn row(curves: &Curves, series: &MetricSeries) -> [String; 6] {
     let values = || series.values.iter().copied();
-    let (least, most) = (
+    let (min, max) = (
         values().fold(f64::NAN, f64::min),
         values().fold(f64::NAN, f64::max),
     );
     // The scale runs from zero (or a negative minimum) to the maximum. Each bar shows the peak of its interval.
-    let (floor, start) = (least.min(0.0), curves.answer.start());
+    let (floor, start) = (min.min(0.0), curves.answer.start());
     let span = curves.answer.end().saturating_sub(start) + 1;
     let width = WIDTH.min(span.div_ceil(10));
     let bars = (0..width).map(|column| {
@@ -62,16 +62,16 @@ fn row(curves: &Curves, series: &MetricSeries) -> [String; 6] {
         own.map(|(_, value)| value)
             .reduce(f64::max)
             .map_or(' ', |value| {
-                let height = (value - floor) / (most - floor) * 8.0;
+                let height = (value - floor) / (max - floor) * 8.0;
                 BARS[(1..8).filter(|level| height > f64::from(*level)).count()]
             })
     });
     [
         name(curves.title, series),
         number(values().next_back().unwrap_or_default()),
-        number(least),
+        number(min),
         number(values().sum::<f64>() / series.values.len() as f64),
-        number(most),
+        number(max),
         bars.collect(),
     ]
 }

@@ -200,12 +200,12 @@ impl ClusterState {
             },
         };
         self.check_placement(&spec)?;
-        let connectivity = Connectivity::of(&before.settings);
+        let connectivity = Connectivity::from_settings(&before.settings);
         let rolls = update.force_new_deployment
             || !update.images.is_empty()
             || spec.task_definition != before.task_definition
             || spec.load_balancers != before.load_balancers
-            || Connectivity::of(&spec.settings) != connectivity
+            || Connectivity::from_settings(&spec.settings) != connectivity
             || spec.settings.platform_version != before.settings.platform_version;
         let ends_dormancy =
             !service.dormancy.is_empty() && (rolls || update.desired_count.is_some());
@@ -251,7 +251,7 @@ impl ClusterState {
             service.dormancy = crate::state::service::Dormancy::default();
         }
         // Raft logs that predate the task network must replay identically.
-        if Connectivity::of(&service.spec.settings) != connectivity
+        if Connectivity::from_settings(&service.spec.settings) != connectivity
             && !self.network.hosts.is_empty()
         {
             for older in &mut service.deployments {

@@ -46,7 +46,7 @@ impl<'a> Places<'_, 'a> {
         })?;
         self.counts.entry(&from.id).and_modify(|count| *count -= 1);
         self.tally
-            .change(&Zone::of(self.demand, from), |count| *count -= 1);
+            .change(&Zone::for_instance(self.demand, from), |count| *count -= 1);
         Some((&from.id, self.take_in(zone)))
     }
 

@@ -35,7 +35,7 @@ impl Account {
     /// The name of the document, also used when sealing the key.
     pub const NAME: &str = "acme-account";
 
-    pub fn of(state: &ClusterState) -> Result<Self, Rejection> {
+    pub fn from_state(state: &ClusterState) -> Result<Self, Rejection> {
         super::find(state, Self::NAME)?.ok_or_else(|| Rejection::validation(NO_ACME_ACCOUNT))
     }
 }

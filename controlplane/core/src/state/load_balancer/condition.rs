@@ -228,7 +228,7 @@ pub(super) fn is_range(text: &str) -> bool {
     let Some((address, length)) = text.split_once('/') else {
         return false;
     };
-    let most = match address.parse() {
+    let max = match address.parse() {
         Ok(IpAddr::V4(_)) => 32,
         Ok(IpAddr::V6(_)) => 128,
         Err(_) => return false,
@@ -236,7 +236,7 @@ pub(super) fn is_range(text: &str) -> bool {
     // Require the canonical form, not `+8` or `008`, because load balancers parse it with a different library.
     length
         .parse::<u8>()
-        .is_ok_and(|number| number <= most && number.to_string() == length)
+        .is_ok_and(|number| number <= max && number.to_string() == length)
 }
 
 #[cfg(test)]

@@ -285,15 +285,15 @@ impl Edit<'_> {
     }
 
     fn users(&self) -> Users {
-        Users::of(self.state, self.name)
+        Users::for_repository(self.state, self.name)
     }
 
-    fn check_room(&self, count: usize, most: usize, what: &str) -> Result<(), Rejection> {
-        if count < most {
+    fn check_room(&self, count: usize, max: usize, what: &str) -> Result<(), Rejection> {
+        if count < max {
             return Ok(());
         }
         let message = format!(
-            "Repository {} has {most} {what} already; delete some, or give it a lifecycle policy.",
+            "Repository {} has {max} {what} already; delete some, or give it a lifecycle policy.",
             self.name
         );
         Err(Rejection::new(Exception::LimitExceeded, message))

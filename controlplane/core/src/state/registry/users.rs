@@ -37,7 +37,7 @@ type ImageReferences<'a> = BTreeMap<&'a TaskDefinitionId, BTreeMap<&'a str, Refe
 impl Users {
     /// Finds the users of a repository.
     #[must_use]
-    pub fn of(state: &ClusterState, repository: &str) -> Self {
+    pub fn for_repository(state: &ClusterState, repository: &str) -> Self {
         let (mut users, named) = (Self::default(), named(state, repository));
         for (id, containers) in named
             .iter()

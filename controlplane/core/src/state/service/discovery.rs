@@ -51,7 +51,7 @@ pub struct Connectivity {
 }
 
 impl Connectivity {
-    pub(crate) fn of(settings: &ServiceSettings) -> Self {
+    pub(crate) fn from_settings(settings: &ServiceSettings) -> Self {
         Self {
             network_configuration: settings.network_configuration.clone(),
             registries: settings.registries.clone(),

@@ -226,7 +226,7 @@ impl RolloutConfiguration {
             self.min_ready_seconds <= Some(MAX_MIN_READY_SECONDS),
             "minReadySeconds must be 0 to 300.",
         )?;
-        let from = |least| move |step: TrafficStep| (least..=ALL_TRAFFIC).contains(&step.permille);
+        let from = |min| move |step: TrafficStep| (min..=ALL_TRAFFIC).contains(&step.permille);
         require(
             self.canary.is_none_or(from(1)),
             "canaryPercent must be 0.1 to 100.",

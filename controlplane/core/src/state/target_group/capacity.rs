@@ -31,7 +31,7 @@ impl Default for Capacity {
 
 impl Capacity {
     pub(super) fn check(&self) -> Result<(), Rejection> {
-        for (what, value, most) in [
+        for (what, value, max) in [
             (
                 "requests_per_target",
                 self.requests_per_target,
@@ -40,9 +40,9 @@ impl Capacity {
             ("waiting", self.waiting, MAX_REQUESTS),
             ("waiting_seconds", self.waiting_seconds, MAX_WAIT),
         ] {
-            if value > most {
+            if value > max {
                 return Err(Rejection::validation(format!(
-                    "roadstead.capacity.{what} must be at most {most}, not {value}"
+                    "roadstead.capacity.{what} must be at most {max}, not {value}"
                 )));
             }
         }

@@ -10,17 +10,17 @@ use crate::Rejection;
 /// The allowed memory sizes, in MiB, for a number of CPU units.
 struct Configuration {
     cpu_units: u32,
-    least: u32,
-    most: u32,
+    min: u32,
+    max: u32,
     /// The increment between sizes. `None` means powers of two.
     step: Option<u32>,
 }
 
-const fn configuration(cpu_units: u32, least: u32, most: u32, step: Option<u32>) -> Configuration {
+const fn configuration(cpu_units: u32, min: u32, max: u32, step: Option<u32>) -> Configuration {
     Configuration {
         cpu_units,
-        least,
-        most,
+        min,
+        max,
         step,
     }
 }
@@ -38,7 +38,7 @@ const CONFIGURATIONS: [Configuration; 7] = [
 
 impl Configuration {
     fn has(&self, memory_mib: u32) -> bool {
-        (self.least..=self.most).contains(&memory_mib)
+        (self.min..=self.max).contains(&memory_mib)
             && match self.step {
                 Some(step) => memory_mib.is_multiple_of(step),
                 None => memory_mib.is_power_of_two(),
@@ -48,11 +48,11 @@ impl Configuration {
 
 impl fmt::Display for Configuration {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let (cpu, least, most) = (self.cpu_units, self.least, self.most);
+        let (cpu, min, max) = (self.cpu_units, self.min, self.max);
         write!(formatter, "With {cpu} CPU units, 'memory' may be ")?;
         match self.step {
-            Some(step) => write!(formatter, "{least} to {most} MiB in steps of {step}."),
-            None => write!(formatter, "{least}, {} or {most} MiB.", least * 2),
+            Some(step) => write!(formatter, "{min} to {max} MiB in steps of {step}."),
+            None => write!(formatter, "{min}, {} or {max} MiB.", min * 2),
         }
     }
 }

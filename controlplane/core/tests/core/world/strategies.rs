@@ -90,7 +90,7 @@ impl World {
             .values()
             .next()
             .expect("the world has one");
-        let listener = Weights::of(&self.state).in_force(listener);
+        let listener = Weights::from_state(&self.state).in_force(listener);
         listener
             .default
             .forwards()

@@ -56,13 +56,13 @@ impl World {
                 service.spec.deployment_configuration,
             );
             // `api` has a static port, and `web` shares the hosts with it.
-            let most = if id.service.as_str() == "api" { 3 } else { 9 };
+            let max = if id.service.as_str() == "api" { 3 } else { 9 };
             let tasks = self.state.live_tasks_of(id);
             let healthy = tasks
                 .filter(|task| fitness(&self.state, service, task, self.now) == Fitness::Healthy);
             let healthy = healthy.count();
             assert!(
-                healthy >= floor.min(most),
+                healthy >= floor.min(max),
                 "{id} has {healthy} healthy tasks under a floor of {floor}: {}",
                 self.summary()
             );

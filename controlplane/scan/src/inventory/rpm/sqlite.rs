@@ -102,13 +102,13 @@ impl<'a> Database<'a> {
 
     /// The file format fixes these numbers.
     fn bytes_in_cell(&self, size: usize) -> usize {
-        let most = self.usable_bytes - 35;
-        if size <= most {
+        let max = self.usable_bytes - 35;
+        if size <= max {
             return size;
         }
-        let least = (self.usable_bytes - 12) * 32 / 255 - 23;
-        let remainder = least + (size - least) % (self.usable_bytes - 4);
-        if remainder <= most { remainder } else { least }
+        let min = (self.usable_bytes - 12) * 32 / 255 - 23;
+        let remainder = min + (size - min) % (self.usable_bytes - 4);
+        if remainder <= max { remainder } else { min }
     }
 }
 

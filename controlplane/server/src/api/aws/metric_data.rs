@@ -127,11 +127,9 @@ fn text(text: &str, longest: usize, member: &str) -> Result<String, ApiError> {
     Ok(text.to_owned())
 }
 
-fn at_most(length: usize, most: usize, member: &str) -> Result<(), ApiError> {
-    if length > most {
-        return Err(invalid(format!(
-            "{member} may have at most {most} entries."
-        )));
+fn at_most(length: usize, max: usize, member: &str) -> Result<(), ApiError> {
+    if length > max {
+        return Err(invalid(format!("{member} may have at most {max} entries.")));
     }
     Ok(())
 }

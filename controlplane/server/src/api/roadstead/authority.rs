@@ -154,7 +154,7 @@ async fn revoke(api: &Api, request: wire::RevokeRequest) -> Result<wire::Revoked
 fn description(state: &ClusterState) -> Result<wire::AuthorityDescription, ApiError> {
     let (current, trust) = (pki::authority(state)?, &state.trust);
     let ends = |certificate: &str| {
-        CertificateDetails::of(certificate).map(|details| seconds(details.ends))
+        CertificateDetails::from_pem(certificate).map(|details| seconds(details.ends))
     };
     let revoked = trust
         .revocations

@@ -96,7 +96,7 @@ impl join_server::Join for Join {
         // Renewal needs no quorum, unless this server may be behind.
         let mut state = self.api.newest();
         if state.authority().is_none()
-            || CertificateDetails::of(&certificate)
+            || CertificateDetails::from_pem(&certificate)
                 .is_ok_and(|details| details.authority > state.trust.number())
         {
             let _place = self.place()?;

@@ -107,7 +107,10 @@ impl Check {
     }
 
     fn subject<'a>(&'a self, state: &'a ClusterState, caller: &'a Principal) -> Subject<'a> {
-        let (input, members) = (&self.input, RequestFields::of(&self.name, &self.input));
+        let (input, members) = (
+            &self.input,
+            RequestFields::from_input(&self.name, &self.input),
+        );
         Subject {
             state,
             caller,

@@ -85,7 +85,7 @@ fn to_arns(texts: Vec<&str>, to_arn: &dyn Fn(&str) -> Option<String>) -> Vec<Str
 pub(crate) struct RequestFields<'a>(Vec<(&'a str, &'a Value)>);
 
 impl<'a> RequestFields<'a> {
-    pub(super) fn of(operation: &str, input: &'a Value) -> Self {
+    pub(super) fn from_input(operation: &str, input: &'a Value) -> Self {
         let request = format!("{operation}Request");
         Self(request::members(&request, input))
     }

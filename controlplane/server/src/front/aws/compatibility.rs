@@ -29,7 +29,7 @@ struct Model {
 struct AdvancedFields(BTreeMap<String, AdvancedFields>);
 
 impl AdvancedFields {
-    fn of(paths: &[String]) -> Self {
+    fn from_paths(paths: &[String]) -> Self {
         let mut root = Self::default();
         for path in paths {
             let parts = path.split(['.', '[', ']']).filter(|part| !part.is_empty());
@@ -126,7 +126,7 @@ To update it, run `UPDATE=1 cargo nextest run -p roadstead-server compatibility`
             let paths = known.get(*operation);
             let paths = paths.unwrap_or_else(|| panic!("AWS has no {name}:{operation}"));
             let mut notes = Notes::new();
-            refused(&AdvancedFields::of(paths), shape, "", &mut notes);
+            refused(&AdvancedFields::from_paths(paths), shape, "", &mut notes);
             let inert = INERT.iter().filter(|(of, operations, ..)| {
                 *of == name
                     && operations

@@ -46,7 +46,7 @@ where
     fn call(&mut self, request: Request<Body>) -> Self::Future {
         let method = request.uri().path().rsplit('/').next().unwrap_or_default();
         let action = || format!("roadstead:{method:.100}");
-        let caller = Caller::of(request.extensions());
+        let caller = Caller::from_connection(request.extensions());
         match admit(
             &self.api,
             &caller,

@@ -37,7 +37,7 @@ pub(super) async fn serve(api: &Api, request: http::Request<Body>) -> http::Resp
     else {
         return Status::unimplemented("").into_http();
     };
-    let caller = Caller::of(request.extensions());
+    let caller = Caller::from_connection(request.extensions());
     let roles: &[Role] = if operation.admits_servers {
         &[Role::Operator, Role::Server]
     } else {

@@ -22,7 +22,7 @@ pub(super) enum Resource<'a> {
 }
 
 impl<'a> Route<'a> {
-    pub(super) fn of(path: &'a str) -> Result<Self, Fault> {
+    pub(super) fn from_path(path: &'a str) -> Result<Self, Fault> {
         let parts: Vec<_> = path
             .strip_prefix("/v2/")
             .unwrap_or_default()

@@ -276,7 +276,7 @@ fn add_to_service<'a>(services: &mut Services<'a>, at: u64, task: &'a Task, used
         of_service
             .entry(name)
             .or_default()
-            .add(&Point::of(at, value));
+            .add(&Point::from_value(at, value));
     };
     let (cpu, memory) = (
         f64::from(task.reserved.cpu_units),

@@ -62,7 +62,7 @@ pub(super) fn members_in_range(range: Ipv4Net, vpc: &str, subnets: &Subnets) -> 
 /// Returns `None` for a rule that cannot match any IPv4 packet.
 fn for_agents(rule: &Rule, vpc: &str, subnets: &Subnets) -> Option<Vec<SecurityGroupRule>> {
     use security_group_rule::Peer::{Group, Range};
-    let (protocol, most) = match rule.protocol.as_str() {
+    let (protocol, max) = match rule.protocol.as_str() {
         ALL_PROTOCOLS => (None, 0),
         "icmp" => (Some(1), u8::MAX.into()),
         "tcp" => (Some(TCP), u16::MAX.into()),
@@ -71,8 +71,8 @@ fn for_agents(rule: &Rule, vpc: &str, subnets: &Subnets) -> Option<Vec<SecurityG
     };
     // -1 stands for all.
     let [from, to] =
-        [rule.from, rule.to].map(|number| u32::try_from(number?).ok().filter(|_| most > 0));
-    if from.max(to) > Some(most) {
+        [rule.from, rule.to].map(|number| u32::try_from(number?).ok().filter(|_| max > 0));
+    if from.max(to) > Some(max) {
         return None;
     }
     let peers = match &rule.peer {

@@ -89,7 +89,7 @@ impl SecurityGroups {
         if enforced.is_empty() && !vpc::has_subnets(state) {
             return;
         }
-        let (groups, rules) = (Self::of(state), Rules::from_state(state));
+        let (groups, rules) = (Self::from_state(state), Rules::from_state(state));
         let arns = state.arns();
         for (listener, transport, balancer) in enforced {
             let (peers, arn) = (

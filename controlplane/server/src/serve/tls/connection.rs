@@ -28,7 +28,7 @@ impl Connection {
         mut trust: watch::Receiver<Arc<Trust>>,
     ) -> Self {
         let certificates = stream.get_ref().1.peer_certificates();
-        let holder = certificates.and_then(|chain| Holder::of(chain.first()?));
+        let holder = certificates.and_then(|chain| Holder::from_certificate(chain.first()?));
         // An already revoked client stays connected, so that each call can return an explanatory error.
         let holder = holder.filter(|holder| !holder.is_revoked(&trust.borrow()));
         let revoked = async move {

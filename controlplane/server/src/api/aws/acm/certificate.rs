@@ -36,14 +36,14 @@ pub(super) async fn import(
     let text = Option::unwrap_or_default;
     let tags = request.tags.into_iter();
     let tags: Vec<_> = tags.map(|tag| (text(tag.key), text(tag.value))).collect();
-    for (field, bytes, most) in [
+    for (field, bytes, max) in [
         ("certificate", own, MAX_CHAIN_BYTES),
         ("privateKey", private_key, MAX_KEY_BYTES),
         ("certificateChain", &chain, MAX_CHAIN_BYTES),
     ] {
-        if bytes.len() > most {
+        if bytes.len() > max {
             return Err(
-                Rejection::validation(format!("{field} must have at most {most} bytes")).into(),
+                Rejection::validation(format!("{field} must have at most {max} bytes")).into(),
             );
         }
     }
@@ -110,8 +110,8 @@ pub(super) async fn list(
 ) -> Result<ListCertificatesResponse, ApiError> {
     let state = api.read().await?;
     // ACM accepts page sizes up to 1000, but a shorter page is valid.
-    let most = request.max_items.map(|most| most.min(100));
-    let wanted = PaginationParams::hundred(request.next_token.as_deref(), most);
+    let max = request.max_items.map(|max| max.min(100));
+    let wanted = PaginationParams::hundred(request.next_token.as_deref(), max);
     let (now, statuses) = (clock::now(), &request.certificate_statuses);
     let mut fitting = BTreeMap::new();
     for certificate in state.certificates.values() {

@@ -66,7 +66,7 @@ pub(super) async fn account(
     api: &Api,
     _: DescribeAccountRequest,
 ) -> Result<acm::Account, ApiError> {
-    let account = Account::of(&*api.read().await?)?;
+    let account = Account::from_state(&*api.read().await?)?;
     Ok(acm::Account {
         directory: Some(account.directory),
         url: Some(account.url),
@@ -90,7 +90,7 @@ pub(super) async fn request(
         {
             return Err(Rejection::validation(format!("a wildcard is validated by DNS, which needs a zone for {domain}; create one with `ctl dns`, or import a certificate")).into());
         }
-        Account::of(&state)?;
+        Account::from_state(&state)?;
     }
     let answer = |order: &Order| RequestCertificateResponse {
         certificate_arn: Some(state.arns().certificate(&order.certificate)),

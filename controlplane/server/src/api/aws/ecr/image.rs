@@ -27,7 +27,7 @@ pub(super) struct ImageId {
 }
 
 impl ImageId {
-    fn of(digest: &Digest, tag: Option<&String>) -> Self {
+    fn from_digest(digest: &Digest, tag: Option<&String>) -> Self {
         Self {
             image_digest: Some(digest.to_string()),
             image_tag: tag.cloned(),
@@ -35,7 +35,7 @@ impl ImageId {
     }
 
     pub(super) fn with(&self, digest: &Digest) -> Self {
-        Self::of(digest, self.image_tag.as_ref())
+        Self::from_digest(digest, self.image_tag.as_ref())
     }
 
     fn reference(&self) -> Result<Reference, Rejection> {
@@ -138,7 +138,7 @@ pub(super) async fn put(api: &Api, request: PutImageRequest) -> Result<Value, Ap
         request.image_manifest.into(),
         request.image_manifest_media_type.as_deref(),
     )?;
-    let id = ImageId::of(&manifest.digest, request.image_tag.as_ref());
+    let id = ImageId::from_digest(&manifest.digest, request.image_tag.as_ref());
     if request.image_digest.is_some() && request.image_digest != id.image_digest {
         return Err(Fault::new(
             "ImageDigestDoesNotMatchException",
@@ -236,7 +236,7 @@ fn ids(digest: &Digest, tags: &[String]) -> Vec<ImageId> {
     tags.iter()
         .map(Some)
         .chain(tags.is_empty().then_some(None))
-        .map(|tag| ImageId::of(digest, tag))
+        .map(|tag| ImageId::from_digest(digest, tag))
         .collect()
 }
 

@@ -96,7 +96,7 @@ pub(super) async fn describe(
     within(request.listener_arns.len(), 100, "listenerArns")?;
     let state = api.read().await?;
     let arns = state.arns();
-    let weights = Weights::of(&state);
+    let weights = Weights::from_state(&state);
     if !request.listener_arns.is_empty() {
         let find = |arn: &String| {
             let id = name::listener(Some(arn))?;

@@ -39,7 +39,7 @@ pub(super) async fn describe(
     request: DescribeRulesRequest,
 ) -> Result<DescribeRulesResponse, ApiError> {
     let state = api.read().await?;
-    let weights = Weights::of(&state);
+    let weights = Weights::from_state(&state);
     if !request.rule_arns.is_empty() {
         within(request.rule_arns.len(), 100, "ruleArns")?;
         let one = |arn: &String| {

@@ -54,11 +54,11 @@ pub(super) async fn list(
     api: &Api,
     request: ListAccessKeysRequest,
 ) -> Result<ListAccessKeysResponse, ApiError> {
-    let most = match request.max_items {
+    let max = match request.max_items {
         None => DEFAULT_PAGE,
-        Some(most) => usize::try_from(most)
+        Some(max) => usize::try_from(max)
             .ok()
-            .filter(|most| (1..=MAX_ON_A_PAGE).contains(most))
+            .filter(|max| (1..=MAX_ON_A_PAGE).contains(max))
             .ok_or_else(|| {
                 Rejection::validation(format!("MaxItems must be 1 to {MAX_ON_A_PAGE}."))
             })?,
@@ -77,7 +77,7 @@ pub(super) async fn list(
         status: Some(if key.inactive { INACTIVE } else { ACTIVE }.to_owned()),
         create_date: Some(date(key.created_at)),
     });
-    let page: Vec<_> = keys.by_ref().take(most).collect();
+    let page: Vec<_> = keys.by_ref().take(max).collect();
     let is_truncated = keys.next().is_some();
     let last = page.last().and_then(|key| key.access_key_id.clone());
     Ok(ListAccessKeysResponse {

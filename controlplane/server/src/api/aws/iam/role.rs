@@ -196,8 +196,8 @@ pub(super) struct ListRolesResponse {
 
 async fn list(api: &Api, request: ListRolesRequest) -> Result<ListRolesResponse, ApiError> {
     let state = api.read().await?;
-    let most = request.max_items.unwrap_or(100).clamp(1, 1000);
-    let most = usize::try_from(most).unwrap_or(1);
+    let max = request.max_items.unwrap_or(100).clamp(1, 1000);
+    let max = usize::try_from(max).unwrap_or(1);
     let (prefix, after) = (request.path_prefix, request.marker);
     let mut roles = state.roles.values().filter(|role| {
         let is_after = after
@@ -210,7 +210,7 @@ async fn list(api: &Api, request: ListRolesRequest) -> Result<ListRolesResponse,
     });
     let page: Vec<Role> = roles
         .by_ref()
-        .take(most)
+        .take(max)
         .map(|role| told(&state, role))
         .collect();
     let is_truncated = roles.next().is_some();

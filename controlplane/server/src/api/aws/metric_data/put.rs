@@ -97,12 +97,12 @@ impl MetricDatum {
             return refuse("needs as many Counts as Values");
         }
         let parts = match (self.value, &self.statistic_values, self.values.as_slice()) {
-            (Some(value), None, []) => vec![Point::of(at, value)],
+            (Some(value), None, []) => vec![Point::from_value(at, value)],
             (None, Some(set), []) => vec![Point {
                 count: set.sample_count,
                 minimum: set.minimum,
                 maximum: set.maximum,
-                ..Point::of(at, set.sum)
+                ..Point::from_value(at, set.sum)
             }],
             (None, None, values @ [_, ..]) => {
                 let counts = self.counts.iter().copied().chain(std::iter::repeat(1.0));
@@ -112,7 +112,7 @@ impl MetricDatum {
                     .map(|(value, count)| Point {
                         count,
                         sum: value * count,
-                        ..Point::of(at, *value)
+                        ..Point::from_value(at, *value)
                     })
                     .collect()
             }

@@ -226,8 +226,8 @@ pub(super) async fn get_by_path(
     let deep = request.recursive.unwrap_or(false);
     let below = state.parameters.keys();
     let below = below.filter(|name| filter::is_below(name.as_str(), path, deep));
-    let most = request.max_results.or(Some(MAX_NAMES_ON_A_PAGE));
-    let wanted = PaginationParams::hundred(request.next_token.as_deref(), most);
+    let max = request.max_results.or(Some(MAX_NAMES_ON_A_PAGE));
+    let wanted = PaginationParams::hundred(request.next_token.as_deref(), max);
     let (names, next_token) = page(below.map(ToString::to_string), &wanted)?;
     let mut parameters = Vec::new();
     for name in names.into_iter().map(ParameterName::new) {

@@ -26,7 +26,7 @@ pub(super) fn read(record: DnsRecord) -> Result<Record, Rejection> {
             ));
         }
     };
-    let is_text = |text: &str, most| text.len() <= most && !text.contains(char::is_control);
+    let is_text = |text: &str, max| text.len() <= max && !text.contains(char::is_control);
     require(
         is_text(&value, 255),
         "a TXT value may have at most 255 bytes, and no control characters",

@@ -80,7 +80,7 @@ pub(super) async fn open(api: &Api, mut client: Half<ToAgent>) -> Result<Half<To
     })?;
     check(purpose).map_err(ApiError::from)?;
     let state = api.read().await?;
-    if let Some(asked) = volume_files::VolumeTransfer::of(purpose) {
+    if let Some(asked) = volume_files::VolumeTransfer::from_purpose(purpose) {
         return volume_files::open_volume(
             api,
             &leader_term,

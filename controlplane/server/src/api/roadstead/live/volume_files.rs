@@ -31,7 +31,7 @@ pub(super) enum VolumeTransfer<'a> {
 }
 
 impl<'a> VolumeTransfer<'a> {
-    pub(super) fn of(purpose: &'a Wanted) -> Option<Self> {
+    pub(super) fn from_purpose(purpose: &'a Wanted) -> Option<Self> {
         match purpose {
             Wanted::ReadVolume(read) => Some(Self::Read(read)),
             Wanted::WriteVolume(write) => Some(Self::Write(write)),

@@ -19,7 +19,7 @@ pub(super) async fn list(
     let contents = state.repository(request.repository())?;
     blocking(move || {
         let (users, mut tags) = (
-            Users::of(&state, request.repository()),
+            Users::for_repository(&state, request.repository()),
             contents.tags_by_image(),
         );
         let mut images: Vec<_> = contents.images.iter().collect();
