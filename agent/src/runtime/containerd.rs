@@ -16,7 +16,7 @@ mod freezer;
 pub(crate) mod image;
 mod launch;
 mod lease;
-mod own;
+mod managed;
 mod platform;
 mod probe;
 mod process;
@@ -40,6 +40,7 @@ use roadstead_client::proto::stream::{End, Execute};
 use tokio_util::sync::CancellationToken;
 use tracing::warn;
 
+pub use self::managed::{ManagedContainerd, ManagedContainerdError};
 use crate::config::{self, Config};
 use crate::network::Network;
 use crate::runtime::cluster_registry::ClusterRegistry;
@@ -55,7 +56,6 @@ pub(crate) use freezer::Freezer;
 use image::Registries;
 pub(crate) use image::complete_name;
 pub use image::{ImageError, Images, StoredImage};
-pub use own::{ManagedContainerd, ManagedContainerdError};
 use shims::Shims;
 
 /// Happens after a reboot, for example. The secrets arrive with the next desired task set.
@@ -149,7 +149,7 @@ impl Containerd {
         if required.is_empty() {
             return Ok(());
         }
-        let daemon = own::listener(&self.socket).await;
+        let daemon = managed::listener(&self.socket).await;
         let Some(available) = daemon.and_then(capability::of_process) else {
             return Ok(());
         };

@@ -14,7 +14,7 @@ mod manifest;
 mod manifest_cache;
 mod registry;
 mod signal;
-mod stock;
+mod stored;
 
 use std::collections::BTreeMap;
 use std::error::Error;
@@ -31,6 +31,7 @@ use tokio::time::Instant;
 use tonic::{Code, Status};
 use tracing::{info, warn};
 
+pub use self::stored::StoredImage;
 use super::client::{Client, ContainerdError};
 pub(super) use crate::image_name::{ImageName, NameError};
 use crate::runtime::cluster_registry::ClusterRegistry;
@@ -39,7 +40,6 @@ use attempts::patiently;
 pub(super) use manifest::{size, to_containerd, wrong_platform};
 pub(super) use registry::Registries;
 pub(super) use signal::stop_signal;
-pub use stock::StoredImage;
 
 /// How long a pull's result is cached for tasks that requested the image before the pull but get here late.
 const PULL_RESULT_TTL: Duration = Duration::from_secs(10);

@@ -4,7 +4,6 @@
 //! and sends responses. `overview`, `views`, `logs` and `shell` serve the streaming calls. `monitor` evaluates cluster
 //! health once for all tabs.
 
-mod asked;
 mod connection;
 mod logs;
 mod monitor;
@@ -12,6 +11,7 @@ mod operations;
 mod overview;
 mod redact;
 mod shell;
+mod tab_call;
 mod views;
 
 use std::path::Path;

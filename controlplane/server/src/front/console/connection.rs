@@ -24,9 +24,9 @@ use tokio_tungstenite::tungstenite::Message;
 use tokio_util::sync::{CancellationToken, DropGuard};
 use tracing::{debug, info};
 
-use super::asked::{ConsoleCall, Tab};
 use super::monitor::Monitor;
 use super::operations;
+use super::tab_call::{ConsoleCall, Tab};
 use crate::access::permission::Origin;
 use crate::access::policies;
 use crate::api::Api;

@@ -15,7 +15,7 @@ use tokio::task::JoinSet;
 use tokio::time::sleep;
 use tonic::{Code, Status};
 
-use super::asked::{ConsoleCall, Outcome};
+use super::tab_call::{ConsoleCall, Outcome};
 use crate::api::roadstead::log_search;
 use crate::convert::name;
 use crate::error::ApiError;

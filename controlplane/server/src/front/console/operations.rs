@@ -11,8 +11,8 @@ use tokio::sync::mpsc;
 use tokio::time::sleep;
 use tokio_util::sync::CancellationToken;
 
-use super::asked::{ConsoleCall, Outcome, find, parse, to_json};
 use super::monitor::elsewhere;
+use super::tab_call::{ConsoleCall, Outcome, find, parse, to_json};
 use super::{logs, overview, shell, views};
 use crate::api::roadstead::console_session;
 use crate::convert::name;

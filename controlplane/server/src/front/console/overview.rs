@@ -9,8 +9,8 @@ use roadstead_core::state::principal::Principal;
 use serde::Serialize;
 use serde_json::json;
 
-use super::asked::{ConsoleCall, Outcome, Tab, to_json};
 use super::monitor::{Majority, Overview, elsewhere};
+use super::tab_call::{ConsoleCall, Outcome, Tab, to_json};
 
 #[derive(Serialize)]
 struct OverviewUpdate<'a> {

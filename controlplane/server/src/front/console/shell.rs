@@ -11,7 +11,7 @@ use serde_json::json;
 use tokio::sync::mpsc;
 use tokio::time::sleep;
 
-use super::asked::{ConsoleCall, Outcome};
+use super::tab_call::{ConsoleCall, Outcome};
 use crate::api::aws::ecs::execute_command::allowed;
 use crate::front::terminal;
 

@@ -19,9 +19,9 @@ use serde::Deserialize;
 use serde_json::{Value, json};
 use tokio::time::{Instant, timeout};
 
-use super::asked::{ConsoleCall, Outcome, Tab, to_json};
 use super::monitor::{elsewhere, rest};
 use super::overview::{may_see, require};
+use super::tab_call::{ConsoleCall, Outcome, Tab, to_json};
 use crate::clock;
 use crate::convert::service::history::{Entry, entries};
 use crate::convert::{self, name, seconds};
