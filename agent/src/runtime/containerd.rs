@@ -2,7 +2,7 @@
 //!
 //! `client` is the connection. `image` pulls images and stores them through `content`, `snapshot` and `lease`. `spec`
 //! builds the OCI spec, and `launch`, `process` and `sweep` manage the container lifecycle. `probe` runs health checks,
-//! and `exec` runs clients' commands. `own` manages the agent's own containerd daemon.
+//! and `exec` runs clients' commands. `managed` manages the agent's own containerd daemon.
 
 mod capability;
 mod cgroup;

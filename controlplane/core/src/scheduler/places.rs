@@ -86,7 +86,7 @@ impl<'p, 'a> Places<'p, 'a> {
                 places
                     .tally
                     .change(&Zone::for_instance(demand, instance), |count| {
-                        *count += tasks
+                        *count += tasks;
                     });
             }
             if places.ineligible(instance).is_none() {

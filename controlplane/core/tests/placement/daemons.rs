@@ -130,7 +130,7 @@ fn a_rollout_goes_host_by_host_and_bakes_in_between() {
 fn an_old_task_stays_where_the_new_one_would_not_fit() {
     let mut fleet = guarded(true);
     let huge = fleet.register("guard", |definition| {
-        definition.memory_mib = Some(MEMORY_MIB)
+        definition.memory_mib = Some(MEMORY_MIB);
     });
     assert_eq!(
         fleet

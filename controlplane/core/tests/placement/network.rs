@@ -203,7 +203,7 @@ fn a_better_link_counts_at_once_and_a_worse_one_when_it_lasts() {
 fn no_task_gets_an_address_within_two_minutes_of_its_last_use() {
     let mut fleet = Fleet::of_two();
     let definition = fleet.register("job", |definition| {
-        definition.network_mode = NetworkMode::Awsvpc
+        definition.network_mode = NetworkMode::Awsvpc;
     });
     let run = |fleet: &mut Fleet, number: u32| -> Result<Option<Ipv4Addr>, Rejection> {
         let task = TaskId::new(number.to_string());
@@ -253,7 +253,7 @@ fn no_task_gets_an_address_within_two_minutes_of_its_last_use() {
 fn a_task_is_named_while_it_is_healthy_and_leaves_the_names_before_it_stops() {
     let mut fleet = Fleet::of_two();
     let definition = fleet.register("own", |definition| {
-        definition.network_mode = NetworkMode::Awsvpc
+        definition.network_mode = NetworkMode::Awsvpc;
     });
     fleet.create("db", 1, |spec| spec.task_definition = definition);
     for command in fleet.decide() {
@@ -458,7 +458,7 @@ fn a_host_that_is_down_is_not_blamed_for_dropping_packets() {
 fn a_task_with_security_groups_does_not_go_to_a_host_without_a_subnet() {
     let mut fleet = Fleet::networked(&[("a", "10.0.0.0/8"), ("b", "100.64.0.0/10")]);
     let revision = fleet.register("db", |definition| {
-        definition.network_mode = NetworkMode::Awsvpc
+        definition.network_mode = NetworkMode::Awsvpc;
     });
     fleet.create("db", 2, |spec| {
         spec.task_definition = revision;

@@ -15,7 +15,7 @@ fn the_clock_jumps_also_while_a_service_waits_for_room() {
     });
     fleet.settle();
     let unchecked = fleet.register("web", |definition| {
-        definition.containers[0].health_check = None
+        definition.containers[0].health_check = None;
     });
     let plan = fleet.update("web", |update| update.task_definition = Some(unchecked));
     assert_eq!(steps(&plan), ["+web@a3", "-web@a1", "+web@a1", "-web@a2"]);

@@ -1,6 +1,6 @@
 //! The web console: static files, and one WebSocket per tab for everything else.
 //!
-//! `connection` authenticates a tab and tracks its calls, `operations` dispatches them, and `asked` checks permissions
+//! `connection` authenticates a tab and tracks its calls, `operations` dispatches them, and `tab_call` checks permissions
 //! and sends responses. `overview`, `views`, `logs` and `shell` serve the streaming calls. `monitor` evaluates cluster
 //! health once for all tabs.
 
