@@ -12,7 +12,7 @@ async function whileFrozen(server, work) {
 }
 
 await story(async (open) => {
-  assert.match(await (await fetch(`http://${follower.address}:7480/console/`)).text(), /by https:\/\/ alone/);
+  assert.match(await (await fetch(`http://${follower.address}:7480/console/`)).text(), /Use https:\/\/ to reach/);
   const { url } = ctl("console");
   const page = await open(at(follower, url));
   await title(page, "Everything is healthy");
