@@ -412,10 +412,10 @@ pub(crate) fn resolve(
         // Start with ECS's message, which clients match on.
         let words = rejection.message.trim_end_matches('.');
         let named = reference.unwrap_or_default();
-        Rejection::new(
-            rejection.exception,
-            format!("{words}. '{named}' names no active revision."),
-        )
+        Rejection {
+            message: format!("{words}. '{named}' names no active revision."),
+            ..rejection
+        }
     })?;
     Ok(usable.id.clone())
 }
