@@ -98,7 +98,16 @@ pub(super) fn end(error: clap::Error, line: &[OsString]) -> ! {
         error.exit();
     }
     let code = error.exit_code();
+    let may_need_roles = matches!(
+        error.kind(),
+        ErrorKind::InvalidSubcommand | ErrorKind::ArgumentConflict
+    );
     eprintln!("{}", explain(error, line));
+    if may_need_roles && !cfg!(feature = "roles") {
+        eprintln!(
+            "note: this ctl is only the client; it cannot run a role, or verify or restore a backup"
+        );
+    }
     process::exit(code)
 }
 
