@@ -14,7 +14,10 @@ REPOSITORY = Path(__file__).parents[3]
 AGENTS = range(len(HOSTS) - 1)
 STARTED = time.monotonic()
 # It writes each number to `first` and then to `second`, so a consistent copy has equal numbers or `first` one ahead.
-COUNTER = "httpd -p 80 -h /data; trap exit TERM; while usleep 20000; do n=$((n+1)); echo $n >>/data/first; echo $n >>/data/second; done"
+COUNTER = (
+    "httpd -p 80 -h /data; trap 'test -e /stops-slowly && sleep 5; exit' TERM; "
+    "while usleep 20000; do n=$((n+1)); echo $n >>/data/first; echo $n >>/data/second; done"
+)
 
 
 def step(title):

@@ -130,6 +130,8 @@ with full_disk(0):
     ctl(f"instance activate {instance(1)}")
 
 step("a move is cancelled after its task has stopped")
+# Otherwise the whole move can end between two of the client's polls.
+shell("touch /stops-slowly")
 process = start("ctl volume move data")
 assert any("stopping" in line for line in process.stdout)
 run(on(0, "nft 'add table inet hold { chain input { type filter hook input priority 0; tcp dport 51678 drop; }; }'"))
