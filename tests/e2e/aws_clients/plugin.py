@@ -32,6 +32,9 @@ class Plugin:
             pass
         self.sent = 0
         hello = {"MessageSchemaVersion": "1.0", "RequestId": str(uuid.uuid4()), "TokenValue": session["tokenValue"], "ClientId": "1"}
+        # The plugin's first ping can overtake its token.
+        self.frame(9, b"keepalive")
+        assert self.next_frame() == (10, b"keepalive")
         self.frame(1, json.dumps(hello).encode())
 
     def frame(self, opcode, data):

@@ -15,16 +15,14 @@ use roadstead_proto::stream::to_client::Message as FromThere;
 use roadstead_proto::stream::{Execute, Open, Purpose, TerminalSize, ToAgent, ToClient};
 use roadstead_wire::data_channel::{ClientEvent, DataChannel};
 use serde::Deserialize;
-use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::sync::{Mutex, mpsc};
 use tokio::time::{sleep, timeout};
 use tokio_stream::wrappers::ReceiverStream;
-use tokio_tungstenite::WebSocketStream;
 use tokio_tungstenite::tungstenite::{Error, Message};
 use tonic::{Status, Streaming};
 use tracing::{debug, info};
 
-use super::websocket::WebSockets;
+use super::websocket::{WebSocket, WebSockets, next_message};
 use crate::api::Api;
 use crate::api::aws::ecs::execute_command::{Allowed, allowed};
 use crate::clock;
@@ -86,12 +84,12 @@ fn now() -> u64 {
 }
 
 /// The sending half of a session, with the channel state that both halves share.
-struct PluginSender<S> {
-    plugin: Mutex<SplitSink<WebSocketStream<S>, Message>>,
+struct PluginSender {
+    plugin: Mutex<SplitSink<WebSocket, Message>>,
     channel: parking_lot::Mutex<DataChannel>,
 }
 
-impl<S: AsyncRead + AsyncWrite + Unpin> PluginSender<S> {
+impl PluginSender {
     async fn send(&self, frame: Vec<u8>) -> Result<(), SessionError> {
         self.say(Message::binary(frame)).await
     }
@@ -103,7 +101,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> PluginSender<S> {
     /// Returns the plugin's next message, or `None` once it disconnects.
     async fn hear(
         &self,
-        plugin: &mut SplitStream<WebSocketStream<S>>,
+        plugin: &mut SplitStream<WebSocket>,
     ) -> Result<Option<ClientEvent>, SessionError> {
         loop {
             let silent = SessionError::Message("the plugin stopped responding");
@@ -126,10 +124,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> PluginSender<S> {
         }
     }
 
-    async fn shake_hands(
-        &self,
-        plugin: &mut SplitStream<WebSocketStream<S>>,
-    ) -> Result<(), SessionError> {
+    async fn shake_hands(&self, plugin: &mut SplitStream<WebSocket>) -> Result<(), SessionError> {
         let request = self.channel.lock().handshake(now());
         self.send(request).await?;
         let ready = async {
@@ -152,15 +147,14 @@ impl<S: AsyncRead + AsyncWrite + Unpin> PluginSender<S> {
     }
 }
 
-async fn serve<S: AsyncRead + AsyncWrite + Unpin>(
+async fn serve(
     api: &Api,
     socket: &Path,
     id: &str,
-    mut plugin: WebSocketStream<S>,
+    mut plugin: WebSocket,
 ) -> Result<(), SessionError> {
-    let introduced = timeout(DEADLINE, plugin.next()).await;
-    let introduced = match introduced {
-        Ok(Some(Ok(Message::Text(text)))) => serde_json::from_str::<Introduction>(&text).ok(),
+    let introduced = match timeout(DEADLINE, next_message(&mut plugin)).await {
+        Ok(Some(Message::Text(text))) => serde_json::from_str::<Introduction>(&text).ok(),
         _ => None,
     };
     let allowed = match introduced {
@@ -206,7 +200,7 @@ async fn until_withdrawn(api: &Api, allowed: &Allowed) -> String {
 }
 
 /// Pings the plugin regularly, so that a dead connection is detected.
-async fn keep_awake<S: AsyncRead + AsyncWrite + Unpin>(speaker: &PluginSender<S>) -> SessionError {
+async fn keep_awake(speaker: &PluginSender) -> SessionError {
     loop {
         sleep(BETWEEN_PINGS).await;
         if let Err(error) = speaker.say(Message::Ping(Bytes::new())).await {
@@ -254,9 +248,9 @@ pub(super) fn to_agent(message: ToThere) -> ToAgent {
 }
 
 /// Forwards the plugin's input until it disconnects. Returns the closing message for the user.
-async fn pass_input<S: AsyncRead + AsyncWrite + Unpin>(
-    speaker: &PluginSender<S>,
-    plugin: &mut SplitStream<WebSocketStream<S>>,
+async fn pass_input(
+    speaker: &PluginSender,
+    plugin: &mut SplitStream<WebSocket>,
     there: mpsc::Sender<ToAgent>,
 ) -> Result<String, SessionError> {
     loop {
@@ -274,8 +268,8 @@ async fn pass_input<S: AsyncRead + AsyncWrite + Unpin>(
 }
 
 /// Forwards the command's output until it exits. Returns the closing message for the user.
-async fn pass_output<S: AsyncRead + AsyncWrite + Unpin>(
-    speaker: &PluginSender<S>,
+async fn pass_output(
+    speaker: &PluginSender,
     mut from_there: Streaming<ToClient>,
 ) -> Result<String, SessionError> {
     loop {

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use futures_util::StreamExt as _;
 use http::header::{CONNECTION, SEC_WEBSOCKET_ACCEPT, SEC_WEBSOCKET_KEY, UPGRADE};
 use http::{HeaderValue, Request, Response, StatusCode};
 use hyper::body::Incoming;
@@ -9,11 +10,22 @@ use hyper::upgrade::Upgraded;
 use hyper_util::rt::TokioIo;
 use tokio::sync::Semaphore;
 use tokio_tungstenite::WebSocketStream;
+use tokio_tungstenite::tungstenite::Message;
 use tokio_tungstenite::tungstenite::handshake::derive_accept_key;
 use tokio_tungstenite::tungstenite::protocol::{Role, WebSocketConfig};
 use tokio_util::sync::CancellationToken;
 
 pub(super) type WebSocket = WebSocketStream<TokioIo<Upgraded>>;
+
+/// Returns the next message that is not a ping or a pong, which clients and proxies may send at any time.
+pub(super) async fn next_message(socket: &mut WebSocket) -> Option<Message> {
+    loop {
+        match socket.next().await?.ok()? {
+            Message::Ping(_) | Message::Pong(_) => {}
+            message => return Some(message),
+        }
+    }
+}
 
 /// A group of WebSockets with its own limit. They do not count toward the port's connection limit.
 pub(super) struct WebSockets {

@@ -33,7 +33,7 @@ use crate::api::Api;
 use crate::api::roadstead::console_session;
 use crate::error::ApiError;
 use crate::front::credentials;
-use crate::front::websocket::WebSocket;
+use crate::front::websocket::{WebSocket, next_message};
 use crate::{actions, clock};
 
 const HEARTBEAT: Duration = Duration::from_secs(1);
@@ -87,9 +87,9 @@ pub(super) async fn serve(
     mut socket: WebSocket,
 ) {
     let served = async {
-        let first = timeout(TIME_TO_LOG_IN, socket.next())
+        let first = timeout(TIME_TO_LOG_IN, next_message(&mut socket))
             .await?
-            .ok_or("no login")??;
+            .ok_or("no login")?;
         let (token, session) = match Box::pin(log_in(&monitor.api, read(&first)?)).await {
             Ok(known) => known,
             Err(refusal) => {
