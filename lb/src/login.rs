@@ -1,11 +1,12 @@
 //! The `authenticate-oidc` action: OpenID Connect's authorization code flow with PKCE.
 //!
-//! Nodes store nothing. A login in progress travels encrypted in the `state` parameter, and a session in cookies, so any node can
-//! serve any step.
+//! A login in progress travels encrypted in the `state` parameter, and a session in cookies, so any node can serve any step. A node
+//! remembers only its recent token refreshes.
 
 mod cookies;
 mod identity;
 mod provider;
+mod refresh;
 
 use std::time::{SystemTime, UNIX_EPOCH};
 
@@ -28,7 +29,7 @@ const NONCE_COOKIE: &str = "AWSALBAuthNonce";
 const LOGIN_SECONDS: u64 = 15 * 60;
 const STATE: &str = "state";
 
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 pub(crate) struct Login {
     config: lb::Login,
     authorization_endpoint: Url,
@@ -98,9 +99,12 @@ impl Login {
     }
 
     /// Adds the user's identity to a request, or returns the redirect that the client must follow first.
+    ///
+    /// After a token refresh, `new_cookies` receives the `Set-Cookie` values for the response.
     pub(crate) async fn authenticate(
         &self,
         head: &mut request::Parts,
+        new_cookies: &mut Vec<String>,
     ) -> Result<Option<Response<Bytes>>, LoginError> {
         let host = head.headers.get(HOST).and_then(|host| host.to_str().ok());
         let origin = format!(
@@ -111,44 +115,40 @@ impl Login {
         if head.uri.path() == CALLBACK_PATH {
             return self.finish(head, &origin).await.map(Some);
         }
-        let session = self.cipher.open::<Session>(
-            &origin,
-            &cookies::joined(&head.headers, &self.config.cookie_name),
-        );
-        let was_logged_in = session.is_some();
-        if let Some(session) = session.filter(|session| {
-            now()
-                < session
-                    .started_at
-                    .saturating_add(self.config.session_seconds)
-        }) {
-            let Some(refresh) = session
-                .refresh
-                .as_ref()
-                .filter(|refresh| refresh.due_at <= now())
-            else {
+        let mut cookie = cookies::joined(&head.headers, &self.config.cookie_name);
+        let mut was_logged_in = false;
+        // A late request may find that the replacement of its cookie is due as well.
+        while let Some(mut session) = self.cipher.open::<Session>(&origin, &cookie) {
+            was_logged_in = true;
+            if now().saturating_sub(session.started_at) >= self.config.session_seconds {
+                break;
+            }
+            let Some(due) = session.refresh.take_if(|refresh| refresh.due_at <= now()) else {
                 cookies::remove(&mut head.headers, &self.config.cookie_name);
                 identity::add(&mut head.headers, &session, &self.config)?;
                 return Ok(None);
             };
-            match provider::refresh(&self.config, &session, refresh).await {
-                // 307 makes the client repeat the request with its body, and with the new cookies.
-                Ok(session) => {
-                    return redirect(
-                        StatusCode::TEMPORARY_REDIRECT,
-                        &url(&origin, head),
-                        self.session_cookies(&origin, &session)?,
-                    )
-                    .map(Some);
-                }
-                Err(error) => debug!(%error, "cannot refresh a login session"),
-            }
+            let refresh = Box::pin(self.clone().refresh(origin.clone(), session, due));
+            let Some(new) = refresh::REFRESHES.replace(&cookie, refresh).await else {
+                break;
+            };
+            (*new_cookies, cookie) = (self.session_cookies(&new)?, new);
         }
         match self.config.on_unauthenticated.as_str() {
             "allow" => Ok(None),
             "deny" if !was_logged_in => Err(LoginError::Unauthorized("log in first")),
             _ => self.start(head, &origin).map(Some),
         }
+    }
+
+    /// Returns the refreshed session, encrypted. A session that does not fit into cookies is a failure.
+    async fn refresh(self, origin: String, session: Session, due: Refresh) -> Option<String> {
+        provider::refresh(&self.config, &session, &due)
+            .await
+            .map(|session| self.cipher.seal(&origin, &session))
+            .and_then(|cookie| self.session_cookies(&cookie).map(|_| cookie))
+            .inspect_err(|error| debug!(%error, "cannot refresh a login session"))
+            .ok()
     }
 
     fn start(&self, head: &request::Parts, origin: &str) -> Result<Response<Bytes>, LoginError> {
@@ -179,7 +179,6 @@ impl Login {
             .append_pair("code_challenge_method", "S256")
             .extend_pairs(&self.config.extra_parameters);
         redirect(
-            StatusCode::FOUND,
             location.as_str(),
             vec![cookies::set(NONCE_COOKIE, &pending.nonce, LOGIN_SECONDS)],
         )
@@ -209,26 +208,21 @@ impl Login {
         )
         .await?;
         redirect(
-            StatusCode::FOUND,
             &pending.return_to,
-            self.session_cookies(origin, &session)?,
+            self.session_cookies(&self.cipher.seal(origin, &session))?,
         )
     }
 
-    fn session_cookies(&self, origin: &str, session: &Session) -> Result<Vec<String>, LoginError> {
-        cookies::split(&self.config.cookie_name, &self.cipher.seal(origin, session)).ok_or_else(
-            || LoginError::Provider("the user's tokens and claims exceed 11 KB".to_owned()),
-        )
+    fn session_cookies(&self, sealed: &str) -> Result<Vec<String>, LoginError> {
+        cookies::split(&self.config.cookie_name, sealed).ok_or_else(|| {
+            LoginError::Provider("the user's tokens and claims exceed 11 KB".to_owned())
+        })
     }
 }
 
-fn redirect(
-    status: StatusCode,
-    location: &str,
-    cookies: Vec<String>,
-) -> Result<Response<Bytes>, LoginError> {
+fn redirect(location: &str, cookies: Vec<String>) -> Result<Response<Bytes>, LoginError> {
     let response = Response::builder()
-        .status(status)
+        .status(StatusCode::FOUND)
         .header(LOCATION, location)
         .header(CACHE_CONTROL, "no-store");
     let response = cookies.into_iter().fold(response, |response, cookie| {

@@ -277,15 +277,16 @@ async fn answer(
     // Begin the log: the line is written when the record is dropped, once the response has finished or failed.
     let entry = begin_entry(&responder.client, &mut head, begun);
     let mut record = Record::new(responder, &head, entry, begun);
+    let mut new_cookies = Vec::new();
     let forwarded = if record.is_one_too_many() {
         Err(Refusal::Overload.into())
     } else if let Err(refusal) = selected {
         Err(refusal.into())
     } else {
-        forward(&mut record, head, body, begun).await
+        forward(&mut record, head, body, begun, &mut new_cookies).await
     };
     // Respond: relay the target's response, or generate one.
-    match forwarded {
+    let mut reply = match forwarded {
         Ok(TargetAnswer {
             head,
             body: TargetBody::Http1(connection),
@@ -302,7 +303,12 @@ async fn answer(
             let is_last = own.ends_connection();
             body::own(own.into_response(), is_last, record)
         }
+    };
+    // Errors carry a refreshed session too, because the old one's refresh token is spent.
+    if !new_cookies.is_empty() {
+        filter::set_session(&mut reply.head.headers, new_cookies);
     }
+    reply
 }
 
 /// Gives a request its trace ids, and begins its entry if the access log or a span needs one.
@@ -319,6 +325,7 @@ async fn forward(
     mut head: Box<request::Parts>,
     body: RequestBody,
     begun: Instant,
+    new_cookies: &mut Vec<String>,
 ) -> Result<TargetAnswer, LocalResponse> {
     // Admit: reject requests that servers could interpret in different ways.
     admission::check(&head)?;
@@ -344,7 +351,8 @@ async fn forward(
         let Picked { ticket, sticky } = match picked? {
             Step::Send(picked) => picked,
             Step::Filter(priority, filters) => {
-                let filtered = Box::pin(filter::run(&filters, priority, &head)).await?;
+                let filtered =
+                    Box::pin(filter::run(&filters, priority, &head, new_cookies)).await?;
                 attempts.replace_head(filtered_head.get_or_init(|| filtered));
                 search.passed_filters = Some(filters);
                 continue;

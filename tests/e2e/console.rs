@@ -42,6 +42,14 @@ async fn a_project_is_released_twice_and_rolled_back() -> anyhow::Result<()> {
 }
 
 #[tokio::test]
+#[ignore = "starts another browser: `make test-long`"]
+async fn a_browser_behind_authenticate_oidc_stays_logged_in() -> anyhow::Result<()> {
+    let cluster = Cluster::control_plane_alone().await?;
+    browser::run("oidc", &cluster.socket(), &[]).await?;
+    cluster.finish().await
+}
+
+#[tokio::test]
 async fn any_server_serves_it_and_says_when_it_does_not_know() -> anyhow::Result<()> {
     let mut hosts = Hosts::new(3)?;
     hosts.start_control_plane(&[0, 1, 2]).await?;

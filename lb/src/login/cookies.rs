@@ -16,7 +16,7 @@ const COOKIE_SECONDS: u64 = 7 * 24 * 3600;
 const SALT_BYTES: usize = 24;
 
 /// Each message has a key of its own, because anonymous clients can request more messages than random GCM nonces allow.
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 pub(super) struct Cipher(hmac::Key);
 
 impl Cipher {

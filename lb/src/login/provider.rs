@@ -16,7 +16,7 @@ use super::{Refresh, Session, now};
 
 const TIMEOUT: Duration = Duration::from_secs(5);
 const MAX_RESPONSE_BYTES: usize = 64 * 1024;
-/// A token that is due at once would redirect the client forever.
+/// A token that is due at once would be refreshed in an endless loop.
 const MIN_REFRESHED_SECONDS: u64 = 60;
 
 pub(super) async fn redeem(

@@ -1,13 +1,13 @@
 //! Runs a rule's login and rewrites on a copy of the request head. Rules keep matching the original.
 
-use http::header::HOST;
+use http::header::{CACHE_CONTROL, HOST, SET_COOKIE};
 use http::uri::{Authority, PathAndQuery};
 use http::{HeaderValue, request};
-use roadstead_http1::hop;
+use roadstead_http1::{Headers, hop};
 use tracing::warn;
 
-use super::LocalResponse;
 use super::refusal::Refusal;
+use super::{LocalResponse, stickiness};
 use crate::login::{CALLBACK_PATH, LoginError, is_identity_header};
 use crate::routing::{self, Filters, RequestAttributes, Rewrite, Rule};
 
@@ -31,6 +31,7 @@ pub(super) async fn run(
     filters: &Filters,
     priority: u32,
     original: &request::Parts,
+    new_cookies: &mut Vec<String>,
 ) -> Result<Box<request::Parts>, LocalResponse> {
     let mut head = Box::new(original.clone());
     if filters.removes_identity {
@@ -49,7 +50,7 @@ pub(super) async fn run(
         }
     }
     if let Some(login) = &filters.login {
-        match login.authenticate(&mut head).await {
+        match login.authenticate(&mut head, new_cookies).await {
             Ok(None) => {}
             Ok(Some(redirect)) => {
                 return Err(LocalResponse::Rule(
@@ -72,6 +73,20 @@ pub(super) async fn run(
         rewrite_url(&mut head, rewrite).ok_or(Refusal::InvalidRewrite)?;
     }
     Ok(head)
+}
+
+/// Adds the cookies of a refreshed session to a response, unless the application logs the user out with that response.
+#[cold]
+pub(super) fn set_session(headers: &mut Headers, cookies: Vec<String>) {
+    let mut pairs = cookies.iter().filter_map(|cookie| cookie.split_once('='));
+    if pairs.any(|(name, _)| stickiness::sets(headers, name)) {
+        return;
+    }
+    for cookie in cookies.into_iter().flat_map(HeaderValue::try_from) {
+        headers.append(SET_COOKIE, cookie);
+    }
+    // A shared cache must not pass the session to another user.
+    headers.append(CACHE_CONTROL, HeaderValue::from_static("no-store"));
 }
 
 /// The port stays as the client sent it, unless the replacement has one.

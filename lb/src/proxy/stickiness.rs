@@ -113,7 +113,7 @@ fn add(headers: &mut Headers, name: &str, mark: &str, duration: Duration) {
 }
 
 /// Returns whether a response sets the cookie `name`.
-fn sets(headers: &Headers, name: &str) -> bool {
+pub(super) fn sets(headers: &Headers, name: &str) -> bool {
     let mut found = false;
     headers.each(|header, value| {
         let is_cookie = header.eq_ignore_ascii_case(SET_COOKIE.as_str().as_bytes());

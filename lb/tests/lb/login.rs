@@ -1,8 +1,16 @@
 //! The `authenticate-oidc` action, against a small identity provider.
 
 use std::collections::BTreeMap;
+use std::convert::Infallible;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use base64::prelude::{BASE64_URL_SAFE_NO_PAD, Engine as _};
+use bytes::Bytes;
+use futures_util::future::join_all;
+use http::{Request, Response};
+use http_body_util::combinators::UnsyncBoxBody;
+use hyper::body::Incoming;
 use roadstead_proto::lb;
 use serde_json::{Value, json};
 use sha2::{Digest as _, Sha256};
@@ -15,30 +23,46 @@ fn parameters(form: &[u8]) -> BTreeMap<String, String> {
     form_urlencoded::parse(form).into_owned().collect()
 }
 
-/// The authorization code is the ID token's payload, so each test decides what the provider asserts.
+/// The authorization code is the ID token's payload, so each test decides what the provider asserts. The refresh token
+/// `valid` works once.
 async fn provider() -> Backend {
-    Backend::http(|request| async move {
-        if request.uri().path() == "/user" {
-            return text(json!({"sub": "user-1", "groups": "g".repeat(5000)}).to_string());
-        }
-        let authorization = request.headers().get("authorization").cloned();
-        let form = parameters(&body_of(request).await);
-        match (authorization, form.get("client_secret")) {
-            (None, Some(secret)) => assert_eq!(secret, "s&cret"),
-            // shop:s%26cret
-            (Some(header), None) => assert_eq!(header, "Basic c2hvcDpzJTI2Y3JldA=="),
-            other => panic!("expected exactly one secret: {other:?}"),
-        }
-        let Some(code) = form.get("code") else {
-            return text(if form["refresh_token"] == "valid" { r#"{"access_token": "second"}"# } else { "{}" });
-        };
-        let claims: Value = serde_json::from_slice(&BASE64_URL_SAFE_NO_PAD.decode(code).unwrap()).unwrap();
-        if claims["basic_only"] == true && form.contains_key("client_secret") {
-            return text(r#"{"error": "invalid_client"}"#);
-        }
-        assert_eq!(claims["challenge"], BASE64_URL_SAFE_NO_PAD.encode(Sha256::digest(&form["code_verifier"])));
-        text(json!({"access_token": "first", "id_token": format!("h.{code}.s"), "refresh_token": claims["refresh"], "expires_in": 0}).to_string())
-    }).await
+    let is_spent = Arc::new(AtomicBool::new(false));
+    Backend::http(move |request| provide(request, Arc::clone(&is_spent))).await
+}
+
+async fn provide(
+    request: Request<Incoming>,
+    is_spent: Arc<AtomicBool>,
+) -> Response<UnsyncBoxBody<Bytes, Infallible>> {
+    if request.uri().path() == "/user" {
+        return text(json!({"sub": "user-1", "groups": "g".repeat(5000)}).to_string());
+    }
+    let authorization = request.headers().get("authorization").cloned();
+    let form = parameters(&body_of(request).await);
+    match (authorization, form.get("client_secret")) {
+        (None, Some(secret)) => assert_eq!(secret, "s&cret"),
+        // shop:s%26cret
+        (Some(header), None) => assert_eq!(header, "Basic c2hvcDpzJTI2Y3JldA=="),
+        other => panic!("expected exactly one secret: {other:?}"),
+    }
+    let Some(code) = form.get("code") else {
+        let is_valid = form["refresh_token"] == "valid" && !is_spent.swap(true, Ordering::Relaxed);
+        return text(if is_valid {
+            r#"{"access_token": "second"}"#
+        } else {
+            "{}"
+        });
+    };
+    let claims: Value =
+        serde_json::from_slice(&BASE64_URL_SAFE_NO_PAD.decode(code).unwrap()).unwrap();
+    if claims["basic_only"] == true && form.contains_key("client_secret") {
+        return text(r#"{"error": "invalid_client"}"#);
+    }
+    assert_eq!(
+        claims["challenge"],
+        BASE64_URL_SAFE_NO_PAD.encode(Sha256::digest(&form["code_verifier"]))
+    );
+    text(json!({"access_token": "first", "id_token": format!("h.{code}.s"), "refresh_token": claims["refresh"], "expires_in": 0}).to_string())
 }
 
 struct Site {
@@ -47,10 +71,22 @@ struct Site {
 }
 
 impl Site {
-    /// Only `/private*` needs a login. The application answers with its request headers.
+    /// Only `/private*` needs a login. The application answers with the request's headers and body.
     async fn start() -> Self {
-        let application =
-            Backend::http(|request| async move { text(format!("{:?}", request.headers())) }).await;
+        let application = Backend::http(|request| async move {
+            let (headers, logs_out) = (
+                request.headers().clone(),
+                request.uri() == "/private/logout",
+            );
+            let mut response = text(format!("{headers:?} {:?}", body_of(request).await));
+            if logs_out {
+                response
+                    .headers_mut()
+                    .insert("set-cookie", "Session-0=; Max-Age=0".parse().unwrap());
+            }
+            response
+        })
+        .await;
         let (mut lb, provider) = (
             Lb::start(&[target("a", application.address)]).await,
             provider().await,
@@ -204,7 +240,7 @@ async fn an_expired_access_token_is_refreshed_unless_the_provider_has_revoked_it
     let refreshed = site
         .private(&cookies(&site.log_in(("refresh", json!("valid"))).await))
         .await;
-    assert_eq!(refreshed.status, 307);
+    assert_eq!(refreshed.status, 200);
     assert!(
         site.private(&cookies(&refreshed))
             .await
@@ -255,4 +291,45 @@ async fn a_provider_can_require_basic_authentication() {
         response.header("location"),
         Some("https://shop/private?a=1")
     );
+}
+
+#[tokio::test]
+async fn parallel_and_late_requests_share_one_refresh() {
+    let mut site = Site::start().await;
+    let old = cookies(&site.log_in(("refresh", json!("valid"))).await);
+    let mut responses = join_all((0..12).map(|_| site.private(&old))).await;
+    site.configure(|login| login.session_seconds += 1).await;
+    responses.push(site.private(&old).await);
+    let new = cookies(&responses[0]);
+    for response in &responses {
+        assert!(response.text().contains("\"second\""), "{response:?}");
+        assert_eq!(response.header("cache-control"), Some("no-store"));
+        assert_eq!(cookies(response), new);
+    }
+    let next = site.private(&new).await;
+    assert_eq!((next.status, next.header("set-cookie")), (200, None));
+    site.configure(|login| login.session_seconds = 0).await;
+    assert_eq!(site.private(&old).await.status, 302);
+}
+
+#[tokio::test]
+async fn a_post_that_refreshes_the_session_reaches_the_target() {
+    let site = Site::start().await;
+    let old = cookies(&site.log_in(("refresh", json!("valid"))).await);
+    let mut connection = site.lb.connect().await;
+    let head = format!("POST /private HTTP/1.1\r\n{HOST}\r\n{old}\r\ncontent-length: 5");
+    connection.send(format!("{head}\r\n\r\norder")).await;
+    let response = connection.answer().await;
+    assert!(response.text().ends_with("b\"order\""), "{response:?}");
+}
+
+#[tokio::test]
+async fn an_error_carries_the_refreshed_session_but_a_logout_does_not() {
+    let mut site = Site::start().await;
+    let old = cookies(&site.log_in(("refresh", json!("valid"))).await);
+    let logout = site.lb.get_with("/private/logout", &[HOST, &old]).await;
+    assert!(logout.status == 200 && !cookies(&logout).contains("Session"));
+    site.lb.retarget(&[]).await;
+    let error = site.private(&old).await;
+    assert!(error.status == 503 && cookies(&error).contains("Session-1="));
 }
