@@ -9,8 +9,11 @@ const INCLUDE: &str = "include-pattern";
 const EXCLUDE: &str = "exclude-pattern";
 /// The spool on the host's disk replaces the buffer that these describe.
 const DRIVER_OPTIONS: [&str; 3] = ["log-driver-buffer-limit", "mode", "max-buffer-size"];
+const DEFAULT_BUFFER_MB: i32 = 25;
 
 struct Pipeline<'a> {
+    /// Fluent Bit stops reading its socket while it buffers this much.
+    buffer_mb: i32,
     /// The address for clients of the forward protocol.
     listen: Option<&'a str>,
     metadata: Vec<String>,
@@ -65,7 +68,13 @@ pub(super) fn generate(task: &Task, router: &FirelensConfiguration) -> (&'static
         NetworkMode::Bridge => Some("0.0.0.0"),
         NetworkMode::Host | NetworkMode::None => None,
     };
+    let buffer_mb = super::router(task).and_then(|index| {
+        let router = &task.containers[index].definition;
+        let limits = router.memory_reservation.into_iter().chain(router.memory);
+        limits.map(|memory| memory / 2).find(|half| *half > 0)
+    });
     let pipeline = Pipeline {
+        buffer_mb: buffer_mb.unwrap_or(DEFAULT_BUFFER_MB),
         listen,
         metadata,
         include: router.options.get("config-file-value"),
@@ -93,7 +102,10 @@ impl Pipeline<'_> {
         let section = |name: &str, body: &str| format!("[{name}]\n{}", indented(body));
         let mut parts = vec![section(
             "INPUT",
-            &format!("Name forward\nunix_path {SOCKET}"),
+            &format!(
+                "Name forward\nunix_path {SOCKET}\nMem_Buf_Limit {}MB",
+                self.buffer_mb
+            ),
         )];
         if let Some(address) = self.listen {
             parts.push(section(
@@ -239,6 +251,23 @@ mod tests {
                 },
             );
             assert!(expected.iter().all(|part| text.contains(part)), "{text}");
+        }
+    }
+
+    #[test]
+    fn fluent_bit_buffers_half_of_the_routers_memory() {
+        for (reservation, memory, expected) in [
+            (Some(100), Some(512), 50),
+            (None, Some(512), 256),
+            (None, None, 25),
+        ] {
+            let mut task = crate::task::fixture::task("a1", &["web", "router"]);
+            let router = &mut task.containers[1].definition;
+            (router.memory_reservation, router.memory) = (reservation, memory);
+            router.firelens_configuration = Some(FirelensConfiguration::default());
+            let (_, text) = generate(&task, &FirelensConfiguration::default());
+            let input = format!("{SOCKET}\n    Mem_Buf_Limit {expected}MB\n");
+            assert!(text.contains(&input), "{text}");
         }
     }
 }
