@@ -55,6 +55,7 @@ pub(super) struct Descriptor {
 struct Platform {
     os: String,
     architecture: String,
+    variant: Option<String>,
 }
 
 #[derive(Deserialize)]
@@ -79,7 +80,7 @@ impl Manifest {
         let document: Document =
             serde_json::from_slice(&bytes).map_err(|error| invalid(&error.to_string()))?;
         let media_type = document.media_type(said)?.to_owned();
-        let (mut layers, manifests) = (
+        let (mut layers, mut manifests) = (
             document.layers.unwrap_or_default(),
             document.manifests.unwrap_or_default(),
         );
@@ -88,6 +89,8 @@ impl Manifest {
                 "it has more than {MAX_PARTS} layers or manifests"
             )));
         }
+        // An agent gets the first child for its architecture, and the lowest variant runs on the most CPUs.
+        manifests.sort_by_key(|child| child.platform.as_ref()?.variant.clone());
         let config_type = document
             .config
             .as_ref()
@@ -207,4 +210,25 @@ fn bounded(name: String) -> Result<String, Rejection> {
 
 pub(super) fn invalid(why: &str) -> Rejection {
     Rejection::invalid(format!("The manifest is not valid: {why:.500}."))
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn the_children_of_an_index_start_with_the_lowest_variant() {
+        let digest = |digit: &str| format!("sha256:{}", digit.repeat(64));
+        let manifests =
+            [("3", Some("v3")), ("1", None), ("2", Some("v2"))].map(|(digit, variant)| {
+                let platform = json!({"os": "linux", "architecture": "amd64", "variant": variant});
+                json!({"mediaType": "x", "digest": digest(digit), "size": 1, "platform": platform})
+            });
+        let index = json!({"schemaVersion": 2, "manifests": manifests}).to_string();
+        let children = Manifest::parse(index.into(), None).unwrap().image.children;
+        let digests = Vec::from_iter(children.iter().map(|child| child.digest.to_string()));
+        assert_eq!(digests, ["1", "2", "3"].map(digest));
+    }
 }

@@ -56,6 +56,8 @@ pub(crate) fn size(descriptor: &Descriptor) -> i64 {
 }
 
 /// Returns the manifest for this machine; one without a platform fits any.
+///
+/// Of several variants, such as `amd64` and `amd64/v3`, the lowest runs on the most CPUs.
 pub(super) fn for_this_machine(index: &ImageIndex) -> Result<&Descriptor, ImageError> {
     let architecture = Arch::default();
     let fits = |platform: &Platform| {
@@ -64,7 +66,8 @@ pub(super) fn for_this_machine(index: &ImageIndex) -> Result<&Descriptor, ImageE
     let manifests = index.manifests();
     manifests
         .iter()
-        .find(|manifest| manifest.platform().as_ref().is_some_and(fits))
+        .filter(|manifest| manifest.platform().as_ref().is_some_and(fits))
+        .min_by_key(|&manifest| manifest.platform().as_ref().map(Platform::variant))
         .or_else(|| {
             manifests
                 .iter()
@@ -172,6 +175,25 @@ mod tests {
         };
         let chosen = for_this_machine(&index).unwrap().digest().to_string();
         assert!(chosen == digest_with("1") || chosen == digest_with("2"));
+    }
+
+    #[test]
+    fn the_lowest_variant_is_chosen() {
+        for variants in [
+            [Some("v3"), None],
+            [Some("v3"), Some("v2")],
+            [Some("v8.2"), Some("v8")],
+        ] {
+            let mut manifests = [descriptor("0"), descriptor("1")];
+            for (manifest, variant) in manifests.iter_mut().zip(variants) {
+                manifest["platform"] =
+                    json!({"os": "linux", "architecture": Arch::default(), "variant": variant});
+            }
+            let index = serde_json::from_value(json!({"schemaVersion": 2, "manifests": manifests}))
+                .unwrap();
+            let chosen = for_this_machine(&index).unwrap().digest().to_string();
+            assert_eq!(chosen, digest_with("1"));
+        }
     }
 
     #[test]
