@@ -18,7 +18,7 @@ use tracing::{info, warn};
 
 use crate::config::{self, Config, ConfigError};
 use crate::engine::allocation::Pool;
-use crate::engine::{Engine, EngineError, disk, plan};
+use crate::engine::{Engine, EngineError, disk, plan, role};
 use crate::host::identity::{Identity, IdentityError, lock};
 use crate::host::name::{self, NameError};
 use crate::host::shutdown::ShutdownSignals;
@@ -301,7 +301,11 @@ async fn serve<R: Runtime>(
         cluster = config.cluster,
         "agent is ready"
     );
-    let engine = engine?;
+    let mut engine = engine?;
+    engine.roles = Some(role::RolePrefetch {
+        control_plane: session.control_plane.clone(),
+        container_instance: session.register.container_instance_id.clone(),
+    });
     let work = async {
         engine.run(wanted, evictions, &report, ending).await;
         if ending.leaving.is_cancelled() {

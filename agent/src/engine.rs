@@ -16,6 +16,7 @@ pub(crate) mod plan;
 pub(crate) mod reason;
 pub(crate) mod report;
 mod restore;
+pub(crate) mod role;
 mod waits;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -60,6 +61,7 @@ pub(crate) struct Engine<R> {
     volumes: Volumes,
     settings: plan::Settings,
     limits: Limits,
+    pub(crate) roles: Option<role::RolePrefetch>,
     tasks: BTreeMap<TaskId, Task>,
     /// Running tasks with unreadable records. They are not reported, so the control plane retains their last known
     /// state.
@@ -116,6 +118,7 @@ impl<R: Runtime> Engine<R> {
             volumes,
             settings,
             limits: Limits::default(),
+            roles: None,
             dirty: dirty.map(|(id, _)| id.clone()).collect(),
             tasks,
             left_alone: restore::left_alone(unreadable, &found),

@@ -9,7 +9,7 @@ use std::pin::Pin;
 use std::sync::Arc;
 use std::time::Instant;
 
-use futures_util::future::join_all;
+use futures_util::future::{OptionFuture, join, join_all};
 use roadstead_client::with_causes;
 use tokio::sync::{Semaphore, SemaphorePermit};
 use tracing::warn;
@@ -17,6 +17,7 @@ use tracing::warn;
 use super::{Engine, now, waits};
 use crate::engine::allocation::{AllocationError, Allocations};
 use crate::engine::plan::Action;
+use crate::engine::role::RolePrefetch;
 use crate::logs::firelens;
 use crate::network::is_free;
 use crate::network::names::{self, Names};
@@ -92,7 +93,7 @@ impl<R: Runtime> Engine<R> {
             Action::Pull { .. } => {
                 task.pull_begins(pass);
                 self.dirty.insert(task.definition.id.clone());
-                pull(runtime, task, pass.monotonic)
+                pull(runtime, task, pass.monotonic, self.roles.as_ref())
             }
             Action::Launch { container, .. } => {
                 let launch = self.prepare(action, *container)?;
@@ -284,7 +285,13 @@ impl<R: Runtime> Engine<R> {
     }
 }
 
-fn pull<R: Runtime>(runtime: Arc<R>, task: &Task, asked: Instant) -> Effect {
+fn pull<R: Runtime>(
+    runtime: Arc<R>,
+    task: &Task,
+    asked: Instant,
+    roles: Option<&RolePrefetch>,
+) -> Effect {
+    let role = OptionFuture::from(roles.and_then(|roles| roles.for_task(task)));
     let containers = task.containers.iter().enumerate();
     let containers: Vec<_> = containers
         .map(|(index, container)| (task.container_id(index), container.definition.clone()))
@@ -293,7 +300,7 @@ fn pull<R: Runtime>(runtime: Arc<R>, task: &Task, asked: Instant) -> Effect {
         let pulls = containers
             .iter()
             .map(|(id, definition)| runtime.pull(id, definition, asked));
-        Outcome::Pulled(join_all(pulls).await)
+        Outcome::Pulled(join(join_all(pulls), role).await.0)
     })
 }
 

@@ -105,6 +105,8 @@ impl TaskEndpoint {
         });
         let connection = http1::Builder::new()
             .timer(TokioTimer::new())
+            // Finish a request whose SDK has timed out, so that its retry finds the credentials in the server's cache.
+            .half_close(true)
             .header_read_timeout(DEADLINE)
             .serve_connection(TokioIo::new(stream), service);
         if let Err(error) = connection.await {
