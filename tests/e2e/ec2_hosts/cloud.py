@@ -11,6 +11,7 @@ import logging
 import os
 import subprocess
 import threading
+import time
 import urllib.parse
 
 import boto3
@@ -43,6 +44,8 @@ def serve(server):
 class Moto:
     def __init__(self):
         self.sts_calls = []
+        self.sts_latency = 0
+        self.parameter_calls = 0
         self.application = DomainDispatcherApplication(create_backend_app)
         serve(make_server("0.0.0.0", 5000, self.respond))
 
@@ -53,6 +56,8 @@ class Moto:
         environ["wsgi.input"] = io.BytesIO(body)
         if body.startswith(b"Action=AssumeRole"):
             self.sts_calls.append({**dict(urllib.parse.parse_qsl(body.decode())), "signed": "Authorization" in request.headers})
+            time.sleep(self.sts_latency)
+        self.parameter_calls += request.headers.get("X-Amz-Target") == "AmazonSSM.GetParameters"
         exempt = "Credential=test/" in request.headers.get("Authorization", "") or body.startswith(b"Action=AssumeRoleWithWebIdentity")
         settings.INITIAL_NO_AUTH_ACTION_COUNT = float("inf") if exempt else 0
         return self.application(environ, start_response)

@@ -2,6 +2,7 @@
 
 import json
 import subprocess
+import time
 import urllib.request
 from pathlib import Path
 
@@ -62,7 +63,13 @@ def check_roles(moto):
     fails(report, "Unable to locate credentials")
     ctl(f"setting set aws-accounts {ACCOUNT}")
     ctl(f"setting set aws-region {REGION}")
+    calls = len(moto.sts_calls)
     assert f"{REGION} all good" in ctl(report)
+    # The role is ready before the task starts, even if STS is slow.
+    moto.sts_latency, started = 5, time.time()
+    ctl(task("early", f"import time; assert time.time() > {started + 5}", taskRoleArn=role("early", "s3:GetObject")))
+    moto.sts_latency = 0
+    assert len(moto.sts_calls) == calls + 2, "each task assumes its role once"
     fails(task("no-role", READ), "Unable to locate credentials")
     fails(task("queue", READ, taskRoleArn=role("sender", "sqs:SendMessage")), "AccessDenied")
     fails(task("intruder", READ, taskRoleArn=reader), f"cannot assume {reader}")
@@ -81,7 +88,7 @@ def check_roles(moto):
     ctl("setting unset aws-issuer")
 
 
-def check_secrets():
+def check_secrets(moto):
     secret = client("secretsmanager").create_secret(Name="db", SecretString='{"user": "shop", "port": 5432}')["ARN"]
     client("ssm").put_parameter(Name="/shop/token", Value="from AWS", Type="SecureString")
     sources = {"A": f"{secret}:user::", "B": f"{secret}:port::", "C": "/shop/token", "D": f"arn:aws:ssm:{REGION}:{ACCOUNT}:parameter/shop/token"}
@@ -91,6 +98,12 @@ def check_secrets():
     fails(run, "there is no secret db")
     ctl("setting set aws-secrets true")
     assert "shop,5432,from AWS,from AWS" in ctl(run)
+    many = {f"P{number}": f"/many/{number}" for number in range(23)}
+    for variable, name in many.items():
+        client("ssm").put_parameter(Name=name, Value=variable, Type="String")
+    moto.parameter_calls = 0
+    ctl(task("many", f"import os; assert all(os.environ[name] == name for name in {list(many)})", many, executionRoleArn=execution))
+    assert moto.parameter_calls == 3
     fails(task("missing", program, {"A": "/shop/typo"}, executionRoleArn=execution), "cannot read /shop/typo from AWS: it does not exist")
     fails(task("denied", program, sources, executionRoleArn=role("logs", "logs:PutLogEvents")), "ResourceInitializationError", "ssm:GetParameters")
     fails(task("local", program, sources), "there is no secret db")
@@ -127,7 +140,7 @@ def main(image):
                 described = ctl(f"instance describe {arn} -o json")
                 assert all(value in described for value in [instance, f"{REGION}b", "m7i.large"]), described
                 check_roles(moto)
-                check_secrets()
+                check_secrets(moto)
                 for mode in ["bridge", "awsvpc"]:
                     fails(connect(address, mode), "ConnectionRefusedError")
                 fails(connect(address, "host"), "metadata_access")

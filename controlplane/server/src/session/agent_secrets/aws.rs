@@ -23,6 +23,8 @@ use super::{Failure, member};
 use crate::access::aws_roles::AwsRoles;
 
 const MAX_CONCURRENT_TASKS: usize = 16;
+/// The limit of `GetParameters`.
+const MAX_PARAMETERS_PER_CALL: usize = 10;
 const TIMEOUT: Duration = Duration::from_mins(1);
 /// How long a result stays in memory for the session to collect.
 const RETENTION: Duration = Duration::from_mins(1);
@@ -131,7 +133,8 @@ impl Fetcher {
             .await;
         let client = client
             .map_err(|error| format!("cannot assume execution role {}: {error}", request.role))?;
-        let (mut values, mut responses) = (Values::new(), BTreeMap::new());
+        let mut responses = read_parameters(&client, &request.references).await?;
+        let mut values = Values::new();
         for text in &request.references {
             let (source, json_key) =
                 parse(text).ok_or_else(|| format!("{text} is not a secret or a parameter"))?;
@@ -203,6 +206,40 @@ fn parse(text: &str) -> Option<(Source<'_>, Option<&str>)> {
     }
 }
 
+/// Groups the parameters by region and account. Omits those with a version or label, which can share their name with another.
+fn batches(references: &BTreeSet<String>) -> Vec<Vec<&str>> {
+    let names = references.iter().map(String::as_str);
+    let names = Vec::from_iter(names.filter(|name| {
+        matches!(name.matches(':').count(), 0 | 5)
+            && matches!(parse(name), Some((Source::Parameter(_), _)))
+    }));
+    names
+        .chunk_by(|left, right| left.rsplit(':').skip(1).eq(right.rsplit(':').skip(1)))
+        .flat_map(|group| group.chunks(MAX_PARAMETERS_PER_CALL).map(<[_]>::to_vec))
+        .collect()
+}
+
+/// Reads parameters in batches, because SSM limits the rate of calls. The caller reads the remaining references one by one.
+async fn read_parameters<'a>(
+    client: &Client,
+    references: &'a BTreeSet<String>,
+) -> Result<BTreeMap<Source<'a>, Vec<u8>>, String> {
+    let mut values = BTreeMap::new();
+    for names in batches(references) {
+        let input = json!({"Names": names, "WithDecryption": true});
+        let client = client.for_resource(names[0]);
+        let response = client.call(SSM, "GetParameters", &input).await;
+        let response =
+            response.map_err(|error| format!("cannot read parameters from AWS: {error}"))?;
+        for found in response["Parameters"].as_array().into_iter().flatten() {
+            let is_found = |name: &&str| found["Name"] == *name || found["ARN"] == *name;
+            let name = names.iter().copied().find(is_found).map(Source::Parameter);
+            values.extend(name.zip(found["Value"].as_str().map(Vec::from)));
+        }
+    }
+    Ok(values)
+}
+
 async fn read(client: &Client, source: Source<'_>) -> Result<Vec<u8>, roadstead_aws::Error> {
     let bytes = |value: &Value| value.as_str().map(|text| text.as_bytes().to_vec());
     let value = match source {
@@ -272,5 +309,22 @@ mod tests {
         }
         assert_eq!(parse(&format!("{arn}::::")), None);
         assert_eq!(parse("arn:aws:s3:::bucket/key"), None);
+    }
+
+    #[test]
+    fn a_batch_has_up_to_ten_parameters_of_one_region_and_account() {
+        let others = [
+            "/app/1:3",
+            "arn:aws:secretsmanager:eu-west-1:1:secret:db",
+            "arn:aws:ssm:eu-west-1:1:parameter/a",
+            "arn:aws:ssm:eu-west-1:1:parameter/a:live",
+            "arn:aws:ssm:eu-west-1:1:parameter/b",
+            "arn:aws:ssm:eu-west-1:2:parameter/a",
+            "arn:aws:ssm:us-east-1:2:parameter/a",
+        ];
+        let names = (0..13).map(|number| format!("/app/{number}"));
+        let references = names.chain(others.map(str::to_owned)).collect();
+        let sizes = Vec::from_iter(batches(&references).iter().map(Vec::len));
+        assert_eq!(sizes, [10, 3, 2, 1, 1]);
     }
 }
