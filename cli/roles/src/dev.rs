@@ -161,9 +161,12 @@ fn resolve(settings: Settings) -> Result<Plan, ConfigError> {
     server.aws = Some(aws_address());
     // curl and browsers resolve `*.localhost` to this machine.
     server.load_balancer_domain = Some("localhost".to_owned());
+    let mut agent = agent_settings.resolve()?;
+    agent.aws = real_aws(roadstead_aws::Settings::from_environment(None));
+    server.aws_client = roadstead_aws::Client::new(agent.aws.clone());
     Ok(Plan {
         server,
-        agent: agent_settings.resolve()?,
+        agent,
         lb: roadstead_lb::Config {
             data_dir: data_dir.join("lb"),
             ..Default::default()
@@ -172,6 +175,18 @@ fn resolve(settings: Settings) -> Result<Plan, ConfigError> {
         endpoint,
         data_dir,
     })
+}
+
+/// Discards settings from `ctl aws env`. The default profile does not replace them, because the user has not chosen that identity.
+fn real_aws(settings: roadstead_aws::Settings) -> roadstead_aws::Settings {
+    let endpoint = settings.url(roadstead_aws::api::STS, "us-east-1");
+    if endpoint.is_ok_and(|url| url.port() == Some(AWS_PORT)) {
+        tracing::warn!(
+            "ignoring the AWS_* variables, which point to Roadstead; to use AWS, start `ctl dev` in a shell without `ctl aws env`"
+        );
+        return roadstead_aws::Settings::default();
+    }
+    settings
 }
 
 /// Returns the AWS API address: the default port if it is free, otherwise an ephemeral port.
@@ -382,5 +397,19 @@ mod tests {
             Ctrl-C stops this process; the containers run on, and the next `ctl dev` finds them again.
             `ctl dev down --data-dir /data` removes everything."#]]
         .assert_eq(&welcome);
+    }
+
+    #[test]
+    fn aws_variables_are_used_unless_they_point_to_roadstead() {
+        let none = roadstead_aws::Settings::default();
+        let keys = none.clone().with("AWS_ACCESS_KEY_ID", "id");
+        let mock = keys.clone().with_endpoint("http://127.0.0.1:5000");
+        assert_eq!(real_aws(keys.clone()), keys);
+        assert_eq!(real_aws(mock.clone()), mock);
+        assert_eq!(real_aws(keys.with_endpoint("http://127.0.0.1:7480")), none);
+
+        let plan = resolve(settings("/data")).unwrap();
+        assert_eq!(*plan.server.aws_client.settings(), plan.agent.aws);
+        assert!(plan.agent.aws.metadata.is_none());
     }
 }
