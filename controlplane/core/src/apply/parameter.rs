@@ -21,26 +21,30 @@ const MAX_HISTORY_BYTES: usize = 8 << 20;
 
 impl ClusterState {
     /// Returns the history of the version that follows `current`.
-    fn history_after(&self, current: &Parameter) -> Vec<ParameterVersion> {
-        let stored = self
-            .parameters
-            .values()
-            .flat_map(|parameter| &parameter.history);
-        let mut bytes = stored
-            .map(|earlier| earlier.value.bytes.len())
-            .sum::<usize>()
-            + current.value.bytes.len();
-        let mut history = current.history.clone();
-        history.push(ParameterVersion {
+    fn history_after(&self, current: &Parameter, has_format_13: bool) -> Vec<ParameterVersion> {
+        let size = |earlier: &ParameterVersion| {
+            let texts = earlier.description.iter().chain(&earlier.changed_by);
+            earlier.value.bytes.len() + texts.map(String::len).sum::<usize>()
+        };
+        let replaced = ParameterVersion {
             version: current.version,
             kind: current.kind,
             value: current.value.clone(),
             changed_at: current.changed_at,
-        });
+            changed_by: current.changed_by.clone(),
+            description: current.description.clone().filter(|_| has_format_13),
+        };
+        let stored = self
+            .parameters
+            .values()
+            .flat_map(|parameter| &parameter.history);
+        let mut bytes = stored.map(size).sum::<usize>() + size(&replaced);
+        let mut history = current.history.clone();
+        history.push(replaced);
         while history.len() > MAX_EARLIER_VERSIONS
             || (bytes > MAX_HISTORY_BYTES && !history.is_empty())
         {
-            bytes -= history.remove(0).value.bytes.len();
+            bytes -= size(&history.remove(0));
         }
         history
     }
@@ -90,11 +94,15 @@ impl ClusterState {
             changed_at: at,
             history: before
                 .filter(|_| new.keeps_history)
-                .map_or_else(Vec::new, |before| self.history_after(before)),
+                .map_or_else(Vec::new, |before| {
+                    self.history_after(before, new.changed_by.is_some())
+                }),
+            changed_by: new.changed_by,
             tags: before.map_or_else(Vec::new, |before| before.tags.clone()),
             declared: DeclaredParameterSettings {
                 tier: new.declared.tier.or(known.tier),
                 key_id: new.declared.key_id.or(known.key_id),
+                data_type: new.declared.data_type.or(known.data_type),
             },
         };
         self.parameters.insert(name.clone(), Arc::new(parameter));

@@ -22,6 +22,8 @@ pub enum ParameterKind {
 pub struct DeclaredParameterSettings {
     pub tier: Option<String>,
     pub key_id: Option<String>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub data_type: Option<String>,
 }
 
 /// The contents of a PutParameter request.
@@ -39,6 +41,9 @@ pub struct NewParameter {
     /// False while a server of version 0.2.0 is a member, because it stores only the newest value.
     #[serde(default)]
     pub keeps_history: bool,
+    /// The caller's ARN. `None` while a server from before format 13 is a member.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub changed_by: Option<String>,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -51,6 +56,8 @@ pub struct Parameter {
     /// Incremented for each new value.
     pub version: u32,
     pub changed_at: Timestamp,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub changed_by: Option<String>,
     #[serde(default)]
     pub tags: Vec<(String, String)>,
     #[serde(default)]
@@ -66,6 +73,10 @@ pub struct ParameterVersion {
     pub kind: ParameterKind,
     pub value: Sealed,
     pub changed_at: Timestamp,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub changed_by: Option<String>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub description: Option<String>,
 }
 
 impl Parameter {
@@ -74,6 +85,27 @@ impl Parameter {
         self.history
             .iter()
             .find(|earlier| selector.parse() == Ok(earlier.version))
+    }
+
+    /// Returns the parameter as it was at an earlier version, without its tags and history.
+    #[must_use]
+    pub fn as_of(&self, selector: &str) -> Option<Self> {
+        let earlier = self.earlier(selector)?.clone();
+        Some(Self {
+            written: self.written.clone(),
+            kind: earlier.kind,
+            description: earlier.description,
+            declared: DeclaredParameterSettings {
+                key_id: earlier.value.kms_key.clone(),
+                ..self.declared.clone()
+            },
+            value: earlier.value,
+            version: earlier.version,
+            changed_at: earlier.changed_at,
+            changed_by: earlier.changed_by,
+            tags: Vec::new(),
+            history: Vec::new(),
+        })
     }
 
     /// Returns the value of the selected version, or the latest value if there is no selector.

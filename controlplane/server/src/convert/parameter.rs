@@ -69,6 +69,11 @@ pub(crate) fn tier(parameter: &Parameter) -> String {
     declared.unwrap_or_else(|| TIER.to_owned())
 }
 
+fn data_type(parameter: &Parameter) -> String {
+    let declared = parameter.declared.data_type.as_deref();
+    declared.unwrap_or(DATA_TYPE).to_owned()
+}
+
 /// Returns whether the value is shown only when decryption is requested.
 pub(crate) fn is_secure(parameter: &Parameter) -> bool {
     parameter.kind == ParameterKind::SecureString
@@ -88,7 +93,7 @@ pub(crate) fn parameter(
         version: Some(parameter.version.into()),
         last_modified_date: Some(seconds(parameter.changed_at)),
         arn: Some(state.arns().parameter(name)),
-        data_type: Some(DATA_TYPE.to_owned()),
+        data_type: Some(data_type(parameter)),
     }
 }
 
@@ -103,10 +108,12 @@ pub(crate) fn metadata(
         arn: Some(state.arns().parameter(name)),
         r#type: Some(kind_name(parameter.kind)),
         last_modified_date: Some(seconds(parameter.changed_at)),
+        // chamber crashes if this field is missing.
+        last_modified_user: Some(parameter.changed_by.as_deref().unwrap_or("unknown").into()),
         description: parameter.description.clone(),
         version: Some(parameter.version.into()),
         tier: Some(tier(parameter)),
-        data_type: Some(DATA_TYPE.to_owned()),
+        data_type: Some(data_type(parameter)),
         key_id: parameter.declared.key_id.clone(),
     }
 }

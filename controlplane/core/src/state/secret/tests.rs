@@ -39,6 +39,7 @@ fn state() -> ClusterState {
         name: ParameterName::new("prod/url"),
         parameter: NewParameter {
             keeps_history: true,
+            changed_by: None,
             written: "/prod/url".into(),
             kind: Some(ParameterKind::String),
             description: None,

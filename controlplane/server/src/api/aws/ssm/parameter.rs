@@ -8,7 +8,7 @@ use base64::prelude::{BASE64_STANDARD, Engine as _};
 use roadstead_core::id::ParameterName;
 use roadstead_core::state::document::kms::KmsKey;
 use roadstead_core::state::parameter::{
-    DeclaredParameterSettings, NewParameter, Parameter, ParameterKind, ParameterVersion,
+    DeclaredParameterSettings, NewParameter, Parameter, ParameterKind,
 };
 use roadstead_core::state::tagged::TaggedResource;
 use roadstead_core::{ClusterState, Command, Rejection};
@@ -19,10 +19,11 @@ use roadstead_proto::ssm::{
 };
 use roadstead_wire::Fault;
 use serde::{Deserialize, Serialize};
+use serde_json::{Value, json};
 
 use crate::api::Api;
-use crate::api::aws::kms;
 use crate::api::aws::secretsmanager::secret::check_value;
+use crate::api::aws::{kms, without_nulls};
 use crate::api::page::{PaginationParams, page};
 use crate::convert::{parameter as convert, within};
 use crate::error::ApiError;
@@ -36,6 +37,7 @@ pub(super) async fn put(
     request: PutParameterRequest,
 ) -> Result<PutParameterResponse, ApiError> {
     let (name, written) = convert::name(request.name.as_deref())?;
+    within(request.data_type().len(), 128, "The bytes of DataType")?;
     let value = request.value.unwrap_or_default();
     check_value(value.as_bytes())?;
     let kind = request.r#type.as_deref().filter(|kind| !kind.is_empty());
@@ -47,15 +49,19 @@ pub(super) async fn put(
     let kind = kind.map(convert::kind).transpose()?;
     let sealed_as = sealing::parameter(&name);
     let key = key_for(&*api.read().await?, &name, kind, request.key_id.as_deref())?;
+    let has_format_13 = api.node.has_format_13();
+    let caller = api.context.caller.arn(&api.newest());
     let parameter = NewParameter {
         written,
         kind,
         description: request.description,
         value: kms::seal(api, key.as_ref(), &sealed_as, value.as_bytes()).await?,
         keeps_history: !api.node.has_member_before_format(12),
+        changed_by: has_format_13.then_some(caller),
         declared: DeclaredParameterSettings {
             tier: request.tier,
             key_id: request.key_id,
+            data_type: request.data_type.filter(|_| has_format_13),
         },
     };
     let overwrite = request.overwrite.unwrap_or(false);
@@ -241,6 +247,42 @@ pub(super) async fn get_by_path(
     })
 }
 
+#[derive(Debug, Default, Deserialize)]
+#[serde(rename_all = "PascalCase", default)]
+struct GetParameterHistoryRequest {
+    name: Option<String>,
+    with_decryption: bool,
+    max_results: Option<i32>,
+    next_token: Option<String>,
+}
+
+async fn get_history(api: &Api, request: GetParameterHistoryRequest) -> Result<Value, ApiError> {
+    let (name, _) = convert::name(request.name.as_deref())?;
+    let state = api.read().await?;
+    let newest = state.parameter(&name)?;
+    let numbers = newest.history.iter().map(|earlier| earlier.version);
+    // Pages are sorted as text.
+    let selectors = numbers.chain([newest.version]).map(|n| format!("{n:010}"));
+    let max = request.max_results.or(Some(MAX_NAMES_ON_A_PAGE));
+    let wanted = PaginationParams::hundred(request.next_token.as_deref(), max);
+    let (selectors, token) = page(selectors, &wanted)?;
+    let mut versions = Vec::new();
+    for selector in selectors {
+        let earlier = newest.as_of(&selector);
+        let parameter = earlier.as_ref().unwrap_or(newest);
+        let opened = open(api, &state, &name, parameter, request.with_decryption).await?;
+        let mut metadata = convert::metadata(&state, &name, parameter);
+        metadata.arn = None;
+        let mut version = json!(metadata);
+        version["Value"] = opened.value.into();
+        version["Labels"] = json!([]);
+        versions.push(version);
+    }
+    Ok(without_nulls(
+        json!({"Parameters": versions, "NextToken": token}),
+    ))
+}
+
 pub(super) async fn delete(
     api: &Api,
     request: DeleteParameterRequest,
@@ -259,23 +301,7 @@ async fn open_version(
     decrypt: bool,
 ) -> Result<ssm::Parameter, ApiError> {
     let newest = state.parameter(name)?;
-    let earlier = selector
-        .and_then(|selector| newest.earlier(selector))
-        .cloned();
-    let earlier = earlier.map(
-        |ParameterVersion {
-             version,
-             kind,
-             value,
-             changed_at,
-         }| Parameter {
-            version,
-            kind,
-            value,
-            changed_at,
-            ..Parameter::clone(newest)
-        },
-    );
+    let earlier = selector.and_then(|selector| newest.as_of(selector));
     Ok(ssm::Parameter {
         selector: selector.map(|version| format!(":{version}")),
         ..open(

@@ -63,14 +63,26 @@ fn find_parameter<'s>(state: &'s ClusterState, reference: &str) -> Option<&'s Pa
     state.parameters.get(&name).map(AsRef::as_ref)
 }
 
+fn is_on(subject: &Subject<'_>, field: &str) -> bool {
+    let value = subject.members.get(field);
+    value.is_some_and(|value| request::read(value) == Ok(true))
+}
+
+/// Each version can have another key.
+pub(crate) fn to_read_history(subject: &Subject<'_>) -> Vec<Permission> {
+    let name = subject.members.text(&["Name"]);
+    name.filter(|_| is_on(subject, "WithDecryption"))
+        .and_then(|name| find_parameter(subject.state, name))
+        .into_iter()
+        .flat_map(|parameter| &parameter.history)
+        .filter_map(|earlier| decrypt(subject.state, Service::Ssm, &earlier.value))
+        .chain(to_read_parameters(subject))
+        .collect()
+}
+
 pub(crate) fn to_read_parameters(subject: &Subject<'_>) -> Vec<Permission> {
     let Subject { state, members, .. } = subject;
-    let is_on = |field| {
-        members
-            .get(field)
-            .is_some_and(|value| request::read(value) == Ok(true))
-    };
-    if !is_on("WithDecryption") {
+    if !is_on(subject, "WithDecryption") {
         return Vec::new();
     }
     let named = members
@@ -80,7 +92,7 @@ pub(crate) fn to_read_parameters(subject: &Subject<'_>) -> Vec<Permission> {
             let (name, version) = parameter::versioned(reference);
             find_parameter(state, name)?.value_at(version)
         });
-    let is_recursive = is_on("Recursive");
+    let is_recursive = is_on(subject, "Recursive");
     let by_path = members.text(&["Path"]).into_iter().flat_map(|path| {
         state
             .parameters

@@ -5,7 +5,7 @@ use roadstead_core::state::tagged::TaggedResource;
 use roadstead_core::{Command, Rejection};
 use serde::{Deserialize, Serialize};
 
-use super::{MAX_NAMES, convert, get_by_path};
+use super::{MAX_NAMES, convert, get_by_path, get_history};
 use crate::api::aws::Nothing;
 use crate::api::{Api, operations};
 use crate::convert::tag::{self, Tag, pairs};
@@ -15,6 +15,7 @@ use crate::error::ApiError;
 operations! {
     [aws(Ssm)] {
         GetParametersByPath: get_by_path, read_secret(Global(Operator)).on(&[on::parameter]).also(needs::kms::to_read_parameters);
+        GetParameterHistory: get_history, read_secret(Global(Operator)).on(&[on::parameter]).also(needs::kms::to_read_history);
         DeleteParameters: delete_several, write(Global(Operator)).on(&[on::parameter]);
         ListTagsForResource: list, read(Global(Viewer)).on(&[on::parameter]);
         AddTagsToResource: add, write(Global(Operator)).on(&[on::parameter]);
