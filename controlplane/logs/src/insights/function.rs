@@ -1,5 +1,6 @@
 //! The functions of one row.
 
+use std::collections::BTreeSet;
 use std::ops::RangeInclusive;
 
 use super::row::Value;
@@ -31,7 +32,9 @@ static FUNCTIONS: &[Function] = &[
     Function("ispresent", 1..=1, |args| Some((args[0] != Value::Missing).into())),
     Function("least", 1..=MAX_ARGUMENTS, |args| Some(args.iter().filter_map(Value::number).reduce(f64::min).into())),
     Function("log", 1..=1, |args| Some(args[0].number()?.ln().into())),
+    Function("ltrim", 1..=2, |args| Some(text(&args[0])?.trim_start_matches(trimmed(args)).to_owned().into())),
     Function("replace", 3..=3, replace),
+    Function("rtrim", 1..=2, |args| Some(text(&args[0])?.trim_end_matches(trimmed(args)).to_owned().into())),
     Function("sqrt", 1..=1, |args| Some(args[0].number()?.sqrt().into())),
     Function("strcontains", 2..=2, |args| Some(text(&args[0])?.contains(&text(&args[1])?).into())),
     Function("strlen", 1..=1, |args| Some((text(&args[0])?.chars().count() as f64).into())),
@@ -39,7 +42,7 @@ static FUNCTIONS: &[Function] = &[
     Function("tolower", 1..=1, |args| Some(text(&args[0])?.to_lowercase().into())),
     Function("tomillis", 1..=1, |args| Some(args[0].number().into())),
     Function("toupper", 1..=1, |args| Some(text(&args[0])?.to_uppercase().into())),
-    Function("trim", 1..=1, |args| Some(text(&args[0])?.trim().to_owned().into())),
+    Function("trim", 1..=2, |args| Some(text(&args[0])?.trim_matches(trimmed(args)).to_owned().into())),
 ];
 
 impl Function {
@@ -87,6 +90,16 @@ fn text(value: &Value) -> Option<String> {
 #[expect(clippy::cast_possible_truncation, reason = "the conversion saturates")]
 fn integer(value: &Value) -> Option<i64> {
     Some(value.number()? as i64)
+}
+
+/// Matches the characters of the second argument, or white space if there is none.
+fn trimmed(arguments: &[Value]) -> impl Fn(char) -> bool {
+    let listed = arguments.get(1).and_then(text);
+    let listed: Option<BTreeSet<char>> = listed.map(|text| text.chars().collect());
+    move |character| match &listed {
+        Some(listed) => listed.contains(&character),
+        None => character.is_whitespace(),
+    }
 }
 
 fn floor_time(arguments: &[Value]) -> Option<Value> {

@@ -21,6 +21,10 @@ fn run(lines: &str, query: &str) -> Result<Table, SearchError> {
 fn queries_filter_parse_aggregate_and_sort() {
     for (query, expected) in [
         (
+            "fields ltrim(' a ') as l, rtrim(' a ') as r, trim('xyaxby', 'yx') as t | limit 1",
+            "l,r,t; a , a,axb",
+        ),
+        (
             "limit 1",
             "@timestamp,@message; 1970-01-01 00:01:03.000,WARN [db] user=cy took 10 ms",
         ),

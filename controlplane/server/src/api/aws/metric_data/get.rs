@@ -26,6 +26,16 @@ pub(super) struct GetMetricDataRequest {
     scan_by: Option<String>,
     max_datapoints: Option<i32>,
     next_token: Option<String>,
+    /// Its time zone applies only to dynamic labels, which are not expanded.
+    #[serde(rename = "LabelOptions")]
+    _label_options: LabelOptions,
+}
+
+#[derive(Debug, Default, Deserialize)]
+#[serde(default)]
+struct LabelOptions {
+    #[serde(rename = "Timezone")]
+    _timezone: String,
 }
 
 #[derive(Debug, Default, Deserialize)]
