@@ -224,13 +224,8 @@ async fn concurrent_batches_are_stored_once_with_their_line_breaks() {
         .rejects("logs:PutLogEvents", batch(now, "a"), "does not exist")
         .await;
     server.ok("logs:CreateLogStream", stream.clone()).await;
-    server
-        .rejects(
-            "logs:PutLogEvents",
-            batch(now / 1000, "a"),
-            "in milliseconds",
-        )
-        .await;
+    let late = server.ok("logs:PutLogEvents", batch(now / 1000, "a")).await;
+    assert_eq!(late["rejectedLogEventsInfo"]["tooOldLogEventEndIndex"], 1);
     let messages = [
         "a\n1 stdout b".to_owned(),
         "c\\n".to_owned(),

@@ -92,18 +92,39 @@ struct InputEvent {
 }
 
 pub(super) async fn put_events(api: &Api, request: PutLogEventsRequest) -> Result<Value, ApiError> {
-    let lines = encode(request.log_events, clock::now().0)?;
+    let (events, now) = (request.log_events, clock::now().0);
+    check_batch(&events)?;
     let (state, name) = (api.read().await?, &request.log_stream_name);
     let group = group(&state, request.log_group_name, None)?;
-    api.services
-        .logs
-        .put(declared(&state, &group, name).ok_or_else(not_found)?, lines)
-        .await?;
+    let stream = declared(&state, &group, name).ok_or_else(not_found)?;
+    let before = |time: i64| events.partition_point(|event| event.timestamp < time);
+    let older_than = |days: u32| before(now - i64::from(days) * 24 * HOUR_MS);
+    let stored = state.log_groups.get(&group);
+    let retention = stored.and_then(|group| group.retention_in_days);
+    let (too_old, expired) = (older_than(14), retention.map_or(0, older_than));
+    let too_new = before(now + 2 * HOUR_MS + 1);
+    let mut lines = Vec::new();
+    for event in &events[too_old.max(expired)..too_new] {
+        roadstead_logs::encode_event(event.timestamp, &event.message, &mut lines);
+    }
+    if !lines.is_empty() {
+        api.services.logs.put(stream, lines).await?;
+    }
     // Older clients expect a token, and send it back.
-    Ok(json!({"nextSequenceToken": clock::now().0.to_string()}))
+    let mut response = json!({"nextSequenceToken": now.to_string()});
+    for (field, index, if_none) in [
+        ("tooOldLogEventEndIndex", too_old, 0),
+        ("expiredLogEventEndIndex", expired, 0),
+        ("tooNewLogEventStartIndex", too_new, events.len()),
+    ] {
+        if index != if_none {
+            response["rejectedLogEventsInfo"][field] = index.into();
+        }
+    }
+    Ok(response)
 }
 
-fn encode(events: Vec<InputEvent>, now: i64) -> Result<Vec<u8>, Rejection> {
+fn check_batch(events: &[InputEvent]) -> Result<(), Rejection> {
     if !(1..=MAX_EVENTS).contains(&events.len())
         || events
             .iter()
@@ -120,19 +141,13 @@ fn encode(events: Vec<InputEvent>, now: i64) -> Result<Vec<u8>, Rejection> {
             "Log events in a single PutLogEvents request must be in chronological order.",
         ));
     }
-    let mut lines = Vec::new();
-    for InputEvent { timestamp, message } in events {
-        if !(now - 14 * 24 * HOUR_MS..=now + 2 * HOUR_MS).contains(&timestamp) {
-            return Err(Rejection::invalid(format!(
-                "The timestamp {timestamp} must be in milliseconds, at most 14 days old and at most 2 hours ahead."
-            )));
-        }
-        if message.len() > MAX_EVENT_BYTES {
-            return Err(Rejection::invalid(format!(
-                "A log event can have up to {MAX_EVENT_BYTES} bytes."
-            )));
-        }
-        roadstead_logs::encode_event(timestamp, &message, &mut lines);
+    if events
+        .iter()
+        .any(|event| event.message.len() > MAX_EVENT_BYTES)
+    {
+        return Err(Rejection::invalid(format!(
+            "A log event can have up to {MAX_EVENT_BYTES} bytes."
+        )));
     }
-    Ok(lines)
+    Ok(())
 }
