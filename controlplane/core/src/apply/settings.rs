@@ -41,6 +41,7 @@ impl ClusterState {
             SettingChange::EnforceLimits => self.settings.enforces_limits = true,
             SettingChange::RestartSources => self.settings.restarts_sources = true,
             SettingChange::StrictPermissions(on) => self.settings.strict_permissions = on,
+            SettingChange::EncryptedDisks(on) => self.settings.encrypted_disks = on,
             SettingChange::AnyRegion(on) => self.identity.any_region = on,
             SettingChange::Aws(change) => {
                 self.settings.aws = aws::AwsSettings::clone(&self.settings.aws)

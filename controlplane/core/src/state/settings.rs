@@ -5,6 +5,7 @@ pub mod efs;
 
 use serde::{Deserialize, Serialize};
 
+use crate::Rejection;
 use crate::id::ClusterName;
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -19,6 +20,9 @@ pub struct Settings {
     pub console_url: Option<String>,
     /// Closes the gaps in the permission checks that scripts for earlier versions may rely on.
     pub strict_permissions: bool,
+    /// An admin's statement that all storage is encrypted below Roadstead.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub encrypted_disks: bool,
     pub aws: std::sync::Arc<aws::AwsSettings>,
     pub efs: std::sync::Arc<efs::EfsSettings>,
     /// Set by the leader, not by an admin. See [`super::limits`].
@@ -32,6 +36,29 @@ pub struct Settings {
     pub has_atomic_writes: bool,
 }
 
+impl Settings {
+    /// Rejects an option that requests encryption at rest, unless the disks provide it.
+    pub fn require_encrypted_disks(&self, option: &str) -> Result<(), Rejection> {
+        if self.encrypted_disks {
+            return Ok(());
+        }
+        Err(Rejection::invalid(format!(
+            "{option} does not make Roadstead encrypt the data. Remove it, or encrypt the storage yourself and run `ctl setting set encrypted-disks true`."
+        )))
+    }
+
+    /// Checks an option that names a KMS key for storage. The key is only recorded, so it need not exist here.
+    pub fn check_storage_key(&self, option: &str, key: Option<&str>) -> Result<(), Rejection> {
+        match key.map(str::len) {
+            None => Ok(()),
+            Some(1..=256) => self.require_encrypted_disks(option),
+            Some(_) => Err(Rejection::invalid(format!(
+                "{option} must have 1 to 256 characters."
+            ))),
+        }
+    }
+}
+
 impl Default for Settings {
     fn default() -> Self {
         Self {
@@ -39,6 +66,7 @@ impl Default for Settings {
             load_balancer_domain: None,
             console_url: None,
             strict_permissions: false,
+            encrypted_disks: false,
             aws: std::sync::Arc::default(),
             efs: std::sync::Arc::default(),
             enforces_limits: false,
@@ -61,4 +89,5 @@ pub enum SettingChange {
     EfsAssumptions(std::collections::BTreeSet<efs::Assumption>),
     EnforceLimits,
     RestartSources,
+    EncryptedDisks(bool),
 }

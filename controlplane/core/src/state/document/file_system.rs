@@ -25,6 +25,8 @@ pub struct FileSystem {
     pub access_points: BTreeMap<String, AccessPoint>,
     pub mount_targets: BTreeMap<String, MountTarget>,
     // The remaining fields are only stored.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub kms_key_id: Option<String>,
     pub performance_mode: String,
     pub throughput_mode: String,
     pub provisioned_mibps: Option<f64>,

@@ -40,13 +40,15 @@ impl LogStream {
 pub struct Dashboard {
     pub name: String,
     pub body: String,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub tags: super::Tags,
 }
 
 impl Document for Dashboard {
     const KIND: DocumentKind = DocumentKind::Dashboard;
 }
 
-/// A cluster's `executeCommandConfiguration`, stored under the cluster's name.
+/// A cluster's `configuration`, stored under the cluster's name.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 #[serde(default)]
 pub struct ExecLogging {
@@ -56,6 +58,13 @@ pub struct ExecLogging {
     pub log_group: Option<String>,
     pub bucket: Option<String>,
     pub key_prefix: Option<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub storage_key: Option<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub ephemeral_storage_key: Option<String>,
+    /// The configuration has no `executeCommandConfiguration`.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub only_storage: bool,
 }
 
 impl Document for ExecLogging {

@@ -29,7 +29,7 @@ struct Setting {
 const MAX_VALUE_BYTES: usize = 64 << 10;
 const ISSUER: &str = "aws-issuer";
 
-const SETTINGS: [Setting; 13] = [
+const SETTINGS: [Setting; 14] = [
     Setting {
         name: "any-region",
         description: "Whether AWS clients see ARNs and zones in their own region",
@@ -146,6 +146,12 @@ const SETTINGS: [Setting; 13] = [
         description: "NFS export that stores new EFS file systems",
         get: |state| state.settings.efs.export.clone(),
         parse: |value| Ok(SettingChange::EfsExport(value.map(str::to_owned))),
+    },
+    Setting {
+        name: "encrypted-disks",
+        description: "Whether you encrypt all storage yourself, so that KMS options for it are accepted",
+        get: |state| Some(state.settings.encrypted_disks.to_string()),
+        parse: |value| boolean("encrypted-disks", value).map(SettingChange::EncryptedDisks),
     },
     Setting {
         name: "host-pool",

@@ -174,7 +174,7 @@ async fn protections_and_existing_exports_need_an_admin() {
     let server = Server::start().await;
     let encrypted = json!({"CreationToken": "a", "Encrypted": true});
     server
-        .rejects(CREATE, encrypted.clone(), "efs-assume encrypted-storage")
+        .rejects(CREATE, encrypted.clone(), "encrypted-disks true")
         .await;
     set(
         &server,

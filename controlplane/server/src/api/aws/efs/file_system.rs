@@ -1,10 +1,10 @@
 //! Creates, describes and deletes file systems.
 
-use roadstead_core::ClusterState;
 use roadstead_core::state::document::DocumentKind;
 use roadstead_core::state::document::file_system::{EXPORT_TAG, FileSystem, Storage, arn};
 use roadstead_core::state::document::kms::is_aws_managed;
 use roadstead_core::state::settings::efs::{Assumption, check_export};
+use roadstead_core::{ClusterState, Rejection};
 use serde::Deserialize;
 use serde_json::{Value, json};
 
@@ -38,13 +38,27 @@ pub(super) struct CreateFileSystemRequest {
 pub(super) async fn create(api: &Api, request: CreateFileSystemRequest) -> Result<Value, ApiError> {
     let state = api.read().await?;
     check_token("CreationToken", &request.creation_token)?;
-    if request.kms_key_id.is_some_and(|key| !is_aws_managed(&key)) {
-        return Err(invalid(
-            "KMS keys cannot encrypt file systems here. Remove KmsKeyId, and encrypt the storage yourself.",
-        ));
+    let settings = &state.settings;
+    let own_key = request
+        .kms_key_id
+        .as_deref()
+        .filter(|key| !is_aws_managed(key));
+    if own_key.is_some() && !request.encrypted {
+        return Err(invalid("KmsKeyId needs Encrypted to be true."));
     }
-    if request.encrypted {
-        require(&state, Assumption::EncryptedStorage, "encrypt")?;
+    let bad_request = |error: Rejection| invalid(error.message);
+    settings
+        .check_storage_key("KmsKeyId", own_key)
+        .map_err(bad_request)?;
+    if request.encrypted
+        && !settings
+            .efs
+            .assumptions
+            .contains(&Assumption::EncryptedStorage)
+    {
+        settings
+            .require_encrypted_disks("Encrypted")
+            .map_err(bad_request)?;
     }
     if request.backup {
         require(&state, Assumption::BackedUp, "back up")?;
@@ -67,6 +81,7 @@ pub(super) async fn create(api: &Api, request: CreateFileSystemRequest) -> Resul
         tags,
         storage,
         encrypted: request.encrypted,
+        kms_key_id: request.kms_key_id.filter(|_| request.encrypted),
         backed_up: request.backup,
         performance_mode: choice(
             "PerformanceMode",
@@ -141,6 +156,7 @@ fn description(state: &ClusterState, system: &FileSystem) -> Value {
         "SizeInBytes": {"Value": 0, "ValueInIA": 0, "ValueInStandard": 0},
         "PerformanceMode": system.performance_mode,
         "Encrypted": system.encrypted,
+        "KmsKeyId": system.kms_key_id,
         "ThroughputMode": system.throughput_mode,
         "ProvisionedThroughputInMibps": system.provisioned_mibps,
         "AvailabilityZoneName": system.zone,
