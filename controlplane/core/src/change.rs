@@ -231,6 +231,7 @@ fn resources(command: &Command) -> Vec<String> {
         }
         C::CreateLogGroup { group, .. }
         | C::PutRetentionPolicy { group, .. }
+        | C::ConfigureLogGroup { group, .. }
         | C::DeleteLogGroup { group, .. } => one("log-group", group),
         C::CreateAccessKey { id, user, .. } => [one("access-key", id), one("user", user)].concat(),
         C::SwitchAccessKey { id, .. } | C::DeleteAccessKey { id } => one("access-key", id),
@@ -297,6 +298,8 @@ fn tagged(resource: &TaggedResource) -> Vec<String> {
         TaggedResource::Cluster(name) => one("cluster", name),
         TaggedResource::Service(id) => one("service", id),
         TaggedResource::TaskDefinition(id) => one("task-definition", id),
+        TaggedResource::Task(_, id) => one("task", id),
+        TaggedResource::ContainerInstance(_, id) => one("container-instance", id),
         TaggedResource::LogGroup(name) => one("log-group", name),
         TaggedResource::LoadBalancer(name) => one("loadbalancer", name),
         TaggedResource::TargetGroup(name) => one("targetgroup", name),

@@ -170,7 +170,7 @@ impl ClusterState {
                 at,
             } => self.avoid_architecture(&task, &container, move_to, at),
             Command::SubmitTaskStateChanges { changes, at } => self.task_state_changes(changes, at),
-            Command::ProtectTasks { tasks, until } => self.protect_tasks(&tasks, until),
+            Command::ProtectTasks { tasks, until, at } => self.protect_tasks(&tasks, until, at),
             Command::StopTasks {
                 tasks,
                 code,
@@ -357,6 +357,7 @@ impl ClusterState {
                 group,
                 retention_in_days,
             } => self.put_retention_policy(group, retention_in_days),
+            Command::ConfigureLogGroup { group, change } => self.configure_log_group(group, change),
             Command::DeleteLogGroup { group, at } => self.delete_log_group(group, at),
 
             Command::CreateAccessKey {

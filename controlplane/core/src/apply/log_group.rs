@@ -1,8 +1,10 @@
-//! Creates and deletes log groups, and sets their retention.
+//! Creates, configures and deletes log groups.
+
+use std::collections::BTreeSet;
 
 use crate::state::ClusterState;
 use crate::state::document::{DocumentId, DocumentKind};
-use crate::state::log_group::LogGroup;
+use crate::state::log_group::{LogGroup, LogGroupChange, unknown};
 use crate::state::task_definition::tag;
 use crate::{Event, Exception, Rejection, Timestamp};
 
@@ -83,21 +85,49 @@ impl ClusterState {
         Ok(vec![Event::LogGroupChanged(group)])
     }
 
+    pub(super) fn configure_log_group(
+        &mut self,
+        name: String,
+        change: LogGroupChange,
+    ) -> Result<Vec<Event>, Rejection> {
+        let group = self.log_groups.get_mut(&name);
+        let group = group
+            .filter(|group| group.created_at.is_some())
+            .ok_or_else(unknown)?;
+        match change {
+            LogGroupChange::KmsKey(key) => {
+                self.settings
+                    .check_storage_key("kmsKeyId", key.as_deref())?;
+                group.kms_key_id = key;
+            }
+            LogGroupChange::DeletionProtection(on) => group.deletion_protection = on,
+            LogGroupChange::InfrequentAccess => group.infrequent_access = true,
+        }
+        Ok(vec![Event::LogGroupChanged(name)])
+    }
+
     /// Deletes a group and marks its logs for removal. Containers can keep writing to it.
     pub(super) fn delete_log_group(
         &mut self,
         group: String,
         at: Timestamp,
     ) -> Result<Vec<Event>, Rejection> {
-        if !self.named_log_groups().contains_key(&group) {
-            return Err(Rejection::new(
-                Exception::ResourceNotFoundException,
-                "The specified log group does not exist.",
-            ));
+        let stored = self.named_log_groups().remove(&group).ok_or_else(unknown)?;
+        if stored.is_some_and(|stored| stored.deletion_protection) {
+            return Err(Rejection::validation(format!(
+                "Log group {group} has deletion protection. Turn it off with PutLogGroupDeletionProtection first."
+            )));
         }
+        // Without its tombstone, such a group would appear again. Commands from before format 13 must replay as they ran.
+        let definitions = self.task_definitions.values();
+        let implied: BTreeSet<_> = definitions
+            .filter(|_| self.settings.has_atomic_writes)
+            .flat_map(|definition| definition.log_groups_to_create())
+            .collect();
         // Prune old tombstones, which every holder of the logs should have seen by now.
-        let over = self.log_groups.iter().filter(|(_, group)| {
+        let over = self.log_groups.iter().filter(|(name, group)| {
             group.says_nothing()
+                && !implied.contains(name.as_str())
                 && group
                     .deleted_at
                     .is_some_and(|deleted_at| deleted_at.0 + TOMBSTONE_RETENTION_MS < at.0)

@@ -23,6 +23,7 @@ use crate::state::load_balancer::{
     Action, Condition, ListenerAttribute, ListenerProtocol, LoadBalancerSettings, Rule, Transform,
     action,
 };
+use crate::state::log_group::LogGroupChange;
 use crate::state::network::NetworkChange;
 use crate::state::parameter::NewParameter;
 use crate::state::registry::RegistryChange;
@@ -292,6 +293,9 @@ pub enum Command {
     ProtectTasks {
         tasks: Vec<TaskId>,
         until: Option<Timestamp>,
+        /// If set, skips the tasks whose protection would block a deployment at this time.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        at: Option<Timestamp>,
     },
     StopTasks {
         tasks: Vec<TaskId>,
@@ -581,6 +585,10 @@ pub enum Command {
     PutRetentionPolicy {
         group: String,
         retention_in_days: Option<u32>,
+    },
+    ConfigureLogGroup {
+        group: String,
+        change: LogGroupChange,
     },
     /// Deletes a log group and its logs.
     DeleteLogGroup {

@@ -5,10 +5,11 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 
 use super::ClusterState;
+use super::command::Command;
 use super::task::Task;
-use super::task_definition::ContainerDefinition;
-use crate::Timestamp;
-use crate::id::Family;
+use super::task_definition::{ContainerDefinition, TaskDefinition};
+use crate::id::{Family, TaskDefinitionId};
+use crate::{Exception, Rejection, Timestamp};
 
 /// A log group's metadata.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -23,9 +24,72 @@ pub struct LogGroup {
     pub deleted_at: Option<Timestamp>,
     #[serde(default)]
     pub tags: Vec<(String, String)>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub kms_key_id: Option<String>,
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub deletion_protection: bool,
+    /// The group's class, which is only stored.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub infrequent_access: bool,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub enum LogGroupChange {
+    KmsKey(Option<String>),
+    DeletionProtection(bool),
+    InfrequentAccess,
 }
 
 impl ClusterState {
+    /// Returns [`Self::named_log_groups`], and the groups that `awslogs-create-group` has created.
+    ///
+    /// Those follow from the stored definitions and tasks. The leader records them before it forgets either.
+    #[must_use]
+    pub fn visible_log_groups(&self) -> BTreeMap<String, Option<LogGroup>> {
+        let mut groups = self.named_log_groups();
+        let definitions = self.task_definitions.values();
+        let registrations =
+            definitions.map(|definition| (&definition.id, definition.registered_at));
+        // A task matters only if it creates a deleted group again.
+        let has_deleted = self
+            .log_groups
+            .values()
+            .any(|group| group.deleted_at.is_some());
+        let tasks = self.tasks.values().take_while(|_| has_deleted);
+        for (id, at) in
+            registrations.chain(tasks.map(|task| (&task.task_definition, task.created_at)))
+        {
+            for name in self.log_groups_created_by(id, at) {
+                let group = groups.entry(name.to_owned()).or_default();
+                group.get_or_insert_default().created_at.get_or_insert(at);
+            }
+        }
+        groups
+    }
+
+    /// Returns the groups that a definition created when it was registered or run at this time, except those deleted since.
+    #[must_use]
+    pub fn log_groups_created_by(&self, id: &TaskDefinitionId, at: Timestamp) -> Vec<&str> {
+        let deleted_at = |name: &str| self.log_groups.get(name)?.deleted_at;
+        let definition = self.task_definitions.get(id).into_iter();
+        let names = definition.flat_map(|definition| definition.log_groups_to_create());
+        names.filter(|name| deleted_at(name) < Some(at)).collect()
+    }
+
+    /// Returns the command that records a group which exists only implicitly.
+    #[must_use]
+    pub fn log_group_creation(&self, name: &str, at: Timestamp) -> Option<Command> {
+        let stored = self.log_groups.get(name).cloned().unwrap_or_default();
+        stored
+            .created_at
+            .is_none()
+            .then(|| Command::CreateLogGroup {
+                group: name.to_owned(),
+                tags: stored.tags,
+                at,
+            })
+    }
+
     /// Returns the groups that active task definitions write to, and those explicitly created or configured.
     #[must_use]
     pub fn named_log_groups(&self) -> BTreeMap<String, Option<LogGroup>> {
@@ -49,10 +113,29 @@ impl ClusterState {
     }
 }
 
+#[must_use]
+pub fn unknown() -> Rejection {
+    Rejection::new(
+        Exception::ResourceNotFoundException,
+        "The specified log group does not exist.",
+    )
+}
+
 impl LogGroup {
     /// Whether the entry is only a tombstone, kept so that the logs get removed.
     pub(crate) fn says_nothing(&self) -> bool {
         self.retention_in_days.is_none() && self.created_at.is_none()
+    }
+}
+
+impl TaskDefinition {
+    pub(crate) fn log_groups_to_create(&self) -> impl Iterator<Item = &str> {
+        self.content.containers.iter().filter_map(|container| {
+            // The spellings that Docker accepts.
+            let option = container.log_option("awslogs-create-group")?;
+            matches!(option, "true" | "True" | "TRUE" | "t" | "T" | "1")
+                .then(|| container.log_group(&self.id.family))
+        })
     }
 }
 
@@ -80,7 +163,6 @@ impl ContainerDefinition {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::Command;
 
     #[test]
     fn a_group_has_one_of_cloudwatch_s_retentions_or_none() {

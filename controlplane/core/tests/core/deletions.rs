@@ -1,8 +1,11 @@
 //! Tests that deleted revisions are removed once unused, and that user-set host attributes override the agent's.
 
+use std::sync::Arc;
+
 use roadstead_core::id::TaskDefinitionId;
 use roadstead_core::state::container_instance::{ContainerInstance, InstanceRegistration};
-use roadstead_core::{ClusterState, Command};
+use roadstead_core::state::task_definition::{LogConfiguration, LogDriver};
+use roadstead_core::{ClusterState, Command, Timestamp};
 
 use crate::world::World;
 
@@ -43,6 +46,36 @@ fn a_deleted_revision_goes_when_nothing_uses_it() {
     assert!(!state.task_definitions.contains_key(&unused));
     state.apply(register).unwrap();
     assert!(newest(&state).revision > unused.revision);
+}
+
+#[test]
+fn a_task_creates_a_deleted_log_group_again() {
+    let mut world = World::new(100, 200);
+    world.settle();
+    let (mut state, _log) = world.into_parts();
+    let task = state.tasks.values().next().unwrap().clone();
+    let (id, at) = (
+        task.task_definition.clone(),
+        Timestamp(task.created_at.0 + 1_000_000),
+    );
+    Arc::make_mut(&mut state.task_definitions[&id])
+        .content
+        .containers[0]
+        .log_configuration = Some(LogConfiguration {
+        driver: LogDriver::Awslogs,
+        options: [("awslogs-group", "app"), ("awslogs-create-group", "true")]
+            .map(|(key, value)| (key.to_owned(), value.to_owned()))
+            .into(),
+        secret_options: Vec::new(),
+    });
+    let group = "app".to_owned();
+    state.apply(Command::DeleteLogGroup { group, at }).unwrap();
+    state
+        .apply(Command::DeregisterTaskDefinition { id, at })
+        .unwrap();
+    assert!(!state.visible_log_groups().contains_key("app"));
+    Arc::make_mut(&mut state.tasks[&task.id]).created_at = Timestamp(at.0 + 1);
+    assert!(state.visible_log_groups().contains_key("app"));
 }
 
 #[test]

@@ -1,6 +1,7 @@
 //! Removes expired records: stopped tasks, deleted services and task definitions, deregistered instances, and secrets
 //! and volumes past their recovery period.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use roadstead_core::id::{ContainerInstanceId, TaskId};
@@ -100,8 +101,18 @@ fn forget(
         .filter(|instance| silent(&instance.id))
         .map(|instance| instance.id.clone())
         .collect();
-    let mut commands = Vec::new();
     let task_definitions = state.unused_task_definitions();
+    // Their log groups outlive them.
+    let runs = tasks.iter().map(|id| &state.tasks[id]);
+    let runs = runs.map(|task| (&task.task_definition, task.created_at));
+    let groups: BTreeSet<_> = task_definitions
+        .iter()
+        .map(|id| (id, state.task_definitions[id].registered_at))
+        .chain(runs)
+        .flat_map(|(id, at)| state.log_groups_created_by(id, at))
+        .collect();
+    let creation = |name| state.log_group_creation(name, now);
+    let mut commands = Vec::from_iter(groups.into_iter().filter_map(creation));
     if !tasks.is_empty()
         || !services.is_empty()
         || !container_instances.is_empty()

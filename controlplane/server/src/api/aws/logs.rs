@@ -11,15 +11,16 @@ mod stream;
 use std::collections::BTreeMap;
 
 use roadstead_core::state::document::{Document, DocumentKind};
-use roadstead_core::state::log_group::LogGroup as Kept;
+use roadstead_core::state::log_group::{LogGroup, LogGroupChange, unknown};
 use roadstead_core::state::tagged::TaggedResource;
-use roadstead_core::{ClusterState, Command, Exception, Rejection};
-use serde::{Deserialize, Serialize};
+use roadstead_core::{ClusterState, Command, Rejection};
+use serde::Deserialize;
+use serde_json::{Value, json};
 
-use crate::api::aws::Nothing;
+use crate::api::aws::{Nothing, without_nulls};
 use crate::api::{Api, operations};
 use crate::clock;
-use crate::convert::given;
+use crate::convert::{given, within};
 use crate::error::{ApiError, fault};
 use crate::store::document;
 
@@ -33,6 +34,12 @@ operations! {
         ListTagsForResource: list_tags, read(Global(Viewer)).on(&[on::log_group]);
         TagResource: tag, write(Global(Operator)).on(&[on::log_group]);
         UntagResource: untag, write(Global(Operator)).on(&[on::log_group]);
+        ListTagsLogGroup: list_tags_by_name, read(Global(Viewer)).on(&[on::log_group]);
+        TagLogGroup: tag_by_name, write(Global(Operator)).on(&[on::log_group]);
+        UntagLogGroup: untag_by_name, write(Global(Operator)).on(&[on::log_group]);
+        AssociateKmsKey: associate_key, write(Global(Operator)).on(&[on::log_group]);
+        DisassociateKmsKey: disassociate_key, write(Global(Operator)).on(&[on::log_group]);
+        PutLogGroupDeletionProtection: protect, write(Global(Operator)).on(&[on::log_group]);
         CreateLogStream: declared_stream::create, write(Global(Operator)).on(&[on::log_stream]);
         // Not audited: every batch would add a record.
         PutLogEvents: declared_stream::put_events, read(Global(Operator)).on(&[on::log_stream]);
@@ -78,35 +85,96 @@ pub(in crate::api) struct CreateLogGroupRequest {
     log_group_name: Option<String>,
     tags: BTreeMap<String, String>,
     log_group_class: Option<String>,
+    kms_key_id: Option<String>,
+    deletion_protection_enabled: bool,
 }
 
 async fn create(api: &Api, request: CreateLogGroupRequest) -> Result<Nothing, ApiError> {
-    if let Some(class) = request.log_group_class.filter(|class| class != "STANDARD") {
-        let text = format!("logGroupClass may be STANDARD, not {class}.");
-        return Err(Rejection::invalid(text).into());
-    }
-    let command = Command::CreateLogGroup {
-        group: named(request.log_group_name.as_deref())?,
+    let group = named(request.log_group_name.as_deref())?;
+    let class = match request.log_group_class.as_deref() {
+        None | Some("STANDARD") => None,
+        Some("INFREQUENT_ACCESS") => Some(LogGroupChange::InfrequentAccess),
+        Some(other) => {
+            let text =
+                format!("logGroupClass may be STANDARD or INFREQUENT_ACCESS, not {other:.40}.");
+            return Err(Rejection::invalid(text).into());
+        }
+    };
+    let key = request.kms_key_id.map(Some).map(LogGroupChange::KmsKey);
+    let protection = request
+        .deletion_protection_enabled
+        .then_some(LogGroupChange::DeletionProtection(true));
+    let mut commands = vec![Command::CreateLogGroup {
+        group: group.clone(),
         tags: request.tags.into_iter().collect(),
         at: clock::now(),
-    };
-    api.write(command).await?;
+    }];
+    for change in [class, key, protection].into_iter().flatten() {
+        let group = group.clone();
+        commands.push(Command::ConfigureLogGroup { group, change });
+    }
+    api.write_all(commands).await?;
+    Ok(Nothing {})
+}
+
+/// Writes a command that needs a stored group, which a group that only task definitions name is not yet.
+async fn write_to(api: &Api, name: String, command: Command) -> Result<Nothing, ApiError> {
+    let state = api.read().await?;
+    let creation = state.log_group_creation(&existing(&state, name)?, clock::now());
+    api.write_all(creation.into_iter().chain([command]).collect())
+        .await?;
     Ok(Nothing {})
 }
 
 #[derive(Debug, Default, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
-pub(in crate::api) struct DeleteLogGroupRequest {
+struct LogGroupRequest {
     log_group_name: Option<String>,
 }
 
-async fn delete(api: &Api, request: DeleteLogGroupRequest) -> Result<Nothing, ApiError> {
-    let command = Command::DeleteLogGroup {
-        group: named(request.log_group_name.as_deref())?,
-        at: clock::now(),
-    };
-    api.write(command).await?;
+async fn delete(api: &Api, request: LogGroupRequest) -> Result<Nothing, ApiError> {
+    let (group, at) = (named(request.log_group_name.as_deref())?, clock::now());
+    if !api.read().await?.named_log_groups().contains_key(&group) {
+        return write_to(api, group.clone(), Command::DeleteLogGroup { group, at }).await;
+    }
+    api.write(Command::DeleteLogGroup { group, at }).await?;
     Ok(Nothing {})
+}
+
+#[derive(Debug, Default, Deserialize)]
+#[serde(rename_all = "camelCase", default)]
+struct AssociateKmsKeyRequest {
+    log_group_name: Option<String>,
+    kms_key_id: String,
+}
+
+async fn associate_key(api: &Api, request: AssociateKmsKeyRequest) -> Result<Nothing, ApiError> {
+    let change = LogGroupChange::KmsKey(Some(request.kms_key_id));
+    configure(api, named(request.log_group_name.as_deref())?, change).await
+}
+
+async fn disassociate_key(api: &Api, request: LogGroupRequest) -> Result<Nothing, ApiError> {
+    let change = LogGroupChange::KmsKey(None);
+    configure(api, named(request.log_group_name.as_deref())?, change).await
+}
+
+#[derive(Debug, Default, Deserialize)]
+#[serde(rename_all = "camelCase", default)]
+struct ProtectionRequest {
+    log_group_identifier: Option<String>,
+    deletion_protection_enabled: Option<bool>,
+}
+
+async fn protect(api: &Api, request: ProtectionRequest) -> Result<Nothing, ApiError> {
+    let group = group(&*api.read().await?, None, request.log_group_identifier)?;
+    let missing = || Rejection::invalid("deletionProtectionEnabled is required.");
+    let on = request.deletion_protection_enabled.ok_or_else(missing)?;
+    configure(api, group, LogGroupChange::DeletionProtection(on)).await
+}
+
+async fn configure(api: &Api, name: String, change: LogGroupChange) -> Result<Nothing, ApiError> {
+    let group = name.clone();
+    write_to(api, name, Command::ConfigureLogGroup { group, change }).await
 }
 
 #[derive(Debug, Default, Deserialize)]
@@ -114,69 +182,44 @@ async fn delete(api: &Api, request: DeleteLogGroupRequest) -> Result<Nothing, Ap
 pub(in crate::api) struct DescribeLogGroupsRequest {
     log_group_name_prefix: Option<String>,
     log_group_name_pattern: Option<String>,
+    log_group_identifiers: Vec<String>,
+    log_group_class: Option<String>,
     /// The name after which the page begins.
     next_token: Option<String>,
     limit: Option<i32>,
 }
 
-#[derive(Debug, Serialize)]
-#[serde(rename_all = "camelCase")]
-struct LogGroup {
-    log_group_name: String,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    creation_time: Option<i64>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    retention_in_days: Option<u32>,
-    metric_filter_count: usize,
-    stored_bytes: u64,
-    arn: String,
-    log_group_arn: String,
-    log_group_class: &'static str,
-}
-
-#[derive(Debug, Serialize)]
-#[serde(rename_all = "camelCase")]
-pub(in crate::api) struct DescribeLogGroupsResponse {
-    log_groups: Vec<LogGroup>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    next_token: Option<String>,
-}
-
-async fn describe(
-    api: &Api,
-    request: DescribeLogGroupsRequest,
-) -> Result<DescribeLogGroupsResponse, ApiError> {
+async fn describe(api: &Api, request: DescribeLogGroupsRequest) -> Result<Value, ApiError> {
     let state = api.read().await?;
-    let most = limit(request.limit, DEFAULT_PAGE)?;
-    let groups = state.named_log_groups();
-    let is_deleted = |name: &String| {
-        let said = state.log_groups.get(name);
-        said.is_some_and(|group| group.deleted_at.is_some() && group.created_at.is_none())
-    };
-    let mut groups = groups.iter().filter(|(name, _)| {
-        if is_deleted(name) {
-            return false;
-        }
+    let max = limit(request.limit, DEFAULT_PAGE)?;
+    let identifiers = request.log_group_identifiers;
+    within(identifiers.len(), DEFAULT_PAGE, "logGroupIdentifiers")?;
+    let names = Vec::from_iter(
+        identifiers
+            .into_iter()
+            .map(|id| of_arn(Some(&id)).unwrap_or(id)),
+    );
+    let groups = state.visible_log_groups().into_iter();
+    let groups = groups.map(|(name, group)| (name, group.unwrap_or_default()));
+    let mut groups = groups.filter(|(name, group)| {
+        let deleted_at = state.log_groups.get(name).and_then(|old| old.deleted_at);
         let starts = |prefix: &String| name.starts_with(prefix);
         let has = |pattern: &String| name.contains(pattern);
-        request.log_group_name_prefix.as_ref().is_none_or(starts)
+        let has_class = |wanted: &String| wanted == class(group);
+        (deleted_at.is_none() || group.created_at.is_some())
+            && (names.is_empty() || names.contains(name))
+            && request.log_group_name_prefix.as_ref().is_none_or(starts)
             && request.log_group_name_pattern.as_ref().is_none_or(has)
-            && request
-                .next_token
-                .as_ref()
-                .is_none_or(|after| *name > after)
+            && request.log_group_class.as_ref().is_none_or(has_class)
+            && request.next_token.as_ref() < Some(name)
     });
-    let page: Vec<LogGroup> = groups
-        .by_ref()
-        .take(most)
-        .map(|(name, group)| told(api, &state, name, group.as_ref()))
-        .collect();
-    let more = groups.next().is_some();
-    let last = page.last().map(|group| group.log_group_name.clone());
-    Ok(DescribeLogGroupsResponse {
-        log_groups: page,
-        next_token: last.filter(|_| more),
-    })
+    let page = groups.by_ref().take(max);
+    let page = Vec::from_iter(page.map(|(name, group)| description(api, &state, &name, &group)));
+    let last = groups.next().and(page.last());
+    let token = last.map(|group| &group["logGroupName"]);
+    Ok(without_nulls(
+        json!({"logGroups": page, "nextToken": token}),
+    ))
 }
 
 #[derive(Debug, Default, Deserialize)]
@@ -197,20 +240,12 @@ async fn put_retention_policy(
     retain(api, request.log_group_name.as_deref(), Some(days)).await
 }
 
-type DeleteRetentionPolicyRequest = DeleteLogGroupRequest;
-
-async fn delete_retention_policy(
-    api: &Api,
-    request: DeleteRetentionPolicyRequest,
-) -> Result<Nothing, ApiError> {
+async fn delete_retention_policy(api: &Api, request: LogGroupRequest) -> Result<Nothing, ApiError> {
     retain(api, request.log_group_name.as_deref(), None).await
 }
 
 async fn retain(api: &Api, group: Option<&str>, days: Option<u32>) -> Result<Nothing, ApiError> {
-    let group = named(group)?;
-    if !api.read().await?.named_log_groups().contains_key(&group) {
-        return Err(unknown().into());
-    }
+    let group = existing(&*api.read().await?, named(group)?)?;
     let command = Command::PutRetentionPolicy {
         group,
         retention_in_days: days,
@@ -225,23 +260,16 @@ pub(in crate::api) struct ListTagsForResourceRequest {
     resource_arn: Option<String>,
 }
 
-#[derive(Debug, Serialize)]
-pub(in crate::api) struct ListTagsForResourceResponse {
-    tags: BTreeMap<String, String>,
+async fn list_tags(api: &Api, request: ListTagsForResourceRequest) -> Result<Value, ApiError> {
+    let log_group_name = Some(of_arn(request.resource_arn.as_deref())?);
+    list_tags_by_name(api, LogGroupRequest { log_group_name }).await
 }
 
-async fn list_tags(
-    api: &Api,
-    request: ListTagsForResourceRequest,
-) -> Result<ListTagsForResourceResponse, ApiError> {
-    let name = of_arn(request.resource_arn.as_deref())?;
+async fn list_tags_by_name(api: &Api, request: LogGroupRequest) -> Result<Value, ApiError> {
     let state = api.read().await?;
-    let groups = state.named_log_groups();
-    let group = groups.get(&name).ok_or_else(unknown)?;
-    let tags = group.iter().flat_map(|group| group.tags.clone());
-    Ok(ListTagsForResourceResponse {
-        tags: tags.collect(),
-    })
+    let name = existing(&state, named(request.log_group_name.as_deref())?)?;
+    let group = state.log_groups.get(&name).cloned().unwrap_or_default();
+    Ok(json!({"tags": BTreeMap::from_iter(group.tags)}))
 }
 
 #[derive(Debug, Default, Deserialize)]
@@ -252,13 +280,20 @@ struct TagResourceRequest {
 }
 
 async fn tag(api: &Api, request: TagResourceRequest) -> Result<Nothing, ApiError> {
-    let command = Command::Tag {
-        resource: TaggedResource::LogGroup(of_arn(request.resource_arn.as_deref())?),
-        added: request.tags.into_iter().collect(),
-        removed: Vec::new(),
-    };
-    api.write(command).await?;
-    Ok(Nothing {})
+    let name = of_arn(request.resource_arn.as_deref())?;
+    change_tags(api, name, request.tags, Vec::new()).await
+}
+
+#[derive(Debug, Default, Deserialize)]
+#[serde(rename_all = "camelCase", default)]
+struct TagLogGroupRequest {
+    log_group_name: Option<String>,
+    tags: BTreeMap<String, String>,
+}
+
+async fn tag_by_name(api: &Api, request: TagLogGroupRequest) -> Result<Nothing, ApiError> {
+    let name = named(request.log_group_name.as_deref())?;
+    change_tags(api, name, request.tags, Vec::new()).await
 }
 
 #[derive(Debug, Default, Deserialize)]
@@ -269,42 +304,68 @@ struct UntagResourceRequest {
 }
 
 async fn untag(api: &Api, request: UntagResourceRequest) -> Result<Nothing, ApiError> {
-    let command = Command::Tag {
-        resource: TaggedResource::LogGroup(of_arn(request.resource_arn.as_deref())?),
-        added: Vec::new(),
-        removed: request.tag_keys,
-    };
-    api.write(command).await?;
-    Ok(Nothing {})
+    let name = of_arn(request.resource_arn.as_deref())?;
+    change_tags(api, name, BTreeMap::new(), request.tag_keys).await
 }
 
-/// Extracts a group name from an ARN, with or without the `:*` stream suffix.
+#[derive(Debug, Default, Deserialize)]
+#[serde(rename_all = "camelCase", default)]
+struct UntagLogGroupRequest {
+    log_group_name: Option<String>,
+    tags: Vec<String>,
+}
+
+async fn untag_by_name(api: &Api, request: UntagLogGroupRequest) -> Result<Nothing, ApiError> {
+    let name = named(request.log_group_name.as_deref())?;
+    change_tags(api, name, BTreeMap::new(), request.tags).await
+}
+
+async fn change_tags(
+    api: &Api,
+    name: String,
+    added: BTreeMap<String, String>,
+    removed: Vec<String>,
+) -> Result<Nothing, ApiError> {
+    let command = Command::Tag {
+        resource: TaggedResource::LogGroup(name.clone()),
+        added: added.into_iter().collect(),
+        removed,
+    };
+    write_to(api, name, command).await
+}
+
+/// Extracts a group name from an ARN, with or without the `:*` stream suffix. Grafana removes only the `*`.
 pub(in crate::api) fn of_arn(arn: Option<&str>) -> Result<String, Rejection> {
     let arn = given(arn, "resourceArn")?;
     let name = arn
         .split_once(":log-group:")
-        .map(|(_, name)| name.trim_end_matches(":*"));
+        .map(|(_, name)| name.trim_end_matches([':', '*']));
     Ok(name.ok_or_else(unknown)?.to_owned())
 }
 
-fn told(api: &Api, state: &ClusterState, name: &str, group: Option<&Kept>) -> LogGroup {
-    let arn = state.arns().log_group(name);
-    LogGroup {
-        log_group_name: name.to_owned(),
-        creation_time: group.and_then(|group| group.created_at).map(|at| at.0),
-        retention_in_days: group.and_then(|group| group.retention_in_days),
-        metric_filter_count: state.documents_in(DocumentKind::MetricFilter, name).count(),
-        stored_bytes: api
-            .services
-            .logs
-            .summary()
-            .groups
-            .get(name)
-            .map_or(0, |usage| usage.local_bytes + usage.archived_bytes),
-        arn: format!("{arn}:*"),
-        log_group_arn: arn,
-        log_group_class: "STANDARD",
+fn class(group: &LogGroup) -> &'static str {
+    if group.infrequent_access {
+        "INFREQUENT_ACCESS"
+    } else {
+        "STANDARD"
     }
+}
+
+fn description(api: &Api, state: &ClusterState, name: &str, group: &LogGroup) -> Value {
+    let arn = state.arns().log_group(name);
+    let usage = api.services.logs.summary().groups.get(name).copied();
+    without_nulls(json!({
+        "logGroupName": name,
+        "creationTime": group.created_at.map(|at| at.0),
+        "retentionInDays": group.retention_in_days,
+        "metricFilterCount": state.documents_in(DocumentKind::MetricFilter, name).count(),
+        "storedBytes": usage.map_or(0, |usage| usage.local_bytes + usage.archived_bytes),
+        "arn": format!("{arn}:*"),
+        "logGroupArn": arn,
+        "logGroupClass": class(group),
+        "kmsKeyId": group.kms_key_id,
+        "deletionProtectionEnabled": group.deletion_protection,
+    }))
 }
 
 /// Returns the existing group that a request names by its name or its ARN.
@@ -324,11 +385,15 @@ fn group(
             ));
         }
     };
+    existing(state, group)
+}
+
+fn existing(state: &ClusterState, group: String) -> Result<String, Rejection> {
     let is_created = state
         .log_groups
         .get(&group)
         .is_some_and(|group| group.created_at.is_some());
-    if is_created || state.named_log_groups().contains_key(&group) {
+    if is_created || state.visible_log_groups().contains_key(&group) {
         Ok(group)
     } else {
         Err(unknown())
@@ -351,11 +416,4 @@ fn limit(given: Option<i32>, max: usize) -> Result<usize, Rejection> {
 
 fn named(group: Option<&str>) -> Result<String, Rejection> {
     Ok(given(group, "logGroupName")?.to_owned())
-}
-
-pub(in crate::api) fn unknown() -> Rejection {
-    Rejection::new(
-        Exception::ResourceNotFoundException,
-        "The specified log group does not exist.",
-    )
 }

@@ -40,7 +40,7 @@ pub(super) async fn list_groups(
         api.read().await?,
         api.services.logs.refresh_summary().await?,
     );
-    let mut groups = state.named_log_groups();
+    let mut groups = state.visible_log_groups();
     for name in summary
         .groups
         .keys()
