@@ -5,10 +5,11 @@ use serde::Deserialize;
 use serde_json::{Value, json};
 
 use super::filter::{self, Filter, FilterPaths};
-use super::not_found;
 use crate::api::Api;
+use crate::convert::within;
 use crate::error::ApiError;
 
+const MAX_IDS: usize = 100;
 /// Amazon's naming patterns. `{}` is the architecture.
 const NAMES: [&str; 8] = [
     "al2023-ami-ecs-hvm-2023.0.0-kernel-6.1-{}",
@@ -88,12 +89,14 @@ pub(super) async fn describe(_: &Api, request: DescribeImagesRequest) -> Result<
         ["x86_64", "arm64"].map(|architecture| description(pattern, architecture))
     });
     let mut images = Vec::from_iter(images);
-    if let Some(id) = request
-        .image_id
-        .iter()
-        .find(|id| images.iter().all(|image| image["imageId"] != **id))
-    {
-        return Err(not_found("InvalidAMIID.NotFound", "image ID", id));
+    within(request.image_id.len(), MAX_IDS, "ImageId")?;
+    // Terraform looks up the image of a launch configuration, which is often an ID from AWS.
+    for id in &request.image_id {
+        if images.iter().all(|image| image["imageId"] != *id) {
+            let mut image = description(id, "x86_64");
+            image["imageId"] = id.as_str().into();
+            images.push(image);
+        }
     }
     let is_amazon = request.owner.is_empty()
         || request

@@ -18,6 +18,9 @@ pub(super) async fn put(api: &Api, mut query: QueryDefinition) -> Result<Value, 
             .client_token
             .as_deref()
             .map_or_else(id::request, id::derived);
+        // Terraform imports only an ID with the version and variant digits of a UUID.
+        query.query_definition_id.replace_range(14..15, "4");
+        query.query_definition_id.replace_range(19..20, "8");
     }
     document::change(api, &query.query_definition_id, |_, known| match known {
         None if !is_new => Err(fault(
