@@ -150,6 +150,15 @@ impl Policy {
         })
     }
 
+    /// Returns the actions and resources that the `Allow` statements name.
+    pub fn allowed_names(&self) -> impl Iterator<Item = &String> {
+        self.statements
+            .iter()
+            .filter(|statement| statement.effect == Effect::Allow)
+            .flat_map(|statement| statement.action.iter().chain(&statement.resource))
+            .flat_map(OneOrMany::iter)
+    }
+
     /// Validates the document as a trust policy if `is_trust` is set, and otherwise as an identity policy.
     ///
     /// # Errors

@@ -6,6 +6,7 @@
 //! declared in `api`.
 
 pub(crate) mod audit;
+pub(crate) mod aws_dependencies;
 pub(crate) mod aws_roles;
 pub(crate) mod caller;
 pub(crate) mod container;

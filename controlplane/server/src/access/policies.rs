@@ -71,7 +71,7 @@ fn rights_at(state: &ClusterState, principal: &Principal, now: Timestamp) -> Opt
     Some(rights.unwrap_or_default())
 }
 
-fn of_role(state: &ClusterState, role: &Role) -> Vec<Policy> {
+pub(crate) fn of_role(state: &ClusterState, role: &Role) -> Vec<Policy> {
     parse(
         state,
         role.inline_policies.values(),

@@ -21,6 +21,7 @@ use tokio::time::timeout;
 use tracing::warn;
 
 use super::agent_convert::names_variable;
+use crate::access::aws_dependencies::missing_secret;
 use crate::access::aws_roles::AwsRoles;
 use crate::access::container::check_execution_role;
 use crate::sealing::{self, Sealing, SealingError};
@@ -190,7 +191,12 @@ async fn value(
             .ok_or_else(|| Failure::Missing(format!("AWS did not return {value_from}")));
     }
     let source = state.value_source(value_from);
-    let source = source.map_err(|missing| Failure::Missing(missing.to_string()))?;
+    let source = source.map_err(|missing| {
+        Failure::Missing(match missing_secret(state, value_from) {
+            Some((cause, step)) => format!("{cause}. {step}"),
+            None => missing.to_string(),
+        })
+    })?;
     let (value, name, json_key) = match source {
         Source::Parameter { name, value } => {
             let sealed_as = sealing::parameter(name);

@@ -63,8 +63,13 @@ pub(super) async fn import(
     }
     for id in ids {
         let resource = format!("secret {id}");
+        // Such as `rds!db-…`. A copy would stop working at the next rotation.
+        if id.contains('!') {
+            report.note(&resource, "AWS rotates it, so it is not copied; tasks read it from AWS with the setting aws-secrets");
+            continue;
+        }
         let Some(connection) = destination else {
-            report.note(&resource, "not copied; create it, or use --copy-secrets");
+            report.note(&resource, "not copied; create it, use --copy-secrets, or read it from AWS with the setting aws-secrets");
             continue;
         };
         progress(&format!("copying {resource}"));

@@ -1,5 +1,6 @@
 //! The `ctl doctor` checks. This module collects the facts, and `findings` evaluates them.
 
+mod aws;
 mod findings;
 mod permissions;
 
@@ -46,6 +47,8 @@ async fn diagnose(api: &Api, _request: DiagnoseRequest) -> Result<DiagnoseRespon
     findings.extend(no_effect::notes(&api.newest()).into_iter().map(from_note));
     let state = api.newest();
     findings.extend(blocking(move || permissions::findings(&state, clock::now())).await);
+    let state = api.newest();
+    findings.extend(blocking(move || aws::findings(&state)).await);
     findings.sort_by_key(|finding| Reverse(finding.severity));
     let to_proto = |finding: findings::Finding| Finding {
         severity: Some(finding.severity.name().to_owned()),
