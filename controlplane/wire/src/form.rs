@@ -7,7 +7,7 @@ use crate::encoding::decoded;
 use crate::json::Value;
 
 /// Deeper than any request of these services.
-const MAX_FORM_DEPTH: usize = 12;
+const MAX_FORM_DEPTH: usize = 20;
 /// Each name segment allocates a node, so without a limit a small request could exhaust memory.
 const MAX_PARTS: usize = 50_000;
 
@@ -146,7 +146,7 @@ mod tests {
     fn what_is_no_form_is_refused() {
         assert!(read("a=%zz").contains("parameter a"));
         assert!(read("a=1&a=2").contains("twice"));
-        assert!(read(&"a.".repeat(1000)).contains("more than 12"));
+        assert!(read(&"a.".repeat(1000)).contains("more than 20"));
         let many: String = (0..10_000)
             .map(|number| format!("a.b.c.d.e.{number}&"))
             .collect();

@@ -8,6 +8,7 @@
 //! rest_json                     the routes of EFS and EventBridge Scheduler
 //! route53  request              Route 53's REST requests; decodes fields into a message
 //! signature  description        Signature Version 4; the fields of our messages
+//! defaults                      the values with which an unsupported field is accepted
 //! form  cbor  yaml              decode their formats into the values of `json`
 //! json  xml  encoding  shape    parsers and writers; the types of a request's fields
 //! fault  unsupported            errors; the reasons for rejecting a field or a service
@@ -17,6 +18,7 @@
 mod answer;
 mod cbor;
 pub mod data_channel;
+pub mod defaults;
 mod description;
 mod encoding;
 mod fault;

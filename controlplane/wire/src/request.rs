@@ -16,7 +16,7 @@ use serde::de::{DeserializeOwned, IntoDeserializer, Visitor};
 
 use crate::description::{self, Member};
 use crate::json::Value;
-use crate::unsupported;
+use crate::{defaults, unsupported};
 
 /// Fields whose empty values are meaningful: arguments, labels, or a choice such as WAF's `{"Allow": {}}`.
 const VERBATIM: [&str; 4] = ["command", "entryPoint", "dockerLabels", "DefaultAction"];
@@ -26,17 +26,37 @@ const TAGS: &str = "tags";
 const CLEARED: &[(&str, &str)] = &[
     ("DeploymentConfiguration", "lifecycleHooks"),
     ("UpdateServiceRequest", "placementConstraints"),
+    ("UpdateServiceRequest", "capacityProviderStrategy"),
     ("UpdateServiceRequest", "loadBalancers"),
+    ("UpdateServiceRequest", "volumeConfigurations"),
     ("UpdateServiceRequest", "serviceRegistries"),
     ("UpdateServiceRequest", "placementStrategy"),
+    ("ExpressRequest", "executionRoleArn"),
+    ("ExpressRequest", "taskRoleArn"),
+    ("ExpressRequest", "cpuArchitecture"),
+    ("ExpressContainer", "command"),
+    ("ExpressContainer", "environment"),
+    ("ExpressContainer", "secrets"),
+    ("UpdateRoleRequest", "Description"),
     ("UpdateSecretRequest", "Description"),
     ("UpdateSecretRequest", "KmsKeyId"),
     ("PutParameterRequest", "Description"),
+    ("GroupRequest", "TerminationPolicies"),
+    ("GroupRequest", "AvailabilityZones"),
+    ("GroupRequest", "AvailabilityZoneIds"),
+    ("GroupRequest", "PlacementGroup"),
+    ("GroupRequest", "Context"),
+    ("DnsOptions", "PrivateDnsPreference"),
+    ("GroupRequest", "DesiredCapacityType"),
+    ("GroupRequest", "VPCZoneIdentifier"),
     ("DeploymentGroupRequest", "triggerConfigurations"),
 ];
 /// Fields that `{}` switches off, because the Go SDK omits `"enabled": false`.
 const CLEARED_MESSAGES: &[(&str, &str)] = &[
     ("UpdateClusterRequest", "configuration"),
+    ("UpdateClusterRequest", "serviceConnectDefaults"),
+    ("ExpressRequest", "networkConfiguration"),
+    ("ExpressContainer", "repositoryCredentials"),
     ("DeploymentGroupRequest", "alarmConfiguration"),
     ("DeploymentGroupRequest", "autoRollbackConfiguration"),
 ];
@@ -303,7 +323,7 @@ impl<'a> Reader<'a> {
                 || (is_map && name.eq_ignore_ascii_case(TAGS));
             let is_cleared = clears(message, name, value);
             let value = match value {
-                Value::List(_) if is_cleared => &EMPTY_LIST,
+                Value::List(_) if is_cleared && !verbatim => &EMPTY_LIST,
                 value => value,
             };
             if says_nothing(value, verbatim) && !is_cleared {
@@ -326,6 +346,8 @@ impl<'a> Reader<'a> {
                     reader.verbatim = verbatim || is_cleared;
                     known.push((field, reader));
                 }
+                None if defaults::is_neutral_value(name, value) => {}
+                None if self.around.is_empty() && defaults::is_neutral_field(name) => {}
                 None if unsupported.is_none() => self.note(&path, self.unknown(name, fields)),
                 None => {}
             }

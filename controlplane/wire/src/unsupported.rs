@@ -7,14 +7,7 @@ type Message = (&'static str, &'static [(&'static str, &'static str)]);
 
 const NOT_YET: &str = "not supported yet";
 
-const MESSAGES: [Message; 12] = [
-    (
-        "CreateLogGroupRequest",
-        &[(
-            "kmsKeyId",
-            "not supported; logs are not encrypted, so encrypt the hosts' disks instead",
-        )],
-    ),
+const MESSAGES: &[Message] = &[
     (
         "ServiceConnectService",
         &[(
@@ -76,18 +69,14 @@ const MESSAGES: [Message; 12] = [
                 "Amazon FSx is not supported",
             ),
             ("s3filesVolumeConfiguration", "Amazon S3 is not supported"),
-            ("configuredAtLaunch", "Amazon EBS is not supported"),
         ],
     ),
     (
         "CreateServiceRequest UpdateServiceRequest",
-        &[
-            ("volumeConfigurations", "Amazon EBS is not supported"),
-            (
-                "vpcLatticeConfigurations",
-                "VPC Lattice is a service of AWS",
-            ),
-        ],
+        &[(
+            "vpcLatticeConfigurations",
+            "VPC Lattice is a service of AWS",
+        )],
     ),
     (
         "CreateServiceRequest",
@@ -98,32 +87,23 @@ const MESSAGES: [Message; 12] = [
     ),
     (
         "RunTaskRequest",
-        &[
-            (
-                "referenceId",
-                "not supported yet; startedBy marks tasks too",
-            ),
-            ("volumeConfigurations", "Amazon EBS is not supported"),
-        ],
+        &[(
+            "referenceId",
+            "not supported yet; startedBy marks tasks too",
+        )],
     ),
     (
         "TaskOverride",
-        &[
-            (
-                "ephemeralStorage",
-                "not supported as an override; set it in the task definition",
-            ),
-            (
-                "inferenceAcceleratorOverrides",
-                "not supported: Elastic Inference is a service of AWS",
-            ),
-        ],
+        &[(
+            "inferenceAcceleratorOverrides",
+            "not supported: Elastic Inference is a service of AWS",
+        )],
     ),
     (
-        "ContainerOverride",
+        "ManagedEbsVolume",
         &[(
-            "environmentFiles",
-            "not supported yet; set the variables in environment",
+            "snapshotId",
+            "EBS snapshots are not supported; load the data into a shared volume with `ctl volume restore`",
         )],
     ),
 ];
@@ -141,11 +121,17 @@ pub(crate) fn why(message: &str, member: &str) -> Option<&'static str> {
 
 pub(crate) fn message(service: &str) -> String {
     let variable = match service {
+        // AWS would create the stack's services in ECS.
+        "cloudformation" => {
+            return "Roadstead does not serve cloudformation. To move a stack's ECS services here, run \
+                    `ctl import ecs CLUSTER`. See docs/guides/import.md."
+                .to_owned();
+        }
         "states" => "SFN".to_owned(),
         other => other.to_ascii_uppercase().replace(['-', ' '], "_"),
     };
     format!(
         "Roadstead does not serve {service}. Send these requests to AWS: use a second Terraform provider, or set \
-         AWS_ENDPOINT_URL_{variable} and AWS's credentials. See docs/guides/terraform.md."
+         AWS_ENDPOINT_URL_{variable} and AWS's credentials. A task needs a task role in AWS instead. See docs/guides/terraform.md."
     )
 }

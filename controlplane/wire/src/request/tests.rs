@@ -1,6 +1,6 @@
 use roadstead_proto::ecs::{
     ContainerDefinition, CreateServiceRequest, KeyValuePair, LinuxParameters,
-    RegisterTaskDefinitionRequest, RunTaskRequest,
+    RegisterTaskDefinitionRequest,
 };
 
 use super::*;
@@ -130,25 +130,25 @@ fn read_service(text: &str) -> Result<CreateServiceRequest, Vec<Problem>> {
 }
 
 #[test]
-fn what_run_task_cannot_change_is_refused_with_the_way_that_there_is() {
-    let text = r#"{"taskDefinition": "job", "overrides": {"ephemeralStorage": {"sizeInGiB": 30},
-        "containerOverrides": [{"name": "job", "memory": 64, "environmentFiles": [{"value": "f"}]}]}}"#;
-    let problems = read::<RunTaskRequest>(&json::parse(text).expect("it is JSON")).unwrap_err();
-    let told: Vec<String> = problems.iter().map(ToString::to_string).collect();
-    assert_eq!(
-        told,
-        [
-            "overrides.ephemeralStorage: not supported as an override; set it in the task definition",
-            "overrides.containerOverrides[0].environmentFiles: not supported yet; set the variables in environment"
-        ]
-    );
-}
-
-#[test]
 fn a_bare_list_of_containers_is_told_what_is_missing_around_it() {
     let problems = problems(r#"[{"name": "web", "image": "nginx"}]"#);
     assert!(
         problems[0].contains("{\"family\": \"NAME\""),
         "{problems:?}"
     );
+}
+
+#[test]
+fn an_unsupported_field_is_accepted_only_if_it_changes_nothing() {
+    assert!(
+        definition(r#"{"DryRun": "false", "AlarmTypes": ["MetricAlarm"], "unmask": true}"#).is_ok()
+    );
+    for text in [
+        r#"{"DryRun": true}"#,
+        r#"{"AlarmTypes": ["MetricAlarm", "CompositeAlarm"]}"#,
+        r#"{"containerDefinitions": [{"esential": false}]}"#,
+        r#"{"containerDefinitions": [{"limit": 5}]}"#,
+    ] {
+        assert_eq!(problems(text).len(), 1, "{text}");
+    }
 }
