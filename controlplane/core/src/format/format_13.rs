@@ -1,40 +1,125 @@
 //! The commands and fields that format 13 adds.
 
+use super::first;
 use crate::Command;
+use crate::state::document::DocumentKind;
+use crate::state::load_balancer::{Action, ListenerAttribute};
 use crate::state::settings::SettingChange;
+use crate::state::tagged::TaggedResource;
+use crate::state::target_group::TargetGroupSpec;
+use crate::state::task::NewTask;
 use crate::state::volume::VolumeChange;
 use crate::wording::name_of;
 
+/// Text that appears in a document only if it has a new field or value.
+const NEW_DOCUMENT_FIELDS: &[(DocumentKind, &str)] = &[
+    (DocumentKind::NatGateway, "\"addresses\":"),
+    (DocumentKind::NatGateway, "\"private_ip\":"),
+    (DocumentKind::ElasticIp, "\"settings\":"),
+    (DocumentKind::VpcEndpoint, "\"settings\":"),
+    (DocumentKind::RouteTable, "\"pl-"),
+    (DocumentKind::Dashboard, "\"tags\":"),
+    (DocumentKind::AutoScalingGroup, "\"prevent-"),
+    (DocumentKind::CapacityProvider, "\"managed_instances\":"),
+];
+
 /// Names the part of a command that a server of format 12 would misread.
+#[expect(
+    clippy::wildcard_enum_match_arm,
+    reason = "a test finds the additions that are not listed"
+)]
 pub(super) fn unknown_before(command: &Command) -> Option<String> {
-    if let Command::CreateJoinToken { token, .. } = command {
-        return token
+    const EBS: &str = "EBS volumes";
+    let feature = match command {
+        Command::Atomic(_)
+        | Command::RequireDocumentNames { .. }
+        | Command::RotateSealingKey(_)
+        | Command::Authored { .. }
+        | Command::ConfigureLogGroup { .. }
+        | Command::SetAuthor { .. }
+        | Command::ChangeReleases { .. }
+        | Command::RegisterForClusters { .. } => return Some(name_of(command)),
+        Command::ChangeSetting(
+            change @ (SettingChange::StrictPermissions(_)
+            | SettingChange::EncryptedDisks(_)
+            | SettingChange::EnforceLimits
+            | SettingChange::RestartSources),
+        ) => return Some(name_of(change)),
+        Command::ChangeDocument { id, after, .. } => {
+            let (text, mut fields) = (after.as_ref()?, NEW_DOCUMENT_FIELDS.iter());
+            let is_new = fields.any(|(kind, field)| *kind == id.kind && text.contains(field));
+            return is_new.then(|| format!("new fields of {}", name_of(&id.kind)));
+        }
+        Command::CreateJoinToken { token, .. } => token
             .cluster
             .as_ref()
-            .map(|_| "join tokens for one cluster".to_owned());
-    }
-    if let Command::ChangeSetting(
-        change @ (SettingChange::StrictPermissions(_)
-        | SettingChange::EnforceLimits
-        | SettingChange::RestartSources),
-    ) = command
-    {
-        return Some(name_of(change));
-    }
-    if let Command::ChangeVolumes { change, .. } = command {
-        return volume_feature(change).map(str::to_owned);
-    }
-    let is_new = matches!(
-        command,
-        Command::Atomic(_)
-            | Command::RequireDocumentNames { .. }
-            | Command::RotateSealingKey(_)
-            | Command::Authored { .. }
-            | Command::SetAuthor { .. }
-            | Command::ChangeReleases { .. }
-            | Command::RegisterForClusters { .. }
-    );
-    is_new.then(|| name_of(command))
+            .map(|_| "join tokens for one cluster"),
+        Command::PutParameter { parameter, .. } => (parameter.changed_by.is_some()
+            || parameter.declared.data_type.is_some())
+        .then_some("the author and data type of a parameter"),
+        Command::Tag {
+            resource: TaggedResource::Task(..) | TaggedResource::ContainerInstance(..),
+            ..
+        } => Some("tags of tasks and container instances"),
+        Command::ChangeVolumes { change, .. } => volume_feature(change),
+        Command::RegisterTaskDefinition { definition, .. } => {
+            definition.launch_volume().map(|_| EBS)
+        }
+        Command::CreateService { spec, .. } => spec.settings.volumes.first().map(|_| EBS),
+        Command::UpdateService { update, .. } => update.settings.volumes.as_ref().map(|_| EBS),
+        Command::StartTasks { tasks, .. } => tasks.iter().find_map(task_feature),
+        Command::RunSchedule { run, .. } => run.tasks.iter().flatten().find_map(task_feature),
+        Command::ProtectTasks { at, .. } => at.map(|_| "the limit on protected tasks"),
+        Command::CreateTargetGroup { spec, .. } => target_group_feature(spec),
+        Command::ModifyTargetGroup { spec, before, .. } => {
+            target_group_feature(spec).or_else(|| target_group_feature(before.as_ref()?))
+        }
+        Command::CreateListener {
+            default,
+            attributes,
+            ..
+        } => routing_feature(Some(default), attributes),
+        Command::ModifyListener {
+            default,
+            attributes,
+            ..
+        } => routing_feature(default.as_ref(), attributes),
+        Command::CreateRule { rule, .. } => routing_feature(Some(&rule.action), &[]),
+        Command::ModifyRule { action, .. } => routing_feature(action.as_ref(), &[]),
+        _ => None,
+    };
+    feature.map(str::to_owned)
+}
+
+fn task_feature(task: &NewTask) -> Option<&'static str> {
+    let is_new = task.settings.volume_gib.is_some()
+        || task.settings.size.ephemeral_storage_gib.is_some()
+        || task.overrides.iter().any(|container| {
+            container.size.ephemeral_storage_gib.is_some()
+                || !container.environment_files.is_empty()
+        });
+    is_new.then_some("EBS volumes, and overrides of storage or environment files")
+}
+
+fn target_group_feature(spec: &TargetGroupSpec) -> Option<&'static str> {
+    (!spec.declared.attributes.is_empty()).then_some("these target group attributes")
+}
+
+fn routing_feature(
+    action: Option<&Action>,
+    attributes: &[ListenerAttribute],
+) -> Option<&'static str> {
+    let is_new = |attribute| matches!(attribute, &ListenerAttribute::ServerHeader(_));
+    first([
+        (
+            action.is_some_and(Action::has_disabled_stickiness),
+            "a duration for disabled stickiness",
+        ),
+        (
+            attributes.iter().any(is_new),
+            "routing.http.response.server.enabled",
+        ),
+    ])
 }
 
 fn volume_feature(change: &VolumeChange) -> Option<&'static str> {
