@@ -40,7 +40,7 @@ pub(super) struct PutScheduledActionRequest {
     scalable_target_action: Option<ScalableTargetAction>,
 }
 
-/// Omitted fields keep their current values.
+/// Omitted fields keep their current values, except for the start and end times, as in AWS.
 pub(super) async fn put(
     api: &Api,
     request: PutScheduledActionRequest,
@@ -66,8 +66,8 @@ pub(super) async fn put(
             resource: resource.clone(),
             schedule: schedule.ok_or_else(|| invalid("Schedule is required"))?,
             timezone: request.timezone.clone().or_else(|| known?.timezone.clone()),
-            start: request.start_time.or_else(|| known?.start),
-            end: request.end_time.or_else(|| known?.end),
+            start: request.start_time,
+            end: request.end_time,
             action: request
                 .scalable_target_action
                 .clone()
