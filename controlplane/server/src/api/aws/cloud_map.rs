@@ -23,6 +23,8 @@ operations! {
         CreatePrivateDnsNamespace: namespace::create_private, write(Global(Operator)).transaction();
         GetNamespace: namespace::get, read(Global(Viewer)).on(&[on::cloud_map]);
         ListNamespaces: namespace::list, read(Global(Viewer));
+        UpdateHttpNamespace: namespace::update, write(Global(Operator)).on(&[on::cloud_map]);
+        UpdatePrivateDnsNamespace: namespace::update, write(Global(Operator)).on(&[on::cloud_map]);
         DeleteNamespace: namespace::delete, write(Global(Operator)).on(&[on::cloud_map]);
         GetOperation: namespace::get_operation, read(Global(Viewer));
         CreateService: service::create, write(Global(Operator)).on(&[on::cloud_map]).transaction();

@@ -80,6 +80,38 @@ pub(super) async fn list(api: &Api, request: ListRequest) -> Result<Value, ApiEr
     Ok(json!({"Namespaces": found}))
 }
 
+#[derive(Debug, Default, Deserialize)]
+#[serde(rename_all = "PascalCase", default)]
+pub(super) struct UpdateNamespaceRequest {
+    id: String,
+    namespace: NamespaceChange,
+    /// A repeated update changes nothing.
+    #[serde(rename = "UpdaterRequestId")]
+    _token: Option<String>,
+}
+
+#[derive(Debug, Default, Deserialize)]
+#[serde(rename_all = "PascalCase", default)]
+struct NamespaceChange {
+    description: Option<String>,
+}
+
+pub(super) async fn update(
+    api: &Api,
+    request: UpdateNamespaceRequest,
+) -> Result<Operation, ApiError> {
+    let id = id_of(&request.id);
+    let changed = document::change(api, id, |state, _| {
+        let mut namespace = existing(state, id)?;
+        namespace
+            .description
+            .clone_from(&request.namespace.description);
+        Ok(Some(namespace))
+    });
+    changed.await?;
+    Ok(Operation::of("UPDATE_NAMESPACE", id))
+}
+
 pub(super) async fn delete(api: &Api, request: IdRequest) -> Result<Operation, ApiError> {
     let id = id_of(&request.id);
     let deleted = document::change(api, id, |state, _: Option<Resource>| {
@@ -108,7 +140,9 @@ pub(super) async fn get_operation(api: &Api, request: Operation) -> Result<Value
     let id = request.operation_id;
     let (kind, target) = id.split_once('-').unwrap_or_default();
     let of = match (kind, find(&*api.read().await?, target)?) {
-        ("CREATE_NAMESPACE", Some(_)) | ("DELETE_NAMESPACE", None) => "NAMESPACE",
+        ("CREATE_NAMESPACE" | "UPDATE_NAMESPACE", Some(_)) | ("DELETE_NAMESPACE", None) => {
+            "NAMESPACE"
+        }
         ("UPDATE_SERVICE", Some(_)) => "SERVICE",
         _ => {
             return Err(fault(

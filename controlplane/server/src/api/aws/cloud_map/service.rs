@@ -62,6 +62,7 @@ struct CloudMapServiceDescription {
     #[serde(flatten)]
     settings: Option<Settings>,
     r#type: &'static str,
+    instance_count: usize,
 }
 
 pub(super) async fn create(api: &Api, request: CreateServiceRequest) -> Result<Value, ApiError> {
@@ -228,6 +229,9 @@ fn describe(state: &ClusterState, service: &Resource) -> CloudMapServiceDescript
         .is_some_and(|settings| settings.dns_config.is_some());
     CloudMapServiceDescription {
         summary: summary(service, state),
+        instance_count: registered(state, &service.id)
+            .flat_map(|(service, _)| named_tasks(state, service))
+            .count(),
         settings,
         r#type: if has_records { "DNS_HTTP" } else { "HTTP" },
     }
