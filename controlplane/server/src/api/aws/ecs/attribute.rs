@@ -74,7 +74,7 @@ async fn list(
         attributes.map(move |(name, value)| Attribute {
             name: name.to_owned(),
             value: value.to_owned(),
-            target_type: None,
+            target_type: Some("container-instance".to_owned()),
             target_id: arn.clone(),
         })
     });
