@@ -285,7 +285,11 @@ pub fn read(request: &Parts, body: &[u8]) -> Result<Call, Fault> {
 /// Returns the error for an unsupported operation. It is never a 5xx, which clients would retry for minutes.
 #[must_use]
 pub fn unknown(protocol: Protocol, service: &str, operation: &str) -> Fault {
-    let text = format!("Roadstead does not serve {operation} of {service}.");
+    let mut text = format!("Roadstead does not serve {operation} of {service}.");
+    if operation == "RunInstances" {
+        text += " Remove the instance, or create it in AWS with a second Terraform provider. Instead of a bastion, use `ctl exec` or \
+                 `ctl port-forward`. Tasks need no NAT instance. To add capacity, run `ctl host add`.";
+    }
     unserved(protocol, text)
 }
 

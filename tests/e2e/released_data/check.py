@@ -24,12 +24,14 @@ Answers = dict[str, Any]
 
 # Queries and fields whose lists gain entries while a server runs. The recorded entries must still be there, in their order.
 GROWING_QUERIES = ("ctl events", "ctl audit", "ctl setting list", "aws cloudwatch describe_alarm_history")
-GROWING_FIELDS = {"events", "attributes", "Attributes"}
+GROWING_FIELDS = {"events", "details", "attributes", "Attributes"}
 
 # Answers that a later release changed, as (field, recorded value, new value).
 KNOWN_CHANGES = [
     # 0.1.0 showed the default placement strategy. 0.2.0 shows an empty list for it.
     ("placementStrategy", [{"type": "spread", "field": "attribute:ecs.availability-zone"}, {"type": "spread", "field": "instanceId"}], []),
+    # The zone IDs of 0.3.0 did not name their region.
+    ("AvailabilityZoneId", "az1", "use1-az1"),
 ]
 
 

@@ -6,9 +6,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::Ipv4Addr;
 
-use ipnet::{IpNet, Ipv4Net, Ipv6Net};
+use ipnet::{Ipv4Net, Ipv6Net};
 use serde::{Deserialize, Serialize};
 
+use super::compute::Settings;
 use super::{Document, DocumentKind, Tags};
 use crate::ClusterState;
 use crate::arn::name_id;
@@ -96,8 +97,8 @@ pub struct RouteTable {
     pub id: String,
     pub tags: Tags,
     pub vpc: String,
-    /// The ID of each destination's target.
-    pub routes: BTreeMap<IpNet, String>,
+    /// The ID of the target for each address range or prefix list.
+    pub routes: BTreeMap<String, String>,
 }
 
 impl Document for RouteTable {
@@ -169,9 +170,15 @@ pub struct NatGateway {
     pub id: String,
     pub tags: Tags,
     pub vpc: String,
+    /// Empty for a regional gateway.
     pub subnet: String,
     /// The allocation ID. A private gateway has none.
     pub elastic_ip: Option<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub private_ip: Option<String>,
+    /// All addresses except the primary one, as in EC2's description.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub addresses: Vec<serde_json::Value>,
 }
 
 impl Document for NatGateway {
@@ -184,6 +191,8 @@ pub struct ElasticIp {
     pub tags: Tags,
     /// A placeholder that is not routed on the internet.
     pub address: Ipv4Addr,
+    #[serde(default, skip_serializing_if = "Settings::is_empty")]
+    pub settings: Settings,
 }
 
 impl Document for ElasticIp {
@@ -202,6 +211,8 @@ pub struct VpcEndpoint {
     pub route_tables: BTreeSet<String>,
     pub subnets: BTreeSet<String>,
     pub security_groups: BTreeSet<String>,
+    #[serde(default, skip_serializing_if = "Settings::is_empty")]
+    pub settings: Settings,
 }
 
 impl Document for VpcEndpoint {

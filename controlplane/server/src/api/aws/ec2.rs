@@ -2,20 +2,23 @@
 
 mod address;
 mod endpoint;
-mod filter;
+pub(super) mod filter;
 mod flow_log;
 mod gateway;
 pub(in crate::api) mod image;
+mod inventory;
 mod key_pair;
 pub(in crate::api) mod launch_template;
+mod nat_gateway;
 mod network_acl;
 pub(super) mod resource;
 mod route_table;
 pub(in crate::api) mod security_group;
+pub(super) mod stored;
 mod subnet;
 mod tag;
 mod vpc;
-mod zone;
+pub(super) mod zone;
 
 use roadstead_core::Rejection;
 use roadstead_wire::Fault;
@@ -39,7 +42,8 @@ operations! {
         DescribeSubnets: subnet::describe, read(InAnyCluster(Viewer));
         ModifySubnetAttribute: subnet::modify_attribute, write(Global(Operator)).on(&[on::ec2::resources]);
         DeleteSubnet: subnet::delete, write(Global(Operator)).on(&[on::ec2::resources]);
-        DescribeNetworkInterfaces: subnet::describe_interfaces, read(InAnyCluster(Viewer));
+        DescribeNetworkInterfaces: inventory::describe_interfaces, read(InAnyCluster(Viewer));
+        DescribeInstances: inventory::describe_instances, read(InAnyCluster(Viewer));
         CreateRouteTable: route_table::create, write(Global(Operator)).on(&[on::ec2::resources]);
         DescribeRouteTables: route_table::describe, read(InAnyCluster(Viewer));
         CreateRoute: route_table::create_route, write(Global(Operator)).on(&[on::ec2::resources]);
@@ -63,9 +67,13 @@ operations! {
         CreateEgressOnlyInternetGateway: gateway::create_egress_only, write(Global(Operator)).on(&[on::ec2::resources]);
         DescribeEgressOnlyInternetGateways: gateway::describe_egress_only, read(InAnyCluster(Viewer));
         DeleteEgressOnlyInternetGateway: gateway::delete_egress_only, write(Global(Operator)).on(&[on::ec2::resources]);
-        CreateNatGateway: gateway::create_nat, write(Global(Operator)).on(&[on::ec2::resources]);
-        DescribeNatGateways: gateway::describe_nat, read(InAnyCluster(Viewer));
-        DeleteNatGateway: gateway::delete_nat, write(Global(Operator)).on(&[on::ec2::resources]);
+        CreateNatGateway: nat_gateway::create, write(Global(Operator)).on(&[on::ec2::resources]);
+        DescribeNatGateways: nat_gateway::describe, read(InAnyCluster(Viewer));
+        AssociateNatGatewayAddress: nat_gateway::add_addresses, write(Global(Operator)).on(&[on::ec2::resources]);
+        DisassociateNatGatewayAddress: nat_gateway::remove_addresses, write(Global(Operator)).on(&[on::ec2::resources]);
+        AssignPrivateNatGatewayAddress: nat_gateway::add_addresses, write(Global(Operator)).on(&[on::ec2::resources]);
+        UnassignPrivateNatGatewayAddress: nat_gateway::remove_addresses, write(Global(Operator)).on(&[on::ec2::resources]);
+        DeleteNatGateway: nat_gateway::delete, write(Global(Operator)).on(&[on::ec2::resources]);
         AllocateAddress: address::allocate, write(Global(Operator));
         DescribeAddresses: address::describe, read(InAnyCluster(Viewer));
         DescribeAddressesAttribute: address::describe_attribute, read(InAnyCluster(Viewer));
@@ -74,6 +82,7 @@ operations! {
         DescribeVpcEndpoints: endpoint::describe, read(InAnyCluster(Viewer));
         ModifyVpcEndpoint: endpoint::modify, write(Global(Operator)).on(&[on::ec2::resources]);
         DeleteVpcEndpoints: endpoint::delete, write(Global(Operator)).on(&[on::ec2::resources]).transaction();
+        DescribeVpcEndpointServices: endpoint::describe_services, read(InAnyCluster(Viewer));
         DescribePrefixLists: endpoint::describe_prefix_lists, read(InAnyCluster(Viewer));
         CreateFlowLogs: flow_log::create, write(Global(Operator));
         DescribeFlowLogs: flow_log::describe, read(InAnyCluster(Viewer));
@@ -104,6 +113,7 @@ operations! {
         ModifyLaunchTemplate: launch_template::modify, write(Global(Operator)).on(&[on::ec2::resources]);
         DeleteLaunchTemplate: launch_template::delete, write(Global(Operator)).on(&[on::ec2::resources]);
         CreateTags: tag::create, write(Global(Operator)).on(&[on::ec2::tagged]).transaction();
+        DescribeTags: tag::describe, read(InAnyCluster(Viewer));
         DeleteTags: tag::delete, write(Global(Operator)).on(&[on::ec2::tagged]).transaction();
     }
 }

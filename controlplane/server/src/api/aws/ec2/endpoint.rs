@@ -2,7 +2,9 @@
 
 use std::collections::BTreeSet;
 
+use roadstead_core::ClusterState;
 use roadstead_core::arn::name_id;
+use roadstead_core::state::document::compute::Settings;
 use roadstead_core::state::document::vpc::{RouteTable, Subnet, Vpc, VpcEndpoint};
 use serde::Deserialize;
 use serde_json::{Value, json};
@@ -10,10 +12,22 @@ use serde_json::{Value, json};
 use super::filter::{self, Filter, FilterPaths};
 use super::required;
 use super::resource::{self, Context, Resource, describe_handler};
+use super::stored::{self, response_form, stored_requests, with_settings};
 use super::tag::{self, TagSpecification};
 use crate::api::Api;
 use crate::error::ApiError;
 use crate::id;
+
+/// The services that have gateway endpoints and prefix lists in every region.
+const GATEWAY_SERVICES: [&str; 2] = ["s3", "dynamodb"];
+
+stored_requests! {
+    DnsOptions {
+        Text: DnsRecordIpType PrivateDnsPreference;
+        Texts: PrivateDnsSpecifiedDomain;
+        Flag: PrivateDnsOnlyForInboundResolverEndpoint;
+    }
+}
 
 impl Resource for VpcEndpoint {
     const NOT_FOUND: (&str, &str) = ("InvalidVpcEndpointId.NotFound", "VPC endpoint");
@@ -26,7 +40,7 @@ impl Resource for VpcEndpoint {
     ];
 
     fn fields(&self, context: &Context<'_>) -> Value {
-        json!({
+        let fields = json!({
             "vpcEndpointId": self.id,
             "vpcEndpointType": self.endpoint_type,
             "vpcId": self.vpc,
@@ -37,7 +51,10 @@ impl Resource for VpcEndpoint {
             "routeTableIdSet": self.route_tables,
             "subnetIdSet": self.subnets,
             "groupSet": Vec::from_iter(self.security_groups.iter().map(|id| json!({"groupId": id}))),
-        })
+            "ipAddressType": "ipv4",
+            "serviceRegion": context.state.identity.region,
+        });
+        with_settings(fields, response_form("", &self.settings.clone().into()))
     }
 }
 
@@ -49,7 +66,7 @@ describe_handler!(
     "vpcEndpointSet"
 );
 
-#[derive(Debug, Default, Deserialize)]
+#[derive(Default, Deserialize)]
 #[serde(rename_all = "PascalCase", default)]
 pub(super) struct CreateVpcEndpointRequest {
     vpc_id: String,
@@ -59,6 +76,11 @@ pub(super) struct CreateVpcEndpointRequest {
     route_table_id: BTreeSet<String>,
     subnet_id: BTreeSet<String>,
     security_group_id: BTreeSet<String>,
+    ip_address_type: Option<String>,
+    dns_options: Option<DnsOptions>,
+    service_region: Option<String>,
+    service_network_arn: Option<String>,
+    resource_configuration_arn: Option<String>,
     client_token: Option<String>,
     tag_specification: Vec<TagSpecification>,
 }
@@ -67,7 +89,9 @@ pub(super) async fn create(
     api: &Api,
     request: CreateVpcEndpointRequest,
 ) -> Result<Value, ApiError> {
-    required(&request.service_name, "ServiceName")?;
+    if request.service_network_arn.is_none() && request.resource_configuration_arn.is_none() {
+        required(&request.service_name, "ServiceName")?;
+    }
     let state = api.read().await?;
     for id in &request.route_table_id {
         resource::find::<RouteTable>(&state, id)?;
@@ -75,7 +99,7 @@ pub(super) async fn create(
     for id in &request.subnet_id {
         resource::find::<Subnet>(&state, id)?;
     }
-    let endpoint = VpcEndpoint {
+    let mut endpoint = VpcEndpoint {
         id: id::ec2("vpce", request.client_token.as_deref()),
         tags: tag::initial(request.tag_specification),
         vpc: resource::find::<Vpc>(&state, &request.vpc_id)?.id,
@@ -87,15 +111,29 @@ pub(super) async fn create(
         route_tables: request.route_table_id,
         subnets: request.subnet_id,
         security_groups: request.security_group_id,
+        settings: Settings::new(),
     };
+    let settings = json!({
+        "IpAddressType": request.ip_address_type,
+        "DnsOptions": request.dns_options.map(|DnsOptions(fields)| fields.0),
+        "ServiceRegion": request.service_region,
+        "ServiceNetworkArn": request.service_network_arn,
+        "ResourceConfigurationArn": request.resource_configuration_arn,
+    });
+    stored::update(&mut endpoint.settings, settings);
     Ok(json!({"vpcEndpoint": resource::create(api, endpoint).await?}))
 }
 
-#[derive(Debug, Default, Deserialize)]
+#[derive(Default, Deserialize)]
 #[serde(rename_all = "PascalCase", default)]
 pub(super) struct ModifyVpcEndpointRequest {
     vpc_endpoint_id: String,
     private_dns_enabled: Option<bool>,
+    ip_address_type: Option<String>,
+    dns_options: Option<DnsOptions>,
+    /// No endpoint has a policy.
+    #[serde(rename = "ResetPolicy")]
+    _reset_policy: bool,
     add_route_table_id: BTreeSet<String>,
     remove_route_table_id: BTreeSet<String>,
     add_subnet_id: BTreeSet<String>,
@@ -110,6 +148,12 @@ pub(super) async fn modify(
 ) -> Result<Value, ApiError> {
     resource::change::<VpcEndpoint>(api, &request.vpc_endpoint_id, &|_, endpoint| {
         endpoint.private_dns = request.private_dns_enabled.unwrap_or(endpoint.private_dns);
+        let dns = request.dns_options.as_ref().map(|DnsOptions(fields)| {
+            let old = endpoint.settings.get("DnsOptions").cloned();
+            with_settings(old.unwrap_or_else(|| json!({})), fields.0.clone().into())
+        });
+        let settings = json!({"IpAddressType": request.ip_address_type, "DnsOptions": dns});
+        stored::update(&mut endpoint.settings, settings);
         for (ids, added, removed) in [
             (
                 &mut endpoint.route_tables,
@@ -154,7 +198,7 @@ pub(super) struct DescribePrefixListsRequest {
     filter: Vec<Filter>,
 }
 
-/// The service of each endpoint has an empty prefix list, so that security groups can refer to it.
+/// Each service has an empty prefix list, so that security groups can refer to it.
 pub(super) async fn describe_prefix_lists(
     api: &Api,
     request: DescribePrefixListsRequest,
@@ -163,8 +207,7 @@ pub(super) async fn describe_prefix_lists(
         ("prefix-list-id", "prefixListId"),
         ("prefix-list-name", "prefixListName"),
     ];
-    let endpoints = resource::all::<VpcEndpoint>(&*api.read().await?)?;
-    let services = BTreeSet::from_iter(endpoints.into_iter().map(|endpoint| endpoint.service));
+    let services = services(&*api.read().await?)?;
     let lists = services
         .iter()
         .map(|service| (format!("pl-{}", name_id(service)), service));
@@ -173,4 +216,51 @@ pub(super) async fn describe_prefix_lists(
     let lists = lists
         .map(|(id, service)| json!({"prefixListId": id, "prefixListName": service, "cidrSet": []}));
     Ok(json!({"prefixListSet": filter::select(lists.collect(), &request.filter, FILTERS)?}))
+}
+
+fn services(state: &ClusterState) -> Result<BTreeSet<String>, ApiError> {
+    let region = &state.identity.region;
+    let gateways = GATEWAY_SERVICES.map(|name| format!("com.amazonaws.{region}.{name}"));
+    let endpoints = resource::all::<VpcEndpoint>(state)?.into_iter();
+    let names = endpoints.map(|endpoint| endpoint.service).chain(gateways);
+    Ok(names.filter(|name| !name.is_empty()).collect())
+}
+
+#[derive(Debug, Default, Deserialize)]
+#[serde(rename_all = "PascalCase", default)]
+pub(super) struct DescribeVpcEndpointServicesRequest {
+    service_name: BTreeSet<String>,
+    filter: Vec<Filter>,
+}
+
+/// An endpoint can name any service, so every requested service exists.
+pub(super) async fn describe_services(
+    api: &Api,
+    request: DescribeVpcEndpointServicesRequest,
+) -> Result<Value, ApiError> {
+    const FILTERS: FilterPaths = &[
+        ("service-name", "serviceName"),
+        ("service-type", "serviceType.serviceType"),
+    ];
+    let (state, mut names) = (api.read().await?, request.service_name);
+    crate::convert::within(names.len(), 1000, "ServiceName")?;
+    if names.is_empty() {
+        names = services(&state)?;
+    }
+    let details = names.iter().map(|name| {
+        let has_gateway = GATEWAY_SERVICES.iter().any(|end| name.ends_with(end));
+        let types = has_gateway
+            .then_some("Gateway")
+            .into_iter()
+            .chain(["Interface"]);
+        json!({
+            "serviceName": name,
+            "serviceId": id::ec2("vpce-svc", Some(name)),
+            "serviceType": Vec::from_iter(types.map(|name| json!({"serviceType": name}))),
+            "serviceRegion": state.identity.region,
+        })
+    });
+    let details = filter::select(details.collect(), &request.filter, FILTERS)?;
+    let names = Vec::from_iter(details.iter().map(|service| &service["serviceName"]));
+    Ok(json!({"serviceNameSet": names, "serviceDetailSet": details}))
 }

@@ -7,14 +7,16 @@ use serde_json::Value;
 
 #[derive(Debug, Default, Deserialize)]
 #[serde(rename_all = "PascalCase", default)]
-pub(super) struct Filter {
+pub(in crate::api) struct Filter {
     name: String,
+    /// The name of `value` in Auto Scaling.
+    values: Vec<String>,
     value: Vec<String>,
 }
 
 /// Returns whether a resource matches all filters. `values` looks up the resource's values by filter name. A resource
 /// without tags matches no tag filter.
-pub(super) fn fits(
+pub(in crate::api) fn fits(
     filters: &[Filter],
     values: impl Fn(&str) -> Option<Vec<String>>,
 ) -> Result<bool, Fault> {
@@ -26,14 +28,14 @@ pub(super) fn fits(
             let text = format!("The filter '{}' is invalid", filter.name);
             Fault::new("InvalidParameterValue", text)
         })?;
-        let mut patterns = filter.value.iter();
+        let mut patterns = filter.value.iter().chain(&filter.values);
         fits &= patterns.any(|pattern| found.iter().any(|value| wildcard::matches(pattern, value)));
     }
     Ok(fits)
 }
 
 /// Returns the values to match for the tag filters `tag:KEY`, `tag-key` and `tag-value`.
-pub(super) fn of_tags(tags: &[(String, String)], name: &str) -> Option<Vec<String>> {
+pub(in crate::api) fn of_tags(tags: &[(String, String)], name: &str) -> Option<Vec<String>> {
     let wanted = name.strip_prefix("tag:");
     let values = tags.iter().filter_map(|(key, value)| match (wanted, name) {
         (Some(wanted), _) if wanted == key => Some(value.clone()),
@@ -48,7 +50,7 @@ pub(super) fn of_tags(tags: &[(String, String)], name: &str) -> Option<Vec<Strin
 pub(in crate::api) type FilterPaths = &'static [(&'static str, &'static str)];
 
 /// Keeps the descriptions that match all filters.
-pub(super) fn select(
+pub(in crate::api) fn select(
     descriptions: Vec<Value>,
     filters: &[Filter],
     paths: FilterPaths,
@@ -100,6 +102,7 @@ mod tests {
     fn an_object_fits_all_filters_or_is_left_out() {
         let filter = |name: &str, value: &[&str]| Filter {
             name: name.to_owned(),
+            values: Vec::new(),
             value: value.iter().map(ToString::to_string).collect(),
         };
         let tags = [("tier".to_owned(), "web".to_owned())];

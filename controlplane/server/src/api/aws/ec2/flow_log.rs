@@ -6,6 +6,7 @@ use serde_json::{Value, json};
 
 use super::filter::FilterPaths;
 use super::resource::{self, Context, Resource, describe_handler};
+use super::stored::{self, response_form, stored_requests};
 use super::tag::{self, TagSpecification};
 use crate::api::Api;
 use crate::error::ApiError;
@@ -33,7 +34,7 @@ describe_handler!(
     "flowLogSet"
 );
 
-#[derive(Debug, Default, Deserialize)]
+#[derive(Default, Deserialize)]
 #[serde(rename_all = "PascalCase", default)]
 pub(super) struct CreateFlowLogsRequest {
     resource_id: Vec<String>,
@@ -46,6 +47,8 @@ pub(super) struct CreateFlowLogsRequest {
     deliver_logs_permission_arn: Option<String>,
     max_aggregation_interval: Option<u32>,
     destination_options: Option<DestinationOptions>,
+    deliver_cross_account_role: Option<String>,
+    tag_field_specification: Vec<TagFields>,
     client_token: Option<String>,
     tag_specification: Vec<TagSpecification>,
 }
@@ -56,6 +59,10 @@ struct DestinationOptions {
     file_format: Option<String>,
     hive_compatible_partitions: bool,
     per_hour_partition: bool,
+}
+
+stored_requests! {
+    TagFields { Text: ResourceType; Texts: TagKey; }
 }
 
 pub(super) async fn create(api: &Api, request: CreateFlowLogsRequest) -> Result<Value, ApiError> {
@@ -72,6 +79,7 @@ pub(super) async fn create(api: &Api, request: CreateFlowLogsRequest) -> Result<
             ));
         }
     };
+    let tag_fields = request.tag_field_specification.into_iter();
     let log = FlowLog {
         id: id::ec2("fl", request.client_token.as_deref()),
         tags: tag::initial(request.tag_specification),
@@ -84,6 +92,8 @@ pub(super) async fn create(api: &Api, request: CreateFlowLogsRequest) -> Result<
             "logFormat": request.log_format,
             "deliverLogsPermissionArn": request.deliver_logs_permission_arn,
             "maxAggregationInterval": request.max_aggregation_interval,
+            "deliverCrossAccountRole": request.deliver_cross_account_role,
+            "tagFieldSpecificationSet": response_form("", &tag_fields.map(|TagFields(fields)| fields.0).collect()),
             "destinationOptions": request.destination_options,
         }),
     };

@@ -1,13 +1,11 @@
-//! Internet, egress-only and NAT gateways. They are stored, and tasks reach the internet through their host.
+//! Internet and egress-only gateways. They are stored, and tasks reach the internet through their host.
 
-use roadstead_core::state::document::vpc::{
-    EgressOnlyGateway, ElasticIp, InternetGateway, NatGateway, Subnet, Vpc,
-};
+use roadstead_core::state::document::vpc::{EgressOnlyGateway, InternetGateway, Vpc};
 use serde::Deserialize;
 use serde_json::{Value, json};
 
 use super::filter::FilterPaths;
-use super::resource::{self, Context, CreateInVpcRequest, Resource, describe_handler, invalid};
+use super::resource::{self, Context, CreateInVpcRequest, Resource, describe_handler};
 use super::tag::{self, TagSpecification};
 use crate::api::Api;
 use crate::error::{ApiError, fault};
@@ -150,91 +148,4 @@ pub(super) async fn delete_egress_only(
     })
     .await?;
     Ok(json!({"returnCode": true}))
-}
-
-impl Resource for NatGateway {
-    const NOT_FOUND: (&str, &str) = ("NatGatewayNotFound", "NAT gateway");
-    const FILTERS: FilterPaths = &[
-        ("nat-gateway-id", "natGatewayId"),
-        ("vpc-id", "vpcId"),
-        ("subnet-id", "subnetId"),
-        ("state", "state"),
-    ];
-
-    fn fields(&self, context: &Context<'_>) -> Value {
-        let address = self
-            .elastic_ip
-            .as_ref()
-            .and_then(|id| resource::find::<ElasticIp>(context.state, id).ok());
-        json!({
-            "natGatewayId": self.id,
-            "vpcId": self.vpc,
-            "subnetId": self.subnet,
-            "state": "available",
-            "connectivityType": if self.elastic_ip.is_some() { "public" } else { "private" },
-            "natGatewayAddressSet": [{
-                "allocationId": self.elastic_ip,
-                "publicIp": address.map(|elastic| elastic.address),
-                "isPrimary": true,
-                "status": "succeeded",
-            }],
-        })
-    }
-}
-
-describe_handler!(
-    describe_nat,
-    DescribeNatGatewaysRequest,
-    NatGateway,
-    nat_gateway_id,
-    "natGatewaySet"
-);
-
-#[derive(Debug, Default, Deserialize)]
-#[serde(rename_all = "PascalCase", default)]
-pub(super) struct CreateNatGatewayRequest {
-    subnet_id: String,
-    allocation_id: Option<String>,
-    connectivity_type: Option<String>,
-    client_token: Option<String>,
-    tag_specification: Vec<TagSpecification>,
-}
-
-pub(super) async fn create_nat(
-    api: &Api,
-    request: CreateNatGatewayRequest,
-) -> Result<Value, ApiError> {
-    let state = api.read().await?;
-    let subnet: Subnet = resource::find(&state, &request.subnet_id)?;
-    let elastic_ip = match (request.connectivity_type.as_deref(), &request.allocation_id) {
-        (None | Some("public"), Some(id)) => Some(resource::find::<ElasticIp>(&state, id)?.id),
-        (Some("private"), None) => None,
-        _ => {
-            return Err(invalid(
-                "A NAT gateway is either public with an AllocationId, or private without one",
-            ));
-        }
-    };
-    let gateway = NatGateway {
-        id: id::ec2("nat", request.client_token.as_deref()),
-        tags: tag::initial(request.tag_specification),
-        vpc: subnet.vpc,
-        subnet: subnet.id,
-        elastic_ip,
-    };
-    Ok(json!({"natGateway": resource::create(api, gateway).await?}))
-}
-
-#[derive(Debug, Default, Deserialize)]
-#[serde(rename_all = "PascalCase", default)]
-pub(super) struct DeleteNatGatewayRequest {
-    nat_gateway_id: String,
-}
-
-pub(super) async fn delete_nat(
-    api: &Api,
-    request: DeleteNatGatewayRequest,
-) -> Result<Value, ApiError> {
-    resource::delete::<NatGateway>(api, &request.nat_gateway_id, |_, _| Ok(None)).await?;
-    Ok(json!({"natGatewayId": request.nat_gateway_id}))
 }

@@ -7,6 +7,7 @@ use serde_json::{Value, json};
 
 use super::filter::{Filter, FilterPaths};
 use super::resource::{self, Context, Resource, invalid};
+use super::stored::{check_field_names, response_form};
 use super::tag::{self, TagSpecification};
 use super::{not_found, required};
 use crate::api::Api;
@@ -52,46 +53,6 @@ pub(in crate::api) fn find(
             )
         }),
         (None, None) => Err(invalid("Specify LaunchTemplateId or LaunchTemplateName")),
-    }
-}
-
-/// The names of uninterpreted fields become XML elements in responses.
-pub(in crate::api) fn check_field_names(value: &Value) -> Result<(), ApiError> {
-    match value {
-        Value::Array(items) => items.iter().try_for_each(check_field_names),
-        Value::Object(fields) => fields.iter().try_for_each(|(name, value)| {
-            if !name.starts_with(char::is_alphabetic)
-                || !name.bytes().all(|byte| byte.is_ascii_alphanumeric())
-            {
-                return Err(invalid(format!("'{name:.100}' is not a valid field name")));
-            }
-            check_field_names(value)
-        }),
-        _ => Ok(()),
-    }
-}
-
-/// EC2's responses start field names in lower case, and end those of lists with `Set`.
-fn response_form(parent: &str, value: &Value) -> Value {
-    let field = |(name, value): (&String, &Value)| {
-        let (first, rest) = name.split_at(1);
-        let renamed = match (parent, name.as_str()) {
-            ("NetworkInterface", "SecurityGroupId") => "groupSet".to_owned(),
-            (_, "LicenseSpecification") => "licenseSet".to_owned(),
-            _ if value.is_array() && !name.ends_with("Set") => {
-                format!("{}{rest}Set", first.to_ascii_lowercase())
-            }
-            _ => first.to_ascii_lowercase() + rest,
-        };
-        (renamed, response_form(name, value))
-    };
-    match value {
-        Value::Array(items) => items
-            .iter()
-            .map(|item| response_form(parent, item))
-            .collect(),
-        Value::Object(fields) => fields.iter().map(field).collect(),
-        other => other.clone(),
     }
 }
 
@@ -170,7 +131,7 @@ impl TemplateRequest {
         if self.own_version(template).is_some() {
             return Ok(());
         }
-        check_field_names(&self.launch_template_data.clone().into())?;
+        check_field_names(&self.launch_template_data.clone().into()).map_err(invalid)?;
         let mut data = match &self.source_version {
             Some(source) => version(template, source)?.data.clone(),
             None => Settings::new(),

@@ -13,17 +13,30 @@ use super::resource::{
     self, Context, CreateInVpcRequest, Resource, association_id, describe_handler, first, invalid,
     parse_range,
 };
+use super::stored::{self, response_form, stored_requests};
 use super::{not_found, tag};
 use crate::api::Api;
 use crate::error::{ApiError, fault};
 use crate::id;
 
-/// The prefix of a target's ID, and its field in a description.
-const TARGETS: [(&str, &str); 4] = [
-    ("igw-", "gatewayId"),
-    ("nat-", "natGatewayId"),
-    ("eigw-", "egressOnlyInternetGatewayId"),
-    ("eni-", "networkInterfaceId"),
+/// The prefix of a target's ID, and its field in a request. A VPC endpoint is not a valid target, because it would be a firewall.
+const TARGETS: [(&str, &str); 11] = [
+    ("igw-", "GatewayId"),
+    ("nat-", "NatGatewayId"),
+    ("eigw-", "EgressOnlyInternetGatewayId"),
+    ("eni-", "NetworkInterfaceId"),
+    ("i-", "InstanceId"),
+    ("tgw-", "TransitGatewayId"),
+    ("pcx-", "VpcPeeringConnectionId"),
+    ("lgw-", "LocalGatewayId"),
+    ("cagw-", "CarrierGatewayId"),
+    ("arn:aws:networkmanager:", "CoreNetworkArn"),
+    ("arn:aws:odb:", "OdbNetworkArn"),
+];
+const DESTINATIONS: [&str; 3] = [
+    "DestinationCidrBlock",
+    "DestinationIpv6CidrBlock",
+    "DestinationPrefixListId",
 ];
 
 impl Resource for RouteTable {
@@ -59,11 +72,11 @@ impl Resource for RouteTable {
         let local = vpc
             .iter()
             .flat_map(Vpc::ranges)
-            .map(|range| describe_route((*range).into(), "local", "CreateRouteTable"));
+            .map(|range| describe_route(&range.to_string(), "local", "CreateRouteTable"));
         let routes = self
             .routes
             .iter()
-            .map(|(range, target)| describe_route(*range, target, "CreateRoute"));
+            .map(|(range, target)| describe_route(range, target, "CreateRoute"));
         let subnets = subnets
             .iter()
             .filter(|subnet| subnet.route_table.as_ref() == Some(&self.id));
@@ -87,16 +100,19 @@ impl Resource for RouteTable {
     }
 }
 
-fn describe_route(range: IpNet, target: &str, origin: &str) -> Value {
-    let destination = match range {
-        IpNet::V4(_) => "destinationCidrBlock",
-        IpNet::V6(_) => "destinationIpv6CidrBlock",
+fn describe_route(range: &str, target: &str, origin: &str) -> Value {
+    let [ipv4, ipv6, prefix_list] = DESTINATIONS;
+    let destination = match range.parse() {
+        Ok(IpNet::V4(_)) => ipv4,
+        Ok(IpNet::V6(_)) => ipv6,
+        Err(_) => prefix_list,
     };
     let field = TARGETS
         .iter()
         .find(|(prefix, _)| target.starts_with(prefix))
-        .map_or("gatewayId", |(_, field)| field);
-    json!({destination: range, field: target, "origin": origin, "state": "active"})
+        .map_or("GatewayId", |(_, field)| field);
+    let route = json!({destination: range, field: target, "Origin": origin, "State": "active"});
+    response_form("", &route)
 }
 
 describe_handler!(
@@ -132,56 +148,48 @@ pub(super) async fn delete(api: &Api, request: DeleteRouteTableRequest) -> Resul
     .await
 }
 
-#[derive(Debug, Default, Deserialize)]
-#[serde(rename_all = "PascalCase", default)]
-pub(super) struct RouteRequest {
-    route_table_id: String,
-    destination_cidr_block: Option<String>,
-    destination_ipv6_cidr_block: Option<String>,
-    gateway_id: Option<String>,
-    nat_gateway_id: Option<String>,
-    egress_only_internet_gateway_id: Option<String>,
-    network_interface_id: Option<String>,
+stored_requests! {
+    RouteRequest {
+        Text: RouteTableId DestinationCidrBlock DestinationIpv6CidrBlock DestinationPrefixListId GatewayId NatGatewayId
+            EgressOnlyInternetGatewayId NetworkInterfaceId InstanceId TransitGatewayId VpcPeeringConnectionId LocalGatewayId
+            CarrierGatewayId CoreNetworkArn OdbNetworkArn;
+    }
 }
 
 impl RouteRequest {
-    fn destination(&self) -> Result<IpNet, ApiError> {
-        let range = self
-            .destination_cidr_block
-            .as_ref()
-            .xor(self.destination_ipv6_cidr_block.as_ref());
-        parse_range(range.ok_or_else(|| invalid("A route needs exactly one destination"))?)
+    fn destination(&self) -> Result<String, ApiError> {
+        match DESTINATIONS.map(|field| self.0.text(field)) {
+            ["", "", list] if list.starts_with("pl-") => Ok(list.to_owned()),
+            [range, "", ""] | ["", range, ""] if !range.is_empty() => {
+                Ok(parse_range::<IpNet>(range)?.to_string())
+            }
+            _ => Err(invalid("A route needs exactly one destination")),
+        }
     }
 
     fn target(&self, state: &ClusterState) -> Result<String, ApiError> {
-        match [
-            &self.gateway_id,
-            &self.nat_gateway_id,
-            &self.egress_only_internet_gateway_id,
-            &self.network_interface_id,
-        ] {
-            // As in AWS, `GatewayId` also takes a NAT gateway.
-            [Some(id), None, None, None] if !id.starts_with("nat-") => {
-                Ok(resource::find::<InternetGateway>(state, id)?.id)
-            }
-            [Some(id), None, None, None] | [None, Some(id), None, None] => {
+        let mut targets = Vec::from(TARGETS.map(|(prefix, field)| (prefix, self.0.text(field))));
+        targets.retain(|(_, id)| !id.is_empty());
+        match targets[..] {
+            // As in AWS, `GatewayId` also takes a NAT gateway or a VPN gateway.
+            [("igw-" | "nat-", id)] if id.starts_with("nat-") => {
                 Ok(resource::find::<NatGateway>(state, id)?.id)
             }
-            [None, None, Some(id), None] => Ok(resource::find::<EgressOnlyGateway>(state, id)?.id),
-            // The interface of a NAT instance, which Roadstead does not manage.
-            [None, None, None, Some(id)] if id.starts_with("eni-") => Ok(id.clone()),
-            _ => Err(invalid(
-                "A route needs exactly one gateway or network interface as its target",
-            )),
+            [("igw-", id)] if id.starts_with("vgw-") => Ok(id.to_owned()),
+            [("igw-", id)] => Ok(resource::find::<InternetGateway>(state, id)?.id),
+            [("eigw-", id)] => Ok(resource::find::<EgressOnlyGateway>(state, id)?.id),
+            // Roadstead does not manage the other types.
+            [(prefix, id)] if id.starts_with(prefix) => Ok(id.to_owned()),
+            _ => Err(invalid("A route needs exactly one valid target ID")),
         }
     }
 }
 
 pub(super) async fn create_route(api: &Api, request: RouteRequest) -> Result<Value, ApiError> {
     let destination = request.destination()?;
-    resource::change::<RouteTable>(api, &request.route_table_id, &|state, table| {
+    resource::change::<RouteTable>(api, request.0.text("RouteTableId"), &|state, table| {
         let target = request.target(state)?;
-        match table.routes.insert(destination, target.clone()) {
+        match table.routes.insert(destination.clone(), target.clone()) {
             Some(old) if old != target => Err(fault(
                 "RouteAlreadyExists",
                 format!("The route to {destination} already exists"),
@@ -194,27 +202,29 @@ pub(super) async fn create_route(api: &Api, request: RouteRequest) -> Result<Val
 
 pub(super) async fn replace_route(api: &Api, request: RouteRequest) -> Result<Value, ApiError> {
     let destination = request.destination()?;
-    resource::change::<RouteTable>(api, &request.route_table_id, &|state, table| {
-        let old = table.routes.insert(destination, request.target(state)?);
-        old.map(drop).ok_or_else(|| no_route(destination))
+    resource::change::<RouteTable>(api, request.0.text("RouteTableId"), &|state, table| {
+        let old = table
+            .routes
+            .insert(destination.clone(), request.target(state)?);
+        old.map(drop).ok_or_else(|| no_route(&destination))
     })
     .await
 }
 
 pub(super) async fn delete_route(api: &Api, request: RouteRequest) -> Result<Value, ApiError> {
     let destination = request.destination()?;
-    resource::change::<RouteTable>(api, &request.route_table_id, &|_, table| {
+    resource::change::<RouteTable>(api, request.0.text("RouteTableId"), &|_, table| {
         table
             .routes
             .remove(&destination)
             .map(drop)
-            .ok_or_else(|| no_route(destination))
+            .ok_or_else(|| no_route(&destination))
     })
     .await
 }
 
-fn no_route(destination: IpNet) -> ApiError {
-    not_found("InvalidRoute.NotFound", "route", &destination.to_string())
+fn no_route(destination: &str) -> ApiError {
+    not_found("InvalidRoute.NotFound", "route", destination)
 }
 
 #[derive(Debug, Default, Deserialize)]

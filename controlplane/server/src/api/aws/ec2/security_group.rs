@@ -14,10 +14,9 @@ use roadstead_wire::Fault;
 use serde::{Deserialize, Serialize};
 
 use super::filter::{Filter, fits, of_tags};
-use super::tag::TagSpecification;
+use super::tag::{Edit, TagSpecification};
 use super::{not_found, required, resource};
 use crate::api::Api;
-use crate::convert::tag;
 use crate::error::ApiError;
 use crate::id;
 use crate::store::document;
@@ -64,14 +63,9 @@ async fn change(
     group.ok_or_else(|| unknown(id))
 }
 
-pub(super) async fn tag(
-    api: &Api,
-    id: &str,
-    added: &[(String, String)],
-    removed: &[String],
-) -> Result<(), ApiError> {
+pub(super) async fn tag(api: &Api, id: &str, edit: Edit<'_>) -> Result<(), ApiError> {
     let tagged = change(api, id, |group| {
-        tag::change(&mut group.tags, added.to_vec(), removed);
+        edit(&mut group.tags);
         Ok(())
     });
     tagged.await.map(drop)

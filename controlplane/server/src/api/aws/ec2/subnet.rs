@@ -10,10 +10,10 @@ use serde::Deserialize;
 use serde_json::{Value, json};
 
 use super::filter::{Filter, FilterPaths};
-use super::resource::{self, Context, Flag, Resource, association_id, first, invalid, parse_range};
+use super::resource::{self, Context, Flag, Resource, association_id, first, parse_range};
 use super::tag::{self, TagSpecification};
 use super::vpc;
-use super::zone::{Zone, zones};
+use super::zone::{self, Zone, zones};
 use crate::api::Api;
 use crate::error::{ApiError, fault};
 use crate::id;
@@ -60,14 +60,7 @@ impl Resource for Subnet {
     }
 
     fn fields(&self, Context { state, zones, .. }: &Context<'_>) -> Value {
-        // The zone of a default subnet is named after the client's region.
-        let zone = zones.iter().find(|zone| {
-            if self.is_default {
-                zone.subnet == self.id
-            } else {
-                zone.name == self.zone
-            }
-        });
+        let zone = zone::of_subnet(state, self);
         let ipv6 = self.ipv6_range.map(|range| {
             json!([{
                 "associationId": association_id("subnet-cidr-", &self.id, range),
@@ -84,8 +77,8 @@ impl Resource for Subnet {
             "cidrBlock": self.range,
             "ipv6CidrBlockAssociationSet": ipv6,
             "availableIpAddressCount": self.range.hostmask().to_bits() + 1 - RESERVED,
-            "availabilityZone": zone.map_or(&self.zone, |zone| &zone.name),
-            "availabilityZoneId": zone.map(|zone| &zone.id),
+            "availabilityZone": zone,
+            "availabilityZoneId": zone::id(zones, &zone),
             "defaultForAz": self.is_default,
             "mapPublicIpOnLaunch": self.launch.public_ip,
             "assignIpv6AddressOnCreation": self.launch.ipv6_address,
@@ -139,7 +132,12 @@ pub(super) async fn create(api: &Api, request: CreateSubnetRequest) -> Result<Va
     let vpc: Vpc = resource::find(&state, &request.vpc_id)?;
     let subnet = Subnet {
         id: id::ec2("subnet", None),
-        zone: requested_zone(&state, &request)?,
+        zone: zone::requested(
+            &state,
+            request.availability_zone.as_deref(),
+            request.availability_zone_id.as_deref(),
+        )?
+        .unwrap_or_else(|| format!("{}a", state.identity.region)),
         tags: tag::initial(request.tag_specification),
         vpc: request.vpc_id,
         range: vpc::sized_range(&request.cidr_block, "InvalidSubnet.Range")?,
@@ -168,26 +166,6 @@ pub(super) async fn create(api: &Api, request: CreateSubnetRequest) -> Result<Va
         ));
     }
     Ok(json!({"subnet": resource::create(api, subnet).await?}))
-}
-
-/// Accepts any zone name, because the zone's hosts may join later.
-fn requested_zone(state: &ClusterState, request: &CreateSubnetRequest) -> Result<String, ApiError> {
-    match (&request.availability_zone, &request.availability_zone_id) {
-        (Some(_), Some(_)) => Err(invalid(
-            "Specify either AvailabilityZone or AvailabilityZoneId",
-        )),
-        (Some(name), None) => Ok(name.clone()),
-        (None, id) => {
-            let zone = zones(state)
-                .into_iter()
-                .find(|zone| id.as_ref().is_none_or(|id| zone.id == *id));
-            zone.map(|zone| zone.name).ok_or_else(|| {
-                invalid(
-                    "The AvailabilityZoneId is unknown. DescribeAvailabilityZones lists the IDs.",
-                )
-            })
-        }
-    }
 }
 
 #[derive(Debug, Default, Deserialize)]
@@ -266,23 +244,4 @@ fn dependent(state: &ClusterState, Subnet { id, .. }: &Subnet) -> Result<Option<
         })?,
     ];
     Ok(dependents.into_iter().flatten().next())
-}
-
-#[derive(Debug, Default, Deserialize)]
-#[serde(rename_all = "PascalCase", default)]
-pub(super) struct DescribeNetworkInterfacesRequest {
-    #[serde(rename = "Filter")]
-    _filter: Vec<Filter>,
-    #[serde(rename = "NetworkInterfaceId")]
-    _network_interface_id: Vec<String>,
-    #[serde(rename = "MaxResults")]
-    _max_results: Option<i32>,
-}
-
-/// There are no network interfaces. Terraform looks for leftover ones before it deletes a subnet or security group.
-pub(super) async fn describe_interfaces(
-    _: &Api,
-    _: DescribeNetworkInterfacesRequest,
-) -> Result<Value, ApiError> {
-    Ok(json!({"networkInterfaceSet": []}))
 }

@@ -1,18 +1,23 @@
 //! Tags of EC2 resources.
 
+use roadstead_core::ClusterState;
 use roadstead_core::state::document::Tags;
 use roadstead_core::state::document::compute::{KeyPair, LaunchTemplate};
+use roadstead_core::state::document::security_group::SecurityGroup;
 use roadstead_core::state::document::vpc::{
     EgressOnlyGateway, ElasticIp, FlowLog, InternetGateway, NatGateway, NetworkAcl, RouteTable,
     Subnet, Vpc, VpcEndpoint,
 };
 use serde::{Deserialize, Serialize};
+use serde_json::{Value, json};
 
+use super::filter::{self, Filter};
 use super::resource::{self, Identified};
 use super::security_group::{self, rule};
 use crate::api::Api;
 use crate::convert::tag::{self, Tag, pairs};
 use crate::error::{ApiError, fault};
+use crate::store::document;
 
 #[derive(Debug, Default, Deserialize)]
 #[serde(rename_all = "PascalCase", default)]
@@ -45,27 +50,66 @@ pub(super) struct Done {
 
 pub(super) async fn create(api: &Api, request: CreateTagsRequest) -> Result<Done, ApiError> {
     let added = pairs(request.tag);
-    change(api, &request.resource_id, &added, &[]).await
+    let add = |tags: &mut Tags| tag::change(tags, added.clone(), &[]);
+    change(api, &request.resource_id, &add).await
 }
 
 pub(super) type DeleteTagsRequest = CreateTagsRequest;
 
+/// A tag with a value is deleted only if the value matches. A request without tags deletes them all.
 pub(super) async fn delete(api: &Api, request: DeleteTagsRequest) -> Result<Done, ApiError> {
-    let removed: Vec<String> = request.tag.into_iter().map(|tag| tag.key).collect();
-    change(api, &request.resource_id, &[], &removed).await
+    let stays = |(key, value): &(String, String)| {
+        let matches = |tag: &Tag| tag.key == *key && (tag.value.is_empty() || tag.value == *value);
+        !request.tag.is_empty() && !request.tag.iter().any(matches)
+    };
+    change(api, &request.resource_id, &|tags| tags.retain(stays)).await
 }
 
-async fn change(
-    api: &Api,
-    resources: &[String],
-    added: &[(String, String)],
-    removed: &[String],
-) -> Result<Done, ApiError> {
+#[derive(Debug, Default, Deserialize)]
+#[serde(rename_all = "PascalCase", default)]
+pub(super) struct DescribeTagsRequest {
+    filter: Vec<Filter>,
+    /// The response is always complete.
+    #[serde(rename = "MaxResults")]
+    _max_results: Option<i32>,
+}
+
+pub(super) async fn describe(api: &Api, request: DescribeTagsRequest) -> Result<Value, ApiError> {
+    let state = api.read().await?;
+    let mut resources = all(&state);
+    for group in document::readable::<SecurityGroup>(&state) {
+        resources.push(("security-group", group.id, group.tags));
+        let rules = group.rules.into_iter();
+        resources.extend(rules.map(|rule| ("security-group-rule", rule.id, rule.tags)));
+    }
+    let mut entries = Vec::new();
+    for (kind, id, tags) in resources {
+        for tag @ (key, value) in &tags {
+            let values = |name: &str| match name {
+                "resource-id" => Some(vec![id.clone()]),
+                "resource-type" => Some(vec![kind.to_owned()]),
+                "key" => Some(vec![key.clone()]),
+                "value" => Some(vec![value.clone()]),
+                _ => filter::of_tags(std::slice::from_ref(tag), name),
+            };
+            if filter::fits(&request.filter, values)? {
+                entries.push(
+                    json!({"resourceId": id, "resourceType": kind, "key": key, "value": value}),
+                );
+            }
+        }
+    }
+    Ok(json!({"tagSet": entries}))
+}
+
+pub(super) type Edit<'a> = &'a (dyn Fn(&mut Tags) + Sync);
+
+async fn change(api: &Api, resources: &[String], edit: Edit<'_>) -> Result<Done, ApiError> {
     if let Some(id) = resources.iter().find(|id| !PREFIXES.contains(&prefix(id))) {
         return Err(fault("InvalidID", format!("The ID '{id}' is not valid")));
     }
     for id in resources {
-        change_one(api, id, added, removed).await?;
+        change_one(api, id, edit).await?;
     }
     Ok(Done { done: true })
 }
@@ -74,9 +118,9 @@ fn prefix(id: &str) -> &str {
     id.split_once('-').map_or("", |(prefix, _)| prefix)
 }
 
-/// Declares the resource types by the prefix of their IDs.
+/// Declares the resource types by the prefix of their IDs and their name in EC2.
 macro_rules! tagged {
-    ($($prefix:literal: $type:ty,)+) => {
+    ($($prefix:literal $name:literal: $type:ty,)+) => {
         const PREFIXES: &[&str] = &["sg", "sgr", $($prefix),+];
 
         $(impl Identified for $type {
@@ -89,31 +133,40 @@ macro_rules! tagged {
             }
         })+
 
-        async fn change_one(api: &Api, id: &str, added: &[(String, String)], removed: &[String]) -> Result<(), ApiError> {
+        /// Returns the type, ID and tags of each resource.
+        fn all(state: &ClusterState) -> Vec<(&'static str, String, Tags)> {
+            let mut all = Vec::new();
+            $(for resource in document::readable::<$type>(state) {
+                all.push(($name, resource.id, resource.tags));
+            })+
+            all
+        }
+
+        async fn change_one(api: &Api, id: &str, edit: Edit<'_>) -> Result<(), ApiError> {
             let update = |tags: &mut Tags| {
-                tag::change(tags, added.to_vec(), removed);
+                edit(tags);
                 Ok(())
             };
             match prefix(id) {
                 $($prefix => resource::change::<$type>(api, id, &|_, found| update(&mut found.tags)).await.map(drop),)+
-                "sgr" => rule::tag(api, id, added, removed).await,
-                _ => security_group::tag(api, id, added, removed).await,
+                "sgr" => rule::tag(api, id, edit).await,
+                _ => security_group::tag(api, id, edit).await,
             }
         }
     };
 }
 
 tagged! {
-    "vpc": Vpc,
-    "subnet": Subnet,
-    "rtb": RouteTable,
-    "acl": NetworkAcl,
-    "igw": InternetGateway,
-    "eigw": EgressOnlyGateway,
-    "nat": NatGateway,
-    "eipalloc": ElasticIp,
-    "vpce": VpcEndpoint,
-    "fl": FlowLog,
-    "key": KeyPair,
-    "lt": LaunchTemplate,
+    "vpc" "vpc": Vpc,
+    "subnet" "subnet": Subnet,
+    "rtb" "route-table": RouteTable,
+    "acl" "network-acl": NetworkAcl,
+    "igw" "internet-gateway": InternetGateway,
+    "eigw" "egress-only-internet-gateway": EgressOnlyGateway,
+    "nat" "natgateway": NatGateway,
+    "eipalloc" "elastic-ip": ElasticIp,
+    "vpce" "vpc-endpoint": VpcEndpoint,
+    "fl" "vpc-flow-log": FlowLog,
+    "key" "key-pair": KeyPair,
+    "lt" "launch-template": LaunchTemplate,
 }

@@ -6,8 +6,8 @@ use ipnet::{Ipv4Net, Ipv6Net};
 use roadstead_core::ClusterState;
 use roadstead_core::state::document::security_group::{NETWORK, SecurityGroup};
 use roadstead_core::state::document::vpc::{
-    EgressOnlyGateway, InternetGateway, NetworkAcl, RouteTable, Subnet, Vpc, VpcEndpoint,
-    default_vpc_id, derived_id,
+    EgressOnlyGateway, InternetGateway, NatGateway, NetworkAcl, RouteTable, Subnet, Vpc,
+    VpcEndpoint, default_vpc_id, derived_id,
 };
 use serde::Deserialize;
 use serde_json::{Value, json};
@@ -327,6 +327,7 @@ fn dependent(state: &ClusterState, Vpc { id, .. }: &Vpc) -> Result<Option<String
             gateway.vpc.as_ref() == Some(id)
         })?,
         first(state, |gateway: &EgressOnlyGateway| gateway.vpc == *id)?,
+        first(state, |gateway: &NatGateway| gateway.vpc == *id)?,
         first(state, |endpoint: &VpcEndpoint| endpoint.vpc == *id)?,
     ];
     Ok(dependents.into_iter().flatten().next())

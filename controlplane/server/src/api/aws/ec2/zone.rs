@@ -4,10 +4,12 @@ use std::collections::BTreeSet;
 
 use roadstead_core::ClusterState;
 use roadstead_core::arn::name_id;
+use roadstead_core::state::document::vpc::Subnet;
 use serde::Deserialize;
 use serde_json::{Value, json};
 
 use super::filter::{self, Filter, FilterPaths};
+use super::resource::invalid;
 use crate::api::Api;
 use crate::error::ApiError;
 
@@ -37,10 +39,59 @@ pub(super) fn zones(state: &ClusterState) -> Vec<Zone> {
     let zone = |(number, (name, key)): (usize, (&String, &String))| Zone {
         subnet: format!("subnet-0{}", name_id(key)),
         name: name.clone(),
-        id: format!("az{}", number + 1),
+        id: aws_id(name).unwrap_or_else(|| format!("az{}", number + 1)),
         is_duplicate: number >= LETTERS.len() && usual.contains(name),
     };
     all.enumerate().map(zone).collect()
+}
+
+/// Returns the ID of a zone that is named like AWS's: `apse2-az3` for `ap-southeast-2c`.
+fn aws_id(name: &str) -> Option<String> {
+    let (area, rest) = name.split_once('-')?;
+    let (place, end) = rest.rsplit_once('-')?;
+    let &[digit @ b'1'..=b'9', letter @ b'a'..=b'z'] = end.as_bytes() else {
+        return None;
+    };
+    let words = place.replace("north", "n-").replace("south", "s-");
+    let initials = String::from_iter(words.split('-').filter_map(|word| word.get(..1)));
+    let (region, zone) = (char::from(digit), letter - b'a' + 1);
+    Some(format!("{area}{initials}{region}-az{zone}"))
+}
+
+pub(super) fn id(zones: &[Zone], name: &str) -> Option<String> {
+    aws_id(name).or_else(|| Some(zones.iter().find(|zone| zone.name == name)?.id.clone()))
+}
+
+/// The zone of a default subnet is named after the client's region.
+pub(in crate::api) fn of_subnet(state: &ClusterState, subnet: &Subnet) -> String {
+    let mut zones = subnet
+        .is_default
+        .then(|| zones(state))
+        .into_iter()
+        .flatten();
+    let default = zones.find(|zone| zone.subnet == subnet.id);
+    default.map_or_else(|| subnet.zone.clone(), |zone| zone.name)
+}
+
+/// Accepts any zone name, because the zone's hosts may join later. Also accepts the IDs of version 0.3.0, such as `az1`.
+pub(super) fn requested(
+    state: &ClusterState,
+    name: Option<&str>,
+    id: Option<&str>,
+) -> Result<Option<String>, ApiError> {
+    let Some(id) = id else {
+        return Ok(name.map(str::to_owned));
+    };
+    let mut listed = zones(state).into_iter().zip(1..);
+    let listed = listed.find(|(zone, number)| zone.id == id || format!("az{number}") == id);
+    let mut others = ('a'..='z').map(|letter| format!("{}{letter}", state.identity.region));
+    let other = others.find(|name| aws_id(name).as_deref() == Some(id));
+    match (name, listed.map(|(zone, _)| zone.name).or(other)) {
+        (None, Some(name)) => Ok(Some(name)),
+        _ => Err(invalid(
+            "Specify either AvailabilityZone, or an AvailabilityZoneId that DescribeAvailabilityZones lists.",
+        )),
+    }
 }
 
 fn is_selected(names: &[String], name: &String) -> bool {

@@ -229,7 +229,7 @@ fn zones(state: &ClusterState, subnets: &[String]) -> Vec<AvailabilityZone> {
     let zone = |subnet: &String| AvailabilityZone {
         zone_name: ec2::resource::find::<Subnet>(state, subnet)
             .ok()
-            .map(|subnet| subnet.zone),
+            .map(|subnet| ec2::zone::of_subnet(state, &subnet)),
         subnet_id: Some(subnet.clone()),
     };
     subnets.iter().map(zone).collect()

@@ -30,8 +30,11 @@ pub(crate) fn resources(subject: &Subject<'_>) -> Vec<String> {
     let templates = subject.each(&["LaunchTemplateName"], |name| {
         Some(subject.arn("ec2", "launch-template/", &launch_template::id_for(name)))
     });
-    // An association's ID contains that of its VPC or subnet.
+    // An association's ID contains that of its address, VPC or subnet.
     let associated = subject.each(&["AssociationId"], |id| {
+        if let Some(digits) = id.strip_prefix("eipassoc-") {
+            return Some(subject.arn("ec2", "elastic-ip/eipalloc-", digits));
+        }
         let kind = if id.starts_with("vpc-") {
             "vpc"
         } else {

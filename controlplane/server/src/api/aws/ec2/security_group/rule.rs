@@ -9,10 +9,9 @@ use serde::{Deserialize, Serialize};
 use super::permission::{Permission, SecurityGroupRuleItem, describe_rule};
 use super::{TagSpecification, change, groups, named};
 use crate::api::Api;
-use crate::api::aws::ec2::filter::{Filter, fits};
+use crate::api::aws::ec2::filter::{Filter, fits, of_tags};
 use crate::api::aws::ec2::not_found;
-use crate::api::aws::ec2::tag::Done;
-use crate::convert::tag;
+use crate::api::aws::ec2::tag::{Done, Edit};
 use crate::error::ApiError;
 
 const MAX_RULES: usize = 200;
@@ -49,7 +48,7 @@ pub(in crate::api::aws::ec2) async fn describe_rules(
             let fits = fits(&request.filter, |name| match name {
                 "group-id" => Some(vec![group.id.clone()]),
                 "security-group-rule-id" => Some(vec![rule.id.clone()]),
-                _ => None,
+                _ => of_tags(&rule.tags, name),
             })?;
             if fits && (wanted.is_empty() || wanted.contains(&rule.id)) {
                 found.push(describe_rule(rule, &group.id, &state));
@@ -332,8 +331,7 @@ async fn update_descriptions(
 pub(in crate::api::aws::ec2) async fn tag(
     api: &Api,
     id: &str,
-    added: &[(String, String)],
-    removed: &[String],
+    edit: Edit<'_>,
 ) -> Result<(), ApiError> {
     let all = groups(&*api.read().await?)?.into_iter();
     let mut owners = all.filter(|group| group.rules.iter().any(|rule| rule.id == id));
@@ -345,7 +343,7 @@ pub(in crate::api::aws::ec2) async fn tag(
     let tagged = change(api, &owner.id, |group| {
         let mut rules = group.rules.iter_mut();
         let rule = rules.find(|rule| rule.id == id).ok_or_else(unknown)?;
-        tag::change(&mut rule.tags, added.to_vec(), removed);
+        edit(&mut rule.tags);
         Ok(())
     });
     tagged.await.map(drop)
