@@ -86,7 +86,7 @@ fn whole_resources(state: &ClusterState) -> Vec<Note> {
         ),
         note(
             "Auto Scaling groups and their launch settings",
-            "No instances are launched, and their security groups do not apply. Tasks run on the hosts that you have joined.",
+            "No instances are launched, so their security groups, scaling policies, schedules and hooks do not apply. Tasks run on the hosts that you have joined.",
             names(&[
                 Kind::AutoScalingGroup,
                 Kind::LaunchTemplate,
@@ -172,7 +172,7 @@ fn notifications(state: &ClusterState) -> [Note; 6] {
         ),
         note(
             "alarm actions without a recipient",
-            "They name a resource in AWS, or an SNS topic without subscriptions. Subscribe to the topic, or run `ctl notify add`.",
+            "They name a resource in AWS, an Auto Scaling group's policy, or an SNS topic without subscriptions. Subscribe to the topic, or run `ctl notify add`.",
             unheard.map(|alarm| alarm.name),
         ),
         note(
@@ -259,6 +259,13 @@ fn capacity_providers(state: &ClusterState) -> Vec<Note> {
             manual.into_iter().map(|provider| provider.name),
         ),
         note(
+            "managedInstancesProvider of capacity providers",
+            "Its instance requirements, storage, roles, subnets and security groups do not apply. Tasks run on the hosts that you join or that a driver adds.",
+            readable::<CapacityProvider>(state)
+                .into_iter()
+                .filter_map(|provider| provider.managed_instances.map(|_| provider.name)),
+        ),
+        note(
             "disabled managedDraining of capacity providers",
             "Roadstead always drains a host before it removes it.",
             driven.into_iter().map(|provider| provider.name),
@@ -275,7 +282,7 @@ fn document_settings(state: &ClusterState) -> Vec<Note> {
         .filter(|subnet| subnet.launch.public_ip || subnet.launch.dns64);
     let clusters = readable::<ExecLogging>(state)
         .into_iter()
-        .filter(|exec| exec.logging.as_deref() != Some("NONE"));
+        .filter(|exec| !exec.only_storage && exec.logging.as_deref() != Some("NONE"));
     let groups = readable::<DeploymentGroup>(state)
         .into_iter()
         .filter(DeploymentGroup::has_triggers);
@@ -342,8 +349,17 @@ fn document_settings(state: &ClusterState) -> Vec<Note> {
     ]
 }
 
-/// Version 0.2.0 accepted these, so they cannot be rejected.
+/// Version 0.2.0 accepted the keys of parameters and repositories. The others remain after `encrypted-disks` is switched off.
 fn unused_keys(state: &ClusterState) -> [Note; 2] {
+    let groups = state.log_groups.iter();
+    let groups = groups.filter(|(_, group)| group.kms_key_id.is_some());
+    let assumptions = &state.settings.efs.assumptions;
+    let systems = readable::<FileSystem>(state)
+        .into_iter()
+        .filter(|system| system.encrypted && !assumptions.contains(&Assumption::EncryptedStorage));
+    let clusters = readable::<ExecLogging>(state)
+        .into_iter()
+        .filter(|stored| stored.storage_key.is_some() || stored.ephemeral_storage_key.is_some());
     let parameters = state.parameters.values().filter(|parameter| {
         parameter.value.kms_key.is_none()
             && parameter
@@ -362,9 +378,14 @@ fn unused_keys(state: &ClusterState) -> [Note; 2] {
             parameters.map(|parameter| parameter.written.clone()),
         ),
         note(
-            "KMS encryption of repositories",
-            "Images are not encrypted. Encrypt the servers' disks or the bucket.",
-            repositories.map(|repository| repository.name),
+            "KMS encryption of repositories and other storage",
+            "The data is not encrypted. Encrypt the disks and buckets, and run `ctl setting set encrypted-disks true`.",
+            repositories
+                .map(|repository| repository.name)
+                .chain(groups.map(|(name, _)| name.clone()))
+                .chain(systems.map(|system| system.id))
+                .chain(clusters.map(|stored| stored.cluster))
+                .filter(|_| !state.settings.encrypted_disks),
         ),
     ]
 }
@@ -407,6 +428,11 @@ fn other_settings(state: &ClusterState) -> Vec<Note> {
                     .as_ref()
                     .is_some_and(|network| network.assign_public_ip == Some(true))
             }),
+        ),
+        note(
+            "type, performance, role and tags of EBS volumes",
+            "Each task gets a directory on its host's disk. Its size is a limit, and reserves no space.",
+            services(&|service| !service.spec.settings.volumes.is_empty()),
         ),
         note(
             "role of services",

@@ -59,6 +59,12 @@ pub(crate) fn element(name: &str, value: &Value, lists: Lists, out: &mut String)
                 element("entry", &json!({"key": key, "value": value}), lists, out);
             }
         }
+        // Auto Scaling has one list of `item` elements, which is stored as the request named it.
+        Value::Object(_) if name == "Reference" && value["item"].is_array() => {
+            for item in value["item"].as_array().into_iter().flatten() {
+                element("item", item, lists, out);
+            }
+        }
         Value::Object(members) => {
             for (name, value) in members {
                 element(name, value, lists, out);

@@ -2,15 +2,12 @@
 
 mod group;
 mod launch_configuration;
+mod part;
 
 use roadstead_core::ClusterState;
 use roadstead_core::arn::name_id;
-use roadstead_core::state::document::compute::Settings;
-use serde_json::Value;
 
-use super::ec2::launch_template::check_field_names;
 use crate::api::operations;
-use crate::error::ApiError;
 
 operations! {
     [aws(AutoScaling)] {
@@ -18,8 +15,30 @@ operations! {
         DescribeAutoScalingGroups: group::describe, read(Global(Viewer));
         UpdateAutoScalingGroup: group::update, write(Global(Operator)).on(&[on::auto_scaling_group]);
         DescribeScalingActivities: group::activities, read(Global(Viewer));
-        EnableMetricsCollection: group::enable_metrics, write(Global(Operator)).on(&[on::auto_scaling_group]);
-        DisableMetricsCollection: group::disable_metrics, write(Global(Operator)).on(&[on::auto_scaling_group]);
+        EnableMetricsCollection: part::enable_metrics, write(Global(Operator)).on(&[on::auto_scaling_group]);
+        DisableMetricsCollection: part::disable_metrics, write(Global(Operator)).on(&[on::auto_scaling_group]);
+        PutScalingPolicy: part::put_policy, write(Global(Operator)).on(&[on::auto_scaling_group]);
+        DescribePolicies: part::policies, read(Global(Viewer));
+        DeletePolicy: part::delete_policy, write(Global(Operator)).on(&[on::auto_scaling_group]);
+        PutScheduledUpdateGroupAction: part::put_action, write(Global(Operator)).on(&[on::auto_scaling_group]);
+        DescribeScheduledActions: part::actions, read(Global(Viewer));
+        DeleteScheduledAction: part::delete_action, write(Global(Operator)).on(&[on::auto_scaling_group]);
+        PutLifecycleHook: part::put_hook, write(Global(Operator)).on(&[on::auto_scaling_group]);
+        DescribeLifecycleHooks: part::hooks, read(Global(Viewer));
+        DeleteLifecycleHook: part::delete_hook, write(Global(Operator)).on(&[on::auto_scaling_group]);
+        AttachLoadBalancerTargetGroups: part::attach_groups, write(Global(Operator)).on(&[on::auto_scaling_group]);
+        DescribeLoadBalancerTargetGroups: part::target_groups, read(Global(Viewer));
+        DetachLoadBalancerTargetGroups: part::detach_groups, write(Global(Operator)).on(&[on::auto_scaling_group]);
+        AttachTrafficSources: part::attach_sources, write(Global(Operator)).on(&[on::auto_scaling_group]);
+        DescribeTrafficSources: part::sources, read(Global(Viewer));
+        DetachTrafficSources: part::detach_sources, write(Global(Operator)).on(&[on::auto_scaling_group]);
+        SuspendProcesses: part::suspend, write(Global(Operator)).on(&[on::auto_scaling_group]);
+        ResumeProcesses: part::resume, write(Global(Operator)).on(&[on::auto_scaling_group]);
+        PutWarmPool: part::put_pool, write(Global(Operator)).on(&[on::auto_scaling_group]);
+        DescribeWarmPool: part::pool, read(Global(Viewer));
+        DeleteWarmPool: part::delete_pool, write(Global(Operator)).on(&[on::auto_scaling_group]);
+        StartInstanceRefresh: part::refresh, write(Global(Operator)).on(&[on::auto_scaling_group]);
+        DescribeTags: group::describe_tags, read(Global(Viewer));
         CreateOrUpdateTags: group::add_tags, write(Global(Operator)).on(&[on::auto_scaling_group]);
         DeleteTags: group::remove_tags, write(Global(Operator)).on(&[on::auto_scaling_group]);
         DeleteAutoScalingGroup: group::delete, write(Global(Operator)).on(&[on::auto_scaling_group]);
@@ -35,25 +54,4 @@ pub(in crate::api) fn arn(state: &ClusterState, kind: &str, name: &str) -> Strin
         "autoscaling",
         &format!("{kind}:{}:{kind}Name/{name}", name_id(name)),
     )
-}
-
-/// Returns the fields that a request has set.
-fn settings(request: &Value) -> Result<Settings, ApiError> {
-    check_field_names(request)?;
-    let fields = request
-        .as_object()
-        .into_iter()
-        .flatten()
-        .filter(|(_, value)| !value.is_null());
-    Ok(fields
-        .map(|(name, value)| (name.clone(), value.clone()))
-        .collect())
-}
-
-/// Adds stored settings to a description, in place of its defaults.
-fn with_settings(mut description: Value, settings: Settings) -> Value {
-    for (name, value) in settings {
-        description[name] = value;
-    }
-    description
 }

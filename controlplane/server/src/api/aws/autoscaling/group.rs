@@ -1,15 +1,16 @@
 //! Auto Scaling groups.
 
-use std::collections::BTreeSet;
-
 use roadstead_core::state::document::compute::{AutoScalingGroup, GroupTag};
 use roadstead_core::{ClusterState, Rejection};
-use serde::{Deserialize, Serialize};
+use serde::Deserialize;
 use serde_json::{Value, json};
 
-use super::{arn, settings, with_settings};
+use super::arn;
+use super::part::{ACTIONS, HOOKS, POLICIES};
 use crate::api::Api;
+use crate::api::aws::ec2::filter::{self, Filter, FilterPaths};
 use crate::api::aws::ec2::launch_template;
+use crate::api::aws::ec2::stored::{self, Fields, stored_requests, with_settings};
 use crate::clock;
 use crate::convert::date;
 use crate::convert::dns::require;
@@ -17,113 +18,97 @@ use crate::error::{ApiError, fault};
 use crate::store::document;
 
 /// A group has exactly one of these.
-const LAUNCH_SOURCES: [&str; 3] = [
+pub(super) const LAUNCH_SOURCES: [&str; 3] = [
     "LaunchConfigurationName",
     "LaunchTemplate",
     "MixedInstancesPolicy",
 ];
 
-/// The fields that are serialised become the group's uninterpreted settings.
-#[derive(Debug, Clone, Default, Serialize, Deserialize)]
-#[serde(rename_all = "PascalCase", default)]
-pub(super) struct GroupRequest {
-    auto_scaling_group_name: String,
-    #[serde(skip_serializing)]
-    min_size: Option<u32>,
-    #[serde(skip_serializing)]
-    max_size: Option<u32>,
-    #[serde(skip_serializing)]
-    desired_capacity: Option<u32>,
-    #[serde(skip_serializing)]
-    tags: Vec<Tag>,
-    launch_configuration_name: Option<String>,
-    launch_template: Option<TemplateReference>,
-    mixed_instances_policy: Option<Value>,
-    #[serde(rename = "VPCZoneIdentifier")]
-    subnets: Option<String>,
-    availability_zones: Option<Vec<String>>,
-    #[serde(rename = "TargetGroupARNs")]
-    target_groups: Option<Vec<String>>,
-    default_cooldown: Option<u32>,
-    default_instance_warmup: Option<u32>,
-    health_check_type: Option<String>,
-    health_check_grace_period: Option<u32>,
-    termination_policies: Option<Vec<String>>,
-    new_instances_protected_from_scale_in: Option<bool>,
-    capacity_rebalance: Option<bool>,
-    max_instance_lifetime: Option<u32>,
-    instance_maintenance_policy: Option<Value>,
-    #[serde(rename = "ServiceLinkedRoleARN")]
-    role: Option<String>,
+pub(super) const NAME: &str = "AutoScalingGroupName";
+
+stored_requests! {
+    GroupRequest {
+        Text: AutoScalingGroupName LaunchConfigurationName VPCZoneIdentifier HealthCheckType ServiceLinkedRoleARN PlacementGroup
+            Context DesiredCapacityType DeletionProtection;
+        Texts: AvailabilityZones AvailabilityZoneIds TargetGroupARNs TerminationPolicies;
+        Number: MinSize MaxSize DesiredCapacity DefaultCooldown DefaultInstanceWarmup HealthCheckGracePeriod MaxInstanceLifetime;
+        Flag: NewInstancesProtectedFromScaleIn CapacityRebalance SkipZonalShiftValidation;
+        Object: LaunchTemplate MixedInstancesPolicy InstanceMaintenancePolicy AvailabilityZoneDistribution
+            AvailabilityZoneImpairmentPolicy CapacityReservationSpecification InstanceLifecyclePolicy;
+        Objects: Tags TrafficSources LifecycleHookSpecificationList;
+    }
+    NamedGroupRequest { Text: AutoScalingGroupName; Flag: ForceDelete; Number: MaxRecords; }
 }
 
-#[derive(Debug, Clone, Default, Serialize, Deserialize)]
-#[serde(rename_all = "PascalCase", default)]
-struct TemplateReference {
-    launch_template_id: Option<String>,
-    launch_template_name: Option<String>,
-    version: Option<String>,
-}
-
-#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+#[derive(Debug, Default, Deserialize)]
 #[serde(rename_all = "PascalCase", default)]
 struct Tag {
     key: String,
     value: String,
     propagate_at_launch: bool,
     resource_id: String,
-    resource_type: String,
+    #[serde(rename = "ResourceType")]
+    _resource_type: String,
 }
 
-impl GroupRequest {
-    fn apply(mut self, state: &ClusterState, group: &mut AutoScalingGroup) -> Result<(), ApiError> {
-        if let Some(TemplateReference {
-            launch_template_id: id,
-            launch_template_name: name,
-            ..
-        }) = &mut self.launch_template
-        {
-            let template = launch_template::find(state, id.as_deref(), name.as_deref())?;
-            (*id, *name) = (Some(template.id), Some(template.name));
-        }
-        let (min, max) = (
-            self.min_size.unwrap_or(group.min_size),
-            self.max_size.unwrap_or(group.max_size),
-        );
-        let desired = self
-            .desired_capacity
-            .unwrap_or(group.desired_capacity.max(min).min(max));
-        require(
-            (min..=max).contains(&desired),
-            "DesiredCapacity must be between MinSize and MaxSize.",
-        )?;
-        (group.min_size, group.max_size, group.desired_capacity) = (min, max, desired);
-        let changed = settings(&json!(self))?;
-        if LAUNCH_SOURCES
-            .iter()
-            .any(|source| changed.contains_key(*source))
-        {
-            group
-                .settings
-                .retain(|name, _| !LAUNCH_SOURCES.contains(&name.as_str()));
-        }
-        group.settings.extend(changed);
-        self.tags.iter().for_each(|tag| put_tag(group, tag));
-        Ok(())
+pub(super) fn apply(
+    request: &Fields,
+    state: &ClusterState,
+    group: &mut AutoScalingGroup,
+) -> Result<(), ApiError> {
+    let mut changes = Value::from(request.0.clone());
+    if let Some(reference) = changes.get_mut("LaunchTemplate") {
+        let (id, name) = ("LaunchTemplateId", "LaunchTemplateName");
+        let template =
+            launch_template::find(state, reference[id].as_str(), reference[name].as_str())?;
+        (reference[id], reference[name]) = (template.id.into(), template.name.into());
     }
+    let mut size = |name: &str, old: u32| {
+        u32::try_from(changes[name].take().as_i64().unwrap_or(old.into()))
+            .map_err(|_| Rejection::validation(format!("{name} must not be negative.")))
+    };
+    let min = size("MinSize", group.min_size)?;
+    let max = size("MaxSize", group.max_size)?;
+    let desired = size("DesiredCapacity", group.desired_capacity.max(min).min(max))?;
+    require(
+        (min..=max).contains(&desired),
+        "DesiredCapacity must be between MinSize and MaxSize.",
+    )?;
+    (group.min_size, group.max_size, group.desired_capacity) = (min, max, desired);
+    if LAUNCH_SOURCES.iter().any(|name| !changes[name].is_null()) {
+        group
+            .settings
+            .retain(|name, _| !LAUNCH_SOURCES.contains(&name.as_str()));
+    }
+    for tag in changes["Tags"].take().as_array().into_iter().flatten() {
+        let text = |name: &str| tag[name].as_str().unwrap_or_default();
+        let propagate = tag["PropagateAtLaunch"] == true || text("PropagateAtLaunch") == "true";
+        put_tag(group, text("Key"), text("Value"), propagate);
+    }
+    changes[HOOKS.list] = changes["LifecycleHookSpecificationList"].take();
+    changes["SkipZonalShiftValidation"].take();
+    stored::update(&mut group.settings, changes);
+    // -1 clears the warm-up time and the maintenance policy.
+    group.settings.retain(|_, value| {
+        *value != -1
+            && value
+                .get("MinHealthyPercentage")
+                .is_none_or(|min| min != "-1")
+    });
+    Ok(())
 }
 
-fn put_tag(group: &mut AutoScalingGroup, tag: &Tag) {
-    group.tags.retain(|old| old.key != tag.key);
+fn put_tag(group: &mut AutoScalingGroup, key: &str, value: &str, propagate: bool) {
+    group.tags.retain(|old| old.key != key);
     group.tags.push(GroupTag {
-        key: tag.key.clone(),
-        value: tag.value.clone(),
-        propagate: tag.propagate_at_launch,
+        key: key.to_owned(),
+        value: value.to_owned(),
+        propagate,
     });
 }
 
 pub(super) async fn create(api: &Api, request: GroupRequest) -> Result<Value, ApiError> {
-    let name = &request.auto_scaling_group_name;
+    let name = request.0.text(NAME);
     require(
         (1..=255).contains(&name.len()),
         "AutoScalingGroupName must have 1 to 255 characters.",
@@ -136,11 +121,11 @@ pub(super) async fn create(api: &Api, request: GroupRequest) -> Result<Value, Ap
             ));
         }
         let mut group = AutoScalingGroup {
-            name: name.clone(),
+            name: name.to_owned(),
             created_at: clock::now(),
             ..AutoScalingGroup::default()
         };
-        request.clone().apply(state, &mut group)?;
+        apply(&request.0, state, &mut group)?;
         Ok(Some(group))
     })
     .await?;
@@ -148,21 +133,21 @@ pub(super) async fn create(api: &Api, request: GroupRequest) -> Result<Value, Ap
 }
 
 pub(super) async fn update(api: &Api, request: GroupRequest) -> Result<Value, ApiError> {
-    change(api, &request.auto_scaling_group_name, |state, group| {
-        request.clone().apply(state, group)
+    change(api, request.0.text(NAME), &|state, group| {
+        apply(&request.0, state, group)
     })
     .await
 }
 
-fn find(state: &ClusterState, name: &str) -> Result<AutoScalingGroup, Rejection> {
+pub(super) fn find(state: &ClusterState, name: &str) -> Result<AutoScalingGroup, Rejection> {
     document::find(state, name)?
         .ok_or_else(|| Rejection::validation(format!("Auto Scaling group {name} not found")))
 }
 
-async fn change(
+pub(super) async fn change(
     api: &Api,
     name: &str,
-    change: impl Fn(&ClusterState, &mut AutoScalingGroup) -> Result<(), ApiError> + Sync,
+    change: &(dyn Fn(&ClusterState, &mut AutoScalingGroup) -> Result<(), ApiError> + Sync),
 ) -> Result<Value, ApiError> {
     document::change(api, name, |state, _| {
         let mut group = find(state, name)?;
@@ -177,6 +162,10 @@ async fn change(
 #[serde(rename_all = "PascalCase", default)]
 pub(super) struct DescribeAutoScalingGroupsRequest {
     auto_scaling_group_names: Vec<String>,
+    filters: Vec<Filter>,
+    /// The response is always complete.
+    #[serde(rename = "MaxRecords")]
+    _max_records: Option<i32>,
 }
 
 pub(super) async fn describe(
@@ -185,11 +174,39 @@ pub(super) async fn describe(
 ) -> Result<Value, ApiError> {
     let (state, names) = (api.read().await?, request.auto_scaling_group_names);
     let groups = document::readable::<AutoScalingGroup>(&state).into_iter();
-    let groups = groups.filter(|group| names.is_empty() || names.contains(&group.name));
-    Ok(json!({"AutoScalingGroups": Vec::from_iter(groups.map(|group| description(&state, group)))}))
+    let mut descriptions = Vec::new();
+    for group in groups.filter(|group| names.is_empty() || names.contains(&group.name)) {
+        let pair = |tag: &GroupTag| (tag.key.clone(), tag.value.clone());
+        let tags = Vec::from_iter(group.tags.iter().map(pair));
+        if filter::fits(&request.filters, |name| filter::of_tags(&tags, name))? {
+            descriptions.push(description(&state, group));
+        }
+    }
+    Ok(json!({"AutoScalingGroups": descriptions}))
 }
 
-fn description(state: &ClusterState, group: AutoScalingGroup) -> Value {
+pub(super) async fn describe_tags(
+    api: &Api,
+    request: DescribeAutoScalingGroupsRequest,
+) -> Result<Value, ApiError> {
+    const FILTERS: FilterPaths = &[
+        ("auto-scaling-group", "ResourceId"),
+        ("key", "Key"),
+        ("value", "Value"),
+        ("propagate-at-launch", "PropagateAtLaunch"),
+    ];
+    let groups = document::readable::<AutoScalingGroup>(&*api.read().await?);
+    let all = groups.iter().flat_map(tags).collect();
+    Ok(json!({"Tags": filter::select(all, &request.filters, FILTERS)?}))
+}
+
+fn tags(group: &AutoScalingGroup) -> Vec<Value> {
+    Vec::from_iter(group.tags.iter().map(|tag| {
+        json!({"Key": tag.key, "Value": tag.value, "PropagateAtLaunch": tag.propagate, "ResourceId": group.name, "ResourceType": "auto-scaling-group"})
+    }))
+}
+
+fn description(state: &ClusterState, mut group: AutoScalingGroup) -> Value {
     // Terraform waits until a group has its capacity. The existing hosts run the group's tasks, so one entry stands for them.
     let has_capacity = group.desired_capacity > 0
         && state
@@ -205,13 +222,9 @@ fn description(state: &ClusterState, group: AutoScalingGroup) -> Value {
             "ProtectedFromScaleIn": false,
         })
     });
-    let tags = group.tags.into_iter().map(|tag| Tag {
-        key: tag.key,
-        value: tag.value,
-        propagate_at_launch: tag.propagate,
-        resource_id: group.name.clone(),
-        resource_type: "auto-scaling-group".to_owned(),
-    });
+    for part in [POLICIES, ACTIONS, HOOKS] {
+        group.settings.remove(part.list);
+    }
     let description = json!({
         "AutoScalingGroupARN": arn(state, "autoScalingGroup", &group.name),
         "MinSize": group.min_size,
@@ -219,21 +232,12 @@ fn description(state: &ClusterState, group: AutoScalingGroup) -> Value {
         "DesiredCapacity": group.desired_capacity,
         "CreatedTime": date(group.created_at),
         "Instances": Vec::from_iter(hosts),
-        "Tags": Vec::from_iter(tags),
+        "Tags": tags(&group),
         "DefaultCooldown": 300,
         "HealthCheckType": "EC2",
         "TerminationPolicies": ["Default"],
     });
-    with_settings(description, group.settings)
-}
-
-#[derive(Debug, Default, Deserialize)]
-#[serde(rename_all = "PascalCase", default)]
-pub(super) struct NamedGroupRequest {
-    auto_scaling_group_name: String,
-    /// A group has no instances that could block its deletion.
-    #[serde(rename = "ForceDelete")]
-    _force_delete: bool,
+    with_settings(description, group.settings.into())
 }
 
 /// A group never scales. Terraform looks for failed activities while it waits for capacity.
@@ -242,67 +246,21 @@ pub(super) async fn activities(_: &Api, _: NamedGroupRequest) -> Result<Value, A
 }
 
 pub(super) async fn delete(api: &Api, request: NamedGroupRequest) -> Result<Value, ApiError> {
-    let name = &request.auto_scaling_group_name;
-    document::change::<AutoScalingGroup>(
-        api,
-        name,
-        |state, _| Ok(find(state, name).map(|_| None)?),
-    )
+    let name = request.0.text(NAME);
+    document::change::<AutoScalingGroup>(api, name, |state, _| {
+        let is_allowed = match Fields(find(state, name)?.settings).text("DeletionProtection") {
+            "" | "none" => true,
+            "prevent-force-deletion" => *request.0.get("ForceDelete") != true,
+            _ => false,
+        };
+        require(
+            is_allowed,
+            "The group is protected. Set its DeletionProtection to none first.",
+        )?;
+        Ok(None)
+    })
     .await?;
     Ok(json!({}))
-}
-
-#[derive(Debug, Default, Deserialize)]
-#[serde(rename_all = "PascalCase", default)]
-pub(super) struct MetricsRequest {
-    auto_scaling_group_name: String,
-    metrics: BTreeSet<String>,
-    granularity: Option<String>,
-}
-
-impl MetricsRequest {
-    /// Returns the group's metrics that the request does not name. A request without names means all of them.
-    fn other_metrics(&self, group: &AutoScalingGroup) -> Vec<Value> {
-        let enabled = group
-            .settings
-            .get("EnabledMetrics")
-            .and_then(Value::as_array)
-            .into_iter()
-            .flatten();
-        enabled
-            .filter(|entry| {
-                !self.metrics.is_empty() && self.metrics.iter().all(|name| entry["Metric"] != *name)
-            })
-            .cloned()
-            .collect()
-    }
-}
-
-pub(super) async fn enable_metrics(api: &Api, request: MetricsRequest) -> Result<Value, ApiError> {
-    require(!request.metrics.is_empty(), "List the metrics to enable.")?;
-    change(api, &request.auto_scaling_group_name, |_, group| {
-        let added = request
-            .metrics
-            .iter()
-            .map(|name| json!({"Metric": name, "Granularity": request.granularity}));
-        group.settings.insert(
-            "EnabledMetrics".to_owned(),
-            added.chain(request.other_metrics(group)).collect(),
-        );
-        Ok(())
-    })
-    .await
-}
-
-pub(super) async fn disable_metrics(api: &Api, request: MetricsRequest) -> Result<Value, ApiError> {
-    change(api, &request.auto_scaling_group_name, |_, group| {
-        group.settings.insert(
-            "EnabledMetrics".to_owned(),
-            request.other_metrics(group).into(),
-        );
-        Ok(())
-    })
-    .await
 }
 
 #[derive(Debug, Default, Deserialize)]
@@ -312,7 +270,10 @@ pub(super) struct TagsRequest {
 }
 
 pub(super) async fn add_tags(api: &Api, request: TagsRequest) -> Result<Value, ApiError> {
-    change_tags(api, &request.tags, put_tag).await
+    change_tags(api, &request.tags, |group, tag| {
+        put_tag(group, &tag.key, &tag.value, tag.propagate_at_launch);
+    })
+    .await
 }
 
 pub(super) async fn remove_tags(api: &Api, request: TagsRequest) -> Result<Value, ApiError> {
@@ -332,7 +293,7 @@ async fn change_tags(
         tags.iter().all(|tag| tag.resource_id == name),
         "All tags of a request must be for one group.",
     )?;
-    change(api, name, |_, group| {
+    change(api, name, &|_, group| {
         tags.iter().for_each(|tag| apply(group, tag));
         Ok(())
     })

@@ -2,37 +2,31 @@
 
 use roadstead_core::Rejection;
 use roadstead_core::state::document::compute::LaunchConfiguration;
-use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
-use super::{arn, settings, with_settings};
+use super::arn;
 use crate::api::Api;
+use crate::api::aws::ec2::stored::{self, stored_requests, with_settings};
 use crate::clock;
 use crate::convert::date;
 use crate::convert::dns::require;
 use crate::error::{ApiError, fault};
 use crate::store::document;
 
-#[derive(Debug, Clone, Default, Serialize, Deserialize)]
-#[serde(rename_all = "PascalCase", default)]
-pub(super) struct ConfigurationRequest {
-    launch_configuration_name: String,
-    image_id: Option<String>,
-    instance_type: Option<String>,
-    key_name: Option<String>,
-    security_groups: Vec<String>,
-    user_data: Option<String>,
-    iam_instance_profile: Option<String>,
-    spot_price: Option<String>,
-    ebs_optimized: bool,
-    associate_public_ip_address: Option<bool>,
-    block_device_mappings: Vec<Value>,
-    instance_monitoring: Option<Value>,
-    metadata_options: Option<Value>,
+stored_requests! {
+    ConfigurationRequest {
+        Text: LaunchConfigurationName ImageId InstanceType KeyName UserData IamInstanceProfile SpotPrice KernelId RamdiskId
+            PlacementTenancy ClassicLinkVPCId;
+        Texts: SecurityGroups ClassicLinkVPCSecurityGroups;
+        Flag: EbsOptimized AssociatePublicIpAddress;
+        Object: InstanceMonitoring MetadataOptions;
+        Objects: BlockDeviceMappings;
+    }
+    DescribeLaunchConfigurationsRequest { Texts: LaunchConfigurationNames; Number: MaxRecords; }
 }
 
 pub(super) async fn create(api: &Api, request: ConfigurationRequest) -> Result<Value, ApiError> {
-    let name = &request.launch_configuration_name;
+    let name = request.0.text("LaunchConfigurationName");
     require(
         (1..=255).contains(&name.len()),
         "LaunchConfigurationName must have 1 to 255 characters.",
@@ -43,8 +37,8 @@ pub(super) async fn create(api: &Api, request: ConfigurationRequest) -> Result<V
             format!("The launch configuration {name} already exists"),
         )),
         None => Ok(Some(LaunchConfiguration {
-            name: name.clone(),
-            settings: settings(&json!(request))?,
+            name: name.to_owned(),
+            settings: request.0.0.clone(),
             created_at: clock::now(),
         })),
     })
@@ -52,32 +46,29 @@ pub(super) async fn create(api: &Api, request: ConfigurationRequest) -> Result<V
     Ok(json!({}))
 }
 
-#[derive(Debug, Default, Deserialize)]
-#[serde(rename_all = "PascalCase", default)]
-pub(super) struct DescribeLaunchConfigurationsRequest {
-    launch_configuration_names: Vec<String>,
-}
-
 pub(super) async fn describe(
     api: &Api,
     request: DescribeLaunchConfigurationsRequest,
 ) -> Result<Value, ApiError> {
-    let (state, names) = (api.read().await?, request.launch_configuration_names);
+    let (state, names) = (
+        api.read().await?,
+        request.0.list("LaunchConfigurationNames"),
+    );
     let all = document::readable::<LaunchConfiguration>(&state).into_iter();
     let descriptions = all
-        .filter(|stored| names.is_empty() || names.contains(&stored.name))
+        .filter(|stored| names.is_empty() || names.contains(&json!(stored.name)))
         .map(|stored| {
             let arn = arn(&state, "launchConfiguration", &stored.name);
             with_settings(
-                json!({"LaunchConfigurationARN": arn, "CreatedTime": date(stored.created_at)}),
-                stored.settings,
+                json!({"LaunchConfigurationARN": arn, "CreatedTime": date(stored.created_at), "EbsOptimized": false, "SecurityGroups": [], "BlockDeviceMappings": []}),
+                stored.settings.into(),
             )
         });
     Ok(json!({"LaunchConfigurations": Vec::from_iter(descriptions)}))
 }
 
 pub(super) async fn delete(api: &Api, request: ConfigurationRequest) -> Result<Value, ApiError> {
-    let name = &request.launch_configuration_name;
+    let name = request.0.text("LaunchConfigurationName");
     document::change::<LaunchConfiguration>(api, name, |_, stored| {
         stored.ok_or_else(|| {
             Rejection::validation(format!("Launch configuration {name} not found"))
