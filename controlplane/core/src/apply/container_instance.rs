@@ -91,6 +91,7 @@ impl ClusterState {
             disk_pressure: kept.is_some_and(|known| known.disk_pressure),
             rejected_clone: kept.and_then(|known| known.rejected_clone.clone()),
             configured_cluster,
+            tags: kept.map_or_else(Vec::new, |known| known.tags.clone()),
             given_attributes: kept
                 .map_or_else(BTreeMap::new, |known| known.given_attributes.clone()),
         };

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use crate::state::ClusterState;
+use crate::state::document::project::express;
 use crate::state::tagged::{TaggedResource, Tags};
 use crate::state::task_definition::tag;
 use crate::{Event, Rejection};
@@ -18,6 +19,12 @@ impl ClusterState {
             TaggedResource::TaskDefinition(id) => {
                 let definition = Arc::make_mut(self.task_definitions.get_mut(id)?);
                 &mut definition.content.tags
+            }
+            TaggedResource::Task(_, id) => {
+                &mut Arc::make_mut(self.tasks.get_mut(id)?).settings.tags
+            }
+            TaggedResource::ContainerInstance(_, id) => {
+                &mut Arc::make_mut(self.container_instances.get_mut(id)?).tags
             }
             TaggedResource::LogGroup(name) => &mut self.log_groups.get_mut(name)?.tags,
             TaggedResource::LoadBalancer(name) => {
@@ -56,6 +63,12 @@ impl ClusterState {
         let mut tags: Vec<_> = before.iter().filter(stays).cloned().collect();
         tags.extend(added);
         tag::check(&tags)?;
+        if let TaggedResource::Service(id) = &resource
+            && tags.contains(&express::marker(id)) != before.contains(&express::marker(id))
+        {
+            let text = "The tag roadstead:project of an Express service cannot be changed.";
+            return Err(Rejection::invalid(text));
+        }
         if tags == before {
             return Ok(Vec::new());
         }

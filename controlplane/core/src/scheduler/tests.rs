@@ -17,6 +17,7 @@ pub(crate) fn instance(id: &str, zone: &str, cpu: u32, memory: u32) -> Container
         cluster: ClusterName::new("default"),
         host_name: id.to_owned(),
         network_namespace: String::new(),
+        tags: Vec::new(),
         address: "10.0.0.1".to_owned(),
         agent_version: "1".to_owned(),
         registered: resources(cpu, memory),

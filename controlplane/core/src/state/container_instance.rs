@@ -75,6 +75,8 @@ pub struct ContainerInstance {
     /// The cluster in its agent's settings, once `ctl instance move` has overridden that.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub configured_cluster: Option<ClusterName>,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub tags: Vec<(String, String)>,
 }
 
 /// An agent that has the identity of an instance, but another address.

@@ -6,8 +6,8 @@ use super::ClusterState;
 use super::load_balancer::rule_not_found;
 use super::target_group::group_not_found;
 use crate::id::{
-    CertificateId, ClusterName, ListenerRef, LoadBalancerName, ParameterName, RuleId, SecretName,
-    ServiceId, TargetGroupName, TaskDefinitionId,
+    CertificateId, ClusterName, ContainerInstanceId, ListenerRef, LoadBalancerName, ParameterName,
+    RuleId, SecretName, ServiceId, TargetGroupName, TaskDefinitionId, TaskId,
 };
 use crate::{Exception, Rejection};
 
@@ -25,6 +25,8 @@ pub enum TaggedResource {
     Secret(SecretName),
     Parameter(ParameterName),
     Certificate(CertificateId),
+    Task(ClusterName, TaskId),
+    ContainerInstance(ClusterName, ContainerInstanceId),
 }
 
 pub(crate) type Tags = Vec<(String, String)>;
@@ -44,6 +46,14 @@ impl ClusterState {
             TaggedResource::TaskDefinition(id) => {
                 let definition = self.task_definitions.get(id);
                 definition.map(|definition| &definition.content.tags)
+            }
+            TaggedResource::Task(cluster, id) => {
+                let task = self.tasks.get(id).filter(|task| task.cluster == *cluster);
+                task.map(|task| &task.settings.tags)
+            }
+            TaggedResource::ContainerInstance(cluster, id) => {
+                let host = self.container_instances.get(id);
+                host.and_then(|host| (host.cluster == *cluster).then_some(&host.tags))
             }
             TaggedResource::LogGroup(name) => self.log_groups.get(name).map(|group| &group.tags),
             TaggedResource::LoadBalancer(name) => Some(&self.load_balancer(name)?.tags),

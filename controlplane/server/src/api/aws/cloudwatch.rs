@@ -12,7 +12,7 @@ use roadstead_wire::Fault;
 use serde::{Deserialize, Serialize};
 
 use crate::api::aws::Nothing;
-use crate::api::aws::tags::{self, Pairs, Tagged};
+use crate::api::aws::tags::{Pairs, Tagged};
 use crate::api::{Api, operations};
 use crate::clock;
 use crate::convert::tag::{Tag, pairs, told};
@@ -35,9 +35,9 @@ operations! {
         DescribeAlarmHistory: state::history, read(InAnyCluster(Viewer)).on(&[on::alarm]);
         EnableAlarmActions: state::enable_actions, write(Global(Operator)).on(&[on::alarm]).transaction();
         DisableAlarmActions: state::disable_actions, write(Global(Operator)).on(&[on::alarm]).transaction();
-        ListTagsForResource: tags::list::<Alarm>, read(InAnyCluster(Viewer)).on(&[on::alarm]);
-        TagResource: tags::add::<Alarm>, write(Global(Operator)).on(&[on::alarm]);
-        UntagResource: tags::remove::<Alarm>, write(Global(Operator)).on(&[on::alarm]);
+        ListTagsForResource: super::dashboard::list_tags, read(InAnyCluster(Viewer)).on(&[on::alarm]);
+        TagResource: super::dashboard::add_tags, write(Global(Operator)).on(&[on::alarm]);
+        UntagResource: super::dashboard::remove_tags, write(Global(Operator)).on(&[on::alarm]);
     }
 }
 
@@ -137,6 +137,7 @@ struct MetricAlarm {
     state_value: &'static str,
     state_reason: String,
     state_updated_timestamp: f64,
+    state_transitioned_timestamp: f64,
 }
 
 #[derive(Debug, Serialize)]
@@ -185,6 +186,7 @@ async fn describe(
                     &status.last.reason
                 })
                 .to_owned(),
+            state_transitioned_timestamp: status.map_or(at, |status| seconds(status.since)),
             state_updated_timestamp: status.map_or(at, |status| seconds(status.since)),
         }
     });

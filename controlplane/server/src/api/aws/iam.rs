@@ -7,6 +7,7 @@ pub(in crate::api) mod instance_profile;
 pub(in crate::api) mod managed_policy;
 pub(super) mod policy_document;
 pub(in crate::api) mod role;
+mod tag;
 pub(in crate::api) mod user;
 
 use crate::api::operations;
@@ -16,5 +17,12 @@ operations! {
         CreateAccessKey: access_key::create, write(Global(Admin)).on(&[on::iam::user, on::iam::caller]);
         ListAccessKeys: access_key::list, read(Global(Admin)).on(&[on::iam::user, on::iam::caller]);
         DeleteAccessKey: access_key::delete, write(Global(Admin)).on(&[on::iam::user, on::iam::caller]);
+    }
+    [aws(Iam)] {
+        ListRoleTags: tag::role, read(Global(Admin)).on(&[on::iam::role]);
+        ListUserTags: tag::user, read(Global(Admin)).on(&[on::iam::user]);
+        ListPolicyTags: tag::policy, read(Global(Admin)).on(&[on::iam::policy]);
+        ListOpenIDConnectProviderTags: tag::provider, read(Global(Admin)).on(&[on::iam::provider]);
+        ListInstanceProfileTags: tag::instance_profile, read(Global(Admin)).on(&[on::iam::instance_profile]);
     }
 }

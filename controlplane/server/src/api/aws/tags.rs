@@ -57,7 +57,7 @@ pub(super) use tagged_by_name;
 #[serde(default)]
 pub(in crate::api) struct ListTagsForResourceRequest {
     #[serde(rename = "ResourceARN")]
-    resource_arn: String,
+    pub(super) resource_arn: String,
 }
 
 #[derive(Debug, Serialize)]
@@ -70,7 +70,7 @@ pub(in crate::api) struct ListTagsForResourceResponse<Tags> {
 #[serde(rename_all = "PascalCase", default)]
 pub(in crate::api) struct TagResourceRequest<Tags> {
     #[serde(rename = "ResourceARN")]
-    resource_arn: String,
+    pub(super) resource_arn: String,
     tags: Tags,
 }
 
@@ -78,7 +78,7 @@ pub(in crate::api) struct TagResourceRequest<Tags> {
 #[serde(rename_all = "PascalCase", default)]
 pub(in crate::api) struct UntagResourceRequest {
     #[serde(rename = "ResourceARN")]
-    resource_arn: String,
+    pub(super) resource_arn: String,
     tag_keys: Vec<String>,
 }
 

@@ -206,7 +206,8 @@ pub(crate) fn log_group(subject: &Subject<'_>) -> Vec<String> {
         let name = text
             .split_once(":log-group:")
             .map_or(text, |(_, name)| name);
-        Some(subject.state.arns().log_group(name.trim_end_matches(":*")))
+        let name = name.trim_end_matches([':', '*']);
+        Some(subject.state.arns().log_group(name))
     })
 }
 
@@ -273,9 +274,16 @@ pub(crate) fn certificate(subject: &Subject<'_>) -> Vec<String> {
 }
 
 pub(crate) fn alarm(subject: &Subject<'_>) -> Vec<String> {
-    subject.each(&["AlarmName", "AlarmNames", "ResourceARN"], |text| {
-        Some(subject.arn("cloudwatch", "alarm:", text))
-    })
+    let account = &subject.state.identity.account;
+    let alarm = |text: &str| Some(subject.arn("cloudwatch", "alarm:", text));
+    let tagged = subject.each(
+        &["ResourceARN"],
+        |arn| match crate::api::aws::dashboard::name_in(arn) {
+            Some(name) => Some(format!("arn:aws:cloudwatch::{account}:dashboard/{name}")),
+            None => alarm(arn),
+        },
+    );
+    [subject.each(&["AlarmName", "AlarmNames"], alarm), tagged].concat()
 }
 
 pub(crate) fn assumed_role(subject: &Subject<'_>) -> Vec<String> {

@@ -1,6 +1,9 @@
 //! Tagging of ECS resources by ARN. These operations have no gRPC clients, so their messages are defined here.
 
-use roadstead_core::id::{ClusterName, ServiceId, ServiceName, TaskDefinitionId};
+use roadstead_core::id::{
+    ClusterName, ContainerInstanceId, ServiceId, ServiceName, TaskDefinitionId,
+};
+use roadstead_core::state::document::project::express;
 use roadstead_core::state::tagged::TaggedResource;
 use roadstead_core::{ClusterState, Command, Rejection, arn};
 use serde::{Deserialize, Serialize};
@@ -90,7 +93,11 @@ async fn list(
         Some(name) => capacity_provider::tags(&state, name)?,
         None => state.tags(&resource(&state, arn)?)?.to_vec(),
     };
-    let tags = tags.into_iter().map(|(key, value)| Tag { key, value });
+    let hidden = arn
+        .and_then(name::service_arn)
+        .map(|id| express::marker(&id));
+    let tags = tags.into_iter().filter(|tag| Some(tag) != hidden.as_ref());
+    let tags = tags.map(|(key, value)| Tag { key, value });
     Ok(ListTagsForResourceResponse {
         tags: tags.collect(),
     })
@@ -104,11 +111,19 @@ fn provider(arn: Option<&str>) -> Option<&str> {
     }
 }
 
-/// Resolves the ARN of a taggable resource. Tasks and container instances are tagged when they are created.
+/// Resolves the ARN of a taggable resource.
 fn resource(state: &ClusterState, arn: Option<&str>) -> Result<TaggedResource, Rejection> {
     let arn = given(arn, "resourceArn")?;
     match arn::resource(arn).as_deref() {
         Some(["cluster", _]) => Ok(TaggedResource::Cluster(name::cluster(Some(arn)))),
+        Some(["task", cluster, _]) => Ok(TaggedResource::Task(
+            ClusterName::new(*cluster),
+            name::task(Some(arn))?,
+        )),
+        Some(["container-instance", cluster, id]) => Ok(TaggedResource::ContainerInstance(
+            ClusterName::new(*cluster),
+            ContainerInstanceId::new(*id),
+        )),
         Some(["daemon", ..]) => Ok(TaggedResource::Service(
             daemon::find(state, Some(arn))?.0.id.clone(),
         )),
@@ -129,7 +144,7 @@ fn resource(state: &ClusterState, arn: Option<&str>) -> Result<TaggedResource, R
             ))),
         },
         _ => Err(Rejection::invalid(format!(
-            "resourceArn may be that of a cluster, a service, a daemon, a task definition or a capacity provider, not {arn}."
+            "resourceArn may be that of a cluster, a service, a daemon, a task, a container instance, a task definition or a capacity provider, not {arn}."
         ))),
     }
 }

@@ -95,6 +95,11 @@ fn of_arn(arn: Option<&str>) -> Result<&str, Rejection> {
         .map_or(arn, |(_, url)| url))
 }
 
+pub(super) fn find(state: &ClusterState, arn: Option<&str>) -> Result<Provider, ApiError> {
+    let url = of_arn(arn)?;
+    document::find(state, url)?.ok_or_else(|| unknown(url))
+}
+
 fn unknown(url: &str) -> ApiError {
     let text = format!("OpenIDConnect Provider not found for {url}");
     Rejection::new(Exception::NoSuchEntity, text).into()
@@ -182,9 +187,7 @@ async fn get(
     api: &Api,
     request: GetOpenIDConnectProviderRequest,
 ) -> Result<GetOpenIDConnectProviderResponse, ApiError> {
-    let url = of_arn(request.arn.as_deref())?;
-    let provider = document::find::<Provider>(&*api.read().await?, url)?;
-    let provider = provider.ok_or_else(|| unknown(url))?;
+    let provider = find(&*api.read().await?, request.arn.as_deref())?;
     Ok(GetOpenIDConnectProviderResponse {
         url: provider.url,
         client_ids: provider.clients,

@@ -155,7 +155,7 @@ async fn change(
     Ok(json!({}))
 }
 
-fn find(state: &ClusterState, name: &str) -> Result<InstanceProfile, ApiError> {
+pub(super) fn find(state: &ClusterState, name: &str) -> Result<InstanceProfile, ApiError> {
     document::find(state, name)?.ok_or_else(|| {
         fault(
             "NoSuchEntity",

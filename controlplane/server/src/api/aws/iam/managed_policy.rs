@@ -184,7 +184,7 @@ fn unknown(arn: &str) -> ApiError {
 }
 
 /// Finds a policy by its full ARN, because the request was authorized against that ARN.
-fn found(state: &ClusterState, arn: &str) -> Result<ManagedPolicy, ApiError> {
+pub(super) fn found(state: &ClusterState, arn: &str) -> Result<ManagedPolicy, ApiError> {
     let policy: Option<ManagedPolicy> = document::find(state, short(arn))?;
     let policy = policy.filter(|policy| arn_of(state, policy) == arn);
     policy.ok_or_else(|| unknown(arn))
