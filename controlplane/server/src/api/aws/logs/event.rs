@@ -4,6 +4,8 @@ use std::ops::RangeInclusive;
 use std::time::Duration;
 
 use roadstead_core::Rejection;
+use roadstead_core::id::TaskId;
+use roadstead_core::state::task::Task;
 use roadstead_logs::Matcher;
 use roadstead_logs::search::{Direction, Match, Page, PageRequest, Position};
 use roadstead_logs::store::Selector;
@@ -11,6 +13,7 @@ use serde::{Deserialize, Serialize};
 
 use super::{group, limit, pattern, stream};
 use crate::api::Api;
+use crate::clock;
 use crate::convert::within;
 use crate::error::ApiError;
 
@@ -20,6 +23,8 @@ const MAX_BYTES: usize = 1 << 20;
 const MAX_STREAM_NAMES: usize = 100;
 /// As in CloudWatch, a page can be empty and still have a token.
 const PAGE_TIME: Duration = Duration::from_secs(5);
+/// Twice the interval at which hosts send new lines.
+const DELIVERY_TIME: Duration = Duration::from_secs(2);
 
 struct Scope {
     group: String,
@@ -187,6 +192,19 @@ pub(super) struct GetLogEventsResponse {
     next_backward_token: String,
 }
 
+/// Clients such as Airflow read the end of a log once, as soon as the task has stopped. Only the leader can ask the host for it.
+async fn wait_for_last_lines(api: &Api, task: &Task) {
+    let Some(stopped) = task.times.stopped else {
+        return;
+    };
+    if let Ok(leader_term) = api.services.leader_terms.current() {
+        let hosts = [task.container_instance.clone()].into();
+        api.services.logs.flush(&leader_term, hosts).await;
+    } else {
+        tokio::time::sleep(DELIVERY_TIME.saturating_sub(clock::now().distance(stopped))).await;
+    }
+}
+
 pub(super) async fn get(
     api: &Api,
     request: GetLogEventsRequest,
@@ -205,6 +223,11 @@ pub(super) async fn get(
     };
     let (state, name) = (api.read().await?, request.log_stream_name);
     let group = group(&state, request.log_group_name, request.log_group_identifier)?;
+    if let Some((_, id)) = name.rsplit_once('/')
+        && let Some(task) = state.tasks.get(&TaskId::new(id))
+    {
+        wait_for_last_lines(api, task).await;
+    }
     let times = request.start_time..=request.end_time.unwrap_or(i64::MAX).saturating_sub(1);
     let scope = Scope {
         group: group.clone(),
