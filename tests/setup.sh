@@ -16,6 +16,8 @@ libraries=()
 javascript=$(dirname "$(realpath "$0")")/../target/javascript
 conda=$(dirname "$(realpath "$0")")/../target/conda
 python=$(dirname "$(realpath "$0")")/../target/python
+clients=$(dirname "$(realpath "$0")")/../target/clients
+client_requirements=
 docker_root=
 
 # need_command COMMAND PACKAGE WHY: COMMAND must be on the path.
@@ -67,6 +69,24 @@ need_library() {
     python3 -c 'import ensurepip' 2>/dev/null || need_package python3-venv "creates virtual environments for Python"
     echo "missing: $2 ($3)"
     libraries+=("$2")
+}
+
+# need_aws_provider VERSION: Terraform's AWS provider, in the mirror target/conda/plugins.
+need_aws_provider() {
+    command -v terraform >/dev/null && [ ! -d "$conda/plugins/registry.terraform.io/hashicorp/aws/$1" ] || return 0
+    echo "missing: terraform-provider-aws $1 (the second major version in the Terraform tests)"
+    programs+=("terraform-provider-aws=$1")
+}
+
+# These need an older boto3 than the other tests, so they have their own virtual environment, target/clients.
+need_python_clients() {
+    local requirements
+    requirements=$(dirname "$(realpath "$0")")/e2e/real_clients/requirements.txt
+    cmp --silent "$requirements" "$clients/requirements.txt" && return
+    need_package python3 "runs inside tasks, which mount /usr"
+    need_program uv uv "installs Python packages quickly"
+    echo "missing: Airflow, Ansible, Dagster, Dask, OpenTelemetry and watchtower (clients of the AWS APIs)"
+    client_requirements=$requirements
 }
 
 need_docker_root() {
@@ -149,7 +169,9 @@ for_mode() {
             need_command dnf dnf "installs the rpm"
             need_command ssh openssh-client "bootstraps a cluster"
             need_command rsyslogd rsyslog "receives forwarded logs"
-            need_library boto3 boto3 "manages topics, rules and schedules"
+            need_library boto3 boto3==1.45.5 "manages topics, rules and schedules"
+            need_library botocore botocore==1.45.5 "has the API model from which tests are generated"
+            need_library yaml PyYAML==6.0.2 "reads the examples of the generated API tests"
             need_library aiosmtpd aiosmtpd==1.4.6 "receives mail"
             need_library standardwebhooks standardwebhooks==1.4.2 "verifies the signatures of webhooks"
             need_library opentelemetry.proto opentelemetry-proto==1.46.2 "decodes OTLP"
@@ -164,8 +186,13 @@ for_mode() {
             need_command mkfs.btrfs btrfs-progs "makes a second kind of disk that has reflinks"
             need_program minio minio-server "a bucket for images"
             need_program cosign 'cosign>=3' "signs them"
+            compgen -G '/usr/lib/postgresql/*/bin/initdb' >/dev/null || add postgresql "stands in for RDS"
             need_docker_root
             need_library moto.server 'moto[server]==5.2.7' "simulates AWS for the import and Terraform tests"
+            need_aws_provider 6.46.0
+            need_program session-manager-plugin aws-session-manager-plugin=1.2.398.0 "opens the sessions of aws ecs execute-command"
+            need_program traefik traefik=3.7.1 "discovers tasks through the ECS API"
+            need_python_clients
             ;;
         aarch64)
             need_command aarch64-linux-gnu-gcc gcc-aarch64-linux-gnu "links arm64 binaries"
@@ -278,7 +305,7 @@ install_packages() {
     "${apt[@]}" install --yes --no-install-recommends "${packages[@]}" >/dev/null
     allow_daemons
     command -v systemctl >/dev/null || return 0
-    for unit in containerd docker docker-registry nginx haproxy prometheus rsyslog; do
+    for unit in containerd docker docker-registry nginx haproxy postgresql prometheus rsyslog; do
         if [[ " ${packages[*]/docker.io/docker} " == *" ${unit/%nginx/nginx-light} "* ]]; then
             systemctl --quiet disable "$unit"
         fi
@@ -300,13 +327,22 @@ install_modules() {
 install_programs() {
     command -v micromamba >/dev/null || { echo "$0: put ${programs[*]} on the path, or micromamba, which installs them" >&2; exit 1; }
     echo "installing ${programs[*]}"
-    micromamba "$([ -d "$conda" ] && echo install || echo create)" --quiet --yes --prefix "$conda" --channel conda-forge "${programs[@]}"
+    # The Session Manager plugin depends on the AWS CLI, which may need an older Python than the one that ruff installed.
+    micromamba "$([ -d "$conda" ] && echo install || echo create)" --quiet --yes --no-py-pin --prefix "$conda" --channel conda-forge "${programs[@]}"
 }
 
 install_libraries() {
     echo "installing ${libraries[*]}"
     python3 -m venv "$python"
     "$python/bin/python" -m pip install --quiet "${libraries[@]}"
+}
+
+install_python_clients() {
+    local PATH=$PATH:$conda/bin
+    echo "installing the Python clients"
+    uv venv --quiet --allow-existing --python /usr/bin/python3 "$clients"
+    uv pip sync --quiet --python "$clients" "$client_requirements"
+    cp "$client_requirements" "$clients/requirements.txt"
 }
 
 install_docker_root() {
@@ -322,7 +358,7 @@ for mode in "$@"; do
     for_mode "$mode"
 done
 # Two runs at once would undo each other's policy-rc.d, and share target/conda and target/javascript.
-if [ -n "${packages[*]}${tools[*]}${modules[*]}${programs[*]}${libraries[*]}$docker_root" ]; then
+if [ -n "${packages[*]}${tools[*]}${modules[*]}${programs[*]}${libraries[*]}$client_requirements$docker_root" ]; then
     exec 9<"$0"
     flock 9
 fi
@@ -331,4 +367,5 @@ fi
 [ ${#modules[@]} -eq 0 ] || install_modules
 [ ${#programs[@]} -eq 0 ] || install_programs
 [ ${#libraries[@]} -eq 0 ] || install_libraries
+[ -z "$client_requirements" ] || install_python_clients
 [ -z "$docker_root" ] || install_docker_root

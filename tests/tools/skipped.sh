@@ -17,11 +17,6 @@ elif [ ! -d "${TERRAFORM_PROVIDERS-}" ] && [ -z "${CI-}" ]; then
     skip terraform "set TERRAFORM_PROVIDERS to a folder that \`terraform providers mirror\` has filled with the AWS provider"
 fi
 
-recent='import boto3
-shape = boto3.client("ecs", region_name="us-east-1", aws_access_key_id="-", aws_secret_access_key="-").meta.service_model.shape_for
-assert "critical" in shape("CreateDaemonRequest").members'
-python3 -c "$recent" 2>/dev/null || skip a_recent_sdk "python3 has no boto3 that knows managed daemons"
-
 if [ -z "${CI-}" ] && ! "$(dirname "$0")/docker-compose.sh" version >/dev/null 2>&1; then
     skip docker_compose "a recent Docker Compose is not installed; run tests/setup.sh test"
 fi
