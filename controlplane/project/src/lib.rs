@@ -15,6 +15,7 @@ pub mod plan;
 pub mod record;
 pub mod rollback;
 pub mod scaling;
+pub mod site;
 pub mod spec;
 pub mod steps;
 pub mod storage;

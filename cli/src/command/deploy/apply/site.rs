@@ -4,19 +4,14 @@ use roadstead_base::connection::Connection;
 use roadstead_base::error::Error;
 use roadstead_client::proto::acm::{DescribeAccountRequest, RequestCertificateRequest, acme_rpc};
 use roadstead_client::proto::console::ProjectSite;
-use roadstead_client::proto::elb::{
-    Action, Certificate, CreateListenerRequest, CreateRuleRequest, FixedResponseActionConfig,
-    RedirectActionConfig, RuleCondition,
-};
+use roadstead_client::proto::elb::{Action, RedirectActionConfig};
 use roadstead_compose::convert::ports;
 use roadstead_compose::project::{Listener, Project};
 use roadstead_core::state::document::project::{WEB_PORTS, slug};
+use roadstead_project::site::{covering_certificate, listener};
 
 use super::prepare::Settings;
 use crate::command::route::certificate;
-
-/// Leaves room for the user's own rules before it.
-const RULE_PRIORITY: i32 = 40_000;
 
 /// Takes each field from the first site that has it.
 pub(super) fn merge<const N: usize>(sites: [&ProjectSite; N]) -> ProjectSite {
@@ -113,27 +108,14 @@ pub(super) async fn add(
     Ok(())
 }
 
-/// Returns a certificate that covers the host, and prefers one that is issued.
 pub(super) async fn find_certificate(
     connection: &Connection,
     host: &str,
 ) -> Result<Option<String>, Error> {
-    let wildcard = host
-        .split_once('.')
-        .map(|(_, parent)| format!("*.{parent}"));
-    let mut all = certificate::list(connection).await?;
-    all.retain(|certificate| {
-        certificate
-            .subject_alternative_name_summaries
-            .iter()
-            .any(|name| name == host || Some(name) == wildcard.as_ref())
-    });
-    Ok(["ISSUED", "PENDING_VALIDATION"].iter().find_map(|status| {
-        all.iter()
-            .find(|certificate| certificate.status() == *status)?
-            .certificate_arn
-            .clone()
-    }))
+    Ok(covering_certificate(
+        certificate::list(connection).await?,
+        host,
+    ))
 }
 
 async fn certificate_request(
@@ -353,42 +335,4 @@ fn register(project: &mut Project, service: usize, port: i32) -> Result<String, 
         .push(ports::registration(&name, container.name(), port));
     service.health_check_grace_period_seconds.get_or_insert(300);
     Ok(name)
-}
-
-fn listener(host: &str, port: i32, certificate: Option<&str>, action: Action) -> Listener {
-    let not_found = FixedResponseActionConfig {
-        status_code: Some("404".to_owned()),
-        ..Default::default()
-    };
-    let request = CreateListenerRequest {
-        port: Some(port),
-        protocol: Some(certificate.map_or("HTTP", |_| "HTTPS").to_owned()),
-        certificates: Vec::from_iter(certificate.map(|arn| Certificate {
-            certificate_arn: Some(arn.to_owned()),
-            is_default: None,
-        })),
-        default_actions: vec![Action {
-            r#type: Some("fixed-response".to_owned()),
-            fixed_response_config: Some(not_found),
-            ..Action::default()
-        }],
-        share_port: Some(true),
-        ..Default::default()
-    };
-    let condition = RuleCondition {
-        field: Some("host-header".to_owned()),
-        values: vec![host.to_owned()],
-        ..Default::default()
-    };
-    let rule = CreateRuleRequest {
-        priority: Some(RULE_PRIORITY),
-        conditions: vec![condition],
-        actions: vec![action],
-        ..Default::default()
-    };
-    Listener {
-        request,
-        rules: vec![rule],
-        outdated: Vec::new(),
-    }
 }
