@@ -10,6 +10,7 @@ use crate::Timestamp;
 use crate::id::{DeploymentId, TargetGroupName, TaskId};
 use crate::resources::Protocol;
 use crate::state::ClusterState;
+use crate::state::document::project::express;
 use crate::state::service::{Service, ServiceStatus};
 use crate::state::target_group::TargetGroup;
 use crate::state::task::{DesiredStatus, LastStatus, Task};
@@ -104,8 +105,8 @@ pub fn targets_of(
     tasks.filter_map(move |task| {
         let balancer = balancer.filter(|balancer| balancer.group(task.is_alternate()) == group)?;
         let instance = state.container_instances.get(&task.container_instance)?;
-        let host_port =
-            |protocol| task.host_port(&balancer.container_name, protocol, balancer.container_port);
+        let port = express::task_port(state, service, task).unwrap_or(balancer.container_port);
+        let host_port = |protocol| task.host_port(&balancer.container_name, protocol, port);
         let udp_port = has_udp.then(|| host_port(Protocol::Udp)).flatten();
         Some(Target {
             task: task.id.clone(),

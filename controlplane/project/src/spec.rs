@@ -34,6 +34,8 @@ pub struct Spec {
     pub is_compose: bool,
     /// Whether `ctl up` deploys it, and not `ctl apply`.
     pub is_up: bool,
+    /// Whether it is an ECS Express service, which every release deploys again.
+    pub is_express: bool,
     pub prunes: bool,
     /// The services, jobs and schedules to deploy. Empty means all.
     pub only: BTreeSet<String>,
@@ -114,6 +116,7 @@ impl Spec {
             cluster: spec.create_cluster().then(|| cluster.to_owned()),
             is_compose: spec.from_compose(),
             is_up: spec.up(),
+            is_express: false,
             prunes: spec.prune(),
             depends_on: dependencies(|entry| &entry.depends_on),
             waits_for: dependencies(|entry| &entry.waits_for),

@@ -51,6 +51,7 @@ const DESCRIPTIONS: [Description; 2] = [
             "taskSets",
             "currentServiceDeployment",
             "currentServiceRevisions",
+            "resourceManagementType",
         ],
         renamed: &[("clusterArn", "cluster")],
         list: "this is a list; a request is for one service, with its fields in {}",

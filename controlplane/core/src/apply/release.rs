@@ -101,7 +101,11 @@ impl ClusterState {
         self.active_cluster(&id.cluster)?;
         let earlier = self.releases_of(&id.cluster, &id.project);
         let newest = earlier.last().filter(|_| !id.project.is_empty());
+        // Steps that are applied in this write state the revisions that they expect to register.
+        let outcomes = release.steps.iter().flat_map(|step| &step.outcome);
+        let mut expected = outcomes.flat_map(|outcome| &outcome.revision);
         if earlier.last().map_or(1, |last| last.id.number + 1) != id.number
+            || expected.any(|revision| self.task_definitions.contains_key(revision))
             || newest.is_some_and(|newest| Some(newest.version) != after)
         {
             return Err(Rejection::stale(

@@ -7,13 +7,14 @@ pub(super) mod cloud_map;
 pub(super) mod cloudwatch;
 pub(super) mod code_deploy;
 pub(super) mod daemon;
-mod dashboard;
+pub(super) mod dashboard;
 pub(super) mod ec2;
 pub(crate) mod ecr;
 pub(crate) mod ecs;
 mod efs;
 pub(super) mod elb;
 mod events;
+mod express;
 pub(super) mod iam;
 mod kms;
 pub(super) mod logs;
@@ -45,6 +46,7 @@ pub(super) static OPERATIONS: &[Sections] = &[
     ecs::attribute::OPERATIONS,
     ecs::run_task::chosen::OPERATIONS,
     ecs::task_definition::deletion::OPERATIONS,
+    express::OPERATIONS,
     daemon::OPERATIONS,
     daemon::definition::OPERATIONS,
     daemon::deployment::OPERATIONS,

@@ -18,6 +18,7 @@ use roadstead_core::network::vpc::Subnets;
 use roadstead_core::network::{Member, nodes};
 use roadstead_core::resources::Protocol;
 use roadstead_core::state::container_instance::InstanceStatus;
+use roadstead_core::state::document::project::express::is_express;
 use roadstead_core::state::document::vpc::derived_id;
 use roadstead_core::state::service::{Service, ServiceLoadBalancer, ServiceStatus};
 use roadstead_core::state::task_definition::NetworkMode;
@@ -184,6 +185,7 @@ impl SecurityGroups {
         });
         let closed = ports.filter(|(transport, port)| {
             !self.load_balancers.is_empty()
+                && !is_express(service)
                 && !self.lets_load_balancers_in(&groups, *transport, *port)
         });
         let closed = closed.map(|(transport, port)| {

@@ -68,6 +68,11 @@ impl Store {
         })
     }
 
+    /// Returns whether this is a dry run or a transaction, whose writes no host can see yet.
+    pub(crate) fn is_staged(&self) -> bool {
+        self.scratch.is_some()
+    }
+
     pub(crate) fn is_dry_run(&self) -> bool {
         let scratch = self.scratch.as_ref();
         scratch.is_some_and(|scratch| scratch.lock().is_dry_run)

@@ -6,6 +6,7 @@ use crate::deployment::incumbent;
 use crate::fitness::healthy_by_time;
 use crate::id::{DeploymentId, ServiceId, TaskId};
 use crate::state::ClusterState;
+use crate::state::document::project::express;
 use crate::state::service::failure::{Failure, RollbackTarget};
 use crate::state::service::{RolloutState, Service, circuit_breaker};
 use crate::state::task::{DesiredStatus, Task};
@@ -79,7 +80,16 @@ impl ClusterState {
             if let Some(from) = way_back.deployment.filter(|_| adopts) {
                 self.adopt(id, from, rollback);
             }
-            self.with_service(id, |service| service.begin_rollback(rollback, way_back, at));
+            let port = express::port(self, &way_back.task_definition);
+            self.with_service(id, |service| {
+                service.begin_rollback(rollback, way_back, at);
+                // Restoring the port later would need another deployment.
+                if let Some(port) = port.filter(|_| express::is_express(service))
+                    && let Some(balancer) = service.spec.load_balancers.first_mut()
+                {
+                    balancer.container_port = port;
+                }
+            });
             self.tell(id, &format!("rolling back to deployment {rollback}."), at);
             events.push(Event::DeploymentStarted(id.clone(), rollback));
         }

@@ -1,5 +1,7 @@
 //! A project's record: the resources that `ctl up` created, and state for its next run.
 
+pub mod express;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 

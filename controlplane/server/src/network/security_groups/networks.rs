@@ -7,6 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use roadstead_core::ClusterState;
 use roadstead_core::resources::Protocol;
+use roadstead_core::state::document::project::express;
 use roadstead_core::state::task::Task;
 use roadstead_core::state::task_definition::extensions::{NetworkAccess, NetworkMembership};
 use roadstead_proto::agent::security_group_rule::Peer;
@@ -41,6 +42,8 @@ impl SecurityGroups {
             self.rules
                 .entry(OUTBOUND.to_owned())
                 .or_insert_with(|| vec![rule(true, Peer::Range(Cidr::default()))]);
+        }
+        for range in ports_for_hosts(state, task) {
             self.members.entry(HOSTS.to_owned()).or_insert_with(|| {
                 let gateways = state.members().map(|host| host.subnet.gateway());
                 self.hosts
@@ -49,8 +52,6 @@ impl SecurityGroups {
                     .chain(gateways)
                     .collect()
             });
-        }
-        for range in ports_for_hosts(state, task) {
             self.rules
                 .entry(range.group_id())
                 .or_insert_with(|| vec![range.rule()]);
@@ -113,11 +114,13 @@ impl PortRange {
     }
 }
 
-/// Returns the mapped, published and health-checked ports of a task in a named network.
+/// Returns the mapped, published and health-checked ports of a task in a named network, or the port of an Express service.
 fn ports_for_hosts(state: &ClusterState, task: &Task) -> Vec<PortRange> {
     let definition = state.task_definitions.get(&task.task_definition);
     let Some(definition) = definition.filter(|_| !networks(state, task).is_empty()) else {
-        return Vec::new();
+        let service = task.service_id().and_then(|id| state.services.get(&id));
+        let port = service.and_then(|service| express::task_port(state, service, task));
+        return to_ranges(BTreeSet::from_iter(port.map(|port| (Protocol::Tcp, port))));
     };
     let mapped = definition
         .content

@@ -9,7 +9,7 @@ mod execute;
 mod planning;
 pub(crate) mod runner;
 mod spec;
-mod submit;
+pub(in crate::api) mod submit;
 mod survey;
 
 use roadstead_core::state::release::ReleaseId;

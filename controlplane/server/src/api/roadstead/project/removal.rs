@@ -35,6 +35,33 @@ pub(super) async fn delete(
     api: &Api,
     request: DeleteProjectRequest,
 ) -> Result<DeleteProjectResponse, ApiError> {
+    pass(api, &request, true).await
+}
+
+/// Deletes a project without waiting for its tasks to stop, so that it fits in one transaction. Returns the resources that remain.
+pub(in crate::api) async fn delete_at_once(
+    api: &Api,
+    cluster: &ClusterName,
+    name: String,
+) -> Result<Vec<String>, ApiError> {
+    let request = DeleteProjectRequest {
+        cluster: Some(cluster.to_string()),
+        name: Some(name),
+        ..Default::default()
+    };
+    loop {
+        let response = Box::pin(pass(api, &request, false)).await?;
+        if response.done() {
+            return Ok(response.kept);
+        }
+    }
+}
+
+async fn pass(
+    api: &Api,
+    request: &DeleteProjectRequest,
+    waits_for_tasks: bool,
+) -> Result<DeleteProjectResponse, ApiError> {
     let (cluster, name) = (
         &name::cluster(request.cluster.as_deref()),
         given(request.name.as_deref(), "name")?,
@@ -94,7 +121,8 @@ pub(super) async fn delete(
         .await?;
         return Ok(response);
     }
-    let (is_stopping, mut budget) = (inventory.is_stopping(), MAX_CALLS_PER_PASS);
+    let is_stopping = waits_for_tasks && inventory.is_stopping();
+    let mut budget = MAX_CALLS_PER_PASS;
     'resources: for resource in doomed
         .into_iter()
         .filter(|resource| resource.kind <= Kind::Task || !is_stopping)

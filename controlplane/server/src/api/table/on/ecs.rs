@@ -123,6 +123,7 @@ pub(crate) fn attribute_target(subject: &Subject<'_>) -> Vec<String> {
 pub(crate) fn arn(subject: &Subject<'_>) -> Vec<String> {
     let fields = [
         "resourceArn",
+        "serviceArn",
         "serviceDeploymentArn",
         "serviceDeploymentArns",
         "serviceRevisionArns",

@@ -3,8 +3,10 @@
 use std::fmt;
 
 use prost::Message as _;
+use roadstead_proto::acm::{ImportCertificateRequest, acm_rpc};
 use roadstead_proto::console::{
-    console_rpc, operators_rpc, projects_rpc, releases_rpc, scaling_rpc, schedules_rpc, volumes_rpc,
+    console_rpc, operators_rpc, projects_rpc, releases_rpc, scaling_rpc, schedules_rpc,
+    settings_rpc, volumes_rpc,
 };
 use roadstead_proto::stream::{Execute, Open, Purpose, ToAgent, purpose, to_agent};
 use serde_json::{Value, json};
@@ -78,6 +80,7 @@ fn json(action: &'static str, input: Value, needs: &[&str]) -> Case {
 pub(super) fn all(fixture: &Fixture) -> Vec<Case> {
     [
         launches(),
+        express(),
         routes(fixture),
         timed(),
         deployments(fixture),
@@ -130,6 +133,44 @@ fn launches() -> Vec<Case> {
         json("ecs:UpdateDaemon", changed_daemon, &[LAUNCH])
             .after(register_daemon)
             .after(Call::Json("ecs:CreateDaemon", new_daemon)),
+    ]
+}
+
+fn express() -> Vec<Case> {
+    const CREATE: &str = "ecs:CreateExpressGatewayService";
+    const RELEASE: &str =
+        "ecs:DescribeClusters roadstead:PutProject ecs:RegisterTaskDefinition iam:PassRole";
+    let domain = json!({"name": "load-balancer-domain", "value": "example.com"});
+    let domain = Call::grpc(&settings_rpc::PutSetting.0, domain);
+    let new = json!({"serviceName": "new", "infrastructureRoleArn": "unused", "taskRoleArn": "admin",
+        "primaryContainer": {"image": "app"}, "scalingTarget": {"minTaskCount": 0}});
+    let to_create = "ecs:CreateService acm:RequestCertificate elasticloadbalancing:CreateTargetGroup \
+        elasticloadbalancing:CreateLoadBalancer elasticloadbalancing:CreateListener elasticloadbalancing:CreateRule \
+        application-autoscaling:DescribeScalableTargets application-autoscaling:DescribeScalingPolicies \
+        application-autoscaling:RegisterScalableTarget application-autoscaling:PutScalingPolicy";
+    let changed = json!({"serviceArn": format!("{ECS}:service/default/new"), "primaryContainer": {"image": "app:2"}});
+    let to_update =
+        "ecs:DescribeServices ecs:DescribeTaskDefinition elasticloadbalancing:DescribeTargetGroups";
+    // A requested certificate would be issued while the test compares states.
+    let wildcard = rcgen::generate_simple_self_signed(["*.example.com".to_owned()]).unwrap();
+    let import = ImportCertificateRequest {
+        certificate: Some(wildcard.cert.pem().into_bytes()),
+        private_key: Some(wildcard.signing_key.serialize_pem().into_bytes()),
+        ..Default::default()
+    };
+    let import = Call::Grpc(acm_rpc::ImportCertificate.0.path, import.encode_to_vec());
+    vec![
+        json(CREATE, new.clone(), &[RELEASE, to_create])
+            .after(domain.clone())
+            .and_later(&[UPDATE]),
+        json(
+            "ecs:UpdateExpressGatewayService",
+            changed,
+            &[RELEASE, to_update, UPDATE],
+        )
+        .after(domain)
+        .after(import)
+        .after(Call::Json(CREATE, new)),
     ]
 }
 

@@ -1,17 +1,18 @@
 //! Plans a release, tries it on a copy of the state, and starts it.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 use std::time::Duration;
 
-use roadstead_core::id::ClusterName;
+use roadstead_core::id::{ClusterName, TaskDefinitionId};
 use roadstead_core::release::rollback;
-use roadstead_core::state::document::project;
+use roadstead_core::state::document::project::{self, express};
 use roadstead_core::state::release::{
-    Baseline, Exemption, Kind, Member, Release, ReleaseChange, ReleaseId, Verb,
+    Baseline, Exemption, Kind, Member, Progress, Release, ReleaseChange, ReleaseId, Step, Verb,
 };
 use roadstead_core::volumes::writers;
 use roadstead_core::{ClusterState, Command, Rejection};
-use roadstead_project::plan;
+use roadstead_project::{Action, Revision, plan};
 use roadstead_proto::console::{self as wire, ReleasePlan, ReleaseRequest};
 use serde_json::json;
 use tonic::Status;
@@ -50,13 +51,24 @@ struct Rejected {
 }
 
 pub(super) async fn plan(api: &Api, mut request: ReleaseRequest) -> Result<ReleasePlan, Status> {
-    Ok(Box::pin(Submission::prepare(api, &mut request))
+    Ok(Box::pin(Submission::prepare(api, &mut request, false))
         .await?
         .describe())
 }
 
+pub(super) async fn submit(api: &Api, request: ReleaseRequest) -> Result<ReleasePlan, Status> {
+    Box::pin(start(api, request, false)).await
+}
+
 /// Runs in a transaction, so the record, the secrets and the release are written together.
-pub(super) async fn submit(api: &Api, mut request: ReleaseRequest) -> Result<ReleasePlan, Status> {
+///
+/// For an Express service the steps are part of that write, because clients read their result at once. The leader only follows the
+/// deployment, and rolls back.
+pub(in crate::api) async fn start(
+    api: &Api,
+    mut request: ReleaseRequest,
+    is_express: bool,
+) -> Result<ReleasePlan, Status> {
     let state = api.read().await?;
     let is_repeat = |release: &Release| {
         request.client_token.is_some()
@@ -69,7 +81,7 @@ pub(super) async fn submit(api: &Api, mut request: ReleaseRequest) -> Result<Rel
             ..Default::default()
         });
     }
-    let submission = Box::pin(Submission::prepare(api, &mut request)).await?;
+    let submission = Box::pin(Submission::prepare(api, &mut request, is_express)).await?;
     submission.check(request.confirmed.as_ref())?;
 
     let client = Client::new(api.clone(), &submission.cluster);
@@ -96,7 +108,7 @@ pub(super) async fn submit(api: &Api, mut request: ReleaseRequest) -> Result<Rel
     }
 
     let mut response = submission.describe();
-    let steps = submission.plan.stored_steps(api).await?;
+    let mut steps = submission.plan.stored_steps(api).await?;
     let newest = state
         .releases_of(&submission.cluster, &submission.project)
         .pop();
@@ -106,6 +118,11 @@ pub(super) async fn submit(api: &Api, mut request: ReleaseRequest) -> Result<Rel
             .is_none()
     {
         return Ok(response);
+    }
+    let mut immediate = Vec::new();
+    if is_express {
+        submission.expect_revisions(&mut steps);
+        immediate = submission.pinned_steps();
     }
     let number = newest.map_or(1, |newest| newest.id.number + 1);
     let mut release = submission
@@ -120,7 +137,12 @@ pub(super) async fn submit(api: &Api, mut request: ReleaseRequest) -> Result<Rel
         release: Box::new(release),
         after: newest.map(|newest| newest.version),
     };
-    let state = api.write(Command::ChangeReleases { change, at }).await?;
+    let mut state = api.write(Command::ChangeReleases { change, at }).await?;
+    for (step, action) in immediate {
+        execute::action(&client, &step.name, action).await?;
+        let advance = state.releases[&id].advance(Progress::Applied(1), at);
+        state = api.write(advance).await?;
+    }
     response.release = state
         .releases
         .get(&id)
@@ -129,7 +151,11 @@ pub(super) async fn submit(api: &Api, mut request: ReleaseRequest) -> Result<Rel
 }
 
 impl Submission {
-    async fn prepare(api: &Api, request: &mut ReleaseRequest) -> Result<Self, Status> {
+    async fn prepare(
+        api: &Api,
+        request: &mut ReleaseRequest,
+        is_express: bool,
+    ) -> Result<Self, Status> {
         let cluster = name::cluster(request.cluster.as_deref());
         api.require(
             "ecs:DescribeClusters",
@@ -172,6 +198,15 @@ impl Submission {
             ));
         }
         let mut spec = spec.map_err(ApiError::from)?;
+        spec.is_express = is_express;
+        if !is_express
+            && rollback.is_none()
+            && project::services(&state, &cluster, &spec.record.name).any(express::is_express)
+        {
+            return Err(invalid(
+                "This project is an Express service. Change it with UpdateExpressGatewayService, or choose another name with --project.",
+            ));
+        }
         let stored = document::find(&state, &project::key(&cluster, &spec.record.name))
             .map_err(ApiError::from)?;
         let delegated =
@@ -222,13 +257,33 @@ impl Submission {
         Ok(submission)
     }
 
+    /// Returns the steps with the revisions that they would register now.
+    fn pinned_steps(&self) -> Vec<(Step, Action)> {
+        let mut steps = self.plan.steps();
+        for (_, action) in &mut steps {
+            action.pin(&|family| self.plan.current.next.get(family).map(Revision::name));
+        }
+        steps
+    }
+
+    /// Makes the release stale if another client registers one of those revisions first.
+    fn expect_revisions(&self, steps: &mut [Arc<Step>]) {
+        for step in steps.iter_mut().filter(|step| step.verb == Verb::Register) {
+            let next = self.plan.current.next[&step.name].name();
+            if let Ok((family, Some(revision))) = name::task_definition(Some(&next)) {
+                let outcome = Arc::make_mut(step).outcome.get_or_insert_default();
+                outcome.revision = Some(TaskDefinitionId { family, revision });
+            }
+        }
+    }
+
     /// Applies everything to the client's copy of the state, without waiting for any task.
     async fn rehearse(&mut self, client: &Client) -> Result<(), Box<Rejected>> {
         let rejected = |kind, name: &str| {
             let name = name.to_owned();
             move |status| Box::new(Rejected { kind, name, status })
         };
-        let (plan, steps) = (&self.plan, self.plan.steps());
+        let (plan, steps) = (&self.plan, self.pinned_steps());
         for change in plan
             .changes
             .iter()
@@ -243,7 +298,8 @@ impl Submission {
         {
             let is_running =
                 running_release(&client.api.newest(), &self.cluster, &self.project).is_some();
-            if plan.spec.is_up || self.rollback.is_some() || is_running || is_transient(&status) {
+            let needs_record = plan.spec.is_up || plan.spec.is_express || self.rollback.is_some();
+            if needs_record || is_running || is_transient(&status) {
                 return Err(rejected(Kind::Project, &self.project)(status));
             }
             self.project.clear();
@@ -263,13 +319,7 @@ impl Submission {
                 .await
                 .map_err(rejected(change.kind, &change.name))?;
         }
-        for (step, mut action) in steps {
-            action.pin(&|family| {
-                plan.current
-                    .next
-                    .get(family)
-                    .map(roadstead_project::Revision::name)
-            });
+        for (step, action) in steps {
             execute::action(client, &step.name, action)
                 .await
                 .map_err(rejected(step.kind, &step.name))?;
