@@ -131,8 +131,10 @@ impl TaskNetwork {
             .as_ref()
             .is_some_and(|done| Arc::ptr_eq(done, view))
         {
+            let mut named = silence::avoiding(view, &topology, &self.silent.borrow());
+            virtual_addresses::assign(&mut named);
             let table = rules::table(
-                view,
+                &named,
                 &topology,
                 &network.interfaces,
                 &network.bridge,
@@ -143,7 +145,6 @@ impl TaskNetwork {
                 .firewall
                 .set_network(table, topology.own.subnet)
                 .await?;
-            let named = silence::avoiding(view, &topology, &self.silent.borrow());
             let written = network.resolver.write_view(&named);
             written.map_err(|cause| NetworkError::System("give the resolver its names", cause))?;
             self.done = Some(Arc::clone(view));

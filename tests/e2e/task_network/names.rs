@@ -13,6 +13,9 @@ use serde_json::{Value, json};
 
 use super::shop::{DB, DEADLINE, FRONT, Shop, WEB};
 
+/// The Service Connect alias `postgres`, for a client that resolved it only once.
+const VIA_ALIAS_ADDRESS: &str = "/via/245.74.21.155:5432/";
+
 #[tokio::test]
 async fn a_web_application_reaches_its_database_by_name_and_nobody_else_does() -> anyhow::Result<()>
 {
@@ -79,8 +82,8 @@ async fn create_services(shop: &Shop, made: &Value) -> anyhow::Result<()> {
         "serviceConnectConfiguration": {"enabled": true, "services": aliases}});
     let web = json!({"networkConfiguration": within(text(made, "web")), "loadBalancers": behind("web"),
         "serviceConnectConfiguration": {"enabled": true}});
-    let other =
-        json!({"networkConfiguration": within("sg-of-aws"), "loadBalancers": behind("other")});
+    let other = json!({"networkConfiguration": within("sg-of-aws"), "loadBalancers": behind("other"),
+        "serviceConnectConfiguration": {"enabled": true}});
     let legacy = json!({"serviceRegistries": registered("legacy", "legacy")});
     for (name, mode, host, more) in [
         ("db", "awsvpc", DB, db),
@@ -185,6 +188,7 @@ async fn strangers_stay_out(shop: &Shop) -> anyhow::Result<()> {
     let (db, other) = (shop.address("db").await?, shop.address("other").await?);
     let attempts = [
         (DB, format!("{db}:8080")),
+        (DB, format!("{other}:8080/via/postgres:5432/")),
         (DB, format!("{other}:8080/via/db:8080/")),
         (
             DB,
@@ -218,6 +222,7 @@ async fn rollouts_lose_no_request(shop: &mut Shop) -> anyhow::Result<()> {
     let mut loads = Vec::new();
     for (host, path) in [
         (FRONT, "/via/db:8080/"),
+        (FRONT, VIA_ALIAS_ADDRESS),
         (DB, "/via/other.elb.internal:81/"),
     ] {
         let url = Url::local(80, path).at(shop.hosts[host].address());

@@ -279,6 +279,7 @@ mod tests {
                 .into(),
             }],
             aliases: vec![AliasScope {
+                needs_virtual_addresses: false,
                 search_domain: String::new(),
                 clients: vec![9],
                 records: [of("db", 7..8)].into(),

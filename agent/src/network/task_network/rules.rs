@@ -38,7 +38,7 @@ pub(super) fn table(
         bridge,
         bridge_subnet,
     );
-    super::virtual_addresses::add(&mut table, &view.virtual_addresses);
+    super::virtual_addresses::add(&mut table, view);
     fence(&mut table, &view.fenced);
     security_groups::add(&mut table, view, topology.own, bridge_subnet);
     if let Some(access) = &view.host_ports {

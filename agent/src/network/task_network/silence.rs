@@ -10,7 +10,7 @@ use roadstead_client::proto::agent::{NetworkView, Records, Transport};
 
 use super::topology::Topology;
 
-/// Returns a view whose DNS records omit the silent hosts. Ignores hosts without a link, whose missing probes prove
+/// Returns a view whose names omit the silent hosts. Ignores hosts without a link, whose missing probes prove
 /// nothing.
 pub(super) fn avoiding(
     view: &NetworkView,
@@ -37,6 +37,9 @@ pub(super) fn avoiding(
         {
             leave_out(records, |address| is_silent((*address).into()));
         }
+    }
+    for entry in &mut view.virtual_addresses {
+        remove_unless_all(&mut entry.targets, |address| is_silent((*address).into()));
     }
     view
 }

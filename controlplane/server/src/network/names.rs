@@ -147,6 +147,7 @@ impl Namespace<'_> {
             clients,
             records: self.records.clone(),
             search_domain: zone(cluster),
+            needs_virtual_addresses: true,
         };
         self.clients.into_iter().map(scope).collect()
     }
@@ -176,6 +177,16 @@ fn add_aliases<'a>(
             .entry(&service.id.cluster)
             .or_default()
             .push(address.into());
+    }
+    // An alias resolves even without a healthy task, because nginx does not start otherwise.
+    if named.is_empty()
+        && let Some(connect) = &service.spec.settings.service_connect
+        && let Some(namespace) = connect.namespace.as_deref()
+    {
+        let records = &mut scopes.entry(namespace).or_default().records;
+        for alias in &connect.aliases {
+            add(records, &alias.dns_name, []);
+        }
     }
     for (namespace, address, aliases) in named.iter().copied().filter_map(connected) {
         let records = &mut scopes.entry(namespace).or_default().records;
