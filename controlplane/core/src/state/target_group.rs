@@ -5,6 +5,7 @@ mod elsewhere;
 mod protocol;
 mod stickiness;
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
@@ -98,6 +99,9 @@ pub struct DeclaredTargetSettings {
     pub target_type: Option<String>,
     #[serde(default)]
     pub health_check_port: Option<u16>,
+    /// Attribute values that behave like the default, and are stored so that they read back.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub attributes: BTreeMap<String, String>,
 }
 
 impl DeclaredTargetSettings {

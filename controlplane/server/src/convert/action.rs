@@ -27,7 +27,11 @@ fn final_action(arns: &Arns, action: &Action) -> elb::Action {
             order: Some(login.orders[1]),
             ..final_action(arns, then)
         },
-        Action::Forward { groups, stickiness } => elb::Action {
+        Action::Forward {
+            groups,
+            stickiness,
+            disabled_stickiness,
+        } => elb::Action {
             r#type: Some("forward".to_owned()),
             target_group_arn: match groups.as_slice() {
                 [one] => Some(arns.target_group(&one.target_group)),
@@ -37,7 +41,7 @@ fn final_action(arns: &Arns, action: &Action) -> elb::Action {
                 target_groups: groups.iter().map(|group| tuple(arns, group)).collect(),
                 target_group_stickiness_config: Some(elb::TargetGroupStickinessConfig {
                     enabled: Some(stickiness.is_some()),
-                    duration_seconds: stickiness.map(count),
+                    duration_seconds: stickiness.or(*disabled_stickiness).map(count),
                 }),
             }),
             ..empty
@@ -158,6 +162,9 @@ fn forward(action: &elb::Action) -> Result<Action, Rejection> {
             Ok(Action::Forward {
                 groups: groups?,
                 stickiness: stickiness.map(sticky_for).transpose()?.flatten(),
+                disabled_stickiness: stickiness
+                    .filter(|config| !config.enabled() && config.duration_seconds() > 0)
+                    .map(|config| config.duration_seconds().unsigned_abs()),
             })
         }
         (None, None) => Err(Rejection::validation(

@@ -6,7 +6,7 @@ use std::net::SocketAddr;
 use roadstead_core::Rejection;
 use roadstead_core::id::TargetGroupName;
 use roadstead_core::state::target_group::{Algorithm, ProxyProtocol, TargetGroupSpec};
-use roadstead_proto::elb::TargetGroupAttribute;
+use roadstead_proto::elb::{TargetGroup, TargetGroupAttribute};
 
 use super::dns::host_name;
 use super::named;
@@ -33,35 +33,26 @@ const WAITING_FOR: &str = "roadstead.capacity.waiting_seconds";
 const REMOTE: &str = "roadstead.remote.addresses";
 const CHECK_HOST: &str = "roadstead.health_check.host";
 const FAILOVER: &str = "roadstead.failover.target_group";
-/// Attributes with only one supported value.
-const FIXED_ATTRIBUTES: [(&str, &str); 9] = [
-    ("load_balancing.algorithm.anomaly_mitigation", "off"),
-    ("lambda.multi_value_headers.enabled", "false"),
-    (
-        "target_group_health.dns_failover.minimum_healthy_targets.count",
-        "1",
-    ),
-    (
-        "target_group_health.dns_failover.minimum_healthy_targets.percentage",
-        "off",
-    ),
-    (
-        "target_group_health.unhealthy_state_routing.minimum_healthy_targets.count",
-        "1",
-    ),
-    (
-        "target_group_health.unhealthy_state_routing.minimum_healthy_targets.percentage",
-        "off",
-    ),
-    (
-        "deregistration_delay.connection_termination.enabled",
-        "false",
-    ),
-    ("preserve_client_ip.enabled", "false"),
-    (
-        "target_health_state.unhealthy.connection_termination.enabled",
-        "true",
-    ),
+const DNS_FAILOVER: &str = "target_group_health.dns_failover.minimum_healthy_targets.count";
+const TERMINATION: &str = "deregistration_delay.connection_termination.enabled";
+// The attributes whose behaviour is fixed, as `KEY=DEFAULT`.
+const FIXED: [&str; 4] = [
+    "target_group_health.dns_failover.minimum_healthy_targets.count=1",
+    "target_group_health.dns_failover.minimum_healthy_targets.percentage=off",
+    "target_group_health.unhealthy_state_routing.minimum_healthy_targets.count=1",
+    "target_group_health.unhealthy_state_routing.minimum_healthy_targets.percentage=off",
+];
+const FIXED_FOR_HTTP: [&str; 4] = [
+    "lambda.multi_value_headers.enabled=false",
+    "load_balancing.algorithm.anomaly_mitigation=off",
+    "routing.http2.rst_stream_error_forwarding.enabled=false",
+    "waf.http2.traffic_inspection_behavior=inspect_immediately",
+];
+const FIXED_FOR_NETWORK: [&str; 4] = [
+    "deregistration_delay.connection_termination.enabled=false",
+    "preserve_client_ip.enabled=false",
+    "target_health_state.unhealthy.connection_termination.enabled=true",
+    "target_health_state.unhealthy.draining_interval_seconds=0",
 ];
 const BY_LOAD_BALANCER: &str = "lb_cookie";
 const BY_APPLICATION: &str = "app_cookie";
@@ -76,6 +67,7 @@ pub(crate) fn to_proto(spec: &TargetGroupSpec) -> Vec<TargetGroupAttribute> {
     let elsewhere = &spec.elsewhere;
     let remote: Vec<_> = elsewhere.remote.iter().map(ToString::to_string).collect();
     let failover = elsewhere.failover.as_ref().map(ToString::to_string);
+    let declared = &spec.declared.attributes;
     [
         (DELAY, spec.deregistration_delay.to_string()),
         (SLOW_START, spec.slow_start.to_string()),
@@ -101,11 +93,73 @@ pub(crate) fn to_proto(spec: &TargetGroupSpec) -> Vec<TargetGroupAttribute> {
         (CHECK_HOST, elsewhere.health_check_host.clone()),
         (FAILOVER, failover.unwrap_or_default()),
     ]
-    .map(|(key, value)| TargetGroupAttribute {
+    .into_iter()
+    .filter(|(key, _)| !declared.contains_key(*key))
+    .map(|(key, value)| attribute(key, &value))
+    .chain(declared.iter().map(|(key, value)| attribute(key, value)))
+    .collect()
+}
+
+fn attribute(key: &str, value: &str) -> TargetGroupAttribute {
+    TargetGroupAttribute {
         key: Some(key.to_owned()),
-        value: Some(value),
-    })
-    .into()
+        value: Some(value.to_owned()),
+    }
+}
+
+/// Returns a group's attributes with the fixed ones. Terraform treats a missing attribute as a change.
+pub(crate) fn with_defaults(group: TargetGroup) -> Vec<TargetGroupAttribute> {
+    let is_http = group.protocol().starts_with("HTTP");
+    let own = if is_http {
+        FIXED_FOR_HTTP
+    } else {
+        FIXED_FOR_NETWORK
+    };
+    let mut all = group.attributes;
+    for (key, value) in FIXED
+        .iter()
+        .chain(&own)
+        .filter_map(|pair| pair.split_once('='))
+    {
+        if all.iter().all(|known| known.key() != key) {
+            all.push(attribute(key, value));
+        }
+    }
+    all
+}
+
+/// Accepts an attribute only if it has the value that `fixed` lists as `KEY=VALUE`.
+pub(super) fn check_fixed(
+    resource: &str,
+    fixed: &[&str],
+    key: &str,
+    value: &str,
+) -> Result<(), Rejection> {
+    let default = fixed
+        .iter()
+        .find_map(|pair| pair.strip_prefix(key)?.strip_prefix('='));
+    Err(Rejection::validation(match default {
+        Some(default) if default == value => return Ok(()),
+        Some(default) => format!(
+            "{resource} attribute {key} is not supported with the value '{value:.40}'; omit it, or use '{default}'"
+        ),
+        None => format!("{resource} attribute key '{key}' is not supported"),
+    }))
+}
+
+/// Returns the supported value that behaves like `value`.
+fn equivalent<'a>(spec: &TargetGroupSpec, key: &str, value: &'a str) -> &'a str {
+    match (key, value) {
+        // Load balancers always use every zone.
+        (CROSS_ZONE, "use_load_balancer_configuration") => "true",
+        // DNS answers never depend on the number of healthy targets.
+        (DNS_FAILOVER, "off") => "1",
+        // A task stops after the deregistration delay, which ends its connections.
+        (TERMINATION, "true") => "false",
+        // These groups reject stickiness unless it is disabled.
+        (STICKY_BY, "source_ip") if !spec.protocol.is_http() => BY_LOAD_BALANCER,
+        _ => value,
+    }
 }
 
 /// Applies the given attributes to `spec`.
@@ -115,16 +169,18 @@ pub(crate) fn change(
 ) -> Result<(), Rejection> {
     for attribute in attributes {
         let key = attribute.key.as_deref().unwrap_or_default();
-        let value = attribute.value.as_deref().unwrap_or_default();
+        let value = equivalent(spec, key, attribute.value());
+        let declared = &mut spec.declared.attributes;
+        if value == attribute.value() {
+            declared.remove(key);
+        } else {
+            declared.insert(key.to_owned(), attribute.value().to_owned());
+        }
         let (sticky, capacity) = (&mut spec.stickiness, &mut spec.capacity);
         match key {
             DELAY => spec.deregistration_delay = number(key, value)?,
             SLOW_START => spec.slow_start = number(key, value)?,
             ALGORITHM => spec.algorithm = algorithm(value)?,
-            // Roadstead has no cross-zone setting at the load balancer level.
-            CROSS_ZONE if value == "use_load_balancer_configuration" => {
-                spec.prefers_own_zone = false;
-            }
             CROSS_ZONE => spec.prefers_own_zone = !one_of(key, value, ["false", "true"])?,
             STICKY => sticky.enabled = one_of(key, value, ["false", "true"])?,
             STICKY_BY => {
@@ -143,12 +199,9 @@ pub(crate) fn change(
             CHECK_HOST => spec.elsewhere.health_check_host = host_name(value)?,
             FAILOVER if value.is_empty() => spec.elsewhere.failover = None,
             FAILOVER => spec.elsewhere.failover = Some(TargetGroupName::new(value)),
-            // Clients send these defaults even if the user did not set them.
-            other if FIXED_ATTRIBUTES.contains(&(other, value)) => {}
-            other => {
-                return Err(Rejection::validation(format!(
-                    "target group attribute key '{other}' is not supported"
-                )));
+            _ => {
+                let fixed = [FIXED, FIXED_FOR_HTTP, FIXED_FOR_NETWORK];
+                check_fixed("target group", fixed.as_flattened(), key, value)?;
             }
         }
     }

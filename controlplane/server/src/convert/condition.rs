@@ -56,12 +56,14 @@ pub(super) fn to_proto(condition: &Condition) -> elb::RuleCondition {
             let (regex_values, values) = (values.clone(), Vec::new());
             match subject {
                 RegexSubject::Host => {
+                    described.regex_values.clone_from(&regex_values);
                     described.host_header_config = Some(elb::HostHeaderConditionConfig {
                         values,
                         regex_values,
                     });
                 }
                 RegexSubject::Path => {
+                    described.regex_values.clone_from(&regex_values);
                     described.path_pattern_config = Some(elb::PathPatternConditionConfig {
                         values,
                         regex_values,

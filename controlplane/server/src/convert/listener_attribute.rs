@@ -1,16 +1,70 @@
-//! Listener attributes. These are Roadstead extensions, distinct from ELB's.
+//! Listener attributes: Roadstead's extensions, and the defaults of ELB's.
 
 use roadstead_core::Rejection;
-use roadstead_core::state::load_balancer::{ListenerAttribute, ListenerAttributes};
+use roadstead_core::state::load_balancer::{Listener, ListenerAttribute, ListenerAttributes};
 use roadstead_proto::elb;
 
-use super::attribute::{number, one_of};
+use super::attribute::{check_fixed, number, one_of};
 
 const REQUESTS_PER_SECOND: &str = "roadstead.rate_limit.requests_per_second";
 const BURST: &str = "roadstead.rate_limit.burst";
 const ALLOWED: &str = "roadstead.source_ips.allowed";
 const DENIED: &str = "roadstead.source_ips.denied";
 const PROXY_PROTOCOL: &str = "roadstead.proxy_protocol.enabled";
+const SERVER_HEADER: &str = "routing.http.response.server.enabled";
+/// The attributes whose behaviour is fixed, as `KEY=DEFAULT`.
+const FIXED: &[&str] = &[
+    "routing.http.request.x_amzn_mtls_clientcert.header_name=",
+    "routing.http.request.x_amzn_mtls_clientcert_issuer.header_name=",
+    "routing.http.request.x_amzn_mtls_clientcert_leaf.header_name=",
+    "routing.http.request.x_amzn_mtls_clientcert_serial_number.header_name=",
+    "routing.http.request.x_amzn_mtls_clientcert_subject.header_name=",
+    "routing.http.request.x_amzn_mtls_clientcert_validity.header_name=",
+    "routing.http.request.x_amzn_tls_cipher_suite.header_name=",
+    "routing.http.request.x_amzn_tls_version.header_name=",
+    "routing.http.response.access_control_allow_credentials.header_value=",
+    "routing.http.response.access_control_allow_headers.header_value=",
+    "routing.http.response.access_control_allow_methods.header_value=",
+    "routing.http.response.access_control_allow_origin.header_value=",
+    "routing.http.response.access_control_expose_headers.header_value=",
+    "routing.http.response.access_control_max_age.header_value=",
+    "routing.http.response.content_security_policy.header_value=",
+    "routing.http.response.strict_transport_security.header_value=",
+    "routing.http.response.x_content_type_options.header_value=",
+    "routing.http.response.x_frame_options.header_value=",
+    "tcp.idle_timeout.seconds=350",
+];
+
+/// Returns a listener's attributes with those that ELB has for its protocol.
+pub(crate) fn with_defaults(listener: &Listener) -> Vec<elb::ListenerAttribute> {
+    let prefix = match listener.protocol.name() {
+        "HTTP" => "routing.http.response.",
+        "HTTPS" => "routing.http.",
+        _ => "tcp.",
+    };
+    let server_header = listener
+        .attributes
+        .server_header
+        .unwrap_or(true)
+        .to_string();
+    let fixed = FIXED
+        .iter()
+        .filter_map(|pair| pair.split_once('='))
+        .chain([(SERVER_HEADER, server_header.as_str())])
+        .filter(|(key, _)| key.starts_with(prefix))
+        .map(|(key, value)| attribute(key, value));
+    to_proto(&listener.attributes)
+        .into_iter()
+        .chain(fixed)
+        .collect()
+}
+
+fn attribute(key: &str, value: &str) -> elb::ListenerAttribute {
+    elb::ListenerAttribute {
+        key: Some(key.to_owned()),
+        value: Some(value.to_owned()),
+    }
+}
 
 pub(crate) fn to_proto(attributes: &ListenerAttributes) -> Vec<elb::ListenerAttribute> {
     [
@@ -23,10 +77,7 @@ pub(crate) fn to_proto(attributes: &ListenerAttributes) -> Vec<elb::ListenerAttr
         (DENIED, attributes.denied_sources.join(",")),
         (PROXY_PROTOCOL, attributes.proxy_protocol.to_string()),
     ]
-    .map(|(key, value)| elb::ListenerAttribute {
-        key: Some(key.to_owned()),
-        value: Some(value),
-    })
+    .map(|(key, value)| attribute(key, &value))
     .into()
 }
 
@@ -34,10 +85,10 @@ pub(crate) fn to_proto(attributes: &ListenerAttributes) -> Vec<elb::ListenerAttr
 pub(crate) fn from_proto(
     given: &[elb::ListenerAttribute],
 ) -> Result<Vec<ListenerAttribute>, Rejection> {
-    let each = given.iter().map(|attribute| {
+    let each = given.iter().filter_map(|attribute| {
         let key = attribute.key.as_deref().unwrap_or_default();
         let value = attribute.value.as_deref().unwrap_or_default();
-        match key {
+        Some(match key {
             REQUESTS_PER_SECOND => number(key, value).map(ListenerAttribute::RequestsPerSecond),
             BURST => number(key, value).map(ListenerAttribute::Burst),
             ALLOWED => Ok(ListenerAttribute::AllowedSources(ranges(value))),
@@ -45,10 +96,11 @@ pub(crate) fn from_proto(
             PROXY_PROTOCOL => {
                 one_of(key, value, ["false", "true"]).map(ListenerAttribute::ProxyProtocol)
             }
-            other => Err(Rejection::validation(format!(
-                "listener attribute key '{other}' is not supported"
-            ))),
-        }
+            SERVER_HEADER => {
+                one_of(key, value, ["false", "true"]).map(ListenerAttribute::ServerHeader)
+            }
+            _ => return check_fixed("listener", FIXED, key, value).err().map(Err),
+        })
     });
     each.collect()
 }
@@ -65,13 +117,6 @@ fn ranges(value: &str) -> Vec<String> {
 mod tests {
     use super::*;
 
-    fn attribute(key: &str, value: &str) -> elb::ListenerAttribute {
-        elb::ListenerAttribute {
-            key: Some(key.to_owned()),
-            value: Some(value.to_owned()),
-        }
-    }
-
     #[test]
     fn what_is_described_can_be_given_again() {
         let attributes = ListenerAttributes {
@@ -82,6 +127,7 @@ mod tests {
             proxy_protocol: true,
             ssl_policy: None,
             shares_port: false,
+            server_header: None,
         };
         let read = from_proto(&to_proto(&attributes)).unwrap();
         assert_eq!(

@@ -58,7 +58,9 @@ pub(super) fn default_to_proto(arns: &Arns, arn: String, action: &Action) -> lb:
         ..lb::Rule::default()
     };
     match action {
-        Action::Forward { groups, stickiness } => {
+        Action::Forward {
+            groups, stickiness, ..
+        } => {
             let forward = groups.iter().map(|group| lb::WeightedTargetGroup {
                 target_group_arn: arns.target_group(&group.target_group),
                 weight: group.weight,

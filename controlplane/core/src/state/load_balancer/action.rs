@@ -70,6 +70,9 @@ pub enum Action {
         groups: Vec<Forward>,
         /// How many seconds a client sticks to its first target group.
         stickiness: Option<u32>,
+        /// The duration that was given with stickiness disabled, so that it reads back.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        disabled_stickiness: Option<u32>,
     },
     Redirect(Redirect),
     FixedResponse(FixedResponse),
@@ -91,6 +94,7 @@ impl Action {
                 weight,
             }],
             stickiness: None,
+            disabled_stickiness: None,
         }
     }
 
@@ -101,6 +105,17 @@ impl Action {
             Self::Forward { groups, .. } => groups,
             Self::Redirect(_) | Self::FixedResponse(_) => &[],
             Self::Authenticate { then, .. } => then.forwards(),
+        }
+    }
+
+    pub(crate) fn has_disabled_stickiness(&self) -> bool {
+        match self {
+            Self::Forward {
+                disabled_stickiness,
+                ..
+            } => disabled_stickiness.is_some(),
+            Self::Redirect(_) | Self::FixedResponse(_) => false,
+            Self::Authenticate { then, .. } => then.has_disabled_stickiness(),
         }
     }
 
@@ -126,7 +141,9 @@ impl Action {
     /// Describes the first invalid value.
     pub fn check(&self) -> Result<(), Rejection> {
         match self {
-            Self::Forward { groups, stickiness } => check_forward(groups, *stickiness),
+            Self::Forward {
+                groups, stickiness, ..
+            } => check_forward(groups, *stickiness),
             Self::Redirect(redirect) => redirect.check(),
             Self::FixedResponse(response) => response.check(),
             Self::Authenticate { login, then } => login.check().and_then(|()| then.check()),
@@ -247,6 +264,7 @@ pub(crate) fn stored<'de, D: Deserializer<'de>>(from: D) -> Result<Action, D::Er
         Stored::Forwards(groups) => Action::Forward {
             groups,
             stickiness: None,
+            disabled_stickiness: None,
         },
         Stored::Action(action) => action,
     })
@@ -338,6 +356,7 @@ mod tests {
         let now = Action::Forward {
             groups,
             stickiness: None,
+            disabled_stickiness: None,
         };
         assert_eq!(read_back(&before), now);
     }
@@ -351,6 +370,7 @@ mod tests {
                     weight: 7,
                 }],
                 stickiness: Some(60),
+                disabled_stickiness: None,
             },
             redirect(|redirect| redirect.protocol = "HTTPS".into()),
             Action::FixedResponse(FixedResponse {

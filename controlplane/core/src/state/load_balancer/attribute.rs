@@ -28,6 +28,9 @@ pub struct ListenerAttributes {
     /// Whether the listener may share a port with another load balancer.
     #[serde(default)]
     pub shares_port: bool,
+    /// Only stored: the load balancer never adds a `Server` header.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub server_header: Option<bool>,
 }
 
 /// A new value for one attribute. Updates list only changed attributes, so concurrent updates do not undo each other.
@@ -40,6 +43,7 @@ pub enum ListenerAttribute {
     ProxyProtocol(bool),
     SslPolicy(String),
     SharesPort,
+    ServerHeader(bool),
 }
 
 impl ListenerAttributes {
@@ -57,6 +61,7 @@ impl ListenerAttributes {
                 ListenerAttribute::ProxyProtocol(on) => self.proxy_protocol = on,
                 ListenerAttribute::SslPolicy(name) => self.ssl_policy = Some(name),
                 ListenerAttribute::SharesPort => self.shares_port = true,
+                ListenerAttribute::ServerHeader(on) => self.server_header = Some(on),
             }
         }
         for (what, number) in [

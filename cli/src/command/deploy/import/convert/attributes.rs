@@ -7,7 +7,7 @@ use serde_json::Value as Json;
 use crate::command::deploy::import::{Report, text};
 
 /// Defaults by key suffix. Other attributes are off by default.
-const DEFAULTS: [(&str, &str); 17] = [
+const DEFAULTS: [(&str, &str); 18] = [
     ("algorithm.type", "round_robin"),
     ("client_keep_alive.seconds", "3600"),
     ("client_routing_policy", "any_availability_zone"),
@@ -23,6 +23,7 @@ const DEFAULTS: [(&str, &str); 17] = [
     ("roadstead.capacity.waiting", "1000"),
     ("stickiness.type", "lb_cookie"),
     ("tcp.idle_timeout.seconds", "350"),
+    ("traffic_inspection_behavior", "inspect_immediately"),
     ("unhealthy.connection_termination.enabled", "true"),
     ("xff_header_processing.mode", "append"),
 ];

@@ -59,7 +59,7 @@ pub(super) async fn create(
     commands.extend(tags(TaggedResource::Listener(id.clone()), request.tags));
     let state = api.write_all(commands).await?;
     let leader = (&*api.node, &api.services.leader_terms);
-    if !api.is_dry_run()
+    if !api.is_staged()
         && let Some(why) = report::refusal(leader, port, state.routing_version, &before).await
     {
         let force = false;
@@ -227,13 +227,15 @@ pub(super) async fn modify_attributes(
     api: &Api,
     request: ModifyListenerAttributesRequest,
 ) -> Result<ModifyListenerAttributesResponse, ApiError> {
+    let id = name::listener(request.listener_arn.as_deref())?;
     let change = ModifyListenerRequest {
         listener_arn: request.listener_arn,
         attributes: request.attributes,
         ..ModifyListenerRequest::default()
     };
+    changed(api, change).await?;
     Ok(ModifyListenerAttributesResponse {
-        attributes: changed(api, change).await?.attributes,
+        attributes: listener_attribute::with_defaults(api.newest().listener(&id)?),
     })
 }
 
@@ -244,7 +246,7 @@ pub(super) async fn describe_attributes(
     let id = name::listener(request.listener_arn.as_deref())?;
     let state = api.read().await?;
     Ok(DescribeListenerAttributesResponse {
-        attributes: listener_attribute::to_proto(&state.listener(&id)?.attributes),
+        attributes: listener_attribute::with_defaults(state.listener(&id)?),
     })
 }
 

@@ -16,7 +16,7 @@ use roadstead_proto::elb::{
 
 use crate::api::aws::elb::{report, tags};
 use crate::api::{Api, unless_gone};
-use crate::convert::{name, target_group as convert, within};
+use crate::convert::{attribute, name, target_group as convert, within};
 use crate::error::ApiError;
 
 pub(super) async fn create(
@@ -53,7 +53,7 @@ pub(super) async fn create(
             }
             given => given,
         },
-        health_check_port: None,
+        ..DeclaredTargetSettings::default()
     };
     let spec = convert::changed(default, &settings)?;
     let mut commands = vec![Command::CreateTargetGroup {
@@ -127,7 +127,7 @@ pub(super) async fn modify_attributes(
     };
     let groups = changed(api, &change).await?.into_iter();
     Ok(ModifyTargetGroupAttributesResponse {
-        attributes: groups.flat_map(|group| group.attributes).collect(),
+        attributes: groups.flat_map(attribute::with_defaults).collect(),
     })
 }
 
@@ -139,7 +139,7 @@ pub(super) async fn describe_attributes(
     let state = api.read().await?;
     let groups = described(&state, &[name])?.into_iter();
     Ok(DescribeTargetGroupAttributesResponse {
-        attributes: groups.flat_map(|group| group.attributes).collect(),
+        attributes: groups.flat_map(attribute::with_defaults).collect(),
     })
 }
 
@@ -215,6 +215,7 @@ pub(super) async fn health(
         };
         request.targets.is_empty() || request.targets.iter().any(is_one)
     };
+    let check_port = group.spec.declared.separate_health_check_port();
     Ok(DescribeTargetHealthResponse {
         target_health_descriptions: described
             .chain(remote)
@@ -223,6 +224,10 @@ pub(super) async fn health(
                 task_arn: description
                     .task_arn
                     .filter(|_| !api.context.dialect.is_aws()),
+                health_check_port: description
+                    .target
+                    .as_ref()
+                    .map(|target| check_port.map_or(target.port(), i32::from).to_string()),
                 ..description
             })
             .collect(),
@@ -247,7 +252,7 @@ fn target_health(
         }),
         target_health: Some(convert::health(target, verdict, group_in_use)),
         task_arn: task.map(|task| state.arns().task(&task.cluster, &task.id)),
-        last_probes: Vec::new(),
+        ..Default::default()
     }
 }
 

@@ -10,7 +10,7 @@ use crate::convert::name;
 use crate::error::ApiError;
 
 /// Application load balancer attributes and their defaults.
-const KNOWN: [(&str, &str); 24] = [
+const KNOWN: [(&str, &str); 25] = [
     ("access_logs.s3.bucket", ""),
     ("access_logs.s3.enabled", "false"),
     ("access_logs.s3.prefix", ""),
@@ -32,6 +32,7 @@ const KNOWN: [(&str, &str); 24] = [
         "routing.http.x_amzn_tls_version_and_cipher_suite.enabled",
         "false",
     ),
+    ("routing.http.x_amzn_tls_kx.enabled", "false"),
     ("routing.http.xff_client_port.enabled", "false"),
     ("routing.http.xff_header_processing.mode", "append"),
     ("routing.http2.enabled", "true"),
