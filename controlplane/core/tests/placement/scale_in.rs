@@ -34,6 +34,7 @@ fn protect(cloud: &mut Cloud, host: &str) {
     cloud.fleet.apply(Command::ProtectTasks {
         tasks,
         until: Some(Timestamp(86_400_000)),
+        at: None,
     });
 }
 

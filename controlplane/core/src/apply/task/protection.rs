@@ -12,9 +12,13 @@ impl ClusterState {
         &mut self,
         tasks: &[TaskId],
         until: Option<Timestamp>,
+        at: Option<Timestamp>,
     ) -> Result<Vec<Event>, Rejection> {
         let mut events = Vec::new();
         for id in tasks {
+            if until.is_some() && at.is_some_and(|at| self.blocks_protection(id, at)) {
+                continue;
+            }
             let Some(task) = self.tasks.get_mut(id) else {
                 continue;
             };

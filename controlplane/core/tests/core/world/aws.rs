@@ -124,6 +124,7 @@ impl World {
         self.must(&Command::ProtectTasks {
             tasks,
             until: Some(self.now),
+            at: None,
         });
     }
 }

@@ -13,7 +13,7 @@ pub(in crate::api) mod service_deployment;
 pub(in crate::api) mod tag;
 pub(in crate::api) mod task;
 pub(in crate::api) mod task_definition;
-pub(in crate::api) mod task_protection;
+pub(crate) mod task_protection;
 
 use crate::api::operations;
 

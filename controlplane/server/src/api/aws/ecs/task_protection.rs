@@ -52,7 +52,6 @@ fn named(
     cluster: Option<&str>,
     tasks: &[String],
 ) -> Result<(Vec<TaskId>, Vec<Failure>), Rejection> {
-    within(tasks.len(), 10, "tasks")?;
     let cluster = name::cluster(cluster);
     state.active_cluster(&cluster)?;
     let (mut found, mut failures) = (Vec::new(), Vec::new());
@@ -90,6 +89,7 @@ fn told(state: &ClusterState, tasks: &[TaskId], failures: Vec<Failure>) -> TaskP
 }
 
 async fn get(api: &Api, request: GetTaskProtectionRequest) -> Result<TaskProtections, ApiError> {
+    within(request.tasks.len(), 100, "tasks")?;
     let state = api.read().await?;
     let (tasks, failures) = named(&state, request.cluster.as_deref(), &request.tasks)?;
     Ok(told(&state, &tasks, failures))
@@ -108,21 +108,49 @@ async fn update(
     api: &Api,
     request: UpdateTaskProtectionRequest,
 ) -> Result<TaskProtections, ApiError> {
+    within(request.tasks.len(), 10, "tasks")?;
     let minutes = request.expires_in_minutes.unwrap_or(USUAL_MINUTES);
     if !(1..=MAX_MINUTES).contains(&minutes) {
         let text = format!("expiresInMinutes must be 1 to {MAX_MINUTES}.");
         return Err(Rejection::invalid(text).into());
     }
     let state = api.read().await?;
-    let (tasks, failures) = named(&state, request.cluster.as_deref(), &request.tasks)?;
+    let (mut tasks, mut failures) = named(&state, request.cluster.as_deref(), &request.tasks)?;
     let length = Duration::from_secs(u64::from(minutes.unsigned_abs()) * 60);
+    let length = request
+        .protection_enabled
+        .unwrap_or(false)
+        .then_some(length);
+    failures.extend(protect(api, &mut tasks, length).await?);
+    Ok(told(&api.newest(), &tasks, failures))
+}
+
+/// Protects tasks for `length`, or ends their protection. Removes the blocked tasks from `tasks`, and returns their failures.
+pub(crate) async fn protect(
+    api: &Api,
+    tasks: &mut Vec<TaskId>,
+    length: Option<Duration>,
+) -> Result<Vec<Failure>, ApiError> {
+    let now = clock::now();
+    let until = length.map(|length| now.after(length));
     let command = Command::ProtectTasks {
         tasks: tasks.clone(),
-        until: request
-            .protection_enabled
-            .unwrap_or(false)
-            .then(|| clock::now().after(length)),
+        until,
+        // An older server has no limit, and all servers must reach the same result.
+        at: api.node.has_format_13().then_some(now),
     };
     let state = api.write(command).await?;
-    Ok(told(&state, &tasks, failures))
+    let is_blocked = |id: &mut TaskId| {
+        state.blocks_protection(id, now)
+            && until.is_some()
+            && state.tasks[&*id].protected_until != until
+    };
+    let failure = |id: TaskId| {
+        Failure {
+        arn: Some(state.arns().task(&state.tasks[&id].cluster, &id)),
+        reason: Some("DEPLOYMENT_BLOCKED".to_owned()),
+        detail: Some("the service would have more protected tasks than its desired count; let this task stop, or end another task's protection".to_owned()),
+    }
+    };
+    Ok(tasks.extract_if(.., is_blocked).map(failure).collect())
 }
