@@ -49,6 +49,40 @@ pub(crate) fn entries<'a>(
         })
 }
 
+/// Returns the deployments that undo an unfinished one. In ECS they are part of that deployment.
+pub(crate) fn rollbacks(service: &Service, now: Timestamp) -> Vec<DeploymentId> {
+    let all = service
+        .all_deployments(now)
+        .map(|(deployment, _)| deployment);
+    all.clone()
+        .zip(all.skip(1))
+        .filter(|(next, undone)| next.rolls_back && undone.rollout_state != RolloutState::Completed)
+        .map(|(next, _)| next.id)
+        .collect()
+}
+
+/// Adds the current service deployment and revisions to a service's description.
+pub(crate) fn add_current(
+    state: &ClusterState,
+    service: &Service,
+    described: &mut ecs::Service,
+    now: Timestamp,
+) {
+    let (arns, rollbacks) = (state.arns(), rollbacks(service, now));
+    described.current_service_deployment = entries(state, service, now)
+        .find(|entry| !rollbacks.contains(&entry.deployment.id))
+        .map(|entry| arns.service_deployment(&service.id, entry.deployment.id));
+    let deployments = service.deployments.iter().zip(&described.deployments);
+    described.current_service_revisions = deployments
+        .map(|(stored, counts)| ecs::ServiceCurrentRevisionSummary {
+            arn: Some(arns.service_revision(&service.id, stored.id)),
+            requested_task_count: counts.desired_count,
+            running_task_count: counts.running_count,
+            pending_task_count: counts.pending_count,
+        })
+        .collect();
+}
+
 impl Entry<'_> {
     pub(super) fn is_under_way(self) -> bool {
         self.service
@@ -60,11 +94,21 @@ impl Entry<'_> {
         Some(self.state.arns().service_revision(&self.service.id, id))
     }
 
+    fn rollback(self) -> Option<Self> {
+        let id = self.deployment.rolled_back_by?;
+        entries(self.state, self.service, self.deployment.updated_at)
+            .find(|entry| entry.deployment.id == id)
+    }
+
+    /// Returns `finishedAt` as in ECS, where a rollback is part of the failed deployment.
+    pub(crate) fn finished_with_rollback(self) -> Option<f64> {
+        self.rollback().unwrap_or(self).brief().finished_at
+    }
+
     /// Returns the ECS deployment status. A superseded deployment is `STOPPED`.
     pub(crate) fn status(self) -> &'static str {
-        if let Some(rollback) = self.deployment.rolled_back_by {
-            let mut all = entries(self.state, self.service, self.deployment.updated_at);
-            return match all.find(|entry| entry.deployment.id == rollback) {
+        if self.deployment.rolled_back_by.is_some() {
+            return match self.rollback() {
                 Some(one) if one.is_under_way() => "ROLLBACK_IN_PROGRESS",
                 Some(one) if one.deployment.rollout_state == RolloutState::Completed => {
                     "ROLLBACK_SUCCESSFUL"

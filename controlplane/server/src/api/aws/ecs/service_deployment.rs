@@ -10,7 +10,7 @@ use super::service::reference;
 use crate::api::page::{Item, PaginationParams, page};
 use crate::api::{Api, missing, operations};
 use crate::convert::service::configuration::{ACTIONS, choice};
-use crate::convert::service::history::{Entry, PAUSE, entries, hook_id};
+use crate::convert::service::history::{Entry, PAUSE, entries, hook_id, rollbacks};
 use crate::convert::{given, seconds, within};
 use crate::error::ApiError;
 use crate::{clock, id};
@@ -51,9 +51,13 @@ async fn list(
     let state = api.read().await?;
     let wire::CreatedAt { before, after } = request.created_at.unwrap_or_default();
     let all = entries(&state, state.service(&id)?, clock::now());
+    let is_aws = api.context.dialect.is_aws();
+    // Only `ctl` lists rollbacks, which have their own reports.
+    let rollbacks = rollbacks(state.service(&id)?, clock::now());
     let listed = all.clone().filter(|entry| {
         let created = seconds(entry.deployment.created_at);
         before.is_none_or(|before| created < before)
+            && !(is_aws && rollbacks.contains(&entry.deployment.id))
             && after.is_none_or(|after| created > after)
             && (request.status.is_empty()
                 || request.status.iter().any(|status| status == entry.status()))
@@ -70,8 +74,15 @@ async fn list(
     };
     let (numbers, next_token) = page(items, &wanted)?;
     let on_page = all.filter(|entry| numbers.contains(&entry.deployment.id.0.to_string()));
+    let brief = |entry: Entry<'_>| {
+        let mut brief = entry.brief();
+        if is_aws {
+            brief.finished_at = entry.finished_with_rollback();
+        }
+        brief
+    };
     Ok(wire::ListServiceDeploymentsResponse {
-        service_deployments: on_page.map(Entry::brief).collect(),
+        service_deployments: on_page.map(brief).collect(),
         next_token,
     })
 }
@@ -93,7 +104,10 @@ async fn describe(
             continue;
         };
         let mut described = if api.context.dialect.is_aws() {
-            entry.described()
+            wire::ServiceDeployment {
+                finished_at: entry.finished_with_rollback(),
+                ..entry.described()
+            }
         } else {
             entry.reported(None, None)
         };
