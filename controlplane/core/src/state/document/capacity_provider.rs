@@ -6,6 +6,7 @@ use serde::{Deserialize, Serialize};
 
 use super::{Document, DocumentKind};
 use crate::Rejection;
+use crate::id::ClusterName;
 
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
@@ -107,11 +108,17 @@ impl AutoScalingGroupProvider {
 }
 
 /// A stored capacity provider.
-#[derive(Debug, Clone, Serialize, Deserialize)]
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
 pub struct CapacityProvider {
     pub name: String,
     pub group: AutoScalingGroupProvider,
     pub tags: Vec<(String, String)>,
+    /// The only cluster that a Managed Instances provider serves.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub cluster: Option<ClusterName>,
+    /// ECS's `managedInstancesProvider`, which is only stored.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub managed_instances: Option<serde_json::Value>,
 }
 
 impl Document for CapacityProvider {

@@ -45,6 +45,9 @@ pub struct ClientAlias {
 /// rollback reverts them too.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Connectivity {
+    /// Volume configurations roll out and back in the same way.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    volumes: Vec<super::LaunchVolume>,
     network_configuration: Option<NetworkConfiguration>,
     registries: Vec<ServiceRegistry>,
     service_connect: Option<ServiceConnect>,
@@ -53,6 +56,7 @@ pub struct Connectivity {
 impl Connectivity {
     pub(crate) fn from_settings(settings: &ServiceSettings) -> Self {
         Self {
+            volumes: settings.volumes.clone(),
             network_configuration: settings.network_configuration.clone(),
             registries: settings.registries.clone(),
             service_connect: settings.service_connect.clone(),
@@ -62,11 +66,13 @@ impl Connectivity {
     /// Returns `settings` with the connectivity fields replaced by these.
     pub(crate) fn within(&self, settings: &ServiceSettings) -> ServiceSettings {
         let Self {
+            volumes,
             network_configuration,
             registries,
             service_connect,
         } = self.clone();
         ServiceSettings {
+            volumes,
             network_configuration,
             registries,
             service_connect,

@@ -11,6 +11,7 @@ use roadstead_proto::ecs;
 
 use super::request::all;
 use crate::convert::{given, within};
+use crate::error::{ApiError, fault};
 
 const MAX_CONFIGURATION_SIZE: usize = 16 << 10;
 
@@ -55,7 +56,7 @@ pub(crate) fn service_connect(
     state: &ClusterState,
     cluster: &ClusterName,
     configuration: Option<&ecs::ServiceConnectConfiguration>,
-) -> Result<Option<ServiceConnect>, Rejection> {
+) -> Result<Option<ServiceConnect>, ApiError> {
     let Some(configuration) = configuration else {
         return Ok(None);
     };
@@ -77,9 +78,12 @@ pub(crate) fn service_connect(
             "A namespace in serviceConnectConfiguration or in the cluster's serviceConnectDefaults",
         )?;
         let Some(namespace) = cloud_map::namespace_named(state, named)? else {
-            return Err(Rejection::invalid(format!(
-                "Cloud Map has no namespace {named}. Make one with `aws servicediscovery create-http-namespace`."
-            )));
+            return Err(fault(
+                "NamespaceNotFoundException",
+                format!(
+                    "Cloud Map has no namespace {named}. Make one with `aws servicediscovery create-http-namespace`."
+                ),
+            ));
         };
         for service in &configuration.services {
             connect.aliases.extend(aliases(service, &namespace.name)?);
@@ -136,13 +140,13 @@ pub(super) fn registries_to_proto(settings: &ServiceSettings) -> Vec<ecs::Servic
     settings.registries.iter().map(registry).collect()
 }
 
-/// Omits a disabled configuration, which Terraform would treat as drift.
+/// Omits a configuration with nothing but `enabled: false`. Terraform sends that to remove one, and would treat it as drift.
 pub(super) fn service_connect_to_proto(
     settings: &ServiceSettings,
 ) -> Option<ecs::ServiceConnectConfiguration> {
-    let connect = settings
-        .service_connect
-        .as_ref()
-        .filter(|connect| connect.namespace.is_some())?;
-    serde_json::from_str(&connect.sent).ok()
+    let sent: ecs::ServiceConnectConfiguration =
+        serde_json::from_str(&settings.service_connect.as_ref()?.sent).ok()?;
+    let has_fields =
+        sent.namespace.is_some() || !sent.services.is_empty() || sent.log_configuration.is_some();
+    (sent.enabled() || has_fields).then_some(sent)
 }

@@ -1,14 +1,16 @@
 //! Capacity providers: groups of hosts with the same `capacity-provider` attribute. The ECS operations have no gRPC
 //! clients, so their messages are defined here.
 
+use roadstead_core::id::ClusterName;
 use roadstead_core::state::document::capacity_provider::{
     AutoScalingGroupProvider, CapacityProvider,
 };
 use roadstead_core::state::service::check_capacity;
-use roadstead_core::{ClusterState, Command};
+use roadstead_core::{ClusterState, Command, Rejection};
 use roadstead_proto::ecs::{self, CapacityProviderStrategyItem, Failure};
 use roadstead_wire::Fault;
 use serde::{Deserialize, Serialize};
+use serde_json::Value;
 
 use super::cluster;
 use crate::api::{Api, missing, operations};
@@ -41,6 +43,11 @@ struct CapacityProviderDescription {
     update_status: &'static str,
     #[serde(skip_serializing_if = "Option::is_none")]
     auto_scaling_group_provider: Option<AutoScalingGroupProvider>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    managed_instances_provider: Option<Value>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    cluster: Option<ClusterName>,
+    r#type: &'static str,
     tags: Vec<ecs::Tag>,
 }
 
@@ -56,12 +63,22 @@ fn arn(api: &Api, name: &str) -> String {
 }
 
 fn told(api: &Api, provider: CapacityProvider) -> CapacityProviderDescription {
+    let built_in = BUILT_IN_PROVIDERS
+        .into_iter()
+        .find(|name| *name == provider.name);
+    let kind = built_in.or(provider
+        .managed_instances
+        .as_ref()
+        .map(|_| "MANAGED_INSTANCES"));
     CapacityProviderDescription {
         capacity_provider_arn: arn(api, &provider.name),
         name: provider.name,
         status: "ACTIVE",
         update_status: UPDATED,
-        auto_scaling_group_provider: Some(provider.group),
+        auto_scaling_group_provider: kind.is_none().then_some(provider.group),
+        managed_instances_provider: provider.managed_instances,
+        cluster: provider.cluster,
+        r#type: kind.unwrap_or("EC2_AUTOSCALING"),
         tags: convert::tags_to_proto(&provider.tags),
     }
 }
@@ -74,10 +91,48 @@ fn refuse(text: impl Into<String>) -> ApiError {
     Fault::new("ClientException", text).into()
 }
 
+/// Terraform looks for "capacity provider does not exist".
 fn unknown(name: &str) -> ApiError {
     refuse(format!(
-        "The specified capacity provider '{name}' does not exist."
+        "The specified capacity provider does not exist: '{name}'."
     ))
+}
+
+/// Returns a provider, unless it is a Managed Instances provider of a cluster other than the requested one.
+fn in_cluster(
+    provider: Option<CapacityProvider>,
+    cluster: Option<&str>,
+) -> Option<CapacityProvider> {
+    provider.filter(|provider| {
+        cluster.is_none()
+            || provider
+                .cluster
+                .as_ref()
+                .is_none_or(|own| *own == name::cluster(cluster))
+    })
+}
+
+const TEMPLATE: &str = "instanceLaunchTemplate";
+
+fn check_managed_instances(provider: &CapacityProvider, has_group: bool) -> Result<(), Rejection> {
+    let text = match (&provider.managed_instances, &provider.cluster) {
+        (None, None) => return Ok(()),
+        (Some(settings), Some(_)) if !has_group => match &settings[TEMPLATE] {
+            template if !template.is_object() => {
+                "managedInstancesProvider needs an instanceLaunchTemplate."
+            }
+            template
+                if template["fipsEnabled"] == true || template["nitroEnclavesEnabled"] == true =>
+            {
+                "fipsEnabled and nitroEnclavesEnabled are not supported, because Roadstead does not launch these instances. Remove them."
+            }
+            _ => return Ok(()),
+        },
+        _ => {
+            "A capacity provider has either autoScalingGroupProvider, or both managedInstancesProvider and cluster."
+        }
+    };
+    Err(Rejection::invalid(text))
 }
 
 /// Returns the tags of a provider.
@@ -120,11 +175,29 @@ async fn put_of_cluster(
 ) -> Result<PutClusterCapacityProvidersResponse, ApiError> {
     let name = name::cluster(request.cluster.as_deref());
     let providers = request.capacity_providers.iter();
-    let strategy = &request.default_capacity_provider_strategy;
+    let mut providers = Vec::from_iter(providers.map(|name| short(name).to_owned()));
+    let default_strategy =
+        convert::capacity_providers(&request.default_capacity_provider_strategy)?;
+    // A Managed Instances provider is available in its cluster without being listed.
+    for provider in document::readable::<CapacityProvider>(&*api.read().await?) {
+        let is_default = default_strategy
+            .iter()
+            .any(|item| item.name == provider.name);
+        match (provider.cluster, providers.contains(&provider.name)) {
+            (Some(own), true) if own != name => {
+                return Err(refuse(format!(
+                    "The capacity provider '{}' is available only in cluster {own}.",
+                    provider.name
+                )));
+            }
+            (Some(own), false) if own == name && is_default => providers.push(provider.name),
+            _ => {}
+        }
+    }
     let command = Command::PutClusterCapacityProviders {
         cluster: name.clone(),
-        providers: providers.map(|name| short(name).to_owned()).collect(),
-        default_strategy: convert::capacity_providers(strategy)?,
+        providers,
+        default_strategy,
     };
     let state = api.write(command).await?;
     Ok(PutClusterCapacityProvidersResponse {
@@ -174,6 +247,8 @@ pub(in crate::api) async fn set_default_strategy(
 #[serde(rename_all = "camelCase", default)]
 struct CreateCapacityProviderRequest {
     name: Option<String>,
+    cluster: Option<String>,
+    managed_instances_provider: Option<Value>,
     auto_scaling_group_provider: Option<AutoScalingGroupProvider>,
     tags: Vec<ecs::Tag>,
 }
@@ -192,11 +267,18 @@ async fn create(
             "The name '{name}' must have 1 to 255 letters, digits, hyphens and underscores, and not begin with aws, ecs or fargate."
         )));
     }
+    let has_group = request.auto_scaling_group_provider.is_some();
     let provider = CapacityProvider {
         name: name.to_owned(),
         group: request.auto_scaling_group_provider.unwrap_or_default(),
         tags: convert::tags(&request.tags),
+        cluster: request.cluster.map(|text| name::cluster(Some(&text))),
+        managed_instances: request.managed_instances_provider,
     };
+    check_managed_instances(&provider, has_group)?;
+    if let Some(cluster) = &provider.cluster {
+        api.read().await?.active_cluster(cluster)?;
+    }
     if let Some(scaling) = &provider.group.managed_scaling {
         scaling.check()?;
     }
@@ -219,6 +301,7 @@ async fn create(
 #[derive(Debug, Default, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 struct DescribeCapacityProvidersRequest {
+    cluster: Option<String>,
     capacity_providers: Vec<String>,
     /// Ignored: providers are returned in full, without pagination.
     #[serde(rename = "include")]
@@ -244,19 +327,21 @@ async fn describe(
         .iter()
         .map(|provider| short(provider))
         .collect();
-    let own = BUILT_IN_PROVIDERS.map(|name| CapacityProviderDescription {
-        capacity_provider_arn: arn(api, name),
+    let built_in = BUILT_IN_PROVIDERS.map(|name| CapacityProvider {
         name: name.to_owned(),
-        status: "ACTIVE",
-        update_status: UPDATED,
-        auto_scaling_group_provider: None,
-        tags: Vec::new(),
+        ..CapacityProvider::default()
     });
-    let kept = document::readable::<CapacityProvider>(&state).into_iter();
-    let mut all: Vec<CapacityProviderDescription> = own
+    let all = built_in
         .into_iter()
-        .chain(kept.map(|provider| told(api, provider)))
-        .collect();
+        .chain(document::readable::<CapacityProvider>(&state));
+    let mut all = Vec::from_iter(all.map(|provider| told(api, provider)));
+    if request.cluster.is_some() {
+        let cluster = state.active_cluster(&name::cluster(request.cluster.as_deref()))?;
+        all.retain(|provider| {
+            provider.cluster.as_ref() == Some(&cluster.name)
+                || cluster.capacity_providers.contains(&provider.name)
+        });
+    }
     let is_stored = |name: &&str| all.iter().any(|provider| provider.name == **name);
     let failures = wanted.iter().filter(|name| !is_stored(name));
     let failures = failures.map(|name| missing(arn(api, name))).collect();
@@ -271,6 +356,8 @@ async fn describe(
 #[serde(rename_all = "camelCase", default)]
 struct UpdateCapacityProviderRequest {
     name: Option<String>,
+    cluster: Option<String>,
+    managed_instances_provider: Option<Value>,
     auto_scaling_group_provider: Option<AutoScalingGroupProvider>,
 }
 
@@ -279,12 +366,26 @@ async fn update(
     request: UpdateCapacityProviderRequest,
 ) -> Result<OneProvider, ApiError> {
     let name = short(given(request.name.as_deref(), "name")?).to_owned();
+    let has_group = request.auto_scaling_group_provider.is_some();
     let given = request.auto_scaling_group_provider.unwrap_or_default();
     if let Some(scaling) = &given.managed_scaling {
         scaling.check()?;
     }
     let state = document::change(api, &name, |_, known: Option<CapacityProvider>| {
-        let mut provider = known.ok_or_else(|| unknown(&name))?;
+        let mut provider =
+            in_cluster(known, request.cluster.as_deref()).ok_or_else(|| unknown(&name))?;
+        let before = provider.managed_instances.take();
+        provider.managed_instances = request
+            .managed_instances_provider
+            .clone()
+            .or_else(|| before.clone());
+        check_managed_instances(&provider, has_group)?;
+        // An update cannot contain this field, and Terraform would replace a provider that lost it.
+        if let (Some(before), Some(after)) = (before, &mut provider.managed_instances)
+            && let Some(option) = before[TEMPLATE].get("capacityOptionType")
+        {
+            after[TEMPLATE]["capacityOptionType"] = option.clone();
+        }
         let (group, given) = (&mut provider.group, given.clone());
         group.managed_scaling = given.managed_scaling.or(group.managed_scaling.take());
         let protection = group.managed_termination_protection.take();
@@ -301,6 +402,7 @@ async fn update(
 #[derive(Debug, Default, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 struct DeleteCapacityProviderRequest {
+    cluster: Option<String>,
     capacity_provider: Option<String>,
 }
 
@@ -313,7 +415,8 @@ async fn delete(
         "capacityProvider",
     )?);
     let state = api.read().await?;
-    let provider = document::find(&state, name)?.ok_or_else(|| unknown(name))?;
+    let provider = in_cluster(document::find(&state, name)?, request.cluster.as_deref())
+        .ok_or_else(|| unknown(name))?;
     let deleted = document::change::<CapacityProvider>(api, name, |state, _| {
         let mut clusters = state.clusters.values();
         let user =

@@ -4,6 +4,9 @@ mod configuration;
 
 use roadstead_core::id::ClusterName;
 use roadstead_core::state::cluster::Cluster;
+use roadstead_core::state::document::capacity_provider::CapacityProvider;
+use roadstead_core::state::service::{LaunchType, ServiceStatus};
+use roadstead_core::state::task::LastStatus;
 use roadstead_core::{ClusterState, Command};
 use roadstead_proto::ecs::{
     self, ClusterSetting, CreateClusterRequest, CreateClusterResponse, DeleteClusterRequest,
@@ -16,7 +19,8 @@ use crate::api::page::{PaginationParams, page};
 use crate::api::{Api, missing};
 use crate::convert::service::settings as convert;
 use crate::convert::{count, name, within};
-use crate::error::ApiError;
+use crate::error::{ApiError, fault};
+use crate::store::document;
 
 pub(super) async fn create(
     api: &Api,
@@ -132,6 +136,17 @@ pub(super) async fn delete(
     request: DeleteClusterRequest,
 ) -> Result<DeleteClusterResponse, ApiError> {
     let name = name::cluster(request.cluster.as_deref());
+    let providers = document::readable::<CapacityProvider>(&*api.read().await?);
+    if let Some(provider) = providers
+        .iter()
+        .find(|provider| provider.cluster.as_ref() == Some(&name))
+    {
+        let text = format!(
+            "Cluster {name} has the Managed Instances capacity provider {}. Delete the provider first.",
+            provider.name
+        );
+        return Err(fault("ClusterContainsCapacityProviderException", text));
+    }
     let state = api
         .write(Command::DeleteCluster {
             cluster: name.clone(),
@@ -212,6 +227,9 @@ pub(super) fn found(
     if include.contains(&"CONFIGURATIONS") {
         described.configuration = configuration::describe(state, name);
     }
+    if include.contains(&"STATISTICS") {
+        described.statistics = statistics(state, name);
+    }
     if include.contains(&"TAGS") {
         described.tags = convert::tags_to_proto(&cluster.tags);
     }
@@ -228,6 +246,46 @@ pub(super) fn found(
         }
     }
     Some(described)
+}
+
+fn statistics(state: &ClusterState, cluster: &ClusterName) -> Vec<ecs::KeyValuePair> {
+    let mut all = Vec::new();
+    for (kind, launch_type) in [("EC2", LaunchType::Ec2), ("Fargate", LaunchType::Fargate)] {
+        let counts = |own: &ClusterName, given: Option<LaunchType>| {
+            own == cluster && given.unwrap_or(LaunchType::Ec2) == launch_type
+        };
+        let tasks = |status| {
+            state
+                .tasks
+                .values()
+                .filter(|task| {
+                    task.last_status == status && counts(&task.cluster, task.settings.launch_type)
+                })
+                .count()
+        };
+        let services = |status| {
+            state
+                .services
+                .values()
+                .filter(|service| {
+                    service.status == status
+                        && counts(&service.id.cluster, service.spec.settings.launch_type)
+                })
+                .count()
+        };
+        for (status, noun, number) in [
+            ("running", "Tasks", tasks(LastStatus::Running)),
+            ("pending", "Tasks", tasks(LastStatus::Pending)),
+            ("active", "Service", services(ServiceStatus::Active)),
+            ("draining", "Service", services(ServiceStatus::Draining)),
+        ] {
+            all.push(ecs::KeyValuePair {
+                name: Some(format!("{status}{kind}{noun}Count")),
+                value: Some(number.to_string()),
+            });
+        }
+    }
+    all
 }
 
 fn to_proto(state: &ClusterState, cluster: &Cluster) -> ecs::Cluster {

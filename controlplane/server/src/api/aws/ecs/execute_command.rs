@@ -100,6 +100,15 @@ async fn execute(
         task,
         request.container.filter(|name| !name.is_empty()),
     )?;
+    let host = state.container_instances.get(&task.container_instance);
+    let is_connected = host.is_some_and(|host| host.agent_connected);
+    if task.stopped() || (task.times.started.is_some() && !is_connected) {
+        let text = format!(
+            "Task {0} has stopped, or its host's agent is disconnected. See `ctl why {0}`.",
+            task.id
+        );
+        return Err(crate::error::fault("TargetNotConnectedException", text));
+    }
     let session_id = format!("ecs-execute-command-{}", id::hex32());
     let allowed = Allowed {
         cluster: task.cluster.to_string(),
