@@ -41,7 +41,8 @@ const ALWAYS_SENT: &[&str] = &[
 ];
 
 /// Names whose capitalization follows neither camelCase nor PascalCase.
-const RENAMED: [(&str, &str); 2] = [
+const RENAMED: [(&str, &str); 3] = [
+    ("managed_ebs_volume", "managedEBSVolume"),
     ("bind_ip", "bindIP"),
     ("enable_ecs_managed_tags", "enableECSManagedTags"),
 ];
