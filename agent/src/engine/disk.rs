@@ -103,10 +103,7 @@ impl<R: Runtime> Monitor<R> {
     async fn measure(&self, baseline: Option<&BTreeMap<TaskId, u64>>) -> Vec<Usage> {
         let report = self.report.borrow().clone();
         let desired = self.desired.borrow().clone().unwrap_or_default();
-        let limits: BTreeMap<_, _> = desired
-            .iter()
-            .map(|task| (&task.task_id, task.ephemeral_storage_gib))
-            .collect();
+        let limits: BTreeMap<_, _> = desired.iter().map(|task| (&task.task_id, task)).collect();
         let mut usage = Vec::new();
         for observed in report
             .tasks
@@ -117,10 +114,10 @@ impl<R: Runtime> Monitor<R> {
                 continue;
             };
             let directory = self.volumes.of_task(&task);
-            let deadline = std::time::Instant::now() + MEASURE_TIMEOUT;
-            let volumes =
-                roadstead_client::spawn_blocking(move || directory_size(&directory, deadline));
-            let mut bytes = volumes.await.map_or(0, |size| size.bytes);
+            let volumes = roadstead_client::spawn_blocking(move || measure_volumes(&directory));
+            let volumes = volumes.await.unwrap_or_default();
+            let mut bytes: u64 = volumes.iter().map(|(_, bytes)| bytes).sum();
+            let limits = limits.get(&observed.task_id);
             for index in 0..observed.containers.len() {
                 bytes += self
                     .runtime
@@ -132,12 +129,25 @@ impl<R: Runtime> Monitor<R> {
                 bytes,
                 // A task that a new agent finds may have been this large for a long time.
                 earlier_bytes: baseline.map_or(bytes, |all| all.get(&task).copied().unwrap_or(0)),
-                limit_gib: limits.get(&observed.task_id).copied(),
+                limit_gib: limits.map(|task| task.ephemeral_storage_gib),
+                sized_volume: volumes
+                    .iter()
+                    .find_map(|(name, bytes)| Some((*bytes, *limits?.volume_sizes_gib.get(name)?))),
                 task,
             });
         }
         usage
     }
+}
+
+/// Returns the name and the used bytes of each volume in a task's directory.
+fn measure_volumes(directory: &Path) -> Vec<(String, u64)> {
+    let deadline = std::time::Instant::now() + MEASURE_TIMEOUT;
+    let entries = std::fs::read_dir(directory).into_iter().flatten().flatten();
+    Vec::from_iter(entries.map(|entry| {
+        let name = entry.file_name().to_string_lossy().into_owned();
+        (name, directory_size(&entry.path(), deadline).bytes)
+    }))
 }
 
 fn space(directory: &Path) -> Option<Space> {

@@ -80,6 +80,8 @@ fn capabilities() -> impl Iterator<Item = String> {
         "roadstead.capability.advanced-parameters",
         // A task is stopped when it exceeds its `ephemeralStorage`.
         "roadstead.capability.ephemeral-storage",
+        // A task is stopped when it exceeds the size of its `configuredAtLaunch` volume.
+        "roadstead.capability.volume-size",
         // Tasks of several clusters can run here without seeing each other's short names and volumes.
         "roadstead.capability.shared-host",
         // Tasks of different VPCs cannot reach each other.

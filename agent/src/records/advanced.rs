@@ -104,6 +104,8 @@ messages! {
         host: Option<HostVolumeProperties>,
         docker_volume_configuration: Option<DockerVolumeConfiguration>,
         efs_volume_configuration: Option<EfsVolumeConfiguration>,
+        // It is mounted like any other task volume.
+        - configured_at_launch,
     }
     FirelensConfiguration {
         r#type: Option<String>,

@@ -144,7 +144,8 @@ impl Definition {
     ) -> Result<(Self, Option<DefinitionError>), DefinitionError> {
         // Destructure every field, so that a new wire field cannot be silently ignored.
         let DesiredTask {
-            // The disk monitor reads it from the desired set.
+            // The disk monitor reads these two from the desired set.
+            volume_sizes_gib: _,
             ephemeral_storage_gib: _,
             task_id,
             task_arn,

@@ -30,6 +30,8 @@ pub(super) struct Usage {
     pub(super) earlier_bytes: u64,
     /// 0 is the default. `None` until the control plane has sent the task, because its limit may be above the default.
     pub(super) limit_gib: Option<u32>,
+    /// The part of `bytes` that is in a volume with its own size, and that size in GiB.
+    pub(super) sized_volume: Option<(u64, u32)>,
 }
 
 impl Space {
@@ -77,7 +79,14 @@ pub(super) fn evictions(space: Space, tasks: &[Usage]) -> Vec<Eviction> {
     let evict = |task: &Usage| {
         let used = task.bytes / MIB;
         let limit = task.limit_gib.map(|gib| space.limit(gib));
-        let reason = if let Some(limit) = limit.filter(|limit| task.bytes > *limit) {
+        let (in_volume, volume_gib) = task.sized_volume.unwrap_or_default();
+        let reason = if in_volume > u64::from(volume_gib) * GIB {
+            format!(
+                "the task wrote {} MiB to a volume of {volume_gib} GiB. Raise sizeInGiB in volumeConfigurations",
+                in_volume / MIB
+            )
+        } else if let Some(limit) = limit.filter(|limit| task.bytes - in_volume > *limit) {
+            let used = used - in_volume / MIB;
             format!(
                 "the task wrote {used} MiB to its own file systems, and its limit is {} GiB. Raise ephemeralStorage, or store the data in a shared volume",
                 limit / GIB
@@ -115,6 +124,7 @@ mod tests {
             bytes: mib * MIB,
             earlier_bytes: earlier_mib * MIB,
             limit_gib: Some(0),
+            sized_volume: None,
         }
     }
 
@@ -142,6 +152,27 @@ mod tests {
         assert!(
             eviction.reason.contains("60000 MiB") && eviction.reason.contains("limit is 50 GiB")
         );
+    }
+
+    #[test]
+    fn a_volume_with_a_size_has_its_own_limit() {
+        let reason = |volume_mib: u64, other_mib: u64| {
+            let usage = Usage {
+                limit_gib: Some(1),
+                sized_volume: Some((volume_mib * MIB, 5)),
+                ..task("a", 0, volume_mib + other_mib)
+            };
+            evictions(disk(30_000), &[usage])
+                .pop()
+                .map(|eviction| eviction.reason)
+        };
+        assert_eq!(reason(5000, 1000), None);
+        assert!(
+            reason(5200, 0)
+                .unwrap()
+                .contains("5200 MiB to a volume of 5 GiB")
+        );
+        assert!(reason(10, 1100).unwrap().contains("1100 MiB to its own"));
     }
 
     #[test]
