@@ -45,7 +45,14 @@ pub(crate) fn to_proto(
         name: Some(name.to_owned()),
         value: Some(value.to_owned()),
     };
+    let health = match (instance.agent_connected, instance.disk_pressure) {
+        (false, _) => "INSUFFICIENT_DATA",
+        (true, true) => "IMPAIRED",
+        (true, false) => "OK",
+    };
+    let overall_status = Some(health.to_owned());
     ecs::ContainerInstance {
+        health_status: Some(ecs::ContainerInstanceHealthStatus { overall_status }),
         container_instance_arn: Some(
             state
                 .arns()
@@ -69,9 +76,9 @@ pub(crate) fn to_proto(
             .collect(),
         registered_at: Some(seconds(instance.registered_at)),
         attachments: Vec::new(),
-        tags: Vec::new(),
-status_reason: instance.drained_by.first().map(|daemon| format!("The critical daemon {daemon} has failed here; the instance is ACTIVE again when that is healthy.")),
-capacity_provider_name: instance.attribute(capacity::ATTRIBUTE).map(str::to_owned),
+        tags: super::service::settings::tags_to_proto(&instance.tags),
+        status_reason: instance.drained_by.first().map(|daemon| format!("The critical daemon {daemon} has failed here; the instance is ACTIVE again when that is healthy.")),
+        capacity_provider_name: instance.attribute(capacity::ATTRIBUTE).map(str::to_owned),
     }
 }
 
