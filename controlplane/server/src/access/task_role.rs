@@ -4,9 +4,12 @@ use ring::hmac;
 use roadstead_core::id::{ContainerInstanceId, RoleName, TaskId};
 use roadstead_core::policy::{Context, Decision, Policy, RequestPrincipal};
 use roadstead_core::state::role::Role;
+use roadstead_core::state::service::LaunchType;
 use roadstead_core::state::task::Task;
 use roadstead_core::state::task_definition::{ContainerDefinition, NetworkMode, TaskDefinition};
 use roadstead_core::{ClusterState, arn};
+
+use crate::convert::service::settings::launch_type_name;
 
 const ADDRESS: &str = "http://169.254.170.2";
 
@@ -14,6 +17,9 @@ const ADDRESS: &str = "http://169.254.170.2";
 pub(crate) const WHOLE_TASK: &str = "";
 
 const TASKS: &str = "ecs-tasks.amazonaws.com";
+
+/// Some SDKs read only the first name, and others only the second.
+const REGION_VARIABLES: [&str; 2] = ["AWS_REGION", "AWS_DEFAULT_REGION"];
 
 /// The attribute of agents that serve the task metadata endpoint.
 const CAPABILITY: &str = "roadstead.capability.task-endpoint";
@@ -41,34 +47,53 @@ impl<'a> Variables<'a> {
     ) -> Vec<(&'static str, String)> {
         let is_alone = definition.content.network_mode == NetworkMode::None
             || container.advanced.disable_networking == Some(true);
+        let launch_type = launch_type_name(task.launch_type());
+        let mut variables = vec![("AWS_EXECUTION_ENV", format!("AWS_ECS_{launch_type}"))];
         if is_alone {
-            return Vec::new();
+            return variables;
         }
         let own = endpoint_id(&self.key, &task.id, &container.name);
         let address = |version| [ADDRESS, version, &own].concat();
-        let mut variables = vec![
+        variables.extend([
             ("ECS_CONTAINER_METADATA_URI", address("/v3/")),
             ("ECS_CONTAINER_METADATA_URI_V4", address("/v4/")),
             ("ECS_AGENT_URI", address("/api/")),
-        ];
+        ]);
+        let region_or = |default: &str| own_region(task, container).unwrap_or(default).to_owned();
         let is_in_aws = aws_role_of(self.state, task, definition).is_some();
         if is_in_aws || role_of(self.state, task, definition).is_some() {
             let whole = endpoint_id(&self.key, &task.id, WHOLE_TASK);
             let path = format!("/v2/credentials/{whole}");
             variables.push(("AWS_CONTAINER_CREDENTIALS_RELATIVE_URI", path));
             if is_in_aws {
-                // Some SDKs read only the first name, and others only the second.
                 variables.extend(
-                    ["AWS_REGION", "AWS_DEFAULT_REGION"]
-                        .map(|name| (name, self.state.aws_region().to_owned())),
+                    REGION_VARIABLES.map(|name| (name, self.state.aws_region().to_owned())),
                 );
             } else {
                 variables.push(("AWS_ENDPOINT_URL", ADDRESS.to_owned()));
                 variables.push(("AWS_REGION", self.state.identity.region.clone()));
+                variables.push(("AWS_DEFAULT_REGION", region_or(&self.state.identity.region)));
             }
+        } else if task.launch_type() == LaunchType::Fargate {
+            // Other tasks without a role get no region, because it would override the one in their image or profile.
+            variables
+                .extend(REGION_VARIABLES.map(|name| (name, region_or(self.state.aws_region()))));
         }
         variables
     }
+}
+
+/// Returns the region that the user has set for a container, under either name.
+fn own_region<'a>(task: &'a Task, container: &'a ContainerDefinition) -> Option<&'a str> {
+    let overrides = task
+        .overrides
+        .iter()
+        .filter(|other| other.name == container.name);
+    let mut all = overrides
+        .flat_map(|changes| &changes.environment)
+        .chain(&container.environment);
+    let (_, region) = all.find(|(name, _)| REGION_VARIABLES.contains(&name.as_str()))?;
+    Some(region)
 }
 
 pub(crate) fn role_of<'a>(

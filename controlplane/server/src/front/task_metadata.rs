@@ -3,6 +3,7 @@
 
 pub(crate) mod relay;
 
+use std::net::IpAddr;
 use std::time::Duration;
 
 use http::request::Parts;
@@ -10,15 +11,19 @@ use http::{Method, Response, StatusCode};
 use roadstead_core::id::{ContainerInstanceId, TaskId};
 use roadstead_core::state::principal::Session;
 use roadstead_core::state::task::{HealthStatus, LastStatus, Task};
-use roadstead_core::state::task_definition::{ContainerDefinition, TaskDefinition};
-use roadstead_core::{ClusterState, Command, Timestamp};
+use roadstead_core::state::task_definition::{
+    ContainerDefinition, LogDriver, NetworkMode, TaskDefinition,
+};
+use roadstead_core::{ClusterState, Timestamp};
 use serde::Deserialize;
 use serde_json::{Value, json};
 
 use crate::access::permission::Origin;
 use crate::access::task_role::{WHOLE_TASK, aws_role_of, endpoint_id, key, role_of};
 use crate::api::Api;
+use crate::api::aws::ecs::task_protection;
 use crate::api::aws::sts;
+use crate::convert::task::network::{Interface, Location};
 use crate::front::aws::respond;
 use crate::{clock, convert};
 
@@ -93,7 +98,7 @@ pub(crate) async fn answer(
             }
             credentials(api, &state, &asking).await
         }
-        ["v3" | "v4", _, ..] => metadata(&state, &asking, &parts[2..]),
+        ["v3" | "v4", _, ..] => metadata(&state, &asking, from.address.ip(), &parts[2..]),
         ["api", _, "task-protection", "v1", "state"] if asking.container(&state).is_some() => {
             protection(api, &asking, &head.method, &body).await
         }
@@ -179,18 +184,24 @@ fn date(at: Option<Timestamp>) -> Option<String> {
 }
 
 /// Describes a container or its task, as version 4 of ECS's endpoint does.
-fn metadata(state: &ClusterState, asking: &CallingTask<'_>, rest: &[&str]) -> Option<Value> {
-    let own = asking.container(state)?;
-    let (task, definition) = (asking.task, asking.definition);
+fn metadata(
+    state: &ClusterState,
+    asking: &CallingTask<'_>,
+    from: IpAddr,
+    rest: &[&str],
+) -> Option<Value> {
+    let own = &asking.container(state)?.name;
+    let (task, definition) = (asking.task, asking.task.sized(asking.definition));
+    let describe = |other: &ContainerDefinition| {
+        // Agents do not report bridge addresses, so only the caller's is known.
+        let is_known = definition.content.network_mode == NetworkMode::Bridge && other.name == *own;
+        container(state, task, &definition, other, is_known.then_some(from))
+    };
     match rest {
-        [] => Some(container(state, task, definition, own)),
+        [] => definition.container(own).map(describe),
         ["task" | "taskWithTags"] => {
-            let containers = definition.content.containers.iter();
-            let containers = containers.map(|container_definition| {
-                container(state, task, definition, container_definition)
-            });
-            let instance = state.container_instances.get(&task.container_instance);
-            let zone = instance.and_then(|instance| instance.attribute("ecs.availability-zone"));
+            let containers = definition.content.containers.iter().map(describe);
+            let location = Location::of_task(state, task)?;
             let mut told = json!({
                 "Cluster": state.arns().cluster(&task.cluster),
                 "TaskARN": state.arns().task(&task.cluster, &task.id),
@@ -201,9 +212,10 @@ fn metadata(state: &ClusterState, asking: &CallingTask<'_>, rest: &[&str]) -> Op
                 "KnownStatus": convert::task::last_status(task.last_status),
                 "PullStartedAt": date(task.times.pull_started),
                 "PullStoppedAt": date(task.times.pull_stopped),
-                "AvailabilityZone": zone,
+                "AvailabilityZone": location.zone,
+                "VPCID": location.vpc,
                 "ExecutionStoppedAt": date(task.times.execution_stopped),
-                "Limits": task_limits(task, definition),
+                "Limits": task_limits(&definition),
                 "LaunchType": convert::service::settings::launch_type_name(task.launch_type()),
                 "Containers": containers.collect::<Vec<_>>(),
             });
@@ -221,13 +233,9 @@ fn metadata(state: &ClusterState, asking: &CallingTask<'_>, rest: &[&str]) -> Op
 }
 
 /// As in ECS, a task's CPU is in vCPUs, while a container's is in CPU units.
-fn task_limits(task: &Task, definition: &TaskDefinition) -> Option<Value> {
-    let (size, content) = (task.settings.size, &definition.content);
-    let cpu = size
-        .cpu_units
-        .or(content.cpu_units)
-        .map(|units| f64::from(units) / 1024.0);
-    let memory = size.memory_mib.or(content.memory_mib);
+fn task_limits(TaskDefinition { content, .. }: &TaskDefinition) -> Option<Value> {
+    let cpu = content.cpu_units.map(|units| f64::from(units) / 1024.0);
+    let memory = content.memory_mib;
     (cpu.is_some() || memory.is_some())
         .then(|| without_nothing(json!({"CPU": cpu, "Memory": memory})))
 }
@@ -237,6 +245,7 @@ fn container(
     task: &Task,
     definition: &TaskDefinition,
     container: &ContainerDefinition,
+    bridge_address: Option<IpAddr>,
 ) -> Value {
     let observed = task
         .containers
@@ -245,7 +254,10 @@ fn container(
     let status = observed.map_or("PENDING", |observed| {
         convert::task::last_status(observed.last_status)
     });
-    let runtime_id = observed.and_then(|observed| observed.runtime_id.clone());
+    // A container can ask before its agent has reported this ID, so derive it as the agent does.
+    let mut all = definition.content.containers.iter();
+    let index = all.position(|other| other.name == container.name);
+    let runtime_id = index.map(|index| format!("{}-{index}", task.id));
     let ports = observed
         .map_or(&[][..], |observed| observed.port_bindings.as_slice())
         .iter();
@@ -253,10 +265,20 @@ fn container(
         json!({"ContainerPort": binding.container_port, "HostPort": binding.host_port, "Protocol": binding.protocol.name()})
     });
     let log = container.log_configuration.as_ref();
-    let network = json!({
+    let mut log_options = json!(log.map(|log| &log.options));
+    if log.is_some_and(|log| log.driver == LogDriver::Awslogs) {
+        log_options["awslogs-stream"] = container.log_stream(task).into();
+    }
+    let mut network = json!({
         "NetworkMode": convert::task_definition::network_mode(definition.content.network_mode),
-        "IPv4Addresses": task.address.iter().map(ToString::to_string).collect::<Vec<_>>(),
+        "IPv4Addresses": bridge_address.as_slice(),
     });
+    if let Some(interface) = Interface::of_task(state, task) {
+        network["IPv4Addresses"] = json!([interface.address]);
+        network["AttachmentIndex"] = 0.into();
+        network["MACAddress"] = interface.mac.into();
+        network["PrivateDNSName"] = interface.dns_name.into();
+    }
     let arn = state.arns().task(&task.cluster, &task.id);
     let own_labels = [
         ("cluster", task.cluster.to_string()),
@@ -299,8 +321,8 @@ fn container(
         "CreatedAt": date(Some(task.created_at)),
         "StartedAt": date(task.times.started),
         "Type": "NORMAL",
-        "LogDriver": log.map(|_| "awslogs"),
-        "LogOptions": log.map(|log| &log.options),
+        "LogDriver": log.map(|log| log.driver.name()),
+        "LogOptions": log_options,
         "ContainerARN": state.arns().container(&task.cluster, &task.id, &container.name),
         "Networks": [network],
         "Ports": ports.collect::<Vec<_>>(),
@@ -341,14 +363,15 @@ async fn protection(
             return failure("only tasks of services can be protected, for 1 to 2880 minutes");
         }
         let length = Duration::from_secs(u64::from(minutes) * 60);
-        let command = Command::ProtectTasks {
-            tasks: vec![id.clone()],
-            until: wanted
-                .protection_enabled
-                .then(|| clock::now().after(length)),
-        };
-        if api.command(command).await.is_err() {
+        let length = wanted.protection_enabled.then_some(length);
+        let Ok(failures) = task_protection::protect(api, &mut vec![id.clone()], length).await
+        else {
             return failure("the control plane cannot accept the change now; try again");
+        };
+        if let Some(blocked) = failures.first() {
+            return Some(
+                json!({"failure": {"Arn": blocked.arn, "Reason": blocked.reason, "Detail": blocked.detail}}),
+            );
         }
     }
     let state = api.newest();
