@@ -163,7 +163,7 @@ impl<'a> Demand<'a> {
                 gpu_ids: BTreeSet::new(),
                 ..task.reserved.clone()
             },
-            required: definition.requirements(),
+            required: task.sized(definition).requirements(),
             volumes: state.volumes_of(task),
             strategy: placement.map_or(&[], |rules| rules.strategy.as_slice()),
             capacity: placement

@@ -95,6 +95,7 @@ fn service(mut service: Service) -> CreateServiceRequest {
         .dormant_tasks
         .as_ref()
         .map_or(0, roadstead_proto::ecs::DormantTasks::count);
+    let primary = service.deployments.first().cloned().unwrap_or_default();
     CreateServiceRequest {
         desired_count: Some(service.desired_count() + dormant),
         service_name: service.service_name,
@@ -115,11 +116,8 @@ fn service(mut service: Service) -> CreateServiceRequest {
         availability_zone_rebalancing: service.availability_zone_rebalancing,
         tags: service.tags,
         service_registries: service.service_registries,
-        service_connect_configuration: service
-            .deployments
-            .into_iter()
-            .next()
-            .and_then(|primary| primary.service_connect_configuration),
+        service_connect_configuration: primary.service_connect_configuration,
+        volume_configurations: primary.volume_configurations,
         role: service.role_arn,
         cluster: None,
         task_definition: None,

@@ -20,7 +20,7 @@ use roadstead_core::state::task_definition::NewTaskDefinition;
 use roadstead_core::{ClusterState, Command};
 use serde_json::Value;
 
-use crate::access::container::{self, Roles};
+use crate::access::container::{self, Overrides};
 use crate::access::grant::MinimumRole::{Global, InCluster};
 use crate::access::permission::{Actor, Denial, Permission};
 use crate::error::ApiError;
@@ -113,7 +113,7 @@ fn check(state: &ClusterState, caller: Actor<'_>, command: &Command) -> Result<(
     let needs = match command {
         Command::RegisterTaskDefinition { definition, .. } => {
             // It includes the extensions that the handler has copied from an earlier revision.
-            let needs = container::to_launch(state, definition, Roles::default());
+            let needs = container::to_launch(state, definition, Overrides::default());
             Vec::from_iter(
                 needs
                     .into_iter()
@@ -123,8 +123,8 @@ fn check(state: &ClusterState, caller: Actor<'_>, command: &Command) -> Result<(
         Command::StartTasks { tasks, .. } => tasks
             .iter()
             .flat_map(|task| {
-                let roles = Roles::from_settings(&task.settings);
-                to_launch(state, &task.cluster, &task.task_definition, roles)
+                let overrides = Overrides::from_task(task);
+                to_launch(state, &task.cluster, &task.task_definition, overrides)
             })
             .collect(),
         Command::RunSchedule { id, .. } => {
@@ -138,7 +138,12 @@ fn check(state: &ClusterState, caller: Actor<'_>, command: &Command) -> Result<(
                 id,
                 &Routes::from_spec(state, &id.cluster, spec),
             )?;
-            to_launch(state, &id.cluster, &spec.task_definition, Roles::default())
+            to_launch(
+                state,
+                &id.cluster,
+                &spec.task_definition,
+                Overrides::default(),
+            )
         }
         Command::UpdateService { id, update, .. } => {
             traffic::check(
@@ -152,7 +157,7 @@ fn check(state: &ClusterState, caller: Actor<'_>, command: &Command) -> Result<(
                 .task_definition
                 .iter()
                 .filter(|revision| !may_return_to(service, revision));
-            new.flat_map(|revision| to_launch(state, &id.cluster, revision, Roles::default()))
+            new.flat_map(|revision| to_launch(state, &id.cluster, revision, Overrides::default()))
                 .collect()
         }
         Command::SetAlarmState { name, .. } => {
@@ -208,11 +213,11 @@ fn to_launch(
     state: &ClusterState,
     cluster: &ClusterName,
     revision: &TaskDefinitionId,
-    roles: Roles<'_>,
+    overrides: Overrides<'_>,
 ) -> Vec<Permission> {
-    let definition = state.task_definitions.get(revision).into_iter();
-    let needs =
-        definition.flat_map(|definition| container::to_launch(state, &definition.content, roles));
+    let definition = state.task_definitions.get(revision);
+    let needs = definition.map(|found| container::to_launch(state, &found.content, overrides));
+    let needs = needs.into_iter().flatten();
     needs.map(|need| need.in_cluster(state, cluster)).collect()
 }
 
@@ -234,7 +239,7 @@ pub(crate) fn check_redeploy(
         state,
         &id.cluster,
         &spec.task_definition,
-        Roles::default(),
+        Overrides::default(),
     ));
     user.check(state, &needs, Context::new())
 }

@@ -18,7 +18,7 @@ use roadstead_core::state::task::{
 };
 use roadstead_core::state::task_definition::TaskDefinition;
 use roadstead_core::{ClusterState, Exception, Rejection};
-use roadstead_proto::ecs::{Failure, RunTaskRequest, RunTaskResponse};
+use roadstead_proto::ecs::{Failure, RunTaskRequest, RunTaskResponse, VolumeConfiguration};
 use sha2::{Digest as _, Sha256};
 
 use crate::convert::service::settings;
@@ -46,6 +46,7 @@ pub(crate) struct TaskLaunchRequest {
     pub(crate) capacity_providers: Vec<CapacityProvider>,
     pub(crate) overrides: Vec<ContainerOverride>,
     pub(crate) settings: TaskSettings,
+    pub(crate) volumes: Vec<VolumeConfiguration>,
     /// Whether the tasks get the tags of their definition too.
     pub(crate) propagate_tags: bool,
     /// Instances on which to start one task each. If empty, the scheduler places the tasks.
@@ -89,7 +90,9 @@ impl TaskLaunchRequest {
             ));
         }
         let overrides = request.overrides.unwrap_or_default();
+        let volumes = convert::volume::from_proto(&request.volume_configurations)?;
         let settings = TaskSettings {
+            volume_gib: volumes.first().map(|volume| volume.size_gib),
             size: convert::size_from_proto(&overrides)?,
             distinct_instance: constraints.contains(&Constraint::DistinctInstance),
             task_role_arn: overrides.task_role_arn.filter(|arn| !arn.is_empty()),
@@ -116,12 +119,13 @@ impl TaskLaunchRequest {
                 .map(convert::override_from_proto)
                 .collect::<Result<_, _>>()?,
             settings,
+            volumes: request.volume_configurations,
             propagate_tags,
             instances: Vec::new(),
         })
     }
 
-    /// Checks the network configuration and the overrides.
+    /// Checks the network configuration, the volume and the overrides.
     pub(crate) fn check(
         &self,
         state: &ClusterState,
@@ -137,6 +141,7 @@ impl TaskLaunchRequest {
             &self.settings.subnets,
             definition.content.network_mode,
         )?;
+        convert::volume::check(state, &self.volumes, Some(definition))?;
         let unknown = self
             .overrides
             .iter()
@@ -187,13 +192,12 @@ impl TaskLaunchRequest {
             .clone()
             .unwrap_or_else(|| format!("family:{}", definition.id.family));
         let service = self.service.as_ref().and_then(|id| state.services.get(id));
+        let sized = definition.sized(self.settings.size, &self.overrides);
         let demand = Demand {
             cluster: &self.cluster,
             kind: Kind::Group(&group),
-            needed: definition
-                .sized(self.settings.size, &self.overrides)
-                .reservation(),
-            required: definition.requirements(),
+            needed: sized.reservation(),
+            required: sized.requirements(),
             volumes: definition.shared_volumes(&self.cluster, None),
             strategy: &self.strategy,
             subnets: &self.settings.subnets,
@@ -338,6 +342,9 @@ fn read_settings(request: &RunTaskRequest) -> Result<(bool, TaskSettings), Rejec
         .any(|provider| provider.name.starts_with("FARGATE"));
     let settings = TaskSettings {
         launch_type: launch_type.or(fargate.then_some(LaunchType::Fargate)),
+        public_ip: network
+            .as_ref()
+            .is_some_and(|network| network.assign_public_ip == Some(true)),
         subnets: network
             .as_ref()
             .map(|network| network.subnets.clone())

@@ -52,8 +52,8 @@ pub use rollout::{
     Stage, TrafficAnalysis, TrafficStep,
 };
 pub use settings::{
-    CapacityProvider, LaunchType, NetworkConfiguration, PropagateTags, ServiceSettings,
-    SettingsUpdate, check_capacity, check_tags,
+    CapacityProvider, LaunchType, LaunchVolume, NetworkConfiguration, PropagateTags,
+    ServiceSettings, SettingsUpdate, check_capacity, check_tags,
 };
 
 /// 5000 tasks per service is ECS's quota.

@@ -108,6 +108,9 @@ pub struct ContainerOverride {
     pub environment: Vec<(String, String)>,
     #[serde(default)]
     pub size: Size,
+    /// Replaces the definition's environment files unless empty.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub environment_files: Vec<String>,
 }
 
 /// A container port that the agent has bound on the host.

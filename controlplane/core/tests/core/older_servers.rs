@@ -14,9 +14,11 @@ use crate::probe;
 const EXEMPT: &[&str] = &[
     // Only `ctl restore` applies it, to the state of a single server.
     "BeginRestore.checks_copies",
-    // `apply` never reads it, and only a new server enforces it.
+    // `Command::clear_task_flags` clears these while a server may be older.
     "RunSchedule.run.tasks.Ok.settings.execute_command",
+    "RunSchedule.run.tasks.Ok.settings.public_ip",
     "StartTasks.tasks.settings.execute_command",
+    "StartTasks.tasks.settings.public_ip",
 ];
 
 fn file(format: u32) -> String {

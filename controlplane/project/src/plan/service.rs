@@ -120,11 +120,20 @@ pub(super) fn plan(project: &Spec, wanted: &CreateServiceRequest, current: &Curr
     let mut differences = difference::between(&json(&existing), &json(&request), Scope::Said);
     if project.rollback.is_some() {
         request.rollback = Some(true);
+        // The comparison above ignores a list that becomes empty again.
+        if differences.is_empty() && wanted.network_configuration.is_some() {
+            let [had, wants] = [
+                &service.network_configuration,
+                &wanted.network_configuration,
+            ]
+            .map(json);
+            differences = difference::between(&had, &wants, Scope::Everything);
+        }
         differences.extend(restore_placement(service, wanted, &mut request));
     } else {
         differences.extend(placement(service, wanted, &mut request));
     }
-    differences.extend(names(service, wanted, &mut request));
+    differences.extend(attachments(service, wanted, &mut request));
     let [had, wants] = [&service.load_balancers, &wanted.load_balancers].map(|all| alternates(all));
     let advanced = difference::between(&had, &wants, Scope::Said);
     if !advanced.is_empty() || !fixed.is_empty() {
@@ -144,11 +153,11 @@ pub(super) fn plan(project: &Spec, wanted: &CreateServiceRequest, current: &Curr
         .deployments
         .first()
         .is_some_and(|primary| primary.rollout_state() == "FAILED");
-    if has_failed && request.task_definition == existing.task_definition {
+    if (has_failed || project.is_express) && request.task_definition == existing.task_definition {
         request.force_new_deployment = Some(true);
         differences.push(Difference {
             path: "deployment".to_owned(),
-            from: Some("failed".to_owned()),
+            from: has_failed.then(|| "failed".to_owned()),
             to: Some("new".to_owned()),
         });
     }
@@ -173,8 +182,8 @@ fn with_exposed(wanted: &CreateServiceRequest, service: &Service) -> CreateServi
     wanted
 }
 
-/// Adds the file's Cloud Map and Service Connect settings to an update, and returns the differences.
-fn names(
+/// Adds the file's Cloud Map, volume and Service Connect settings to an update, and returns the differences.
+fn attachments(
     service: &Service,
     wanted: &CreateServiceRequest,
     request: &mut UpdateServiceRequest,
@@ -195,12 +204,27 @@ fn names(
     {
         request.service_registries.clone_from(registries);
     }
+    let volumes = &wanted.volume_configurations;
+    if let Some(primary) = service.deployments.first()
+        && (!volumes.is_empty() || request.rollback())
+        && compare(
+            "volumeConfigurations",
+            json(&primary.volume_configurations),
+            json(volumes),
+        )
+    {
+        // One empty entry removes the configuration.
+        let list = &mut request.volume_configurations;
+        list.clone_from(volumes);
+        list.resize_with(volumes.len().max(1), Default::default);
+    }
     if let Some(connect) = &wanted.service_connect_configuration {
-        // The primary deployment describes it, unless it is switched off.
+        // The primary deployment describes it. All disabled configurations are equivalent.
         let current = service
             .deployments
             .first()
-            .map(|deployment| &deployment.service_connect_configuration);
+            .and_then(|deployment| deployment.service_connect_configuration.as_ref())
+            .filter(|current| current.enabled());
         if compare(
             "serviceConnectConfiguration",
             json(&current),

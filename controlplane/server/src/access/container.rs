@@ -10,42 +10,51 @@ use roadstead_core::state::document::{self, DocumentKind};
 use roadstead_core::state::principal::Session;
 use roadstead_core::state::sealed::Sealed;
 use roadstead_core::state::secret::{Source, ValueSourceError};
-use roadstead_core::state::task::{Task, TaskSettings};
+use roadstead_core::state::task::{NewTask, Task};
 use roadstead_core::state::task_definition::{ContainerDefinition, NewTaskDefinition, Reach};
 use roadstead_core::{ClusterState, Rejection, arn};
-use roadstead_proto::ecs::TaskOverride;
+use roadstead_proto::ecs::{EnvironmentFile, TaskOverride};
 use roadstead_wire::protocol::Service;
 
 use super::grant::MinimumRole::{Global, InAnyCluster, InCluster, Owner};
 use super::permission::{self, Denial, Permission};
 use super::task_role::{role, role_arn};
+use crate::convert::task::is_execute_enabled;
 
 pub(crate) const USE_HOST: &str = "roadstead:UseHost";
 pub(crate) const GET_SECRET: &str = "secretsmanager:GetSecretValue";
 
-/// The roles that a request puts in place of the task definition's.
-#[derive(Debug, Clone, Copy, Default)]
-pub(crate) struct Roles<'a> {
+/// The roles and environment files that a request puts in place of the task definition's.
+#[derive(Debug, Default)]
+pub(crate) struct Overrides<'a> {
     task: Option<&'a str>,
     execution: Option<&'a str>,
+    files: Vec<&'a str>,
 }
 
-impl<'a> Roles<'a> {
+impl<'a> Overrides<'a> {
     /// An empty override leaves the definition's role in effect.
-    pub(crate) fn from_overrides(overrides: Option<&'a TaskOverride>) -> Self {
+    pub(crate) fn from_request(overrides: Option<&'a TaskOverride>) -> Self {
+        let Some(overrides) = overrides else {
+            return Self::default();
+        };
         let given = |role: &'a str| Some(role).filter(|role| !role.is_empty());
+        let containers = overrides.container_overrides.iter();
+        let files = containers.flat_map(|container| &container.environment_files);
         Self {
-            task: overrides.map(TaskOverride::task_role_arn).and_then(given),
-            execution: overrides
-                .map(TaskOverride::execution_role_arn)
-                .and_then(given),
+            task: given(overrides.task_role_arn()),
+            execution: given(overrides.execution_role_arn()),
+            files: files.map(EnvironmentFile::value).collect(),
         }
     }
 
-    pub(crate) fn from_settings(settings: &'a TaskSettings) -> Self {
+    pub(crate) fn from_task(task: &'a NewTask) -> Self {
+        let containers = task.overrides.iter();
+        let files = containers.flat_map(|container| &container.environment_files);
         Self {
-            task: settings.task_role_arn.as_deref(),
-            execution: settings.execution_role_arn.as_deref(),
+            task: task.settings.task_role_arn.as_deref(),
+            execution: task.settings.execution_role_arn.as_deref(),
+            files: files.map(String::as_str).collect(),
         }
     }
 
@@ -53,10 +62,11 @@ impl<'a> Roles<'a> {
         Self {
             task: self.task.or(content.task_role_arn.as_deref()),
             execution: self.execution.or(content.execution_role_arn.as_deref()),
+            files: self.files,
         }
     }
 
-    pub(crate) fn to_pass(self, state: &ClusterState) -> Vec<Permission> {
+    pub(crate) fn to_pass(&self, state: &ClusterState) -> Vec<Permission> {
         let minimum = if state.settings.strict_permissions {
             Global(Admin)
         } else {
@@ -74,21 +84,22 @@ impl<'a> Roles<'a> {
 pub(crate) fn to_launch(
     state: &ClusterState,
     content: &NewTaskDefinition,
-    overrides: Roles<'_>,
+    overrides: Overrides<'_>,
 ) -> Vec<Permission> {
-    let roles = overrides.or_those_of(content);
-    let execution = roles.execution.and_then(|arn| role(state, arn));
+    let overrides = overrides.or_those_of(content);
+    let execution = overrides.execution.and_then(|arn| role(state, arn));
     let reads = content.containers.iter().flat_map(|container| {
         values(state, container)
             .into_iter()
             .chain(to_pull(state, container))
     });
+    let reads = reads.chain(overrides.files.iter().copied().map(environment_file));
     // As in AWS, the execution role performs these reads if it is allowed to.
     let reads = reads.map(|permission| Permission {
         execution_role: execution.map(|role| Session::new(role, "task".to_owned())),
         ..permission
     });
-    let passes = roles.to_pass(state).into_iter();
+    let passes = overrides.to_pass(state).into_iter();
     passes
         .chain(reads)
         .chain(to_reach_host(state, content))
@@ -110,22 +121,13 @@ pub(crate) fn to_execute(state: &ClusterState, task: &Task) -> Vec<Permission> {
 
 /// With strict permissions, `enableExecuteCommand` applies to every caller, as it does in ECS.
 pub(crate) fn check_execute_is_enabled(state: &ClusterState, task: &Task) -> Result<(), Rejection> {
-    let (is_enabled, advice) = match state.service_of(task) {
-        Some(service) => (
-            service.spec.settings.execute_command == Some(true),
-            format!(
-                "Run `ctl service update {} --enable-execute-command`",
-                service.id.service
-            ),
-        ),
-        None => (
-            task.settings.execute_command,
-            "Start it with `ctl task run --enable-execute-command`".to_owned(),
-        ),
-    };
-    if is_enabled || !state.settings.strict_permissions {
+    if is_execute_enabled(state, task) || !state.settings.strict_permissions {
         return Ok(());
     }
+    let advice = match state.service_of(task).map(|service| &service.id.service) {
+        Some(name) => format!("Run `ctl service update {name} --enable-execute-command`"),
+        None => "Start it with `ctl task run --enable-execute-command`".to_owned(),
+    };
     Err(Rejection::invalid(format!(
         "The execute command failed because execute command was not enabled for task {}. {advice}.",
         task.id
@@ -137,8 +139,10 @@ pub(crate) fn check_execution_role(state: &ClusterState, task: &Task) -> Result<
     let Some(definition) = state.task_definitions.get(&task.task_definition) else {
         return Ok(());
     };
-    let roles = Roles::from_settings(&task.settings).or_those_of(&definition.content);
-    let local = roles.execution.filter(|arn| !state.is_aws_role(arn));
+    let definition = task.sized(definition);
+    let execution = task.settings.execution_role_arn.as_deref();
+    let execution = execution.or(definition.content.execution_role_arn.as_deref());
+    let local = execution.filter(|arn| !state.is_aws_role(arn));
     let Some(role) = local.and_then(|arn| state.role(&RoleName::new(arn::short_name(arn))).ok())
     else {
         return Ok(());
@@ -223,6 +227,13 @@ fn value(action: &str, resource: String) -> Permission {
         .because("allow it to the execution role of the task")
 }
 
+fn environment_file(arn: &str) -> Permission {
+    Permission {
+        role: Global(Operator),
+        ..value("s3:GetObject", arn.to_owned())
+    }
+}
+
 fn task_secret(state: &ClusterState, name: &SecretName) -> Permission {
     value(GET_SECRET, state.arns().secret(name))
 }
@@ -275,9 +286,6 @@ fn values(state: &ClusterState, container: &ContainerDefinition) -> Vec<Permissi
         }
     }
     let files = container.advanced.environment_files.iter();
-    rights.extend(files.map(|file| Permission {
-        role: Global(Operator),
-        ..value("s3:GetObject", file.clone())
-    }));
+    rights.extend(files.map(|file| environment_file(file)));
     rights
 }

@@ -77,7 +77,7 @@ fn own_strategy(spec: &ServiceSpec) -> &[Strategy] {
     if own { &spec.placement_strategy } else { &[] }
 }
 
-fn status(status: ServiceStatus) -> &'static str {
+pub(crate) fn status(status: ServiceStatus) -> &'static str {
     match status {
         ServiceStatus::Active => "ACTIVE",
         ServiceStatus::Draining => "DRAINING",
@@ -119,6 +119,12 @@ fn deployment(
         RolloutState::Completed => "COMPLETED",
         RolloutState::Failed => "FAILED",
     };
+    // A configuration outlives its volume for the sake of rollbacks. Terraform cannot remove it, and would report drift.
+    let definition = state.task_definitions.get(&deployment.task_definition);
+    let volumes: &[_] = match definition.and_then(|found| found.content.launch_volume()) {
+        Some(_) if primary => &service.spec.settings.volumes,
+        Some(_) | None => &[],
+    };
     ecs::Deployment {
         id: Some(deployment.id.to_string()),
         status: Some(if primary { "PRIMARY" } else { "ACTIVE" }.to_owned()),
@@ -134,6 +140,10 @@ fn deployment(
         created_at: Some(seconds(deployment.created_at)),
         updated_at: Some(seconds(deployment.updated_at)),
         launch_type: settings::launch_type_to_proto(&service.spec.settings),
+        capacity_provider_strategy: settings::strategy_to_proto(
+            &service.spec.settings.capacity_providers,
+        ),
+        platform_version: service.spec.settings.platform_version.clone(),
         rollout_state: Some(rollout.to_owned()),
         rollout_state_reason: Some(rollout_state_reason(deployment)),
         // The network configuration of older deployments is not stored.
@@ -142,6 +152,7 @@ fn deployment(
             .flatten(),
         service_connect_configuration: discovery::service_connect_to_proto(&service.spec.settings)
             .filter(|_| primary),
+        volume_configurations: super::task::volume::to_proto(volumes),
     }
 }
 

@@ -1,19 +1,30 @@
 //! Tasks and their containers.
 
+pub(crate) mod network;
+pub(crate) mod volume;
+
 use std::net::Ipv4Addr;
 
+use roadstead_core::scheduler::capacity;
+use roadstead_core::state::service::LaunchType;
 use roadstead_core::state::task::{
     Container, ContainerOverride, DesiredStatus, HealthStatus, LastStatus, Size, StopCode, Task,
 };
-use roadstead_core::state::task_definition::{ContainerDefinition, TaskDefinition};
+use roadstead_core::state::task_definition::{
+    ContainerDefinition, NewTaskDefinition, TaskDefinition,
+};
 use roadstead_core::{ClusterState, Rejection};
 use roadstead_proto::ecs;
 
 use super::number::unsigned;
 use super::seconds;
 use super::service::settings::{launch_type_name, tags_to_proto};
+use super::task_definition::advanced::{file_to_proto, files_from_proto};
 use super::task_definition::amount::{CPU, MEMORY, amount};
-use super::task_definition::gpu;
+use super::task_definition::{gpu, storage_from_proto, storage_to_proto};
+use network::{Interface, Location};
+
+const ARCHITECTURE: &str = "ecs.cpu-architecture";
 
 pub(crate) fn last_status(status: LastStatus) -> &'static str {
     match status {
@@ -64,12 +75,27 @@ pub(crate) fn to_proto(state: &ClusterState, task: &Task) -> ecs::Task {
     let definition = state.task_definitions.get(&task.task_definition);
     let instance = state.container_instances.get(&task.container_instance);
     let connected = instance.is_some_and(|instance| instance.agent_connected);
+    let sized = definition.map(|definition| task.sized(definition));
+    let content = sized.as_ref().map(|sized| &sized.content);
+    let location = Location::of_task(state, task);
+    let host_attribute = |name: &str| Some(instance?.attribute(name)?.to_owned());
+    let on_fargate =
+        |text: &str| (task.launch_type() == LaunchType::Fargate).then(|| text.to_owned());
+    let attributes = [
+        attribute(Task::REPLICA_NAME_ATTRIBUTE, task.replica_name()),
+        attribute(ARCHITECTURE, host_attribute(ARCHITECTURE)),
+    ];
+    let volume = content.and_then(NewTaskDefinition::launch_volume);
     ecs::Task {
-        attachments: attachment(task).into_iter().collect(),
-        attributes: replica_attribute(task).into_iter().collect(),
-        availability_zone: instance
-            .and_then(|instance| instance.attribute("ecs.availability-zone"))
-            .map(str::to_owned),
+        attachments: attachments(state, task, location.as_ref(), volume),
+        attributes: attributes.into_iter().flatten().collect(),
+        availability_zone: location.map(|location| location.zone),
+        capacity_provider_name: host_attribute(capacity::ATTRIBUTE),
+        enable_execute_command: Some(is_execute_enabled(state, task)),
+        platform_version: on_fargate("1.4.0"),
+        platform_family: on_fargate("Linux"),
+        ephemeral_storage: content
+            .and_then(|content| content.ephemeral_storage_gib.map(storage_to_proto)),
         cluster_arn: Some(arns.cluster(&task.cluster)),
         connectivity: Some(
             if connected {
@@ -87,9 +113,7 @@ pub(crate) fn to_proto(state: &ClusterState, task: &Task) -> ecs::Task {
                 &task.container_instance,
             )
         }),
-        containers: definition
-            .map(|definition| containers(state, task, &task.sized(definition)))
-            .unwrap_or_default(),
+        containers: sized.map_or_else(Vec::new, |sized| containers(state, task, &sized)),
         cpu: Some(task.reserved.cpu_units.to_string()),
         created_at: Some(seconds(task.created_at)),
         desired_status: Some(desired_status(task.desired_status).to_owned()),
@@ -126,30 +150,60 @@ pub(crate) fn to_proto(state: &ClusterState, task: &Task) -> ecs::Task {
     }
 }
 
-fn replica_attribute(task: &Task) -> Option<ecs::Attribute> {
-    task.replica_name().map(|name| ecs::Attribute {
-        name: Some(Task::REPLICA_NAME_ATTRIBUTE.to_owned()),
-        value: Some(name),
-    })
+fn attribute(name: &str, value: Option<String>) -> Option<ecs::Attribute> {
+    let name = Some(name.to_owned());
+    value.is_some().then_some(ecs::Attribute { name, value })
 }
 
-/// Reports an `awsvpc` task's address as an attachment, where ECS tools expect it.
-fn attachment(task: &Task) -> Option<ecs::Attachment> {
-    let address = task.address?;
-    let status = if task.stopped() {
-        "DELETED"
-    } else {
-        "ATTACHED"
+/// A service's setting also applies to the tasks that are already running.
+pub(crate) fn is_execute_enabled(state: &ClusterState, task: &Task) -> bool {
+    match state.service_of(task) {
+        Some(service) => service.spec.settings.execute_command == Some(true),
+        None => task.settings.execute_command,
+    }
+}
+
+/// Scripts index both the attachments and their details, so the order is that of ECS.
+fn attachments(
+    state: &ClusterState,
+    task: &Task,
+    location: Option<&Location>,
+    volume: Option<&str>,
+) -> Vec<ecs::Attachment> {
+    let status = match (task.last_status, task.address) {
+        (LastStatus::Pending, None) => "ATTACHING",
+        (LastStatus::Stopped, _) => "DELETED",
+        _ => "ATTACHED",
     };
-    Some(ecs::Attachment {
-        id: Some(task.id.to_string()),
-        r#type: Some("ElasticNetworkInterface".to_owned()),
+    let attachment = |suffix: &str, kind: &str, details: &[(&str, &str)]| ecs::Attachment {
+        id: Some(format!("{}{suffix}", task.id)),
+        r#type: Some(kind.to_owned()),
         status: Some(status.to_owned()),
-        details: vec![ecs::KeyValuePair {
-            name: Some("privateIPv4Address".to_owned()),
-            value: Some(address.to_string()),
-        }],
-    })
+        details: Vec::from_iter(details.iter().map(|(name, value)| pair(name, value))),
+    };
+    let interface = Interface::of_task(state, task).map(|interface| {
+        let address = interface.address.to_string();
+        let details = [
+            ("subnetId", location.map_or("", |location| &location.subnet)),
+            ("networkInterfaceId", &interface.id),
+            ("macAddress", &interface.mac),
+            ("privateDnsName", &interface.dns_name),
+            ("privateIPv4Address", &address),
+        ];
+        attachment("", "ElasticNetworkInterface", &details)
+    });
+    let volume = volume.map(|name| {
+        let details = [("volumeName", name), ("deleteOnTermination", "true")];
+        attachment("-volume", "AmazonElasticBlockStorage", &details)
+    });
+    interface.into_iter().chain(volume).collect()
+}
+
+fn pair(name: &str, value: &str) -> ecs::KeyValuePair {
+    ecs::KeyValuePair {
+        name: Some(name.to_owned()),
+        value: Some(value.to_owned()),
+    }
 }
 
 /// The containers in the definition's order; one that the agent has not reported yet is PENDING.
@@ -202,7 +256,14 @@ fn container(
         LastStatus::Pending
     };
     let status = observed.map_or(unreported, |container| container.last_status);
+    // Tools wait for this agent before they execute a command.
+    let agent = is_execute_enabled(state, task).then(|| ecs::ManagedAgent {
+        name: Some("ExecuteCommandAgent".to_owned()),
+        last_status: Some(last_status(status).to_owned()),
+        last_started_at: task.times.started.map(seconds),
+    });
     ecs::Container {
+        managed_agents: Vec::from_iter(agent),
         container_arn: Some(arns.container(&task.cluster, &task.id, &definition.name)),
         task_arn: Some(arns.task(&task.cluster, &task.id)),
         name: Some(definition.name.clone()),
@@ -224,20 +285,19 @@ fn container(
         cpu: Some(definition.cpu_units.to_string()),
         memory: definition.memory_mib.map(|mib| mib.to_string()),
         memory_reservation: definition.memory_reservation_mib.map(|mib| mib.to_string()),
-        network_interfaces: task.address.into_iter().map(interface).collect(),
+        network_interfaces: Vec::from_iter(network::address(task).map(interface)),
         gpu_ids: Vec::new(),
     }
 }
 
 fn overrides(task: &Task) -> ecs::TaskOverride {
-    let pair = |(name, value): &(String, String)| ecs::KeyValuePair {
-        name: Some(name.clone()),
-        value: Some(value.clone()),
-    };
+    let pair = |(name, value): &(String, String)| pair(name, value);
+    let file = |arn: &String| file_to_proto(arn.clone());
     let one = |overrides: &ContainerOverride| ecs::ContainerOverride {
         name: Some(overrides.name.clone()),
         command: overrides.command.clone(),
         environment: overrides.environment.iter().map(pair).collect(),
+        environment_files: overrides.environment_files.iter().map(file).collect(),
         cpu: signed(overrides.size.cpu_units),
         memory: signed(overrides.size.memory_mib),
         memory_reservation: signed(overrides.size.memory_reservation_mib),
@@ -248,6 +308,7 @@ fn overrides(task: &Task) -> ecs::TaskOverride {
         container_overrides: task.overrides.iter().map(one).collect(),
         cpu: size.cpu_units.map(|units| units.to_string()),
         memory: size.memory_mib.map(|mib| mib.to_string()),
+        ephemeral_storage: size.ephemeral_storage_gib.map(storage_to_proto),
         task_role_arn: task.settings.task_role_arn.clone(),
         execution_role_arn: task.settings.execution_role_arn.clone(),
     }
@@ -268,6 +329,7 @@ pub(crate) fn override_from_proto(
         )
     };
     let size = Size {
+        ephemeral_storage_gib: None,
         gpus: gpu::from_proto(&given.resource_requirements)?,
         cpu_units: unsigned(given.cpu, "overrides.containerOverrides.cpu")?,
         memory_mib: unsigned(given.memory, "overrides.containerOverrides.memory")?,
@@ -281,15 +343,17 @@ pub(crate) fn override_from_proto(
         command: given.command,
         environment: given.environment.into_iter().map(pair).collect(),
         size,
+        environment_files: files_from_proto(given.environment_files)?,
     })
 }
 
-/// Parses the task-level CPU and memory overrides.
+/// Parses the task-level CPU, memory and storage overrides.
 pub(crate) fn size_from_proto(given: &ecs::TaskOverride) -> Result<Size, Rejection> {
     Ok(Size {
         cpu_units: amount(given.cpu.as_deref(), "cpu", CPU)?,
         memory_mib: amount(given.memory.as_deref(), "memory", MEMORY)?,
         memory_reservation_mib: None,
         gpus: None,
+        ephemeral_storage_gib: given.ephemeral_storage.map(storage_from_proto),
     })
 }

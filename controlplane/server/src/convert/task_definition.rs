@@ -1,6 +1,6 @@
 //! Task definitions.
 
-mod advanced;
+pub(super) mod advanced;
 pub(super) mod amount;
 mod capability;
 mod container;
@@ -44,13 +44,13 @@ pub(crate) fn from_request(
         ephemeral_storage,
         roadstead,
     } = request;
-    let known = ["EC2", "FARGATE"];
+    let known = ["EC2", "FARGATE", "MANAGED_INSTANCES"];
     if let Some(other) = requires_compatibilities
         .iter()
         .find(|compatibility| !known.contains(&compatibility.as_str()))
     {
         return Err(Rejection::client(format!(
-            "requiresCompatibilities '{other}' is not supported; use EC2 or FARGATE."
+            "requiresCompatibilities '{other}' is not supported; use EC2, FARGATE or MANAGED_INSTANCES."
         )));
     }
     let network_mode = match given(network_mode).as_deref() {
@@ -92,10 +92,18 @@ pub(crate) fn from_request(
         for_daemons: false,
         extensions: super::mirror::to_stored(&roadstead, "roadstead")?,
         empty_fields: None,
-        // A missing or negative ephemeral storage size becomes 0, which validation rejects.
-        ephemeral_storage_gib: ephemeral_storage
-            .map(|storage| u32::try_from(storage.size_in_gi_b()).unwrap_or(0)),
+        ephemeral_storage_gib: ephemeral_storage.map(storage_from_proto),
     })
+}
+
+/// A missing or negative size becomes 0, which validation rejects.
+pub(super) fn storage_from_proto(storage: ecs::EphemeralStorage) -> u32 {
+    u32::try_from(storage.size_in_gi_b()).unwrap_or(0)
+}
+
+pub(super) fn storage_to_proto(gib: u32) -> ecs::EphemeralStorage {
+    let size_in_gi_b = Some(count(gib));
+    ecs::EphemeralStorage { size_in_gi_b }
 }
 
 fn pid_mode_from_proto(mode: Option<&str>) -> Result<Option<PidMode>, Rejection> {
@@ -199,11 +207,7 @@ pub(crate) fn to_proto(arns: &Arns, definition: &TaskDefinition) -> ecs::TaskDef
         runtime_platform: content.runtime_platform.map(platform_to_proto),
         pid_mode: content.pid_mode.map(|mode| pid_mode_name(mode).to_owned()),
         ipc_mode: content.ipc_mode.map(|mode| ipc_mode_name(mode).to_owned()),
-        ephemeral_storage: content
-            .ephemeral_storage_gib
-            .map(|gib| ecs::EphemeralStorage {
-                size_in_gi_b: Some(count(gib)),
-            }),
+        ephemeral_storage: content.ephemeral_storage_gib.map(storage_to_proto),
     }
 }
 

@@ -18,7 +18,7 @@ use serde_json::Value;
 use super::to_update;
 use super::traffic::{self, Routes};
 use crate::access::audit::{self, Audit};
-use crate::access::container::{self, Roles};
+use crate::access::container::{self, Overrides};
 use crate::access::grant::MinimumRole::{Global, InCluster};
 use crate::access::permission::{Actor, Denial, Permission, tag_keys};
 use crate::actions::trail::Outcome;
@@ -120,10 +120,11 @@ pub(crate) fn check_run(
         state.arns().task_definition(&definition.id),
         InCluster(Operator),
     );
-    let roles = Roles::from_overrides(request.overrides.as_ref());
-    let needs = [own]
-        .into_iter()
-        .chain(container::to_launch(state, &definition.content, roles));
+    let overrides = Overrides::from_request(request.overrides.as_ref());
+    let needs =
+        [own]
+            .into_iter()
+            .chain(container::to_launch(state, &definition.content, overrides));
     let needs = Vec::from_iter(needs.map(|need| need.in_cluster(state, &cluster)));
     actor.check(state, &needs, tag_keys(tags(&request.tags)))
 }

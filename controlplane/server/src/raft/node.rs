@@ -189,7 +189,7 @@ impl Node {
     /// Writes several commands in one entry. Each is accepted or rejected independently.
     pub(crate) fn propose(
         &self,
-        commands: Vec<Command>,
+        mut commands: Vec<Command>,
     ) -> BoxFuture<'_, Result<Vec<Result<(), Rejection>>, RaftError>> {
         Box::pin(async move {
             // Leader loops have no author and skip the check, because they cannot wait for an upgrade. Elections favor
@@ -200,6 +200,9 @@ impl Node {
                 return Ok(vec![Err(rejection); commands.len()]);
             }
             let before = self.newest();
+            if !before.settings.strict_permissions && !self.has_format_13() {
+                commands.iter_mut().for_each(Command::clear_task_flags);
+            }
             let mut pauses = Backoff::new(FIRST_PAUSE, MAX_PAUSE);
             let mut proposed = true;
             let written = timeout(DEADLINE, async {

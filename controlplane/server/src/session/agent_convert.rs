@@ -181,6 +181,7 @@ fn desired_task(
         container
     });
     let volumes = state.volumes_of(task).into_iter();
+    let launch_volume = content.launch_volume().map(str::to_owned);
     agent::DesiredTask {
         task_id: task.id.to_string(),
         task_arn: state.arns().task(&task.cluster, &task.id),
@@ -196,6 +197,7 @@ fn desired_task(
         cpu_units: content.cpu_units.unwrap_or(0),
         memory_mib: content.memory_mib.unwrap_or(0),
         ephemeral_storage_gib: content.ephemeral_storage_gib.unwrap_or(0),
+        volume_sizes_gib: BTreeMap::from_iter(launch_volume.zip(task.settings.volume_gib)),
         containers: containers.collect(),
         gpus: task
             .gpus(&definition)

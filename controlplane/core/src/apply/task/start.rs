@@ -107,6 +107,7 @@ impl ClusterState {
                     ))
                 })?;
             if let Some(missing) = definition
+                .sized(new.settings.size, &new.overrides)
                 .requirements()
                 .into_iter()
                 .find(|requirement| !requirement.met_by(instance))

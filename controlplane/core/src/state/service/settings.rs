@@ -36,6 +36,14 @@ pub struct NetworkConfiguration {
     pub assign_public_ip: Option<bool>,
 }
 
+/// The configuration of the volume that is `configuredAtLaunch`.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct LaunchVolume {
+    pub size_gib: u32,
+    /// The request's entry as JSON, for describe calls.
+    pub request: String,
+}
+
 /// Whose tags a new task gets.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum PropagateTags {
@@ -70,6 +78,9 @@ pub struct ServiceSettings {
     /// The role with which ECS would register targets. Roadstead needs none.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub role: Option<String>,
+    /// At most one.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub volumes: Vec<LaunchVolume>,
 }
 
 /// A settings update that applies to tasks started afterwards. `None` leaves a field unchanged.
@@ -85,6 +96,8 @@ pub struct SettingsUpdate {
     pub placement_constraints: Option<Vec<Constraint>>,
     /// Has an effect only on a managed daemon.
     pub managed_daemon: Option<ManagedDaemon>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub volumes: Option<Vec<LaunchVolume>>,
     pub registries: Option<Vec<ServiceRegistry>>,
     pub service_connect: Option<ServiceConnect>,
 }
@@ -133,6 +146,7 @@ impl ServiceSettings {
             *daemon = wanted;
         }
         self.managed_tags = update.managed_tags.or(self.managed_tags);
+        self.volumes = update.volumes.unwrap_or(self.volumes);
         self.registries = update.registries.unwrap_or(self.registries);
         self.service_connect = update.service_connect.or(self.service_connect);
         self.propagate_tags = update.propagate_tags.or(self.propagate_tags);
@@ -151,6 +165,7 @@ impl ServiceSettings {
     pub(crate) fn of_task(&self, service: &ServiceId, definition: &TaskDefinition) -> TaskSettings {
         let fargate = |provider: &CapacityProvider| provider.name.starts_with("FARGATE");
         let provided = self.capacity_providers.iter().any(fargate);
+        let network = self.network_configuration.as_ref();
         TaskSettings {
             launch_type: self.launch_type.or(provided.then_some(LaunchType::Fargate)),
             tags: self.tags_of_task(service, definition),
@@ -160,6 +175,8 @@ impl ServiceSettings {
                     .contains(&Constraint::DistinctInstance),
             security_groups: self.security_groups().to_vec(),
             subnets: self.subnets().to_vec(),
+            public_ip: network.is_some_and(|network| network.assign_public_ip == Some(true)),
+            volume_gib: self.volumes.first().map(|volume| volume.size_gib),
             ..TaskSettings::default()
         }
     }

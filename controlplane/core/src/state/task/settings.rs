@@ -8,7 +8,7 @@ use super::{NewTask, Placement, Size, Task};
 use crate::id::{ClusterName, ContainerInstanceId, TaskId};
 use crate::state::ClusterState;
 use crate::state::service::LaunchType;
-use crate::{Rejection, Timestamp};
+use crate::{Command, Rejection, Timestamp};
 
 /// How long a client token stays valid, as in ECS. It expires earlier if its tasks are removed from the state.
 const TOKEN_LIFETIME: Duration = Duration::from_secs(24 * 60 * 60);
@@ -31,14 +31,20 @@ pub struct TaskSettings {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub client_token: Option<ClientToken>,
     pub size: Size,
+    /// The size of the volume that is `configuredAtLaunch`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub volume_gib: Option<u32>,
     /// Overrides the task definition's role.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub task_role_arn: Option<String>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub execution_role_arn: Option<String>,
-    /// `enableExecuteCommand` of a standalone task. `apply` never reads it, so an older server may drop it.
+    /// `enableExecuteCommand` of a standalone task.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub execute_command: bool,
+    /// `assignPublicIp`, for describe calls.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub public_ip: bool,
     /// Whether it starts only on an instance that has no other task of its service or group.
     pub distinct_instance: bool,
     /// The task whose place it takes, when rebalancing has started it.
@@ -66,6 +72,22 @@ pub struct TaskSettings {
 impl TaskSettings {
     pub(super) fn is_default(&self) -> bool {
         *self == Self::default()
+    }
+}
+
+impl Command {
+    /// Clears the task settings that a server of format 12 would drop, so that all servers keep the same state.
+    pub fn clear_task_flags(&mut self) {
+        let tasks = if let Self::StartTasks { tasks, .. } = self {
+            tasks.as_mut_slice()
+        } else if let Self::RunSchedule { run, .. } = self {
+            run.tasks.as_deref_mut().unwrap_or_default()
+        } else {
+            return;
+        };
+        for NewTask { settings, .. } in tasks {
+            (settings.execute_command, settings.public_ip) = (false, false);
+        }
     }
 }
 

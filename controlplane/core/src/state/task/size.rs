@@ -22,20 +22,29 @@ pub struct Size {
     /// Applies only to containers.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub gpus: Option<u32>,
+    /// Applies only to tasks.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub ephemeral_storage_gib: Option<u32>,
 }
 
 impl TaskDefinition {
-    /// Returns the definition with these overrides applied.
+    /// Returns the definition with the overrides of resources and environment files applied.
     #[must_use]
     pub fn sized(&self, task: Size, containers: &[ContainerOverride]) -> Cow<'_, Self> {
         let usual = Size::default();
-        if task == usual && containers.iter().all(|container| container.size == usual) {
+        if task == usual
+            && containers
+                .iter()
+                .all(|container| container.size == usual && container.environment_files.is_empty())
+        {
             return Cow::Borrowed(self);
         }
         let mut sized = self.clone();
         let content = &mut sized.content;
         content.cpu_units = task.cpu_units.or(content.cpu_units);
         content.memory_mib = task.memory_mib.or(content.memory_mib);
+        content.ephemeral_storage_gib =
+            task.ephemeral_storage_gib.or(content.ephemeral_storage_gib);
         for container in &mut content.containers {
             let Some(other) = containers
                 .iter()
@@ -43,6 +52,10 @@ impl TaskDefinition {
             else {
                 continue;
             };
+            if !other.environment_files.is_empty() {
+                let files = &mut container.advanced.environment_files;
+                files.clone_from(&other.environment_files);
+            }
             let size = other.size;
             container.advanced.gpus = size.gpus.or(container.advanced.gpus);
             container.cpu_units = size.cpu_units.unwrap_or(container.cpu_units);
@@ -79,7 +92,7 @@ impl Task {
         self.reserved.gpu_ids.iter().zip(containers)
     }
 
-    /// Returns the definition with the task's resource overrides applied.
+    /// Returns the definition with the task's overrides of resources and environment files applied.
     #[must_use]
     pub fn sized<'a>(&self, definition: &'a TaskDefinition) -> Cow<'a, TaskDefinition> {
         definition.sized(self.settings.size, &self.overrides)

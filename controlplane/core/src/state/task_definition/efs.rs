@@ -93,7 +93,10 @@ impl NewTaskDefinition {
             .iter()
             .filter_map(|volume| match &volume.source {
                 VolumeSource::Efs(efs) => Some((volume.name.as_str(), efs)),
-                VolumeSource::Task | VolumeSource::HostPath(_) | VolumeSource::Docker(_) => None,
+                VolumeSource::Task
+                | VolumeSource::AtLaunch
+                | VolumeSource::HostPath(_)
+                | VolumeSource::Docker(_) => None,
             })
     }
 
@@ -113,7 +116,10 @@ impl NewTaskDefinition {
                         "Volume '{name}' is an EFS file system. Mount it with 'efsVolumeConfiguration'."
                     ));
                 }
-                VolumeSource::Task | VolumeSource::HostPath(_) | VolumeSource::Docker(_) => {}
+                VolumeSource::Task
+                | VolumeSource::AtLaunch
+                | VolumeSource::HostPath(_)
+                | VolumeSource::Docker(_) => {}
             }
         }
         Ok(())

@@ -92,7 +92,7 @@ impl NewTaskDefinition {
             .map(|(_, reach, field)| (reach, format!("{field} host")));
         let volumes = volumes.iter().filter_map(|volume| {
             let (reach, field) = match &volume.source {
-                VolumeSource::Task | VolumeSource::Efs(_) => return None,
+                VolumeSource::Task | VolumeSource::AtLaunch | VolumeSource::Efs(_) => return None,
                 VolumeSource::HostPath(path) => (
                     host_path_owner(path).map_or(Reach::Root, Reach::ProjectFolder),
                     "the host path",

@@ -21,6 +21,8 @@ const ADVANCED_PARAMETERS: &str = "roadstead.capability.advanced-parameters";
 const EPHEMERAL_STORAGE: &str = "roadstead.capability.ephemeral-storage";
 const EXTENSIONS: &str = "roadstead.capability.extensions";
 const EFS: &str = "ecs.capability.efs";
+/// The agent enforces the size of a volume that is `configuredAtLaunch`.
+const VOLUME_SIZE: &str = "roadstead.capability.volume-size";
 
 /// A required instance attribute. If `value` is `None`, any value matches.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -123,6 +125,7 @@ impl TaskDefinition {
             .chain(drivers.map(|driver| capability(driver.capability())))
             .chain(extended.then(|| capability(EXTENSIONS)))
             .chain(content.efs_volumes().map(|_| capability(EFS)))
+            .chain(content.launch_volume().map(|_| capability(VOLUME_SIZE)))
             .chain(
                 content
                     .has_volume_settings()

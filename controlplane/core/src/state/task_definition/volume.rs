@@ -43,6 +43,8 @@ pub enum VolumeSource {
     /// ECS's `dockerVolumeConfiguration`.
     Docker(DockerVolume),
     Efs(EfsVolume),
+    /// Like `Task`, but the request that launches the task sets its size. This stands in for Amazon EBS.
+    AtLaunch,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
@@ -72,6 +74,14 @@ pub fn may_hold_data(host_path: &str) -> bool {
 }
 
 impl NewTaskDefinition {
+    /// Returns the name of the volume that is `configuredAtLaunch`.
+    #[must_use]
+    pub fn launch_volume(&self) -> Option<&str> {
+        let mut volumes = self.volumes.iter();
+        let volume = volumes.find(|volume| volume.source == VolumeSource::AtLaunch)?;
+        Some(&volume.name)
+    }
+
     /// Returns the names of the volumes that outlive their tasks and live on one host. Excludes remote mounts such as
     /// NFS.
     pub fn shared_volumes(&self) -> impl Iterator<Item = &str> {
@@ -85,7 +95,10 @@ impl NewTaskDefinition {
             .iter()
             .filter_map(|volume| match &volume.source {
                 VolumeSource::Docker(docker) => Some((volume.name.as_str(), docker)),
-                VolumeSource::Task | VolumeSource::HostPath(_) | VolumeSource::Efs(_) => None,
+                VolumeSource::Task
+                | VolumeSource::AtLaunch
+                | VolumeSource::HostPath(_)
+                | VolumeSource::Efs(_) => None,
             })
     }
 
@@ -129,6 +142,7 @@ impl NewTaskDefinition {
                     Some(volume.name.as_str())
                 }
                 VolumeSource::Task
+                | VolumeSource::AtLaunch
                 | VolumeSource::HostPath(_)
                 | VolumeSource::Docker(_)
                 | VolumeSource::Efs(_) => None,
@@ -186,7 +200,10 @@ impl NewTaskDefinition {
                 .source
             {
                 VolumeSource::HostPath(path) => Some(path.as_str()),
-                VolumeSource::Task | VolumeSource::Docker(_) | VolumeSource::Efs(_) => None,
+                VolumeSource::Task
+                | VolumeSource::AtLaunch
+                | VolumeSource::Docker(_)
+                | VolumeSource::Efs(_) => None,
             }
         })
     }
@@ -212,9 +229,12 @@ impl NewTaskDefinition {
                         "Invalid setting for volume '{name}'. 'host.sourcePath' must be an absolute path without '..'."
                     ));
                 }
+                VolumeSource::AtLaunch if self.launch_volume() != Some(name) => {
+                    return refuse("Only one volume can be configuredAtLaunch.");
+                }
                 VolumeSource::Docker(docker) => docker.check(name)?,
                 VolumeSource::Efs(efs) => efs.check(name, self)?,
-                VolumeSource::Task | VolumeSource::HostPath(_) => {}
+                VolumeSource::Task | VolumeSource::AtLaunch | VolumeSource::HostPath(_) => {}
             }
         }
         for container in &self.containers {

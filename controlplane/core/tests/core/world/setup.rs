@@ -349,6 +349,7 @@ impl World {
                     name: "app".into(),
                     command: Vec::new(),
                     environment: Vec::new(),
+                    environment_files: Vec::new(),
                     size: Size {
                         memory_mib: Some(200),
                         ..Size::default()
@@ -387,6 +388,7 @@ impl World {
             name: ParameterName::new("prod/url"),
             parameter: NewParameter {
                 keeps_history: true,
+                changed_by: None,
                 written: "/prod/url".into(),
                 kind: Some(ParameterKind::String),
                 description: None,

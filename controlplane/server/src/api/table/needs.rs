@@ -14,7 +14,7 @@ use roadstead_wire::request;
 
 use super::on::Subject;
 use super::on::ecs::registered;
-use crate::access::container::{self, GET_SECRET, Roles};
+use crate::access::container::{self, GET_SECRET, Overrides};
 use crate::access::grant::MinimumRole::Global;
 use crate::access::permission::Permission;
 use crate::api::aws::daemon;
@@ -29,7 +29,7 @@ fn to_register_as<T: serde::de::DeserializeOwned>(
         .ok()
         .and_then(|request| content(request).ok());
     content.map_or_else(Vec::new, |content| {
-        container::to_launch(subject.state, &content, Roles::default())
+        container::to_launch(subject.state, &content, Overrides::default())
     })
 }
 
@@ -46,11 +46,11 @@ pub(crate) fn to_run(subject: &Subject<'_>) -> Vec<Permission> {
     let Subject { state, members, .. } = subject;
     let overrides = members.get("overrides").map(request::read::<TaskOverride>);
     let overrides = overrides.and_then(Result::ok);
-    let roles = Roles::from_overrides(overrides.as_ref());
+    let overrides = Overrides::from_request(overrides.as_ref());
     let named = members.text(&["taskDefinition"]);
     match named.and_then(|name| registered(state, name)) {
-        Some(definition) => container::to_launch(state, &definition.content, roles),
-        None => roles.to_pass(state),
+        Some(definition) => container::to_launch(state, &definition.content, overrides),
+        None => overrides.to_pass(state),
     }
 }
 

@@ -9,6 +9,7 @@ use roadstead_proto::ecs;
 
 use super::request::all;
 use crate::convert::number::unsigned;
+use crate::convert::task::volume;
 use crate::convert::{count, placement};
 
 /// ECS's length limit for a service's `clientToken`.
@@ -51,6 +52,7 @@ pub(super) fn from_request(
         execute_command: request.enable_execute_command,
         availability_zone_rebalancing: switch(rebalancing, "availabilityZoneRebalancing")?,
         tags: tags(&request.tags),
+        volumes: volume::from_proto(&request.volume_configurations)?,
         placement_constraints: placement::constraints(&request.placement_constraints)?,
         scheduling: placement::scheduling(request.scheduling_strategy.as_deref())?
             .unwrap_or_default(),
@@ -66,17 +68,22 @@ pub(super) fn update_from_request(
     request: &ecs::UpdateServiceRequest,
 ) -> Result<SettingsUpdate, Rejection> {
     let rebalancing = request.availability_zone_rebalancing.as_deref();
-    let providers = capacity_providers(&request.capacity_provider_strategy)?;
+    let strategy = &request.capacity_provider_strategy;
+    let providers = capacity_providers(all(strategy))?;
     Ok(SettingsUpdate {
         placement_constraints: match request.placement_constraints.as_slice() {
             [] => None,
             given => Some(placement::constraints(all(given))?),
         },
+        volumes: match request.volume_configurations.as_slice() {
+            [] => None,
+            given => Some(volume::from_proto(given)?),
+        },
         managed_daemon: None,
         // `discovery` reads these.
         registries: None,
         service_connect: None,
-        capacity_providers: Some(providers).filter(|providers| !providers.is_empty()),
+        capacity_providers: (!strategy.is_empty()).then_some(providers),
         managed_tags: request.enable_ecs_managed_tags,
         propagate_tags: propagate_tags(request.propagate_tags.as_deref())?,
         execute_command: request.enable_execute_command,

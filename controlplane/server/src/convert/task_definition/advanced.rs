@@ -38,19 +38,27 @@ fn firelens_from_proto(router: ecs::FirelensConfiguration) -> Result<Firelens, R
     })
 }
 
+pub(crate) fn files_from_proto(files: Vec<ecs::EnvironmentFile>) -> Result<Vec<String>, Rejection> {
+    let arn = |ecs::EnvironmentFile { value, r#type }| match given(r#type) {
+        Some(other) if other != "s3" => Err(Rejection::client(format!(
+            "environmentFiles.type '{other}' is unknown; use s3."
+        ))),
+        Some(_) | None => Ok(value.unwrap_or_default()),
+    };
+    files.into_iter().map(arn).collect()
+}
+
+pub(crate) fn file_to_proto(arn: String) -> ecs::EnvironmentFile {
+    ecs::EnvironmentFile {
+        value: Some(arn),
+        r#type: Some("s3".to_owned()),
+    }
+}
+
 pub(super) fn from_proto(
     container: ecs::ContainerDefinition,
 ) -> Result<AdvancedParameters, Rejection> {
     let credentials = container.repository_credentials;
-    let files = container.environment_files.into_iter();
-    let files = files.map(
-        |ecs::EnvironmentFile { value, r#type }| match given(r#type) {
-            Some(other) if other != "s3" => Err(Rejection::client(format!(
-                "environmentFiles.type '{other}' is unknown; use s3."
-            ))),
-            Some(_) | None => Ok(value.unwrap_or_default()),
-        },
-    );
     let depends_on = container.depends_on.into_iter().map(dependency);
     let version_consistency = match given(container.version_consistency).as_deref() {
         None => None,
@@ -78,7 +86,7 @@ pub(super) fn from_proto(
             .firelens_configuration
             .map(firelens_from_proto)
             .transpose()?,
-        environment_files: files.collect::<Result<_, _>>()?,
+        environment_files: files_from_proto(container.environment_files)?,
         repository_credentials: credentials
             .and_then(|credentials| given(credentials.credentials_parameter)),
         depends_on: depends_on.collect::<Result<_, _>>()?,
@@ -192,10 +200,7 @@ pub(super) fn to_proto(advanced: &AdvancedParameters) -> ecs::ContainerDefinitio
             r#type: Some(router.kind.name().to_owned()),
             options: router.options,
         }),
-        environment_files: each(advanced.environment_files, |arn| ecs::EnvironmentFile {
-            value: Some(arn),
-            r#type: Some("s3".to_owned()),
-        }),
+        environment_files: each(advanced.environment_files, file_to_proto),
         repository_credentials: credentials.map(|secret| ecs::RepositoryCredentials {
             credentials_parameter: Some(secret),
         }),

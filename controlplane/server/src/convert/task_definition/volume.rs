@@ -14,9 +14,17 @@ pub(super) fn from_proto(volume: ecs::Volume) -> Result<Volume, Rejection> {
         host,
         docker_volume_configuration,
         efs_volume_configuration,
+        configured_at_launch,
     } = volume;
     let name = name.unwrap_or_default();
     let path = host.and_then(|host| given(host.source_path));
+    let is_at_launch = configured_at_launch == Some(true);
+    let has_driver = docker_volume_configuration.is_some() || efs_volume_configuration.is_some();
+    if is_at_launch && (path.is_some() || has_driver) {
+        return Err(Rejection::client(format!(
+            "Volume '{name}' is configuredAtLaunch, so it cannot have a host path or another configuration."
+        )));
+    }
     if let Some(efs) = efs_volume_configuration {
         if path.is_some() || docker_volume_configuration.is_some() {
             return Err(Rejection::client(format!(
@@ -27,6 +35,7 @@ pub(super) fn from_proto(volume: ecs::Volume) -> Result<Volume, Rejection> {
         return Ok(Volume { name, source });
     }
     let source = match (path, docker_volume_configuration) {
+        (None, None) if is_at_launch => VolumeSource::AtLaunch,
         (None, None) => VolumeSource::Task,
         (Some(path), None) => VolumeSource::HostPath(path),
         (None, Some(docker)) => {
@@ -71,6 +80,7 @@ pub(crate) fn to_proto(volume: &Volume) -> ecs::Volume {
         ..ecs::Volume::default()
     };
     match &volume.source {
+        VolumeSource::AtLaunch => message.configured_at_launch = Some(true),
         VolumeSource::Task => message.host = host(None),
         VolumeSource::HostPath(path) => message.host = host(Some(path.clone())),
         VolumeSource::Docker(docker) => {

@@ -2,6 +2,7 @@
 
 use roadstead_core::id::ServiceId;
 use roadstead_core::network::vpc::{check_network_mode, check_one_vpc};
+use roadstead_core::state::document::project::{self, express};
 use roadstead_core::state::document::{DocumentId, DocumentKind};
 use roadstead_core::state::service::{RolloutConfiguration, ServiceStatus};
 use roadstead_core::{Cause, ClusterState, Command, Rejection, arn};
@@ -15,6 +16,7 @@ use super::hook_url;
 use crate::api::page::{PaginationParams, page};
 use crate::api::{Api, missing};
 use crate::convert::service::{self as convert, discovery, settings};
+use crate::convert::task::volume;
 use crate::convert::{name, placement, within};
 use crate::error::ApiError;
 use crate::launch::resolve;
@@ -40,6 +42,7 @@ pub(super) async fn create(
     spec.settings.registries =
         discovery::registries(&state, &request.service_registries)?.unwrap_or_default();
     check_alarms(api, &state, &spec.rollout)?;
+    volume::check(&state, &request.volume_configurations, Some(definition))?;
     check_one_vpc(
         &state,
         spec.settings.subnets(),
@@ -76,9 +79,24 @@ pub(in crate::api) async fn update(
     let id = reference(request.cluster.as_deref(), request.service.as_deref())?;
     let state = api.read().await?;
     let service = state.service(&id)?;
+    if let Some(given) = &request.deployment_controller {
+        let uses_code_deploy = service.spec.settings.uses_code_deploy;
+        if !matches!(
+            (given.r#type(), uses_code_deploy),
+            ("ECS", false) | ("CODE_DEPLOY", true) | ("", _)
+        ) {
+            let text = "deploymentController cannot be changed. Create a new service with the other controller.";
+            return Err(Rejection::invalid(text).into());
+        }
+    }
     let named = request.task_definition.as_deref();
     let definition = named.map(|text| resolve(&state, Some(text))).transpose()?;
     let mut update = convert::update_from_request(&request, definition)?;
+    if service.spec.settings.capacity_providers.is_empty() {
+        // There is no strategy to remove, and the launch type must stay.
+        let providers = &mut update.settings.capacity_providers;
+        providers.take_if(|providers| providers.is_empty());
+    }
     if let Some(revision) = update
         .task_definition
         .as_ref()
@@ -108,6 +126,9 @@ pub(in crate::api) async fn update(
             .as_ref()
             .map_or(service.spec.settings.subnets(), |network| &network.subnets);
         check_network_mode(&state, subnets, definition.content.network_mode)?;
+        // A rollback can restore a configuration whose volume has been renamed.
+        let definition = (!update.rolls_back).then_some(&**definition);
+        volume::check(&state, &request.volume_configurations, definition)?;
     }
     hook_url::seal(api, &mut update.rollout, Some(&service.spec.rollout)).await?;
     let command = Command::UpdateService {
@@ -171,6 +192,15 @@ pub(super) async fn delete(
 ) -> Result<DeleteServiceResponse, ApiError> {
     let id = reference(request.cluster.as_deref(), request.service.as_deref())?;
     let force = request.force.unwrap_or(false);
+    // The deletion of a project removes its releases first.
+    let (state, project) = (api.read().await?, express::name(&id));
+    if express::is_express(state.service(&id)?)
+        && !state.releases_of(&id.cluster, &project).is_empty()
+    {
+        return Err(Rejection::invalid(format!(
+            "Service {id} is an Express service. Delete it with DeleteExpressGatewayService or `ctl down --project {project}`."
+        )).into());
+    }
     let state = api
         .write(Command::DeleteService {
             id: id.clone(),
@@ -245,6 +275,10 @@ pub(super) async fn list(
     let launch_type = settings::launch_type(request.launch_type.as_deref())?;
     let launch_type = launch_type.map(settings::launch_type_name);
     let scheduling = placement::scheduling(request.scheduling_strategy.as_deref())?;
+    let management = request.resource_management_type.as_deref();
+    if !matches!(management, None | Some("ECS" | "CUSTOMER")) {
+        return Err(Rejection::invalid("resourceManagementType must be ECS or CUSTOMER.").into());
+    }
     let listed = state.services.values().filter(|service| {
         let own = settings::launch_type_to_proto(&service.spec.settings);
         service.id.cluster == cluster
@@ -253,6 +287,7 @@ pub(super) async fn list(
             && scheduling
                 .as_ref()
                 .is_none_or(|wanted| *wanted == service.spec.settings.scheduling)
+            && management.is_none_or(|wanted| wanted == express::management_type(service))
             && launch_type.is_none_or(|wanted| own.as_deref() == Some(wanted))
     });
     let all = listed.map(|service| arns.service(&service.id));
@@ -297,6 +332,12 @@ async fn found(api: &Api, state: &ClusterState, id: &ServiceId) -> Option<ecs::S
     hook_url::reveal(api, id, &stored.spec.rollout, configuration).await;
     if api.context.dialect.is_aws() {
         (service.dormant_tasks, service.unreachable_count) = (None, None);
+        convert::history::add_current(state, stored, &mut service, clock::now());
+        service.platform_family = (service.launch_type() == "FARGATE").then(|| "Linux".to_owned());
+        service.resource_management_type = Some(express::management_type(stored).to_owned());
+        if express::is_express(stored) {
+            service.tags.retain(|tag| tag.key() != project::TAG);
+        }
     }
     Some(service)
 }

@@ -3,7 +3,7 @@
 
 use roadstead_core::Rejection;
 use roadstead_proto::ecs::{
-    NetworkConfiguration, RunTaskRequest, RunTaskResponse, Tag, TaskOverride,
+    NetworkConfiguration, RunTaskRequest, RunTaskResponse, Tag, TaskOverride, VolumeConfiguration,
 };
 use serde::Deserialize;
 
@@ -36,6 +36,7 @@ struct StartTaskRequest {
     started_by: Option<String>,
     tags: Vec<Tag>,
     task_definition: Option<String>,
+    volume_configurations: Vec<VolumeConfiguration>,
 }
 
 async fn start(api: &Api, request: StartTaskRequest) -> Result<RunTaskResponse, ApiError> {
@@ -62,6 +63,7 @@ async fn start(api: &Api, request: StartTaskRequest) -> Result<RunTaskResponse, 
         enable_execute_command: request.enable_execute_command,
         propagate_tags: request.propagate_tags,
         tags: request.tags,
+        volume_configurations: request.volume_configurations,
         ..RunTaskRequest::default()
     })?;
     carry_out(
