@@ -113,7 +113,12 @@ impl Task {
     /// Fails a task that has not started because its secrets are unavailable. Returns whether the task changed.
     pub(crate) fn lacks_secrets(&mut self, error: &str, now: Now) -> bool {
         let begun = self.containers.iter().any(|c| c.phase != Phase::Pending);
-        if error.is_empty() || begun || self.is_ending() {
+        // The error can arrive during a launch attempt, or after a container without secrets has started.
+        let readers = self.containers.iter().filter(|c| {
+            !c.definition.secrets.is_empty() || !c.definition.environment_files.is_empty()
+        });
+        let is_waiting = readers.map(|c| c.started_at).max() == Some(0);
+        if error.is_empty() || (begun && !is_waiting) || self.is_ending() {
             return false;
         }
         self.cause = Some(StopCause::failed_to_start(error.to_owned()));

@@ -1,4 +1,4 @@
-use roadstead_client::proto::ecs::ContainerDefinition;
+use roadstead_client::proto::ecs::{ContainerDefinition, Secret};
 
 use super::super::fixture::{desired, now, task};
 use super::*;
@@ -203,4 +203,18 @@ fn images_that_come_after_the_stop_change_nothing() {
     task.pulled(vec![Err("CannotPullContainerError: no".into())], now());
     assert_eq!(task.containers[0].phase, Phase::Released);
     assert_eq!(task.containers[0].reason, "");
+}
+
+#[test]
+fn a_late_secrets_error_stops_a_task_unless_its_secrets_were_delivered() {
+    for (started, fails) in [(0, true), (1, true), (2, false)] {
+        let mut task = task("a1", &["side", "web"]);
+        task.containers[1].definition.secrets = vec![Secret::default()];
+        task.launch_begins(1, Attachment::default());
+        for index in 0..started {
+            task.launched(index, now());
+        }
+        assert_eq!(task.lacks_secrets("no such parameter", now()), fails);
+        assert_eq!(task.is_ending(), fails);
+    }
 }
