@@ -398,6 +398,8 @@ async fn documented_refusals_have_the_codes_and_reasons_of_ecs() {
             "/tasks/0/taskArn",
         )
         .await;
+    // Without any host, `StartTask` fails before it looks at the deregistered one.
+    join(&server, 2).await;
     let table = include_str!("services/refusals.txt")
         .replace("$TASK", &task)
         .replace("$DEPLOYMENT", &deployment)
