@@ -19,6 +19,7 @@ pub(crate) const SKIP_IF_RUNNING: &str = "--skip-if-running";
 pub(crate) const SET_ADDRESS: &str = "`ctl load-balancer update NAME --address IP`";
 pub(crate) const DELETE_TOKENS: &str = "Delete some with `ctl token delete`.";
 pub(crate) const PURGE_VOLUMES: &str = "Remove some with `ctl volume delete NAME --purge`.";
+pub(crate) const DECLARE_ENCRYPTION: &str = "run `ctl setting set encrypted-disks true`";
 pub(crate) const DELETE_AGENT: &str = "run `ctl agent delete`";
 pub(crate) const NO_ACME_ACCOUNT: &str = "there is no account with a certificate authority; make one with `ctl certificate register --directory URL`";
 

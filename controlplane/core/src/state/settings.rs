@@ -6,6 +6,7 @@ pub mod efs;
 use serde::{Deserialize, Serialize};
 
 use crate::Rejection;
+use crate::advice::DECLARE_ENCRYPTION;
 use crate::id::ClusterName;
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -43,7 +44,7 @@ impl Settings {
             return Ok(());
         }
         Err(Rejection::invalid(format!(
-            "{option} does not make Roadstead encrypt the data. Remove it, or encrypt the storage yourself and run `ctl setting set encrypted-disks true`."
+            "{option} does not make Roadstead encrypt the data. Remove it, or encrypt the storage yourself and {DECLARE_ENCRYPTION}."
         )))
     }
 
