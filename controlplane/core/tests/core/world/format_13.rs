@@ -7,11 +7,13 @@ use roadstead_core::id::{JoinTokenId, VolumeId};
 use roadstead_core::state::author::{Author, Automation};
 use roadstead_core::state::document::{DocumentId, DocumentKind};
 use roadstead_core::state::join::{JoinToken, Role};
+use roadstead_core::state::log_group::LogGroupChange;
 use roadstead_core::state::principal::Principal;
 use roadstead_core::state::schedule::{Schedule, ScheduleId};
 use roadstead_core::state::sealed::Sealed;
 use roadstead_core::state::sealed::rotation::RotationStep;
 use roadstead_core::state::settings::SettingChange;
+use roadstead_core::state::tagged::TaggedResource;
 use roadstead_core::state::volume::VolumeChange;
 
 use super::{World, cluster};
@@ -25,6 +27,7 @@ impl World {
         self.must(&Command::ChangeSetting(SettingChange::EnforceLimits));
         self.must(&Command::ChangeSetting(SettingChange::RestartSources));
         self.keep_authors();
+        self.keep_aws_settings();
         let dashboard = Command::ChangeDocument {
             id: DocumentId {
                 kind: DocumentKind::Dashboard,
@@ -73,6 +76,45 @@ impl World {
             replaces,
             at,
         }));
+    }
+
+    fn keep_aws_settings(&mut self) {
+        let (at, group) = (self.now, "encrypted".to_owned());
+        self.must(&Command::ChangeSetting(SettingChange::EncryptedDisks(true)));
+        self.must(&Command::CreateLogGroup {
+            group: group.clone(),
+            tags: Vec::new(),
+            at,
+        });
+        for change in [
+            LogGroupChange::KmsKey(Some("key".to_owned())),
+            LogGroupChange::DeletionProtection(true),
+            LogGroupChange::InfrequentAccess,
+        ] {
+            self.must(&Command::ConfigureLogGroup {
+                group: group.clone(),
+                change,
+            });
+        }
+        let task = self.state.tasks.values().next().expect("a task").clone();
+        for resource in [
+            TaggedResource::Task(cluster(), task.id.clone()),
+            TaggedResource::ContainerInstance(cluster(), task.container_instance.clone()),
+        ] {
+            self.must(&Command::Tag {
+                resource,
+                added: vec![("team".to_owned(), "shop".to_owned())],
+                removed: Vec::new(),
+            });
+        }
+        let mut definition = self.state.task_definitions[&task.task_definition]
+            .content
+            .clone();
+        let volume = serde_json::json!({"name": "ebs", "source": "AtLaunch"});
+        definition
+            .volumes
+            .push(serde_json::from_value(volume).expect("a volume"));
+        self.must(&Command::RegisterTaskDefinition { definition, at });
     }
 
     fn keep_a_deleted_volume(&mut self) {
