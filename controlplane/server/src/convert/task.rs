@@ -183,12 +183,13 @@ fn attachments(
     };
     let interface = Interface::of_task(state, task).map(|interface| {
         let address = interface.address.to_string();
+        // Scripts use positions: the address is first as in 0.3.0, and the interface second as in ECS.
         let details = [
-            ("subnetId", location.map_or("", |location| &location.subnet)),
+            ("privateIPv4Address", address.as_str()),
             ("networkInterfaceId", &interface.id),
             ("macAddress", &interface.mac),
             ("privateDnsName", &interface.dns_name),
-            ("privateIPv4Address", &address),
+            ("subnetId", location.map_or("", |location| &location.subnet)),
         ];
         attachment("", "ElasticNetworkInterface", &details)
     });
