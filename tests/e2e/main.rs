@@ -6,6 +6,7 @@
 mod action_log;
 mod attacks;
 mod aws_clients;
+mod aws_model;
 mod cluster_registry;
 mod compose;
 mod connection_floods;
@@ -46,6 +47,7 @@ mod placement;
 mod power_loss;
 mod project_files;
 mod projects;
+mod real_clients;
 mod regions;
 mod released_data;
 mod remote_registries;

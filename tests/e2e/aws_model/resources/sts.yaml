@@ -1,0 +1,4 @@
+actions:
+  AssumeRole AssumeRoleWithWebIdentity: sessions are not stored
+resources: []
+more_responses: [$session]
