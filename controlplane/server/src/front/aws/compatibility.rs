@@ -10,6 +10,7 @@ use std::fs;
 use std::path::Path;
 
 use roadstead_core::wildcard;
+use roadstead_wire::defaults::{self, NEUTRAL_FIELDS, NEUTRAL_VALUES};
 use roadstead_wire::protocol::Service;
 use roadstead_wire::request::unsupported;
 use roadstead_wire::shape::Shape;
@@ -56,6 +57,7 @@ fn refused(wanted: &AdvancedFields, shape: &Shape, path: &str, notes: &mut Notes
         let own = known.iter().find(|(own, _)| own.eq_ignore_ascii_case(name));
         match (unsupported(message, name), own) {
             (Some(why), _) => notes.push((path, why)),
+            (None, None) if path == *name && defaults::is_neutral_field(name) => {}
             (None, None) => {
                 let why = UNSUPPORTED_FIELDS
                     .iter()
@@ -97,6 +99,35 @@ fn served() -> Vec<(Service, Vec<(&'static str, Shape)>)> {
     services
 }
 
+fn quoted<'a>(names: impl IntoIterator<Item = &'a str>) -> String {
+    format!("`{}`", Vec::from_iter(names).join("`, `"))
+}
+
+fn neutral_values() -> String {
+    let mut list = String::new();
+    for (value, fields) in NEUTRAL_VALUES {
+        let _ = writeln!(list, "- `{value}`: {}", quoted(fields.split(' ')));
+    }
+    list
+}
+
+/// Lists the response fields of a service that are never set. `tests/e2e/aws_model/responses.py` finds them.
+fn unset_fields(service: &str) -> String {
+    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("src/front/aws/compatibility/unset.txt");
+    let mut list = String::new();
+    for line in fs::read_to_string(path).unwrap().lines() {
+        let mut words = line.split(' ');
+        if words.next() == Some(service) {
+            let _ = writeln!(list, "- {}: {}", words.next().unwrap(), quoted(words));
+        }
+    }
+    if list.is_empty() {
+        list
+    } else {
+        format!("\nResponse fields that are never set, by data type:\n\n{list}")
+    }
+}
+
 fn page() -> String {
     let model: Model = serde_json::from_str(include_str!("compatibility/model.json"))
         .expect("tests/tools/aws-model.py writes valid JSON");
@@ -107,12 +138,19 @@ This page lists the AWS operations that Roadstead supports, with one table for e
 [The AWS CLI, Terraform and the SDKs](../guides/aws.md).
 
 - An operation that is not in a table fails with an error that names the operation.
-- A request that sets a **rejected field** fails with an error that names the field.
+- A request that sets a **rejected field** fails with an error that names the field, unless the value changes nothing.
 - An **ignored field** is accepted but has no effect. `*` means that the whole resource is only stored.
+- In an update, an empty value clears a setting. A setting that must have a value, such as `taskDefinition`, stays unchanged.
+
+Where these fields are not supported, they are still accepted with a value that changes nothing:
+
+{}- Any value: {}. A list that is not paginated is returned whole.
 
 The tables compare Roadstead's request types with the API model of botocore {}, which the AWS CLI and boto3 use. This page is generated.
 To update it, run `UPDATE=1 cargo nextest run -p roadstead-server compatibility`.
 ",
+        neutral_values(),
+        quoted(NEUTRAL_FIELDS.split(' ')),
         model.botocore
     );
     for (service, requests) in served() {
@@ -160,6 +198,7 @@ To update it, run `UPDATE=1 cargo nextest run -p roadstead-server compatibility`
         for (why, operations) in absent {
             let _ = write!(page, "\nNot supported{why}: {}.\n", operations.join(", "));
         }
+        page += &unset_fields(name);
     }
     page
 }

@@ -4,12 +4,7 @@
 pub(super) const ELSEWHERE: &str = " (not needed for Amazon ECS)";
 
 /// Unsupported operations, by service and pattern. The first match wins.
-pub(super) const ABSENT: [(&str, &[&str], &str); 23] = [
-    (
-        "ecs",
-        &["*ExpressGateway*"],
-        " (Express Mode is specific to AWS)",
-    ),
+pub(super) const ABSENT: &[(&str, &[&str], &str)] = &[
     (
         "ecs",
         &["*TaskSet*"],
@@ -79,7 +74,7 @@ pub(super) const ABSENT: [(&str, &[&str], &str); 23] = [
 ];
 
 /// Fields that no request accepts, at any nesting level.
-pub(super) const UNSUPPORTED_FIELDS: [(&str, &str); 11] = [
+pub(super) const UNSUPPORTED_FIELDS: &[(&str, &str)] = &[
     ("DryRun", "dry runs are not supported"),
     ("NextToken", "results are not paginated"),
     ("SourceIdentity", "the session name identifies the caller"),
@@ -99,8 +94,10 @@ pub(super) const UNSUPPORTED_FIELDS: [(&str, &str); 11] = [
     ),
 ];
 
+const UNUSED_KEY: &str = "it needs the setting `encrypted-disks`, and the key is not used";
+
 /// Fields that are accepted and stored but have no effect: service, operation patterns, fields and reason.
-pub(super) const INERT: [(&str, &[&str], &[&str], &str); 47] = [
+pub(super) const INERT: &[(&str, &[&str], &[&str], &str)] = &[
     (
         "ecs",
         &["RegisterTaskDefinition"],
@@ -242,7 +239,9 @@ pub(super) const INERT: [(&str, &[&str], &[&str], &str); 47] = [
     ),
     (
         "autoscaling",
-        &["Create*", "Update*", "Enable*"],
+        &[
+            "Create*", "Update*", "Enable*", "Put*", "Attach*", "Suspend*", "Start*",
+        ],
         &["*"],
         "no instances are launched",
     ),
@@ -284,6 +283,12 @@ pub(super) const INERT: [(&str, &[&str], &[&str], &str); 47] = [
     ),
     (
         "ecs",
+        &["CreateExpressGatewayService"],
+        &["infrastructureRoleArn"],
+        "the resources are managed with the caller's permissions",
+    ),
+    (
+        "ecs",
         &["CreateService", "UpdateService"],
         &["logConfiguration", "timeout", "ingressPortOverride"],
         "Service Connect has no proxy",
@@ -311,6 +316,12 @@ pub(super) const INERT: [(&str, &[&str], &[&str], &str); 47] = [
         ],
         &["enableExecuteCommand"],
         "applies only with strict permissions",
+    ),
+    (
+        "ecs",
+        &["*CapacityProvider"],
+        &["managedInstancesProvider"],
+        "tasks run on the hosts that you join or that a driver adds",
     ),
     (
         "ecs",
@@ -367,6 +378,12 @@ pub(super) const INERT: [(&str, &[&str], &[&str], &str); 47] = [
         "encrypt the disks or the bucket instead",
     ),
     (
+        "logs",
+        &["CreateLogGroup", "AssociateKmsKey"],
+        &["kmsKeyId"],
+        UNUSED_KEY,
+    ),
+    (
         "ecr",
         &["BatchGetImage"],
         &["acceptedMediaTypes"],
@@ -395,5 +412,47 @@ pub(super) const INERT: [(&str, &[&str], &[&str], &str); 47] = [
         &["PutParameter"],
         &["Tier", "DataType"],
         "all tiers and data types behave the same",
+    ),
+    (
+        "elasticfilesystem",
+        &["CreateFileSystem"],
+        &["KmsKeyId"],
+        UNUSED_KEY,
+    ),
+    (
+        "ecs",
+        &["CreateCluster", "UpdateCluster"],
+        &["managedStorageConfiguration"],
+        UNUSED_KEY,
+    ),
+    (
+        "logs",
+        &["CreateLogGroup"],
+        &["logGroupClass"],
+        "all classes behave the same",
+    ),
+    (
+        "monitoring",
+        &["GetMetricData"],
+        &["LabelOptions"],
+        "dynamic labels are not expanded",
+    ),
+    (
+        "ecs",
+        &["CreateService", "UpdateService", "RunTask", "StartTask"],
+        &["managedEBSVolume"],
+        "the volume is a directory on the host, so its role, type, file system, speed and tags do not apply",
+    ),
+    (
+        "ecr",
+        &["CreatePullThroughCacheRule"],
+        &["upstreamRegistry"],
+        "the URL identifies the registry",
+    ),
+    (
+        "elasticloadbalancing",
+        &["RegisterTargets"],
+        &["AvailabilityZone"],
+        "every load balancer host uses every target",
     ),
 ];
