@@ -6,6 +6,8 @@ use std::process::Command;
 use anyhow::ensure;
 use roadstead_tests::{Cluster, binaries};
 
+const PYTHON: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../target/python/bin/python");
+
 /// Runs a program with Roadstead as its AWS endpoint.
 fn run(program: &str, scripts: &[&str], arguments: &[&str]) -> anyhow::Result<()> {
     let own = Path::new(env!("CARGO_MANIFEST_DIR")).join("e2e/aws_clients");
@@ -27,11 +29,7 @@ fn an_sdk_reads_every_answer() -> anyhow::Result<()> {
 
 #[test]
 fn a_recent_sdk_manages_daemons_and_tags() -> anyhow::Result<()> {
-    run(
-        binaries::python_with_boto3()?,
-        &["daemons.py"],
-        &["--recent"],
-    )
+    run(PYTHON, &["daemons.py"], &["--recent"])
 }
 
 #[test]
@@ -83,6 +81,18 @@ async fn terraform_builds_a_file_system_that_outlives_its_tasks() -> anyhow::Res
     on_a_host("bash", "file_system.sh").await
 }
 
+#[tokio::test]
+#[ignore = "takes two minutes: `make test-long`"]
+async fn an_express_service_answers_over_https_and_rolls_back() -> anyhow::Result<()> {
+    on_a_host(PYTHON, "express.py").await
+}
+
+#[tokio::test]
+#[ignore = "takes three minutes: `make test-long`"]
+async fn terraform_manages_an_express_service() -> anyhow::Result<()> {
+    on_a_host("bash", "express.sh").await
+}
+
 /// Runs a script against a cluster with an agent and a load balancer.
 async fn on_a_host(program: &str, script: &str) -> anyhow::Result<()> {
     let cluster = Cluster::start_with(&["--bind", "0.0.0.0", "--dns", "127.0.0.1:5353"]).await?;
@@ -121,4 +131,18 @@ fn terraform_finds_the_names_of_a_service_as_it_has_made_them() -> anyhow::Resul
 #[ignore = "takes two minutes: `make test-long`"]
 fn terraform_manages_topics_rules_and_schedules() -> anyhow::Result<()> {
     terraform("events.tf", "19", "2")
+}
+
+#[test]
+#[ignore = "takes ten minutes: `make test-long`"]
+fn terraform_changes_every_argument_with_provider_5() -> anyhow::Result<()> {
+    let mirror = std::env::var("TERRAFORM_PROVIDERS")?;
+    run(PYTHON, &["arguments/check.py"], &[&mirror])
+}
+
+#[test]
+#[ignore = "takes ten minutes: `make test-long`"]
+fn terraform_changes_every_argument_with_provider_6() -> anyhow::Result<()> {
+    let mirror = concat!(env!("CARGO_MANIFEST_DIR"), "/../target/conda/plugins");
+    run(PYTHON, &["arguments/check.py"], &[mirror])
 }
