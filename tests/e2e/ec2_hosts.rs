@@ -71,3 +71,10 @@ fn tasks_use_ecr_secrets_and_their_own_roles() -> anyhow::Result<()> {
         ),
     )
 }
+
+#[test]
+#[ignore = "needs moto: `make test-long`"]
+fn a_terraform_project_migrates_from_ecs_and_back() -> anyhow::Result<()> {
+    let image = serde_json::to_string(&debian::archive("boto3")?)?;
+    run("migration", &format!("main({image})"))
+}
