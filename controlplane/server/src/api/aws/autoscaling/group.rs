@@ -234,6 +234,7 @@ fn description(state: &ClusterState, mut group: AutoScalingGroup) -> Value {
         "Instances": Vec::from_iter(hosts),
         "Tags": tags(&group),
         "DefaultCooldown": 300,
+        "CapacityReservationSpecification": {"CapacityReservationPreference": "default"},
         "HealthCheckType": "EC2",
         "TerminationPolicies": ["Default"],
     });
