@@ -76,6 +76,9 @@ pub(super) const ABSENT: &[(&str, &[&str], &str)] = &[
 /// Fields that no request accepts, at any nesting level.
 pub(super) const UNSUPPORTED_FIELDS: &[(&str, &str)] = &[
     ("DryRun", "dry runs are not supported"),
+    ("PolicyDocument", "an endpoint's policy cannot be enforced"),
+    ("SubnetConfiguration", "endpoints have no addresses"),
+    ("LoadBalancerNames", "there are no Classic Load Balancers"),
     ("NextToken", "results are not paginated"),
     ("SourceIdentity", "the session name identifies the caller"),
     ("SerialNumber", "MFA devices are not supported"),
@@ -207,6 +210,7 @@ pub(super) const INERT: &[(&str, &[&str], &[&str], &str)] = &[
             "CreateRoute*",
             "ReplaceRoute*",
             "Create*Gateway",
+            "*NatGatewayAddress",
             "ModifyVpcEndpoint",
             "CreateVpcEndpoint",
         ],
@@ -454,5 +458,17 @@ pub(super) const INERT: &[(&str, &[&str], &[&str], &str)] = &[
         &["RegisterTargets"],
         &["AvailabilityZone"],
         "every load balancer host uses every target",
+    ),
+    (
+        "elasticloadbalancing",
+        &["ModifyTargetGroupAttributes"],
+        &["*.connection_termination.enabled"],
+        "it is only stored",
+    ),
+    (
+        "elasticloadbalancing",
+        &["ModifyListenerAttributes"],
+        &["routing.http.response.server.enabled"],
+        "no `Server` header is ever added",
     ),
 ];
