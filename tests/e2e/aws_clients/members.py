@@ -25,6 +25,8 @@ KNOWN = {
     "MetricName": "errors",
     "desiredCount": 0,
 }
+# The values with which the page accepts an unsupported field.
+NEUTRAL = dict(re.findall(r"^- `(\w+)`: (.*)", PAGE.read_text(), re.MULTILINE))
 numbers = itertools.count()
 
 
@@ -48,11 +50,12 @@ def value(shape, name="", depth=0):
         needed = shape.required_members or list(shape.members)[:1]
         return {one: value(shape.members[one], one, depth + 1) for one in needed} if depth < DEEPEST else {}
     if kind == "list":
-        return [value(shape.member, "", depth)]
+        return [value(shape.member, name, depth)]
     if kind == "map":
         return {"key": value(shape.value, "", depth)}
     if kind == "string":
-        return shape.enum[-1] if shape.enum else f"x{next(numbers)}".ljust(shape.metadata.get("min", 0), "x")
+        choices = [choice for choice in shape.enum if f"`{name}`" not in NEUTRAL.get(choice, "")]
+        return choices[-1] if choices else f"x{next(numbers)}".ljust(shape.metadata.get("min", 0), "x")
     return {"boolean": True, "blob": b"x", "timestamp": 1, "double": 1.0, "float": 1.0}.get(kind, max(1, shape.metadata.get("min", 1)))
 
 
