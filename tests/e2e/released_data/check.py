@@ -31,7 +31,7 @@ KNOWN_CHANGES = [
     # 0.1.0 showed the default placement strategy. 0.2.0 shows an empty list for it.
     ("placementStrategy", [{"type": "spread", "field": "attribute:ecs.availability-zone"}, {"type": "spread", "field": "instanceId"}], []),
     # The zone IDs of 0.3.0 did not name their region.
-    ("AvailabilityZoneId", "az1", "use1-az1"),
+    *(("AvailabilityZoneId", zone, f"use1-{zone}") for zone in ("az1", "az2", "az3")),
 ]
 
 
