@@ -4,7 +4,7 @@
 
 use crate::json::Value;
 
-/// Each value, and the space-separated fields for which it describes what Roadstead does anyway.
+/// Each value, and the space-separated fields for which it matches Roadstead's behaviour.
 pub const NEUTRAL_VALUES: &[(&str, &str)] = &[
     (
         "false",
