@@ -4,65 +4,22 @@
 //! Empty values are dropped, as in the official deploy action. An invalid value is recorded and replaced with a default
 //! so that parsing can continue. A request with errors is never sent.
 
+mod empty;
+
 use std::cell::RefCell;
 use std::collections::BTreeSet;
 use std::fmt;
 use std::str::FromStr;
-use std::sync::LazyLock;
 
 use serde::Deserializer;
 use serde::de::value::{Error, MapDeserializer, SeqDeserializer};
 use serde::de::{DeserializeOwned, IntoDeserializer, Visitor};
 
+use self::empty::{EMPTY_LIST, clears, is_absent, is_verbatim};
 use crate::description::{self, Member};
 use crate::json::Value;
 use crate::{defaults, unsupported};
 
-/// Fields whose empty values are meaningful: arguments, labels, or a choice such as WAF's `{"Allow": {}}`.
-const VERBATIM: [&str; 4] = ["command", "entryPoint", "dockerLabels", "DefaultAction"];
-/// Treated like `VERBATIM` when it is a map rather than a list.
-const TAGS: &str = "tags";
-/// Fields in which an empty value clears the existing setting.
-const CLEARED: &[(&str, &str)] = &[
-    ("DeploymentConfiguration", "lifecycleHooks"),
-    ("UpdateServiceRequest", "placementConstraints"),
-    ("UpdateServiceRequest", "capacityProviderStrategy"),
-    ("UpdateServiceRequest", "loadBalancers"),
-    ("UpdateServiceRequest", "volumeConfigurations"),
-    ("UpdateServiceRequest", "serviceRegistries"),
-    ("UpdateServiceRequest", "placementStrategy"),
-    ("ExpressRequest", "executionRoleArn"),
-    ("ExpressRequest", "taskRoleArn"),
-    ("ExpressRequest", "cpuArchitecture"),
-    ("ExpressContainer", "command"),
-    ("ExpressContainer", "environment"),
-    ("ExpressContainer", "secrets"),
-    ("UpdateRoleRequest", "Description"),
-    ("UpdateSecretRequest", "Description"),
-    ("UpdateSecretRequest", "KmsKeyId"),
-    ("PutParameterRequest", "Description"),
-    ("GroupRequest", "TerminationPolicies"),
-    ("GroupRequest", "AvailabilityZones"),
-    ("GroupRequest", "AvailabilityZoneIds"),
-    ("GroupRequest", "PlacementGroup"),
-    ("GroupRequest", "Context"),
-    ("DnsOptions", "PrivateDnsPreference"),
-    ("GroupRequest", "DesiredCapacityType"),
-    ("GroupRequest", "VPCZoneIdentifier"),
-    ("DeploymentGroupRequest", "triggerConfigurations"),
-];
-/// Fields that `{}` switches off, because the Go SDK omits `"enabled": false`.
-const CLEARED_MESSAGES: &[(&str, &str)] = &[
-    ("UpdateClusterRequest", "configuration"),
-    ("UpdateClusterRequest", "serviceConnectDefaults"),
-    ("ExpressRequest", "networkConfiguration"),
-    ("ExpressContainer", "repositoryCredentials"),
-    ("DeploymentGroupRequest", "alarmConfiguration"),
-    ("DeploymentGroupRequest", "autoRollbackConfiguration"),
-];
-/// Represents a cleared list as one empty message, because messages cannot distinguish an empty list from an absent
-/// one.
-static EMPTY_LIST: LazyLock<Value> = LazyLock::new(|| Value::List(vec![Value::Members(vec![])]));
 /// The error message for an unknown field that resembles no known one.
 pub const UNKNOWN: &str = "no such field here";
 /// Limits the error list to a readable length.
@@ -318,15 +275,13 @@ impl<'a> Reader<'a> {
         let mut known: Vec<(&'static str, Self)> = Vec::new();
         for (path, name, value) in self.given(message) {
             let same = |field: &&&str| field.eq_ignore_ascii_case(name);
-            let is_map = matches!(value, Value::Members(_));
-            let verbatim = VERBATIM.iter().any(|field| same(&field))
-                || (is_map && name.eq_ignore_ascii_case(TAGS));
+            let verbatim = is_verbatim(name, value);
             let is_cleared = clears(message, name, value);
             let value = match value {
                 Value::List(_) if is_cleared && !verbatim => &EMPTY_LIST,
                 value => value,
             };
-            if says_nothing(value, verbatim) && !is_cleared {
+            if is_absent(value, verbatim) && !is_cleared {
                 continue;
             }
             if is_ignorable_field(message, name, value) {
@@ -381,26 +336,6 @@ impl<'a> Reader<'a> {
 /// Returns whether a field is unsupported but safe to ignore, because it is false or empty.
 fn is_ignorable_field(message: &str, member: &str, value: &Value) -> bool {
     unsupported::why(message, member).is_some() && value.is_off()
-}
-
-fn clears(message: &str, member: &str, value: &Value) -> bool {
-    let cleared = match value {
-        Value::Text(text) if text.is_empty() => CLEARED,
-        Value::List(values) if values.is_empty() => CLEARED,
-        Value::Members(_) if value.is_empty() => CLEARED_MESSAGES,
-        _ => return false,
-    };
-    cleared
-        .iter()
-        .any(|(of, name)| *of == message && name.eq_ignore_ascii_case(member))
-}
-
-/// Returns whether a value is empty. In a verbatim map such as labels, only null values count as empty.
-fn says_nothing(value: &Value, verbatim: bool) -> bool {
-    match value {
-        Value::Members(labels) if verbatim => labels.iter().all(|(_, value)| *value == Value::Null),
-        other => other.is_empty(),
-    }
 }
 
 /// Parses an integer such as `256`, or `256.0` as spreadsheets write it. Rejects ambiguous forms: possible octal

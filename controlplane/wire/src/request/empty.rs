@@ -1,0 +1,80 @@
+//! The meaning of empty values. Most count as absent, but some clear a setting or are data.
+
+use std::sync::LazyLock;
+
+use crate::json::Value;
+
+/// Fields whose empty values are meaningful: arguments, labels, or a choice such as WAF's `{"Allow": {}}`.
+const VERBATIM: [&str; 4] = ["command", "entryPoint", "dockerLabels", "DefaultAction"];
+/// Treated like `VERBATIM` when it is a map rather than a list.
+const TAGS: &str = "tags";
+/// Fields in which an empty value clears the existing setting.
+const CLEARED: &[(&str, &str)] = &[
+    ("DeploymentConfiguration", "lifecycleHooks"),
+    ("UpdateServiceRequest", "placementConstraints"),
+    ("UpdateServiceRequest", "capacityProviderStrategy"),
+    ("UpdateServiceRequest", "loadBalancers"),
+    ("UpdateServiceRequest", "volumeConfigurations"),
+    ("UpdateServiceRequest", "serviceRegistries"),
+    ("UpdateServiceRequest", "placementStrategy"),
+    ("ExpressRequest", "executionRoleArn"),
+    ("ExpressRequest", "taskRoleArn"),
+    ("ExpressRequest", "cpuArchitecture"),
+    ("ExpressContainer", "command"),
+    ("ExpressContainer", "environment"),
+    ("ExpressContainer", "secrets"),
+    ("UpdateRoleRequest", "Description"),
+    ("UpdateSecretRequest", "Description"),
+    ("UpdateSecretRequest", "KmsKeyId"),
+    ("PutParameterRequest", "Description"),
+    ("GroupRequest", "TerminationPolicies"),
+    ("GroupRequest", "AvailabilityZones"),
+    ("GroupRequest", "AvailabilityZoneIds"),
+    ("GroupRequest", "PlacementGroup"),
+    ("GroupRequest", "Context"),
+    ("DnsOptions", "PrivateDnsPreference"),
+    ("GroupRequest", "DesiredCapacityType"),
+    ("GroupRequest", "VPCZoneIdentifier"),
+    ("DeploymentGroupRequest", "triggerConfigurations"),
+];
+/// Fields that `{}` switches off, because the Go SDK omits `"enabled": false`.
+const CLEARED_MESSAGES: &[(&str, &str)] = &[
+    ("UpdateClusterRequest", "configuration"),
+    ("UpdateClusterRequest", "serviceConnectDefaults"),
+    ("ExpressRequest", "networkConfiguration"),
+    ("ExpressContainer", "repositoryCredentials"),
+    ("DeploymentGroupRequest", "alarmConfiguration"),
+    ("DeploymentGroupRequest", "autoRollbackConfiguration"),
+];
+/// Represents a cleared list as one empty message, because messages cannot distinguish an empty list from an absent
+/// one.
+pub(super) static EMPTY_LIST: LazyLock<Value> =
+    LazyLock::new(|| Value::List(vec![Value::Members(vec![])]));
+
+/// Returns whether empty values inside the field are data.
+pub(super) fn is_verbatim(name: &str, value: &Value) -> bool {
+    VERBATIM
+        .iter()
+        .any(|field| field.eq_ignore_ascii_case(name))
+        || (matches!(value, Value::Members(_)) && name.eq_ignore_ascii_case(TAGS))
+}
+
+pub(super) fn clears(message: &str, member: &str, value: &Value) -> bool {
+    let cleared = match value {
+        Value::Text(text) if text.is_empty() => CLEARED,
+        Value::List(values) if values.is_empty() => CLEARED,
+        Value::Members(_) if value.is_empty() => CLEARED_MESSAGES,
+        _ => return false,
+    };
+    cleared
+        .iter()
+        .any(|(of, name)| *of == message && name.eq_ignore_ascii_case(member))
+}
+
+/// Returns whether a value is empty. In a verbatim map such as labels, only null values count as empty.
+pub(super) fn is_absent(value: &Value, verbatim: bool) -> bool {
+    match value {
+        Value::Members(labels) if verbatim => labels.iter().all(|(_, value)| *value == Value::Null),
+        other => other.is_empty(),
+    }
+}
