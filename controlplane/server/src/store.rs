@@ -68,9 +68,13 @@ impl Store {
     /// Writes admitted commands, each of which may be rejected.
     fn submit(
         &self,
-        commands: Vec<Command>,
+        mut commands: Vec<Command>,
     ) -> BoxFuture<'_, Result<Vec<Result<(), Rejection>>, ApiError>> {
         Box::pin(async move {
+            // A request that the last release accepted must also succeed during an upgrade.
+            if self.node.check_formats(&commands).is_err() {
+                commands.iter_mut().for_each(Command::drop_declared_values);
+            }
             let Some(scratch) = &self.scratch else {
                 return Ok(self.node.propose(commands).await?);
             };

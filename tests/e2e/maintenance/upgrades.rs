@@ -5,9 +5,10 @@ use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 
 use anyhow::Context as _;
+use roadstead_client::proto::elb;
 use roadstead_tests::cluster::Role;
 use roadstead_tests::web::WEB;
-use roadstead_tests::{Hosts, Process, binaries, eventually};
+use roadstead_tests::{Client, Hosts, Process, binaries, eventually};
 
 use super::story::{
     AGENTS, DEADLINE, SERVERS, assert_none_failed, ctl, json, refused, tasks, under_load,
@@ -296,8 +297,53 @@ async fn servers_of_release_0_3_0_read_what_this_version_writes() -> anyhow::Res
         ctl(&hosts[host], &alarm)?;
         let described = json(&hosts[0], &format!("alarm describe queue{host}"))?.to_string();
         assert!(described.contains(URL), "{described}");
+        send_terraform_defaults(&hosts.client_of(host)?).await?;
         redeploy(&hosts)?;
     }
     assert_none_failed(load);
     hosts.finish().await
+}
+
+/// Sends the values that 0.3.0 accepts and drops, and that this version stores.
+async fn send_terraform_defaults(client: &Client) -> anyhow::Result<()> {
+    let mut api = client.elb().await?;
+    let request = elb::ModifyTargetGroupAttributesRequest {
+        target_group_arn: Some(WEB.to_owned()),
+        attributes: vec![elb::TargetGroupAttribute {
+            key: Some("load_balancing.cross_zone.enabled".to_owned()),
+            value: Some("use_load_balancer_configuration".to_owned()),
+        }],
+    };
+    api.modify_target_group_attributes(request).await?;
+
+    let all = api.describe_load_balancers(elb::DescribeLoadBalancersRequest::default());
+    let request = elb::DescribeListenersRequest {
+        load_balancer_arn: all
+            .await?
+            .into_inner()
+            .load_balancers
+            .remove(0)
+            .load_balancer_arn,
+        ..Default::default()
+    };
+    let mut listener = api
+        .describe_listeners(request)
+        .await?
+        .into_inner()
+        .listeners
+        .remove(0);
+    let forward = listener.default_actions[0].forward_config.as_mut();
+    forward
+        .context("no forward action")?
+        .target_group_stickiness_config = Some(elb::TargetGroupStickinessConfig {
+        enabled: Some(false),
+        duration_seconds: Some(60),
+    });
+    let request = elb::ModifyListenerRequest {
+        listener_arn: listener.listener_arn,
+        default_actions: listener.default_actions,
+        ..Default::default()
+    };
+    api.modify_listener(request).await?;
+    Ok(())
 }

@@ -91,6 +91,30 @@ pub(super) fn unknown_before(command: &Command) -> Option<String> {
     feature.map(str::to_owned)
 }
 
+impl Command {
+    /// Drops the load balancer values that format 13 stores only to read them back. Format 12 accepted and dropped them.
+    pub fn drop_declared_values(&mut self) {
+        if let Self::CreateTargetGroup { spec, .. } | Self::ModifyTargetGroup { spec, .. } = self {
+            spec.declared.attributes.clear();
+        } else if let Self::CreateListener {
+            default: action, ..
+        }
+        | Self::ModifyListener {
+            default: Some(action),
+            ..
+        }
+        | Self::ModifyRule {
+            action: Some(action),
+            ..
+        } = self
+        {
+            action.clear_disabled_stickiness();
+        } else if let Self::CreateRule { rule, .. } = self {
+            rule.action.clear_disabled_stickiness();
+        }
+    }
+}
+
 fn task_feature(task: &NewTask) -> Option<&'static str> {
     let is_new = task.settings.volume_gib.is_some()
         || task.settings.size.ephemeral_storage_gib.is_some()

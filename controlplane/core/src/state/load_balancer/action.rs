@@ -119,6 +119,17 @@ impl Action {
         }
     }
 
+    pub(crate) fn clear_disabled_stickiness(&mut self) {
+        match self {
+            Self::Forward {
+                disabled_stickiness,
+                ..
+            } => *disabled_stickiness = None,
+            Self::Redirect(_) | Self::FixedResponse(_) => {}
+            Self::Authenticate { then, .. } => then.clear_disabled_stickiness(),
+        }
+    }
+
     pub(crate) fn forwards_mut(&mut self) -> Option<&mut Vec<Forward>> {
         match self {
             Self::Forward { groups, .. } => Some(groups),
