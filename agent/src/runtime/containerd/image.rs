@@ -10,6 +10,7 @@ mod cluster;
 mod credentials;
 mod fetch;
 mod inspect;
+mod layers;
 mod manifest;
 mod manifest_cache;
 mod registry;

@@ -13,6 +13,7 @@ use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use futures_util::FutureExt as _;
 use futures_util::stream::{self, Stream};
 use oci_spec::image::{ImageIndex, ImageManifest};
 
@@ -117,20 +118,22 @@ impl Images {
             config,
             layers,
         } = image;
+        let mut copies = Vec::new();
         for (layer, file) in manifest.layers().iter().zip(layers) {
-            if !self.client.has_blob(layer.digest().as_ref()).await? {
+            let copy = async move {
                 let chunks = archive.chunks(file)?;
                 self.client
                     .write_blob(lease, layer, HashMap::new(), chunks)
-                    .await?;
-            }
+                    .await
+            };
+            copies.push(copy.boxed());
         }
         let documents = Documents {
             manifest,
             bytes,
             config,
         };
-        self.store(name, documents, true, lease).await?;
+        self.store(name, documents, true, lease, copies).await?;
         Ok(())
     }
 }

@@ -3,7 +3,7 @@
 use std::collections::HashMap;
 use std::sync::Arc;
 
-use futures_util::stream::{self, TryStreamExt as _};
+use futures_util::{FutureExt as _, TryStreamExt as _};
 use oci_spec::image::{Arch, Descriptor};
 use roadstead_client::proto::agent::BlobSource;
 use roadstead_client::with_causes;
@@ -11,7 +11,7 @@ use tracing::{debug, warn};
 
 use super::super::client::Lease;
 use super::super::content::MAX_DOCUMENT_SIZE;
-use super::fetch::{CONCURRENT_LAYERS, Documents};
+use super::fetch::Documents;
 use super::manifest::{self, Document};
 use super::{ImageError, ImageName, Images, Ready};
 use crate::runtime::cluster_registry::ClusterRegistry;
@@ -35,26 +35,18 @@ impl Images {
         };
         let config = document(cluster, manifest.config().digest().as_ref()).await?;
         let lease = self.client.begin_lease().await?;
-        let stored = async {
-            let layers = stream::iter(manifest.layers().iter().map(Ok));
-            layers
-                .try_for_each_concurrent(CONCURRENT_LAYERS, |layer| {
-                    self.fetch_layer(cluster, layer, &lease)
-                })
-                .await?;
-            self.store(
-                name,
-                Documents {
-                    manifest: &manifest,
-                    bytes: &bytes,
-                    config: &config,
-                },
-                false,
-                &lease,
-            )
-            .await
+        let documents = Documents {
+            manifest: &manifest,
+            bytes: &bytes,
+            config: &config,
         };
-        let stored = stored.await;
+        let downloads = Vec::from_iter(
+            manifest
+                .layers()
+                .iter()
+                .map(|layer| self.fetch_layer(cluster, layer, &lease).boxed()),
+        );
+        let stored = self.store(name, documents, false, &lease, downloads).await;
         self.client.end_lease(lease).await;
         stored.map(Some)
     }
@@ -66,9 +58,6 @@ impl Images {
         lease: &Lease,
     ) -> Result<(), ImageError> {
         let (digest, mut failed) = (layer.digest().as_ref(), Vec::new());
-        if self.client.has_blob(digest).await? {
-            return Ok(());
-        }
         // After a few peers have failed, the servers offer themselves as the source.
         loop {
             let turn = cluster.locate(digest, layer.size(), &failed).await?;

@@ -16,6 +16,7 @@ use tracing::warn;
 
 use super::super::client::{ContainerdError, Lease, answer};
 use super::super::content::MAX_DOCUMENT_SIZE;
+use super::layers::Step;
 use super::manifest::{
     Document, chain_ids, config_labels, for_this_machine, manifest_labels, pointer, to_containerd,
 };
@@ -25,8 +26,6 @@ use crate::runtime::secrets::Login;
 
 /// Labels images imported from an archive, which are never pulled.
 pub(super) const IMPORTED: &str = "roadstead/imported";
-/// The number of layers fetched concurrently. Matches Docker.
-pub(super) const CONCURRENT_LAYERS: usize = 3;
 
 /// An image in containerd's store.
 pub(super) struct Local {
@@ -186,31 +185,31 @@ impl Images {
         lease: &Lease,
     ) -> Result<Arc<Ready>, ImageError> {
         let config = self.fetch_config(name, registry, manifest).await?;
-        stream::iter(manifest.layers().iter().map(Ok))
-            .try_for_each_concurrent(CONCURRENT_LAYERS, |layer| async move {
-                if self.client.has_blob(layer.digest().as_ref()).await? {
-                    return Ok(());
-                }
+        let mut downloads = Vec::<Step<'_>>::new();
+        for layer in manifest.layers() {
+            downloads.push(Box::pin(async move {
                 let chunks = registry.blob(layer).await?;
-                let labels = HashMap::new();
-                self.client.write_blob(lease, layer, labels, chunks).await
-            })
-            .await?;
+                self.client
+                    .write_blob(lease, layer, HashMap::new(), chunks)
+                    .await
+            }));
+        }
         let documents = Documents {
             manifest,
             bytes,
             config: &config,
         };
-        self.store(name, documents, false, lease).await
+        self.store(name, documents, false, lease, downloads).await
     }
 
-    /// Unpacks an image whose layers are in the content store, and gives it its name.
+    /// Downloads and unpacks the missing layers of an image, and gives it its name.
     pub(super) async fn store(
         &self,
         name: &ImageName,
         documents: Documents<'_>,
         imported: bool,
         lease: &Lease,
+        downloads: Vec<Step<'_>>,
     ) -> Result<Arc<Ready>, ImageError> {
         let Documents {
             manifest,
@@ -219,7 +218,7 @@ impl Images {
         } = documents;
         let target = pointer(manifest, bytes);
         let ready = ready(target.digest().as_ref(), manifest, config)?;
-        self.unpack(manifest, &ready, lease).await?;
+        self.unpack(manifest, &ready, lease, downloads).await?;
         let once = |bytes: &[u8]| stream::iter([Ok(bytes.to_vec())]);
         let labels = config_labels(&ready.chain_id);
         self.client
@@ -238,7 +237,7 @@ impl Images {
         if !ready.chain_id.is_empty() && !self.client.has_snapshot(&ready.chain_id).await? {
             let lease = self.client.begin_lease().await?;
             let unpacked = match self.manifest(digest).await {
-                Ok(manifest) => self.unpack(&manifest, &ready, &lease).await,
+                Ok(manifest) => self.unpack(&manifest, &ready, &lease, Vec::new()).await,
                 Err(error) => Err(error),
             };
             self.client.end_lease(lease).await;
@@ -261,24 +260,6 @@ impl Images {
             Document::Manifest(manifest) => Ok(*manifest),
             Document::Index(_) => Err(ImageError::Platform(digest.to_owned())),
         }
-    }
-
-    async fn unpack(
-        &self,
-        manifest: &ImageManifest,
-        ready: &Ready,
-        lease: &Lease,
-    ) -> Result<(), ImageError> {
-        let diff_ids = ready.config.rootfs().diff_ids();
-        let mut parent = String::new();
-        let layers = manifest.layers().iter().zip(diff_ids);
-        for ((layer, diff_id), name) in layers.zip(chain_ids(diff_ids)) {
-            self.client
-                .unpack_layer(lease, layer, diff_id, &parent, &name)
-                .await?;
-            parent = name;
-        }
-        Ok(())
     }
 
     async fn name(
