@@ -91,8 +91,8 @@ impl<R: Runtime> Engine<R> {
                 Box::pin(async move { Outcome::Signalled(runtime.signal(&id, kill).await) })
             }
             Action::Pull { .. } => {
+                // This is saved with the outcome. An interrupted pull starts again.
                 task.pull_begins(pass);
-                self.dirty.insert(task.definition.id.clone());
                 pull(runtime, task, pass.monotonic, self.roles.as_ref())
             }
             Action::Launch { container, .. } => {
