@@ -18,7 +18,8 @@ use roadstead_client::proto::agent::agent_instruction::Instruction;
 use roadstead_client::proto::agent::agent_message::Message;
 use roadstead_client::proto::agent::agent_session_client::AgentSessionClient;
 use roadstead_client::proto::agent::{
-    AgentMessage, DesiredTasks, Heartbeat, NetworkView, OpenStream, Register, TaskReport,
+    AgentMessage, DesiredTask, DesiredTasks, Heartbeat, KnownTasks, NetworkView, OpenStream,
+    Register, TaskReport,
 };
 use roadstead_client::{Backoff, ConnectError, ControlPlane, with_causes};
 use tokio::sync::{Semaphore, mpsc, watch};
@@ -59,6 +60,9 @@ enum SessionError {
     Closed,
     #[error("the control plane no longer accepts messages")]
     Stalled,
+    /// The next session gets the definition.
+    #[error("the control plane omitted the definition of an unknown task")]
+    UnknownTask,
     #[error("cannot save the control plane's identity")]
     Identity(#[from] IdentityError),
 }
@@ -136,6 +140,7 @@ impl Session {
             gpu_ids: self.gpus.ids().to_vec(),
             network,
             volume_copies: self.volumes.roles(),
+            known_tasks: Some(KnownTasks::from_tasks(&self.last_set())),
             ..self.register.clone()
         };
         say(&send, Message::Register(register)).await?;
@@ -219,8 +224,12 @@ impl Session {
         }
     }
 
+    fn last_set(&self) -> Arc<Vec<DesiredTask>> {
+        self.desired.borrow().clone().unwrap_or_default()
+    }
+
     /// Accepts a desired set, unless it is stale or from another control plane.
-    fn take(&mut self, mut set: DesiredTasks) -> Result<(), IdentityError> {
+    fn take(&mut self, set: DesiredTasks) -> Result<(), SessionError> {
         if !self.identity.belongs_to(&set.control_plane_id)? {
             error!(
                 control_plane = set.control_plane_id,
@@ -236,6 +245,9 @@ impl Session {
             );
             return Ok(());
         }
+        let mut set = set
+            .expand(&self.last_set())
+            .ok_or(SessionError::UnknownTask)?;
         if self.revision == 0 {
             info!(
                 revision = set.revision,

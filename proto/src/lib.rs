@@ -17,6 +17,7 @@
 
 mod blob;
 pub mod container_log;
+mod desired_tasks;
 mod document;
 mod json;
 pub mod pull_failure;

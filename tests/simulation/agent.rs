@@ -7,7 +7,7 @@ use std::time::Duration;
 use roadstead_core::state::volume::CAPABILITY;
 use roadstead_proto::agent::agent_instruction::Instruction;
 use roadstead_proto::agent::agent_message::Message;
-use roadstead_proto::agent::{AgentMessage, Heartbeat, Register};
+use roadstead_proto::agent::{AgentMessage, Heartbeat, KnownTasks, Register};
 use tokio::sync::mpsc;
 use tokio::time::{MissedTickBehavior, interval, sleep, timeout};
 use tokio_stream::StreamExt;
@@ -128,7 +128,9 @@ async fn session(world: &Arc<World>, number: usize, server: usize) -> (Status, b
                 };
                 heard = true;
                 if let Some(Instruction::Desired(set)) = instruction.instruction {
-                    host.machine().accept(world, set);
+                    if !host.machine().accept(world, set) {
+                        return (closed(), heard);
+                    }
                     host.told.notify_one();
                 }
             }
@@ -185,6 +187,8 @@ fn register(world: &World, number: usize) -> Register {
         cpu_units: machine.cpu_units,
         memory_mib: machine.memory_mib,
         volume_copies: machine.volumes.roles(),
+        // The first host stands for an older agent.
+        known_tasks: (number > 0).then(|| KnownTasks::from_tasks(&machine.last_set)),
         ..Register::default()
     }
 }

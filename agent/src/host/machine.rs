@@ -49,6 +49,7 @@ pub(crate) fn register(config: &Config, container_instance_id: &str) -> Register
         network_namespace: roadstead_client::network_namespace(),
         // Each session fills in the latest value.
         network: None,
+        known_tasks: None,
         gpu_ids: Vec::new(),
     }
 }

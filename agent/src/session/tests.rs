@@ -1,6 +1,6 @@
 use super::*;
 use crate::config::Config;
-use roadstead_client::proto::agent::DesiredTask;
+use crate::task::fixture::desired;
 
 fn session(directory: &std::path::Path) -> Session {
     let address = std::net::IpAddr::from([127, 0, 0, 1]);
@@ -37,11 +37,7 @@ fn set(control_plane_id: &str, revision: u64) -> DesiredTasks {
         revision,
         control_plane_id: control_plane_id.into(),
         tasks: vec![DesiredTask::default(); usize::try_from(revision).unwrap()],
-        servers: Vec::new(),
-        removed_volumes: Vec::new(),
-        namesake_volumes: Vec::new(),
-        images: None,
-        volumes: None,
+        ..DesiredTasks::default()
     }
 }
 
@@ -61,4 +57,31 @@ fn an_older_set_and_a_stranger_s_set_change_nothing() {
         sizes.push(session.desired.borrow().as_ref().map(|tasks| tasks.len()));
     }
     assert_eq!(sizes, [3, 3, 3, 3, 4].map(Some));
+}
+
+#[test]
+fn a_running_task_gets_its_definition_from_the_last_set() {
+    let directory = tempfile::tempdir().unwrap();
+    let mut session = session(directory.path());
+    let mut task = desired("a1", &["web"]);
+    let by_id = |id: &str, revision| DesiredTasks {
+        tasks: Vec::new(),
+        running_task_ids: vec![id.to_owned()],
+        ..set("one", revision)
+    };
+    let tasks = vec![task.clone(), desired("b2", &["web"])];
+    session
+        .take(DesiredTasks {
+            tasks,
+            ..set("one", 1)
+        })
+        .unwrap();
+    session.take(by_id("a1", 2)).unwrap();
+    task.known_status = "RUNNING".to_owned();
+    assert_eq!(*session.last_set(), [task.clone()]);
+
+    // Accepting the rest of this set would stop a task.
+    let error = session.take(by_id("b2", 3)).unwrap_err();
+    assert!(matches!(error, SessionError::UnknownTask), "{error}");
+    assert_eq!(*session.last_set(), [task]);
 }

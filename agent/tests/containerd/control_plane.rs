@@ -42,11 +42,7 @@ impl ControlPlane {
                 revision: 1,
                 control_plane_id: "test".into(),
                 tasks: Vec::new(),
-                servers: Vec::new(),
-                removed_volumes: Vec::new(),
-                namesake_volumes: Vec::new(),
-                images: None,
-                volumes: None,
+                ..DesiredTasks::default()
             }),
             report: watch::Sender::new(TaskReport::default()),
             registered: Mutex::new(None),

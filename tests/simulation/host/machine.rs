@@ -94,6 +94,7 @@ pub(crate) struct Machine {
     records: BTreeMap<String, Record>,
     /// The revision of the newest desired set that this agent process has accepted.
     revision: u64,
+    pub(crate) last_set: Vec<DesiredTask>,
     next_port: u16,
     random: Random,
 }
@@ -109,6 +110,7 @@ impl Machine {
             volumes: Volumes::default(),
             records: BTreeMap::new(),
             revision: 0,
+            last_set: Vec::new(),
             next_port: 32_768,
             random,
         }
@@ -122,6 +124,7 @@ impl Machine {
     /// Resets in-memory state for a new agent process, keeping the on-disk state.
     pub(crate) fn agent_begins(&mut self, world: &World) {
         self.revision = 0;
+        self.last_set.clear();
         self.volumes.forget_jobs();
         if world.plan.plant == Plant::AgentForgets {
             self.records.clear();
@@ -136,14 +139,19 @@ impl Machine {
     }
 
     /// Accepts a desired set unless it is older than the previous one.
-    pub(crate) fn accept(&mut self, world: &World, set: DesiredTasks) {
+    /// Returns whether the session can continue.
+    pub(crate) fn accept(&mut self, world: &World, set: DesiredTasks) -> bool {
         if set.revision < self.revision {
             world.note(format_args!(
                 "{} refuses revision {}",
                 self.id, set.revision
             ));
-            return;
+            return true;
         }
+        let Some(set) = set.expand(&self.last_set) else {
+            return false;
+        };
+        self.last_set.clone_from(&set.tasks);
         self.revision = set.revision;
         self.accept_volumes(world, &set);
         let now = Instant::now();
@@ -177,6 +185,7 @@ impl Machine {
                 record.wanted = DesiredPhase::Gone;
             }
         }
+        true
     }
 
     /// A task that is past PENDING and not on record is lost, and never started again.

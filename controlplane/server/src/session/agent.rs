@@ -6,7 +6,7 @@ use std::pin::Pin;
 use std::sync::Arc;
 
 use roadstead_core::Command;
-use roadstead_core::id::{ClusterName, ContainerInstanceId};
+use roadstead_core::id::{ClusterName, ContainerInstanceId, TaskId};
 use roadstead_core::state::container_instance::{
     InstanceCondition, InstanceRegistration, RejectedClone, SILENT_BEFORE_MOVING,
 };
@@ -160,6 +160,7 @@ impl<L: Log> Agents<L> {
                 .is_some();
             !std::mem::take(&mut register.gpu_ids).is_empty() || has_snapshots
         };
+        let known = register.known_tasks.take();
         let instance = agent_convert::registration(register)?;
         let id = instance.id.clone();
         admit(&instance)?;
@@ -181,6 +182,7 @@ impl<L: Log> Agents<L> {
             instructions: instructions.clone(),
             changed,
             sent: None,
+            known: known.map(|known| known.task_ids.iter().map(TaskId::new).collect()),
             views: leader_term.network.join(&id),
             has_view: false,
             withholds_features,

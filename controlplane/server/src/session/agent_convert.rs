@@ -1,6 +1,6 @@
 //! Conversions between core types and agent protocol messages.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeMap, BTreeSet, HashSet};
 use std::net::Ipv4Addr;
 
 use roadstead_core::id::{ClusterName, ContainerInstanceId, TaskId};
@@ -75,23 +75,31 @@ pub(super) fn bounded(namespace: String) -> String {
     }
 }
 
-/// Builds an instance's full set of desired tasks.
+/// Builds an instance's full set of desired tasks. `known` are the tasks whose definitions the agent has.
 pub(super) fn desired_tasks(
     state: &ClusterState,
     id: &ContainerInstanceId,
     servers: Vec<String>,
+    known: Option<&HashSet<TaskId>>,
 ) -> agent::DesiredTasks {
     let revision = state
         .container_instances
         .get(id)
         .map_or(0, |instance| instance.desired_version);
     let variables = Variables::on(state, id);
-    let tasks = state.live_tasks_on(id).filter_map(|task| {
-        let definition = state.task_definitions.get(&task.task_definition)?;
-        let mut desired = desired_task(state, task, definition, variables.as_ref());
-        super::agent_volumes::number_replica(&mut desired, task, definition);
-        Some(desired)
-    });
+    let (mut tasks, mut running_task_ids) = (Vec::new(), Vec::new());
+    for task in state.live_tasks_on(id) {
+        let Some(definition) = state.task_definitions.get(&task.task_definition) else {
+            continue;
+        };
+        if is_settled(task, definition) && known.is_some_and(|known| known.contains(&task.id)) {
+            running_task_ids.push(task.id.to_string());
+        } else {
+            let mut desired = desired_task(state, task, definition, variables.as_ref());
+            super::agent_volumes::number_replica(&mut desired, task, definition);
+            tasks.push(desired);
+        }
+    }
     let removed = state.removed_volumes.keys();
     let removed = removed.filter(|volume| volume.container_instance == *id);
     let removed = removed.map(|volume| agent::VolumeGeneration {
@@ -101,13 +109,21 @@ pub(super) fn desired_tasks(
     agent::DesiredTasks {
         revision,
         control_plane_id: state.identity.control_plane_id.clone(),
-        tasks: tasks.collect(),
+        tasks,
+        running_task_ids,
         servers,
         removed_volumes: removed.collect(),
         namesake_volumes: namesake_volumes(state, id),
         volumes: Some(super::agent_volumes::desired(state, id)),
         images: Some(crate::registry::desired_images(state, id)),
     }
+}
+
+/// Returns whether the agent needs no news about a task. The generations of volumes can change while their task runs.
+fn is_settled(task: &Task, definition: &TaskDefinition) -> bool {
+    task.last_status == LastStatus::Running
+        && task.instruction() == DesiredStatus::Running
+        && definition.content.volumes.is_empty()
 }
 
 /// Returns the files on a host that share a name with other files, but are not a misplaced copy: those of another cluster's volume,

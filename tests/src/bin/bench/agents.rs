@@ -10,7 +10,8 @@ use roadstead_client::proto::agent::agent_instruction::Instruction;
 use roadstead_client::proto::agent::agent_message::Message;
 use roadstead_client::proto::agent::agent_session_client::AgentSessionClient;
 use roadstead_client::proto::agent::{
-    AgentMessage, DesiredTask, Heartbeat, ObservedTask, Register, ReportUsageRequest, TaskReport,
+    AgentMessage, DesiredTask, DesiredTasks, Heartbeat, KnownTasks, ObservedTask, Register,
+    ReportUsageRequest, TaskReport,
 };
 use roadstead_client::{Backoff, Endpoint};
 use tokio::sync::{mpsc, watch};
@@ -129,6 +130,8 @@ impl Agent {
                 message: Some(message),
             })
         };
+        let task_ids = self.tasks.clone();
+        self.register.known_tasks = Some(KnownTasks { task_ids });
         say(Message::Register(self.register.clone())).await?;
         let mut client = AgentSessionClient::new(channel);
         let opened = client.session(ReceiverStream::new(said)).await?;
@@ -145,7 +148,7 @@ impl Agent {
             };
             match instruction.instruction {
                 Some(Instruction::Desired(desired)) => {
-                    if let Some(report) = self.take(desired.tasks) {
+                    if let Some(report) = self.take(desired) {
                         say(Message::Report(report)).await?;
                     }
                 }
@@ -163,7 +166,13 @@ impl Agent {
 
     /// Returns a full task report whenever a real agent would send one: at the start of a session and after a task
     /// changes.
-    fn take(&mut self, desired: Vec<DesiredTask>) -> Option<TaskReport> {
+    fn take(&mut self, set: DesiredTasks) -> Option<TaskReport> {
+        // Only the IDs and statuses matter here, so no definitions are kept.
+        let running = set.running_task_ids.into_iter().map(|task_id| DesiredTask {
+            task_id,
+            ..DesiredTask::default()
+        });
+        let desired = Vec::from_iter(set.tasks.into_iter().chain(running));
         let is_first = !std::mem::replace(&mut self.is_connected, true);
         let staying = desired
             .iter()
@@ -194,6 +203,7 @@ fn scattered_id(agent: usize) -> String {
 fn register(agent: usize, tasks: u32) -> Register {
     Register {
         network: None,
+        known_tasks: None,
         volume_copies: Vec::new(),
         cluster: "default".to_owned(),
         container_instance_id: scattered_id(agent),

@@ -1,9 +1,10 @@
 //! An established agent session: sends changes and handles the agent's messages.
 
+use std::collections::HashSet;
 use std::sync::Arc;
 
 use roadstead_core::Command;
-use roadstead_core::id::ContainerInstanceId;
+use roadstead_core::id::{ContainerInstanceId, TaskId};
 use roadstead_core::plan::architecture;
 use roadstead_core::state::container_instance::{InstanceCondition, InstanceStatus};
 use roadstead_core::state::registry::RegistrySettings;
@@ -31,6 +32,8 @@ pub(super) struct Session<L> {
     pub(super) changed: Arc<Notify>,
     /// The version of the desired set that was sent last, with the servers and the registry's settings.
     pub(super) sent: Option<(u64, Endpoints, Arc<RegistrySettings>)>,
+    /// The tasks of the agent's last set. `None` if the agent needs every definition in every set.
+    pub(super) known: Option<HashSet<TaskId>>,
     pub(super) views: ViewReceiver,
     pub(super) has_view: bool,
     /// Whether the host was registered without its GPUs and volume snapshots, which an older server does not know.
@@ -48,14 +51,14 @@ impl<L: Log> Session<L> {
         let waiting = self.leader_term.presence.keep_waiting(&self.id);
         self.changed.notified().await;
         drop(waiting);
-        let mut is_supported_key = false;
+        let mut is_current = false;
         loop {
             self.send_view_if_changed().await?;
-            is_supported_key = is_supported_key || self.send_if_changed(&mut servers).await?;
+            is_current = is_current || self.send_if_changed(&mut servers).await?;
             tokio::select! {
                 // Check for changes first, so that a constant stream of messages cannot starve updates.
                 biased;
-                () = self.changed.notified() => is_supported_key = false,
+                () = self.changed.notified() => is_current = false,
                 changed = servers.changed() => {
                     changed.map_err(|_| Status::unavailable("the server stops"))?;
                     self.leader_term.presence.queue_task_update(&self.id);
@@ -88,7 +91,15 @@ impl<L: Log> Session<L> {
         if self.sent == current || (!self.has_view && state.member(&self.id).is_some()) {
             return Ok(self.sent == current);
         }
-        let mut desired = agent_convert::desired_tasks(&state, &self.id, named.to_vec());
+        let mut desired =
+            agent_convert::desired_tasks(&state, &self.id, named.to_vec(), self.known.as_ref());
+        if let Some(known) = &mut self.known {
+            let defined = desired.tasks.iter().map(|task| &task.task_id);
+            *known = defined
+                .chain(&desired.running_task_ids)
+                .map(TaskId::new)
+                .collect();
+        }
         let complete = match &self.secrets {
             Some(sources) => agent_secrets::add(&mut desired, &state, sources).await,
             None => true,
