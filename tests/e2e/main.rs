@@ -59,6 +59,7 @@ mod secrets;
 mod server_failover;
 mod service_scaling;
 mod shared_volumes;
+mod start_cost;
 mod state_comparison;
 mod stop_reasons;
 mod task_adoption;
