@@ -26,13 +26,12 @@ pub struct Config {
     pub environment: Vec<String>,
 }
 
-/// An image with one layer.
 #[derive(Debug)]
 pub struct Image {
     /// The full name, with its tag: `sample:v1`.
     pub name: String,
-    /// The layer as gzip.
-    pub layer: Vec<u8>,
+    /// The layers as gzip, the lowest first.
+    pub layers: Vec<Vec<u8>>,
     /// The config as JSON.
     pub config: Vec<u8>,
 }
@@ -48,9 +47,25 @@ impl Image {
         gzip.write_all(root)?;
         Ok(Self {
             name: name.to_owned(),
-            layer: gzip.finish()?,
+            layers: vec![gzip.finish()?],
             config: config_json(config, &digest(root)).to_string().into_bytes(),
         })
+    }
+
+    /// Adds a tar archive as the top layer.
+    ///
+    /// # Errors
+    /// Fails if gzip encoding fails.
+    pub fn add_layer(&mut self, files: &[u8]) -> io::Result<()> {
+        let mut gzip = GzEncoder::new(Vec::new(), Compression::fast());
+        gzip.write_all(files)?;
+        self.layers.push(gzip.finish()?);
+        let mut config: Value = serde_json::from_slice(&self.config)?;
+        let ids = config["rootfs"]["diff_ids"].as_array_mut();
+        ids.ok_or(io::ErrorKind::InvalidData)?
+            .push(digest(files).into());
+        self.config = config.to_string().into_bytes();
+        Ok(())
     }
 
     /// Returns the image as an OCI layout in a tar archive, for `ctl image import`.
@@ -62,7 +77,7 @@ impl Image {
             "schemaVersion": 2,
             "mediaType": MANIFEST,
             "config": descriptor(CONFIG, &self.config),
-            "layers": [descriptor(LAYER, &self.layer)],
+            "layers": Vec::from_iter(self.layers.iter().map(|layer| descriptor(LAYER, layer))),
         })
         .to_string();
         let mut listed = descriptor(MANIFEST, manifest.as_bytes());
@@ -78,7 +93,10 @@ impl Image {
             br#"{"imageLayoutVersion":"1.0.0"}"#,
         )?;
         append(&mut archive, "index.json", 0o644, index.as_bytes())?;
-        for blob in [manifest.as_bytes(), &self.config, &self.layer] {
+        for blob in [&manifest.into_bytes(), &self.config]
+            .into_iter()
+            .chain(&self.layers)
+        {
             append(
                 &mut archive,
                 format!("blobs/sha256/{}", hex(blob)),

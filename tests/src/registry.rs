@@ -17,8 +17,8 @@ use crate::image::Image;
 use crate::web::free_port;
 use crate::{Process, eventually};
 
-const USER: &str = "puller";
-const PASSWORD: &str = "secret";
+pub const USER: &str = "puller";
+pub const PASSWORD: &str = "secret";
 /// The same credentials in the format of an ECS secret.
 pub const CREDENTIALS: &str = r#"{"username": "puller", "password": "secret"}"#;
 /// `puller:secret` in base64, for a Docker config file.
@@ -91,7 +91,12 @@ impl Registry {
         });
         let name = format!("{}/{}", self.host, image.name);
         let reference: Reference = name.parse()?;
-        let layers = [ImageLayer::oci_v1_gzip(image.layer.clone(), None)];
+        let layers = Vec::from_iter(
+            image
+                .layers
+                .iter()
+                .map(|layer| ImageLayer::oci_v1_gzip(layer.clone(), None)),
+        );
         let config = Config::oci_v1(image.config.clone(), None);
         let auth = RegistryAuth::Basic(USER.to_owned(), PASSWORD.to_owned());
         client
