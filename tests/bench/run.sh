@@ -2,6 +2,8 @@
 # The job of `make bench`: the figures of docs/benchmarks.md, as Markdown, but those of `make bench-lb`.
 #
 #   tests/bench/run.sh DIRECTORY     where `make build` has put ctl, bench and sample-service
+#
+# BASELINE names the optimised ctl of an earlier version to compare with.
 set -euo pipefail
 
 [ $# -eq 1 ] || { echo "usage: $0 DIRECTORY" >&2; exit 2; }
@@ -9,5 +11,5 @@ set -euo pipefail
 binaries=$(realpath "$1")
 
 echo "Machine: $(nproc) cores ($(sed -n 's/^model name[^:]*: //p' /proc/cpuinfo | head -1)), $(uname -sr), $(date +%F)"
-ROADSTEAD_CTL=$binaries/ctl "$binaries/bench"
-"$(dirname "$0")/lb.sh" "$binaries"
+ROADSTEAD_CTL=$binaries/ctl "$binaries/bench" ${BASELINE:+--baseline "$BASELINE"}
+BASELINE="" "$(dirname "$0")/lb.sh" "$binaries"

@@ -18,7 +18,7 @@ use roadstead_client::proto::ecs::{ContainerInstance, CreateClusterRequest};
 use self::installation::Installation;
 use crate::image::Image;
 use crate::leftovers::{leftovers, processes};
-use crate::{Client, Process, eventually, sample};
+use crate::{Client, Process, binaries, eventually, sample};
 
 const START_DEADLINE: Duration = Duration::from_secs(30);
 /// Differs from the default to avoid conflicts with a `ctl dev` on the same machine.
@@ -55,7 +55,15 @@ impl Cluster {
     /// # Errors
     /// Fails when a role does not come up.
     pub async fn start_with(flags: &[&str]) -> anyhow::Result<Self> {
-        let mut cluster = Self::control_plane_alone().await?;
+        Self::start_binary(&binaries::ctl(), flags).await
+    }
+
+    /// Like `start_with`, with another `ctl`.
+    ///
+    /// # Errors
+    /// Fails when a role does not come up.
+    pub async fn start_binary(ctl: &Path, flags: &[&str]) -> anyhow::Result<Self> {
+        let mut cluster = Self::start_server(ctl).await?;
         cluster.add_agent(&[]).await?;
         cluster.add_load_balancer(flags).await?;
         for version in ["v1", "v2"] {
@@ -69,7 +77,12 @@ impl Cluster {
     /// # Errors
     /// Fails when the server does not come up.
     pub async fn control_plane_alone() -> anyhow::Result<Self> {
-        let installation = Installation::new()?;
+        Self::start_server(&binaries::ctl()).await
+    }
+
+    async fn start_server(ctl: &Path) -> anyhow::Result<Self> {
+        let mut installation = Installation::new()?;
+        ctl.clone_into(&mut installation.ctl);
         let mut cluster = Self {
             client: Client::new(&installation.socket())?,
             roles: BTreeMap::new(),
@@ -184,6 +197,12 @@ impl Cluster {
         let ours = processes(&self.installation.name)?.into_iter();
         let containerd = ours.filter(|process| process.runs("containerd"));
         Ok(containerd.map(|process| process.pid).collect())
+    }
+
+    /// Returns the agent's name, which is in the command line of each process of this cluster.
+    #[must_use]
+    pub fn name(&self) -> &str {
+        &self.installation.name
     }
 
     /// Returns the server's socket.

@@ -9,7 +9,7 @@ use std::time::{Duration, Instant};
 use anyhow::{Context as _, ensure};
 use roadstead_tests::cluster::Role;
 use roadstead_tests::web::{WEB, Web};
-use roadstead_tests::{Hosts, debian, eventually};
+use roadstead_tests::{Hosts, binaries, debian, eventually};
 use serde_json::{Value, json};
 
 use self::corpus::{FORMATS, RARE_WORD};
@@ -25,18 +25,38 @@ const REGEX: &str =
     "(in|duration:) 10[0-9]{2}[. ]| 503 [0-9]{3} .* [89][0-9]{2}ms|ERROR.*:9[0-9]{2}[^0-9]";
 const PACED_CAT: &str = "
 import sys, time
-file, rate, start = open(sys.argv[1], 'rb'), int(sys.argv[2]), time.monotonic()
+file, rate, start = open(sys.argv[1], 'rb'), float(sys.argv[2]), time.monotonic()
 while sys.stdout.buffer.write(file.read(1 << 16)):
     time.sleep(max(0, start + file.tell() / rate - time.monotonic()))
 print(sys.argv[3])
 ";
 
-pub(crate) async fn measure(megabytes: u32, rate: u32) -> anyhow::Result<()> {
+/// Less than the 500 MiB that a log can have waiting on its host, so that no line is dropped.
+const MAX_BURST_MEGABYTES: u32 = 400;
+
+async fn start(ctl: &Path) -> anyhow::Result<Hosts> {
+    let mut hosts = crate::baseline::hosts(ctl, 4)?;
+    hosts.start_control_plane(&SERVERS).await?;
+    hosts.start_agent(WRITER).await?;
+    Ok(hosts)
+}
+
+/// Returns the megabytes per second that the servers store while lines are waiting on the host.
+pub(crate) async fn sustainable_rate(ctl: &Path, megabytes: u32) -> anyhow::Result<f64> {
+    let (hosts, megabytes) = (start(ctl).await?, megabytes.min(MAX_BURST_MEGABYTES));
+    let files = hosts[WRITER].data_directory("corpus");
+    let rate = ingest(&hosts, &files, megabytes, megabytes.into()).await?;
+    hosts.finish().await.map(|()| rate)
+}
+
+pub(crate) async fn measure(megabytes: u32, rate: Option<u32>) -> anyhow::Result<()> {
+    let rate = match rate {
+        Some(rate) => rate.into(),
+        None => 0.8 * sustainable_rate(&binaries::ctl(), megabytes).await?,
+    };
     for megabytes in [megabytes / 10, megabytes] {
         println!("\n### Logs: {megabytes} MB\n");
-        let mut hosts = Hosts::new(4)?;
-        hosts.start_control_plane(&SERVERS).await?;
-        hosts.start_agent(WRITER).await?;
+        let mut hosts = start(&binaries::ctl()).await?;
         let files = hosts[WRITER].data_directory("corpus");
         ingest(&hosts, &files, megabytes, rate).await?;
         hosts.host(WRITER).power_off().await?;
@@ -77,7 +97,8 @@ fn search(hosts: &Hosts, flag: &str, value: &str) -> anyhow::Result<String> {
     hosts[0].ctl(&["logs", "mixed", flag, value], "")
 }
 
-async fn ingest(hosts: &Hosts, files: &Path, megabytes: u32, rate: u32) -> anyhow::Result<()> {
+/// Offers `rate` megabytes per second, and returns the rate at which they were stored.
+async fn ingest(hosts: &Hosts, files: &Path, megabytes: u32, rate: f64) -> anyhow::Result<f64> {
     let [image, agent] = [
         debian::archive("python")?,
         hosts[WRITER].data_directory("agent"),
@@ -95,7 +116,8 @@ async fn ingest(hosts: &Hosts, files: &Path, megabytes: u32, rate: u32) -> anyho
         )?;
     }
     hosts[0].shell("sync")?;
-    eprintln!("writing for {} s", megabytes / rate);
+    let writing = Duration::try_from_secs_f64(f64::from(megabytes) / rate)?;
+    eprintln!("writing for {writing:.0?}");
     let start = Instant::now();
     for (format, percent) in FORMATS {
         let definition = json!({
@@ -104,7 +126,7 @@ async fn ingest(hosts: &Hosts, files: &Path, megabytes: u32, rate: u32) -> anyho
             "containerDefinitions": [{
                 "name": format, "image": "python:3", "memory": 256,
                 "mountPoints": [{"sourceVolume": "corpus", "containerPath": "/corpus"}],
-                "command": ["python3", "-c", PACED_CAT, format!("/corpus/{format}.log"), (rate * percent * 10_000).to_string(), LAST_LINE],
+                "command": ["python3", "-c", PACED_CAT, format!("/corpus/{format}.log"), (rate * f64::from(percent) * 1e4).to_string(), LAST_LINE],
             }],
         });
         hosts[0].ctl(
@@ -114,7 +136,7 @@ async fn ingest(hosts: &Hosts, files: &Path, megabytes: u32, rate: u32) -> anyho
         hosts[0].ctl(&["task", "run", "mixed"], "")?;
     }
     // Searching earlier would only take CPU time from the intake.
-    tokio::time::sleep_until((start + Duration::from_secs((megabytes / rate).into())).into()).await;
+    tokio::time::sleep_until((start + writing).into()).await;
     eventually(DEADLINE, "the last lines", async || {
         Ok((search(hosts, "--filter", LAST_LINE)?.lines().count() == FORMATS.len()).then_some(()))
     })
@@ -125,8 +147,10 @@ async fn ingest(hosts: &Hosts, files: &Path, megabytes: u32, rate: u32) -> anyho
         stored.split_whitespace().last() == Some(&lines.to_string()),
         "{lines} lines were written, and the servers have {stored}"
     );
-    println!("Intake: {reached:.1} MB/s of {rate} offered, and all {lines} lines are stored once.");
-    Ok(())
+    println!(
+        "Intake: {reached:.1} MB/s of {rate:.1} offered, and all {lines} lines are stored once."
+    );
+    Ok(reached)
 }
 
 fn size(hosts: &Hosts, files: &Path) -> anyhow::Result<()> {

@@ -5,6 +5,7 @@
 
 mod agents;
 mod bare;
+mod baseline;
 mod commits;
 mod console;
 mod failovers;
@@ -14,17 +15,20 @@ mod memory;
 mod metrics;
 mod placements;
 mod process;
+mod pulls;
 mod rollouts;
 mod samples;
 mod starts;
 mod wires;
 
 use std::net::Ipv4Addr;
+use std::path::PathBuf;
 
 use clap::{Parser, ValueEnum};
 use roadstead_tests::{Cluster, Hosts};
 
 use crate::bare::Ctr;
+use crate::baseline::compare;
 
 /// Uses the same allocator as `ctl`, because the simulated agents compete for cores with the server under test.
 #[global_allocator]
@@ -34,6 +38,8 @@ static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
 enum Part {
     Starts,
+    /// A task whose image is not on its host.
+    Pulls,
     Rollouts,
     /// Rollouts over two hosts.
     Hosts,
@@ -50,6 +56,8 @@ enum Part {
     Wires,
     /// A browser with 2,000 services.
     Console,
+    /// The rate at which the servers store the logs of one host.
+    Intake,
     /// Intake, size and searches of container logs. It runs only if named.
     Logs,
 }
@@ -59,6 +67,15 @@ struct Args {
     /// Run only these benchmarks.
     #[arg(long, value_delimiter = ',')]
     only: Vec<Part>,
+    /// An earlier `ctl` to compare rollouts, placements, memory and log intake with.
+    #[arg(long)]
+    baseline: Option<PathBuf>,
+    /// How many times to run the benchmarks of pulls, rollouts, memory and log intake.
+    #[arg(long, default_value_t = 3)]
+    rounds: usize,
+    /// The unpacked size of the image to pull.
+    #[arg(long, default_value_t = 1_000)]
+    image_megabytes: usize,
     /// Simulated agents.
     #[arg(long, default_value_t = 1_000)]
     agents: usize,
@@ -91,9 +108,9 @@ struct Args {
     /// The total size of the logs.
     #[arg(long, default_value_t = 5_000)]
     log_megabytes: u32,
-    /// The megabytes per second at which containers write them.
-    #[arg(long, default_value_t = 30)]
-    log_rate: u32,
+    /// The megabytes per second at which containers write them [default: 80% of the measured intake].
+    #[arg(long)]
+    log_rate: Option<u32>,
 }
 
 fn main() -> anyhow::Result<()> {
@@ -106,6 +123,7 @@ fn main() -> anyhow::Result<()> {
 
 async fn measure(args: Args) -> anyhow::Result<()> {
     let wanted = |part| args.only.is_empty() || args.only.contains(&part);
+    let (baseline, rounds) = (args.baseline.as_deref(), args.rounds);
     if wanted(Part::Starts) {
         let cluster = Cluster::start().await?;
         let ctr = Ctr::new(&cluster)?;
@@ -113,16 +131,22 @@ async fn measure(args: Args) -> anyhow::Result<()> {
         starts::fifty(&cluster.client, &ctr, args.fifties).await?;
         cluster.finish().await?;
     }
+    if wanted(Part::Pulls) {
+        pulls::measure(args.image_megabytes, rounds).await?;
+    }
     if wanted(Part::Rollouts) {
-        let cluster = Cluster::start().await?;
-        rollouts::measure(
-            &cluster.client,
-            Ipv4Addr::LOCALHOST,
-            "one host",
-            args.rollouts,
-        )
+        compare(baseline, rounds, async |ctl| {
+            let cluster = Cluster::start_binary(ctl, &[]).await?;
+            let figures = rollouts::measure(
+                &cluster.client,
+                Ipv4Addr::LOCALHOST,
+                "one host",
+                args.rollouts,
+            )
+            .await?;
+            cluster.finish().await.map(|()| figures)
+        })
         .await?;
-        cluster.finish().await?;
     }
     if wanted(Part::Hosts) {
         let mut hosts = Hosts::five().await?;
@@ -142,10 +166,14 @@ async fn measure(args: Args) -> anyhow::Result<()> {
         cluster.finish().await?;
     }
     if wanted(Part::Placements) {
-        placements::measure(args.agents, args.tasks, args.decisions).await?;
+        compare(baseline, 1, async |ctl| {
+            placements::measure(ctl, args.agents, args.tasks, args.decisions).await
+        })
+        .await?;
     }
     if wanted(Part::Memory) {
-        memory::together().await?;
+        compare(baseline, rounds, memory::together).await?;
+        compare(baseline, rounds, memory::per_task).await?;
         memory::apart().await?;
     }
     if wanted(Part::Rest) {
@@ -156,6 +184,13 @@ async fn measure(args: Args) -> anyhow::Result<()> {
     }
     if wanted(Part::Console) {
         console::measure().await?;
+    }
+    if wanted(Part::Intake) {
+        compare(baseline, rounds, async |ctl| {
+            let rate = logs::sustainable_rate(ctl, args.log_megabytes).await?;
+            Ok(vec![("log intake of one host, MB/s", rate)])
+        })
+        .await?;
     }
     if args.only.contains(&Part::Logs) {
         logs::measure(args.log_megabytes, args.log_rate).await?;

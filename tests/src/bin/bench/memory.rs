@@ -1,18 +1,21 @@
-//! Idle memory use with no tasks: for `ctl dev` and its containerd, and for each role on separate hosts.
+//! Idle memory use: for `ctl dev` and its containerd, for each task, and for each role on separate hosts.
 //!
 //! The single-host case reports the proportional set size (PSS, proc(5)). A role that is alone on its host shares no
 //! pages, so the multi-host case reports the resident set size (RSS).
 
 use std::fs;
+use std::path::Path;
 use std::process::Command;
 use std::time::Duration;
 
 use anyhow::{Context, ensure};
 use roadstead_tests::cluster::Role;
 use roadstead_tests::leftovers::processes;
-use roadstead_tests::{Client, Cluster, Hosts, Process, binaries, eventually};
+use roadstead_tests::web::{WEB, Web};
+use roadstead_tests::{Client, Cluster, Hosts, Process, eventually};
 
 use crate::agents::Agents;
+use crate::baseline::Figures;
 use crate::process::{anonymous, cpu, mebibytes, proportional, resident};
 
 const NAME: &str = "rsbench";
@@ -20,30 +23,52 @@ const DEADLINE: Duration = Duration::from_secs(30);
 /// Time for memory used during startup to be released.
 const REST: Duration = Duration::from_secs(10);
 
-pub(crate) async fn together() -> anyhow::Result<()> {
-    let (ctl, data) = (binaries::ctl(), std::env::temp_dir().join(NAME));
-    let data = data.display().to_string();
+pub(crate) async fn together(ctl: &Path) -> anyhow::Result<Figures> {
+    let data = std::env::temp_dir().join(NAME).display().to_string();
     fs::create_dir(&data).with_context(|| format!("cannot create {data}"))?;
     let log = format!("{data}.log");
     let arguments = ["dev", "--name", NAME, "--data-dir", &data];
-    let mut dev = Process::start("dev", &ctl, arguments, log.clone().into())?;
+    let mut dev = Process::start("dev", ctl, arguments, log.clone().into())?;
     let measured = at_rest(&data).await;
     let tail = dev.log_tail();
     let stopped = dev.terminate().await;
-    let down = Command::new(&ctl)
+    let down = Command::new(ctl)
         .args(["dev", "down", "--data-dir", &data])
         .status()?;
     fs::remove_file(&log)?;
-    let (own, containerd) = measured.context(tail)?;
+    let figures = measured.context(tail)?;
     stopped?;
     ensure!(down.success(), "ctl dev down ended with {down}");
-    println!("\n| at rest | PSS MiB |\n|---|---|");
-    println!("| ctl dev | {:.1} |", mebibytes(own));
-    println!(
-        "| with its containerd | {:.1} |",
-        mebibytes(own + containerd)
-    );
-    Ok(())
+    Ok(figures)
+}
+
+/// Measures how much the agent, the shims and the loggers grow with each idle task.
+pub(crate) async fn per_task(ctl: &Path) -> anyhow::Result<Figures> {
+    const ADDED_TASKS: i32 = 50;
+    let mut cluster = Cluster::start_binary(ctl, &[]).await?;
+    let agent = i32::try_from(cluster.role(Role::Agent)?.pid()?)?;
+    let total = async || {
+        tokio::time::sleep(REST).await;
+        let mut ours = processes(cluster.name())?;
+        ours.retain(|process| {
+            process.pid == agent
+                || process.runs("containerd-shim-runc-v2")
+                || process.command.contains(" container-logger ")
+        });
+        let sizes = ours.iter().map(|process| proportional(process.pid));
+        sizes.sum::<anyhow::Result<u64>>().map(mebibytes)
+    };
+    // The first task loads the code that all tasks share.
+    Web::start(&cluster.client, 1).await?;
+    let before = total().await?;
+    cluster.client.scale(WEB, 1 + ADDED_TASKS).await?;
+    crate::starts::wait_for_running(&cluster.client, WEB, 1 + ADDED_TASKS).await?;
+    let each = (total().await? - before) / f64::from(ADDED_TASKS);
+    cluster.finish().await?;
+    Ok(vec![(
+        "agent and helper processes for each idle task, PSS MiB",
+        each,
+    )])
 }
 
 /// Measures the roles of three servers, two agents and a load balancer.
@@ -69,22 +94,28 @@ pub(crate) async fn apart() -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Returns the PSS of `ctl dev` and of its containerd, in KiB.
-async fn at_rest(data: &str) -> anyhow::Result<(u64, u64)> {
+async fn at_rest(data: &str) -> anyhow::Result<Figures> {
     let client = Client::new(format!("{data}/server.sock").as_ref())?;
     let found = eventually(DEADLINE, "ctl dev and its containerd", async || {
         client.ecs().await?;
         let all = processes(NAME)?;
-        let find = |program: &str| {
+        let find = |argument: &str| {
             all.iter()
-                .find(|process| process.runs(program))
+                .find(|process| process.command.contains(argument))
                 .map(|process| process.pid)
         };
-        Ok(find("ctl").zip(find("containerd")))
+        Ok(find(" dev --name").zip(find("containerd --config")))
     });
     let (own, containerd) = found.await?;
     tokio::time::sleep(REST).await;
-    Ok((proportional(own)?, proportional(containerd)?))
+    Ok(vec![
+        ("idle ctl dev, PSS MiB", mebibytes(proportional(own)?)),
+        ("of that, private MiB", mebibytes(anonymous(own)?)),
+        (
+            "its containerd, PSS MiB",
+            mebibytes(proportional(containerd)?),
+        ),
+    ])
 }
 
 /// Measures a server whose agents have nothing to do.

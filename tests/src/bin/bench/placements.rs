@@ -10,10 +10,11 @@ use roadstead_tests::cluster::Role;
 use roadstead_tests::proto::ecs::{
     CreateServiceRequest, DescribeServicesRequest, PlacementStrategy, RunTaskRequest, Service,
 };
-use roadstead_tests::{Client, Host, Hosts, Process, binaries, eventually, web};
+use roadstead_tests::{Client, Host, Hosts, Process, eventually, web};
 use tokio::process::Command;
 
 use crate::agents::{Agents, Counts};
+use crate::baseline::{self, Figures};
 use crate::failovers;
 use crate::process::{cpu, mebibytes, resident};
 use crate::samples::{Samples, millis};
@@ -25,8 +26,13 @@ const SERVERS: usize = 3;
 const DEADLINE: Duration = Duration::from_secs(600);
 
 /// One server places all tasks; the other two join after that.
-pub(crate) async fn measure(count: usize, tasks: usize, decisions: usize) -> anyhow::Result<()> {
-    let mut hosts = Hosts::new(u8::try_from(SERVERS)?)?;
+pub(crate) async fn measure(
+    ctl: &Path,
+    count: usize,
+    tasks: usize,
+    decisions: usize,
+) -> anyhow::Result<Figures> {
+    let mut hosts = baseline::hosts(ctl, u8::try_from(SERVERS)?)?;
     hosts.start_control_plane(&[0]).await?;
     let socket = |host| {
         let directory = hosts.host(host).data_directory("controlplane");
@@ -42,7 +48,7 @@ pub(crate) async fn measure(count: usize, tasks: usize, decisions: usize) -> any
 
     println!("\n| {count} agents, {tasks} tasks | |\n|---|---|");
     let worked = cpu(server)?;
-    let services = place(&client, &mut agents, &revision, tasks).await?;
+    let (services, rate) = place(&client, &mut agents, &revision, tasks).await?;
     row("CPU of the server meanwhile", cpu(server)? - worked);
     for name in &services {
         eventually(DEADLINE, "the end of a rollout", async || {
@@ -59,22 +65,29 @@ pub(crate) async fn measure(count: usize, tasks: usize, decisions: usize) -> any
     println!("| memory of the server with all of it, RSS | {resident:.0} MiB |");
     back_up_and_restore(hosts.host(0), &sockets[0]).await?;
     println!("| sessions lost until here | {} |", agents.counts().ended);
-    lose_the_leader(&mut hosts, &mut agents, count).await?;
+    let failover = lose_the_leader(&mut hosts, &mut agents, count).await?;
     drop(agents);
-    hosts.finish().await
+    hosts.finish().await?;
+    Ok(vec![
+        ("placements per second", rate),
+        (
+            "from a failover until every agent is up to date, s",
+            failover.as_secs_f64(),
+        ),
+    ])
 }
 
 fn row(what: &str, time: Duration) {
     println!("| {what} | {:.1} s |", time.as_secs_f64());
 }
 
-/// Returns the names of the services.
+/// Returns the names of the services, and the placements per second.
 async fn place(
     client: &Client,
     agents: &mut Agents,
     revision: &str,
     tasks: usize,
-) -> anyhow::Result<Vec<String>> {
+) -> anyhow::Result<(Vec<String>, f64)> {
     let services = tasks.div_ceil(MAX_TASKS_PER_SERVICE).max(MIN_SERVICES);
     let (each, begun) = (tasks / services, Instant::now());
     let names = Vec::from_iter((0..services).map(|number| format!("service-{number}")));
@@ -96,9 +109,7 @@ async fn place(
     }
     let taken = begun.elapsed();
     row("until all are RUNNING", taken);
-    let rate = all as f64 / taken.as_secs_f64();
-    println!("| placements per second | {rate:.0} |");
-    Ok(names)
+    Ok((names, all as f64 / taken.as_secs_f64()))
 }
 
 async fn decide(client: &Client, revision: &str, decisions: usize) -> anyhow::Result<()> {
@@ -156,7 +167,7 @@ async fn back_up_and_restore(host: &Host, socket: &Path) -> anyhow::Result<()> {
         ["key", "backup", "restored"].map(|name| host.data_directory(name).display().to_string());
     let timed = async |line: String| {
         let begun = Instant::now();
-        let mut ctl = Command::new(binaries::ctl());
+        let mut ctl = Command::new(&host.program);
         ctl.env("ROADSTEAD_ENDPOINT", format!("unix:{}", socket.display()));
         let done = ctl.args(line.split(' ')).output().await?;
         let said = String::from_utf8_lossy(&done.stderr);
@@ -171,7 +182,7 @@ async fn back_up_and_restore(host: &Host, socket: &Path) -> anyhow::Result<()> {
     let (begun, directory) = (Instant::now(), format!("{restored}/server"));
     let _server = Process::start(
         "restored",
-        &binaries::ctl(),
+        &host.program,
         ["controlplane", "--data-dir", &directory],
         format!("{restored}/log").into(),
     )?;
@@ -184,11 +195,12 @@ async fn back_up_and_restore(host: &Host, socket: &Path) -> anyhow::Result<()> {
     Ok(())
 }
 
+/// Returns the time until every agent has its tasks from the new leader.
 async fn lose_the_leader(
     hosts: &mut Hosts,
     agents: &mut Agents,
     count: usize,
-) -> anyhow::Result<()> {
+) -> anyhow::Result<Duration> {
     let begun = Instant::now();
     hosts.add_servers_within(DEADLINE, 0, &[1, 2]).await?;
     for host in 0..SERVERS {
@@ -215,16 +227,13 @@ async fn lose_the_leader(
             counts.ended >= before.ended + count && is_whole(counts)
         })
         .await?;
-    row(
-        "the same: until all agents have their sessions",
-        killed.elapsed(),
-    );
-    let after = agents.counts();
+    let (taken, after) = (killed.elapsed(), agents.counts());
     println!(
         "| tasks before and after | {}, {} |",
         before.tasks, after.tasks
     );
     ensure!(after.gone == 0, "agents have lost tasks: {after:?}");
     hosts.host(leader).role(Role::Server)?.start_again()?;
-    failovers::caught_up(&hosts.client_of(leader)?, "after-the-kill").await
+    failovers::caught_up(&hosts.client_of(leader)?, "after-the-kill").await?;
+    Ok(taken)
 }

@@ -10,6 +10,7 @@ use roadstead_tests::load::{Load, Options};
 use roadstead_tests::proto::ecs::{DeploymentConfiguration, Task, UpdateServiceRequest};
 use roadstead_tests::web::{self, WEB, Web};
 
+use crate::baseline::Figures;
 use crate::samples::{Samples, heading, millis};
 
 /// Docker Swarm's rollout time (start-first, two at a time), on the first machine in docs/benchmarks.md.
@@ -21,7 +22,7 @@ pub(crate) async fn measure(
     at: Ipv4Addr,
     hosts: &str,
     rounds: usize,
-) -> anyhow::Result<()> {
+) -> anyhow::Result<Figures> {
     let web = Web::start(client, 10).await?;
     let request = UpdateServiceRequest {
         service: Some(WEB.to_owned()),
@@ -56,7 +57,10 @@ pub(crate) async fn measure(
     println!("{}", durations.row("service update", &swarm));
     steps.print();
     println!("\nUnder it, the client counted:\n\n```\n{report}```");
-    Ok(())
+    Ok(vec![(
+        "rollout of ten tasks, ms",
+        millis(durations.median()),
+    )])
 }
 
 /// A breakdown of rollout time, based on task timestamps.

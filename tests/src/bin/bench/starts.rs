@@ -14,7 +14,7 @@ use crate::bare::Ctr;
 use crate::samples::{Samples, heading};
 
 const SERVICE: &str = "fifty";
-const DEADLINE: Duration = Duration::from_secs(60);
+const DEADLINE: Duration = Duration::from_mins(5);
 
 pub(crate) async fn one(client: &Client, ctr: &Ctr, rounds: usize) -> anyhow::Result<()> {
     let definition = web::definition(&[web::container("sample:v1", &[])]);
@@ -22,7 +22,7 @@ pub(crate) async fn one(client: &Client, ctr: &Ctr, rounds: usize) -> anyhow::Re
     let (mut bare, mut tasks) = (Samples::default(), Samples::default());
     for round in 0..=rounds {
         let without = ctr.start(1)?;
-        let with = run_one(client, &revision).await?;
+        let with = run_one(client, &revision, Duration::from_millis(1)).await?;
         // The first round fills the caches.
         if round > 0 {
             bare.push(without);
@@ -49,7 +49,7 @@ pub(crate) async fn fifty(client: &Client, ctr: &Ctr, rounds: usize) -> anyhow::
         bare.push(ctr.start(50)?);
         client.scale(SERVICE, 50).await?;
         let accepted = Instant::now();
-        wait_for_running(client, 50).await?;
+        wait_for_running(client, SERVICE, 50).await?;
         tasks.push(accepted.elapsed());
         client.scale(SERVICE, 0).await?;
         eventually(DEADLINE, "the end of the tasks", async || {
@@ -68,7 +68,12 @@ pub(crate) async fn fifty(client: &Client, ctr: &Ctr, rounds: usize) -> anyhow::
     Ok(())
 }
 
-async fn run_one(client: &Client, revision: &str) -> anyhow::Result<Duration> {
+/// Returns the time until the task runs. `poll` is the resolution of that time.
+pub(crate) async fn run_one(
+    client: &Client,
+    revision: &str,
+    poll: Duration,
+) -> anyhow::Result<Duration> {
     let mut ecs = client.ecs().await?;
     let request = RunTaskRequest {
         task_definition: Some(revision.to_owned()),
@@ -82,7 +87,7 @@ async fn run_one(client: &Client, revision: &str) -> anyhow::Result<Duration> {
         .next()
         .context("no task was placed")?;
     let task = task.task_arn.context("a task has an ARN")?;
-    wait_for_status(client, &task, "RUNNING", Duration::from_millis(1)).await?;
+    wait_for_status(client, &task, "RUNNING", poll).await?;
     let took = accepted.elapsed();
     let request = StopTaskRequest {
         task: Some(task.clone()),
@@ -123,9 +128,13 @@ async fn wait_for_status(
         .with_context(|| format!("{task} did not become {status}"))?
 }
 
-async fn wait_for_running(client: &Client, count: i32) -> anyhow::Result<()> {
+pub(crate) async fn wait_for_running(
+    client: &Client,
+    service: &str,
+    count: i32,
+) -> anyhow::Result<()> {
     let request = WatchServiceRequest {
-        service: Some(SERVICE.to_owned()),
+        service: Some(service.to_owned()),
         ..WatchServiceRequest::default()
     };
     let mut views = client
