@@ -112,9 +112,10 @@ impl Shop {
             &host.shell("ip route show proto 82 | cut -d' ' -f1")?,
             routes,
         )?;
+        // A packet to a peer that is being removed leaves an unresolved entry, which belongs to the kernel and carries no traffic.
         same(
             "neighbours",
-            &host.shell("ip -4 neighbour | awk '/vxlan/ {print $1}'")?,
+            &host.shell("ip -4 neighbour show nud permanent | awk '/vxlan/ {print $1}'")?,
             neighbours,
         )?;
         same(
