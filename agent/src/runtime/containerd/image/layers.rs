@@ -49,7 +49,7 @@ impl Images {
     }
 }
 
-/// Downloads concurrently and unpacks in order. An error cancels all steps, and the end of the lease removes what they leave.
+/// Downloads concurrently and unpacks in order. An error cancels all steps, and the end of the lease removes their partial data.
 async fn pipeline(layers: Vec<[Step<'_>; 2]>) -> Result<(), ImageError> {
     let slots = &Semaphore::new(CONCURRENT_LAYERS);
     let (mut running, mut lower) = (FuturesUnordered::new(), None::<Arc<Notify>>);
