@@ -1,29 +1,22 @@
-//! Reads container logs. `logger` writes them, and `forwarding` and `firelens` send them to other systems.
+//! Reads container logs. `logger` installs the program that writes them, and `forwarding` and `firelens` send them to other systems.
 //!
 //! Files are read in batches, so memory use is bounded even with a large log or a slow client. Followers poll a few
 //! times per second, and finish reading a rotated file before moving to the new one.
 
 pub(crate) mod firelens;
 pub(crate) mod forwarding;
-pub(crate) mod line;
 pub(crate) mod logger;
-pub(crate) mod spool;
 pub(crate) mod unsent;
-pub(crate) mod writer;
 
 use std::fs::{self, File};
 use std::io::{self, BufRead, BufReader, Read as _, Seek as _, SeekFrom, Take};
 use std::os::unix::fs::{FileExt as _, MetadataExt};
 use std::path::{Path, PathBuf};
-use std::time::{SystemTime, UNIX_EPOCH};
 
-pub(crate) use line::Line;
-use spool::Header;
+pub(crate) use roadstead_client::proto::container_log::{Line, Stream};
+use roadstead_logger::spool::{self, Header};
+pub(crate) use roadstead_logger::{FILE, OLD_FILE};
 pub(crate) use unsent::Position;
-
-/// The names of the current and the rotated log file.
-pub(crate) const FILE: &str = "log";
-pub(crate) const OLD_FILE: &str = "log.1";
 
 const BATCH: usize = 256;
 /// The search for the last lines reads backwards in blocks of this size.
@@ -139,8 +132,8 @@ impl Reader {
             "[roadstead] skipped {skipped} bytes to keep up with the container; `ctl logs` without --follow shows them"
         );
         Some(Line {
-            timestamp: now(),
-            stream: line::Stream::Stderr,
+            timestamp: roadstead_logger::now(),
+            stream: Stream::Stderr,
             text,
         })
     }
@@ -196,11 +189,6 @@ fn open(path: &Path) -> io::Result<Option<File>> {
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
         Err(error) => Err(error),
     }
-}
-
-pub(crate) fn now() -> i64 {
-    let since = SystemTime::now().duration_since(UNIX_EPOCH);
-    since.map_or(0, |since| i64::try_from(since.as_millis()).unwrap_or(0))
 }
 
 #[cfg(test)]
@@ -293,5 +281,19 @@ mod tests {
             let mut reader = Reader::open(directory.path(), tail, false).unwrap();
             assert_eq!(reader.batch().unwrap().len(), expected);
         }
+    }
+
+    #[test]
+    fn a_line_reads_back_as_it_was_written() {
+        let line = Line::parse(b"12 stderr two words \n").unwrap();
+        assert_eq!((line.timestamp, line.stream), (12, Stream::Stderr));
+        assert_eq!(line.text, "two words ");
+        assert_eq!(Line::parse(b"garbage\n"), None);
+    }
+
+    #[test]
+    fn bytes_that_are_not_text_are_replaced() {
+        let line = Line::parse(b"1 stdout \xff\n").unwrap();
+        assert_eq!(line.text, "\u{fffd}");
     }
 }

@@ -246,7 +246,7 @@ fn read(mut file: &File, offset: u64, length: u64) -> io::Result<Vec<u8>> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::logs::writer::Writer;
+    use roadstead_logger::Writer;
 
     /// Reads to the end, and returns the first two words of each line.
     fn drain(directory: &Path, reader: &str) -> Vec<String> {

@@ -83,7 +83,9 @@ pub struct Containerd {
     secrets: Secrets,
     denies_host_network: bool,
     cdi_spec_dirs: Vec<PathBuf>,
-    logger: PathBuf,
+    /// The agent's binary, which is also the init process and the fallback for the logger.
+    program: PathBuf,
+    logger: Option<PathBuf>,
 }
 
 impl Containerd {
@@ -120,7 +122,8 @@ impl Containerd {
             secrets: Secrets::new(config),
             denies_host_network: config.metadata_access == crate::MetadataAccess::None,
             cdi_spec_dirs: config.cdi_spec_dirs.clone(),
-            logger: config.logger.clone(),
+            program: config.logger.clone(),
+            logger: crate::logs::logger::install(&config.data_dir),
         })
     }
 

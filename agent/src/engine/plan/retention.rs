@@ -7,8 +7,8 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use super::{Action, Plan};
-use crate::logs::logger::MAX_LOG_SIZE;
 use crate::task::{Now, Task, TaskId};
+use roadstead_logger::MAX_LOG_SIZE;
 
 /// The maximum number of stopped tasks to retain. The oldest are deleted first.
 const MAX_STOPPED_TASKS: usize = 200;

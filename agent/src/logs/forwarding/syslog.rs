@@ -9,7 +9,7 @@ use tokio::net::TcpStream;
 use tokio_rustls::TlsConnector;
 
 use super::{Source, stream};
-use crate::logs::line::{Line, Stream};
+use crate::logs::{Line, Stream};
 
 /// By default, rsyslog cuts a message after 8,096 bytes, and reads the rest as a message of its own.
 const MAX_MESSAGE_BYTES: usize = 8000;

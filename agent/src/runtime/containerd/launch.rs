@@ -123,7 +123,7 @@ impl Containerd {
                 underlays: &underlays,
                 devices: &devices,
                 machine_capabilities: &capability::of_machine(),
-                init: &self.logger,
+                init: &self.program,
                 cgroup: &self.cgroups.path(id),
                 unified: self.cgroups.is_unified(),
                 counts_swap: self.cgroups.counts_swap(id.task()),
@@ -298,7 +298,8 @@ impl Containerd {
         rootfs: Vec<Mount>,
     ) -> Result<(), RuntimeError> {
         let id = attempt.id;
-        let logger = logger_uri(&self.logger, &launch.directory);
+        let logger = self.logger.as_ref().filter(|logger| logger.exists());
+        let logger = logger_uri(logger.unwrap_or(&self.program), &launch.directory);
         let definition = &launch.container.definition;
         let stdin = if definition.interactive == Some(true) {
             let stdin = files::standard_input(&launch.directory);

@@ -2,23 +2,32 @@
 //!
 //! A line that exceeds the maximum length is split at a character boundary.
 
-use std::io::Write as _;
-
-pub(crate) use roadstead_client::proto::container_log::{Line, Stream};
+use std::io::BufRead as _;
 
 /// The maximum line length in bytes. Matches Docker's log drivers.
 const MAX_LINE_BYTES: usize = 16 << 10;
 
 /// Assembles lines from chunks of output.
-#[derive(Debug, Default)]
+#[derive(Debug)]
 pub(crate) struct Splitter {
+    stream: &'static str,
     partial: Vec<u8>,
 }
 
 impl Splitter {
+    pub(crate) fn new(stream: &'static str) -> Self {
+        Self {
+            stream,
+            partial: Vec::new(),
+        }
+    }
+
     /// Consumes a chunk and appends the completed lines to `out`.
-    pub(crate) fn push(&mut self, piece: &[u8], now: i64, stream: Stream, out: &mut Vec<u8>) {
-        for part in piece.split_inclusive(|byte| *byte == b'\n') {
+    pub(crate) fn push(&mut self, mut chunk: &[u8], now: i64, out: &mut Vec<u8>) {
+        let prefix = self.prefix(now);
+        // `skip_until` searches a word at a time.
+        while let (unread, Ok(length @ 1..)) = (chunk, chunk.skip_until(b'\n')) {
+            let part = &unread[..length];
             let (text, complete) = match part.strip_suffix(b"\n") {
                 Some(text) => (text, true),
                 None => (part, false),
@@ -28,27 +37,30 @@ impl Splitter {
                 let (fits, more) = rest.split_at(MAX_LINE_BYTES - self.partial.len());
                 self.partial.extend_from_slice(fits);
                 let carried = self.partial.split_off(character_boundary(&self.partial));
-                self.emit(now, stream, out);
+                self.emit(&prefix, out);
                 self.partial.extend_from_slice(&carried);
                 rest = more;
             }
             self.partial.extend_from_slice(rest);
             if complete {
-                self.emit(now, stream, out);
+                self.emit(&prefix, out);
             }
         }
     }
 
     /// Flushes a final unterminated line.
-    pub(crate) fn end(&mut self, now: i64, stream: Stream, out: &mut Vec<u8>) {
+    pub(crate) fn end(&mut self, now: i64, out: &mut Vec<u8>) {
         if !self.partial.is_empty() {
-            self.emit(now, stream, out);
+            self.emit(&self.prefix(now), out);
         }
     }
 
-    fn emit(&mut self, now: i64, stream: Stream, out: &mut Vec<u8>) {
-        // Writing to a vector cannot fail.
-        let _ = write!(out, "{now} {} ", stream.name());
+    fn prefix(&self, now: i64) -> String {
+        format!("{now} {} ", self.stream)
+    }
+
+    fn emit(&mut self, prefix: &str, out: &mut Vec<u8>) {
+        out.extend_from_slice(prefix.as_bytes());
         out.append(&mut self.partial);
         out.push(b'\n');
     }
@@ -70,11 +82,11 @@ mod tests {
     use super::*;
 
     fn split(pieces: &[&[u8]]) -> String {
-        let (mut splitter, mut out) = (Splitter::default(), Vec::new());
+        let (mut splitter, mut out) = (Splitter::new("stdout"), Vec::new());
         for piece in pieces {
-            splitter.push(piece, 7, Stream::Stdout, &mut out);
+            splitter.push(piece, 7, &mut out);
         }
-        splitter.end(7, Stream::Stdout, &mut out);
+        splitter.end(7, &mut out);
         String::from_utf8(out).unwrap()
     }
 
@@ -95,20 +107,6 @@ mod tests {
             lines,
             [head + MAX_LINE_BYTES, head + MAX_LINE_BYTES, head + 1]
         );
-    }
-
-    #[test]
-    fn a_line_reads_back_as_it_was_written() {
-        let line = Line::parse(b"12 stderr two words \n").unwrap();
-        assert_eq!((line.timestamp, line.stream), (12, Stream::Stderr));
-        assert_eq!(line.text, "two words ");
-        assert_eq!(Line::parse(b"garbage\n"), None);
-    }
-
-    #[test]
-    fn bytes_that_are_not_text_are_replaced() {
-        let line = Line::parse(b"1 stdout \xff\n").unwrap();
-        assert_eq!(line.text, "\u{fffd}");
     }
 
     #[test]

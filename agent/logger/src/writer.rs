@@ -5,10 +5,8 @@ use std::io::{self, BufRead as _, BufReader};
 use std::os::unix::fs::FileExt as _;
 use std::path::{Path, PathBuf};
 
-use nix::sys::statvfs::statvfs;
-
 use super::spool::{self, Header};
-use super::{FILE, OLD_FILE};
+use super::{FILE, OLD_FILE, system};
 
 pub(crate) const MAX_FILE_BYTES: u64 = 10 << 20;
 const MAX_SPOOL_BYTES: u64 = 500 << 20;
@@ -16,7 +14,7 @@ const MAX_SPOOL_BYTES: u64 = 500 << 20;
 const RESERVED_BYTES: u64 = 3 << 30;
 
 #[derive(Debug)]
-pub(crate) struct Writer {
+pub struct Writer {
     directory: PathBuf,
     file: File,
     header: Option<Header>,
@@ -27,7 +25,7 @@ pub(crate) struct Writer {
 }
 
 impl Writer {
-    pub(crate) fn open(directory: &Path) -> io::Result<Self> {
+    pub fn open(directory: &Path) -> io::Result<Self> {
         let read = |name| match File::options()
             .read(true)
             .write(true)
@@ -88,7 +86,7 @@ impl Writer {
     }
 
     /// Lines that cannot be written are dropped, and reported as soon as the disk accepts a write.
-    pub(crate) fn write(&mut self, lines: &[u8], now: i64) {
+    pub fn write(&mut self, lines: &[u8], now: i64) {
         if self.size + lines.len() as u64 > MAX_FILE_BYTES {
             // After a failure the file grows, and the next write tries again.
             drop(self.rotate());
@@ -111,8 +109,8 @@ impl Writer {
     /// Returns the number of lines that were not written.
     fn append(&mut self, lines: &[u8]) -> u64 {
         let written = self.file.write_at(lines, self.size).unwrap_or(0);
-        let (kept, lost) =
-            lines.split_at(memchr::memrchr(b'\n', &lines[..written]).map_or(0, |end| end + 1));
+        let last = lines[..written].iter().rposition(|byte| *byte == b'\n');
+        let (kept, lost) = lines.split_at(last.map_or(0, |end| end + 1));
         self.size += kept.len() as u64;
         self.lines += spool::count_lines(kept);
         if written > kept.len() {
@@ -121,15 +119,14 @@ impl Writer {
         spool::count_lines(lost)
     }
 
-    pub(super) fn rotate(&mut self) -> io::Result<()> {
+    pub fn rotate(&mut self) -> io::Result<()> {
         let (directory, old) = (&self.directory, self.directory.join(OLD_FILE));
         let next = Self::create(directory, self.next_header(), || {
             if let Some(Header { offset, .. }) = self.header
                 && old.exists()
             {
                 fs::rename(&old, spool::path(directory, offset))?;
-                let free = statvfs(directory)
-                    .map_or(0, |disk| disk.blocks_available() * disk.fragment_size());
+                let free = system::available_bytes(directory).unwrap_or(0);
                 spool::trim(
                     directory,
                     offset.saturating_sub(free.saturating_sub(RESERVED_BYTES).min(MAX_SPOOL_BYTES)),

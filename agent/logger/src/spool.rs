@@ -12,19 +12,19 @@ use std::path::{Path, PathBuf};
 const PREFIX: &str = "spool.";
 
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub(crate) struct Header {
+pub struct Header {
     /// The bytes before this file, including headers.
-    pub(crate) offset: u64,
+    pub offset: u64,
     /// The lines before this file, without headers.
-    pub(crate) lines: u64,
+    pub lines: u64,
 }
 
 impl Header {
-    pub(crate) fn encode(self) -> String {
+    pub fn encode(self) -> String {
         format!("# {} {}\n", self.offset, self.lines)
     }
 
-    pub(crate) fn parse(bytes: &[u8]) -> Option<Self> {
+    pub fn parse(bytes: &[u8]) -> Option<Self> {
         let line = bytes
             .strip_prefix(b"# ")?
             .split(|byte| *byte == b'\n')
@@ -36,29 +36,38 @@ impl Header {
         })
     }
 
-    pub(crate) fn read(file: &File) -> io::Result<Option<Self>> {
+    pub fn read(file: &File) -> io::Result<Option<Self>> {
         let mut bytes = [0; 48];
         let length = file.read_at(&mut bytes, 0)?;
         Ok(Self::parse(&bytes[..length]))
     }
 }
 
-pub(crate) fn count_lines(bytes: &[u8]) -> u64 {
-    (memchr::memchr_iter(b'\n', bytes).count() as u64)
+pub fn count_lines(bytes: &[u8]) -> u64 {
+    // The compiler vectorises a sum that fits in one byte.
+    let count = |chunk: &[u8]| {
+        chunk
+            .iter()
+            .fold(0_u8, |sum, byte| sum.wrapping_add((*byte == b'\n').into()))
+    };
+    bytes
+        .chunks(128)
+        .map(|chunk| u64::from(count(chunk)))
+        .sum::<u64>()
         .saturating_sub(bytes.starts_with(b"#").into())
 }
 
 /// The servers count these notices by their second word.
-pub(crate) fn dropped_notice(timestamp: i64, lines: u64, reason: &str) -> String {
+pub fn dropped_notice(timestamp: i64, lines: u64, reason: &str) -> String {
     format!("{timestamp} dropped [roadstead] {lines} lines were dropped because {reason}\n")
 }
 
-pub(crate) fn path(directory: &Path, end: u64) -> PathBuf {
+pub fn path(directory: &Path, end: u64) -> PathBuf {
     directory.join(format!("{PREFIX}{end}"))
 }
 
 /// Returns the end offsets of the older files, in order.
-pub(crate) fn list(directory: &Path) -> Vec<u64> {
+pub fn list(directory: &Path) -> Vec<u64> {
     let entries = fs::read_dir(directory).into_iter().flatten().flatten();
     let mut ends = Vec::from_iter(entries.filter_map(|entry| {
         entry
@@ -73,7 +82,7 @@ pub(crate) fn list(directory: &Path) -> Vec<u64> {
 }
 
 /// Deletes the older files that end at or before `offset`.
-pub(crate) fn trim(directory: &Path, offset: u64) {
+pub fn trim(directory: &Path, offset: u64) {
     for end in list(directory).into_iter().filter(|end| *end <= offset) {
         // The logger and the agent both do this.
         drop(fs::remove_file(path(directory, end)));
