@@ -1,7 +1,7 @@
 //! Container networking for the `bridge` and `awsvpc` modes: one bridge, a veth pair and a namespace per container or
 //! task, and an nftables map element per host port.
 //!
-//! Uses netlink and one `nft` call per change, because CNI plugins take longer than starting the container. Resources
+//! Uses netlink directly, because CNI plugins take longer than starting the container. Resources
 //! are named after the agent or the container, which makes attaching and detaching idempotent.
 //!
 //! A task with an address in the task network is routed by the host instead of bridged. See `task_network`.
@@ -14,6 +14,7 @@ mod mtu;
 pub(crate) mod name_servers;
 pub(crate) mod names;
 pub(crate) mod namespace;
+mod netlink;
 pub(crate) mod peers;
 pub(crate) mod program;
 pub(crate) mod resolver;

@@ -12,6 +12,7 @@ mod changes;
 mod firewalld;
 mod foreign;
 mod input;
+mod port_maps;
 mod ruleset;
 mod script;
 mod table;
@@ -33,7 +34,8 @@ use crate::network::name_servers;
 use crate::subnet::Subnet;
 use crate::task::{Attachment, Binding, Protocol};
 use changes::Changes;
-use script::{Ports, closing, leading_to, names, opening, rules};
+use port_maps::PortMaps;
+use script::{Ports, leading_to, names, opening, rules};
 pub(super) use table::Table;
 
 /// Debounce delay: rule changes usually come in bursts.
@@ -61,6 +63,7 @@ pub(super) struct Firewall {
 struct State {
     /// The ports that should be open. `None` before the first restore.
     ports: Option<Ports>,
+    port_maps: PortMaps,
     /// The task network's table, as installed in the kernel.
     network: Option<Table>,
     /// The name server on loopback that containers reach by the bridge's address.
@@ -181,10 +184,10 @@ impl Firewall {
         let mut state = self.state.lock().await;
         let opened: Ports = leading_to(address, bindings).collect();
         state.ports.get_or_insert_default().extend(&opened);
-        match self.apply(&opening(&self.table, &opened)).await {
-            // Another program has just flushed the table.
-            Err(NetworkError::Refused(..)) => self.apply(&self.whole(&state)).await?,
-            other => other?,
+        if let Err(error) = state.port_maps.open(&self.table, &opened).await {
+            // Another program has probably just flushed the table.
+            info!(%error, "recreating the table of host ports");
+            self.apply(&self.whole(&state)).await?;
         }
         // UDP flows that began before the port opened would not be translated.
         forget_flows(routes(&opened)).await;
@@ -198,10 +201,8 @@ impl Firewall {
             if let Some(ports) = &mut state.ports {
                 ports.remove(&(binding.protocol, binding.host_port));
             }
-            match self.apply(&closing(&self.table, binding)).await {
-                Err(error) if is_absence(&error) => {}
-                other => other?,
-            }
+            let closed = state.port_maps.close(&self.table, binding).await;
+            closed.map_err(|cause| NetworkError::System("close a host port", cause))?;
         }
         let closed = bindings
             .iter()

@@ -8,7 +8,8 @@ use std::io;
 use std::net::{Ipv4Addr, UdpSocket};
 
 use netlink_sys::protocols::NETLINK_NETFILTER;
-use netlink_sys::{Socket, SocketAddr};
+
+use super::netlink::{self, ACK, DUMP, HEADER, IPV4, ask, attributes, message};
 
 /// The current destination of each host port, or `None` if the port is closed.
 pub(super) type Routes = BTreeMap<u16, Option<(Ipv4Addr, u16)>>;
@@ -16,14 +17,6 @@ pub(super) type Routes = BTreeMap<u16, Option<(Ipv4Addr, u16)>>;
 /// `NFNL_SUBSYS_CTNETLINK << 8` with `IPCTNL_MSG_CT_GET` and `IPCTNL_MSG_CT_DELETE`.
 const GET: u16 = 0x0101;
 const DELETE: u16 = 0x0102;
-const NLM_F_REQUEST: u16 = 0x001;
-const NLM_F_ACK: u16 = 0x004;
-const NLM_F_DUMP: u16 = 0x300;
-const NLMSG_ERROR: u16 = 2;
-const NLMSG_DONE: u16 = 3;
-/// The size of `nlmsghdr`, without and with the following `nfgenmsg`.
-const HEADER: usize = 16;
-const HEADERS: usize = HEADER + 4;
 
 /// Attributes of a flow (`CTA_…`).
 const ORIGINAL: u16 = 1;
@@ -48,16 +41,14 @@ struct Flow {
 
 /// Deletes the flows to these ports that have an outdated destination.
 pub(super) fn forget(routes: &Routes) -> io::Result<()> {
-    let mut socket = Socket::new(NETLINK_NETFILTER)?;
-    socket.bind_auto()?;
-    socket.connect(&SocketAddr::new(0, 0))?;
+    let socket = netlink::connect(NETLINK_NETFILTER)?;
     let mut stale = Vec::new();
-    ask(&socket, &message(GET, NLM_F_DUMP, &[]), |listed| {
+    ask(&socket, &message(GET, DUMP, &[&IPV4]), |listed| {
         let flow = flow(listed).filter(|flow| is_stale(flow, routes, is_here));
         stale.extend(flow);
     })?;
     for flow in stale {
-        match ask(&socket, &message(DELETE, NLM_F_ACK, &flow.key), |_| ()) {
+        match ask(&socket, &message(DELETE, ACK, &[&IPV4, &flow.key]), |_| ()) {
             // The entry has already expired.
             Err(error) if error.raw_os_error() == Some(nix::libc::ENOENT) => {}
             other => other?,
@@ -81,48 +72,10 @@ fn is_here(address: Ipv4Addr) -> bool {
     UdpSocket::bind((address, 0)).is_ok()
 }
 
-/// Sends a request and calls `each` for every message in the response.
-fn ask(socket: &Socket, request: &[u8], mut each: impl FnMut(&[u8])) -> io::Result<()> {
-    socket.send(request, 0)?;
-    loop {
-        let (answer, _) = socket.recv_from_full()?;
-        let mut rest = &*answer;
-        while let Some((message, next)) = first(rest, |rest| {
-            Some(u32::from_ne_bytes(*rest.first_chunk()?) as usize)
-        }) {
-            match message.get(4..6).map(|kind| [kind[0], kind[1]]) {
-                Some(kind) if u16::from_ne_bytes(kind) == NLMSG_DONE => return Ok(()),
-                Some(kind) if u16::from_ne_bytes(kind) == NLMSG_ERROR => {
-                    let code = message.get(HEADER..).and_then(<[u8]>::first_chunk);
-                    return match code.map_or(0, |code| i32::from_ne_bytes(*code)) {
-                        0 => Ok(()),
-                        code => Err(io::Error::from_raw_os_error(-code)),
-                    };
-                }
-                _ => each(message),
-            }
-            rest = next;
-        }
-    }
-}
-
-fn message(kind: u16, flags: u16, attributes: &[u8]) -> Vec<u8> {
-    let length = u32::try_from(HEADERS + attributes.len()).unwrap_or(u32::MAX);
-    let mut message = length.to_ne_bytes().to_vec();
-    message.extend(kind.to_ne_bytes());
-    message.extend((NLM_F_REQUEST | flags).to_ne_bytes());
-    // The sequence number and port ID are only needed for concurrent requests.
-    message.extend([0; 8]);
-    let family = u8::try_from(nix::libc::AF_INET).unwrap_or_default();
-    message.extend([family, 0, 0, 0]);
-    message.extend(attributes);
-    message
-}
-
 /// Parses a conntrack entry. Returns `None` unless it is UDP over IPv4.
 fn flow(message: &[u8]) -> Option<Flow> {
     let (mut to, mut answers, mut key) = (None, None, Vec::new());
-    for (kind, value, whole) in attributes(message.get(HEADERS..)?) {
+    for (kind, value, whole) in attributes(message.get(HEADER + IPV4.len()..)?) {
         match kind {
             ORIGINAL => to = Some(ends(value)?.1),
             REPLY => answers = Some(ends(value)?.0),
@@ -160,41 +113,14 @@ fn ends(tuple: &[u8]) -> Option<(End, End)> {
     Some(((address(1)?, port(2)?), (address(2)?, port(3)?)))
 }
 
-/// Iterates over netlink attributes as (type, value, raw bytes).
-fn attributes(mut rest: &[u8]) -> impl Iterator<Item = (u16, &[u8], &[u8])> {
-    std::iter::from_fn(move || {
-        let length = |rest: &[u8]| Some(u16::from_ne_bytes(*rest.first_chunk()?).into());
-        let (whole, next) = first(rest, length)?;
-        rest = next;
-        // The upper two bits are the nested and byte-order flags.
-        let kind = u16::from_ne_bytes([*whole.get(2)?, *whole.get(3)?]) & 0x3fff;
-        Some((kind, whole.get(4..)?, whole))
-    })
-}
-
-/// Splits off one length-prefixed item. The next item is 4-byte aligned.
-fn first(bytes: &[u8], length: impl Fn(&[u8]) -> Option<usize>) -> Option<(&[u8], &[u8])> {
-    let length = length(bytes).filter(|length| *length >= 4)?;
-    let next = bytes.get(length.next_multiple_of(4)..).unwrap_or_default();
-    Some((bytes.get(..length)?, next))
-}
-
 #[cfg(test)]
 mod tests {
+    use super::netlink::attribute;
     use super::*;
 
     const HOST: Ipv4Addr = Ipv4Addr::new(10, 0, 0, 1);
     const OLD: End = (Ipv4Addr::new(172, 28, 0, 2), 53);
     const NEW: End = (Ipv4Addr::new(172, 28, 0, 3), 53);
-
-    fn attribute(kind: u16, value: &[u8]) -> Vec<u8> {
-        let length = u16::try_from(value.len() + 4).unwrap();
-        let mut bytes = length.to_ne_bytes().to_vec();
-        bytes.extend(kind.to_ne_bytes());
-        bytes.extend(value);
-        bytes.resize(bytes.len().next_multiple_of(4), 0);
-        bytes
-    }
 
     fn tuple(kind: u16, protocol: u8, from: End, to: End) -> Vec<u8> {
         let addresses = [attribute(1, &from.0.octets()), attribute(2, &to.0.octets())].concat();
@@ -216,7 +142,7 @@ mod tests {
             tuple(ORIGINAL, protocol, client, (HOST, 5353)),
             tuple(REPLY, protocol, answers, client),
         ];
-        flow(&message(GET, 0, &tuples.concat()))
+        flow(&message(GET, 0, &[&IPV4, &tuples.concat()]))
     }
 
     #[test]

@@ -7,6 +7,7 @@ use std::os::fd::AsRawFd;
 
 use futures_util::{StreamExt, TryStreamExt};
 use ipnet::Ipv4Net;
+use netlink_sys::protocols::NETLINK_ROUTE;
 use rtnetlink::packet_route::address::{AddressAttribute, AddressMessage};
 use rtnetlink::packet_route::link::{InfoData, InfoVeth, LinkAttribute, LinkMessage};
 use rtnetlink::{
@@ -16,7 +17,7 @@ use rtnetlink::{
 use sha2::{Digest, Sha256};
 
 use super::namespace::{self, Namespace};
-use super::{NetworkError, mtu};
+use super::{NetworkError, mtu, netlink};
 use crate::subnet::Subnet;
 use crate::task::ContainerId;
 
@@ -189,12 +190,20 @@ impl Links {
             .map_err(failed("raise an interface"))
     }
 
-    /// Deletes an interface if it exists.
+    /// Deletes an interface if it exists. The kernel blocks the caller for tens of milliseconds, so another thread does it.
     pub(super) async fn delete(&self, name: &str) -> Result<(), NetworkError> {
-        let message = LinkUnspec::new_with_name(name).build();
-        match self.handle.link().del_with_message(message).execute().await {
-            Err(error) if has_errno(&error, nix::errno::Errno::ENODEV) => Ok(()),
-            other => other.map_err(failed("delete an interface")),
+        let Some(index) = self.index(name).await? else {
+            return Ok(());
+        };
+        let ifinfomsg: [&[u8]; 3] = [&[0; 4], &index.to_ne_bytes(), &[0; 8]];
+        let request = netlink::message(nix::libc::RTM_DELLINK, netlink::ACK, &ifinfomsg);
+        let delete = move || netlink::ask(&netlink::connect(NETLINK_ROUTE)?, &request, |_| ());
+        match roadstead_client::spawn_blocking(delete)
+            .await
+            .unwrap_or_else(|error| Err(error.into()))
+        {
+            Err(error) if error.raw_os_error() == Some(nix::libc::ENODEV) => Ok(()),
+            other => other.map_err(|cause| NetworkError::System("delete an interface", cause)),
         }
     }
 

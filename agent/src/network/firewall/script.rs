@@ -175,15 +175,7 @@ pub(super) fn deletion(rule: &Rule) -> String {
     format!("delete rule {family} {table} {chain} handle {handle}\n")
 }
 
-pub(super) fn closing(table: &str, binding: &Binding) -> String {
-    let map = map(binding.protocol);
-    format!(
-        "delete element ip {table} {map} {{ {} }}\n",
-        binding.host_port
-    )
-}
-
-fn map(protocol: Protocol) -> &'static str {
+pub(super) fn map(protocol: Protocol) -> &'static str {
     match protocol {
         Protocol::Tcp => "tcp_ports",
         Protocol::Udp => "udp_ports",
@@ -218,10 +210,6 @@ mod tests {
         assert_eq!(
             opening("x", &ports),
             "add element ip x udp_ports { 5353 : 10.0.0.2 . 53 }\n"
-        );
-        assert_eq!(
-            closing("x", &binding),
-            "delete element ip x udp_ports { 5353 }\n"
         );
     }
 }
