@@ -91,7 +91,7 @@ impl<R: Runtime> Engine<R> {
                 Box::pin(async move { Outcome::Signalled(runtime.signal(&id, kill).await) })
             }
             Action::Pull { .. } => {
-                // This is saved with the outcome. An interrupted pull starts again.
+                // This is saved later. An interrupted pull starts again.
                 task.pull_begins(pass);
                 pull(runtime, task, pass.monotonic, self.roles.as_ref())
             }

@@ -11,7 +11,7 @@ use crate::engine::reason;
 use crate::records::RecordError;
 use crate::runtime::{Runtime, RuntimeError};
 use crate::task::health::ProbeResult;
-use crate::task::{Exit, Image, TaskId};
+use crate::task::{Exit, Image, Phase, TaskId};
 
 impl<R: Runtime> Engine<R> {
     pub(super) fn take_in(&mut self, action: Action, outcome: Outcome) {
@@ -24,7 +24,17 @@ impl<R: Runtime> Engine<R> {
                 self.exited(&id, container, exit);
                 None
             }
-            Outcome::Pulled(images) => self.pulled(&id, images),
+            Outcome::Pulled(images) => {
+                let failure = self.pulled(&id, images);
+                // The launch saves the images with the record. If the agent restarts before that, it pulls again.
+                let mut containers = self
+                    .tasks
+                    .get(&id)
+                    .into_iter()
+                    .flat_map(|task| &task.containers);
+                changed = containers.any(|container| container.phase != Phase::Pending);
+                failure
+            }
             Outcome::Launched(result) => self.launched(&id, container, result),
             Outcome::Probed(result) => {
                 let probed = self.probed(&id, container, result);
