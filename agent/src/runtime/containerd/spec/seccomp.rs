@@ -1,10 +1,13 @@
 //! The seccomp filter of unprivileged containers: an allow-list that matches containerd's default profile.
 //!
-//! Any other system call fails with EPERM. runc skips the names that its libseccomp does not know, and returns ENOSYS
-//! for calls that are newer than all those in the filter, so that C libraries fall back to older calls.
+//! Any other system call fails: with EPERM if the filter names it, and otherwise with ENOSYS, so that C libraries fall back to an
+//! older call. The OCI runtime skips the names that its libseccomp does not know, so those calls get ENOSYS too.
 
 mod calls;
 
+use std::collections::BTreeSet;
+
+use oci_spec::runtime::LinuxSeccompOperator::{ScmpCmpEq, ScmpCmpLt, ScmpCmpMaskedEq};
 use oci_spec::runtime::{
     Arch, Capabilities, Capability, LinuxSeccomp, LinuxSeccompAction, LinuxSeccompArgBuilder,
     LinuxSeccompBuilder, LinuxSeccompOperator, LinuxSyscall, LinuxSyscallBuilder,
@@ -22,6 +25,7 @@ const ADDRESS_FAMILIES: u64 = 48;
 const PERSONALITIES: [u64; 5] = [0, 0x8, 0x2_0000, 0x2_0008, 0xFFFF_FFFF];
 /// The flags of clone(2) that create a namespace.
 const NEW_NAMESPACES: u64 = 0x7E02_0000;
+const EPERM: u32 = 1;
 const ENOSYS: u32 = 38;
 
 /// Returns the filter for a container with this bounding set of capabilities.
@@ -39,53 +43,71 @@ pub(super) fn filter(capabilities: &Capabilities) -> Result<LinuxSeccomp, SpecEr
             groups.push(*group);
         }
     }
-    let mut rules = vec![rule(&groups.join(" "), LinuxSeccompAction::ScmpActAllow)?];
+    let allowed = BTreeSet::from_iter(groups.into_iter().flat_map(str::split_whitespace));
+    let known = calls::BY_CAPABILITY
+        .iter()
+        .map(|(_, group)| *group)
+        .chain([calls::DENIED]);
+    let mut denied = BTreeSet::from_iter(known.flat_map(str::split_whitespace));
+    // `clone` has its own rules. A filter cannot read the flags of `clone3`, and ENOSYS makes programs fall back to `clone`.
+    denied.retain(|name| !allowed.contains(name) && !name.starts_with("clone"));
+    let mut rules = vec![allow(allowed)?, deny(allow(denied)?)];
 
     // Each family is named, not "above AF_VSOCK": the filter compares 64 bits, and the kernel reads only 32.
-    rules.push(allow_if("socket", LinuxSeccompOperator::ScmpCmpLt, AF_ALG)?);
-    for family in (AF_ALG + 1..ADDRESS_FAMILIES).filter(|family| *family != AF_VSOCK) {
-        rules.push(allow_if("socket", LinuxSeccompOperator::ScmpCmpEq, family)?);
+    rules.push(allow_if("socket", ScmpCmpLt, AF_ALG, 0)?);
+    for family in AF_ALG..ADDRESS_FAMILIES {
+        let rule = allow_if("socket", ScmpCmpEq, family, 0)?;
+        rules.push(match family {
+            AF_ALG | AF_VSOCK => deny(rule),
+            _ => rule,
+        });
     }
     for personality in PERSONALITIES {
-        let equal = LinuxSeccompOperator::ScmpCmpEq;
-        rules.push(allow_if("personality", equal, personality)?);
+        rules.push(allow_if("personality", ScmpCmpEq, personality, 0)?);
     }
     if !capabilities.contains(&Capability::SysAdmin) {
-        let none_of = LinuxSeccompOperator::ScmpCmpMaskedEq;
-        rules.push(allow_if("clone", none_of, NEW_NAMESPACES)?);
-        // A filter cannot read the flags of clone3. ENOSYS makes programs fall back to clone.
-        let mut clone3 = rule("clone3", LinuxSeccompAction::ScmpActErrno)?;
-        clone3.set_errno_ret(Some(ENOSYS));
-        rules.push(clone3);
+        rules.push(allow_if("clone", ScmpCmpMaskedEq, NEW_NAMESPACES, 0)?);
+        // Programs that test for user namespaces expect EPERM.
+        for flag in (0..32)
+            .map(|bit| 1 << bit)
+            .filter(|flag| flag & NEW_NAMESPACES != 0)
+        {
+            rules.push(deny(allow_if("clone", ScmpCmpMaskedEq, flag, flag)?));
+        }
     }
     let filter = LinuxSeccompBuilder::default()
         .default_action(LinuxSeccompAction::ScmpActErrno)
+        .default_errno_ret(ENOSYS)
         .architectures(architectures)
         .syscalls(rules);
     Ok(filter.build()?)
 }
 
-/// Returns a rule for system calls whose names are separated by white space.
-fn rule(names: &str, action: LinuxSeccompAction) -> Result<LinuxSyscall, SpecError> {
-    let mut names: Vec<String> = names.split_whitespace().map(str::to_owned).collect();
-    names.sort_unstable();
-    names.dedup();
-    let rule = LinuxSyscallBuilder::default().names(names).action(action);
-    Ok(rule.build()?)
+fn allow(names: BTreeSet<&str>) -> Result<LinuxSyscall, SpecError> {
+    let names = Vec::from_iter(names.into_iter().map(str::to_owned));
+    let rule = LinuxSyscallBuilder::default().names(names);
+    Ok(rule.action(LinuxSeccompAction::ScmpActAllow).build()?)
 }
 
-/// Allows a system call if its first argument passes a comparison. For a masked comparison, `value` is the bits that
-/// must be clear.
+fn deny(mut rule: LinuxSyscall) -> LinuxSyscall {
+    rule.set_action(LinuxSeccompAction::ScmpActErrno);
+    rule.set_errno_ret(Some(EPERM));
+    rule
+}
+
+/// Allows a system call if its first argument passes a comparison. A masked comparison is `argument & value == masked`.
 fn allow_if(
     name: &str,
     operator: LinuxSeccompOperator,
     value: u64,
+    masked: u64,
 ) -> Result<LinuxSyscall, SpecError> {
     let argument = LinuxSeccompArgBuilder::default()
         .index(0_usize)
         .value(value)
+        .value_two(masked)
         .op(operator);
-    let mut allowed = rule(name, LinuxSeccompAction::ScmpActAllow)?;
+    let mut allowed = allow([name].into())?;
     allowed.set_args(Some(vec![argument.build()?]));
     Ok(allowed)
 }
@@ -94,24 +116,46 @@ fn allow_if(
 mod tests {
     use super::*;
 
-    /// Evaluates the filter for a system call with this first argument.
     fn allows(capabilities: &[Capability], name: &str, argument: u64) -> bool {
+        errno(capabilities, name, argument).is_none()
+    }
+
+    /// Evaluates the filter for a system call with this first argument.
+    fn errno(capabilities: &[Capability], name: &str, argument: u64) -> Option<u32> {
         let capabilities: Capabilities = capabilities.iter().copied().collect();
         let filter = filter(&capabilities).unwrap();
         assert_eq!(filter.default_action(), LinuxSeccompAction::ScmpActErrno);
         let rules = filter.syscalls().clone().unwrap();
-        rules.iter().any(|rule| {
+        let matching = rules.iter().filter(|rule| {
             let mut conditions = rule.args().iter().flatten();
             let applies = conditions.all(|condition| match condition.op() {
                 LinuxSeccompOperator::ScmpCmpLt => argument < condition.value(),
                 LinuxSeccompOperator::ScmpCmpEq => argument == condition.value(),
-                LinuxSeccompOperator::ScmpCmpMaskedEq => argument & condition.value() == 0,
+                LinuxSeccompOperator::ScmpCmpMaskedEq => {
+                    Some(argument & condition.value()) == condition.value_two()
+                }
                 other => panic!("{other:?}"),
             });
-            applies
-                && rule.action() == LinuxSeccompAction::ScmpActAllow
-                && rule.names().iter().any(|other| other == name)
-        })
+            applies && rule.names().iter().any(|other| other == name)
+        });
+        let mut results = BTreeSet::from_iter(matching.map(LinuxSyscall::errno_ret));
+        assert!(results.len() <= 1, "the rules for {name} conflict");
+        results.pop_first().unwrap_or(filter.default_errno_ret())
+    }
+
+    #[test]
+    fn a_forbidden_call_gets_eperm_and_an_unknown_one_gets_enosys() {
+        for (name, argument) in [
+            ("mount", 0),
+            ("keyctl", 0),
+            ("socket", AF_ALG),
+            ("clone", 0x1000_0011),
+        ] {
+            assert_eq!(errno(&[], name, argument), Some(EPERM), "{name}");
+        }
+        for name in ["clone3", "a_future_call"] {
+            assert_eq!(errno(&[], name, 0), Some(ENOSYS), "{name}");
+        }
     }
 
     #[test]

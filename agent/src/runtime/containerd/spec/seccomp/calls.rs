@@ -1,4 +1,4 @@
-//! The system calls that the filter allows with any arguments. Each group is a list of names separated by white space.
+//! The system calls that the filter allows or denies with any arguments. Each group is a list of names separated by white space.
 
 use oci_spec::runtime::Capability;
 
@@ -72,6 +72,11 @@ pub(super) const COMMON: &[&str] = &[
     // System information.
     "getrandom sysinfo uname",
 ];
+
+/// Denied with any capability.
+pub(super) const DENIED: &str =
+    "add_key io_uring_enter io_uring_register io_uring_setup kexec_file_load kexec_load keyctl migrate_pages move_pages
+     pivot_root request_key swapoff swapon sysfs uselib userfaultfd ustat vm86 vm86old";
 
 pub(super) const X86: &str = "arch_prctl modify_ldt";
 pub(super) const ARM: &str =
