@@ -83,7 +83,7 @@ pub struct Config {
     pub stopped_task_share: u8,
     /// Sources of termination notices, used to drain the host in time. Empty by default.
     pub end_notices: Vec<TerminationNotice>,
-    /// Another OCI runtime in place of `runc`.
+    /// The OCI runtime. The default is crun where it works, and otherwise runc.
     pub oci_runtime: Option<PathBuf>,
     /// Run as `LOGGER container-logger DIRECTORY` beside each container; see
     /// [`container_logger`](crate::container_logger). Also run as `LOGGER agent resolver DIRECTORY`; see

@@ -79,7 +79,9 @@ pub struct Containerd {
     probes: PathBuf,
     /// The directory for the input and output of exec commands.
     commands: PathBuf,
-    oci_runtime: Option<PathBuf>,
+    oci_runtime: PathBuf,
+    /// Tried before `oci_runtime`, unless the operator has set that.
+    crun: Option<launch::Crun>,
     secrets: Secrets,
     denies_host_network: bool,
     cdi_spec_dirs: Vec<PathBuf>,
@@ -105,6 +107,10 @@ impl Containerd {
         if process_limit.is_none() {
             warn!("process_limit is not enforced, because this host has no pids cgroup controller");
         }
+        let crun = match config.oci_runtime {
+            Some(_) => None,
+            None => launch::Crun::find(cgroups.is_unified()).await,
+        };
         Ok(Self {
             client,
             socket: socket(config),
@@ -118,7 +124,8 @@ impl Containerd {
             shims: Shims::new(&socket(config), &config.name),
             probes: config.run_dir().join("probes"),
             commands: config.run_dir().join("commands"),
-            oci_runtime: config.oci_runtime.clone(),
+            oci_runtime: config.oci_runtime.clone().unwrap_or("runc".into()),
+            crun,
             secrets: Secrets::new(config),
             denies_host_network: config.metadata_access == crate::MetadataAccess::None,
             cdi_spec_dirs: config.cdi_spec_dirs.clone(),

@@ -15,6 +15,7 @@ use std::path::{Path, PathBuf};
 use nix::mount::{MsFlags, mount};
 use roadstead_client::proto::agent::{ContainerSecrets, DesiredTask};
 use roadstead_client::proto::ecs::ContainerDefinition;
+use sha2::{Digest as _, Sha256};
 use tracing::warn;
 
 use crate::config::Config;
@@ -51,7 +52,6 @@ impl fmt::Debug for Login {
 pub(crate) struct Secrets {
     run_dir: PathBuf,
     program: PathBuf,
-    oci_runtime: Option<PathBuf>,
 }
 
 impl Secrets {
@@ -59,7 +59,6 @@ impl Secrets {
         Self {
             run_dir: config.run_dir(),
             program: config.logger.clone(),
-            oci_runtime: config.oci_runtime.clone(),
         }
     }
 
@@ -114,17 +113,24 @@ impl Secrets {
         remove(&self.directory_of(container));
     }
 
-    /// Returns the path of the wrapper that containerd must run instead of the OCI runtime.
+    /// Returns the path of the wrapper that containerd must run instead of an OCI runtime.
     ///
-    /// # Errors
-    /// Fails if its symlinks cannot be created.
-    pub(crate) fn stand_in(&self) -> io::Result<PathBuf> {
-        let link = self.run_dir.join(STAND_IN);
-        lead(&link, &self.program)?;
-        if let Some(runtime) = &self.oci_runtime {
-            lead(&self.run_dir.join(RUNTIME), runtime)?;
-        }
-        Ok(link)
+    /// A container needs the same runtime until it is removed, so each runtime has its own directory. The wrapper of every version
+    /// looks for the runtime and the secrets beside itself.
+    pub(crate) fn wrapper(&self, runtime: &Path) -> io::Result<PathBuf> {
+        let name = hex::encode(&Sha256::digest(runtime.as_os_str().as_encoded_bytes())[..8]);
+        let directory = self.run_dir.join("runtimes").join(name);
+        private().recursive(true).create(&directory)?;
+        lead(&directory.join(DIRECTORY), &self.run_dir.join(DIRECTORY))?;
+        lead(&directory.join(RUNTIME), runtime)?;
+        lead(&directory.join(STAND_IN), &self.program)?;
+        Ok(directory.join(STAND_IN))
+    }
+
+    /// Returns the state directory of the OCI runtime for containers with secrets. crun copies their environment there.
+    pub(crate) fn runtime_state(&self) -> io::Result<PathBuf> {
+        // runc executes a copy of itself in this directory.
+        self.mount_tmpfs("runtime-state", MsFlags::empty())
     }
 
     /// Stores a container's secrets. Never overwrites them, because the container may already have started with them.
@@ -132,7 +138,7 @@ impl Secrets {
         if self.has(container) {
             return Ok(());
         }
-        self.prepare()?;
+        self.mount_tmpfs(DIRECTORY, MsFlags::MS_NOEXEC)?;
         let directory = self.directory_of(container);
         remove(&directory);
         private().create(&directory)?;
@@ -154,20 +160,20 @@ impl Secrets {
     }
 
     /// Mounts a dedicated tmpfs, because `/run` may be on disk or swapped out.
-    fn prepare(&self) -> io::Result<()> {
-        let directory = self.run_dir.join(DIRECTORY);
+    fn mount_tmpfs(&self, name: &str, flags: MsFlags) -> io::Result<PathBuf> {
+        let directory = self.run_dir.join(name);
         private().recursive(true).create(&directory)?;
         if fs::metadata(&directory)?.dev() != fs::metadata(&self.run_dir)?.dev() {
-            return Ok(());
+            return Ok(directory);
         }
-        let flags = MsFlags::MS_NOSUID | MsFlags::MS_NODEV | MsFlags::MS_NOEXEC;
+        let flags = flags | MsFlags::MS_NOSUID | MsFlags::MS_NODEV;
         let mount = |options: &str| {
             let tmpfs = Some("tmpfs");
             mount(tmpfs, &directory, tmpfs, flags, Some(options))
         };
         // `noswap` requires Linux 6.4.
         mount("mode=0700,noswap").or_else(|_| mount("mode=0700"))?;
-        Ok(())
+        Ok(directory)
     }
 
     fn forget_others(&self, tasks: &[DesiredTask]) {

@@ -7,17 +7,12 @@
 mod attempt;
 mod labels;
 mod open_files;
-
-use std::path::{Path, PathBuf};
-use std::time::Duration;
+mod process;
 
 use containerd_client::services::v1::container::Runtime as RuntimeName;
 use containerd_client::services::v1::{
-    Container, CreateContainerRequest, CreateTaskRequest, DeleteContainerRequest, StartRequest,
-    UpdateContainerRequest,
+    Container, CreateContainerRequest, DeleteContainerRequest, UpdateContainerRequest,
 };
-use containerd_client::types::Mount;
-use prost::Message;
 use prost_types::{Any, FieldMask};
 use roadstead_client::proto::ecs::ContainerDefinition;
 use tonic::Code;
@@ -33,27 +28,19 @@ use super::{Containerd, capability, device, efs, volume};
 use crate::runtime::{Cause, Launch, RuntimeError, gpu};
 use crate::task::{ContainerId, ContainerProgress, NetworkMode, Sharing};
 use attempt::{Attempt, Step};
-
-/// ecs-agent: container create timeout 4 minutes, start timeout 3 minutes.
-const CREATE_DEADLINE: Duration = Duration::from_secs(240);
-const START_DEADLINE: Duration = Duration::from_secs(180);
+pub(super) use process::Crun;
 
 pub(super) const RUNTIME: &str = "io.containerd.runc.v2";
 const SPEC_TYPE: &str = "types.containerd.io/opencontainers/runtime-spec/1/Spec";
-
-/// The options of the runc shim that we use (containerd.runc.v1.Options).
-#[derive(Clone, PartialEq, Message)]
-struct RuncOptions {
-    #[prost(string, tag = "6")]
-    binary_name: String,
-}
 
 impl Containerd {
     pub(super) async fn launch_container(&self, launch: &Launch) -> Result<(), RuntimeError> {
         let id = &launch.id;
         let attempt = Attempt::for_container(id);
         let at = |step: Step| move |cause: Cause| attempt.failed(step, cause);
-        let oci_runtime = self.oci_runtime_for(launch)?;
+        if has_secrets(&launch.container.definition) && !self.secrets.has(id) {
+            return Err(RuntimeError::Unavailable(super::NOT_SENT.into()));
+        }
         let ready = self.images.ready(&launch.image.digest).await;
         let ready = ready.map_err(|error| at(Step::Create)(error.into()))?;
         let definition = &launch.container.definition;
@@ -144,7 +131,7 @@ impl Containerd {
             })
         };
         if !self
-            .create_record(attempt, launch, oci_runtime, specified(&User::default())?)
+            .create_record(attempt, launch, specified(&User::default())?)
             .await?
         {
             return Ok(());
@@ -228,11 +215,13 @@ impl Containerd {
         &self,
         attempt: Attempt<'_>,
         launch: &Launch,
-        oci_runtime: Option<PathBuf>,
         spec: Any,
     ) -> Result<bool, RuntimeError> {
         let id = attempt.id;
-        let record = record(launch, oci_runtime, spec);
+        // Each start chooses its own runtime. After a downgrade, an agent up to version 0.3.0 restarts the container with this one.
+        let options = self.shim_options(launch, &self.oci_runtime);
+        let options = options.map_err(|error| attempt.failed(Step::Create, error.into()))?;
+        let record = record(launch, options, spec);
         let error = |error: ContainerdError| attempt.failed(Step::Create, error.into());
         loop {
             let create = CreateContainerRequest {
@@ -257,22 +246,6 @@ impl Containerd {
         }
     }
 
-    /// Returns a container's OCI runtime, or `None` for containerd's default. Containers with secrets use the wrapper
-    /// that injects them.
-    fn oci_runtime_for(&self, launch: &Launch) -> Result<Option<PathBuf>, RuntimeError> {
-        if !has_secrets(&launch.container.definition) {
-            return Ok(self.oci_runtime.clone());
-        }
-        if !self.secrets.has(&launch.id) {
-            return Err(RuntimeError::Unavailable(super::NOT_SENT.into()));
-        }
-        let stand_in = self.secrets.stand_in();
-        stand_in.map(Some).map_err(|cause| RuntimeError::Create {
-            container: launch.id.clone(),
-            cause: cause.into(),
-        })
-    }
-
     /// Updates the record's spec with the user, which can only be resolved once the image is mounted.
     async fn respecify(&self, attempt: Attempt<'_>, spec: Any) -> Result<(), RuntimeError> {
         let update = UpdateContainerRequest {
@@ -289,48 +262,6 @@ impl Containerd {
         answer(containers.update(self.client.request(update)).await)
             .map(drop)
             .map_err(|error| attempt.failed(Step::Create, error.into()))
-    }
-
-    async fn start_task(
-        &self,
-        attempt: Attempt<'_>,
-        launch: &Launch,
-        rootfs: Vec<Mount>,
-    ) -> Result<(), RuntimeError> {
-        let id = attempt.id;
-        let logger = self.logger.as_ref().filter(|logger| logger.exists());
-        let logger = logger_uri(logger.unwrap_or(&self.program), &launch.directory);
-        let definition = &launch.container.definition;
-        let stdin = if definition.interactive == Some(true) {
-            let stdin = files::standard_input(&launch.directory);
-            stdin.map_err(|error| attempt.failed(Step::Create, error.into()))?
-        } else {
-            String::new()
-        };
-        let create = CreateTaskRequest {
-            container_id: id.to_string(),
-            rootfs,
-            terminal: definition.pseudo_terminal == Some(true),
-            stdin,
-            stdout: logger.clone(),
-            stderr: logger,
-            ..CreateTaskRequest::default()
-        };
-        let mut tasks = self.client.tasks();
-        answer(
-            tasks
-                .create(self.client.long(create, CREATE_DEADLINE))
-                .await,
-        )
-        .map_err(|error| attempt.failed(Step::Process, open_files::explain(definition, error)))?;
-        let attempt = Attempt::for_container(id);
-        let start = StartRequest {
-            container_id: id.to_string(),
-            ..StartRequest::default()
-        };
-        answer(tasks.start(self.client.long(start, START_DEADLINE)).await)
-            .map(drop)
-            .map_err(|error| attempt.failed(Step::Start, error.into()))
     }
 
     /// Removes a container's process, record and writable layer, if they exist.
@@ -372,16 +303,7 @@ fn has_secrets(definition: &ContainerDefinition) -> bool {
     !definition.secrets.is_empty() || !definition.environment_files.is_empty()
 }
 
-fn record(launch: &Launch, oci_runtime: Option<PathBuf>, spec: Any) -> Container {
-    let options = oci_runtime.map(|path| {
-        let options = RuncOptions {
-            binary_name: path.display().to_string(),
-        };
-        Any {
-            type_url: "containerd.runc.v1.Options".to_owned(),
-            value: options.encode_to_vec(),
-        }
-    });
+fn record(launch: &Launch, options: Any, spec: Any) -> Container {
     Container {
         id: launch.id.to_string(),
         labels: labels::labels(&launch.task, &launch.container),
@@ -393,7 +315,7 @@ fn record(launch: &Launch, oci_runtime: Option<PathBuf>, spec: Any) -> Container
             .unwrap_or_default(),
         runtime: Some(RuntimeName {
             name: RUNTIME.to_owned(),
-            options,
+            options: Some(options),
         }),
         spec: Some(spec),
         snapshotter: SNAPSHOTTER.to_owned(),
@@ -419,38 +341,4 @@ fn hostname_of(id: &ContainerId, own: bool) -> String {
     }
     let name = nix::unistd::gethostname().unwrap_or_default();
     name.to_string_lossy().into_owned()
-}
-
-/// Builds the logger's URI. The shim turns the query string into arguments.
-fn logger_uri(logger: &Path, directory: &Path) -> String {
-    format!(
-        "binary://{}?container-logger={}",
-        escape(&logger.display().to_string()),
-        escape(&directory.display().to_string())
-    )
-}
-
-fn escape(text: &str) -> String {
-    let plain = |byte: u8| byte.is_ascii_alphanumeric() || b"/-_.~".contains(&byte);
-    let bytes = text.bytes().map(|byte| {
-        if plain(byte) {
-            char::from(byte).to_string()
-        } else {
-            format!("%{byte:02X}")
-        }
-    });
-    bytes.collect()
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_logger_with_an_odd_path_is_named_safely() {
-        assert_eq!(
-            logger_uri(Path::new("/opt/a b/ctl"), Path::new("/data/x&y")),
-            "binary:///opt/a%20b/ctl?container-logger=/data/x%26y"
-        );
-    }
 }

@@ -174,7 +174,7 @@ pub struct Settings {
     /// and otherwise `host`, or `all` for an agent that was set up before 0.3.0.
     #[arg(long, env = "ROADSTEAD_METADATA_ACCESS", value_name = "TASKS")]
     pub(crate) metadata_access: Option<String>,
-    /// OCI runtime to use instead of runc.
+    /// OCI runtime for new containers. The default is crun where it works, and otherwise runc.
     #[arg(long, env = "ROADSTEAD_OCI_RUNTIME", value_name = "BINARY")]
     pub(crate) oci_runtime: Option<PathBuf>,
 }
