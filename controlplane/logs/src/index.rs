@@ -78,18 +78,16 @@ impl Probe {
 /// Returns a filter in which about 40% of the bits are set, or more if it would exceed `max_bytes`.
 #[expect(clippy::cast_possible_truncation, reason = "hashes have 22 bits")]
 pub(crate) fn build(text: &[u8], max_bytes: usize) -> Vec<u8> {
-    let (mut seen, mut hashes) = (vec![0_u64; 1 << (HASH_BITS - 6)], Vec::new());
-    for_each_hash(text, |_, hash| {
-        let (word, mask) = (&mut seen[hash as usize / 64], 1 << (hash % 64));
-        if *word & mask == 0 {
-            *word |= mask;
-            hashes.push(hash as u32);
+    let mut seen = vec![0_u64; 1 << (HASH_BITS - 6)];
+    for_each_hash(text, |_, hash| seen[hash as usize / 64] |= 1 << (hash % 64));
+    let count: u32 = seen.iter().map(|word| word.count_ones()).sum();
+    let mut filter = vec![0; (count as usize / 4).min(max_bytes).max(8)];
+    // Folding the bitmap puts each bit where `locate` looks for it.
+    let seen = Vec::from_iter(seen.into_iter().map(u64::to_le_bytes));
+    for fold in seen.as_flattened().chunks(filter.len()) {
+        for (byte, bits) in filter.iter_mut().zip(fold) {
+            *byte |= bits;
         }
-    });
-    let mut filter = vec![0; (hashes.len() / 4).min(max_bytes).max(8)];
-    for hash in hashes {
-        let (byte, mask) = locate(hash.into(), filter.len() as u64);
-        filter[byte as usize] |= mask;
     }
     filter
 }
@@ -99,6 +97,22 @@ fn locate(hash: u64, length: u64) -> (u64, u8) {
     (hash / 8 % length, 1 << (hash % 8))
 }
 
+/// For each byte: its lower case, and two bits that are set if it ends a word or an identifier.
+const CLASSES: [(u8, u8); 256] = {
+    let (mut classes, mut byte) = ([(0, 0b11); 256], u8::MAX);
+    while byte > 0 {
+        let ends = match byte {
+            b'a'..=b'z' | b'A'..=b'Z' | 0x80.. => 0b00,
+            b'0'..=b'9' | b'-' | b'_' | b'.' => 0b01,
+            _ => 0b11,
+        };
+        classes[byte as usize] = (byte.to_ascii_lowercase(), ends);
+        byte -= 1;
+    }
+    classes
+};
+
+/// Visits every hash at least once. This is the largest cost of the intake, so the loop over the bytes has no branch.
 fn for_each_hash(text: &[u8], mut visit: impl FnMut(usize, u64)) {
     let mix = |gram: u64| {
         let product = gram.wrapping_mul(SEEDS[0]);
@@ -109,21 +123,25 @@ fn for_each_hash(text: &[u8], mut visit: impl FnMut(usize, u64)) {
             visit(round, mixed.wrapping_mul(*seed) >> (64 - HASH_BITS));
         }
     };
-    let (mut window, mut letters, mut identifier) = (0_u64, 0_usize, 0_usize);
-    for byte in text {
-        let is_letter = byte.is_ascii_alphabetic() || !byte.is_ascii();
-        window = window << 8 | u64::from(byte.to_ascii_lowercase());
-        letters = if is_letter { letters + 1 } else { 0 };
-        identifier = if is_letter || matches!(byte, b'0'..=b'9' | b'-' | b'_' | b'.') {
-            identifier + 1
-        } else {
-            0
-        };
-        if letters >= 4 {
-            emit(mix(window & 0xffff_ffff), WORD_HASHES);
+    let (mut window, mut ends) = (0_u64, u32::MAX);
+    let (mut words, mut ids, mut recent_words) = ([0; 256], [0; 256], [0; 1 << 12]);
+    for chunk in text.chunks(u8::MAX.into()) {
+        let (mut word_count, mut id_count) = (0_u8, 0_u8);
+        for byte in chunk {
+            let (lower, class) = CLASSES[usize::from(*byte)];
+            (window, ends) = (window << 8 | u64::from(lower), ends << 2 | u32::from(class));
+            (words[usize::from(word_count)], ids[usize::from(id_count)]) = (window, window);
+            word_count += u8::from(ends & 0x55 == 0);
+            id_count += u8::from(u64::from(ends & 0xaaaa) | mix(window) >> 62 == 0);
         }
-        if identifier >= 8 && mix(window) >> 62 == 0 {
-            emit(mix(window), ID_HASHES);
+        for word in &words[..word_count.into()] {
+            let mixed = mix(word & 0xffff_ffff);
+            if std::mem::replace(&mut recent_words[(mixed >> 52) as usize], mixed) != mixed {
+                emit(mixed, WORD_HASHES);
+            }
+        }
+        for id in &ids[..id_count.into()] {
+            emit(mix(*id), ID_HASHES);
         }
     }
 }
@@ -136,6 +154,54 @@ pub(crate) mod tests {
         Probe::new(prefilter).may_match(filter.len() as u64, &mut |at| {
             filter[usize::try_from(at).unwrap()]
         })
+    }
+
+    /// The definition of the disk format, as version 0.3.0 computes it.
+    fn released_hashes(text: &[u8], mut visit: impl FnMut(usize, u64)) {
+        let mix = |gram: u64| {
+            let product = gram.wrapping_mul(SEEDS[0]);
+            product ^ product >> 32
+        };
+        let mut emit = |mixed: u64, hashes: usize| {
+            for (round, seed) in SEEDS[..hashes].iter().enumerate() {
+                visit(round, mixed.wrapping_mul(*seed) >> (64 - HASH_BITS));
+            }
+        };
+        let (mut window, mut letters, mut identifier) = (0_u64, 0_usize, 0_usize);
+        for byte in text {
+            let is_letter = byte.is_ascii_alphabetic() || !byte.is_ascii();
+            window = window << 8 | u64::from(byte.to_ascii_lowercase());
+            letters = if is_letter { letters + 1 } else { 0 };
+            identifier = if is_letter || matches!(byte, b'0'..=b'9' | b'-' | b'_' | b'.') {
+                identifier + 1
+            } else {
+                0
+            };
+            if letters >= 4 {
+                emit(mix(window & 0xffff_ffff), WORD_HASHES);
+            }
+            if identifier >= 8 && mix(window) >> 62 == 0 {
+                emit(mix(window), ID_HASHES);
+            }
+        }
+    }
+
+    #[test]
+    fn the_filter_equals_that_of_the_released_format() {
+        let mut text = Vec::new();
+        for number in 0..3000_u64 {
+            let random = number.wrapping_mul(SEEDS[1]);
+            text.extend(format!("ReadTimeout é{number} id={random:x}_a.b-").bytes());
+            text.extend(random.to_le_bytes());
+        }
+        let mut hashes = std::collections::BTreeSet::new();
+        released_hashes(&text, |_, hash| hashes.extend([hash]));
+        let mut expected = vec![0; hashes.len() / 4];
+        for hash in hashes {
+            let (byte, mask) = locate(hash, expected.len() as u64);
+            expected[usize::try_from(byte).unwrap()] |= mask;
+        }
+        assert!(build(&text, usize::MAX) == expected);
     }
 
     #[test]
