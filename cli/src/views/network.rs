@@ -18,7 +18,13 @@ pub(crate) fn describe(network: &DescribeNetworkResponse) -> String {
         let [name, address, subnet, resolver] =
             [&host.host_name, &host.address, &host.subnet, &host.resolver]
                 .map(|field| text(field.as_ref()));
-        [name, address, subnet, resolver, links(&host.links)]
+        [
+            name,
+            address,
+            subnet,
+            resolver,
+            links(&host.links, host.unprobed_links),
+        ]
     });
     let hosts = grid(["HOST", "ADDRESS", "SUBNET", "RESOLVER", "LINKS"], rows);
     format!("{settings}\n\n{hosts}{}", problems(&network.problems))
@@ -32,7 +38,7 @@ pub(crate) fn problems(problems: &[String]) -> String {
     format!("\n\nTask network:\n  {}", problems.join("\n  "))
 }
 
-fn links(links: &[NetworkLink]) -> String {
+fn links(links: &[NetworkLink], unprobed: Option<u32>) -> String {
     let mut counts: BTreeMap<_, usize> = BTreeMap::new();
     for link in links {
         *counts.entry((link.state(), link.mtu)).or_default() += 1;
@@ -41,5 +47,6 @@ fn links(links: &[NetworkLink]) -> String {
         Some(mtu) => format!("{count} by {state} (MTU {mtu})"),
         None => format!("{count} {state}"),
     });
-    joined(&kinds.collect::<Vec<_>>())
+    let unprobed = unprobed.map(|count| format!("{count} by the tunnel without probes"));
+    joined(&kinds.chain(unprobed).collect::<Vec<_>>())
 }

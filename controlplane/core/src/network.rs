@@ -18,11 +18,15 @@ use ipnet::Ipv4Net;
 use crate::ClusterState;
 use crate::id::ContainerInstanceId;
 use crate::state::container_instance::{ContainerInstance, InstanceStatus};
-use crate::state::network::{HostFacts, Link, Mode, Subnet};
+use crate::state::network::{HostFacts, Link, Mode, Subnet, Transport};
 
 /// Shortest prefix that counts as an overlap. A wider route, such as a VPN's 10.0.0.0/8, does not imply that its
 /// addresses are in use.
 const WIDEST_NETWORK: u8 = 16;
+/// A host outside the mesh probes the hosts of this many subnets on each side of its own.
+const PROBED_NEIGHBOURS: u32 = 4;
+/// The path between two hosts that do not probe each other is assumed to carry Ethernet's frames, but no jumbo frames.
+const ASSUMED_PATH_MTU: u32 = 1500;
 
 /// A container instance that is in the task network.
 #[derive(Debug, Clone, Copy)]
@@ -30,6 +34,7 @@ pub struct Member<'a> {
     pub instance: &'a ContainerInstance,
     pub subnet: Subnet,
     pub facts: &'a HostFacts,
+    pub tunnel_only: bool,
 }
 
 impl Member<'_> {
@@ -61,7 +66,16 @@ impl Member<'_> {
         hidden.filter(|_| !self.shares_host_with(other))
     }
 
-    /// Returns whether the two hosts probe each other.
+    /// Returns whether the link between two hosts is probed, if they can have one.
+    #[must_use]
+    pub fn probes(&self, other: &Self) -> bool {
+        self.meshes_with(other) || self.subnet.distance(other.subnet) <= PROBED_NEIGHBOURS
+    }
+
+    fn meshes_with(&self, other: &Self) -> bool {
+        !self.tunnel_only && !other.tunnel_only
+    }
+
     #[must_use]
     pub fn can_link_with(&self, other: &Self) -> bool {
         !self.shares_host_with(other)
@@ -83,6 +97,7 @@ impl ClusterState {
             instance: instance.filter(|instance| instance.status != InstanceStatus::Inactive)?,
             subnet: host.subnet?,
             facts: host.facts.as_ref()?,
+            tunnel_only: host.tunnel_only,
         })
     }
 
@@ -93,10 +108,27 @@ impl ClusterState {
 
     /// Returns the link between two hosts, or `None` if it is still being probed or they cannot be linked.
     #[must_use]
-    pub fn link(&self, one: &Member, other: &Member) -> Option<&Link> {
-        self.network
-            .link(&one.instance.id, &other.instance.id)
-            .filter(|_| one.can_link_with(other))
+    pub fn link(&self, one: &Member, other: &Member) -> Option<Link> {
+        if !one.can_link_with(other) {
+            return None;
+        }
+        if one.probes(other) {
+            return self
+                .network
+                .link(&one.instance.id, &other.instance.id)
+                .cloned();
+        }
+        let (transport, _) = self.network.settings.tunnel();
+        let headers = if transport == Transport::WireGuard {
+            80
+        } else {
+            50
+        };
+        let path = ASSUMED_PATH_MTU.min(one.facts.mtu).min(other.facts.mtu);
+        Some(Link::Up {
+            transport,
+            mtu: path.saturating_sub(headers),
+        })
     }
 
     /// Returns whether `from` reaches the tasks on `to` by task address instead of by host port. Always true with

@@ -24,7 +24,7 @@ use roadstead_core::network::problems;
 use roadstead_core::state::service::Service;
 
 use security_groups::SecurityGroups;
-pub(crate) use sessions::{Sessions, ViewReceiver};
+pub(crate) use sessions::{IssuedView, Sessions, ViewReceiver, ViewSender};
 pub(crate) use view::{Views, cidr};
 
 /// Limits the list, because a partitioned host produces one problem per peer.

@@ -1,4 +1,4 @@
-//! Sends probes to every peer, over direct routes and through the tunnel, and reports the largest probes received from
+//! Sends probes to peers, over direct routes and through the tunnel, and reports the largest probes received from
 //! each.
 //!
 //! A probe is a zero-filled UDP datagram with fragmentation disabled. Its source address identifies the sender and the
@@ -70,7 +70,8 @@ impl Probes {
     }
 
     /// Probes the peers of a topology whose routes are in place.
-    pub(super) fn follow(&self, topology: Topology) {
+    pub(super) fn follow(&self, mut topology: Topology) {
+        topology.peers.retain(|peer| peer.is_probed);
         self.topology.send_replace(Some(Arc::new(topology)));
     }
 }

@@ -31,7 +31,7 @@ pub(super) struct Route {
     mtu: Option<u32>,
 }
 
-/// Returns three routes per peer: one to its subnet and one to each probe address. Unreachable destinations are routed
+/// Returns a route to each peer's subnet, and one to each probed address. Unreachable destinations are routed
 /// to `nowhere`, so that the default route does not leak their traffic out of the task network.
 pub(super) fn wanted(
     topology: &Topology,
@@ -55,7 +55,7 @@ pub(super) fn wanted(
             Transport::Routes => direct,
             Transport::Vxlan | Transport::Wireguard => tunnelled,
         };
-        for (destination, way, mtu) in [
+        let all = [
             (
                 peer.host.subnet,
                 chosen,
@@ -63,7 +63,11 @@ pub(super) fn wanted(
             ),
             (peer.host.routes_probe.into(), direct, None),
             (peer.host.tunnel_probe.into(), tunnelled, None),
-        ] {
+        ];
+        for (destination, way, mtu) in
+            all.into_iter()
+                .take(if peer.is_probed { all.len() } else { 1 })
+        {
             let (interface, via) = way.unwrap_or((nowhere, None));
             routes.push(Route {
                 destination,

@@ -37,6 +37,7 @@ pub(super) struct Peer {
     pub(super) wireguard_key: String,
     pub(super) transport: Transport,
     pub(super) mtu: u32,
+    pub(super) is_probed: bool,
 }
 
 impl Topology {
@@ -49,6 +50,7 @@ impl Topology {
             wireguard_key: peer.wireguard_key.clone(),
             transport: peer.transport(),
             mtu: peer.mtu,
+            is_probed: !peer.unprobed,
         };
         Self {
             own: view.own.unwrap_or_default().into(),

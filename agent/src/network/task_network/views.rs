@@ -31,7 +31,12 @@ pub(crate) struct AppliedView {
 }
 
 impl Views {
-    pub(crate) fn want(&self, view: NetworkView) {
+    pub(crate) fn want(&self, mut view: NetworkView) {
+        if std::mem::take(&mut view.keeps_peers)
+            && let Some(previous) = &*self.wanted.borrow()
+        {
+            view.peers.clone_from(&previous.peers);
+        }
         self.wanted.send_replace(Some(Arc::new(view)));
     }
 

@@ -38,7 +38,11 @@ impl ClusterState {
             SettingChange::EfsAssumptions(assumptions) => {
                 std::sync::Arc::make_mut(&mut self.settings.efs).assumptions = assumptions;
             }
-            SettingChange::EnforceLimits => self.settings.enforces_limits = true,
+            SettingChange::EnforceLimits => {
+                self.settings.enforces_limits = true;
+                self.assign_subnets();
+                self.routing_version = self.version;
+            }
             SettingChange::RestartSources => self.settings.restarts_sources = true,
             SettingChange::StrictPermissions(on) => self.settings.strict_permissions = on,
             SettingChange::EncryptedDisks(on) => self.settings.encrypted_disks = on,

@@ -6,11 +6,12 @@
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
+use std::sync::Arc;
 use std::time::Duration;
 
 use super::Member;
 use crate::id::ContainerInstanceId;
-use crate::state::network::{Link, Mode, NetworkChange, Transport};
+use crate::state::network::{Link, MESH_HOSTS, Mode, NetworkChange, Transport};
 use crate::{ClusterState, Command, Timestamp};
 
 /// Number of peers that a host probes per second.
@@ -26,7 +27,7 @@ pub type ReceivedProbes = BTreeMap<(ContainerInstanceId, Transport), u32>;
 /// The probe results of one agent session.
 #[derive(Debug, Clone, Default)]
 pub struct Report {
-    received: ReceivedProbes,
+    received: Arc<ReceivedProbes>,
     updated_at: Timestamp,
     /// Start of the agent's current run of uninterrupted reports.
     steady_since: Timestamp,
@@ -39,7 +40,7 @@ impl Report {
             self.steady_since = now;
         }
         if let Some(received) = received {
-            self.received = received;
+            self.received = Arc::new(received);
         }
         self.updated_at = now;
     }
@@ -52,7 +53,15 @@ impl Report {
 /// Returns the time between two rounds of probes.
 #[must_use]
 pub fn probe_interval(state: &ClusterState) -> Duration {
-    Duration::from_secs(state.network.hosts.len().div_ceil(HOSTS_PER_SECOND).max(1) as u64)
+    Duration::from_secs(
+        state
+            .network
+            .hosts
+            .len()
+            .min(MESH_HOSTS)
+            .div_ceil(HOSTS_PER_SECOND)
+            .max(1) as u64,
+    )
 }
 
 /// Tracks how long links have been probing worse than their recorded state.
@@ -81,16 +90,16 @@ impl LinkEvaluator {
         for (index, one) in hosts.iter().enumerate() {
             for other in hosts[..index]
                 .iter()
-                .filter(|other| one.0.can_link_with(&other.0))
+                .filter(|other| one.0.probes(&other.0) && one.0.can_link_with(&other.0))
             {
                 let (known, link) = (state.link(&one.0, &other.0), probed(state, one, other));
-                if known == Some(&link) {
+                if known.as_ref() == Some(&link) {
                     continue;
                 }
                 let hosts = (other.0.instance.id.clone(), one.0.instance.id.clone());
                 let since = before.get(&hosts).copied().unwrap_or(now);
                 let since = since.max(one.1.steady_since).max(other.1.steady_since);
-                if worth(&link) > known.and_then(worth)
+                if worth(&link) > known.as_ref().and_then(worth)
                     || now.distance(since) >= probe_interval(state) * ROUNDS
                 {
                     let settings = state.network.settings;
@@ -123,7 +132,10 @@ fn probed(
     };
     let settings = state.network.settings;
     let mtu = one.facts.mtu.min(other.facts.mtu);
-    if settings.mode == Mode::Auto && sizes(Transport::Routes) == (Some(mtu), Some(mtu)) {
+    if settings.mode == Mode::Auto
+        && one.meshes_with(other)
+        && sizes(Transport::Routes) == (Some(mtu), Some(mtu))
+    {
         return Link::Up {
             transport: Transport::Routes,
             mtu,

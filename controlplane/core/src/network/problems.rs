@@ -4,7 +4,7 @@ use super::Member;
 use crate::ClusterState;
 use crate::id::ContainerInstanceId;
 use crate::state::container_instance::{ContainerInstance, InstanceStatus};
-use crate::state::network::{Link, MAX_HOSTS, Mode};
+use crate::state::network::{Link, Mode};
 
 /// Returns the problems that concern any of the hosts that `wanted` selects.
 pub fn of_hosts(
@@ -18,11 +18,26 @@ pub fn of_hosts(
     let mut problems: Vec<String> = instances
         .filter_map(|instance| of_host(state, instance, &members))
         .collect();
-    for (index, one) in members.iter().enumerate() {
-        let others = members[..index]
-            .iter()
-            .filter(|other| wanted(&one.instance.id) || wanted(&other.instance.id));
-        problems.extend(others.filter_map(|other| between(state, other, one)));
+    // Most hosts have no route near any subnet, and so have problems only with the hosts that they probe.
+    let subnets = members.iter().map(|member| member.subnet.0);
+    let (lowest, highest) = (
+        subnets.clone().min().unwrap_or_default(),
+        subnets.max().unwrap_or_default(),
+    );
+    let hosts = Vec::from_iter(members.iter().map(|member| {
+        let may_overlap = member.facts.networks.iter().any(|network| {
+            network.network() <= highest.broadcast() && network.broadcast() >= lowest.network()
+        });
+        (member, wanted(&member.instance.id), may_overlap)
+    }));
+    for (index, &(one, is_wanted, may_overlap)) in hosts.iter().enumerate() {
+        for &(other, other_is_wanted, other_may_overlap) in &hosts[..index] {
+            if (is_wanted || other_is_wanted)
+                && (may_overlap || other_may_overlap || one.probes(other))
+            {
+                problems.extend(between(state, other, one));
+            }
+        }
     }
     problems
 }
@@ -37,7 +52,7 @@ fn of_host(
         let host = state.network.hosts.get(&instance.id);
         if host.is_some_and(|host| host.facts.is_some()) {
             return Some(format!(
-                "Host {name} has no subnet, so it gets no tasks in awsvpc mode: no range is free on all hosts, or the network has its {MAX_HOSTS} hosts. Name a range with `ctl network update --range`, or deregister hosts that are gone."
+                "Host {name} has no subnet, so it gets no tasks in awsvpc mode: the range is full, or no range is free on all hosts. Set another or a larger range with `ctl network update --range`, or deregister hosts that are gone."
             ));
         }
         return (!members.is_empty()).then(|| format!("Host {name} is not in the task network, so it gets no tasks in awsvpc mode: upgrade its agent."));
@@ -84,11 +99,16 @@ fn between(state: &ClusterState, one: &Member, other: &Member) -> Option<String>
     let (transport, port) = settings.tunnel();
     let (first, second) = (name(one.instance), name(other.instance));
     let what = match dropped_at {
-        Some(id) if *id == one.instance.id => {
+        Some(id) if id == one.instance.id => {
             format!("Host {first} drops UDP {port} from host {second}")
         }
         Some(_) => format!("Host {second} drops UDP {port} from host {first}"),
         None => format!("UDP {port} does not pass between hosts {first} and {second}"),
+    };
+    let meanwhile = if one.meshes_with(other) {
+        meanwhile
+    } else {
+        "the hosts beyond the first 256, which have no fallback, may not reach their tasks"
     };
     Some(format!(
         "{what}. Open that port for {transport}, or choose another with `ctl network update`; until then {meanwhile}."

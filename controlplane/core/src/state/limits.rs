@@ -3,7 +3,7 @@
 //!
 //! Format 12 has none of these limits, and its commands must have the same result on every server. `apply` therefore
 //! enforces the limits only after the command from [`ClusterState::limits_activation`]. The scheduler and the API
-//! always check them.
+//! always check them. The same command lifts format 12's limit of 256 hosts in the task network.
 
 use std::collections::BTreeSet;
 
@@ -39,6 +39,7 @@ impl ClusterState {
     pub fn limits_activation(&self) -> Option<Command> {
         let is_needed = !self.settings.enforces_limits
             && (self.volumes.len() >= MAX_VOLUMES / 2
+                || self.network.hosts.len() >= super::network::MESH_HOSTS / 2
                 || self.documents_of(DocumentKind::Project).count() >= MAX_PROJECTS / 2);
         is_needed.then_some(Command::ChangeSetting(SettingChange::EnforceLimits))
     }

@@ -18,16 +18,16 @@ use crate::id::{ContainerInstanceId, NodeId};
 use crate::{Rejection, Timestamp};
 pub use subnet::Subnet;
 
-/// Each host probes every other one, and the state has a link for each pair.
-pub const MAX_HOSTS: usize = 256;
+/// This many hosts all probe each other, and the state has a link for each pair. Further hosts are [`Host::tunnel_only`].
+pub const MESH_HOSTS: usize = 256;
 
 /// The task network of all clusters of this control plane.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Network {
     pub settings: NetworkSettings,
     pub hosts: OrdMap<ContainerInstanceId, Arc<Host>>,
-    /// Keyed by host pair, smaller ID first. A missing pair is still being probed.
-    pub(crate) links: OrdMap<(ContainerInstanceId, ContainerInstanceId), Link>,
+    /// Keyed by host pair, smaller ID first. A missing pair is still being probed, or is not probed at all.
+    pub links: OrdMap<(ContainerInstanceId, ContainerInstanceId), Link>,
     /// Unresponsive load balancer nodes. They may still be serving from their last routing table, so security groups
     /// admit them for a while.
     pub former_nodes: OrdMap<NodeId, Arc<LoadBalancerNode>>,
@@ -79,7 +79,7 @@ pub enum Mode {
 }
 
 /// How packets of tasks get from one host to another.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum Transport {
     Routes,
     Vxlan,
@@ -97,7 +97,7 @@ impl fmt::Display for Transport {
 }
 
 /// The result of probing between two hosts.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub enum Link {
     Up {
         transport: Transport,
@@ -129,6 +129,9 @@ pub struct Host {
     pub facts: Option<HostFacts>,
     /// `None` until a subnet is available.
     pub subnet: Option<Subnet>,
+    /// Whether the host joined while the mesh was full. It uses the tunnel for all hosts, and probes only a few of them.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub tunnel_only: bool,
     /// Reserved addresses and when each reservation expires (`None` while the task is alive).
     pub(crate) taken: OrdMap<Ipv4Addr, Option<Timestamp>>,
     last_assigned: Option<Ipv4Addr>,

@@ -475,3 +475,58 @@ fn a_task_with_security_groups_does_not_go_to_a_host_without_a_subnet() {
         "{problem}"
     );
 }
+
+#[test]
+fn hosts_beyond_the_mesh_use_the_tunnel_and_probe_only_their_neighbours() {
+    let names = Vec::from_iter((0..270).map(|number| format!("host-{number:03}")));
+    let hosts = Vec::from_iter(names.iter().map(|name| (name.as_str(), "10.0.0.0/16")));
+    let mut fleet = Fleet::networked(&hosts);
+    let mesh = fleet.subnets();
+    assert_eq!(mesh.len(), 256);
+    assert!(fleet.problems().contains("the range is full"));
+
+    let before = fleet.state.network.settings;
+    let after = NetworkSettings {
+        range: "10.192.0.0/11".parse().ok(),
+        ..before
+    };
+    fleet.apply(Command::ChangeNetwork(NetworkChange::Configure {
+        before,
+        after,
+    }));
+    assert_eq!(fleet.subnets(), mesh, "format 12 has the same result");
+    fleet.apply(fleet.state.limits_activation().unwrap());
+    assert_eq!(fleet.subnets()[..256], mesh);
+    assert_eq!(BTreeSet::from_iter(fleet.subnets()).len(), 270);
+
+    let link = |fleet: &Fleet, other| {
+        let [one, other] = ["host-269", other].map(|name| fleet.state.member(&id(name)).unwrap());
+        fleet.state.link(&one, &other)
+    };
+    let tunnel = Some(Link::Up {
+        transport: Transport::Vxlan,
+        mtu: 1450,
+    });
+    assert_eq!(
+        [link(&fleet, "host-000"), link(&fleet, "host-268")],
+        [tunnel, None]
+    );
+
+    // Working routes to a neighbour must not hide a closed tunnel port, which all other hosts need.
+    let routes = |from| ReceivedProbes::from([((id(from), Transport::Routes), 1500)]);
+    let heartbeats = [
+        ("host-000", ReceivedProbes::new()),
+        ("host-268", routes("host-269")),
+        ("host-269", routes("host-268")),
+    ];
+    let (mut judge, mut reports) = (LinkEvaluator::default(), BTreeMap::new());
+    for _ in 0..70 {
+        fleet.pass_a_second(&mut judge, &mut reports, &heartbeats);
+    }
+    assert_eq!(fleet.state.network.links.len(), 1);
+    assert!(
+        fleet.problems().starts_with("UDP 8472 does not pass"),
+        "{}",
+        fleet.problems()
+    );
+}

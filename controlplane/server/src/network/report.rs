@@ -8,13 +8,15 @@ use base64::engine::general_purpose::STANDARD;
 use ipnet::Ipv4Net;
 use roadstead_core::id::{ContainerInstanceId, NodeId};
 use roadstead_core::network::links::ReceivedProbes;
-use roadstead_core::state::network::{HostFacts, MAX_HOSTS, NetworkChange, Transport};
+use roadstead_core::state::network::{HostFacts, NetworkChange, Transport};
 use roadstead_core::state::node::Location;
 use roadstead_core::{ClusterState, Command};
 use roadstead_proto::agent::{self, Cidr, NetworkReport};
 use roadstead_proto::lb::NodeReport;
 
 const MAX_NETWORKS: usize = 256;
+/// Agents up to version 0.3.0 probe every host in two ways, and the largest range has 16,384 hosts.
+const MAX_PROBES: usize = 2 << 14;
 const MAX_ADDRESSES: usize = 16;
 const MAX_TEXT_LENGTH: usize = 512;
 const KEY_BYTES: usize = 32;
@@ -79,25 +81,21 @@ pub(crate) fn node_report_command(
 }
 
 pub(super) fn received(report: &NetworkReport) -> ReceivedProbes {
-    let probes = report
-        .probes
-        .iter()
-        .take(3 * MAX_HOSTS)
-        .filter_map(|probe| {
-            let transport = match probe.transport() {
-                agent::Transport::None => return None,
-                agent::Transport::Routes => Transport::Routes,
-                agent::Transport::Vxlan => Transport::Vxlan,
-                agent::Transport::Wireguard => Transport::WireGuard,
-            };
-            Some((
-                (
-                    ContainerInstanceId::new(text(&probe.container_instance_id)),
-                    transport,
-                ),
-                probe.size,
-            ))
-        });
+    let probes = report.probes.iter().take(MAX_PROBES).filter_map(|probe| {
+        let transport = match probe.transport() {
+            agent::Transport::None => return None,
+            agent::Transport::Routes => Transport::Routes,
+            agent::Transport::Vxlan => Transport::Vxlan,
+            agent::Transport::Wireguard => Transport::WireGuard,
+        };
+        Some((
+            (
+                ContainerInstanceId::new(text(&probe.container_instance_id)),
+                transport,
+            ),
+            probe.size,
+        ))
+    });
     probes.collect()
 }
 

@@ -1,6 +1,7 @@
 //! The leader's in-memory task network state for each agent: the last view sent and the last report received.
 
 use std::collections::{BTreeMap, VecDeque};
+use std::sync::Arc;
 
 use parking_lot::Mutex;
 use roadstead_core::id::ContainerInstanceId;
@@ -13,29 +14,66 @@ use tokio::sync::watch;
 use super::report;
 use crate::clock;
 
+/// A view whose peers are listed only when it is sent.
+#[derive(Debug, Clone)]
+pub(crate) struct IssuedView {
+    pub(crate) view: NetworkView,
+    pub(crate) peer_digest: u64,
+    pub(crate) state: Arc<ClusterState>,
+}
+
+impl IssuedView {
+    /// `known_peers` is the digest of the peers that the agent can take from its previous view.
+    pub(crate) fn into_message(
+        mut self,
+        host: &ContainerInstanceId,
+        known_peers: Option<u64>,
+    ) -> NetworkView {
+        self.view.keeps_peers = known_peers == Some(self.peer_digest);
+        if !self.view.keeps_peers {
+            self.view.peers = super::view::peers(&self.state, host);
+        }
+        self.view
+    }
+}
+
 /// The newest view for one session.
-pub(crate) type ViewReceiver = watch::Receiver<Option<NetworkView>>;
+pub(crate) type ViewReceiver = watch::Receiver<Option<IssuedView>>;
 
 /// Sends views to one session.
 #[derive(Debug, Clone)]
-pub(crate) struct ViewSender(watch::Sender<Option<NetworkView>>);
+pub(crate) struct ViewSender(watch::Sender<Option<IssuedView>>);
 
 impl ViewSender {
     pub(crate) fn is_awaited(&self) -> bool {
         self.0.borrow().is_none()
     }
 
-    /// Sends a view if it differs from the previous one.
-    pub(crate) fn issue(&self, mut view: NetworkView, now: Timestamp) {
-        view.issued_at = self.issued_at().unwrap_or_default();
-        if self.0.borrow().as_ref() != Some(&view) {
-            view.issued_at = now.0;
-            self.0.send_replace(Some(view));
+    /// Stores a view, and returns whether it differs from the previous one. If so, call [`Self::wake_session`].
+    pub(crate) fn issue(&self, mut new: IssuedView, now: Timestamp) -> bool {
+        new.view.issued_at = self.issued_at().unwrap_or_default();
+        let differs = self
+            .0
+            .borrow()
+            .as_ref()
+            .is_none_or(|last| (last.peer_digest, &last.view) != (new.peer_digest, &new.view));
+        if differs {
+            new.view.issued_at = now.0;
         }
+        // An equal view is replaced too, which frees its older snapshot.
+        self.0.send_if_modified(|last| {
+            *last = Some(new);
+            false
+        });
+        differs
+    }
+
+    pub(crate) fn wake_session(&self) {
+        self.0.send_modify(|_| ());
     }
 
     fn issued_at(&self) -> Option<i64> {
-        self.0.borrow().as_ref().map(|view| view.issued_at)
+        self.0.borrow().as_ref().map(|issued| issued.view.issued_at)
     }
 }
 

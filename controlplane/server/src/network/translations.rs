@@ -37,6 +37,7 @@ impl<'a> Translations<'a> {
         let ports = state
             .members()
             .map(|host| (host, ports_on(state, &host)))
+            .filter(|(_, ports)| !ports.is_empty())
             .collect();
         Self {
             state,

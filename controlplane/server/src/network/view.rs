@@ -1,10 +1,11 @@
 //! Builds each agent's view of the task network from a snapshot.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
+use std::hash::{DefaultHasher, Hash as _, Hasher as _};
 
 use ipnet::Ipv4Net;
 use roadstead_core::ClusterState;
-use roadstead_core::id::NodeId;
+use roadstead_core::id::{ContainerInstanceId, NodeId};
 use roadstead_core::network::{Member, links};
 use roadstead_core::state::network::{Link, Mode, Subnet, Transport};
 use roadstead_proto::agent::{self, Cidr, Names, NetworkHost, NetworkView, Peer};
@@ -20,11 +21,22 @@ pub(crate) struct Views<'a> {
     names: Names,
     networks: super::named::NamedNetworks<'a>,
     translations: Translations<'a>,
+    by_address: BTreeMap<&'a str, Vec<Member<'a>>>,
+    peer_digests: BTreeMap<&'a ContainerInstanceId, DefaultHasher>,
 }
 
 impl<'a> Views<'a> {
     pub(crate) fn from_state(state: &'a ClusterState, silent: &'a BTreeSet<NodeId>) -> Self {
+        let mut by_address = BTreeMap::<_, Vec<_>>::new();
+        for member in state.members() {
+            by_address
+                .entry(member.instance.address.as_str())
+                .or_default()
+                .push(member);
+        }
         Self {
+            by_address,
+            peer_digests: peer_digests(state),
             state,
             groups: SecurityGroups::from_state(state),
             names: names::of(state),
@@ -33,12 +45,18 @@ impl<'a> Views<'a> {
         }
     }
 
+    /// Returns a number that changes whenever a host's [`peers`] do.
+    pub(crate) fn peer_digest(&self, host: &Member) -> u64 {
+        self.peer_digests[&host.instance.id].finish()
+    }
+
+    /// Returns a view without its [`peers`], because the lists of all hosts together grow with the square of their number.
     pub(crate) fn for_host(&self, host: &Member) -> NetworkView {
         let state = self.state;
         let settings = state.network.settings;
         let (tunnel, port) = settings.tunnel();
-        let beside = state
-            .members()
+        let beside = self.by_address[host.instance.address.as_str()]
+            .iter()
             .filter(|other| other.subnet != host.subnet && other.shares_host_with(host));
         let (tasks, security_groups) = self.groups.for_host(state, host);
         let mut names = names::for_host(self.names.clone(), state, host);
@@ -48,10 +66,8 @@ impl<'a> Views<'a> {
             control_plane_id: state.identity.control_plane_id.clone(),
             issued_at: 0,
             own: Some(addresses(host.subnet)),
-            peers: state
-                .members()
-                .filter_map(|other| peer(state, host, &other))
-                .collect(),
+            peers: Vec::new(),
+            keeps_peers: false,
             neighbouring_subnets: beside.map(|other| cidr(other.subnet.0)).collect(),
             tunnel: transport(tunnel).into(),
             tunnel_port: port.into(),
@@ -99,10 +115,50 @@ fn fenced(state: &ClusterState) -> Vec<agent::FencedEndpoint> {
     endpoints
 }
 
+/// Hashes everything that [`peer`] reads.
+fn peer_digests(state: &ClusterState) -> BTreeMap<&ContainerInstanceId, DefaultHasher> {
+    let mut shared = DefaultHasher::new();
+    state.network.settings.tunnel().hash(&mut shared);
+    for Member {
+        instance,
+        subnet,
+        facts,
+        tunnel_only,
+    } in state.members()
+    {
+        (&instance.id, &instance.address, &instance.network_namespace).hash(&mut shared);
+        (
+            subnet.0,
+            tunnel_only,
+            &facts.networks,
+            facts.mtu,
+            &facts.wireguard_key,
+        )
+            .hash(&mut shared);
+    }
+    let mut digests = BTreeMap::new();
+    digests.extend(state.network.hosts.keys().map(|id| (id, shared.clone())));
+    for entry @ ((one, other), _) in &state.network.links {
+        for host in [one, other] {
+            digests.entry(host).and_modify(|digest| entry.hash(digest));
+        }
+    }
+    digests
+}
+
+pub(super) fn peers(state: &ClusterState, host: &ContainerInstanceId) -> Vec<Peer> {
+    let host = state.member(host);
+    Vec::from_iter(
+        state
+            .members()
+            .filter_map(|other| peer(state, host.as_ref()?, &other)),
+    )
+}
+
 fn peer(state: &ClusterState, host: &Member, other: &Member) -> Option<Peer> {
     let address = other.address().filter(|_| host.can_link_with(other))?;
     let (transport, mtu) = match state.link(host, other) {
-        Some(Link::Up { transport: by, mtu }) => (transport(*by), *mtu),
+        Some(Link::Up { transport: by, mtu }) => (transport(by), mtu),
         // This mode has no fallback, so use WireGuard regardless of the probe results.
         _ if state.network.settings.mode == Mode::WireGuard => (agent::Transport::Wireguard, 0),
         Some(Link::Down { .. }) | None => (agent::Transport::None, 0),
@@ -115,6 +171,7 @@ fn peer(state: &ClusterState, host: &Member, other: &Member) -> Option<Peer> {
         wireguard_key: other.facts.wireguard_key.clone().unwrap_or_default(),
         transport: transport.into(),
         mtu,
+        unprobed: !host.probes(other),
     })
 }
 

@@ -10,15 +10,19 @@ use roadstead_core::{ClusterState, Command};
 use tokio::time::{Instant, sleep, timeout};
 
 use super::{TICK, targets};
+use crate::blocking::blocking;
 use crate::clock;
 use crate::leader::LeaderTerm;
-use crate::network::Views;
+use crate::network::{IssuedView, ViewSender, Views};
 use crate::raft::log::Log;
 
 /// Coalesces bursts of changes.
 const MIN_PAUSE: Duration = Duration::from_millis(20);
 /// The pause after a pass, as a multiple of its duration. Limits view building to a quarter of a core.
 const PAUSE_FACTOR: u32 = 3;
+/// A task waits at most 30 s for its view.
+const MAX_PAUSE: Duration = Duration::from_secs(2);
+const VIEWS_AT_ONCE: usize = 16;
 /// How long a silent load balancer stays in its security groups.
 const TRUSTED_WHILE_SILENT: Duration = Duration::from_hours(24);
 
@@ -58,24 +62,27 @@ pub(super) async fn issue_views<L: Log>(log: Arc<L>, leader_term: Arc<LeaderTerm
             });
             if is_due {
                 let state = Arc::clone(&state);
-                let issue = roadstead_client::spawn_blocking(move || {
+                let changed = blocking(move || {
                     let views = Views::from_state(&state, &silent);
-                    for (host, agent) in agents
-                        .iter()
-                        .filter_map(|(id, agent)| Some((state.member(id)?, agent)))
-                    {
-                        agent.issue(views.for_host(&host), now);
-                    }
+                    Vec::from_iter(agents.into_iter().filter_map(|(id, agent)| {
+                        let host = state.member(&id)?;
+                        let view = IssuedView {
+                            view: views.for_host(&host),
+                            peer_digest: views.peer_digest(&host),
+                            state: Arc::clone(&state),
+                        };
+                        agent.issue(view, now).then_some(agent)
+                    }))
                 });
-                if let Err(error) = issue.await
-                    && error.is_panic()
-                {
-                    std::panic::resume_unwind(error.into_panic());
+                // A new host changes every view. Requests and heartbeats are served in between.
+                for agents in changed.await.chunks(VIEWS_AT_ONCE) {
+                    agents.iter().for_each(ViewSender::wake_session);
+                    tokio::task::yield_now().await;
                 }
                 issued = current;
             }
             leader_term.network.note_issued(&state, now, clock::now());
-            sleep(MIN_PAUSE.max(began.elapsed() * PAUSE_FACTOR)).await;
+            sleep((began.elapsed() * PAUSE_FACTOR).clamp(MIN_PAUSE, MAX_PAUSE)).await;
             if let Ok(Err(_)) = timeout(TICK, newest.changed()).await {
                 return;
             }

@@ -184,7 +184,7 @@ impl<L: Log> Agents<L> {
             sent: None,
             known: known.map(|known| known.task_ids.iter().map(TaskId::new).collect()),
             views: leader_term.network.join(&id),
-            has_view: false,
+            sent_peers: None,
             withholds_features,
         };
         leader_term.network.note_report(&id, report.as_ref());

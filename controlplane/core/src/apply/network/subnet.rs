@@ -4,6 +4,7 @@ use std::net::Ipv4Addr;
 use std::sync::Arc;
 
 use crate::ClusterState;
+use crate::state::network::MESH_HOSTS;
 
 impl ClusterState {
     /// Assigns a subnet to each host that lacks one, until subnets run out.
@@ -15,10 +16,21 @@ impl ClusterState {
             .filter(|(_, host)| host.subnet.is_none() && host.facts.is_some());
         let waiting: Vec<_> = waiting.map(|(id, _)| id.clone()).collect();
         for id in waiting {
+            let mesh = self
+                .network
+                .hosts
+                .values()
+                .filter(|host| host.subnet.is_some() && !host.tunnel_only);
+            let tunnel_only = mesh.count() >= MESH_HOSTS;
+            // A server before format 13 gives such a host no subnet.
+            if tunnel_only && !self.settings.enforces_limits {
+                return;
+            }
             let Some(subnet) = self.network.free_subnet(self.host_addresses()) else {
                 return;
             };
-            Arc::make_mut(&mut self.network.hosts[&id]).subnet = Some(subnet);
+            let host = Arc::make_mut(&mut self.network.hosts[&id]);
+            (host.subnet, host.tunnel_only) = (Some(subnet), tunnel_only);
         }
     }
 

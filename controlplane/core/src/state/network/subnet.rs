@@ -1,12 +1,13 @@
 //! Host subnet allocation and the reserved addresses in each subnet.
 
+use std::collections::BTreeSet;
 use std::fmt;
 use std::net::Ipv4Addr;
 
 use ipnet::{IpAdd as _, IpSub as _, Ipv4AddrRange, Ipv4Net};
 use serde::{Deserialize, Serialize};
 
-use super::{MAX_HOSTS, Network};
+use super::Network;
 use crate::Rejection;
 
 const PREFIX: u8 = 22;
@@ -63,6 +64,11 @@ impl Subnet {
         self.0.contains(&other) || other.contains(&self.0)
     }
 
+    /// Returns how many subnets apart two are.
+    pub(crate) fn distance(self, other: Self) -> u32 {
+        self.0.addr().to_bits().abs_diff(other.0.addr().to_bits()) >> (32 - PREFIX)
+    }
+
     pub(super) fn task_addresses(self) -> Ipv4AddrRange {
         Ipv4AddrRange::new(self.nth(16), self.0.broadcast().saturating_sub(1))
     }
@@ -93,20 +99,18 @@ pub(super) fn check_range(range: Ipv4Net) -> Result<(), Rejection> {
 
 impl Network {
     pub(crate) fn free_subnet(&self, hosts: impl Iterator<Item = Ipv4Addr>) -> Option<Subnet> {
-        let assigned: Vec<Subnet> = self.hosts.values().filter_map(|host| host.subnet).collect();
-        if assigned.len() >= MAX_HOSTS {
-            return None;
-        }
+        let mut assigned = BTreeSet::new();
+        assigned.extend(self.hosts.values().filter_map(|host| Some(host.subnet?.0)));
         let facts = self.hosts.values().flat_map(|host| &host.facts);
         let networks = facts.flat_map(|facts| facts.networks.iter().copied());
         // Agents that share a machine see each other's subnets.
         let mut foreign: Vec<Ipv4Net> = networks
-            .filter(|network| !assigned.contains(&Subnet(*network)))
+            .filter(|network| !assigned.contains(network))
             .collect();
         foreign.extend(
             hosts
-                .map(Ipv4Net::from)
-                .filter(|host| !assigned.iter().any(|subnet| subnet.overlaps(*host))),
+                .filter(|host| !assigned.contains(&Ipv4Net::new_assert(*host, PREFIX).trunc()))
+                .map(Ipv4Net::from),
         );
         let range = match self.settings.range {
             Some(range) => {
@@ -122,7 +126,8 @@ impl Network {
         };
         let mut subnets = range.subnets(PREFIX).ok()?.map(Subnet);
         subnets.find(|subnet| {
-            !assigned.contains(subnet) && !foreign.iter().any(|network| subnet.overlaps(*network))
+            !assigned.contains(&subnet.0)
+                && !foreign.iter().any(|network| subnet.overlaps(*network))
         })
     }
 }

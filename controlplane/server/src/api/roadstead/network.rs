@@ -92,9 +92,16 @@ fn describe(state: &ClusterState) -> DescribeNetworkResponse {
         address: Some(host.instance.address.clone()),
         subnet: Some(host.subnet.to_string()),
         resolver: Some(host.subnet.resolver().to_string()),
+        unprobed_links: Some(
+            members
+                .iter()
+                .map(|other| u32::from(!host.probes(other)))
+                .sum(),
+        )
+        .filter(|count| *count > 0),
         links: members
             .iter()
-            .filter(|other| !other.shares_host_with(host))
+            .filter(|other| host.probes(other) && !other.shares_host_with(host))
             .map(|other| link(state, host, other))
             .collect(),
     };
@@ -117,7 +124,7 @@ fn describe(state: &ClusterState) -> DescribeNetworkResponse {
 
 fn link(state: &ClusterState, host: &Member, other: &Member) -> NetworkLink {
     let (state, mtu) = match state.link(host, other) {
-        Some(Link::Up { transport, mtu }) => (transport.to_string(), Some(*mtu)),
+        Some(Link::Up { transport, mtu }) => (transport.to_string(), Some(mtu)),
         None if host.can_link_with(other) => ("probing".to_owned(), None),
         Some(Link::Down { .. }) | None => ("down".to_owned(), None),
     };
