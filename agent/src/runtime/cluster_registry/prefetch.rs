@@ -28,13 +28,10 @@ pub(crate) async fn run(registry: Arc<ClusterRegistry>, images: Arc<Images>) {
             .iter()
             .flat_map(|state| state.prefetches.clone())
             .collect();
-        begun.retain(|deployment, _| {
-            wanted
-                .iter()
-                .any(|prefetch| prefetch.deployment == *deployment)
-        });
+        let key = |prefetch: &Prefetch| (prefetch.deployment, prefetch.images.clone());
+        begun.retain(|begun, _| wanted.iter().any(|prefetch| key(prefetch) == *begun));
         for prefetch in wanted {
-            begun.entry(prefetch.deployment).or_insert_with(|| {
+            begun.entry(key(&prefetch)).or_insert_with(|| {
                 let unwanted = CancellationToken::new();
                 roadstead_client::spawn(fetch(
                     Arc::clone(&registry),

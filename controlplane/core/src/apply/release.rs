@@ -37,6 +37,10 @@ impl ClusterState {
                     current.ok_or_else(|| Rejection::stale(format!("{id} has changed")))?,
                 );
                 self.advance_release(&mut release, *progress, at);
+                let pulls = crate::deployment::prefetch::during_job(self, &release);
+                for host in Vec::from_iter(pulls.into_iter().map(|(host, _)| host.clone())) {
+                    self.touch_instance(&host);
+                }
                 release.version += 1;
                 self.releases.insert(id.clone(), Arc::new(release));
                 Ok(vec![Event::ReleaseChanged(id)])

@@ -1,8 +1,10 @@
-//! Selects the hosts and images to prefetch for a deployment.
+//! Selects the hosts and images to prefetch for a deployment, and during a release's job.
 
 use std::collections::BTreeSet;
 
+use crate::id::ContainerInstanceId;
 use crate::scheduler::{Demand, Scratch};
+use crate::state::release::Release;
 use crate::state::service::{Deployment, DeploymentChange, PrefetchChange, Service};
 use crate::{ClusterState, Command, Timestamp};
 
@@ -72,4 +74,34 @@ pub fn images(state: &ClusterState, deployment: &Deployment) -> BTreeSet<String>
         .filter(|container| container.advanced.repository_credentials.is_none())
         .map(|container| container.image.clone())
         .collect()
+}
+
+/// Returns the new images of a release's services while its job runs, each with a host of the service. Pairs can repeat.
+pub fn during_job<'a>(
+    state: &'a ClusterState,
+    release: &'a Release,
+) -> Vec<(&'a ContainerInstanceId, &'a String)> {
+    let mut pulls = Vec::new();
+    if release.job.is_none() || !release.status.is_active() {
+        return pulls;
+    }
+    for (name, member) in &release.services {
+        let Some(service) = state.services.get(&release.id.service(name)) else {
+            continue;
+        };
+        let current = images(state, service.primary());
+        // Without any, the service's images need repository credentials.
+        let new = member
+            .images
+            .iter()
+            .filter(|image| !current.is_empty() && !current.contains(*image));
+        for image in new {
+            pulls.extend(
+                state
+                    .live_tasks_of(&service.id)
+                    .map(|task| (&task.container_instance, image)),
+            );
+        }
+    }
+    pulls
 }

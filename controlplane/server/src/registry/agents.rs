@@ -50,6 +50,21 @@ pub(crate) fn desired_images(state: &ClusterState, host: &ContainerInstanceId) -
             images,
         })
     });
+    let upcoming = state
+        .releases
+        .values()
+        .flat_map(|release| prefetch::during_job(state, release));
+    let mut upcoming = Vec::from_iter(
+        upcoming
+            .filter(|(at, _)| *at == host)
+            .map(|(_, image)| image.clone()),
+    );
+    upcoming.sort();
+    upcoming.dedup();
+    let upcoming = upcoming.into_iter().map(|image| Prefetch {
+        images: vec![image],
+        ..Prefetch::default()
+    });
     DesiredImages {
         registry_addresses: settings.addresses.iter().cloned().collect(),
         cached_registries: settings
@@ -57,7 +72,7 @@ pub(crate) fn desired_images(state: &ClusterState, host: &ContainerInstanceId) -
             .values()
             .map(|rule| rule.address().to_owned())
             .collect(),
-        prefetches: prefetches.collect(),
+        prefetches: prefetches.chain(upcoming).collect(),
     }
 }
 
