@@ -13,12 +13,11 @@ use roadstead_tests::{Cluster, Process, eventually};
 const DEADLINE: Duration = Duration::from_secs(60);
 const RECORD_SYNCS: &str = "syncs of the task's record";
 /// The programs that run before the container's own. Lower a number when a change saves a step.
-const BUDGET: [(&str, usize); 5] = [
+const BUDGET: [(&str, usize); 4] = [
     ("containerd-shim-runc-v2", 2),
-    ("ctl", 1),
-    ("nft", 1),
-    ("runc", 1),
-    (RECORD_SYNCS, 6),
+    ("crun", 1),
+    ("roadstead-logger", 1),
+    (RECORD_SYNCS, 4),
 ];
 /// A trace can include the agent's background work, so one of these starts must match.
 const STARTS: usize = 5;
@@ -78,14 +77,14 @@ async fn trace_start(
     })
     .await?;
     strace.kill()?;
-    let is_start = |line: &str| program(line) == Some("runc") && line.contains("\"start\"");
+    let is_start = |line: &str| program(line) == Some("crun") && line.contains("\"start\"");
     Ok(trace
         .split_inclusive('\n')
         .take_while(|line| !is_start(line))
         .collect())
 }
 
-/// Returns the name of the program that a line executes. How often runc executes itself depends on its version, and is left out.
+/// Returns the name of the program that a line executes. How often crun executes itself depends on its version, and is left out.
 fn program(line: &str) -> Option<&str> {
     let (path, _) = line.split_once("execve(\"")?.1.split_once('"')?;
     // A search of PATH also tries directories that lack the program.

@@ -55,6 +55,8 @@ mount --rbind /sys/fs/cgroup "$scratch/sys/fs/cgroup"
 umount --lazy /sys
 mount --rbind "$scratch/sys" /sys
 umount --lazy "$scratch/sys"
+# Debian 12's crun rejects a host that mounts both versions of control groups.
+! mountpoint --quiet /sys/fs/cgroup/unified || umount /sys/fs/cgroup/unified
 
 # `ctl registry login` and delegated projects write here, and different tests use the same registry addresses and project names.
 for shared in /etc/docker/certs.d /run/containers /var/lib/roadstead-projects; do
