@@ -277,17 +277,24 @@ install_with_apt() (
         fail "apt cannot install $*: check this host's package sources, then run this again"
 )
 
-# A host without access to package sources may not need public authorities either, so a failure is only a warning.
-install_trust_store() {
+# install_optional PACKAGE CONSEQUENCE: a host may have no access to package sources, so a failure is only a warning.
+install_optional() {
     local installer=install_with_apt
-    # Distributions without apt or dnf keep their certificates elsewhere.
-    ! has_trust_store && command -v apt-get dnf >/dev/null || return 0
+    command -v apt-get dnf >/dev/null || return 0
     command -v apt-get >/dev/null || installer=install_with_dnf
-    say "installing ca-certificates"
-    if ($installer ca-certificates) 2>/dev/null; then
-        changed "installed ca-certificates"
+    say "installing $1"
+    if ($installer "$1") 2>/dev/null; then
+        changed "installed $1"
     else
-        say "warning: cannot install ca-certificates; this host needs that package to use public registries and other HTTPS services"
+        say "warning: cannot install $1; $2"
+    fi
+}
+
+install_optional_packages() {
+    has_trust_store || install_optional ca-certificates "this host needs that package to use public registries and other HTTPS services"
+    # Some versions of crun need cgroup v2.
+    if [ -n "${asked[agent]-}" ] && [ -e /sys/fs/cgroup/cgroup.controllers ] && ! command -v crun >/dev/null; then
+        install_optional crun "containers will start more slowly, with runc"
     fi
 }
 
@@ -639,7 +646,7 @@ provision() {
     local role
     # Standard input may hold a token, which a package manager would consume.
     install_packages </dev/null
-    install_trust_store </dev/null
+    install_optional_packages </dev/null
     install_binary
     for role in server agent lb; do
         [ -n "${asked[$role]-}" ] || continue

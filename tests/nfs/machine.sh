@@ -6,7 +6,7 @@ build_root() {
     mkdir -p "$(dirname "$1")"
     rm -rf --one-file-system "$1.new"
     mmdebstrap --quiet --variant=extract --architectures=amd64 \
-        --include=base-files,busybox-static,containerd,dropbear-bin,kmod,linux-image-cloud-amd64,netbase,nfs-kernel-server,nftables,runc \
+        --include=base-files,busybox-static,containerd,crun,dropbear-bin,kmod,linux-image-cloud-amd64,netbase,nfs-kernel-server,nftables,runc \
         trixie "$1.new"
     depmod --basedir "$1.new" "$(basename "$1.new"/usr/lib/modules/*)"
     mv "$1.new" "$1"
