@@ -57,6 +57,14 @@ need_program() {
     programs+=("$2")
 }
 
+need_crun() {
+    local version
+    version=$(PATH=$conda/bin:$PATH crun --version 2>/dev/null | sed -n 's/^crun version //p') || true
+    dpkg --compare-versions "${version:-0}" lt 1.21 || return 0
+    echo "missing: crun 1.21 or later (starts containers faster than runc)"
+    programs+=(crun=1.27)
+}
+
 need_compose() {
     "$(dirname "$(realpath "$0")")/tools/docker-compose.sh" version >/dev/null 2>&1 && return
     echo "missing: a recent Docker Compose (the reference for Compose files; see https://docs.docker.com/compose/install/)"
@@ -127,7 +135,7 @@ for_mode() {
             ;;
         test)
             need_command ip iproute2 "makes the tests' hosts: network namespaces and a bridge"
-            need_command crun crun "starts containers faster than runc"
+            need_crun
             need_command strace strace "slows a server's disk"
             need_command wg wireguard-tools "sets up the encrypted links between hosts"
             need_command wireguard-go wireguard-go "carries them where the kernel does not"

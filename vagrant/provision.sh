@@ -292,10 +292,12 @@ install_optional() {
 
 install_optional_packages() {
     has_trust_store || install_optional ca-certificates "this host needs that package to use public registries and other HTTPS services"
-    # Some versions of crun need cgroup v2.
-    if [ -n "${asked[agent]-}" ] && [ -e /sys/fs/cgroup/cgroup.controllers ] && ! command -v crun >/dev/null; then
-        install_optional crun "containers will start more slowly, with runc"
+    [ -n "${asked[agent]-}" ] && [ -e /sys/fs/cgroup/cgroup.controllers ] && ! command -v crun >/dev/null || return 0
+    # The agent does not use the older crun of Debian 12 and Ubuntu 24.04.
+    if command -v apt-get >/dev/null; then
+        dpkg --compare-versions "$(LC_ALL=C apt-cache policy crun | sed -n 's/^ *Candidate: \([0-9]\)/\1/p')" ge 1.21 || return 0
     fi
+    install_optional crun "containers will start more slowly, with runc"
 }
 
 install_packages() {

@@ -20,8 +20,12 @@ use tokio_util::sync::CancellationToken;
 type Failure = Box<dyn std::error::Error>;
 
 fn main() -> ExitCode {
+    let line = Vec::from_iter(std::env::args_os());
     let arguments: Vec<String> = std::env::args().skip(1).collect();
     let result = match arguments.first().map(String::as_str) {
+        _ if roadstead_agent::is_oci_runtime(&line) => roadstead_agent::oci_runtime(&line)
+            .map(drop)
+            .map_err(Into::into),
         Some("container-logger") => log(&arguments[1..]),
         Some("container-init") => return init(&arguments[1..]),
         Some("run") => run(&arguments[1..]),

@@ -51,18 +51,36 @@ mount -t proc proc /proc
 # sysfs shows the interfaces of the namespace that mounted it. The host's control groups stay visible.
 mkdir "$scratch/sys"
 mount -t sysfs sysfs "$scratch/sys"
-mount --rbind /sys/fs/cgroup "$scratch/sys/fs/cgroup"
+if [ -d /sys/fs/cgroup/unified ]; then
+    # crun rejects a host that mounts both versions, so only version 1 is shown.
+    mount -t tmpfs tmpfs "$scratch/sys/fs/cgroup"
+    for hierarchy in /sys/fs/cgroup/*; do
+        if [ -L "$hierarchy" ]; then
+            cp --no-dereference "$hierarchy" "$scratch$hierarchy"
+        elif [ "${hierarchy##*/}" != unified ]; then
+            mount --bind -o X-mount.mkdir "$hierarchy" "$scratch$hierarchy"
+        fi
+    done
+else
+    mount --rbind /sys/fs/cgroup "$scratch/sys/fs/cgroup"
+fi
 umount --lazy /sys
 mount --rbind "$scratch/sys" /sys
 umount --lazy "$scratch/sys"
-# Debian 12's crun rejects a host that mounts both versions of control groups.
-! mountpoint --quiet /sys/fs/cgroup/unified || umount /sys/fs/cgroup/unified
 
 # `ctl registry login` and delegated projects write here, and different tests use the same registry addresses and project names.
 for shared in /etc/docker/certs.d /run/containers /var/lib/roadstead-projects; do
     mkdir -p "$shared"
     mount -t tmpfs tmpfs "$shared"
 done
+
+# tests/setup.sh installs it here if the distribution's is too old.
+crun=$(dirname "$(realpath "$0")")/../../target/conda/bin/crun
+if [ -x "$crun" ]; then
+    mkdir "$scratch/bin"
+    ln -s "$crun" "$scratch/bin"
+    PATH=$scratch/bin:$PATH
+fi
 
 ip -batch - <<'IP'
 link set lo up

@@ -16,7 +16,7 @@ root=$(mktemp -d "$PWD/root.XXXXXX")
 trap 'rm -rf --one-file-system "$root"' EXIT
 
 packages=systemd,systemd-sysv,dbus,udev,libpam-systemd,linux-image-cloud-amd64,initramfs-tools,openssh-server,sudo
-packages+=,containerd,crun,runc,nftables,iproute2,procps,curl,e2fsprogs,wireguard-tools
+packages+=,containerd,runc,nftables,iproute2,procps,curl,e2fsprogs,wireguard-tools
 if [ "$security" = selinux ]; then packages+=,selinux-policy-default,policycoreutils; else packages+=,apparmor; fi
 # shellcheck disable=SC2016 # mmdebstrap expands it
 mmdebstrap --quiet --variant=minbase --include="$packages" \

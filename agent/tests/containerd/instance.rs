@@ -53,7 +53,7 @@ impl Instance {
 
     pub(crate) fn prepare() -> Self {
         assert!(nix::unistd::geteuid().is_root(), "these tests need root");
-        for program in ["containerd", "runc", "nft"] {
+        for program in ["containerd", "runc", "crun", "nft"] {
             let found = Command::new(program).arg("--version").output();
             assert!(found.is_ok(), "{program} is not installed");
         }
@@ -137,10 +137,14 @@ impl Instance {
 
     /// Installs a shell script as `containerd`, in the first directory of the agent's `PATH`.
     pub(crate) fn install_containerd(&self, script: &str) {
-        let draft = self.directory.path().join("containerd.new");
+        self.install_script("containerd", script);
+    }
+
+    pub(crate) fn install_script(&self, name: &str, script: &str) {
+        let draft = self.directory.path().join("script.new");
         std::fs::write(&draft, format!("#!/bin/sh\n{script}\n")).unwrap();
         std::fs::set_permissions(&draft, std::fs::Permissions::from_mode(0o755)).unwrap();
-        std::fs::rename(&draft, draft.with_extension("")).unwrap();
+        std::fs::rename(&draft, draft.with_file_name(name)).unwrap();
     }
 
     pub(crate) fn containerd_pid(&self) -> i32 {

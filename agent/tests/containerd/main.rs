@@ -1,7 +1,7 @@
 //! The agent on a real containerd, with real containers, as a process that can be killed.
 //!
-//! Needs root, containerd, runc, nft and a static busybox (`apt install containerd runc nftables
-//! busybox-static`). A test that lacks one fails and says so.
+//! Needs root, containerd, runc, crun, nft and a static busybox (`tests/setup.sh run test`).
+//! A test that lacks one fails and says so.
 
 #![allow(clippy::unwrap_used, reason = "helpers of tests may panic as tests do")]
 
@@ -17,6 +17,7 @@ mod instance;
 mod leftovers;
 mod lifecycle;
 mod loopback;
+mod oci_runtimes;
 mod pull;
 mod registry;
 mod released;

@@ -10,7 +10,9 @@ for name in net/ipv4/ip_unprivileged_port_start net/ipv4/ping_group_range net/co
     echo "$name $(cat /proc/sys/$name)"
 done
 # Each mount point with the options that restrict it. Only recent versions of Docker mask /proc/interrupts, as Roadstead does.
-awk '$5 !~ "^/sys/fs/cgroup|^/proc/interrupts" { gsub(/,(rel|strict|no)atime/, "", $6); print "mount", $5, $6 }' /proc/$$/mountinfo | sort -u
+# crun also makes the /dev/null on a masked file read-only.
+awk '$4 == "/null" { $6 = "masked" }
+    $5 !~ "^/sys/fs/cgroup|^/proc/interrupts" { gsub(/,(rel|strict|no)atime/, "", $6); print "mount", $5, $6 }' /proc/$$/mountinfo | sort -u
 echo "devices $(ls /dev | grep -Ex 'null|zero|full|u?random|tty|ptmx|fd|std.*|shm|mqueue|kmsg|mem|fuse' | xargs)"
 echo "shm $(df -k /dev/shm | awk 'NR == 2 { print $2 }')"
 for path in /data /data/seed /declared /declared/seed /scratch; do

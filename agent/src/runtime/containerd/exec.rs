@@ -254,7 +254,7 @@ impl Containerd {
 fn refused(execute: &Execute, message: &str) -> End {
     let program = execute.command.first().map_or("", String::as_str);
     let message = message.strip_suffix(": unknown").unwrap_or(message);
-    if message.contains("chdir to cwd") {
+    if message.contains(": chdir") {
         return End {
             exit_code: Some(CANNOT_RUN),
             failure: Some(format!(
@@ -263,7 +263,12 @@ fn refused(execute: &Execute, message: &str) -> End {
             )),
         };
     }
-    let missing = ["executable file not found", "no such file or directory"];
+    // The first two are the messages of runc, and the third is that of crun.
+    let missing = [
+        "executable file not found",
+        "no such file or directory",
+        "No such file or directory",
+    ];
     let missing = missing.iter().any(|text| message.contains(text));
     let name = program.rsplit('/').next().unwrap_or(program);
     let failure = if missing && matches!(name, "sh" | "bash" | "ash" | "dash" | "zsh") {
@@ -273,6 +278,7 @@ fn refused(execute: &Execute, message: &str) -> End {
     } else if missing {
         format!("there is no program {program:?} in the container")
     } else {
+        let message = message.trim_start_matches("OCI runtime exec failed: ");
         let cause = message.rsplit("exec: ").next().unwrap_or(message);
         format!("{program:?} cannot be run in the container: {cause}")
     };

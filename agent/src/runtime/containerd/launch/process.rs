@@ -15,6 +15,7 @@ use tokio::process::Command;
 use tracing::{info, warn};
 
 use super::super::client::{ContainerdError, answer};
+use super::super::snapshot::layers;
 use super::super::{Containerd, files};
 use super::attempt::{Attempt, Step};
 use super::{has_secrets, open_files};
@@ -24,8 +25,8 @@ use crate::runtime::{Launch, RuntimeError};
 const CREATE_DEADLINE: Duration = Duration::from_secs(240);
 const START_DEADLINE: Duration = Duration::from_secs(180);
 const VERSION_TIMEOUT: Duration = Duration::from_secs(10);
-/// Debian 12's version, which is the oldest that the tests use.
-const MIN_CRUN: (u32, u32) = (1, 8);
+/// Earlier versions differ from runc in `HOME`, the sessions of commands, tmpfs modes or the OOM score.
+const MIN_CRUN: (u32, u32) = (1, 21);
 
 /// The options of the runc shim that we use (containerd.runc.v1.Options). Empty fields have containerd's defaults.
 #[derive(Clone, PartialEq, Message)]
@@ -122,10 +123,14 @@ impl Containerd {
                 .map(drop)
                 .map_err(failed)
         };
+        // Before version 1.28, crun follows such a link out of the container (CVE-2026-47766).
+        let links_dev = layers(&request.rootfs)
+            .iter()
+            .any(|layer| layer.join("dev").is_symlink());
         let Some(crun) = self
             .crun
             .as_ref()
-            .filter(|crun| crun.works.get() != Some(&false))
+            .filter(|crun| !links_dev && crun.works.get() != Some(&false))
         else {
             return create(&self.oci_runtime).await;
         };
@@ -226,8 +231,8 @@ mod tests {
             format!("crun version {version}\nspec: 1.0.0\n+SELINUX +CAP +SECCOMP +EBPF +YAJL\n")
         };
         for (version, expected) in [
-            ("1.8.1", true),
-            ("1.27", true),
+            ("1.8.1", false),
+            ("1.21", true),
             ("2.0", true),
             ("0.17", false),
             ("UNKNOWN", false),

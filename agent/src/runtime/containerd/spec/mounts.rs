@@ -103,8 +103,14 @@ pub(super) fn mounts(of: &SpecInputs) -> Result<Vec<Mount>, SpecError> {
     let tmpfs = of.definition.linux_parameters.iter();
     for tmpfs in tmpfs.flat_map(|linux| &linux.tmpfs) {
         let destination = tmpfs.container_path.as_deref().unwrap_or_default();
-        // The container definition's options come last and override these.
+        // With crun, a later `exec` does not always override `noexec`.
         let mut options = owned(&["nosuid", "nodev", "noexec"]);
+        options.retain(|default| {
+            !tmpfs
+                .mount_options
+                .iter()
+                .any(|own| *own == default["no".len()..])
+        });
         options.extend(tmpfs.mount_options.iter().cloned());
         // Without a size, the kernel allows half of the host's memory.
         options.extend(
