@@ -1,69 +1,22 @@
 //! `ctl up`, `ctl ps` and `ctl down` on several hosts. The steps are in the Python files beside this one.
 
-use std::process::Command;
-
 use anyhow::ensure;
-use roadstead_tests::{Hosts, binaries, debian};
-use serde_json::json;
+use roadstead_tests::binaries;
+use roadstead_tests::script::prepare;
 
 /// Runs a script on the first of `count` hosts. One more host, which has no role, stands for a client on the internet.
 async fn run(script: &str, count: u8, images: &[&str]) -> anyhow::Result<()> {
-    let (hosts, mut command) = prepare(&format!("projects/{script}"), count, images).await?;
+    let (hosts, mut command) = prepare(
+        &binaries::ctl(),
+        &format!("projects/{script}"),
+        count,
+        images,
+    )
+    .await?;
     let directory = tempfile::tempdir()?;
     let status = command.current_dir(&directory).status()?;
     ensure!(status.success(), "{script}.py: {status}");
     hosts.finish().await
-}
-
-/// Starts the hosts, and returns the command that runs the script.
-pub(crate) async fn prepare(
-    script: &str,
-    count: u8,
-    images: &[&str],
-) -> anyhow::Result<(Hosts, Command)> {
-    let archives = anyhow::Result::<Vec<_>>::from_iter(
-        images.iter().map(|name| Ok((name, debian::archive(name)?))),
-    )?;
-    let mut hosts = Hosts::new(count + 1)?;
-    hosts.start_control_plane(&[0]).await?;
-    for host in 0..count.into() {
-        hosts.start_agent(host).await?;
-    }
-    hosts.start_load_balancer(0).await?;
-    let described = Vec::from_iter((0..=count.into()).map(|host: usize| json!({"address": hosts[host].address(), "namespace": hosts[host].namespace(), "instance": hosts[host].container_instance_id().ok(), "data": hosts[host].data_directory("agent")})));
-    let mut command = Command::new("nsenter");
-    command
-        .arg(format!("--net=/run/netns/{}", hosts[0].namespace()))
-        .args([
-            binaries::python_with_boto3()?,
-            "-uB",
-            &format!("{}/e2e/{script}.py", env!("CARGO_MANIFEST_DIR")),
-        ])
-        .env(
-            "PYTHONPATH",
-            concat!(env!("CARGO_MANIFEST_DIR"), "/e2e/projects"),
-        )
-        .env(
-            "PATH",
-            format!(
-                "{}:{}",
-                binaries::ctl().with_file_name("").display(),
-                std::env::var("PATH")?
-            ),
-        )
-        .env(
-            "ROADSTEAD_ENDPOINT",
-            format!(
-                "unix:{}",
-                hosts[0]
-                    .data_directory("controlplane")
-                    .join("server.sock")
-                    .display()
-            ),
-        )
-        .env("HOSTS", json!(described).to_string())
-        .env("ARCHIVES", json!(archives).to_string());
-    Ok((hosts, command))
 }
 
 #[tokio::test]
@@ -117,4 +70,9 @@ async fn every_builder_deploys_what_its_inputs_say() -> anyhow::Result<()> {
 #[tokio::test]
 async fn services_sleep_complete_and_time_out() -> anyhow::Result<()> {
     run("dormancy", 1, &[]).await
+}
+
+#[tokio::test]
+async fn images_are_pulled_while_the_release_job_runs() -> anyhow::Result<()> {
+    run("prefetch", 1, &[]).await
 }

@@ -8,8 +8,13 @@ use roadstead_tests::cluster::Role;
 
 /// Runs a script, which causes a fault by printing `!FAULT HOST` and then reads one line. Host 0 has the only server.
 async fn run(script: &str, count: u8, images: &[&str]) -> anyhow::Result<()> {
-    let (mut hosts, mut command) =
-        crate::projects::prepare(&format!("volume_snapshots/{script}"), count, images).await?;
+    let (mut hosts, mut command) = roadstead_tests::script::prepare(
+        &roadstead_tests::binaries::ctl(),
+        &format!("volume_snapshots/{script}"),
+        count,
+        images,
+    )
+    .await?;
     let directory = tempfile::tempdir()?;
     let mut child = command
         .current_dir(&directory)

@@ -3,6 +3,7 @@
 //! Each module imports only from the rows below its own. `tests/layers` checks the code against this map:
 //!
 //! ```text
+//! script                       Python scripts on several hosts
 //! hosts  registry              several hosts in network namespaces; an image registry
 //! cluster  front  web          the roles on one host; a load balancer alone; the service that most tests deploy
 //! client  browser  load        calls to the control plane; Chromium; requests at a constant rate
@@ -31,6 +32,7 @@ pub mod load;
 pub mod process;
 pub mod registry;
 pub mod sample;
+pub mod script;
 pub mod web;
 
 pub use client::Client;
