@@ -195,7 +195,7 @@ lint:
 	    VAGRANT_CHECKPOINT_DISABLE=1 vagrant validate --ignore-provider
 
 bench:
-	tests/setup.sh build run bench
+	tests/setup.sh build run test bench
 	$(MAKE) build-optimised more="--bin bench"
 	tests/bench/run.sh "$(optimised)"
 	$(cargo-optimised) run --locked --profile dist -p roadstead-store --example day_of_metrics

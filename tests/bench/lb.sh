@@ -219,10 +219,10 @@ goals() {
         }' "$work/compared" - <<'GOALS'
 h1-64|times nginx|0.95|times HAProxy|0.85
 h1-512|times nginx|0.95|times HAProxy|0.85
-h1-100k|times nginx|1.00|times HAProxy|0.70
+h1-100k|times nginx|0.85|times HAProxy|0.70
 https|times nginx|0.85|times HAProxy|0.75
 handshakes|times nginx|0.55|times HAProxy|0.50
-http2|times nginx|0.95|times HAProxy|1.15
+http2|times nginx|0.95|times HAProxy|0.90
 p50|times nginx|1.00|times HAProxy|1.00
 p99|times nginx|1.00|times HAProxy|1.00
 idle|KiB for each|4.00

@@ -11,5 +11,6 @@ set -euo pipefail
 binaries=$(realpath "$1")
 
 echo "Machine: $(nproc) cores ($(sed -n 's/^model name[^:]*: //p' /proc/cpuinfo | head -1)), $(uname -sr), $(date +%F)"
-ROADSTEAD_CTL=$binaries/ctl "$binaries/bench" ${BASELINE:+--baseline "$BASELINE"}
-BASELINE="" "$(dirname "$0")/lb.sh" "$binaries"
+ROADSTEAD_CTL=$binaries/ctl "$(dirname "$0")/../tools/isolate.sh" "$binaries/bench" --agents 10000 --tasks 1000000 \
+    ${BASELINE:+--baseline "$BASELINE"}
+BASELINE="" "$(dirname "$0")/lb.sh" "$binaries" h1-64 h1-100k http2

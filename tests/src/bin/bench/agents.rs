@@ -10,8 +10,8 @@ use roadstead_client::proto::agent::agent_instruction::Instruction;
 use roadstead_client::proto::agent::agent_message::Message;
 use roadstead_client::proto::agent::agent_session_client::AgentSessionClient;
 use roadstead_client::proto::agent::{
-    AgentMessage, DesiredTask, DesiredTasks, Heartbeat, KnownTasks, ObservedTask, Register,
-    ReportUsageRequest, TaskReport,
+    AgentMessage, DesiredTask, DesiredTasks, Heartbeat, KnownTasks, NetworkReport, NetworkView,
+    ObservedTask, ReceivedProbe, Register, ReportUsageRequest, TaskReport, Transport,
 };
 use roadstead_client::{Backoff, Endpoint};
 use tokio::sync::{mpsc, watch};
@@ -41,6 +41,9 @@ pub(crate) struct Counts {
     pub(crate) tasks: usize,
     /// Tasks that were stopped or removed from an agent's desired set.
     pub(crate) gone: usize,
+    /// The working links and the addresses of tasks in all views of the task network.
+    pub(crate) links: usize,
+    pub(crate) addresses: usize,
 }
 
 /// Dropping this stops the agents.
@@ -56,6 +59,31 @@ impl Agents {
         agents: usize,
         room: u32,
     ) -> anyhow::Result<Self> {
+        Self::start(sockets, agents, |agent| register(agent, room)).await
+    }
+
+    /// Connects agents that take part in the task network.
+    pub(crate) async fn join_network(sockets: &[PathBuf], agents: usize) -> anyhow::Result<Self> {
+        Self::start(sockets, agents, |agent| {
+            let mut register = register(agent, 100);
+            register.address = format!("172.16.{}.{}", agent / 250, agent % 250 + 1);
+            register.network = Some(NetworkReport {
+                mtu: 1500,
+                ..NetworkReport::default()
+            });
+            register
+                .attributes
+                .insert("ecs.capability.task-eni".to_owned(), String::new());
+            register
+        })
+        .await
+    }
+
+    async fn start(
+        sockets: &[PathBuf],
+        agents: usize,
+        register: impl Fn(usize) -> Register,
+    ) -> anyhow::Result<Self> {
         let (counting, counts) = watch::channel(Counts::default());
         let (mut sessions, mut servers) = (JoinSet::new(), Vec::new());
         for agent in 0..agents {
@@ -65,7 +93,9 @@ impl Agents {
                 servers = sockets.iter().map(channel).collect::<Result<_, _>>()?;
             }
             let agent = Agent {
-                register: register(agent, room),
+                register: register(agent),
+                links: 0,
+                addresses: 0,
                 counts: counting.clone(),
                 is_connected: false,
                 tasks: Vec::new(),
@@ -101,6 +131,8 @@ struct Agent {
     counts: watch::Sender<Counts>,
     is_connected: bool,
     tasks: Vec<String>,
+    links: usize,
+    addresses: usize,
 }
 
 impl Agent {
@@ -159,9 +191,41 @@ impl Agent {
                     };
                     client.report_usage(request).await?;
                 }
+                Some(Instruction::Network(view)) => {
+                    self.apply(&view);
+                    let network = self.register.network.clone();
+                    say(Message::Heartbeat(Heartbeat {
+                        network,
+                        ..Heartbeat::default()
+                    }))
+                    .await?;
+                }
                 _ => {}
             }
         }
+    }
+
+    fn apply(&mut self, view: &NetworkView) {
+        let (report, mut links) = (self.register.network.get_or_insert_default(), self.links);
+        report.issued_at = view.issued_at;
+        if !view.keeps_peers {
+            let probed = view.peers.iter().filter(|peer| !peer.unprobed);
+            report.probes = Vec::from_iter(probed.map(|peer| ReceivedProbe {
+                container_instance_id: peer.container_instance_id.clone(),
+                transport: view.tunnel,
+                size: 1450,
+            }));
+            links = view
+                .peers
+                .iter()
+                .filter(|peer| peer.transport() != Transport::None)
+                .count();
+        }
+        self.counts.send_modify(|counts| {
+            counts.links = counts.links + links - self.links;
+            counts.addresses = counts.addresses + view.tasks.len() - self.addresses;
+        });
+        (self.links, self.addresses) = (links, view.tasks.len());
     }
 
     /// Returns a full task report whenever a real agent would send one: at the start of a session and after a task

@@ -31,23 +31,26 @@ impl Ctr {
     }
 
     /// Starts `count` containers concurrently and then removes them. Returns the time until all were running.
-    pub(crate) fn start(&self, count: usize) -> anyhow::Result<Duration> {
-        self.start_image(IMAGE, count)
+    pub(crate) fn start(&self, runtime: &str, count: usize) -> anyhow::Result<Duration> {
+        self.start_image(runtime, IMAGE, count)
     }
 
     /// Returns the time to pull an image from the tests' registry and to start it.
     pub(crate) fn pull_and_start(&self, image: &str) -> anyhow::Result<Duration> {
         let (begun, login) = (Instant::now(), format!("{USER}:{PASSWORD}"));
         self.run(&["images", "pull", "--plain-http", "--user", &login, image])?;
-        Ok(begun.elapsed() + self.start_image(image, 1)?)
+        Ok(begun.elapsed() + self.start_image("runc", image, 1)?)
     }
 
-    fn start_image(&self, image: &str, count: usize) -> anyhow::Result<Duration> {
+    fn start_image(&self, runtime: &str, image: &str, count: usize) -> anyhow::Result<Duration> {
         let names: Vec<String> = (0..count).map(|number| format!("bare-{number}")).collect();
         let begun = Instant::now();
         let starting: Vec<Child> = names
             .iter()
-            .map(|name| self.command(&["run", "-d", image, name]).spawn())
+            .map(|name| {
+                self.command(&["run", "-d", "--runc-binary", runtime, image, name])
+                    .spawn()
+            })
             .collect::<Result<_, _>>()?;
         for mut child in starting {
             ensure!(child.wait()?.success(), "ctr run failed");

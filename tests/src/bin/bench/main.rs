@@ -8,13 +8,16 @@ mod bare;
 mod baseline;
 mod commits;
 mod console;
+mod docker;
 mod failovers;
 mod logs;
 mod losses;
 mod memory;
 mod metrics;
+mod network;
 mod placements;
 mod process;
+mod projects;
 mod pulls;
 mod rollouts;
 mod samples;
@@ -47,6 +50,10 @@ enum Part {
     Losses,
     Commits,
     Placements,
+    /// A task network of simulated hosts.
+    Network,
+    /// A code change to a Django project.
+    Projects,
     Memory,
     /// A server with 100 agents and no task.
     Rest,
@@ -67,7 +74,7 @@ struct Args {
     /// Run only these benchmarks.
     #[arg(long, value_delimiter = ',')]
     only: Vec<Part>,
-    /// An earlier `ctl` to compare rollouts, placements, memory and log intake with.
+    /// An earlier `ctl` to compare rollouts, placements, projects, memory and log intake with.
     #[arg(long)]
     baseline: Option<PathBuf>,
     /// How many times to run the benchmarks of pulls, rollouts, memory and log intake.
@@ -79,6 +86,9 @@ struct Args {
     /// Simulated agents.
     #[arg(long, default_value_t = 1_000)]
     agents: usize,
+    /// Simulated hosts in the task network.
+    #[arg(long, default_value_t = 2_000)]
+    network_hosts: usize,
     /// Tasks on all simulated agents.
     #[arg(long, default_value_t = 50_000)]
     tasks: usize,
@@ -171,9 +181,16 @@ async fn measure(args: Args) -> anyhow::Result<()> {
         })
         .await?;
     }
+    if wanted(Part::Network) {
+        network::measure(args.network_hosts).await?;
+    }
+    if wanted(Part::Projects) {
+        compare(baseline, rounds, projects::measure).await?;
+    }
     if wanted(Part::Memory) {
         compare(baseline, rounds, memory::together).await?;
         compare(baseline, rounds, memory::per_task).await?;
+        docker::measure().await?;
         memory::apart().await?;
     }
     if wanted(Part::Rest) {

@@ -21,7 +21,8 @@ use crate::process::{anonymous, cpu, mebibytes, proportional, resident};
 const NAME: &str = "rsbench";
 const DEADLINE: Duration = Duration::from_secs(30);
 /// Time for memory used during startup to be released.
-const REST: Duration = Duration::from_secs(10);
+pub(crate) const REST: Duration = Duration::from_secs(10);
+pub(crate) const ADDED_TASKS: i32 = 50;
 
 pub(crate) async fn together(ctl: &Path) -> anyhow::Result<Figures> {
     let data = std::env::temp_dir().join(NAME).display().to_string();
@@ -44,7 +45,6 @@ pub(crate) async fn together(ctl: &Path) -> anyhow::Result<Figures> {
 
 /// Measures how much the agent, the shims and the loggers grow with each idle task.
 pub(crate) async fn per_task(ctl: &Path) -> anyhow::Result<Figures> {
-    const ADDED_TASKS: i32 = 50;
     let mut cluster = Cluster::start_binary(ctl, &[]).await?;
     let agent = i32::try_from(cluster.role(Role::Agent)?.pid()?)?;
     let total = async || {

@@ -77,7 +77,7 @@ pub(crate) async fn measure(
     ])
 }
 
-fn row(what: &str, time: Duration) {
+pub(crate) fn row(what: &str, time: Duration) {
     println!("| {what} | {:.1} s |", time.as_secs_f64());
 }
 

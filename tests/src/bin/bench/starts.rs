@@ -20,18 +20,25 @@ pub(crate) async fn one(client: &Client, ctr: &Ctr, rounds: usize) -> anyhow::Re
     let definition = web::definition(&[web::container("sample:v1", &[])]);
     let revision = client.register(definition).await?;
     let (mut bare, mut tasks) = (Samples::default(), Samples::default());
+    let mut crun = Samples::default();
     for round in 0..=rounds {
-        let without = ctr.start(1)?;
+        let (without, with_crun) = (ctr.start("runc", 1)?, ctr.start("crun", 1)?);
         let with = run_one(client, &revision, Duration::from_millis(1)).await?;
         // The first round fills the caches.
         if round > 0 {
             bare.push(without);
+            crun.push(with_crun);
             tasks.push(with);
         }
     }
     heading("one container, warm image", "ctr");
-    println!("{}", bare.row("ctr run -d", &bare));
-    println!("{}", tasks.row("run task, accepted to RUNNING", &bare));
+    for (name, peer) in [
+        ("ctr run -d with runc", &bare),
+        ("ctr run -d with crun", &crun),
+    ] {
+        println!("{}", peer.row(name, peer));
+        println!("{}", tasks.row("run task, accepted to RUNNING", peer));
+    }
     Ok(())
 }
 
@@ -46,7 +53,7 @@ pub(crate) async fn fifty(client: &Client, ctr: &Ctr, rounds: usize) -> anyhow::
     client.ecs().await?.create_service(request).await?;
     let (mut bare, mut tasks) = (Samples::default(), Samples::default());
     for _ in 0..rounds {
-        bare.push(ctr.start(50)?);
+        bare.push(ctr.start("runc", 50)?);
         client.scale(SERVICE, 50).await?;
         let accepted = Instant::now();
         wait_for_running(client, SERVICE, 50).await?;
