@@ -9,7 +9,7 @@ use std::ops::Range;
 use crate::line::{self, Kind, Line};
 use crate::multiline::{Grouping, MAX_EVENT_BYTES, MAX_EVENT_MS};
 
-const LEVEL: i32 = 3;
+const LEVEL: i32 = 1;
 const MAX_BYTES: usize = 64 << 20;
 const KIND: u64 = 0b11;
 const CONTINUES: u64 = 0b100;

@@ -97,22 +97,21 @@ fn locate(hash: u64, length: u64) -> (u64, u8) {
     (hash / 8 % length, 1 << (hash % 8))
 }
 
-/// For each byte: its lower case, and two bits that are set if it ends a word or an identifier.
-const CLASSES: [(u8, u8); 256] = {
-    let (mut classes, mut byte) = ([(0, 0b11); 256], u8::MAX);
-    while byte > 0 {
-        let ends = match byte {
-            b'a'..=b'z' | b'A'..=b'Z' | 0x80.. => 0b00,
-            b'0'..=b'9' | b'-' | b'_' | b'.' => 0b01,
-            _ => 0b11,
-        };
-        classes[byte as usize] = (byte.to_ascii_lowercase(), ends);
-        byte -= 1;
+/// Returns a bit for each byte that passes a test. The compiler vectorises the test.
+#[inline(always)]
+fn matches(bytes: &[u8; 64], test: impl Fn(u8) -> bool) -> u64 {
+    let mut flags = [0; 64];
+    for (flag, byte) in flags.iter_mut().zip(bytes) {
+        *flag = u8::from(test(*byte));
     }
-    classes
-};
+    // The multiplication gathers the lowest bits of eight bytes in the highest byte.
+    let groups = flags.as_chunks().0.iter().rev();
+    groups.fold(0, |bits, group| {
+        bits << 8 | u64::from_le_bytes(*group).wrapping_mul(0x0102_0408_1020_4080) >> 56
+    })
+}
 
-/// Visits every hash at least once. This is the largest cost of the intake, so the loop over the bytes has no branch.
+/// Visits every hash at least once. This is a large cost of the intake, so it classifies 64 bytes at a time.
 fn for_each_hash(text: &[u8], mut visit: impl FnMut(usize, u64)) {
     let mix = |gram: u64| {
         let product = gram.wrapping_mul(SEEDS[0]);
@@ -123,25 +122,45 @@ fn for_each_hash(text: &[u8], mut visit: impl FnMut(usize, u64)) {
             visit(round, mixed.wrapping_mul(*seed) >> (64 - HASH_BITS));
         }
     };
-    let (mut window, mut ends) = (0_u64, u32::MAX);
-    let (mut words, mut ids, mut recent_words) = ([0; 256], [0; 256], [0; 1 << 12]);
-    for chunk in text.chunks(u8::MAX.into()) {
-        let (mut word_count, mut id_count) = (0_u8, 0_u8);
-        for byte in chunk {
-            let (lower, class) = CLASSES[usize::from(*byte)];
-            (window, ends) = (window << 8 | u64::from(lower), ends << 2 | u32::from(class));
-            (words[usize::from(word_count)], ids[usize::from(id_count)]) = (window, window);
-            word_count += u8::from(ends & 0x55 == 0);
-            id_count += u8::from(u64::from(ends & 0xaaaa) | mix(window) >> 62 == 0);
-        }
-        for word in &words[..word_count.into()] {
-            let mixed = mix(word & 0xffff_ffff);
-            if std::mem::replace(&mut recent_words[(mixed >> 52) as usize], mixed) != mixed {
+    // Each window has the n-grams that start in its first bytes.
+    const STEP: usize = 56;
+    let is_letter = |byte: u8| byte.is_ascii_lowercase() | !byte.is_ascii();
+    let is_in_id = |byte: u8| {
+        is_letter(byte) | byte.is_ascii_digit() | (byte == b'-') | (byte == b'_') | (byte == b'.')
+    };
+    let four_in_a_row = |bits: u64| bits & bits >> 1 & bits >> 2 & bits >> 3;
+    let mut lower = text.to_ascii_lowercase();
+    lower.extend([0; 64]);
+    let (mut recent_words, mut sampled) = ([0; 1 << 11], [0; STEP]);
+    for window in lower
+        .windows(64)
+        .step_by(STEP)
+        .filter_map(<[u8]>::first_chunk)
+    {
+        let grams = |starts: u64| {
+            let mut starts = starts & ((1 << STEP) - 1);
+            std::iter::from_fn(move || {
+                let bytes = window
+                    .get(starts.trailing_zeros() as usize..)?
+                    .first_chunk()?;
+                starts &= starts - 1;
+                Some(u64::from_be_bytes(*bytes))
+            })
+        };
+        for gram in grams(four_in_a_row(matches(window, is_letter))) {
+            let mixed = mix(gram >> 32);
+            if std::mem::replace(&mut recent_words[(mixed >> 53) as usize], mixed) != mixed {
                 emit(mixed, WORD_HASHES);
             }
         }
-        for id in &ids[..id_count.into()] {
-            emit(mix(*id), ID_HASHES);
+        // A branch on the hash would be mispredicted.
+        let (fours, mut count) = (four_in_a_row(matches(window, is_in_id)), 0);
+        for mixed in grams(fours & fours >> 4).map(mix) {
+            sampled[count] = mixed;
+            count += usize::from(mixed >> 62 == 0);
+        }
+        for mixed in &sampled[..count] {
+            emit(*mixed, ID_HASHES);
         }
     }
 }
