@@ -3,6 +3,7 @@
 //! A pure function of the tasks' desired and observed state and the clock. It returns all actions that are due, and the
 //! engine skips those already in progress.
 
+mod cleanup;
 mod retention;
 mod strays;
 
@@ -118,6 +119,7 @@ pub(crate) fn plan(tasks: &BTreeMap<TaskId, Task>, settings: Settings, now: Now)
         now,
         &mut plan,
     );
+    cleanup::postpone(tasks, now, &mut plan);
     plan.actions.sort();
     plan
 }

@@ -208,3 +208,39 @@ fn a_task_waits_until_the_previous_user_of_its_gpu_has_stopped() {
     old.containers[0].phase = Phase::Stopped;
     assert!(launches(&old, "GPU-a"));
 }
+
+#[test]
+fn cleanup_waits_briefly_for_launches_that_do_not_wait_for_it() {
+    let at = |milliseconds: i64| Now {
+        wall: 1_000_000 + milliseconds,
+        ..now()
+    };
+    let [mut old, mut new, waiting] = ["a1", "a2", "a3"].map(|id| {
+        let mut task = task(id, &["web"]);
+        task.pulled(vec![Ok(image())], at(0));
+        task
+    });
+    run(&mut old, 0, at(0));
+    old.want(DesiredTaskState::Stopped, at(0));
+    old.exited(0, Exit::Vanished, at(0));
+    let releases = |others: &[&Task], milliseconds| {
+        let tasks = others
+            .iter()
+            .copied()
+            .chain([&old])
+            .map(|task| (task.definition.id.clone(), task.clone()));
+        let plan = plan(&tasks.collect(), SETTINGS, at(milliseconds));
+        let releases = plan
+            .actions
+            .iter()
+            .any(|action| matches!(action, Action::Release { .. }));
+        assert!(releases || plan.wake.is_some());
+        releases
+    };
+    assert!(releases(&[], 0));
+    new.launch_begins(0, Attachment::default());
+    assert!(!releases(&[&new], 1999) && releases(&[&new], 2000));
+    assert!(!releases(&[&new, &waiting], 0) && releases(&[&new, &waiting], 100));
+    new.launched(0, at(500));
+    assert!(!releases(&[&new], 599) && releases(&[&new], 600));
+}
