@@ -122,6 +122,10 @@ pub(crate) fn join_token() -> JoinTokenId {
     JoinTokenId::new(hex16())
 }
 
+pub(crate) fn task_with_prefix(first_byte: u8) -> TaskId {
+    TaskId::new(format!("{first_byte:02x}{:030x}", random() >> 8))
+}
+
 pub(crate) fn task() -> TaskId {
     TaskId::new(hex32())
 }

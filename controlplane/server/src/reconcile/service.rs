@@ -16,6 +16,10 @@ use super::TICK;
 use crate::leader::LeaderTerm;
 use crate::{clock, id};
 
+/// The task IDs of a larger deployment share their first byte. Its tasks are then neighbours in the state, so that placing them
+/// copies few nodes of the tree, and reading them rarely misses the CPU cache.
+const MIN_TASKS_FOR_PREFIX: u32 = 1000;
+
 /// State kept between passes during one leader term.
 #[derive(Debug, Default)]
 pub(super) struct Passes {
@@ -33,12 +37,15 @@ impl Passes {
         self.resting.wake(state, now);
         self.resting.sweep(now);
         let mut scratch = Scratch::new(state);
-        let mut outside = Edge(leader_term);
         let mut commands = Vec::new();
         for service in self.turns.choose(state, self.resting.awake(state)) {
             if let Some(prefetch) = deployment::prefetch::begin(state, service, now) {
                 commands.push(prefetch);
                 continue;
+            }
+            let mut outside = Edge::new(leader_term);
+            if service.spec.desired_count >= MIN_TASKS_FOR_PREFIX {
+                outside.id_prefix = Some(service.primary().id.0.to_le_bytes()[0]);
             }
             let step = deployment::advance(state, &mut scratch, service, now, &mut outside);
             commands.extend(step.commands);
@@ -53,7 +60,7 @@ pub(super) fn monitor(state: &ClusterState, leader_term: &LeaderTerm) -> Vec<Com
     let now = clock::now();
     let services = state.services.values();
     services
-        .flat_map(|service| deployment::monitor(state, service, now, &mut Edge(leader_term)))
+        .flat_map(|service| deployment::monitor(state, service, now, &mut Edge::new(leader_term)))
         .collect()
 }
 
@@ -64,7 +71,7 @@ pub(super) fn provisioning(
     policies: &[Policy],
 ) -> Vec<Command> {
     let now = clock::now();
-    let mut commands = host_scaling::queue::decide(state, now, &mut Edge(leader_term));
+    let mut commands = host_scaling::queue::decide(state, now, &mut Edge::new(leader_term));
     commands.extend(host_scaling::retire_groups(state, policies, now));
     commands
 }
@@ -77,11 +84,23 @@ fn at_a_tick(rest: Rest, now: Timestamp) -> Rest {
     }
 }
 
-struct Edge<'a>(&'a LeaderTerm);
+struct Edge<'a> {
+    leader_term: &'a LeaderTerm,
+    id_prefix: Option<u8>,
+}
+
+impl<'a> Edge<'a> {
+    fn new(leader_term: &'a LeaderTerm) -> Self {
+        Self {
+            leader_term,
+            id_prefix: None,
+        }
+    }
+}
 
 impl PassInputs for Edge<'_> {
     fn task_id(&mut self) -> TaskId {
-        id::task()
+        self.id_prefix.map_or_else(id::task, id::task_with_prefix)
     }
 
     fn deployment_id(&mut self) -> DeploymentId {
@@ -89,17 +108,17 @@ impl PassInputs for Edge<'_> {
     }
 
     fn counts(&self, deployment: DeploymentId) -> Counts {
-        self.0.presence.counts(deployment)
+        self.leader_term.presence.counts(deployment)
     }
 }
 
 impl BalancerReports for Edge<'_> {
     fn compare(&self, deployment: &Deployment, analysis: TrafficAnalysis) -> Option<Comparison> {
-        self.0.presence.compare(deployment, analysis)
+        self.leader_term.presence.compare(deployment, analysis)
     }
 
     fn is_routed(&self, routing_version: u64) -> bool {
-        let reports = self.0.presence.reports();
+        let reports = self.leader_term.presence.reports();
         !reports.is_empty()
             && reports
                 .iter()

@@ -19,11 +19,14 @@ const TASKS_PER_MESSAGE: usize = 10;
 /// Bounds on the pause, which is twice the time that the woken sessions spent on the server's thread. This leaves most
 /// of the thread for reports, heartbeats and requests, even on a slow host.
 const PAUSES: (Duration, Duration) = (Duration::from_millis(25), Duration::from_secs(1));
+/// For this long, a new leader pauses only as long as it has worked. All agents are waiting, and few changes could be batched.
+const CATCH_UP: Duration = Duration::from_secs(20);
 
 pub(super) async fn wake<L: Log>(log: Arc<L>, leader_term: Arc<LeaderTerm>) {
     let (mut newest, presence) = (log.watch(), &leader_term.presence);
     // Sessions that opened before this loop started are already queued.
     let mut before = Arc::clone(&newest.borrow());
+    let catches_up_until = (before.tasks.len() > TASKS_AT_ONCE).then(|| Instant::now() + CATCH_UP);
     let passes = async {
         loop {
             let state = Arc::clone(&newest.borrow_and_update());
@@ -47,7 +50,11 @@ pub(super) async fn wake<L: Log>(log: Arc<L>, leader_term: Arc<LeaderTerm>) {
             if tasks >= TASKS_AT_ONCE {
                 let woken = Instant::now();
                 yield_now().await;
-                sleep((2 * woken.elapsed()).clamp(PAUSES.0, PAUSES.1)).await;
+                let pause = match catches_up_until {
+                    Some(end) if woken < end => woken.elapsed(),
+                    _ => (2 * woken.elapsed()).max(PAUSES.0),
+                };
+                sleep(pause.min(PAUSES.1)).await;
                 continue;
             }
             tokio::select! {
