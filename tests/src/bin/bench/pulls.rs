@@ -30,7 +30,7 @@ pub(crate) async fn measure(megabytes: usize, rounds: usize) -> anyhow::Result<(
         let cluster = empty_host(&registry.auth_file).await?;
         let definition = web::definition(&[web::container(&name, &[])]);
         let revision = cluster.client.register(definition).await?;
-        tasks.push(run_one(&cluster.client, &revision, POLL).await?);
+        tasks.push(run_one(&cluster.client, &revision, POLL, POLL).await?);
         cluster.finish().await?;
     }
     heading(&format!("cold image of {megabytes} MB"), "ctr");

@@ -15,6 +15,8 @@ use crate::samples::{Samples, heading, millis};
 
 /// Docker Swarm's rollout time (start-first, two at a time), on the first machine in docs/benchmarks.md.
 const SWARM: Duration = Duration::from_millis(4100);
+/// Lets the host finish removing the containers of the previous rollout.
+const PAUSE: Duration = Duration::from_secs(2);
 
 /// Measures rollouts on one or several hosts. `at` is the load balancer's address.
 pub(crate) async fn measure(
@@ -40,6 +42,7 @@ pub(crate) async fn measure(
     for image in ["sample:v2", "sample:v1"].iter().cycle().take(rounds) {
         let definition = web::definition(&[web::container(image, &[])]);
         let revision = client.register(definition).await?;
+        tokio::time::sleep(PAUSE).await;
         client.update_to(WEB, &revision).await?;
         let receipt = client.wait_for_rollout(WEB, &revision).await?;
         let millis = u64::try_from(receipt.duration_ms.unwrap_or_default())?;

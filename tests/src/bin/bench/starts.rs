@@ -14,6 +14,8 @@ use crate::bare::Ctr;
 use crate::samples::{Samples, heading};
 
 const SERVICE: &str = "fifty";
+/// Lets the host finish removing the previous container.
+const PAUSE: Duration = Duration::from_millis(300);
 const DEADLINE: Duration = Duration::from_mins(5);
 
 pub(crate) async fn one(client: &Client, ctr: &Ctr, rounds: usize) -> anyhow::Result<()> {
@@ -22,8 +24,13 @@ pub(crate) async fn one(client: &Client, ctr: &Ctr, rounds: usize) -> anyhow::Re
     let (mut bare, mut tasks) = (Samples::default(), Samples::default());
     let mut crun = Samples::default();
     for round in 0..=rounds {
-        let (without, with_crun) = (ctr.start("runc", 1)?, ctr.start("crun", 1)?);
-        let with = run_one(client, &revision, Duration::from_millis(1)).await?;
+        tokio::time::sleep(PAUSE).await;
+        let without = ctr.start("runc", 1)?;
+        tokio::time::sleep(PAUSE).await;
+        let with_crun = ctr.start("crun", 1)?;
+        tokio::time::sleep(PAUSE).await;
+        // Polling earlier would only take CPU time from the start.
+        let with = run_one(client, &revision, with_crun / 2, Duration::from_millis(1)).await?;
         // The first round fills the caches.
         if round > 0 {
             bare.push(without);
@@ -53,6 +60,7 @@ pub(crate) async fn fifty(client: &Client, ctr: &Ctr, rounds: usize) -> anyhow::
     client.ecs().await?.create_service(request).await?;
     let (mut bare, mut tasks) = (Samples::default(), Samples::default());
     for _ in 0..rounds {
+        tokio::time::sleep(10 * PAUSE).await;
         bare.push(ctr.start("runc", 50)?);
         client.scale(SERVICE, 50).await?;
         let accepted = Instant::now();
@@ -79,6 +87,7 @@ pub(crate) async fn fifty(client: &Client, ctr: &Ctr, rounds: usize) -> anyhow::
 pub(crate) async fn run_one(
     client: &Client,
     revision: &str,
+    first_poll: Duration,
     poll: Duration,
 ) -> anyhow::Result<Duration> {
     let mut ecs = client.ecs().await?;
@@ -94,6 +103,7 @@ pub(crate) async fn run_one(
         .next()
         .context("no task was placed")?;
     let task = task.task_arn.context("a task has an ARN")?;
+    tokio::time::sleep(first_poll).await;
     wait_for_status(client, &task, "RUNNING", poll).await?;
     let took = accepted.elapsed();
     let request = StopTaskRequest {
