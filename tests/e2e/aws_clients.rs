@@ -39,6 +39,7 @@ fn an_sdk_manages_daemon_services_and_constraints() -> anyhow::Result<()> {
 
 /// Sends every field of every request once.
 #[test]
+#[ignore = "takes a minute: `make test-long`"]
 fn members_are_taken_and_refused_as_the_guide_says() -> anyhow::Result<()> {
     run(binaries::python_with_boto3()?, &["members.py"], &[])
 }

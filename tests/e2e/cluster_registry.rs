@@ -130,6 +130,7 @@ async fn an_image_goes_from_docker_build_to_a_rollout() -> anyhow::Result<()> {
 }
 
 #[tokio::test]
+#[ignore = "takes a minute: `make test-long`"]
 async fn hosts_share_cache_and_refuse_images() -> anyhow::Result<()> {
     let site = Site::new(1, 2).await?;
     site.step("pulls.spread('open', hosts=2, megabytes=20, times=(1, 1.5))")?;

@@ -17,6 +17,7 @@ async fn on_one_host(script: &str) -> anyhow::Result<()> {
 }
 
 #[tokio::test]
+#[ignore = "takes a minute: `make test-long`"]
 async fn five_steps_lead_to_a_service_that_answers() -> anyhow::Result<()> {
     on_one_host("five_steps").await
 }
@@ -32,6 +33,7 @@ async fn a_session_has_the_rights_of_its_user_and_no_more() -> anyhow::Result<()
 }
 
 #[tokio::test]
+#[ignore = "takes a minute: `make test-long`"]
 async fn an_operator_manages_the_resources_of_a_cluster() -> anyhow::Result<()> {
     on_one_host("manage").await
 }
@@ -50,6 +52,7 @@ async fn a_browser_behind_authenticate_oidc_stays_logged_in() -> anyhow::Result<
 }
 
 #[tokio::test]
+#[ignore = "takes a minute: `make test-long`"]
 async fn any_server_serves_it_and_says_when_it_does_not_know() -> anyhow::Result<()> {
     let mut hosts = Hosts::new(3)?;
     hosts.start_control_plane(&[0, 1, 2]).await?;

@@ -114,6 +114,7 @@ impl Drop for StandaloneLbGuard<'_> {
 }
 
 #[tokio::test]
+#[ignore = "takes a minute: `make test-long`"]
 async fn every_example_of_the_guide_does_what_it_says() -> anyhow::Result<()> {
     let cluster = Cluster::start().await?;
     let folder = tempfile::tempdir()?;

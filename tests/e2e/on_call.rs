@@ -23,6 +23,7 @@ async fn every_kind_of_channel_gets_a_problem_and_its_resolution() -> anyhow::Re
 }
 
 #[tokio::test]
+#[ignore = "takes a minute: `make test-long`"]
 async fn alarms_and_ecs_events_reach_topics_and_schedules_run_tasks() -> anyhow::Result<()> {
     run("events").await
 }

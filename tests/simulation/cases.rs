@@ -86,31 +86,37 @@ fn seeds_026_to_050() {
 }
 
 #[test]
+#[ignore = "takes a minute: `make test-long`"]
 fn seeds_051_to_075() {
     runs(51..=75);
 }
 
 #[test]
+#[ignore = "takes a minute: `make test-long`"]
 fn seeds_076_to_100() {
     runs(76..=100);
 }
 
 #[test]
+#[ignore = "takes a minute: `make test-long`"]
 fn seeds_101_to_125() {
     runs(101..=125);
 }
 
 #[test]
+#[ignore = "takes a minute: `make test-long`"]
 fn seeds_126_to_150() {
     runs(126..=150);
 }
 
 #[test]
+#[ignore = "takes a minute: `make test-long`"]
 fn seeds_151_to_175() {
     runs(151..=175);
 }
 
 #[test]
+#[ignore = "takes a minute: `make test-long`"]
 fn seeds_176_to_200() {
     runs(176..=200);
 }

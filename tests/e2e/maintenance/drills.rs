@@ -6,6 +6,7 @@ use rustix::fs::{CWD, RenameFlags, renameat_with};
 use super::story::{AGENTS, ctl, json, refused, tasks, under_load, until_healthy};
 
 #[tokio::test]
+#[ignore = "takes a minute: `make test-long`"]
 async fn a_drill_proves_that_the_cluster_survives_and_the_doctor_says_what_to_do()
 -> anyhow::Result<()> {
     let hosts = Hosts::five().await?;

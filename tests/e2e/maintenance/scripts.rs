@@ -28,6 +28,7 @@ async fn people_have_roles_log_in_and_are_audited() -> anyhow::Result<()> {
 }
 
 #[tokio::test]
+#[ignore = "takes a minute: `make test-long`"]
 async fn a_backup_of_ctl_dev_brings_secrets_images_logs_and_volumes_back() -> anyhow::Result<()> {
     run("dev_backup.py").await
 }

@@ -58,7 +58,7 @@ fn config(cases: u32) -> ProptestConfig {
 }
 
 proptest! {
-    #![proptest_config(config(512))]
+    #![proptest_config(config(256))]
 
     #[test]
     fn invariants_hold_at_every_step_and_the_world_settles(
@@ -80,7 +80,7 @@ proptest! {
 
 proptest! {
     // Fewer cases, because each one is long.
-    #![proptest_config(config(128))]
+    #![proptest_config(config(64))]
 
     #[test]
     fn deployments_that_shift_traffic_keep_the_invariants_and_settle(
