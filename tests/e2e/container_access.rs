@@ -138,7 +138,7 @@ fn commands_end_as_they_do_there(cluster: &Cluster) -> anyhow::Result<()> {
     );
     let (code, _, said) = exec(&["/srv"])?;
     assert!(
-        code == Some(126) && said.contains("permission denied"),
+        code == Some(126) && said.contains("is not a regular file"),
         "{said}"
     );
     let nowhere = cluster.ctl(&["exec", "--workdir", "/not/there", SERVICE, "id"])?;

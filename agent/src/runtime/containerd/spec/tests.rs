@@ -210,7 +210,16 @@ fn a_dropped_capability_is_excepted_from_all() {
     });
     let bounding = &spec["process"]["capabilities"]["bounding"];
     assert_eq!(*bounding, json!(["CAP_CHOWN"]));
-    assert!(!spec["linux"]["seccomp"].to_string().contains("unshare"));
+    let rules = spec["linux"]["seccomp"]["syscalls"]
+        .as_array()
+        .unwrap()
+        .iter();
+    let rules = rules.filter(|rule| rule["names"].to_string().contains("unshare"));
+    assert!(
+        rules
+            .map(|rule| &rule["action"])
+            .eq([&json!("SCMP_ACT_ERRNO")])
+    );
 }
 
 #[test]
