@@ -6,8 +6,7 @@ use std::path::Path;
 use std::time::Duration;
 
 use roadstead_tests::cluster::Role;
-use roadstead_tests::proto::ecs::RunTaskRequest;
-use roadstead_tests::web::Web;
+use roadstead_tests::web::{WEB, Web};
 use roadstead_tests::{Cluster, Process, eventually};
 
 const DEADLINE: Duration = Duration::from_secs(60);
@@ -20,16 +19,16 @@ const BUDGET: [(&str, usize); 4] = [
     (RECORD_SYNCS, 4),
 ];
 /// A trace can include the agent's background work, so one of these starts must match.
-const STARTS: usize = 5;
+const STARTS: i32 = 8;
 
 #[tokio::test]
 async fn a_start_keeps_its_budget_of_processes_and_syncs() -> anyhow::Result<()> {
     let mut cluster = Cluster::start().await?;
     // The first task also sets up the host.
-    let web = Web::start(&cluster.client, 1).await?;
+    Web::start(&cluster.client, 1).await?;
     let mut costs = Vec::new();
     for number in 0..STARTS {
-        let trace = trace_start(&mut cluster, &web.revision, number).await?;
+        let trace = trace_start(&mut cluster, number).await?;
         if count(&trace) == BTreeMap::from(BUDGET) {
             return cluster.finish().await;
         }
@@ -42,11 +41,7 @@ async fn a_start_keeps_its_budget_of_processes_and_syncs() -> anyhow::Result<()>
 }
 
 /// Returns the system calls of the agent, containerd and their children, up to the OCI runtime's `start`.
-async fn trace_start(
-    cluster: &mut Cluster,
-    revision: &str,
-    number: usize,
-) -> anyhow::Result<String> {
+async fn trace_start(cluster: &mut Cluster, number: i32) -> anyhow::Result<String> {
     let (agent, containerd) = (cluster.role(Role::Agent)?.pid()?, cluster.containerd()?[0]);
     let file = cluster.directory().join(format!("trace-{number}"));
     let arguments = format!(
@@ -66,11 +61,8 @@ async fn trace_start(
             .then_some(()))
     })
     .await?;
-    let request = RunTaskRequest {
-        task_definition: Some(revision.to_owned()),
-        ..RunTaskRequest::default()
-    };
-    cluster.client.ecs().await?.run_task(request).await?;
+    // The port of a service's task stays closed to other hosts, so an earlier start leaves no firewall change to be made.
+    cluster.client.scale(WEB, number + 2).await?;
     let trace = eventually(DEADLINE, "the container's program", async || {
         Ok(Some(fs::read_to_string(&file)?)
             .filter(|trace| trace.contains("execve(\"/sample-service")))

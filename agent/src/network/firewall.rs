@@ -24,7 +24,7 @@ use std::time::Duration;
 use ipnet::Ipv4Net;
 use roadstead_client::with_causes;
 use tokio::sync::Mutex;
-use tokio::time::sleep;
+use tokio::time::{Instant, sleep, timeout_at};
 use tracing::{info, warn};
 
 use super::flows::{self, Routes};
@@ -232,7 +232,11 @@ impl Firewall {
                 change = changes.next() => change.map_err(NetworkError::Socket)?,
                 () = sleep(REPAIR_RETRY_DELAY), if !is_right => {}
             }
-            sleep(SETTLE).await;
+            // One repair covers every change until it starts.
+            let settled = Instant::now() + SETTLE;
+            while let Ok(change) = timeout_at(settled, changes.next()).await {
+                change.map_err(NetworkError::Socket)?;
+            }
             is_right = self.mend(&mut *self.state.lock().await).await;
         }
     }
