@@ -150,7 +150,7 @@ test-vagrant:
 screenshots:
 	tests/setup.sh build run test
 	$(build-tests) --tests
-	SCREENSHOTS="$(CURDIR)/target/screenshots" ROADSTEAD_CTL="$(binaries)/ctl" $(cargo) nextest run --workspace --locked -E 'binary(=e2e) & test(/^console::/)'
+	SCREENSHOTS="$(CURDIR)/target/screenshots" ROADSTEAD_CTL="$(binaries)/ctl" $(cargo) nextest run --workspace --locked --run-ignored all -E 'binary(=e2e) & test(/^console::/)'
 	for name in overview deployment; do cp target/screenshots/$$name-1280.png docs/guides/console/$$name.png; done
 
 # Each fuzz target whose name contains TEST, for MINUTES under libFuzzer: tests/fuzz/src/lib.rs. Then the load balancer's property

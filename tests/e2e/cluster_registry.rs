@@ -122,6 +122,7 @@ async fn pushes_and_pulls_outlive_servers_and_the_collection_of_garbage() -> any
 }
 
 #[tokio::test]
+#[ignore = "slow: `make test-long`"]
 async fn an_image_goes_from_docker_build_to_a_rollout() -> anyhow::Result<()> {
     let mut site = Site::new(1, 2).await?;
     site.hosts.start_load_balancer(0).await?;

@@ -23,6 +23,7 @@ async fn five_steps_lead_to_a_service_that_answers() -> anyhow::Result<()> {
 }
 
 #[tokio::test]
+#[ignore = "slow: `make test-long`"]
 async fn a_bad_rollout_and_a_crash_are_seen_understood_and_undone() -> anyhow::Result<()> {
     on_one_host("incident").await
 }

@@ -57,6 +57,7 @@ const ALL: [Fault; 6] = [
 
 /// Each kind of fault once.
 #[tokio::test]
+#[ignore = "slow: `make test-long`"]
 async fn what_concurrent_clients_see_through_faults_is_linearizable() -> anyhow::Result<()> {
     what_clients_see_is_linearizable(|mut random| {
         let mut faults = ALL;

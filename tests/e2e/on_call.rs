@@ -34,6 +34,7 @@ async fn logs_are_searched_queried_and_counted() -> anyhow::Result<()> {
 }
 
 #[tokio::test]
+#[ignore = "slow: `make test-long`"]
 async fn logs_are_forwarded_after_an_outage_and_through_firelens() -> anyhow::Result<()> {
     run("forwarding").await
 }

@@ -81,6 +81,7 @@ async fn called(listener: &TcpListener) -> anyhow::Result<(Value, TcpStream)> {
 }
 
 #[tokio::test]
+#[ignore = "slow: `make test-long`"]
 async fn alarms_policies_and_schedules_act() -> anyhow::Result<()> {
     let mut cluster = Cluster::control_plane_alone().await?;
     cluster.add_agent(&[]).await?;

@@ -213,6 +213,7 @@ async fn a_leader_that_stalls_keeps_its_term_and_a_frozen_one_is_replaced() -> a
 }
 
 #[tokio::test]
+#[ignore = "slow: `make test-long`"]
 async fn a_server_whose_disk_is_full_steps_aside_and_comes_back() -> anyhow::Result<()> {
     let mut hosts = Hosts::new(3)?;
     for host in SERVERS {

@@ -135,6 +135,7 @@ async fn a_successor_that_cannot_start_leaves_the_old_one_serving() -> anyhow::R
 }
 
 #[tokio::test]
+#[ignore = "slow: `make test-long`"]
 async fn the_program_that_is_there_now_is_started_and_given_up_when_it_is_not_ready_in_time()
 -> anyhow::Result<()> {
     let mut alone = Alone::start("rs-handover-replaced").await?;
