@@ -18,7 +18,7 @@ use crate::raft::log::Log;
 
 /// Coalesces bursts of changes.
 const MIN_PAUSE: Duration = Duration::from_millis(20);
-/// The pause after a pass, as a multiple of its duration. Limits view building to a quarter of a core.
+/// The pause after a pass, as a multiple of its duration. Up to `MAX_PAUSE`, views use at most a quarter of a core.
 const PAUSE_FACTOR: u32 = 3;
 /// A task waits at most 30 s for its view.
 const MAX_PAUSE: Duration = Duration::from_secs(2);
