@@ -229,12 +229,12 @@ impl Firewall {
         let mut is_right = false;
         loop {
             tokio::select! {
-                change = changes.next() => change.map_err(NetworkError::Socket)?,
+                change = changes.next(&self.network_table) => change.map_err(NetworkError::Socket)?,
                 () = sleep(REPAIR_RETRY_DELAY), if !is_right => {}
             }
             // One repair covers every change until it starts.
             let settled = Instant::now() + SETTLE;
-            while let Ok(change) = timeout_at(settled, changes.next()).await {
+            while let Ok(change) = timeout_at(settled, changes.next(&self.network_table)).await {
                 change.map_err(NetworkError::Socket)?;
             }
             is_right = self.mend(&mut *self.state.lock().await).await;

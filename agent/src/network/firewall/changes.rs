@@ -11,9 +11,12 @@ use netlink_sys::{AsyncSocket, AsyncSocketExt as _, SocketAddr, TokioSocket};
 /// `NFNLGRP_NFTABLES`, the group to which the kernel reports changes of nftables.
 const GROUP: u32 = 7;
 const HEADER: usize = 16;
-/// The low byte of the nftables message types for adding or deleting a table, chain or rule. Set elements are ignored,
-/// because the agent itself changes them for host ports.
-const OF_INTEREST: [u8; 6] = [0, 2, 3, 5, 6, 8];
+/// The offset of a message's first attribute value, which is the name of its table.
+const TABLE_NAME: usize = HEADER + 8;
+/// The low bytes of the message types that add or delete these objects. Set elements are ignored, because the agent itself
+/// changes them for host ports.
+const TABLES: [u8; 2] = [0, 2];
+const CHAINS_AND_RULES: [u8; 4] = [3, 5, 6, 8];
 
 pub(super) struct Changes {
     socket: TokioSocket,
@@ -34,10 +37,12 @@ impl Changes {
     }
 
     /// Waits for the next change. A socket buffer overflow counts as a change.
-    pub(super) async fn next(&mut self) -> io::Result<()> {
+    ///
+    /// The chains and rules of `busy_table` are ignored. The agent changes them with every task, and a repair does not read them.
+    pub(super) async fn next(&mut self, busy_table: &str) -> io::Result<()> {
         loop {
             match self.socket.recv_from_full().await {
-                Ok((messages, _)) if concern(&messages) => return Ok(()),
+                Ok((messages, _)) if need_repair(&messages, busy_table) => return Ok(()),
                 Ok(_) => {}
                 Err(error) if error.raw_os_error() == Some(nix::libc::ENOBUFS) => return Ok(()),
                 Err(error) => return Err(error),
@@ -46,10 +51,12 @@ impl Changes {
     }
 }
 
-/// Returns whether any netlink message in the buffer has a relevant type.
-fn concern(mut messages: &[u8]) -> bool {
+/// Returns whether any netlink message in the buffer reports a relevant change.
+fn need_repair(mut messages: &[u8], busy_table: &str) -> bool {
     while let [a, b, c, d, kind, ..] = *messages {
-        if OF_INTEREST.contains(&kind) {
+        let table = messages.get(TABLE_NAME..).unwrap_or_default();
+        let is_busy = matches!(table.strip_prefix(busy_table.as_bytes()), Some([0, ..]));
+        if TABLES.contains(&kind) || (CHAINS_AND_RULES.contains(&kind) && !is_busy) {
             return true;
         }
         let length = u32::from_ne_bytes([a, b, c, d]) as usize;
@@ -64,19 +71,30 @@ fn concern(mut messages: &[u8]) -> bool {
 mod tests {
     use super::*;
 
-    fn message(kind: u8, content: usize) -> Vec<u8> {
-        let length = u32::try_from(HEADER + content).unwrap();
-        let mut message = length.to_ne_bytes().to_vec();
+    const DELETE_TABLE: u8 = 2;
+    const ADD_RULE: u8 = 6;
+    const ADD_ELEMENT: u8 = 12;
+
+    fn message(kind: u8, table: &str) -> Vec<u8> {
+        let length = TABLE_NAME + table.len() + 1;
+        let mut message = u32::try_from(length).unwrap().to_ne_bytes().to_vec();
         message.extend([kind, 10]);
-        message.resize((HEADER + content).next_multiple_of(4), 0);
+        message.resize(TABLE_NAME, 0);
+        message.extend(table.bytes());
+        message.resize(length.next_multiple_of(4), 0);
         message
     }
 
     #[test]
-    fn a_port_is_no_news_and_a_table_behind_it_is() {
-        let (element, deleted_table) = (message(12, 5), message(2, 0));
-        assert!(!concern(&element));
-        assert!(concern(&[element, deleted_table].concat()));
-        assert!(!concern(&[]));
+    fn the_agent_s_routine_changes_cause_no_repair_and_hide_no_other_change() {
+        let routine = [message(ADD_ELEMENT, "agent"), message(ADD_RULE, "network")].concat();
+        assert!(!need_repair(&routine, "network"));
+        for other in [
+            message(DELETE_TABLE, "network"),
+            message(ADD_RULE, "filter"),
+            message(ADD_RULE, "network2"),
+        ] {
+            assert!(need_repair(&[routine.clone(), other].concat(), "network"));
+        }
     }
 }
