@@ -21,6 +21,8 @@ use crate::runtime::cluster_registry::Chunks;
 const WRITE_DEADLINE: Duration = Duration::from_secs(2 * 3600);
 /// The number of chunks queued for containerd. Bounds a pull's memory use.
 const QUEUE: usize = 4;
+/// containerd updates a write's status for each message, so the small chunks of a download are joined up to this size.
+const MIN_MESSAGE_BYTES: usize = 512 << 10;
 /// The maximum size of a manifest or configuration. Matches the 4 MiB limit of registries.
 pub(super) const MAX_DOCUMENT_SIZE: usize = 4 << 20;
 
@@ -112,7 +114,7 @@ async fn feed(
     labels: HashMap<String, String>,
     chunks: impl Stream<Item = Result<Vec<u8>, ImageError>>,
 ) -> Result<(), ImageError> {
-    let mut chunks = std::pin::pin!(chunks);
+    let mut chunks = std::pin::pin!(chunks.fuse());
     let mut offset = 0;
     let message = |action: WriteAction, offset, data| WriteContentRequest {
         action: action.into(),
@@ -123,8 +125,12 @@ async fn feed(
         data,
         ..WriteContentRequest::default()
     };
-    while let Some(chunk) = chunks.next().await {
-        let chunk = chunk?;
+    while let Some(mut chunk) = chunks.try_next().await? {
+        while chunk.len() < MIN_MESSAGE_BYTES
+            && let Some(more) = chunks.try_next().await?
+        {
+            chunk.extend(more);
+        }
         let length = i64::try_from(chunk.len()).unwrap_or(i64::MAX);
         if send
             .send(message(WriteAction::Write, offset, chunk))
