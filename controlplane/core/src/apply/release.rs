@@ -38,7 +38,10 @@ impl ClusterState {
                 );
                 self.advance_release(&mut release, *progress, at);
                 let pulls = crate::deployment::prefetch::during_job(self, &release);
-                for host in Vec::from_iter(pulls.into_iter().map(|(host, _)| host.clone())) {
+                let tasks = pulls
+                    .into_iter()
+                    .flat_map(|(service, _)| self.live_tasks_of(service));
+                for host in Vec::from_iter(tasks.map(|task| task.container_instance.clone())) {
                     self.touch_instance(&host);
                 }
                 release.version += 1;

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use crate::id::ContainerInstanceId;
+use crate::id::ServiceId;
 use crate::scheduler::{Demand, Scratch};
 use crate::state::release::Release;
 use crate::state::service::{Deployment, DeploymentChange, PrefetchChange, Service};
@@ -76,11 +76,11 @@ pub fn images(state: &ClusterState, deployment: &Deployment) -> BTreeSet<String>
         .collect()
 }
 
-/// Returns the new images of a release's services while its job runs, each with a host of the service. Pairs can repeat.
+/// Returns the new images of a release's services while its job runs, each with its service.
 pub fn during_job<'a>(
     state: &'a ClusterState,
     release: &'a Release,
-) -> Vec<(&'a ContainerInstanceId, &'a String)> {
+) -> Vec<(&'a ServiceId, &'a String)> {
     let mut pulls = Vec::new();
     if release.job.is_none() || !release.status.is_active() {
         return pulls;
@@ -95,13 +95,7 @@ pub fn during_job<'a>(
             .images
             .iter()
             .filter(|image| !current.is_empty() && !current.contains(*image));
-        for image in new {
-            pulls.extend(
-                state
-                    .live_tasks_of(&service.id)
-                    .map(|task| (&task.container_instance, image)),
-            );
-        }
+        pulls.extend(new.map(|image| (&service.id, image)));
     }
     pulls
 }

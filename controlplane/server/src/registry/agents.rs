@@ -56,7 +56,11 @@ pub(crate) fn desired_images(state: &ClusterState, host: &ContainerInstanceId) -
         .flat_map(|release| prefetch::during_job(state, release));
     let mut upcoming = Vec::from_iter(
         upcoming
-            .filter(|(at, _)| *at == host)
+            .filter(|(service, _)| {
+                state
+                    .live_tasks_on(host)
+                    .any(|task| task.service_id().as_ref() == Some(service))
+            })
             .map(|(_, image)| image.clone()),
     );
     upcoming.sort();
