@@ -25,15 +25,18 @@ pub struct Arns {
 impl Arns {
     #[must_use]
     pub fn new(region: &str, account: &str) -> Self {
+        // This runs several times for each task, and `format!` is much slower.
+        let prefix =
+            |service, region| ["arn:aws:", service, ":", region, ":", account, ":"].concat();
         Self {
-            ecs: format!("arn:aws:ecs:{region}:{account}:"),
-            elb: format!("arn:aws:elasticloadbalancing:{region}:{account}:"),
-            acm: format!("arn:aws:acm:{region}:{account}:"),
-            secrets_manager: format!("arn:aws:secretsmanager:{region}:{account}:"),
-            ssm: format!("arn:aws:ssm:{region}:{account}:"),
-            logs: format!("arn:aws:logs:{region}:{account}:"),
+            ecs: prefix("ecs", region),
+            elb: prefix("elasticloadbalancing", region),
+            acm: prefix("acm", region),
+            secrets_manager: prefix("secretsmanager", region),
+            ssm: prefix("ssm", region),
+            logs: prefix("logs", region),
             // IAM is global, so its ARNs have no region.
-            iam: format!("arn:aws:iam::{account}:"),
+            iam: prefix("iam", ""),
             region: region.to_owned(),
             account: account.to_owned(),
         }
