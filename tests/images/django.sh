@@ -6,5 +6,6 @@ set -euo pipefail
 root=$(mktemp -d)
 trap 'rm -rf "$root"' EXIT
 "$(dirname "$0")/unpack.sh" "$root" gunicorn python3-django python3-psycopg2 python3-redis
-chroot "$root" /usr/bin/python3 -m compileall -qq /usr/lib/python3.11 /usr/lib/python3/dist-packages
+# save.sh resets the modification times, which would invalidate the bytecode.
+chroot "$root" /usr/bin/python3 -m compileall -qq -f --invalidation-mode unchecked-hash /usr/lib/python3.11 /usr/lib/python3/dist-packages
 "$(dirname "$0")/save.sh" "$root" "$1" django:3 '{"Env": ["PATH=/usr/bin:/bin"]}'

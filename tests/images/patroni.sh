@@ -10,7 +10,7 @@ trap 'rm -rf "$root"' EXIT
 rm -rf "$root"/usr/lib/postgresql/15/lib/{bitcode,pgxs,llvmjit*} "$root"/usr/lib/python3/dist-packages/kubernetes
 chmod 755 "$root"
 chroot "$root" /bin/busybox --install -s /bin
-chroot "$root" /usr/bin/python3 -m compileall -qq /usr/lib/python3.11 /usr/lib/python3/dist-packages
+chroot "$root" /usr/bin/python3 -m compileall -qq -f --invalidation-mode unchecked-hash /usr/lib/python3.11 /usr/lib/python3/dist-packages
 install -d -m 1777 "$root/run/postgresql"
 printf '%s\n' root:x:0:0::/root:/bin/sh postgres:x:999:999::/var/lib/postgresql:/bin/sh >"$root/etc/passwd"
 printf '%s\n' root:x:0: postgres:x:999: >"$root/etc/group"
