@@ -82,7 +82,7 @@ Section: admin
 Priority: optional
 Installed-Size: $(du --summarize --apparent-size --block-size=1K "$deb/usr" | cut -f1)
 Depends: containerd | containerd.io, nftables, ca-certificates
-Recommends: crun (>= 1.21)
+Recommends: crun (>= 1.21), pigz
 Suggests: wireguard-tools, wireguard-go
 Description: Amazon ECS on hosts of your own
  One static binary, ctl, with three roles: a control plane that agrees by raft, an agent that runs containers through
@@ -114,7 +114,7 @@ Summary: Amazon ECS on hosts of your own
 License: $(sed -n 's/^license = "\(.*\)"/\1/p' Cargo.toml)
 AutoReqProv: no
 Requires: containerd, nftables, ca-certificates, bash, diffutils, gawk, shadow-utils, util-linux
-Recommends: crun >= 1.21
+Recommends: crun >= 1.21, pigz
 Suggests: wireguard-tools
 
 %description

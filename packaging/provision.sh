@@ -324,6 +324,7 @@ install_packages() {
             fail "${package[$command]} is installed and $command is still missing: install $command, then run this again"
     done
     changed "installed ${missing[*]}"
+    command -v unpigz >/dev/null || install_optional pigz "containerd will unpack images more slowly"
 }
 
 # ---- files --------------------------------------------------------------------------------------------------------

@@ -136,6 +136,7 @@ for_mode() {
         test)
             need_command ip iproute2 "makes the tests' hosts: network namespaces and a bridge"
             need_crun
+            need_command unpigz pigz "containerd unpacks images faster with it"
             need_command strace strace "slows a server's disk"
             need_command wg wireguard-tools "sets up the encrypted links between hosts"
             need_command wireguard-go wireguard-go "carries them where the kernel does not"
