@@ -77,7 +77,7 @@ struct Args {
     /// An earlier `ctl` to compare rollouts, placements, projects, memory and log intake with.
     #[arg(long)]
     baseline: Option<PathBuf>,
-    /// How many times to run the benchmarks of pulls, rollouts, memory and log intake.
+    /// How many times to run the benchmarks of pulls, rollouts, projects, memory and log intake.
     #[arg(long, default_value_t = 3)]
     rounds: usize,
     /// The unpacked size of the image to pull.
