@@ -96,13 +96,6 @@ pub(super) fn copy_check(
 }
 
 pub(super) fn leases(state: &ClusterState, host: &ContainerInstanceId) -> BTreeMap<String, u64> {
-    if state
-        .volumes
-        .values()
-        .all(|volume| volume.protection.policy().lease().is_none())
-    {
-        return BTreeMap::new();
-    }
     let shortest = |task: &Task| {
         state
             .volumes_of(task)
