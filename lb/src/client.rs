@@ -69,7 +69,7 @@ pub(crate) struct Client {
     tls: Option<Handshake>,
     /// The client certificate, if the listener requests one.
     certificate: Option<ClientCertificate>,
-    /// The address, formatted for `X-Forwarded-For`.
+    /// The connection's address, formatted for `X-Forwarded-For`. Behind a trusted proxy, it differs from `address`.
     forwarded_for: HeaderValue,
     /// The listener port, formatted for `X-Forwarded-Port`.
     forwarded_port: HeaderValue,

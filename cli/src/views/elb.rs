@@ -73,7 +73,10 @@ fn limits(listener: &Listener) -> String {
     let proxied = of("roadstead.proxy_protocol.enabled")
         .filter(|on| *on == "true")
         .map(|_| "PROXY protocol".to_owned());
-    let all = [rate, allowed, denied, proxied].into_iter().flatten();
+    let trusted = of("roadstead.trusted_proxies").map(|ranges| format!("behind {ranges}"));
+    let all = [rate, allowed, denied, trusted, proxied]
+        .into_iter()
+        .flatten();
     joined(&all.collect::<Vec<_>>())
 }
 

@@ -1,6 +1,6 @@
 //! Prepares the head of a request for the rules and for a target.
 
-use std::net::IpAddr;
+use std::net::{IpAddr, SocketAddr};
 
 use http::header::{COOKIE, HOST, MAX_FORWARDS};
 use http::uri::PathAndQuery;
@@ -8,6 +8,7 @@ use http::{HeaderValue, Method, Uri, Version, request};
 
 use super::refusal::Refusal;
 use crate::routing::{self, Readings, RequestAttributes};
+use crate::upstream::X_FORWARDED_FOR;
 
 /// Reduces a request target in absolute form to its path and query. Its host replaces the `Host` header (RFC 9112 3.2.2). An HTTP/1.0
 /// request without a host gets an empty one.
@@ -35,6 +36,20 @@ pub(super) fn drop_invalid(head: &mut request::Parts) {
     for name in Vec::from_iter(invalid.cloned()) {
         head.headers.remove(name);
     }
+}
+
+/// Returns the last entry of `X-Forwarded-For`, with port 0 if it has none.
+///
+/// Earlier entries never count, even behind a trusted address: any customer of a CDN can send requests from its ranges.
+pub(super) fn forwarded_client(head: &request::Parts) -> Option<SocketAddr> {
+    let header = head.headers.get_all(&X_FORWARDED_FOR).iter().next_back()?;
+    // The client's part of the header may have any bytes, including an unclosed quote.
+    let last = header.as_bytes().rsplit(|byte| *byte == b',').next()?;
+    let last = std::str::from_utf8(last).ok()?.trim();
+    last.parse()
+        .map(|address| SocketAddr::new(address, 0))
+        .or_else(|_| last.parse())
+        .ok()
 }
 
 /// Lowers the `Max-Forwards` of OPTIONS and TRACE by one (RFC 9110 7.6.2).
@@ -123,6 +138,30 @@ mod tests {
         join_cookies(&mut head);
         let cookies: Vec<_> = head.headers.get_all(COOKIE).iter().collect();
         assert_eq!(cookies, ["a=1; b=2; c=3"]);
+    }
+
+    #[test]
+    fn only_the_last_forwarded_address_counts() {
+        let cases: [(&[&[u8]], _); 7] = [
+            (&[b"10.0.0.1, 192.0.2.1"], Some("192.0.2.1:0")),
+            (&[b"10.0.0.1", b"192.0.2.1:81"], Some("192.0.2.1:81")),
+            (&[b"\"\xff,2001:db8::1"], Some("[2001:db8::1]:0")),
+            (&[b"[2001:db8::1]:81"], Some("[2001:db8::1]:81")),
+            (&[b"10.0.0.1, unknown"], None),
+            (&[b"10.0.0.1,"], None),
+            (&[], None),
+        ];
+        for (values, expected) in cases {
+            let (mut head, ()) = Request::new(()).into_parts();
+            for value in values {
+                head.headers
+                    .append(&X_FORWARDED_FOR, HeaderValue::from_bytes(value).unwrap());
+            }
+            assert_eq!(
+                forwarded_client(&head),
+                expected.map(|text| text.parse().unwrap())
+            );
+        }
     }
 
     #[test]

@@ -54,8 +54,8 @@ pub(super) fn for_server_name(accepted: &mut Accepted, name: Option<&str>) -> Op
     listener.access.admits(arrival.source).then(|| tls.clone())
 }
 
-/// Points `client` at the listener of a request, and applies that listener's restrictions. `client` stays unchanged if the port has
-/// never been shared.
+/// Points `client` at the listener of a request, and applies that listener's restrictions. `client` is a copy for this request,
+/// so a change does not affect the connection.
 pub(super) fn for_request(
     client: &mut Arc<Client>,
     head: &mut request::Parts,
@@ -73,13 +73,12 @@ pub(super) fn for_request(
     }
     let listener =
         by_host(&table, client, headers::requested_host(head)).ok_or(Refusal::Misdirected)?;
-    let arrival = &client.arrival;
-    let is_admitted = listener.access.admits(arrival.source);
+    let is_admitted = listener.access.admits(client.arrival.source);
+    let is_own_handshake = Arc::ptr_eq(&client.arrival.listener, &listener.identity);
     if let Some(restrictions) = &listener.restrictions {
-        let is_own_handshake = Arc::ptr_eq(&arrival.listener, &listener.identity);
         restrict(restrictions, client, head, is_own_handshake)?;
     }
-    if !arrival.is_selected || !Arc::ptr_eq(&arrival.listener, &listener.identity) {
+    if !client.arrival.is_selected || !is_own_handshake {
         Arc::make_mut(client).arrival.select(&listener.identity);
     }
     is_admitted.then_some(()).ok_or(Refusal::Forbidden)
@@ -88,7 +87,7 @@ pub(super) fn for_request(
 /// The handshake alone does not enforce a security policy: it may have used another listener, or an earlier policy.
 fn restrict(
     restrictions: &Restrictions,
-    client: &Client,
+    client: &mut Arc<Client>,
     head: &mut request::Parts,
     is_own_handshake: bool,
 ) -> Result<(), Refusal> {
@@ -99,6 +98,13 @@ fn restrict(
     }
     if restrictions.drops_invalid_headers {
         headers::drop_invalid(head);
+    }
+    let mut proxies = restrictions.trusted_proxies.iter();
+    if proxies.any(|range| range.contains(&client.address))
+        && let Some(forwarded) = headers::forwarded_client(head)
+    {
+        let client = Arc::make_mut(client);
+        (client.address, client.port) = (forwarded.ip().to_canonical(), forwarded.port());
     }
     Ok(())
 }

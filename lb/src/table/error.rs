@@ -19,6 +19,8 @@ pub enum TableError {
         "a rule of listener {listener} forwards to {group}, which is not a target group in this table"
     )]
     UnknownTargetGroup { listener: String, group: String },
+    #[error("listener {listener} has trusted proxies, which need HTTP or HTTPS")]
+    TrustedProxies { listener: String },
     #[error("a rule of listener {listener} has `{value}`, which is not {what}")]
     Rule {
         listener: String,

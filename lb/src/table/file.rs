@@ -38,6 +38,7 @@
 //! rate_limit = { requests_per_second = 50, burst = 100 }  # burst defaults to requests_per_second
 //! allow = ["192.0.2.0/24"]                                # allowed sources; default: all
 //! deny = ["192.0.2.66/32"]                                # denied sources; overrides allow
+//! trusted_proxies = ["192.0.2.0/24"]                      # their X-Forwarded-For names the client
 //! proxy_protocol = true                                   # connections start with a PROXY protocol header
 //! protocol = "TCP"                                        # relay raw connections; rules can match only
 //!                                                         # source_ip and, with TLS, host
@@ -179,6 +180,8 @@ struct Listener {
     allow: Vec<String>,
     #[serde(default)]
     deny: Vec<String>,
+    #[serde(default)]
+    trusted_proxies: Vec<String>,
     rule: Vec<Rule>,
 }
 
@@ -295,6 +298,7 @@ impl Listener {
                 .map_or(0, NonZeroU32::get),
             allowed_source_ips: self.allow,
             denied_source_ips: self.deny,
+            trusted_proxies: self.trusted_proxies,
             proxy_protocol: self.proxy_protocol,
             ..lb::Listener::default()
         })

@@ -36,16 +36,28 @@ pub(crate) struct ListenerDraft {
 pub(crate) struct Restrictions {
     pub(crate) tls_policy: Option<TlsPolicy>,
     pub(crate) drops_invalid_headers: bool,
+    pub(crate) trusted_proxies: Vec<IpNet>,
 }
 
 impl Restrictions {
-    fn read(listener: &lb::Listener) -> Option<Box<Self>> {
-        (listener.tls_policy.is_some() || listener.drops_invalid_headers).then(|| {
+    fn read(listener: &lb::Listener) -> Result<Option<Box<Self>>, TableError> {
+        let name = &listener.listener_arn;
+        let trusted_proxies = ranges(name, &listener.trusted_proxies)?;
+        let has_proxies = !trusted_proxies.is_empty();
+        if has_proxies && !listener.protocol.starts_with("HTTP") {
+            return Err(TableError::TrustedProxies {
+                listener: name.clone(),
+            });
+        }
+        let is_needed =
+            listener.tls_policy.is_some() || listener.drops_invalid_headers || has_proxies;
+        Ok(is_needed.then(|| {
             Box::new(Self {
                 tls_policy: TlsPolicy::from_listener(listener),
                 drops_invalid_headers: listener.drops_invalid_headers,
+                trusted_proxies,
             })
-        })
+        }))
     }
 }
 
@@ -148,7 +160,7 @@ pub(super) fn read(
         idle_timeout_seconds: listener.idle_timeout_seconds,
         rules,
         verifies_clients: !listener.client_authority.is_empty(),
-        restrictions: Restrictions::read(listener),
+        restrictions: Restrictions::read(listener)?,
         claims: Claims::read(listener)?,
     };
     Ok((port, draft))

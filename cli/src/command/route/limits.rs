@@ -27,6 +27,11 @@ pub(crate) struct Args {
     /// Use a comma-separated list, such as 192.0.2.0/24,198.51.100.7. `none` clears the list.
     #[arg(long, value_name = "RANGES", value_parser = NonEmptyStringValueParser::new())]
     deny: Option<String>,
+    /// Take the client's address from X-Forwarded-For in requests from these addresses or ranges, such as a CDN's.
+    ///
+    /// Rules, rate limits, web ACLs and logs then use that address. `none` clears the list.
+    #[arg(long, value_name = "RANGES", value_parser = NonEmptyStringValueParser::new())]
+    trusted_proxies: Option<String>,
     /// Whether to require a PROXY protocol header on each connection.
     ///
     /// Clients can forge the address in the header, so restrict the listener to your proxies with --allow.
@@ -50,6 +55,10 @@ impl Args {
             ("roadstead.rate_limit.burst", number(self.burst)),
             ("roadstead.source_ips.allowed", ranges(&self.allow, "any")),
             ("roadstead.source_ips.denied", ranges(&self.deny, "none")),
+            (
+                "roadstead.trusted_proxies",
+                ranges(&self.trusted_proxies, "none"),
+            ),
             (
                 "roadstead.proxy_protocol.enabled",
                 self.proxy_protocol.map(|on| on.to_string()),

@@ -134,7 +134,9 @@ fn routing_feature(
     attributes: &[ListenerAttribute],
 ) -> Option<&'static str> {
     let is_new = |attribute| matches!(attribute, &ListenerAttribute::ServerHeader(_));
+    let is_trust = |attribute| matches!(attribute, &ListenerAttribute::TrustedProxies(_));
     first([
+        (attributes.iter().any(is_trust), "trusted proxies"),
         (
             action.is_some_and(Action::has_disabled_stickiness),
             "a duration for disabled stickiness",

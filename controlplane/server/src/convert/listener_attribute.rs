@@ -11,6 +11,7 @@ const BURST: &str = "roadstead.rate_limit.burst";
 const ALLOWED: &str = "roadstead.source_ips.allowed";
 const DENIED: &str = "roadstead.source_ips.denied";
 const PROXY_PROTOCOL: &str = "roadstead.proxy_protocol.enabled";
+const TRUSTED_PROXIES: &str = "roadstead.trusted_proxies";
 const SERVER_HEADER: &str = "routing.http.response.server.enabled";
 /// The attributes whose behaviour is fixed, as `KEY=DEFAULT`.
 const FIXED: &[&str] = &[
@@ -67,6 +68,7 @@ fn attribute(key: &str, value: &str) -> elb::ListenerAttribute {
 }
 
 pub(crate) fn to_proto(attributes: &ListenerAttributes) -> Vec<elb::ListenerAttribute> {
+    let proxies = &attributes.trusted_proxies;
     [
         (
             REQUESTS_PER_SECOND,
@@ -77,8 +79,10 @@ pub(crate) fn to_proto(attributes: &ListenerAttributes) -> Vec<elb::ListenerAttr
         (DENIED, attributes.denied_sources.join(",")),
         (PROXY_PROTOCOL, attributes.proxy_protocol.to_string()),
     ]
+    .into_iter()
+    .chain((!proxies.is_empty()).then(|| (TRUSTED_PROXIES, proxies.join(","))))
     .map(|(key, value)| attribute(key, &value))
-    .into()
+    .collect()
 }
 
 /// Parses attribute updates.
@@ -93,6 +97,7 @@ pub(crate) fn from_proto(
             BURST => number(key, value).map(ListenerAttribute::Burst),
             ALLOWED => Ok(ListenerAttribute::AllowedSources(ranges(value))),
             DENIED => Ok(ListenerAttribute::DeniedSources(ranges(value))),
+            TRUSTED_PROXIES => Ok(ListenerAttribute::TrustedProxies(ranges(value))),
             PROXY_PROTOCOL => {
                 one_of(key, value, ["false", "true"]).map(ListenerAttribute::ProxyProtocol)
             }
@@ -124,6 +129,7 @@ mod tests {
             burst: 10,
             allowed_sources: vec!["10.0.0.0/8".to_owned(), "2001:db8::/32".to_owned()],
             denied_sources: Vec::new(),
+            trusted_proxies: Vec::new(),
             proxy_protocol: true,
             ssl_policy: None,
             shares_port: false,

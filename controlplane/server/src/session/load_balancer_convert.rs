@@ -168,6 +168,7 @@ fn listener(arns: &Arns, listener: &Listener) -> lb::Listener {
         burst: attributes.burst,
         allowed_source_ips: attributes.allowed_sources.clone(),
         denied_source_ips: attributes.denied_sources.clone(),
+        trusted_proxies: attributes.trusted_proxies.clone(),
         proxy_protocol: attributes.proxy_protocol,
         tls_policy: listener.tls_policy().map(|policy| lb::TlsPolicy {
             cipher_suites: policy.cipher_suites().into_iter().map(u32::from).collect(),

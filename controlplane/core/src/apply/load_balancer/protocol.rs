@@ -72,6 +72,11 @@ impl ClusterState {
             ));
         }
         let attributes = &listener.attributes;
+        if !attributes.trusted_proxies.is_empty() {
+            return Err(Rejection::validation(
+                "trusted proxies need an HTTP or HTTPS listener; use the PROXY protocol for TCP",
+            ));
+        }
         if listener.protocol.has_udp()
             && (!listener.rules.is_empty()
                 || attributes.proxy_protocol

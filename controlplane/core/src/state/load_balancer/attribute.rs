@@ -19,6 +19,9 @@ pub struct ListenerAttributes {
     pub allowed_sources: Vec<String>,
     /// CIDR ranges that may not connect. Overrides `allowed_sources`.
     pub denied_sources: Vec<String>,
+    /// CIDR ranges whose `X-Forwarded-For` header names the client.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub trusted_proxies: Vec<String>,
     /// Whether connections start with a PROXY protocol header.
     #[serde(default)]
     pub proxy_protocol: bool,
@@ -44,6 +47,7 @@ pub enum ListenerAttribute {
     SslPolicy(String),
     SharesPort,
     ServerHeader(bool),
+    TrustedProxies(Vec<String>),
 }
 
 impl ListenerAttributes {
@@ -62,6 +66,7 @@ impl ListenerAttributes {
                 ListenerAttribute::SslPolicy(name) => self.ssl_policy = Some(name),
                 ListenerAttribute::SharesPort => self.shares_port = true,
                 ListenerAttribute::ServerHeader(on) => self.server_header = Some(on),
+                ListenerAttribute::TrustedProxies(ranges) => self.trusted_proxies = ranges,
             }
         }
         for (what, number) in [
@@ -81,6 +86,7 @@ impl ListenerAttributes {
         }
         check_ranges("allowed", &self.allowed_sources)?;
         check_ranges("denied", &self.denied_sources)?;
+        check_ranges("trusted", &self.trusted_proxies)?;
         Ok(self)
     }
 }

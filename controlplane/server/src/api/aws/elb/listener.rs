@@ -39,6 +39,7 @@ pub(super) async fn create(
     let port = port(request.port.unwrap_or_default())?;
     let default = action::read(api, &load_balancer, &request.default_actions, None).await?;
     let mut attributes = listener_attribute::from_proto(&request.attributes)?;
+    tls_policy::check_attributes(api, &attributes).await?;
     attributes.extend(request.ssl_policy.map(ListenerAttribute::SslPolicy));
     ListenerAttributes::default().changed(attributes.clone())?;
     if request.share_port == Some(true) || shares_ports(api) {
@@ -179,6 +180,7 @@ async fn changed(api: &Api, request: ModifyListenerRequest) -> Result<Listener, 
         }
     }
     let mut attributes = listener_attribute::from_proto(&request.attributes)?;
+    tls_policy::check_attributes(api, &attributes).await?;
     attributes.extend(request.ssl_policy.map(ListenerAttribute::SslPolicy));
     let port = request.port.map(port).transpose()?;
     attributes
