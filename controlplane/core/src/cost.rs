@@ -13,7 +13,7 @@ use crate::id::{ClusterName, ServiceId};
 use crate::resources::Resources;
 use crate::state::container_instance::{ContainerInstance, InstanceStatus};
 use crate::state::task::Task;
-use crate::state::task_definition::TaskDefinition;
+use crate::state::task_definition::{TaskDefinition, fargate};
 pub use spare::{NoSpare, spare, unplaced};
 
 /// The container instance attribute that holds the monthly price.
@@ -67,6 +67,29 @@ pub struct Group<'a> {
     pub used: Option<Amount>,
     /// A resized version of the service's task definition, and the resulting savings.
     pub proposal: Option<(TaskDefinition, f64)>,
+    /// The total size of its tasks on Fargate, or `None` if one is too large or has a GPU.
+    pub on_fargate: Option<Amount>,
+}
+
+/// Hourly prices.
+#[derive(Debug, Clone, Copy)]
+pub struct FargatePrices {
+    pub vcpu: f64,
+    pub gigabyte: f64,
+}
+
+impl FargatePrices {
+    /// In US dollars, for Linux on x86-64 in us-east-1.
+    pub const LIST: Self = Self {
+        vcpu: 0.040_48,
+        gigabyte: 0.004_445,
+    };
+
+    #[must_use]
+    pub fn monthly(self, size: Amount) -> f64 {
+        const HOURS: f64 = 730.0;
+        HOURS * (self.vcpu * size.cpu_units + self.gigabyte * size.memory_mib) / 1024.0
+    }
 }
 
 /// Parses a price between 0 and 1,000,000,000.
@@ -181,7 +204,26 @@ fn group<'a>(
         },
         used: used.map(|used| used.mean),
         proposal,
+        on_fargate: on_fargate(tasks, used.map(|used| used.mean).unwrap_or_default()),
     }
+}
+
+/// A task here can use more than it reserves, but one on Fargate cannot, so its size must also cover its mean use.
+#[expect(
+    clippy::cast_possible_truncation,
+    reason = "fractions of a unit do not matter"
+)]
+fn on_fargate(tasks: &[(&ContainerInstance, &Task)], used: Amount) -> Option<Amount> {
+    tasks.iter().try_fold(Amount::default(), |sum, (_, task)| {
+        let (cpu, memory) = fargate::size_for(
+            task.reserved.cpu_units.max(used.cpu_units as u32),
+            task.reserved.memory_mib.max(used.memory_mib as u32),
+        )?;
+        (task.reserved.gpus == 0).then_some(Amount {
+            cpu_units: sum.cpu_units + f64::from(cpu),
+            memory_mib: sum.memory_mib + f64::from(memory),
+        })
+    })
 }
 
 fn rent(host: &ContainerInstance, part: Amount) -> f64 {

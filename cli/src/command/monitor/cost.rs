@@ -7,7 +7,7 @@ use roadstead_base::config;
 use roadstead_base::connection::Connection;
 use roadstead_base::error::Error;
 use roadstead_client::proto::console::{
-    DescribeCostRequest, DescribeCostResponse, PutPriceRequest, SizeProposal, metrics_rpc,
+    DescribeCostRequest, PutPriceRequest, SizeProposal, metrics_rpc,
 };
 use roadstead_client::proto::ecs::{RegisterTaskDefinitionRequest, UpdateServiceRequest};
 
@@ -19,6 +19,12 @@ pub(crate) struct Cost {
     /// Period of past usage to analyze, up to 14d.
     #[arg(long, global = true, value_name = "DURATION", default_value = "7d")]
     since: String,
+    /// Fargate's price for one vCPU-hour [default: 0.04048].
+    #[arg(long, value_name = "PRICE")]
+    fargate_vcpu_price: Option<f64>,
+    /// Fargate's price for one GB-hour [default: 0.004445].
+    #[arg(long, value_name = "PRICE")]
+    fargate_gb_price: Option<f64>,
     #[command(subcommand)]
     command: Option<Command>,
 }
@@ -52,9 +58,15 @@ Examples:
 
 pub(crate) async fn run(connection: &Connection, cost: Cost) -> Result<(), Error> {
     match cost.command {
-        None => connection.show(&describe(connection, &cost.since).await?, |bill| {
-            page::bill(bill, &cost.since)
-        }),
+        None => {
+            let request = DescribeCostRequest {
+                fargate_vcpu_price: cost.fargate_vcpu_price,
+                fargate_gb_price: cost.fargate_gb_price,
+                ..request(connection, &cost.since)?
+            };
+            let bill = connection.call(metrics_rpc::DescribeCost, &request).await?;
+            connection.show(&bill, |bill| page::bill(bill, &cost.since))
+        }
         Some(Command::SetPrice { price, hosts }) => {
             let request = PutPriceRequest {
                 cluster: connection.cluster.clone(),
@@ -76,12 +88,12 @@ pub(crate) async fn run(connection: &Connection, cost: Cost) -> Result<(), Error
     }
 }
 
-async fn describe(connection: &Connection, since: &str) -> Result<DescribeCostResponse, Error> {
-    let request = DescribeCostRequest {
+fn request(connection: &Connection, since: &str) -> Result<DescribeCostRequest, Error> {
+    Ok(DescribeCostRequest {
         cluster: connection.cluster.clone(),
         since_seconds: Some(config::duration("since", since)?.as_secs()),
-    };
-    connection.call(metrics_rpc::DescribeCost, &request).await
+        ..DescribeCostRequest::default()
+    })
 }
 
 async fn apply(
@@ -92,7 +104,10 @@ async fn apply(
 ) -> Result<(), Error> {
     let watch = follow.watch()?;
     let before = service::find(connection, name).await?;
-    let mut groups = describe(connection, since).await?.groups.into_iter();
+    let bill = connection
+        .call(metrics_rpc::DescribeCost, &request(connection, since)?)
+        .await?;
+    let mut groups = bill.groups.into_iter();
     let Some(proposal) = groups
         .find(|group| group.service == before.service_name)
         .and_then(|group| group.proposal)

@@ -29,15 +29,8 @@ pub(super) fn propose(definition: &TaskDefinition, peak: Amount) -> Option<TaskD
         .iter()
         .any(|compatibility| compatibility == "FARGATE")
     {
-        // These candidates include all Fargate sizes. Keep the smallest valid one that is large enough.
-        let sizes =
-            (8..=14).flat_map(|power| (1..=240).map(move |halves| (1 << power, halves * 512)));
-        sizes
-            .filter(|size| size.0 >= cpu && size.1 >= memory)
-            .find(|size| {
-                (content.cpu_units, content.memory_mib) = (Some(size.0), Some(size.1));
-                content.fits_fargate()
-            })?;
+        let size = crate::state::task_definition::fargate::size_for(cpu, memory)?;
+        (content.cpu_units, content.memory_mib) = (Some(size.0), Some(size.1));
     }
     let (cpu, memory) = (
         content.cpu_units.unwrap_or(cpu),

@@ -154,3 +154,17 @@ fn a_definition_for_fargate_gets_one_of_its_sizes() {
     let sized = size::propose(&definition, amount(10.0, 2000.0)).unwrap();
     assert_eq!(Amount::from(&sized.reservation()), amount(512.0, 3072.0));
 }
+
+#[test]
+fn fargate_charges_for_the_next_size_that_covers_reservation_and_use() {
+    let state = cluster(&[("40", 2)]);
+    let size = |mean| {
+        let uses = [(web(), MeasuredUsage { mean, peak: None })].into();
+        bill(&state, &default(), &uses).groups[0].on_fargate
+    };
+    assert_eq!(size(amount(1.0, 1.0)), Some(amount(512.0, 1024.0)));
+    assert_eq!(size(amount(1.0, 2100.0)), Some(amount(1024.0, 6144.0)));
+    assert_eq!(size(amount(20_000.0, 1.0)), None);
+    let price = FargatePrices::LIST.monthly(amount(512.0, 1024.0));
+    assert_eq!(format!("{price:.2}"), "18.02");
+}

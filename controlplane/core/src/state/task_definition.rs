@@ -4,7 +4,7 @@ mod advanced;
 mod deletion;
 mod efs;
 pub mod extensions;
-mod fargate;
+pub(crate) mod fargate;
 mod firelens;
 pub mod host_access;
 mod linux_parameters;

@@ -11,6 +11,7 @@ pub(super) fn bill(bill: &DescribeCostResponse, since: &str) -> String {
         "MIB USED",
         "A MONTH",
         "UNUSED",
+        "ON FARGATE",
     ];
     let unused = bill
         .groups
@@ -24,6 +25,7 @@ pub(super) fn bill(bill: &DescribeCostResponse, since: &str) -> String {
             bill.unreserved()
         ),
     ];
+    lines.push(fargate_summary(bill));
     if !bill.unpriced_hosts.is_empty() {
         lines.push(format!(
             "Hosts without a valid price count as free: {}.\n  ctl cost set-price PRICE [HOST]...",
@@ -45,7 +47,24 @@ pub(super) fn bill(bill: &DescribeCostResponse, since: &str) -> String {
     lines.join("\n")
 }
 
-fn row(group: &GroupCost) -> [String; 6] {
+fn fargate_summary(bill: &DescribeCostResponse) -> String {
+    let Some(total) = bill.fargate_total else {
+        return "The comparison with Fargate needs servers of version 0.4.0.".to_owned();
+    };
+    let tasks = if bill.groups.iter().all(|group| group.fargate_cost.is_some()) {
+        "the same tasks"
+    } else {
+        "the tasks that it can run"
+    };
+    format!(
+        "On Fargate, {tasks} would cost {total:.2} a month, without load balancers, storage and traffic."
+    )
+}
+
+fn row(group: &GroupCost) -> [String; 7] {
+    let money = |amount: Option<f64>| {
+        amount.map_or_else(|| "-".to_owned(), |amount| format!("{amount:.2}"))
+    };
     let used = |of: fn(&TaskSize) -> f64| {
         let used = group
             .used
@@ -57,10 +76,9 @@ fn row(group: &GroupCost) -> [String; 6] {
         group.tasks().to_string(),
         used(TaskSize::cpu_units),
         used(TaskSize::memory_mib),
-        format!("{:.2}", group.cost()),
-        group
-            .unused
-            .map_or_else(|| "-".to_owned(), |unused| format!("{unused:.2}")),
+        money(group.cost),
+        money(group.unused),
+        money(group.fargate_cost),
     ]
 }
 

@@ -46,6 +46,17 @@ impl Configuration {
     }
 }
 
+/// Returns the smallest Fargate size with at least these CPU units and MiB.
+pub(crate) fn size_for(cpu_units: u32, memory_mib: u32) -> Option<(u32, u32)> {
+    let mut sizes = CONFIGURATIONS.iter();
+    let size = sizes.find(|size| size.cpu_units >= cpu_units && size.max >= memory_mib)?;
+    let memory = memory_mib.max(size.min);
+    let memory = size.step.map_or(memory.next_power_of_two(), |step| {
+        memory.next_multiple_of(step)
+    });
+    Some((size.cpu_units, memory))
+}
+
 impl fmt::Display for Configuration {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         let (cpu, min, max) = (self.cpu_units, self.min, self.max);

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use roadstead_core::cost::{self, Amount, Group, MeasuredUsage};
+use roadstead_core::cost::{self, Amount, FargatePrices, Group, MeasuredUsage};
 use roadstead_core::id::ServiceId;
 use roadstead_core::state::container_instance::ContainerInstance;
 use roadstead_core::state::task_definition::TaskDefinition;
@@ -29,6 +29,20 @@ pub(super) async fn describe(
     if !(INTERVAL..=Tier::MINUTES.retention).contains(&since) {
         return Err(Rejection::invalid("The usage period must be 10 seconds to 14 days.").into());
     }
+    let prices = FargatePrices {
+        vcpu: request
+            .fargate_vcpu_price
+            .unwrap_or(FargatePrices::LIST.vcpu),
+        gigabyte: request
+            .fargate_gb_price
+            .unwrap_or(FargatePrices::LIST.gigabyte),
+    };
+    if ![prices.vcpu, prices.gigabyte]
+        .iter()
+        .all(|price| (0.0..=1e9).contains(price))
+    {
+        return Err(Rejection::invalid("A Fargate price must be 0 to 1,000,000,000.").into());
+    }
     let (state, cluster) = (api.read().await?, name::cluster(request.cluster.as_deref()));
     state.active_cluster(&cluster)?;
     let described = api.services.metrics.read(move |store| {
@@ -41,10 +55,16 @@ pub(super) async fn describe(
             cost::spare(&state, &cluster),
         );
         let reserved: f64 = bill.groups.iter().map(|group| group.cost).sum();
+        let groups = Vec::from_iter(bill.groups.into_iter().map(|each| group(each, prices)));
         Ok(DescribeCostResponse {
             total: Some(cents(bill.total)),
             unreserved: Some(cents(bill.total - reserved)),
-            groups: bill.groups.into_iter().map(group).collect(),
+            fargate_total: Some(cents(
+                groups
+                    .iter()
+                    .fold(0.0, |sum, group| sum + group.fargate_cost()),
+            )),
+            groups,
             unpriced_hosts: bill
                 .unpriced
                 .iter()
@@ -104,12 +124,13 @@ fn used(
     }))
 }
 
-fn group(group: Group<'_>) -> GroupCost {
+fn group(group: Group<'_>, prices: FargatePrices) -> GroupCost {
     GroupCost {
         group: Some(group.name.to_owned()),
         service: group.service.map(|id| id.service.to_string()),
         tasks: u32::try_from(group.tasks).ok(),
         cost: Some(cents(group.cost)),
+        fargate_cost: group.on_fargate.map(|size| cents(prices.monthly(size))),
         unused: group.unused.map(cents),
         reserved: Some(size(group.reserved)),
         used: group.used.map(size),
