@@ -30,6 +30,7 @@ use serde::{Deserialize, Serialize};
 
 use self::health::Health;
 use self::health::ports::PortCheck;
+use self::health::status::StatusChecks;
 pub(crate) use container::{ContainerId, ContainerProgress, Exit};
 pub(crate) use definition::{Definition, LOG_DRIVERS, NetworkMode, Sharing, TaskId};
 pub(crate) use transition::Now;
@@ -153,6 +154,7 @@ pub struct Container {
     pub restarts: bool,
     pub stop: Stop,
     pub ports: PortCheck,
+    pub status: StatusChecks,
 }
 
 impl Container {
@@ -190,6 +192,7 @@ impl Container {
             restarts: false,
             stop: Stop::NotBegun,
             ports: PortCheck::default(),
+            status: StatusChecks::default(),
         }
     }
 }

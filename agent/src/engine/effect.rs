@@ -23,7 +23,7 @@ use crate::network::is_free;
 use crate::network::names::{self, Names};
 use crate::records::RecordError;
 use crate::runtime::{Launch, Runtime, RuntimeError};
-use crate::task::health::{ProbeResult, ports};
+use crate::task::health::{ProbeResult, ports, status};
 use crate::task::{Exit, Image, NetworkMode, Now, Task};
 
 /// The result of an action.
@@ -107,17 +107,30 @@ impl<R: Runtime> Engine<R> {
                 self.dirty.insert(task.definition.id.clone());
                 return None;
             }
-            Action::Probe { container, .. } => {
+            Action::Probe {
+                container, status, ..
+            } => {
                 let id = task.container_id(*container);
                 let namespace = match task.network_mode(*container) {
                     NetworkMode::Host => None,
                     _ => Some(task.namespace(*container)),
                 };
-                let check = task.containers[*container].check()?;
+                let container = &task.containers[*container];
+                let (probe, timeout) = match status {
+                    Some(kind) => (kind.probe(&container.definition)?, status::TIMEOUT),
+                    None => container
+                        .check()
+                        .map(|check| (check.probe, check.timeout))?,
+                };
+                // A failover must not wait for the slow checks of other containers.
+                let is_urgent = *status == Some(status::Kind::Primary);
                 Box::pin(async move {
-                    let _permit = enter(&limits.probes).await;
-                    let probed =
-                        runtime.probe(&id, namespace.as_ref(), &check.probe, check.timeout);
+                    let _permit = if is_urgent {
+                        None
+                    } else {
+                        Some(enter(&limits.probes).await)
+                    };
+                    let probed = runtime.probe(&id, namespace.as_ref(), &probe, timeout);
                     Outcome::Probed(probed.await)
                 })
             }

@@ -37,7 +37,7 @@ impl<R: Runtime> Engine<R> {
             }
             Outcome::Launched(result) => self.launched(&id, container, result),
             Outcome::Probed(result) => {
-                let probed = self.probed(&id, container, result);
+                let probed = self.probed(&action, container, result);
                 // Most probes change nothing. Persisting each one would keep the disk busy.
                 changed = matches!(probed, Ok(true));
                 probed.err()
@@ -174,10 +174,11 @@ impl<R: Runtime> Engine<R> {
     /// Applies a probe result and returns whether the container's state changed.
     fn probed(
         &mut self,
-        id: &TaskId,
+        action: &Action,
         container: usize,
         result: Result<ProbeResult, RuntimeError>,
     ) -> Result<bool, RuntimeError> {
+        let id = action.task();
         let probed = match result {
             Ok(probed) => probed,
             // A runtime outage does not count as a failed probe.
@@ -188,7 +189,18 @@ impl<R: Runtime> Engine<R> {
             }
         };
         let task = self.tasks.get_mut(id);
-        Ok(task.is_some_and(|task| task.probed(container, &probed, now())))
+        Ok(task.is_some_and(|task| {
+            if let Action::Probe {
+                status: Some(kind), ..
+            } = action
+            {
+                task.containers[container]
+                    .status
+                    .observe(*kind, &probed, now())
+            } else {
+                task.probed(container, &probed, now())
+            }
+        }))
     }
 
     fn forgotten(&mut self, id: &TaskId, result: Result<(), RecordError>) {

@@ -10,6 +10,7 @@ mod strays;
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
+use crate::task::health::status;
 use crate::task::{Container, DesiredTaskState, Now, Phase, Stop, Task, TaskId};
 pub(crate) use strays::strays;
 
@@ -35,8 +36,12 @@ pub(crate) enum Action {
     Launch { task: TaskId, container: usize },
     /// Fail the containers that timed out waiting for this dependency.
     GiveUp { task: TaskId, container: usize },
-    /// Run a health check.
-    Probe { task: TaskId, container: usize },
+    /// Run this status check, or else the health check.
+    Probe {
+        task: TaskId,
+        container: usize,
+        status: Option<status::Kind>,
+    },
     /// Check which ports a container listens on.
     CheckPorts { task: TaskId, container: usize },
     /// Release a stopped container's resources, except its log.
@@ -229,16 +234,25 @@ fn start(task: &Task, now: Now, plan: &mut Plan) {
 fn probe(task: &Task, now: Instant, plan: &mut Plan) {
     let running = |c: &(usize, &Container)| c.1.phase == Phase::Running;
     for (container, state) in task.containers.iter().enumerate().filter(running) {
-        if let Some(due) = state
+        let health = state
             .health
             .as_ref()
-            .and_then(crate::task::health::Health::due)
-        {
-            let probe = Action::Probe {
-                task: task.definition.id.clone(),
-                container,
-            };
-            plan.at(due, now, probe);
+            .and_then(|health| Some((None, health.due()?)));
+        let statuses = [status::Kind::Primary, status::Kind::Warning]
+            .into_iter()
+            .filter(|kind| kind.probe(&state.definition).is_some())
+            .map(|kind| (Some(kind), state.status.due(kind).unwrap_or(now)));
+        for (status, due) in statuses.chain(health) {
+            let task = task.definition.id.clone();
+            plan.at(
+                due,
+                now,
+                Action::Probe {
+                    task,
+                    container,
+                    status,
+                },
+            );
         }
         // In host network mode, the socket list includes other processes' sockets.
         if let Some(due) = state

@@ -85,14 +85,28 @@ fn observed_container(task: &Task, index: usize) -> ObservedContainer {
         .warning
         .as_ref()
         .filter(|_| container.phase == Phase::Running);
-    let reason = match (
-        port_warning,
-        image.and_then(|image| image.pull_error.as_ref()),
-    ) {
-        (Some(warning), _) if is_fine => format!("PortWarning: {warning}"),
-        (_, Some(error)) if is_fine => format!("CachedImageWarning: {error}"),
-        _ => container.reason.clone(),
-    };
+    let status = Some(&container.status).filter(|_| container.phase == Phase::Running);
+    let warnings = [
+        (
+            "CheckWarning",
+            status.and_then(|status| status.warning.as_ref()),
+        ),
+        ("PortWarning", port_warning),
+        (
+            "CachedImageWarning",
+            image.and_then(|image| image.pull_error.as_ref()),
+        ),
+    ];
+    let warning = warnings
+        .into_iter()
+        .find_map(|(kind, text)| Some(format!("{kind}: {}", text?)));
+    let reason = warning
+        .filter(|_| is_fine)
+        .unwrap_or_else(|| container.reason.clone());
+    // Checks end with the stop signal, so a primary that is shutting down must give up its role here.
+    let primary_since = status
+        .filter(|_| !task.is_ending())
+        .and_then(|status| status.primary_since);
     ObservedContainer {
         name: container.name().to_owned(),
         last_status: last_status.to_owned(),
@@ -106,6 +120,7 @@ fn observed_container(task: &Task, index: usize) -> ObservedContainer {
         image_digest: image.map_or(String::new(), |image| image.digest.clone()),
         health_status: health.name().to_owned(),
         port_bindings: bindings(container),
+        primary_since: primary_since.unwrap_or_default(),
         health_output: failure.map(str::to_owned),
     }
 }

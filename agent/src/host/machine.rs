@@ -91,6 +91,8 @@ fn capabilities() -> impl Iterator<Item = String> {
         "ecs.capability.efs",
         // The `roadstead` fields of task definitions.
         "roadstead.capability.extensions",
+        // `primaryCheck` and `warningCheck`.
+        "roadstead.capability.status-checks",
     ];
     drivers.chain(others.map(str::to_owned))
 }

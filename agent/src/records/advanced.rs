@@ -123,6 +123,8 @@ messages! {
         secret_templates: BTreeMap<String, String>,
         own_names: Vec<String>,
         health_start_interval: Option<u32>,
+        primary_check: Vec<String>,
+        warning_check: Vec<String>,
         network_names: Vec<String>,
     }
     ImageHealthCheck {

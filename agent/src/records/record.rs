@@ -12,6 +12,7 @@ use serde::{Deserialize, Serialize};
 use super::advanced::{FileSystemMount, Volume};
 use super::definition::ContainerDefinition;
 use crate::task::health::Health;
+use crate::task::health::status::StatusChecks;
 use crate::task::{
     self, Attachment, DesiredTaskState, Image, NetworkMode, Phase, Sharing, Stop, StopCause, Task,
     TaskId, Times,
@@ -90,6 +91,8 @@ struct Container {
     reason: String,
     started_at: i64,
     health: Option<Health>,
+    #[serde(default, skip_serializing_if = "StatusChecks::is_empty")]
+    status: StatusChecks,
     /// Omitted from the legacy format.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     restarts: bool,
@@ -296,6 +299,7 @@ impl From<task::Container> for Container {
             reason,
             started_at,
             health,
+            status,
             restarts,
             // Not persisted: these are reset when the agent restarts.
             stop: _,
@@ -310,6 +314,7 @@ impl From<task::Container> for Container {
             reason,
             started_at,
             health,
+            status,
             restarts,
         }
     }
@@ -326,6 +331,7 @@ impl From<Container> for task::Container {
             reason,
             started_at,
             health,
+            status,
             restarts,
         } = container;
         Self {
@@ -337,6 +343,7 @@ impl From<Container> for task::Container {
             reason,
             started_at,
             health,
+            status,
             restarts,
             stop: Stop::NotBegun,
             ports: Default::default(),

@@ -9,6 +9,7 @@
 mod image;
 pub(crate) mod ports;
 mod probe;
+pub(crate) mod status;
 
 use std::time::{Duration, Instant};
 

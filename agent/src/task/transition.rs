@@ -10,6 +10,7 @@ use super::{
 };
 use crate::task::definition::DefinitionError;
 use crate::task::health::ports::PortCheck;
+use crate::task::health::status::StatusChecks;
 use crate::task::health::{Check, Health, ProbeResult};
 use crate::task::{ContainerProgress, Exit};
 
@@ -171,6 +172,7 @@ impl Task {
         container.restarts = false;
         container.exit_code = None;
         container.reason.clear();
+        container.status = StatusChecks::default();
         container.health = container.check().map(|_| Health::new(now.monotonic));
         if !container.mapped_ports().is_empty() {
             container.ports = PortCheck::start(now.monotonic);

@@ -15,20 +15,29 @@ pub(crate) fn replica_name(task: &Task) -> Option<&str> {
     attribute.value.as_deref()
 }
 
+pub(crate) fn is_primary(task: &Task) -> bool {
+    let mut attributes = task.attributes.iter();
+    attributes.any(|attribute| attribute.name() == StoredTask::PRIMARY_ATTRIBUTE)
+}
+
 /// Formats one row for each task. Appends a column of replica names if any task has one.
 fn task_grid<const COLUMNS: usize>(
     tasks: &[Task],
     headings: [&str; COLUMNS],
     rows: impl Iterator<Item = [String; COLUMNS]>,
 ) -> String {
-    if tasks.iter().all(|task| replica_name(task).is_none()) {
+    if tasks
+        .iter()
+        .all(|task| replica_name(task).is_none() && !is_primary(task))
+    {
         return grid(headings, rows);
     }
     let mut headings = Vec::from(headings);
     headings.push("REPLICA");
     let rows = rows.zip(tasks).map(|(row, task)| {
         let mut row = Vec::from(row);
-        row.push(replica_name(task).unwrap_or(ABSENT).to_owned());
+        let role = if is_primary(task) { " (primary)" } else { "" };
+        row.push(format!("{}{role}", replica_name(task).unwrap_or(ABSENT)));
         row
     });
     table(&headings, rows)

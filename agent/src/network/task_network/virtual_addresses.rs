@@ -29,6 +29,7 @@ pub(super) fn assign(view: &mut NetworkView) {
                     address,
                     clients: clients.clone(),
                     targets: std::mem::replace(&mut records.addresses, vec![address]),
+                    follows_primary: false,
                 });
             }
         }
@@ -142,7 +143,8 @@ mod tests {
                 [VirtualAddress {
                     address,
                     clients: vec![1],
-                    targets
+                    targets,
+                    follows_primary: false
                 }]
             );
             assert_eq!(

@@ -26,7 +26,7 @@ Examples:
   ctl exec web -- cat /etc/hosts
   ctl exec -i web -- psql < dump.sql")]
 pub(crate) struct Exec {
-    /// Task ID or ARN, replica name, or a service name to use its newest running task.
+    /// Task ID or ARN, replica name, or a service name to use its primary or its newest running task.
     #[arg(value_name = "TASK|SERVICE")]
     target: String,
     /// Attach standard input.

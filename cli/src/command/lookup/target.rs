@@ -6,7 +6,7 @@ use roadstead_client::proto::ecs::{ListTasksRequest, Task, ecs_rpc};
 
 use super::short_id;
 use crate::command::deploy::task::{DESCRIBE_BATCH_SIZE, describe};
-use crate::views::task::replica_name;
+use crate::views::task::{is_primary, replica_name};
 
 /// Returns the ID of the task that `name` selects. A service takes precedence over a replica with the same name.
 ///
@@ -74,13 +74,18 @@ async fn service_tasks(connection: &Connection, name: &str) -> Result<Option<Vec
     Ok(Some(tasks))
 }
 
-/// Returns the newest running task. Prefers a connected host first, and then a task that is not unhealthy.
+/// Returns the newest running task. Prefers a connected host first, then the primary, and then a task that is not unhealthy.
 fn best(tasks: &[Task]) -> Option<&Task> {
     let running = |task: &&Task| task.last_status.as_deref() == Some("RUNNING");
     let rank = |task: &Task| {
         let sick = task.health_status.as_deref() == Some("UNHEALTHY");
         let is_reachable = task.connectivity() != "DISCONNECTED";
-        (is_reachable, !sick, task.started_at.unwrap_or_default())
+        (
+            is_reachable,
+            is_primary(task),
+            !sick,
+            task.started_at.unwrap_or_default(),
+        )
     };
     let running = tasks.iter().filter(running);
     running.max_by(|one, other| {

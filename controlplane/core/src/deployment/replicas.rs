@@ -1,7 +1,8 @@
 //! Starts and stops the tasks of a service whose replicas have their own volumes.
 //!
 //! Replicas are numbered from 0, and a number has at most one task that has not stopped. A rollout replaces one replica at a time, from
-//! the highest number down, and only while all others are healthy. A replica on a silent host is not replaced, because its data is there.
+//! the highest number down with the primary last, and only while all others are healthy.
+//! A replica on a silent host is not replaced, because its data is there.
 
 use std::collections::BTreeSet;
 
@@ -101,7 +102,8 @@ fn revision<'a>(pass: &Pass<'a>, replica: u32) -> Option<&'a Deployment> {
         .members
         .iter()
         .filter(|member| {
-            member.newest && member.healthy() && member.task.settings.replica > Some(replica)
+            (member.newest && member.healthy() || member.task.primary_since().is_some())
+                && member.task.settings.replica > Some(replica)
         })
         .count();
     let is_serving = pass
@@ -171,6 +173,7 @@ fn stops<'p, 'a>(pass: &'p Pass<'a>) -> Vec<(&'p Member<'a>, String)> {
         (
             is_surplus(member),
             member.drains,
+            member.task.primary_since().is_none(),
             member.task.settings.replica,
         )
     });

@@ -30,6 +30,7 @@ const NEW_DOCUMENT_FIELDS: &[(DocumentKind, &str)] = &[
 )]
 pub(super) fn unknown_before(command: &Command) -> Option<String> {
     const EBS: &str = "EBS volumes";
+    const CHECKS: &str = "primary checks and warning checks";
     let feature = match command {
         Command::Atomic(_)
         | Command::RequireDocumentNames { .. }
@@ -62,8 +63,13 @@ pub(super) fn unknown_before(command: &Command) -> Option<String> {
             ..
         } => Some("tags of tasks and container instances"),
         Command::ChangeVolumes { change, .. } => volume_feature(change),
-        Command::RegisterTaskDefinition { definition, .. } => {
-            definition.launch_volume().map(|_| EBS)
+        Command::RegisterTaskDefinition { definition, .. } => first([
+            (definition.launch_volume().is_some(), EBS),
+            (definition.has_status_checks(), CHECKS),
+        ]),
+        Command::SubmitTaskStateChanges { changes, .. } => {
+            let mut containers = changes.iter().flat_map(|change| &change.containers);
+            containers.find_map(|container| container.primary_since.map(|_| CHECKS))
         }
         Command::CreateService { spec, .. } => spec.settings.volumes.first().map(|_| EBS),
         Command::UpdateService { update, .. } => update.settings.volumes.as_ref().map(|_| EBS),

@@ -6,6 +6,7 @@ use std::time::Duration;
 use super::{Health, Kind, RECENT, Row, Traffic, sentence, task};
 use crate::fitness::passes_checks;
 use crate::id::subject::Subject;
+use crate::network::names;
 use crate::state::service::{Failure, Service, ServiceStatus};
 use crate::state::task::LastStatus;
 use crate::state::volume::Phase;
@@ -15,6 +16,7 @@ use crate::{ClusterState, Timestamp, wording};
 const MIN_ERRORS: f64 = 5.0;
 const DEGRADED_FROM_PERCENT: f64 = 1.0;
 const DOWN_FROM_PERCENT: f64 = 90.0;
+const MAX_WARNINGS: usize = 3;
 const MAX_MOVE: Duration = Duration::from_mins(30);
 const MAX_START_AFTER_MOVE: Duration = Duration::from_mins(5);
 
@@ -84,6 +86,7 @@ pub(super) fn row(
     let is_balanced = !spec.load_balancers.is_empty();
     let lacks_balancer = is_balanced && state.load_balancer_nodes.is_empty();
     let (mut serving, mut hosts, mut of_task) = (0, BTreeSet::new(), None);
+    let mut warnings = Vec::new();
     for one in state.live_tasks_of(id) {
         let host = state.container_instances.get(&one.container_instance);
         // Load balancer health checks still work while a task's agent is disconnected.
@@ -93,13 +96,18 @@ pub(super) fn row(
         }) {
             Some(host) => {
                 serving += 1;
+                warnings.extend(task::warning(one).filter(|_| warnings.len() < MAX_WARNINGS));
                 hosts.insert((&host.id, &host.host_name));
             }
             None => of_task = of_task.or_else(|| task::trouble(state, one, now)),
         }
     }
     let errors = error_percent(traffic);
+    let lacks_primary = serving > 0
+        && names::has_primary_check(state, service)
+        && names::primary_task(state, service).is_none();
     let troubles = [
+        lacks_primary.then(|| "No task passes the primary check.".to_owned()),
         lacks_balancer.then(|| {
             "No load balancer is connected; `ctl load-balancer run` starts one.".to_owned()
         }),
@@ -108,7 +116,7 @@ pub(super) fn row(
         trouble_of_deployments(service, now),
         of_task,
     ];
-    let mut sentences: Vec<_> = troubles.into_iter().flatten().collect();
+    let mut sentences: Vec<_> = troubles.into_iter().flatten().chain(warnings).collect();
     let has_failed_task = service
         .primary()
         .failed_at
@@ -127,6 +135,7 @@ pub(super) fn row(
             || service.problem.is_some()
             || service.failed_starts > 0,
         is_unreachable: lacks_balancer
+            || lacks_primary
             || errors.is_some_and(|percent| percent >= DOWN_FROM_PERCENT),
     };
     let health = facts.health();

@@ -22,6 +22,8 @@ pub fn row(state: &ClusterState, task: &Task, now: Timestamp) -> Row {
         (Health::Down, Some(trouble))
     } else if let Some(awaited) = awaited(state, task) {
         (Health::Changing, Some(awaited))
+    } else if let Some(warning) = warning(task) {
+        (Health::Degraded, Some(warning))
     } else {
         (Health::Healthy, None)
     };
@@ -93,6 +95,19 @@ pub(super) fn trouble(state: &ClusterState, task: &Task, now: Timestamp) -> Opti
         format!("is on {}, whose agent is not connected", host.host_name)
     };
     Some(format!("Task {:.8} {}", task.id.as_str(), sentence(&what)))
+}
+
+/// Returns the output of a task's failing warning check.
+pub(super) fn warning(task: &Task) -> Option<String> {
+    let mut reasons = task
+        .containers
+        .iter()
+        .filter_map(|container| container.reason.as_deref());
+    let output = reasons.find_map(|reason| reason.strip_prefix(wording::CHECK_WARNING))?;
+    let name = task
+        .replica_name()
+        .unwrap_or_else(|| format!("{:.8}", task.id.as_str()));
+    Some(format!("Task {name} warns: {}", sentence(output)))
 }
 
 /// Explains why a service's running task fails its checks, if its agent has reported a cause.

@@ -17,11 +17,15 @@ const MARGIN: Duration = Duration::from_millis(500);
 const MAX_WAIT: Duration = Duration::from_secs(10);
 
 /// Returns the tasks that a service's names resolve to: those that are running, pass their checks, and have a connected
-/// agent. In a side-by-side deployment, a revision without production traffic is excluded.
+/// agent. In a side-by-side deployment, a revision without production traffic is excluded. With a primary check, only the
+/// primary is returned.
 pub fn named_tasks<'a>(
     state: &'a ClusterState,
     service: &'a Service,
 ) -> impl Iterator<Item = &'a Task> {
+    if has_primary_check(state, service) {
+        return Vec::from_iter(primary_task(state, service)).into_iter();
+    }
     let side_by_side = service.primary().progress.keeps_old_tasks();
     let share = side_by_side.then(|| weights::shares(state, service).production);
     let tasks = state
@@ -41,6 +45,38 @@ pub fn named_tasks<'a>(
     });
     // Prefer tasks with disconnected agents to an empty answer: they may still be running.
     if heard.is_empty() { silent } else { heard }.into_iter()
+}
+
+/// Returns whether a service's names lead only to its primary. A deployment that adds the check takes effect once a task passes it,
+/// or once no task without the check is left.
+#[must_use]
+pub fn has_primary_check(state: &ClusterState, service: &Service) -> bool {
+    let is_checked = |id| {
+        state
+            .task_definitions
+            .get(id)
+            .is_some_and(|definition| definition.content.has_primary_check())
+    };
+    let tasks = || state.live_tasks_of(&service.id);
+    is_checked(&service.spec.task_definition)
+        && (tasks().all(|task| is_checked(&task.task_definition))
+            || tasks().any(|task| task.primary_since().is_some()))
+}
+
+/// Returns the task that passes the primary check. A stopping task counts until it hands over.
+///
+/// The last report of a silent host may be outdated, so a connected host takes precedence, and then the newest promotion.
+#[must_use]
+pub fn primary_task<'a>(state: &'a ClusterState, service: &'a Service) -> Option<&'a Task> {
+    let tasks = state.live_tasks_of(&service.id).map(AsRef::as_ref);
+    tasks
+        .filter(|task| task.primary_since().is_some())
+        .max_by_key(|task| {
+            (
+                state.is_connected(&task.container_instance),
+                task.primary_since(),
+            )
+        })
 }
 
 /// Returns a task's address in DNS: its own if it has one, otherwise its host's.

@@ -136,6 +136,9 @@ pub struct Container {
     pub image_digest: Option<String>,
     pub health: HealthStatus,
     pub port_bindings: Vec<PortBinding>,
+    /// When its primary check began to pass, by its host's clock.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub primary_since: Option<Timestamp>,
 }
 
 /// Lifecycle timestamps observed by the agent.

@@ -19,6 +19,7 @@ fn found(state: &mut ClusterState, task: &Task, digest: &str) {
         runtime_id: None,
         image_digest: Some(digest.into()),
         health: HealthStatus::Unknown,
+        primary_since: None,
         port_bindings: Vec::new(),
     };
     let change = TaskStateChange {

@@ -5,6 +5,7 @@ pub(crate) mod volume;
 
 use std::net::Ipv4Addr;
 
+use roadstead_core::network::names::primary_task;
 use roadstead_core::scheduler::capacity;
 use roadstead_core::state::service::LaunchType;
 use roadstead_core::state::task::{
@@ -81,7 +82,15 @@ pub(crate) fn to_proto(state: &ClusterState, task: &Task) -> ecs::Task {
     let host_attribute = |name: &str| Some(instance?.attribute(name)?.to_owned());
     let on_fargate =
         |text: &str| (task.launch_type() == LaunchType::Fargate).then(|| text.to_owned());
+    let primary = task
+        .primary_since()
+        .and_then(|_| primary_task(state, state.service_of(task)?));
+    let is_primary = primary.is_some_and(|primary| primary.id == task.id);
     let attributes = [
+        attribute(
+            Task::PRIMARY_ATTRIBUTE,
+            is_primary.then(|| "true".to_owned()),
+        ),
         attribute(Task::REPLICA_NAME_ATTRIBUTE, task.replica_name()),
         attribute(ARCHITECTURE, host_attribute(ARCHITECTURE)),
     ];

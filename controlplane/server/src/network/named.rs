@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use roadstead_core::ClusterState;
 use roadstead_core::id::{ClusterName, TaskDefinitionId};
 use roadstead_core::network::Member;
-use roadstead_core::network::names::named_tasks;
+use roadstead_core::network::names::{has_primary_check, named_tasks};
 use roadstead_core::state::service::{Service, ServiceStatus};
 use roadstead_core::state::task::{DesiredStatus, Task};
 use roadstead_core::state::task_definition::extensions::NetworkMembership;
@@ -17,6 +17,7 @@ use roadstead_proto::agent::{AliasScope, VirtualAddress};
 struct Endpoint<'a> {
     membership: &'a NetworkMembership,
     targets: Vec<u32>,
+    follows_primary: bool,
 }
 
 pub(super) struct NamedNetworks<'a>(BTreeMap<(&'a ClusterName, &'a str), Vec<Endpoint<'a>>>);
@@ -37,6 +38,7 @@ impl<'a> NamedNetworks<'a> {
                     .push(Endpoint {
                         membership,
                         targets,
+                        follows_primary: has_primary_check(state, service),
                     });
             }
         }
@@ -74,6 +76,7 @@ impl<'a> NamedNetworks<'a> {
             for Endpoint {
                 membership,
                 targets,
+                follows_primary,
             } in self.0.get(&network).into_iter().flatten()
             {
                 let address = membership.virtual_address.map(u32::from);
@@ -89,6 +92,7 @@ impl<'a> NamedNetworks<'a> {
                     address,
                     clients: scope.clients.clone(),
                     targets: targets.clone(),
+                    follows_primary: *follows_primary,
                 }));
             }
             scopes.push(scope);
@@ -108,19 +112,19 @@ pub(super) fn memberships<'a>(
 }
 
 /// Returns the healthy tasks, or all if none is healthy: members of a cluster may need each other to become healthy.
+/// A service that has a primary check gets no such fallback.
 fn targets(state: &ClusterState, service: &Service, network: &str) -> Vec<u32> {
     let address = |task: &Task| {
         let is_member = memberships(state, &task.task_definition)
             .iter()
             .any(|membership| membership.name == network);
-        task.assigned_address
-            .filter(|_| is_member && task.desired_status == DesiredStatus::Running)
-            .map(u32::from)
+        task.assigned_address.filter(|_| is_member).map(u32::from)
     };
     let healthy = Vec::from_iter(named_tasks(state, service).filter_map(address));
-    if healthy.is_empty() {
+    if healthy.is_empty() && !has_primary_check(state, service) {
         state
             .live_tasks_of(&service.id)
+            .filter(|task| task.desired_status == DesiredStatus::Running)
             .filter_map(|task| address(task))
             .collect()
     } else {

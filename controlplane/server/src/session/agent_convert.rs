@@ -317,6 +317,7 @@ fn container(observed: agent::ObservedContainer) -> Result<Container, Status> {
         image_digest: text(&observed.image_digest),
         health: health(&observed.health_status)?,
         port_bindings: bindings?,
+        primary_since: time(observed.primary_since),
     })
 }
 

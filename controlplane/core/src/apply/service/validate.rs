@@ -49,6 +49,10 @@ impl ClusterState {
                     .contains(&crate::state::placement::Constraint::SameInstance),
             "A service with per-replica volumes cannot use the sameInstance constraint, because each replica follows its own volume.",
         )?;
+        require(
+            !definition.content.has_primary_check() || spec.load_balancers.is_empty(),
+            "A service with a primary check cannot have load balancers or published ports, because they would also lead to its standbys.",
+        )?;
         let has_closed_network = definition
             .content
             .networks()

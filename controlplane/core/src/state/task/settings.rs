@@ -134,6 +134,16 @@ impl ClusterState {
 impl Task {
     /// The task attribute in which the API returns [`Self::replica_name`].
     pub const REPLICA_NAME_ATTRIBUTE: &str = "roadstead.replica-name";
+    /// The task attribute that marks the [primary](crate::network::names::primary_task) of a service.
+    pub const PRIMARY_ATTRIBUTE: &str = "roadstead.primary";
+
+    /// Returns when its primary check began to pass.
+    #[must_use]
+    pub fn primary_since(&self) -> Option<crate::Timestamp> {
+        self.containers
+            .iter()
+            .find_map(|container| container.primary_since)
+    }
 
     /// Returns the name that a numbered replica shares with its replacements, such as `db-0`.
     #[must_use]

@@ -7,7 +7,7 @@ use std::net::Ipv4Addr;
 
 use serde::{Deserialize, Serialize};
 
-use super::validate::refuse;
+use super::validate::{CHECK_COMMANDS, is_check_command, refuse};
 use super::volume::is_path;
 use super::{ContainerDefinition, NetworkMode, NewTaskDefinition};
 use crate::Rejection;
@@ -86,6 +86,12 @@ pub struct ContainerExtensions {
     pub secret_templates: BTreeMap<String, String>,
     /// Names that resolve to the container's own address.
     pub own_names: Vec<String>,
+    /// A health check command. The service's names lead only to the task in which it passes.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub primary_check: Vec<String>,
+    /// A health check command whose failure is reported, but does not stop the task.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub warning_check: Vec<String>,
 }
 
 /// Uses the image's `HEALTHCHECK` with these overrides. Without a check, a container is healthy while it runs.
@@ -157,6 +163,19 @@ impl NewTaskDefinition {
             .map_or(&[], |extensions| &extensions.networks)
     }
 
+    #[must_use]
+    pub fn has_primary_check(&self) -> bool {
+        self.container_extensions()
+            .any(|extensions| !extensions.primary_check.is_empty())
+    }
+
+    pub(crate) fn has_status_checks(&self) -> bool {
+        self.has_primary_check()
+            || self
+                .container_extensions()
+                .any(|extensions| !extensions.warning_check.is_empty())
+    }
+
     pub fn host_ports(&self) -> impl Iterator<Item = &HostPort> {
         self.container_extensions()
             .flat_map(|extensions| &extensions.host_ports)
@@ -193,6 +212,10 @@ impl NewTaskDefinition {
         require(
             self.host_ports().count() <= MAX_HOST_PORTS,
             "hostPorts can have at most 1024 entries",
+        )?;
+        require(
+            !self.has_primary_check() || self.network_mode == NetworkMode::Awsvpc,
+            "primaryCheck needs networkMode awsvpc",
         )?;
         let mut taken = std::collections::BTreeSet::new();
         for port in self.host_ports() {
@@ -241,6 +264,15 @@ impl NewTaskDefinition {
             extensions.stop_signal.as_deref().is_none_or(is_signal),
             "stopSignal must be a signal, such as SIGINT",
         )?;
+        for (field, command) in [
+            ("primaryCheck", &extensions.primary_check),
+            ("warningCheck", &extensions.warning_check),
+        ] {
+            require(
+                command.is_empty() || (is_check_command(command) && command[0] != "NONE"),
+                &format!("{field} must be {CHECK_COMMANDS}"),
+            )?;
+        }
         check_names(&extensions.own_names, "ownNames")?;
         for archive in &extensions.archives {
             require(

@@ -257,6 +257,8 @@ fn extension_privilege(extensions: &ContainerExtensions) -> Option<&'static str>
         groups: _,
         image_health_check: _,
         health_start_interval: _,
+        primary_check: _,
+        warning_check: _,
         host_ports: _,
         secret_templates: _,
         own_names: _,

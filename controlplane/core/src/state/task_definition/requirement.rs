@@ -20,6 +20,7 @@ const ADVANCED_PARAMETERS: &str = "roadstead.capability.advanced-parameters";
 /// The agent enforces `ephemeralStorage`.
 const EPHEMERAL_STORAGE: &str = "roadstead.capability.ephemeral-storage";
 const EXTENSIONS: &str = "roadstead.capability.extensions";
+const STATUS_CHECKS: &str = "roadstead.capability.status-checks";
 const EFS: &str = "ecs.capability.efs";
 /// The agent enforces the size of a volume that is `configuredAtLaunch`.
 const VOLUME_SIZE: &str = "roadstead.capability.volume-size";
@@ -124,6 +125,11 @@ impl TaskDefinition {
             )
             .chain(drivers.map(|driver| capability(driver.capability())))
             .chain(extended.then(|| capability(EXTENSIONS)))
+            .chain(
+                content
+                    .has_status_checks()
+                    .then(|| capability(STATUS_CHECKS)),
+            )
             .chain(content.efs_volumes().map(|_| capability(EFS)))
             .chain(content.launch_volume().map(|_| capability(VOLUME_SIZE)))
             .chain(

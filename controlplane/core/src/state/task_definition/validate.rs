@@ -244,6 +244,19 @@ fn reserved_memory(container: &ContainerDefinition) -> u32 {
         .unwrap_or(0)
 }
 
+pub(super) const CHECK_COMMANDS: &str = r#"["CMD", WORD, ...], ["CMD-SHELL", LINE], ["HTTP", ":PORT/PATH"], ["TCP", ":PORT"] or ["GRPC", ":PORT"]"#;
+
+pub(super) fn is_check_command(command: &[String]) -> bool {
+    match command.first().map(String::as_str) {
+        Some("CMD") => command.len() > 1,
+        Some("CMD-SHELL") => command.len() == 2,
+        Some("HTTP" | "TCP" | "GRPC") => is_port_probe_target(&command[1..]),
+        // ECS also accepts a command without `CMD`. Any other word that starts with `CMD` is a typo.
+        Some(word) => !word.is_empty() && !word.to_ascii_uppercase().starts_with("CMD"),
+        None => false,
+    }
+}
+
 fn check_health_check(
     container: &ContainerDefinition,
     check: &ContainerHealthCheck,
@@ -254,20 +267,8 @@ fn check_health_check(
             "Invalid setting for container '{name}'. healthCheck.{what}"
         ))
     };
-    let kind = check.command.first().map(String::as_str);
-    let has_words = check.command.len() > 1;
-    let sound = match kind {
-        Some("CMD") => has_words,
-        Some("CMD-SHELL") => check.command.len() == 2,
-        Some("HTTP" | "TCP" | "GRPC") => is_port_probe_target(&check.command[1..]),
-        // ECS also accepts a command without `CMD`. Any other word that starts with `CMD` is a typo.
-        Some(word) => !word.is_empty() && !word.to_ascii_uppercase().starts_with("CMD"),
-        None => false,
-    };
-    if !sound {
-        return invalid(
-            "command must be [\"CMD\", WORD, ...], [\"CMD-SHELL\", LINE], [\"HTTP\", \":PORT/PATH\"], [\"TCP\", \":PORT\"] or [\"GRPC\", \":PORT\"].",
-        );
+    if !is_check_command(&check.command) {
+        return invalid(&format!("command must be {CHECK_COMMANDS}."));
     }
     if container.advanced.extensions.is_some()
         && check.interval.min(check.timeout).min(check.retries) > 0

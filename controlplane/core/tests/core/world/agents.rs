@@ -174,6 +174,7 @@ impl World {
             runtime_id: None,
             image_digest: Some(digest(self.pushed)),
             health: HealthStatus::Unknown,
+            primary_since: None,
             port_bindings: vec![PortBinding {
                 container_port: 80,
                 host_port: port,

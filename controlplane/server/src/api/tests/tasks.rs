@@ -93,6 +93,7 @@ async fn report(server: &Server, task: &TaskId, last_status: LastStatus) {
         runtime_id: None,
         image_digest: None,
         health,
+        primary_since: None,
         port_bindings: Vec::new(),
     };
     let changes = vec![TaskStateChange {

@@ -66,6 +66,8 @@ pub(super) fn of_container(container: &ContainerExtensions) -> ecs::ContainerExt
         secret_templates: container.secret_templates.clone(),
         own_names: container.own_names.clone(),
         health_start_interval: container.health_start_interval,
+        primary_check: container.primary_check.clone(),
+        warning_check: container.warning_check.clone(),
         network_names: Vec::new(),
     }
 }

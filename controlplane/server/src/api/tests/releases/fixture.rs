@@ -325,6 +325,7 @@ impl Fixture {
             image_digest: (tag == "moving")
                 .then(|| format!("sha256:{:064}", task.task_definition.revision.get())),
             health,
+            primary_since: None,
             port_bindings: vec![PortBinding {
                 container_port: 80,
                 host_port: 40_000,
