@@ -11,6 +11,7 @@
 //! neighbours and forwarding entries with the view, so none goes stale. The network keeps working while the agent is
 //! down.
 
+mod failovers;
 mod host_ports;
 mod interfaces;
 mod probes;
@@ -63,13 +64,18 @@ pub(crate) struct TaskNetwork {
     silent: watch::Sender<BTreeSet<String>>,
     /// The view that has been fully applied.
     done: Option<Arc<NetworkView>>,
+    primaries: failovers::Primaries,
 }
 
 impl TaskNetwork {
     /// Prepares the first report and restores the view saved by the previous agent process.
     pub(crate) async fn new(config: &Config, network: Arc<Network>) -> Result<Self, NetworkError> {
+        let mut primaries = failovers::Primaries::default();
         match network.resolver.read_view() {
-            Ok(view) => network.views.want(view),
+            Ok(view) => {
+                primaries.update(&view);
+                network.views.want(view);
+            }
             Err(error) if error.kind() == std::io::ErrorKind::NotFound => {}
             Err(error) => {
                 warn!(%error, "cannot read the last view of the task network; waiting for the next");
@@ -82,6 +88,7 @@ impl TaskNetwork {
             probes: None,
             silent: watch::Sender::default(),
             done: None,
+            primaries,
             network,
         };
         this.survey().await?;
@@ -145,6 +152,7 @@ impl TaskNetwork {
                 .firewall
                 .set_network(table, topology.own.subnet)
                 .await?;
+            self.close_stale_connections(&named).await?;
             let written = network.resolver.write_view(&named);
             written.map_err(|cause| NetworkError::System("give the resolver its names", cause))?;
             self.done = Some(Arc::clone(view));
@@ -179,6 +187,26 @@ impl TaskNetwork {
         }
         resolver.map_err(|cause| NetworkError::System("start the resolver", cause))?;
         tunnel.and(routed)
+    }
+
+    async fn close_stale_connections(&mut self, view: &NetworkView) -> Result<(), NetworkError> {
+        let pairs = self.primaries.update(view);
+        if pairs.is_empty() {
+            return Ok(());
+        }
+        let (names, directory) = (
+            self.network.namespace_names()?,
+            self.network.namespaces.clone(),
+        );
+        let close = move || {
+            for name in names {
+                if let Err(error) = failovers::close(&directory.join(&name), &pairs) {
+                    warn!(container = name, %error, "cannot close connections to a former primary");
+                }
+            }
+        };
+        let closed = roadstead_client::spawn_blocking(close).await;
+        closed.map_err(|error| NetworkError::Socket(std::io::Error::other(error)))
     }
 
     /// Inspects and reports the host's underlay network.
