@@ -88,7 +88,14 @@ pub fn convert(document: &Value, context: &Context) -> Result<(Project, Notes), 
     top.skip(&["services", "volumes", "networks", "secrets", "configs"]);
     let mut extension = top.child("x-roadstead");
     let networks = network::Networks::new(&scope, extension.flag("isolated") == Some(true));
-    extension.reject_rest(&["isolated"]);
+    let is_stored = |name: &String| secret_variables::stored_name(context, name).is_some();
+    if !extension.texts("generate").iter().all(is_stored) {
+        extension.reject(
+            "generate",
+            "move it from the included file to the project's main file",
+        );
+    }
+    extension.reject_rest(&["isolated", "generate"]);
     drop(top);
 
     let mut workloads = Vec::new();

@@ -6,6 +6,7 @@
 //! | validate and interpolate each file, and expand its short syntax | `normalize`, `schema`, `variables`, `scalar`, `syntax`, `ports`, `words`, `paths` |
 //! | resolve `include` and `extends`, and merge the files | `project`, `merge` |
 //! | apply profiles, env files and defaults | `services` |
+//! | add the files in `roadstead.d`, and connect the application to them | `recipes`, `providers` |
 
 mod boundary;
 mod environment;
@@ -14,6 +15,8 @@ mod normalize;
 mod paths;
 mod ports;
 mod project;
+mod providers;
+pub(crate) mod recipes;
 mod scalar;
 mod schema;
 mod services;

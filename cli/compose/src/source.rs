@@ -9,7 +9,7 @@ use serde_json::json;
 
 use super::document;
 use super::project::Project;
-use crate::load::{self, Boundary, Options, Sources};
+use crate::load::{self, Boundary, Options, Sources, recipes};
 
 const PROJECT_FILES: [&str; 3] = ["roadstead.yaml", "roadstead.yml", "roadstead.json"];
 const DOCKERFILES: [&str; 2] = ["Dockerfile", "Containerfile"];
@@ -95,10 +95,19 @@ impl Files {
             .get("COMPOSE_PROJECT_NAME")
             .filter(|name| !name.is_empty())
             .cloned());
-        Ok(DOCKERFILES
+        match DOCKERFILES
             .into_iter()
             .find(|name| Path::new(name).is_file())
-            .map(|name| Source::Dockerfile(Box::new(Dockerfile { name, options }))))
+        {
+            Some(name) => Ok(Some(Source::Dockerfile(Box::new(Dockerfile {
+                name,
+                options,
+            })))),
+            None if Path::new(recipes::FOLDER).is_dir() => Ok(Some(Source::Compose(Box::new(
+                with_services(&json!({}), options)?,
+            )))),
+            None => Ok(None),
+        }
     }
 
     fn project_file(&self, file: &str, text: &str) -> Result<Source, Error> {
@@ -119,6 +128,9 @@ impl Files {
             .ok()
             .and_then(|path| path.parent()?.canonicalize().ok())
             .unwrap_or_default();
+        if self.files.is_empty() && folder.join(recipes::FOLDER).is_dir() {
+            return Err(recipes_need_compose());
+        }
         project.boundary = Boundary::new(&folder, false);
         for build in &mut project.builds {
             build.context = folder.join(&build.context).to_string_lossy().into_owned();
@@ -165,8 +177,11 @@ impl Dockerfile {
         &self,
         port: Option<i32>,
         has_host: bool,
-        secret_variables: Vec<String>,
+        mut secret_variables: Vec<String>,
     ) -> Result<Sources, Error> {
+        // The application must not get the key of its database's backups.
+        let recipes = recipes::read(&self.options.working_dir)?;
+        secret_variables.retain(|name| !recipes.iter().any(|recipe| recipe.reads_variable(name)));
         let port =
             port.or(super::dockerfile::exposed_port(&input::read_text(self.name)?).map(i32::from));
         // The built image has the last word, because a base image or a variable can supply the port.
@@ -188,11 +203,22 @@ impl Dockerfile {
             "ports": ports,
             "x-roadstead": {"port": port},
         });
-        let options = Options {
-            files: vec!["-".to_owned()],
-            stdin: Some(json!({"services": {"web": web}}).to_string()),
-            ..self.options.clone()
-        };
-        Ok(load::find(&options)?.expect("a file is named"))
+        with_services(&json!({"web": web}), self.options.clone())
     }
+}
+
+fn with_services(services: &serde_json::Value, options: Options) -> Result<Sources, Error> {
+    let options = Options {
+        files: vec!["-".to_owned()],
+        stdin: Some(json!({"services": services}).to_string()),
+        ..options
+    };
+    Ok(load::find(&options)?.expect("a file is named"))
+}
+
+pub(crate) fn recipes_need_compose() -> Error {
+    Error::InvalidInput(format!(
+        "a project file cannot use the recipes in {}; deploy them from a folder of their own",
+        recipes::FOLDER
+    ))
 }

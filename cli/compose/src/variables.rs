@@ -1,7 +1,8 @@
-//! Turns variables into secrets: those of `--secret`, and in a preview those that are secrets in its project.
+//! Turns variables into secrets: those of `--secret` and `generate`, and in a preview those that are secrets in its project.
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use ring::rand::SystemRandom;
 use roadstead_base::error::Error;
 use roadstead_core::state::document::project::variables_prefix;
 use roadstead_core::state::task_definition::extensions::TEMPLATE_SECRET;
@@ -19,7 +20,10 @@ pub fn load(
     inherited: &[&str],
 ) -> Result<(Model, BTreeMap<String, SecretValue>), Error> {
     let (mut secrets, mut unset) = (BTreeMap::new(), Vec::new());
-    let variables = requested.iter().map(String::as_str);
+    let variables = requested
+        .iter()
+        .chain(&sources.generated)
+        .map(String::as_str);
     for variable in BTreeSet::from_iter(variables.chain(inherited.iter().copied())) {
         let name = format!("{}{variable}", variables_prefix(&context.prefix));
         let is_requested = requested.iter().any(|other| other == variable);
@@ -29,6 +33,23 @@ pub fn load(
                     "note: {variable} is already stored; change it with `ctl secret set {name} --redeploy`"
                 );
             }
+            continue;
+        }
+        if sources.generated.contains(variable) {
+            let value = match sources
+                .environment
+                .get(variable)
+                .filter(|value| !value.is_empty())
+            {
+                _ if !is_requested => random_value(),
+                Some(local) => local.clone(),
+                None => {
+                    return Err(Error::InvalidInput(format!(
+                        "--secret {variable}: the variable is not set; omit the flag to generate it"
+                    )));
+                }
+            };
+            secrets.insert(name, SecretValue(value.into_bytes()));
             continue;
         }
         let subject = if is_requested {
@@ -64,10 +85,23 @@ pub fn load(
         }
     }
     context.secrets.extend(secrets.keys().cloned());
-    let mut overrides = secret_variables::placeholders(context);
+    let mut overrides = overrides(context);
     // The `.env` of an included project could otherwise put a value into a task definition.
     overrides.extend(unset);
     Ok((sources.load(&overrides, &context.boundary)?, secrets))
+}
+
+fn overrides(context: &Context) -> BTreeMap<String, String> {
+    let mut variables = secret_variables::placeholders(context);
+    let preview = if context.is_preview { "true" } else { "" };
+    variables.insert("ROADSTEAD_PREVIEW".to_owned(), preview.to_owned());
+    variables
+}
+
+/// Hexadecimal digits need no escaping in a URL, a shell or a configuration file.
+fn random_value() -> String {
+    let bytes = ring::rand::generate::<[u8; 24]>(&SystemRandom::new());
+    hex::encode(bytes.expect("the system has random numbers").expose())
 }
 
 /// Returns the distinct values that a variable has in the environment and in the services.
@@ -77,7 +111,7 @@ fn local_values(
     variable: &str,
 ) -> Result<Vec<String>, Error> {
     let document = sources
-        .load(&secret_variables::placeholders(context), &context.boundary)?
+        .load(&overrides(context), &context.boundary)?
         .document;
     let services = document["services"].as_object().into_iter().flatten();
     let values = BTreeSet::from_iter(

@@ -18,7 +18,7 @@ use crate::{crontab, words};
 const MEMORY_RESERVATION: i32 = 64;
 /// For a job with `restart: on-failure` and no limit.
 const DEFAULT_JOB_RESTARTS: u32 = 5;
-const EXTENSION_KEYS: [&str; 8] = [
+const EXTENSION_KEYS: [&str; 12] = [
     "host",
     "port",
     "release",
@@ -27,6 +27,10 @@ const EXTENSION_KEYS: [&str; 8] = [
     "idle_timeout",
     "max_runtime",
     "host_docker",
+    "primary_check",
+    "warning_check",
+    "provides",
+    "uses",
 ];
 
 #[derive(Debug, Clone, Default, PartialEq)]
@@ -79,6 +83,8 @@ impl Workload {
         workload.task_extensions().max_runtime_seconds =
             extension.seconds("max_runtime").map(i32::unsigned_abs);
 
+        workload.extensions().primary_check = check_command(&mut extension, "primary_check");
+        workload.extensions().warning_check = check_command(&mut extension, "warning_check");
         workload.uses_host_docker = extension.flag("host_docker") == Some(true);
         let site = ProjectSite {
             host: extension.text("host"),
@@ -259,6 +265,8 @@ impl Workload {
             extensions.host_ports,
             extensions.own_names,
             extensions.image_health_check,
+            extensions.primary_check,
+            extensions.warning_check,
         ) = Default::default();
         let networks = std::mem::take(&mut job.task_extensions().networks);
         *job.task_extensions() = TaskExtensions {
@@ -268,6 +276,16 @@ impl Workload {
         };
         job
     }
+}
+
+/// As in `healthcheck.test`, a string is a shell command.
+fn check_command(fields: &mut Fields<'_>, key: &str) -> Vec<String> {
+    if fields.remaining().get(key).is_some_and(Value::is_array) {
+        return fields.texts(key);
+    }
+    fields
+        .text(key)
+        .map_or_else(Vec::new, |line| vec!["CMD-SHELL".to_owned(), line])
 }
 
 fn complete(container: &mut ContainerDefinition, project: &str) {

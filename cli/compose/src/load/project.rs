@@ -129,7 +129,12 @@ impl Loader {
         File::parse(path, Path::new(path), &text)
     }
 
-    fn include(&mut self, parent: &str, entry: &Value, scope: Scope<'_>) -> Result<Value, Error> {
+    pub(super) fn include(
+        &mut self,
+        parent: &str,
+        entry: &Value,
+        scope: Scope<'_>,
+    ) -> Result<Value, Error> {
         let error = |message: String| invalid(parent, vec![Problem::new("include", message)]);
         if self.include_chain.len() > MAX_DEPTH {
             return Err(error(format!("nested more than {MAX_DEPTH} levels deep")));

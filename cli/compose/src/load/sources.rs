@@ -1,5 +1,6 @@
 //! Finds a project's Compose files, variables and name.
 
+use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
 use roadstead_base::error::Error;
@@ -9,8 +10,9 @@ use roadstead_wire::yaml::compose::untag;
 use super::environment::{self, EnvFile, Format};
 use super::paths::{self, Scope};
 use super::project::{self, File, Loader};
+use super::recipes::{self, Recipe};
 use super::state::State;
-use super::{Boundary, Model, Options, Variables, invalid, merge, services, variables};
+use super::{Boundary, Model, Options, Variables, invalid, merge, providers, services, variables};
 
 /// In order of preference.
 const DEFAULT_FILES: [&str; 4] = [
@@ -38,10 +40,13 @@ pub struct Sources {
     pub files: Vec<String>,
     /// The variables of the process, over those of `.env`.
     pub environment: Variables,
+    /// The secret variables that get a random value.
+    pub generated: BTreeSet<String>,
     options: Options,
     /// Canonical, unlike the one in `options`.
     working_dir: PathBuf,
     parsed: Vec<File>,
+    recipes: Vec<Recipe>,
     /// Earlier groups override later ones.
     env_files: Vec<Vec<EnvFile>>,
     warnings: Vec<String>,
@@ -104,14 +109,22 @@ pub fn find(options: &Options) -> Result<Option<Sources>, Error> {
         Some(name) => Some(name.clone()),
         None => project_name(&parsed, &environment, &mut warnings)?,
     };
+    let recipes = recipes::read(&folder)?;
+    let generated = recipes::generated(
+        parsed
+            .iter()
+            .chain(recipes.iter().map(|recipe| &recipe.file)),
+    )?;
     Ok(Some(Sources {
         name,
         folder,
         files,
         environment,
+        generated,
         options: options.clone(),
         working_dir,
         parsed,
+        recipes,
         env_files,
         warnings,
     }))
@@ -157,6 +170,11 @@ impl Sources {
         loader.state.boundary.clone_from(boundary);
         let mut variables = self.options.environment.clone();
         variables.insert(PROJECT_NAME.to_owned(), self.normalized_name());
+        variables.extend(
+            self.generated
+                .iter()
+                .map(|name| (name.clone(), "GENERATED".to_owned())),
+        );
         variables.extend(overrides.clone());
         for group in &self.env_files {
             environment::add_defaults(&mut variables, group, &mut loader.state)?;
@@ -166,9 +184,17 @@ impl Sources {
             variables: &variables,
         };
         let mut document = loader.project(&self.parsed, scope)?;
+        let own = BTreeSet::from_iter(
+            project::section(&mut document, "services").map(|(name, _)| name.clone()),
+        );
+        for recipe in &self.recipes {
+            recipes::add(&mut document, recipe, &mut loader, scope)?;
+        }
         merge::deduplicate(&mut document, &[]);
         let profiles = flag_or_variable(&self.options.profiles, variables.get("COMPOSE_PROFILES"));
-        let problems = services::complete(&mut document, &profiles, &variables, &mut loader.state)?;
+        let mut problems =
+            services::complete(&mut document, &profiles, &variables, &mut loader.state)?;
+        problems.extend(providers::connect(&mut document, &own, &mut loader.state));
         if !problems.is_empty() {
             return Err(invalid(&self.files.join(" + "), problems));
         }

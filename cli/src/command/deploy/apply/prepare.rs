@@ -205,7 +205,7 @@ async fn from_compose(
     if live.includes_own_mounts {
         preview::protect_data_folders(&model.document, &mut context);
     }
-    if original.is_none() && !new_secrets.is_empty() {
+    if original.is_none() && !new_secrets.is_empty() && !settings.secrets.is_empty() {
         preview::warn_about_plain_copies(connection, record.project.name()).await?;
     }
     for name in convert::secret_names(&model.document, &context) {
