@@ -169,12 +169,27 @@ fn outage(project: &Spec, current: &Current, change: &Change) -> Option<String> 
     } else {
         "`minimumHealthyPercent: 100` and `maximumPercent: 200`"
     };
-    (deploys && minimum == Some(0) && service.scheduling_strategy() != DAEMON).then(|| {
+    let is_one_at_a_time =
+        service.scheduling_strategy() == DAEMON || has_several_replicas(project, name);
+    (deploys && minimum == Some(0) && !is_one_at_a_time).then(|| {
         format!(
             "warning: {name} is unavailable during its deployment, because its old tasks stop first; if two of its tasks can \
              safely run at once, which those of a database cannot, set {setting}"
         )
     })
+}
+
+fn has_several_replicas(project: &Spec, name: &str) -> bool {
+    let mut services = project.services.iter();
+    let service =
+        services.find(|service| service.service_name() == name && service.desired_count() > 1);
+    let definitions = project.task_definitions.iter().filter(|definition| {
+        service.is_some_and(|service| service.task_definition == definition.family)
+    });
+    definitions
+        .flat_map(|definition| &definition.volumes)
+        .flat_map(|volume| &volume.docker_volume_configuration)
+        .any(|volume| roadstead_core::state::volume::policy::is_per_replica(&volume.labels))
 }
 
 /// Warns if a listener's default action stops forwarding, as when `--host` takes over the published port 80.
