@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use roadstead_core::id::{TaskDefinitionId, TaskId};
+use roadstead_core::network::names::primary_task;
 use roadstead_core::state::service::ServiceUpdate;
 use roadstead_core::state::task::{DesiredStatus, HealthStatus, LastStatus};
 
@@ -69,6 +70,55 @@ fn a_rollout_replaces_one_replica_at_a_time_from_the_highest_number() {
         assert_eq!(order, [Some(2), Some(1), Some(0)]);
         assert_eq!(hosts(&fleet), ["a", "b", "c"]);
     }
+}
+
+/// Makes a task pass its primary check until its next report.
+fn promote(fleet: &mut Fleet, task: &TaskId, since: u64) {
+    let container = serde_json::json!({"name": "app", "last_status": "Running", "health": "Healthy", "port_bindings": [], "primary_since": since});
+    let task = std::sync::Arc::make_mut(fleet.state.tasks.get_mut(task).expect("the task exists"));
+    task.containers = vec![serde_json::from_value(container).expect("it is a container")];
+}
+
+#[test]
+fn a_rollout_replaces_the_primary_last() {
+    for (primary, expected) in [(0, [2, 1, 0]), (1, [2, 0, 1]), (2, [1, 0, 2])] {
+        let mut fleet = three_replicas(0);
+        let mut seen = tasks(&fleet);
+        let revision = fleet.register_writer("db", &["data"], LABELS);
+        deploy(&mut fleet, &revision);
+        for _ in 0..60 {
+            promote(&mut fleet, &seen[primary], 1);
+            fleet.run_healthy_for(1);
+            let mut new = tasks(&fleet);
+            new.retain(|task| !seen.contains(task));
+            seen.extend(new);
+        }
+        let order = Vec::from_iter(
+            seen[3..]
+                .iter()
+                .filter_map(|id| fleet.state.tasks[id].settings.replica),
+        );
+        assert_eq!(order, expected);
+    }
+}
+
+#[test]
+fn the_newest_primary_on_a_connected_host_wins() {
+    let mut fleet = three_replicas(0);
+    let primary = |fleet: &Fleet| {
+        primary_task(&fleet.state, &fleet.state.services[&service("db")])?
+            .settings
+            .replica
+    };
+    assert_eq!(primary(&fleet), None);
+    let tasks = tasks(&fleet);
+    promote(&mut fleet, &tasks[0], 20);
+    promote(&mut fleet, &tasks[1], 10);
+    assert_eq!(primary(&fleet), Some(0));
+    fleet.set_agent_connected("a", false);
+    assert_eq!(primary(&fleet), Some(1));
+    fleet.set_agent_connected("b", false);
+    assert_eq!(primary(&fleet), Some(0));
 }
 
 #[test]
