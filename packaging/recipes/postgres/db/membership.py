@@ -1,0 +1,158 @@
+"""This replica's etcd member, in which Patroni elects the primary. A replica with an empty volume joins by itself."""
+
+import contextlib
+import datetime
+import json
+import os
+import shutil
+import signal
+import socket
+import subprocess
+import time
+import uuid
+from collections.abc import Callable
+from typing import Any
+
+from common import PGDATA, RUN, VOLUME, CommandError, derive, progress, run
+from cryptography import x509
+from cryptography.hazmat.primitives import serialization
+from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey
+
+DATA = VOLUME / "etcd"
+RESET = VOLUME / "reset-etcd"
+CERTIFICATE, KEY = RUN / "etcd.crt", RUN / "etcd.key"
+LOCAL_ADDRESS = "127.0.0.1:2379"
+PEER_PORT, CLIENT_PORT = 2380, 2381
+# A replica listens here while it has no data.
+EMPTY_PORT = 2382
+MAX_REPLICAS = 5
+
+
+def host(number: int) -> str:
+    name, domain = os.environ["ROADSTEAD_REPLICA_HOST"].split(".", 1)
+    return f"{name.rsplit('-', 1)[0]}-{number}.{domain}"
+
+
+def others(count: int = MAX_REPLICAS) -> list[str]:
+    return [host(number) for number in range(count) if number != int(os.environ["ROADSTEAD_REPLICA"])]
+
+
+def own_url() -> str:
+    return f"https://{os.environ['ROADSTEAD_REPLICA_HOST']}:{PEER_PORT}"
+
+
+def write_certificate() -> None:
+    """Write access to etcd controls the database. Ed25519 is deterministic, so all replicas get the same certificate."""
+    key = Ed25519PrivateKey.from_private_bytes(bytes.fromhex(derive("etcd")))
+    name = x509.Name.from_rfc4514_string("CN=etcd")
+    start, end = (datetime.datetime(year, 1, 1, tzinfo=datetime.UTC) for year in (2000, 9999))
+    hosts = x509.SubjectAlternativeName(x509.DNSName(host(number)) for number in range(MAX_REPLICAS))
+    certificate = x509.CertificateBuilder(name, name, key.public_key(), 1, start, end).add_extension(hosts, critical=False)
+    pem = serialization.Encoding.PEM
+    CERTIFICATE.write_bytes(certificate.sign(key, None).public_bytes(pem))
+    KEY.write_bytes(key.private_bytes(pem, serialization.PrivateFormat.PKCS8, serialization.NoEncryption()))
+
+
+def listens(peer: str, port: int) -> bool:
+    with contextlib.suppress(OSError), socket.create_connection((peer, port), timeout=2):
+        return True
+    return False
+
+
+def member_command(peer: str, *arguments: str) -> list[dict[str, Any]]:
+    """Runs `etcdctl member`, and returns the members."""
+    tls = (f"--cacert={CERTIFICATE}", f"--cert={CERTIFICATE}", f"--key={KEY}")
+    output = run("etcdctl", f"--endpoints=https://{peer}:{CLIENT_PORT}", *tls, "--write-out=json", "member", *arguments)
+    return list(json.loads(output)["members"])
+
+
+def join(peer: str) -> list[str]:
+    """Replaces this replica's earlier member with a learner, which has no vote. Returns the flags for its first start."""
+    for member in member_command(peer, "list"):
+        if member["peerURLs"] == [own_url()]:
+            member_command(peer, "remove", f"{member['ID']:x}")
+    members = member_command(peer, "add", "new", "--learner", f"--peer-urls={own_url()}")
+    return [initial_cluster([member["peerURLs"][0] for member in members]), "--initial-cluster-state=existing"]
+
+
+def initial_cluster(urls: list[str]) -> str:
+    return "--initial-cluster=" + ",".join(f"{url.removeprefix('https://').split(':')[0]}={url}" for url in urls)
+
+
+def new_cluster() -> list[str]:
+    return [initial_cluster([own_url()]), f"--initial-cluster-token={uuid.uuid4()}"]
+
+
+def join_or_create(create_database: Callable[[], None]) -> list[str]:
+    """Replica 0 creates the database only if all others confirm that they are empty: a silent one may have the data."""
+    with contextlib.nullcontext() if PGDATA.exists() else socket.create_server(("", EMPTY_PORT)) as listener:
+        while True:
+            running = [peer for peer in others() if listens(peer, CLIENT_PORT)]
+            for peer in running:
+                try:
+                    return join(peer)
+                except CommandError as error:
+                    progress(f"waiting to join etcd: {str(error).splitlines()[-1]}")
+            if not running and os.environ["ROADSTEAD_REPLICA"] != "0":
+                progress("waiting for another replica to start the database")
+            elif not running:
+                missing = [peer for peer in others(int(os.environ["REPLICAS"])) if not listens(peer, EMPTY_PORT)]
+                if not missing:
+                    create_database()
+                    return new_cluster()
+                progress(f"waiting for {', '.join(missing)}; each replica needs its own host")
+            if listener:
+                drain(listener)
+            time.sleep(1)
+
+
+def drain(listener: socket.socket) -> None:
+    listener.setblocking(False)
+    with contextlib.suppress(BlockingIOError):
+        while True:
+            listener.accept()[0].close()
+
+
+def start(create_database: Callable[[], None]) -> subprocess.Popen[bytes]:
+    write_certificate()
+    flags: list[str] = []
+    if RESET.exists() or not (DATA / "member/wal").exists():
+        shutil.rmtree(DATA, ignore_errors=True)
+        flags = new_cluster() if RESET.exists() else join_or_create(create_database)
+        RESET.unlink(missing_ok=True)
+    for side in ("", "peer-"):
+        flags += [f"--{side}cert-file={CERTIFICATE}", f"--{side}key-file={KEY}", f"--{side}trusted-ca-file={CERTIFICATE}", f"--{side}client-cert-auth"]
+    return subprocess.Popen([
+        "etcd", f"--name={os.environ['ROADSTEAD_REPLICA_HOST']}", f"--data-dir={DATA}", "--auto-compaction-retention=1", "--log-level=error",
+        f"--listen-client-urls=http://{LOCAL_ADDRESS},https://0.0.0.0:{CLIENT_PORT}", f"--advertise-client-urls=http://{LOCAL_ADDRESS}",
+        f"--listen-peer-urls=https://0.0.0.0:{PEER_PORT}", f"--initial-advertise-peer-urls={own_url()}",
+        "--experimental-peer-skip-client-san-verification", *flags,
+    ])
+
+
+def become_voter() -> bool:
+    """Returns whether this member has a vote, and asks for one if it is a learner."""
+    with contextlib.suppress(CommandError):
+        status = json.loads(run("etcdctl", "--write-out=json", "endpoint", "status"))[0]["Status"]
+        if not status.get("isLearner"):
+            return True
+        for peer in others():
+            if listens(peer, CLIENT_PORT):
+                member_command(peer, "promote", f"{status['header']['member_id']:x}")
+                return True
+    return False
+
+
+def is_alone() -> bool:
+    return len(run("etcdctl", "member", "list").splitlines()) == 1
+
+
+def request_reset() -> None:
+    if not (PGDATA / "global/pg_control").exists():
+        raise CommandError("this replica has no copy of the database")
+    for peer in others():
+        if listens(peer, PEER_PORT):
+            raise CommandError(f"{peer} is still running, so there could be two primaries")
+    RESET.touch()
+    print("This replica restarts as the only member. The volumes of the other replicas must never be used again.")
+    os.kill(1, signal.SIGTERM)

@@ -1,0 +1,36 @@
+# Patroni's settings. `db serve` adds the addresses and passwords. Run `ctl up` after a change.
+
+postgresql:
+  parameters:
+    shared_buffers: 256MB
+    # Losing all hosts loses at most this much, plus the time of one upload.
+    archive_timeout: 30s
+    # Limits the WAL that the primary keeps for an absent standby.
+    max_slot_wal_keep_size: 10GB
+    # Releases the locks of a client whose host has failed.
+    tcp_keepalives_idle: 30
+    tcp_keepalives_interval: 5
+    log_checkpoints: "off"
+  pg_hba:
+    - local all all trust
+    - local replication all trust
+    - host all all all scram-sha-256
+    - host replication replicator all scram-sha-256
+  basebackup: {checkpoint: fast}
+
+# This logger reports "no action" every two seconds.
+log: {loggers: {patroni.__main__: WARNING}}
+
+# Patroni's dynamic configuration, which all replicas share. The primary publishes it.
+shared:
+  ttl: 20
+  loop_wait: 2
+  retry_timeout: 9
+  synchronous_mode: quorum
+  member_slots_ttl: 7d
+  postgresql:
+    use_pg_rewind: true
+    parameters:
+      max_connections: 200
+      wal_keep_size: 512MB
+      wal_level: logical
