@@ -32,7 +32,7 @@ pub(crate) fn run(
         return runtime::block_on(Box::pin(host::bootstrap::run(args, globals, environment)));
     }
     let alone = match &command {
-        Command::Compose(command) => Some(apply::inspect::compose(command)),
+        Command::Compose(command) => Some(apply::compose::run(command)),
         Command::Backup(backup) => backup::run_alone(backup, globals.output),
         #[cfg(feature = "roles")]
         Command::Restore(restore) => backup::restore::run_alone(restore),

@@ -61,9 +61,9 @@ Examples:
         after_help = "Examples:\n  ctl down\n  ctl down --preview pr-7\n  ctl down --project shop --volumes --yes"
     )]
     Down(apply::down::Down),
-    /// Inspect Compose files.
+    /// Inspect Compose files, or add a database, cache or bucket to them.
     #[command(subcommand)]
-    Compose(apply::inspect::Compose),
+    Compose(apply::compose::Command),
     /// Preview a service update, a drain or the loss of a host.
     ///
     /// Runs the scheduler on a copy of the cluster's state, and changes nothing.
@@ -280,7 +280,7 @@ pub(crate) async fn dispatch(command: Command, connection: &Connection) -> Resul
         Command::Up(up) => Box::pin(apply::up::run(connection, up)).await,
         Command::Ps(ps) => Box::pin(apply::inspect::ps(connection, ps)).await,
         Command::Down(down) => Box::pin(apply::down::run(connection, down)).await,
-        Command::Compose(command) => apply::inspect::compose(&command),
+        Command::Compose(command) => apply::compose::run(&command),
         Command::Console(console) => Box::pin(console::run(connection, console)).await,
         Command::Setting(command) => Box::pin(setting::run(command, connection)).await,
         Command::Cluster(command) => Box::pin(cluster::run(command, connection)).await,

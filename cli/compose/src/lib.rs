@@ -3,6 +3,7 @@
 //! Each module imports only from the rows below its own. `tests/layers` checks the code against this map:
 //!
 //! ```text
+//! recipe                       writes the built-in recipes into a project
 //! source  variables            finds a project's files; turns variables into secrets
 //! convert  document            a Compose project to a `Project`; a project file to a `Project`
 //! project                      the requests that create a project's resources
@@ -24,6 +25,7 @@ pub mod document;
 pub mod load;
 pub mod placement;
 pub mod project;
+pub mod recipe;
 pub mod secret;
 pub mod source;
 pub mod variables;

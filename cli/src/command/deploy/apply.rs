@@ -8,6 +8,7 @@
 
 mod build;
 mod colocation;
+pub(crate) mod compose;
 mod deployed;
 pub(crate) mod down;
 mod follow;

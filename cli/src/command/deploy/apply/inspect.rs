@@ -1,16 +1,16 @@
-//! `ctl ps` and `ctl compose config`.
+//! `ctl ps`.
 
 use roadstead_base::connection::Connection;
 use roadstead_base::error::Error;
 use roadstead_base::output::grid::{grid, time};
-use roadstead_base::output::{self, terminal};
+use roadstead_base::output::terminal;
 use roadstead_client::proto::console::{
     GetProjectResponse, ListProjectsRequest, ListReleasesRequest, Project, Release, projects_rpc,
     releases_rpc,
 };
 
 use super::prepare::preview_name;
-use super::{Files, Source, record, site, submit, view};
+use super::{Files, record, site, submit, view};
 
 /// Names a deployed project.
 #[derive(Debug, Default, clap::Args)]
@@ -214,24 +214,4 @@ fn expiry(project: &Project) -> String {
 
 fn cell(text: &str) -> String {
     terminal::line(if text.is_empty() { "-" } else { text }).into_owned()
-}
-
-#[derive(Debug, clap::Subcommand)]
-pub(crate) enum Compose {
-    /// Print the Compose files as JSON, merged and with their variables filled in.
-    Config(Files),
-}
-
-pub(crate) fn compose(Compose::Config(files): &Compose) -> Result<(), Error> {
-    let Source::Compose(sources) = files.require()? else {
-        return Err(Error::InvalidInput(
-            "no Compose file was found; `ctl up --dry-run` shows what other projects deploy"
-                .to_owned(),
-        ));
-    };
-    let model = sources.load(&Default::default(), &Default::default())?;
-    for warning in &model.warnings {
-        eprintln!("warning: {}", terminal::line(warning));
-    }
-    output::write_json(&model.document)
 }
