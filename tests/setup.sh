@@ -194,7 +194,10 @@ for_mode() {
             need_module "@aws-sdk/client-ecs@3.901.0" "which must run services too"
             need_module "@aws-sdk/client-sts@3.901.0" "and say who it is"
             need_command mkfs.btrfs btrfs-progs "makes a second kind of disk that has reflinks"
-            need_program minio minio-server "a bucket for images"
+            need_program minio minio-server "a bucket that verifies session tokens"
+            need_program weed seaweedfs=4.18 "the bucket recipe's server"
+            need_program valkey-server valkey-server=9.1.0 "the Valkey recipe's server"
+            need_program otel-tui otel-tui=0.7.1 "receives traces in place of Jaeger"
             need_program cosign 'cosign>=3' "signs them"
             compgen -G '/usr/lib/postgresql/*/bin/initdb' >/dev/null || add postgresql "stands in for RDS"
             need_docker_root
@@ -242,6 +245,7 @@ for_mode() {
                 need_tool cargo-deny "checks licences and sources of the dependencies"
             fi
             need_program ruff ruff "checks Python scripts"
+            need_command mypy mypy "checks the types of the recipes' scripts"
             need_command shellcheck shellcheck "checks the scripts"
             need_module prettier@3.10.3 "checks the formatting of the console"
             need_module eslint@9.39.5 "lints the console"

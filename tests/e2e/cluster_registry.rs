@@ -159,7 +159,7 @@ async fn a_gigabyte_goes_to_five_hosts_and_leaves_the_servers_once() -> anyhow::
 }
 
 #[tokio::test]
-#[ignore = "needs MinIO and cosign: `make test-long`"]
+#[ignore = "needs SeaweedFS and cosign: `make test-long`"]
 async fn images_move_to_a_bucket_and_cosign_signs_them() -> anyhow::Result<()> {
     let site = Site::new(3, 1).await?;
     site.step("checks.cosign()")?;

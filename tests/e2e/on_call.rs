@@ -40,7 +40,7 @@ async fn logs_are_forwarded_after_an_outage_and_through_firelens() -> anyhow::Re
 }
 
 #[tokio::test]
-#[ignore = "needs MinIO: `make test-long`"]
+#[ignore = "needs SeaweedFS: `make test-long`"]
 async fn archived_logs_stay_searchable() -> anyhow::Result<()> {
     run("archive").await
 }

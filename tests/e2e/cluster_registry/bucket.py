@@ -1,8 +1,9 @@
-"""Blobs move from the servers' disks to MinIO, and are pushed, pulled and collected there. Backups go there too."""
+"""Blobs move from the servers' disks to SeaweedFS, and are pushed, pulled and collected there. Backups go there too."""
 import json
 import os
 
 import boto3
+import seaweedfs
 import oci
 from oci import ADDRESS, Registry, busybox, ctl, digest, eventually, layer
 
@@ -30,12 +31,11 @@ def move():
     before, after = (layer({"data": os.urandom(20 << 20)}) for _ in range(2))
     ctl("repository create app")
     registry.push("app", "before", busybox(), before)
-    os.environ.update(MINIO_ROOT_USER=KEY["accessKeyId"], MINIO_ROOT_PASSWORD=KEY["secretAccessKey"], MINIO_UPDATE="off", MINIO_BROWSER="off")
     s3 = boto3.client("s3", endpoint_url=f"http://{address}", aws_access_key_id=KEY["accessKeyId"], aws_secret_access_key=KEY["secretAccessKey"])
-    with oci.serving(f"http://{address}/minio/health/cluster", "minio.log", "minio", "server", "--address", address, "minio"):
+    with seaweedfs.serving("bucket", KEY["accessKeyId"], KEY["secretAccessKey"]):
         ctl("secret set bucket --file -", json.dumps(KEY))
         setting = f"registry set --repair-after 2s --bucket-secret bucket --bucket http://{address}"
-        oci.refused(f"{setting}/images", "cannot be used")
+        oci.refused(f"{setting}/{seaweedfs.MISSING_BUCKET}", "cannot be used")
         for name in "images", "other":
             s3.create_bucket(Bucket=name)
         ctl(f"{setting}/images")

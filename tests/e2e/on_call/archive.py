@@ -1,9 +1,10 @@
-"""Old logs move to MinIO and stay searchable. Without the bucket, a search that needs it fails."""
+"""Old logs move to SeaweedFS and stay searchable. Without the bucket, a search that needs it fails."""
 
 import json
 
 import boto3
-from harness import container, contains, ctl, run_task, running
+import seaweedfs
+from harness import container, contains, ctl, run_task
 from live import client, eventually
 
 URL, USER, PASSWORD = "http://127.0.0.1:9000", "roadstead", "hunter2hunter2"
@@ -12,10 +13,9 @@ client("secretsmanager").create_secret(Name="bucket", SecretString=json.dumps({"
 run_task("busy", container("import os\nprint('the first line')\nfor _ in range(20_000): print(os.urandom(500).hex())\nprint('the last line')"))
 eventually("ctl logs busy --limit 1", "the last line")
 
-with running(f"env MINIO_ROOT_USER={USER} MINIO_ROOT_PASSWORD={PASSWORD} MINIO_UPDATE=off MINIO_BROWSER=off minio server --address 127.0.0.1:9000 minio"):
-    eventually(f"curl -si {URL}/minio/health/cluster", "200 OK")
+with seaweedfs.serving("bucket", USER, PASSWORD):
     archive = f"log-group archive {URL}/logs --bucket-secret bucket --after 1s"
-    contains(ctl(archive, fails=True), "bucket")
+    contains(ctl(archive.replace("/logs", f"/{seaweedfs.MISSING_BUCKET}"), fails=True), "bucket")
     s3.create_bucket(Bucket="logs")
     ctl(archive)
     eventually(lambda: [int(json.loads(ctl("log-group list -o json"))["logGroups"][0].get("archivedBytes", 0)) > 1 << 20], True)

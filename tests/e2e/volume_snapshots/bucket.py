@@ -4,8 +4,8 @@ import json
 import os
 
 import boto3
+import seaweedfs
 from cluster import (
-    REPOSITORY,
     fault,
     host_of,
     import_busybox,
@@ -16,7 +16,7 @@ from cluster import (
     wait_for_agent,
     wait_for_health,
 )
-from harness import HOSTS, ROOT, contains, ctl, eventually, project, query, run, running
+from harness import HOSTS, ROOT, contains, ctl, eventually, project, query, run
 
 COMPOSE = """
 services:
@@ -27,8 +27,7 @@ volumes:
   wal:
 """
 USER, PASSWORD, ENDPOINT = "snapshots", "correct-horse", f"http://{HOSTS[0]['address']}:9000"
-os.environ.update(MINIO_ROOT_USER=USER, MINIO_ROOT_PASSWORD=PASSWORD, AWS_ACCESS_KEY_ID=USER, AWS_SECRET_ACCESS_KEY=PASSWORD, MINIO_UPDATE="off")
-os.environ["PATH"] += f":{REPOSITORY}/target/conda/bin"
+os.environ.update(AWS_ACCESS_KEY_ID=USER, AWS_SECRET_ACCESS_KEY=PASSWORD)
 
 import_busybox()
 project("shop", {"compose.yaml": COMPOSE})
@@ -48,12 +47,11 @@ eventually(lambda: not volume(tables).get("taskArns"))
 assert "not ready" not in ctl("up")
 assert shell("cat /tables/1", "shop-db") == "row"
 
-with running(f"minio server {ROOT}/minio --address :9000"):
+with seaweedfs.serving(ROOT / "bucket", USER, PASSWORD):
     step("both volumes are snapshotted at the same moment")
-    eventually(lambda: run(f"curl -fsS {ENDPOINT}/minio/health/cluster", code=None) == "")
     s3 = boto3.client("s3", endpoint_url=ENDPOINT, region_name="us-east-1")
     ctl("secret set key", stdin=json.dumps({"accessKeyId": USER, "secretAccessKey": PASSWORD}))
-    contains(ctl(f"volume bucket {ENDPOINT}/volumes --secret key", code=1), "cannot be used")
+    contains(ctl(f"volume bucket {ENDPOINT}/{seaweedfs.MISSING_BUCKET} --secret key", code=1), "cannot be used")
     s3.create_bucket(Bucket="volumes")
     ctl(f"volume bucket {ENDPOINT}/volumes --secret key")
     first, second = query(f"volume snapshot {tables}")["snapshots"]

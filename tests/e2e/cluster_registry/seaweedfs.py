@@ -1,0 +1,1 @@
+../projects/seaweedfs.py
