@@ -11,7 +11,6 @@ use roadstead_tests::web::free_port;
 use roadstead_tests::{Cluster, binaries, debian, eventually};
 
 const DEADLINE: Duration = Duration::from_secs(60);
-const GUIDE: &str = include_str!("../../docs/guides/database.md");
 const DEPLOYMENTS: usize = 10;
 
 const WEB: &str = r#"
@@ -30,15 +29,6 @@ services:
 targetGroups: [{name: web, healthCheckPath: /health, healthCheckIntervalSeconds: 5}]
 loadBalancers: [{name: shop, listeners: [{port: PORT, targetGroup: web}]}]
 "#;
-
-/// Returns the named example file from the guide.
-fn example(name: &str) -> anyhow::Result<&'static str> {
-    let begin = GUIDE.split_once(&format!("```yaml {name}\n"));
-    let (example, _) = begin
-        .and_then(|(_, rest)| rest.split_once("```"))
-        .with_context(|| format!("the guide has no {name}"))?;
-    Ok(example)
-}
 
 /// Runs a script in the directory of the cluster, with `ctl` on its path.
 fn run(cluster: &Cluster, script: &str) -> anyhow::Result<Result<String, String>> {
@@ -86,8 +76,14 @@ async fn through_deployments_and_a_loss_of_power() -> anyhow::Result<()> {
     }
     let port = free_port()?;
     for (name, text) in [
-        ("database.yaml", example("database.yaml")?),
-        ("migration.yaml", example("migration.yaml")?),
+        (
+            "database.yaml",
+            include_str!("volume_snapshots/database.yaml"),
+        ),
+        (
+            "migration.yaml",
+            include_str!("volume_snapshots/migration.yaml"),
+        ),
         ("web.yaml", &WEB.replace("PORT", &port.to_string())),
     ] {
         fs::write(cluster.directory().join(name), text)?;

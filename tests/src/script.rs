@@ -1,10 +1,13 @@
 //! Runs a Python script of `tests/e2e` against several hosts.
 
+use std::io::{BufRead as _, BufReader, Write as _};
 use std::path::Path;
-use std::process::Command;
+use std::process::{Command, Stdio};
 
+use anyhow::{Context as _, bail, ensure};
 use serde_json::json;
 
+use crate::cluster::Role;
 use crate::{Hosts, binaries, debian};
 
 /// Starts the hosts, and returns the command that runs the script.
@@ -18,7 +21,7 @@ pub async fn prepare(
         images.iter().map(|name| Ok((name, debian::archive(name)?))),
     )?;
     let mut hosts = Hosts::new(count + 1)?;
-    anyhow::ensure!(
+    ensure!(
         ctl.ends_with("ctl"),
         "the script needs a binary named ctl, not {}",
         ctl.display()
@@ -42,7 +45,10 @@ pub async fn prepare(
         ])
         .env(
             "PYTHONPATH",
-            concat!(env!("CARGO_MANIFEST_DIR"), "/e2e/projects"),
+            format!(
+                "{0}/e2e/projects:{0}/e2e/volume_snapshots",
+                env!("CARGO_MANIFEST_DIR")
+            ),
         )
         .env(
             "PATH",
@@ -65,4 +71,56 @@ pub async fn prepare(
         .env("HOSTS", json!(described).to_string())
         .env("ARCHIVES", json!(archives).to_string());
     Ok((hosts, command))
+}
+
+/// Runs a script in `directory`. It causes a fault by printing `!FAULT HOST`, and then reads one line. Host 0 has the only server.
+pub async fn run_with_faults(
+    script: &str,
+    count: u8,
+    images: &[&str],
+    directory: &Path,
+) -> anyhow::Result<()> {
+    let (mut hosts, mut command) = prepare(&binaries::ctl(), script, count, images).await?;
+    let mut child = command
+        .current_dir(directory)
+        .stdin(Stdio::piped())
+        .stdout(Stdio::piped())
+        .spawn()?;
+    let (mut replies, output) = child
+        .stdin
+        .take()
+        .zip(child.stdout.take())
+        .context("no pipes")?;
+    for line in BufReader::new(output).lines() {
+        let line = line?;
+        println!("{line}");
+        let Some((fault, host)) = line
+            .strip_prefix('!')
+            .and_then(|request| request.split_once(' '))
+        else {
+            continue;
+        };
+        let (host, mut reply) = (hosts.host(host.parse()?), String::new());
+        match fault {
+            "power_off" => host.power_off().await?,
+            "power_on" => host.power_on()?,
+            "cut_off" => host.cut_off()?,
+            "heal" => host.heal()?,
+            "kill_agent" => host.role(Role::Agent)?.kill()?,
+            "start_agent" => host.role(Role::Agent)?.start_again()?,
+            "kill_server" => host.role(Role::Server)?.kill()?,
+            "start_server" => host.role(Role::Server)?.start_again()?,
+            "lose_server" => {
+                host.lose_server()?;
+                reply = host.data_directory("controlplane").display().to_string();
+            }
+            "start_restored_server" => host.start_server()?,
+            "agent_pid" => reply = host.role(Role::Agent)?.pid()?.to_string(),
+            _ => bail!("unknown fault {fault}"),
+        }
+        writeln!(replies, "{reply}")?;
+    }
+    let status = child.wait()?;
+    ensure!(status.success(), "{script}.py: {status}");
+    hosts.finish().await
 }

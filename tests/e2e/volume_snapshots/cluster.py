@@ -133,8 +133,3 @@ def is_paused(host, task):
     group = f"{HOSTS[host]['namespace']}/{task.split('/')[-1]}"
     controls = (Path(f"/sys/fs/cgroup/{group}/cgroup.freeze"), Path(f"/sys/fs/cgroup/freezer/{group}/freezer.self_freezing"))
     return next(control for control in controls if control.exists()).read_text() == "1\n"
-
-
-def example(guide, name):
-    """Saves the code block that a guide labels with this file name."""
-    Path(name).write_text((REPOSITORY / "docs/guides" / guide).read_text().split(f" {name}\n", 1)[1].split("```")[0])

@@ -1,20 +1,21 @@
-"""The database guide's PostgreSQL, and a client on host 0 that reaches it by name."""
+"""A single PostgreSQL, and a client on host 0 that reaches it by name."""
 
 import contextlib
 import itertools
 import json
 import shlex
+import shutil
 import threading
 import time
 from pathlib import Path
 
-from cluster import example, import_images, instance, only_on, shell, start
+from cluster import import_images, instance, only_on, shell, start
 from harness import ctl, edit, eventually
 
 
 def deploy(host, memory=512):
     import_images()
-    example("database.md", "database.yaml")
+    shutil.copy(Path(__file__).with_name("database.yaml"), ".")
     edit("database.yaml", "memory: 512", f"memory: {memory}")
     ctl("secret set shop/db", stdin="correct-horse")
     only_on(host, lambda: ctl("apply database.yaml"))
