@@ -76,3 +76,13 @@ async fn services_sleep_complete_and_time_out() -> anyhow::Result<()> {
 async fn images_are_pulled_while_the_release_job_runs() -> anyhow::Result<()> {
     run("prefetch", 1, &[]).await
 }
+
+#[tokio::test]
+async fn only_a_trusted_proxy_names_the_client() -> anyhow::Result<()> {
+    run("cdn", 1, &[]).await
+}
+
+#[tokio::test]
+async fn the_deployment_and_incident_procedures_work() -> anyhow::Result<()> {
+    run("procedures", 1, &[]).await
+}

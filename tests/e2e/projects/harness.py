@@ -16,9 +16,9 @@ ROOT = Path.cwd()
 CLONE_NEWNS = 0x20000
 
 
-def run(line, stdin="", code=0):
+def run(line, stdin="", code=0, timeout=240):
     """Returns standard error followed by standard output. A `code` of None accepts any."""
-    result = subprocess.run(shlex.split(line), input=stdin, capture_output=True, text=True, timeout=240, check=False)
+    result = subprocess.run(shlex.split(line), input=stdin, capture_output=True, text=True, timeout=timeout, check=False)
     assert code in (None, result.returncode), f"`{line}` exited with {result.returncode}:\n{result.stderr}{result.stdout}"
     return result.stderr + result.stdout
 
@@ -116,3 +116,18 @@ def running(line):
             yield
         finally:
             process.terminate()
+
+
+@contextlib.contextmanager
+def load_balancer(host, flags=""):
+    """Runs one more load balancer, which has an access log."""
+    command = f"nsenter --net=/run/netns/{HOSTS[host]['namespace']} env -u ROADSTEAD_ENDPOINT ROADSTEAD_DATA_DIR={ROOT}/lb ctl load-balancer"
+    token = subprocess.check_output(["ctl", "token", "create", "--role", "load-balancer"], text=True)
+    run(f"{command} join --server {query('status')['members'][0]['endpoint']}", stdin=token)
+    with running(f"{command} run --stop-timeout 1s --access-log {ROOT}/access.log {flags}"):
+        yield
+
+
+def access_log(path):
+    entries = map(json.loads, (ROOT / "access.log").read_text().split("\n")[:-1])
+    return [entry for entry in entries if entry.get("path") == path]
