@@ -1,17 +1,21 @@
 #!/bin/bash
-# Builds the image patroni from the packages in the Patroni guide's Dockerfile, for `ctl image import`.
+# Builds the PostgreSQL recipe's Dockerfile as the image patroni. A minimal Debian 13 stands in for its base image.
 set -euo pipefail
 
 [ $# -eq 1 ] || { echo "usage: $0 FILE.tar" >&2; exit 2; }
-root=$(mktemp -d)
-trap 'rm -rf "$root"' EXIT
-"$(dirname "$0")/unpack.sh" "$root" busybox-static dash curl etcd-client etcd-server gosu patroni postgresql-15 python3-etcd
+work=$(mktemp -d)
+trap 'rm -rf --one-file-system "$work"' EXIT
+# A test has no route out of its own network: see isolate.sh.
+online=(${ROADSTEAD_HOST_NETWORK:+nsenter "--net=$ROADSTEAD_HOST_NETWORK"})
+buildah=("${online[@]}" buildah --root "$work/store" --runroot "$work/run" --storage-driver vfs)
 
-rm -rf "$root"/usr/lib/postgresql/15/lib/{bitcode,pgxs,llvmjit*} "$root"/usr/lib/python3/dist-packages/kubernetes
-chmod 755 "$root"
-chroot "$root" /bin/busybox --install -s /bin
-chroot "$root" /usr/bin/python3 -m compileall -qq -f --invalidation-mode unchecked-hash /usr/lib/python3.11 /usr/lib/python3/dist-packages
-install -d -m 1777 "$root/run/postgresql"
-printf '%s\n' root:x:0:0::/root:/bin/sh postgres:x:999:999::/var/lib/postgresql:/bin/sh >"$root/etc/passwd"
-printf '%s\n' root:x:0: postgres:x:999: >"$root/etc/group"
-"$(dirname "$0")/save.sh" "$root" "$1" patroni:latest '{"Env": ["PATH=/usr/lib/postgresql/15/bin:/usr/sbin:/usr/bin:/sbin:/bin", "LANG=C.UTF-8"]}'
+# The compiler within PostgreSQL is a third of the image.
+"${online[@]}" mmdebstrap --quiet --variant=apt --include=passwd --dpkgopt=force-unsafe-io \
+    --dpkgopt=path-exclude={'/usr/share/doc/*','*.mo','*/libLLVM*','*/libz3*','*/bitcode/*','*/llvmjit*'} trixie "$work/base.tar"
+base=$("${buildah[@]}" from scratch)
+"${buildah[@]}" add --quiet "$base" "$work/base.tar"
+"${buildah[@]}" config --env PATH=/usr/local/bin:/usr/sbin:/usr/bin "$base"
+"${buildah[@]}" commit --quiet "$base" debian:13-slim
+"${buildah[@]}" build --isolation chroot --pull-never --disable-compression=false --tag "oci-archive:$1.part:patroni:latest" \
+    "$(dirname "$0")/../../packaging/recipes/postgres"
+mv "$1.part" "$1"

@@ -26,7 +26,7 @@ gzip -1 --no-name "$work/layer"
 layer=$(blob "$work/layer.gz" layer.v1.tar+gzip)
 images=()
 while [ $# -gt 0 ]; do
-    printf '{"architecture": "%s", "os": "linux", "config": %s, "rootfs": {"type": "layers", "diff_ids": ["sha256:%s"]}}' \
+    printf '{"architecture": "%s", "os": "linux", "config": %s, "history": [{}], "rootfs": {"type": "layers", "diff_ids": ["sha256:%s"]}}' \
         "$(dpkg --print-architecture)" "$2" "$content" >"$work/config"
     config=$(blob "$work/config" config.v1+json)
     printf '{"schemaVersion": 2, "config": {%s}, "layers": [{%s}]}' "$config" "$layer" >"$work/manifest"

@@ -17,7 +17,19 @@ pub fn archive(name: &str) -> anyhow::Result<PathBuf> {
     let scripts = tests.join("images");
     // The cache key is a hash of the scripts.
     let mut sum = Sha256::new();
-    for file in files(&scripts)? {
+    let script = scripts.join(format!("{name}.sh"));
+    // Other images' scripts do not count.
+    let mut inputs = files(&scripts)?;
+    inputs.retain(|file| file.starts_with(scripts.join(name)));
+    inputs.extend([
+        script.clone(),
+        scripts.join("unpack.sh"),
+        scripts.join("save.sh"),
+    ]);
+    inputs.extend(
+        (name == "patroni").then(|| tests.join("../packaging/recipes/postgres/Dockerfile")),
+    );
+    for file in inputs {
         sum.update(fs::read(&file)?);
     }
     let sum = sum.finalize();
@@ -33,7 +45,6 @@ pub fn archive(name: &str) -> anyhow::Result<PathBuf> {
     if archive.exists() {
         return Ok(archive);
     }
-    let script = scripts.join(format!("{name}.sh"));
     let made = Command::new(&script).arg(&archive).output();
     let made = made.with_context(|| format!("cannot run {}", script.display()))?;
     let said = String::from_utf8_lossy(&made.stderr);

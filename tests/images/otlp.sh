@@ -1,0 +1,14 @@
+#!/bin/bash
+# Builds a stand-in for Jaeger's image: otel-tui, which has the OpenTelemetry Collector's receiver. Tests read its screen through tmux.
+set -euo pipefail
+
+[ $# -eq 1 ] || { echo "usage: $0 FILE.tar" >&2; exit 2; }
+here=$(dirname "$(realpath "$0")")
+PATH=$PATH:$here/../../target/conda/bin
+root=$(mktemp -d)
+trap 'rm -rf "$root"' EXIT
+"$here/unpack.sh" "$root" busybox-static libc-bin ncurses-base tmux
+chroot "$root" /bin/busybox --install -s /bin
+cp "$(command -v otel-tui)" "$root/usr/bin"
+"$here/save.sh" "$root" "$1" jaegertracing/jaeger:2.23.0 '{"Env": ["PATH=/usr/bin:/bin", "LANG=C.UTF-8"], "StopSignal": "SIGKILL",
+    "Cmd": ["sh", "-c", "tmux new-session -d -x 200 -y 50 otel-tui && sleep 1d"]}'
