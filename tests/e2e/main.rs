@@ -48,6 +48,7 @@ mod power_loss;
 mod project_files;
 mod projects;
 mod real_clients;
+mod recipes;
 mod regions;
 mod released_data;
 mod remote_registries;

@@ -1,0 +1,62 @@
+"""Primary checks and warning checks, in a service whose role and warning are files."""
+
+import json
+
+from cluster import failure, fault, import_busybox, shell, start, wait_for_agent
+from harness import contains, ctl, edit, eventually, project, query
+
+COMPOSE = """
+x-common: &common {image: "busybox:1", init: true, stop_grace_period: 1s}
+services:
+  db:
+    <<: *common
+    command: sh -c 'echo $$ROADSTEAD_REPLICA >/data/index.html; nc -ll -p 81 -e sh -c "echo hello; sleep 1d" & exec httpd -f -h /data'
+    volumes: [data:/data]
+    deploy: {replicas: 2, update_config: {monitor: 0s}}
+    x-roadstead:
+      primary_check: [HTTP, ":80/primary"]
+      warning_check: "test $$ROADSTEAD_REPLICA = 0 -o -e /data/fine || { echo the archive is stalled; exit 1; }"
+  client: {<<: *common, command: sleep 1d, deploy: {update_config: {monitor: 0s}}}
+volumes: {data: {labels: {roadstead.per-replica: "true"}}}
+"""
+
+
+def answers():
+    return set(shell("for name in db db db shop-db shop-db; do wget -qO- $name 2>/dev/null || echo none; done", "shop-client").split())
+
+
+def problems():
+    return json.dumps(query("status")["problems"])
+
+
+import_busybox()
+project("shop", {"compose.yaml": COMPOSE})
+ctl("up")
+tasks = query("task list")
+contains(shell("wget -qO- db", "client", code=1), "refused")
+eventually(lambda: "No task passes the primary check" in problems())
+
+shell("touch /data/primary", "shop-db-0")
+eventually(lambda: answers() == {"0"})
+contains(ctl("task list"), "shop-db-0 (primary)")
+assert shell("cat /data/index.html", "db") == "0"
+
+# Both pass the check, as after a partition. The newer primary wins, and the idle connection to the older one ends.
+waiting = start("ctl exec client -- nc db 81 -e sh -c 'cat >/greeting'")
+eventually(lambda: shell("cat /greeting", "client", code=None) == "hello")
+shell("touch /data/primary", "shop-db-1")
+contains(failure(waiting), "abort")
+eventually(lambda: answers() == {"1"})
+
+eventually(lambda: "Task shop-db-1 warns: The archive is stalled".lower() in problems().lower())
+fault("kill_agent", 0)
+wait_for_agent(0, connected=False)
+fault("start_agent", 0)
+wait_for_agent(0)
+assert answers() == {"1"}
+shell("touch /data/fine", "shop-db-1")
+eventually(lambda: "warns" not in problems())
+assert query("task list") == tasks
+
+edit("compose.yaml", "    volumes: [data", '    ports: ["8000:80"]\n    volumes: [data')
+contains(ctl("up", code=1), "also lead to its standbys")
