@@ -30,7 +30,7 @@ slots := --test-threads $$((6 * $$(nproc)))
 # A mirror of Terraform's AWS provider; see tests/tools/skipped.sh.
 export TERRAFORM_PROVIDERS ?= /opt/tf-plugins
 
-.PHONY: build client build-for-tests build-optimised demo demo-down package test test-server test-e2e test-long test-faults test-bootstrap test-systemd test-distribution test-arm64 test-nfs test-vagrant screenshots fuzz simulate check lint released-paths bench bench-lb bench-logs bench-network bench-volumes
+.PHONY: build client build-for-tests build-optimised demo demo-down package test test-server test-e2e test-long test-faults test-bootstrap test-systemd test-distribution test-arm64 test-nfs test-vagrant screenshots fuzz simulate check lint released-paths bench bench-lb bench-logs bench-network bench-volumes bench-postgres
 
 # A panic aborts, as it does in packages. That saves the code for unwinding, which only tests need.
 build:
@@ -89,8 +89,9 @@ test-long:
 
 # Random work and random faults on eight hosts: docs/design/0037-fault-test.md. SEED and MINUTES choose the schedule, CTL tests another
 # binary, and SOAK=1 restarts no role and checks for leaks. Every third seed starts with an upgrade from the last release.
+# POSTGRES=1 runs the PostgreSQL recipe as the only work.
 test-faults:
-	tests/setup.sh build run test
+	tests/setup.sh build run test $(if $(POSTGRES),long)
 	$(build-tests) --test faults
 	$(if $(CTL),,released="$(ROADSTEAD_CTL_0_3_0)" &&) ROADSTEAD_CTL="$(abspath $(or $(CTL),$(binaries)/ctl))" ROADSTEAD_CTL_0_3_0="$${released-}" \
 	    $(cargo) nextest run --workspace --locked --profile long --test faults --run-ignored only --no-capture
@@ -188,7 +189,8 @@ lint:
 	target/javascript/node_modules/.bin/prettier --check controlplane/console/web tests/e2e/console tests/javascript
 	tests/javascript/lint.sh
 	PATH=$$PATH:$(CURDIR)/target/conda/bin ruff check tests/nfs tests/e2e/ec2_hosts tests/e2e/released_data tests/e2e/docker_parity tests/e2e/ecs_import \
-	    tests/e2e/on_call tests/e2e/projects tests/e2e/real_clients tests/e2e/aws_model tests/e2e/aws_clients/arguments tests/e2e/volume_snapshots tests/e2e/aws_clients/{authors,code_deploy,express,listeners,live,own_cluster,vpcs}.py
+	    packaging/recipes tests/e2e/recipes tests/e2e/on_call tests/e2e/projects tests/e2e/real_clients tests/e2e/aws_model tests/e2e/aws_clients/arguments tests/e2e/volume_snapshots tests/e2e/aws_clients/{authors,code_deploy,express,listeners,live,own_cluster,vpcs}.py
+	mypy --strict --no-site-packages --disable-error-code import --cache-dir target/mypy packaging/recipes/postgres/db
 	shellcheck .ci/* controlplane/console/*.sh tests/*.sh tests/*/*.sh tests/vagrant/steps/*.sh tests/e2e/*/*.sh packaging/*.sh packaging/ec2/*.sh
 	for path in $(released-paths); do diff -r packaging/$$path vagrant/$$path || { echo "run make released-paths"; exit 1; }; done
 	cd vagrant && VAGRANT_HOME=$(CURDIR)/target/vagrant VAGRANT_DOTFILE_PATH=$(CURDIR)/target/vagrant/machines \
@@ -229,3 +231,11 @@ bench-volumes:
 	$(build-tests) --tests
 	VOLUME_SCALES="33 330" VOLUME_ROUNDS=3 ROADSTEAD_CTL="$(optimised)/ctl" \
 	    $(cargo) nextest run --workspace --locked --profile long --run-ignored only --no-capture -E 'test(the_volume_benchmark)'
+
+# The PostgreSQL recipe's failovers, its restore in a new cluster, and its throughput.
+bench-postgres:
+	tests/setup.sh build run test long
+	$(MAKE) build-optimised
+	$(build-tests) --tests
+	POSTGRES_ROUNDS=8 ROADSTEAD_CTL="$(optimised)/ctl" \
+	    $(cargo) nextest run --workspace --locked --profile long --run-ignored only --no-capture -E 'test(/postgres_(survives|throughput)/)'

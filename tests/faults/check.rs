@@ -67,6 +67,10 @@ impl Guarantee {
     }
 }
 
+pub(crate) fn exits(history: &History) -> Vec<Violation> {
+    operation::exits(history)
+}
+
 pub(crate) fn all(history: &History) -> Vec<Violation> {
     let checks = [
         writes::registers,

@@ -30,7 +30,7 @@ use check::{Guarantee, Violation};
 use history::{History, seconds};
 use schedule::{BALANCERS, HOSTS};
 use testbed::{Testbed, block_on};
-use work::{on_call, project, state, volumes, web};
+use work::{on_call, postgres, project, state, volumes, web};
 
 const SHOWN_PER_GUARANTEE: usize = 3;
 
@@ -39,6 +39,7 @@ struct Options {
     seed: u64,
     length: Duration,
     restarts_roles: bool,
+    runs_postgres: bool,
     /// The release from which the run upgrades before its faults begin.
     upgrades_from: Option<PathBuf>,
 }
@@ -50,8 +51,10 @@ impl Options {
             .map_or_else(|| Ok(rand::random::<u32>().into()), |seed| seed.parse())
             .context("SEED")?;
         let restarts_roles = variable("SOAK").is_none();
+        let runs_postgres = variable("POSTGRES").is_some();
         Ok(Self {
             seed,
+            runs_postgres,
             length: Duration::from_mins(
                 variable("MINUTES")
                     .map_or(Ok(10), |minutes| minutes.parse())
@@ -59,7 +62,7 @@ impl Options {
             ),
             restarts_roles,
             upgrades_from: variable("ROADSTEAD_CTL_0_3_0")
-                .filter(|_| restarts_roles && seed % 3 == 0)
+                .filter(|_| restarts_roles && !runs_postgres && seed % 3 == 0)
                 .map(PathBuf::from),
         })
     }
@@ -81,21 +84,34 @@ fn the_guarantees_hold_under_random_faults() -> anyhow::Result<()> {
     let logs = Path::new(env!("CARGO_MANIFEST_DIR"))
         .join(format!("../target/test-logs/faults-{}", options.seed));
     fs::create_dir_all(&logs)?;
-    let result = run(&testbed, &options, &logs);
+    let result = if options.runs_postgres {
+        run_postgres(&testbed, &options, &logs).map(|()| Vec::new())
+    } else {
+        run(&testbed, &options, &logs)
+    };
     save_history(&testbed, &logs)?;
     keep_logs(&testbed, &logs)?;
     let history = testbed.finish(&mut hosts);
 
-    let mut violations = check::all(&history);
+    let mut violations = if options.runs_postgres {
+        check::exits(&history)
+    } else {
+        check::all(&history)
+    };
     let error = result.map(|more| violations.extend(more)).err();
     if let Err(error) = block_on(hosts.finish()) {
         violations.push(Guarantee::NoLeftovers.violated(Duration::ZERO, format!("{error:#}")));
     }
     report(&history, &mut violations);
     let again = format!(
-        "`make test-faults SEED={} MINUTES={}` repeats the schedule. The logs are in {}",
+        "`make test-faults SEED={} MINUTES={}{}` repeats the schedule. The logs are in {}",
         options.seed,
         options.length.as_secs() / 60,
+        if options.runs_postgres {
+            " POSTGRES=1"
+        } else {
+            ""
+        },
         logs.display()
     );
     if let Some(error) = error {
@@ -193,6 +209,36 @@ fn run(testbed: &Testbed, options: &Options, logs: &Path) -> anyhow::Result<Vec<
             guarantee.violated(testbed.now(), failure.message)
         })))
     })
+}
+
+fn run_postgres(testbed: &Testbed, options: &Options, logs: &Path) -> anyhow::Result<()> {
+    let witness = tempfile::tempdir()?;
+    let schedule = schedule::plan(options.seed, options.length, options.restarts_roles);
+    let observers: Vec<Worker<'_>> = vec![
+        Box::new(|| testbed.supervise()),
+        Box::new(|| on_call::watch(testbed)),
+    ];
+    let workers: Vec<Worker<'_>> = vec![
+        Box::new(|| inject::run(testbed, &schedule)),
+        Box::new(|| postgres::change(testbed)),
+        Box::new(|| maintenance::take_backups(testbed)),
+    ];
+    let result = beside(observers, &testbed.is_finished, || {
+        postgres::create(testbed, witness.path())?;
+        beside(workers, &testbed.time_is_up, || {
+            Ok(testbed.time_is_up.pace(options.length))
+        })?;
+        eprintln!("{:5} s  the faults have ended", testbed.now().as_secs());
+        postgres::check(testbed, witness.path(), options.length)
+    });
+    let outputs = ["status", "logs --since 1d"].map(|line| {
+        testbed
+            .ctl
+            .run(line)
+            .unwrap_or_else(|failure| failure.message)
+    });
+    fs::write(logs.join("postgres.log"), outputs.concat())?;
+    result
 }
 
 fn work_under_faults(testbed: &Testbed, options: &Options, witness: &Path) -> anyhow::Result<()> {

@@ -1,6 +1,7 @@
 //! The clients. Each is a loop on its own thread, which ends when the time is up.
 
 pub(crate) mod on_call;
+pub(crate) mod postgres;
 pub(crate) mod project;
 pub(crate) mod state;
 pub(crate) mod volumes;
