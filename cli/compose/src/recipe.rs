@@ -38,7 +38,7 @@ impl Recipe {
         match self {
             Self::Postgres => {
                 embed!("postgres": "compose.yaml", "Dockerfile", "patroni.yaml", "db/__main__.py", "db/backups.py",
-                "db/common.py", "db/membership.py", "db/monitor.py", "db/restore.py", "db/server.py")
+                "db/common.py", "db/copies.py", "db/peers.py", "db/membership.py", "db/monitor.py", "db/restore.py", "db/server.py")
             }
             Self::Valkey => embed!("valkey": "compose.yaml"),
             Self::Bucket => embed!("bucket": "compose.yaml"),

@@ -37,6 +37,8 @@ services:
     mem_reservation: 256m
     restart: always
     stop_grace_period: 30s
+    # A failed release must not take the database's archive away.
+    deploy: {update_config: {failure_action: pause}}
     healthcheck:
       test: test -e /dev/shm/ready && wget -qO /dev/null http://127.0.0.1:8333/healthz
       interval: 10s

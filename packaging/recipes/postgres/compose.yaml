@@ -34,6 +34,8 @@ services:
     networks: [postgres, backups]
     mem_reservation: 512m
     shm_size: 256m
+    # Ends the connections to a failed host, which hold locks or stall a copy.
+    sysctls: {net.ipv4.tcp_keepalive_time: 15, net.ipv4.tcp_keepalive_intvl: 3, net.ipv4.tcp_retries2: 8}
     restart: always
     stop_grace_period: 2m
     deploy:

@@ -7,9 +7,6 @@ postgresql:
     archive_timeout: 30s
     # Limits the WAL that the primary keeps for an absent standby.
     max_slot_wal_keep_size: 10GB
-    # Releases the locks of a client whose host has failed.
-    tcp_keepalives_idle: 30
-    tcp_keepalives_interval: 5
     log_checkpoints: "off"
   pg_hba:
     - local all all trust
@@ -17,9 +14,6 @@ postgresql:
     - host all all all scram-sha-256
     - host replication replicator all scram-sha-256
   basebackup: {checkpoint: fast}
-
-# This logger reports "no action" every two seconds.
-log: {loggers: {patroni.__main__: WARNING}}
 
 # Patroni's dynamic configuration, which all replicas share. The primary publishes it.
 shared:

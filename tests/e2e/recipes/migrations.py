@@ -44,6 +44,13 @@ with diagnosis():
         contains(ctl(f"{RESTORE} {arguments}", code=1), cause)
     assert sql("SELECT count(*) FROM orders") == "10"
 
+    step("a new password")
+    url = ctl("exec client -- printenv DATABASE_URL").strip()
+    follow("POSTGRES_APP_PASSWORD")
+    ctl("service update client --force-new-deployment")
+    contains(ctl(f"exec client -- psql {url}", code=2), "password authentication failed")
+    assert sql("SELECT 1") == "1"
+
     step("the steps of a major upgrade, with the same version")
     follow(">app.dump")
     edit(FILE, "postgres-data", "postgres-18")

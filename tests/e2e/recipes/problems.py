@@ -86,9 +86,24 @@ with diagnosis():
         rows = sql("SELECT count(*) FROM notes")
         edit(FILE, "&replicas 3", "&replicas 1")
         ctl("up --no-wait")
-        eventually(lambda: len(tasks()) == 1 and tasks()[0] not in before and "RUNNING  RUNNING" in ctl("task list --service postgres"), 240)
-        for number in (1, 2):
-            ctl(f"volume delete shop_postgres-data-{number}")
+        eventually(lambda: not set(tasks()) & set(before) and ctl("exec postgres -- true", code=None) == "", 240)
         follow("promote-alone")
         eventually(lambda: "(primary)" in ctl("task list --service postgres"), 120)
         assert sql("SELECT count(*) FROM notes; INSERT INTO notes VALUES (2)") == rows
+
+        step("the outdated volumes do not elect a second primary")
+        ctl("service update postgres --desired-count 3 --no-wait")
+        eventually(lambda: "from before `db promote-alone`" in ctl("logs postgres --filter promote"))
+        assert sql("SELECT max(id) FROM notes") == "2"
+        ctl("service update postgres --desired-count 1 --no-wait")
+        for name in ("shop_postgres-data-1", "shop_postgres-data-2"):
+            eventually(lambda name=name: not volume(name).get("taskArns"))
+            ctl(f"volume delete {name}")
+        edit(FILE, "&replicas 1", "&replicas 3")
+        ctl("up")
+        wait_for_standbys()
+
+        step("a standby whose pg_rewind fails copies the database again")
+        standby = "shop-postgres-1" if primary()[0].endswith("2") else "shop-postgres-2"
+        ctl(f"exec {standby} -- /tmp/wrappers/pg_rewind --invalid", code=1)
+        eventually(lambda: "copying" not in ctl(f"exec {standby} -- ls /data", code=None) and admin("SELECT max(id) FROM notes", standby, code=None) == "2", 180)

@@ -1,5 +1,6 @@
 """Configures pgBackRest, and takes base backups on the primary."""
 
+import contextlib
 import json
 import os
 import socket
@@ -9,7 +10,7 @@ import urllib.parse
 from pathlib import Path
 from typing import Any
 
-from common import PGDATA, RUN, CommandError, is_primary, run
+from common import PGDATA, RUN, CommandError, is_primary, progress, run, sql
 
 ENABLED = not os.environ.get("PREVIEW")
 TLS_PROXY_PORT = 8443
@@ -71,13 +72,28 @@ def info() -> dict[str, Any]:
     return stanza
 
 
-def due_type(backups: list[dict[str, Any]], now: float) -> str | None:
+def due_type(backups: list[dict[str, Any]], now: float, timeline: str) -> str | None:
+    """A new primary takes a backup at once, so that a restore of the present needs no WAL from the former one."""
+
     def hours_since(*types: str) -> float:
         return (now - max((float(backup["timestamp"]["stop"]) for backup in backups if backup["type"] in types), default=0)) / 3600
 
     if hours_since("full") >= float(os.environ["FULL_BACKUP_HOURS"]):
         return "full"
-    return "diff" if hours_since("full", "diff") >= float(os.environ["DIFFERENTIAL_BACKUP_HOURS"]) else None
+    is_old = hours_since("full", "diff") >= float(os.environ["DIFFERENTIAL_BACKUP_HOURS"])
+    return "diff" if is_old or not backups[-1]["archive"]["stop"].startswith(timeline) else None
+
+
+def push_leftovers() -> None:
+    """Archives the WAL that this replica could not archive as the primary. As a standby, it would delete that WAL."""
+    waiting = sorted((PGDATA / "pg_wal/archive_status").glob("*.ready"))
+    if ENABLED and waiting and int(os.environ["REPLICAS"]) > 1:
+        progress("archiving the WAL of the last run")
+        with contextlib.suppress(CommandError):
+            info()
+            for marker in waiting:
+                run("pgbackrest", "archive-push", PGDATA / "pg_wal" / marker.stem)
+                marker.rename(marker.with_suffix(".done"))
 
 
 def fill_gaps(stanza: dict[str, Any]) -> None:
@@ -104,11 +120,16 @@ class Schedule:
             self.next_check = 0
         elif time.monotonic() >= self.next_check:
             stanza = info()
-            if stanza["backup"]:
-                fill_gaps(stanza)
-            else:
+            if not stanza["backup"]:
                 run("pgbackrest", "stanza-create")
-            if kind := due_type(stanza["backup"], time.time()):
+            [(timeline,)] = sql("SELECT left(pg_walfile_name(pg_current_wal_lsn()), 8)")
+            try:
+                if stanza["backup"]:
+                    fill_gaps(stanza)
+            except CommandError as error:
+                # This must not prevent the backup that makes the gap harmless.
+                print(error)
+            if kind := due_type(stanza["backup"], time.time(), timeline):
                 print(f"starting a backup of type {kind}")
                 run("pgbackrest", "backup", f"--type={kind}")
                 print("the backup is complete")

@@ -6,35 +6,25 @@ import json
 import os
 import shutil
 import signal
-import socket
 import subprocess
 import time
 import uuid
 from collections.abc import Callable
 from typing import Any
 
+import copies
+import peers
 from common import PGDATA, RUN, VOLUME, CommandError, derive, progress, run
 from cryptography import x509
 from cryptography.hazmat.primitives import serialization
 from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey
+from peers import MAX_REPLICAS, host, listens, others
 
 DATA = VOLUME / "etcd"
 RESET = VOLUME / "reset-etcd"
 CERTIFICATE, KEY = RUN / "etcd.crt", RUN / "etcd.key"
 LOCAL_ADDRESS = "127.0.0.1:2379"
 PEER_PORT, CLIENT_PORT = 2380, 2381
-# A replica listens here while it has no data.
-EMPTY_PORT = 2382
-MAX_REPLICAS = 5
-
-
-def host(number: int) -> str:
-    name, domain = os.environ["ROADSTEAD_REPLICA_HOST"].split(".", 1)
-    return f"{name.rsplit('-', 1)[0]}-{number}.{domain}"
-
-
-def others(count: int = MAX_REPLICAS) -> list[str]:
-    return [host(number) for number in range(count) if number != int(os.environ["ROADSTEAD_REPLICA"])]
 
 
 def own_url() -> str:
@@ -51,12 +41,6 @@ def write_certificate() -> None:
     pem = serialization.Encoding.PEM
     CERTIFICATE.write_bytes(certificate.sign(key, None).public_bytes(pem))
     KEY.write_bytes(key.private_bytes(pem, serialization.PrivateFormat.PKCS8, serialization.NoEncryption()))
-
-
-def listens(peer: str, port: int) -> bool:
-    with contextlib.suppress(OSError), socket.create_connection((peer, port), timeout=2):
-        return True
-    return False
 
 
 def member_command(peer: str, *arguments: str) -> list[dict[str, Any]]:
@@ -80,46 +64,43 @@ def initial_cluster(urls: list[str]) -> str:
 
 
 def new_cluster() -> list[str]:
+    peers.set_generation(peers.own_generation() + 1)
     return [initial_cluster([own_url()]), f"--initial-cluster-token={uuid.uuid4()}"]
 
 
 def join_or_create(create_database: Callable[[], None]) -> list[str]:
     """Replica 0 creates the database only if all others confirm that they are empty: a silent one may have the data."""
-    with contextlib.nullcontext() if PGDATA.exists() else socket.create_server(("", EMPTY_PORT)) as listener:
-        while True:
-            running = [peer for peer in others() if listens(peer, CLIENT_PORT)]
-            for peer in running:
-                try:
+    while True:
+        peers.require_current()
+        running = {peer: generation for peer in others() if (generation := peers.generation_of(peer)) and listens(peer, CLIENT_PORT)}
+        for peer, generation in running.items():
+            try:
+                if generation == max(peers.own_generation(), *running.values()):
+                    peers.set_generation(generation)
                     return join(peer)
-                except CommandError as error:
-                    progress(f"waiting to join etcd: {str(error).splitlines()[-1]}")
-            if not running and os.environ["ROADSTEAD_REPLICA"] != "0":
-                progress("waiting for another replica to start the database")
-            elif not running:
-                missing = [peer for peer in others(int(os.environ["REPLICAS"])) if not listens(peer, EMPTY_PORT)]
-                if not missing:
-                    create_database()
-                    return new_cluster()
-                progress(f"waiting for {', '.join(missing)}; each replica needs its own host")
-            if listener:
-                drain(listener)
-            time.sleep(1)
-
-
-def drain(listener: socket.socket) -> None:
-    listener.setblocking(False)
-    with contextlib.suppress(BlockingIOError):
-        while True:
-            listener.accept()[0].close()
+            except CommandError as error:
+                progress(f"waiting to join etcd: {str(error).splitlines()[-1]}")
+        if not running and os.environ["ROADSTEAD_REPLICA"] != "0":
+            progress("waiting for another replica to start the database")
+        elif not running:
+            missing = [peer for peer in others(int(os.environ["REPLICAS"])) if peers.generation_of(peer) != peers.EMPTY]
+            if not missing:
+                create_database()
+                return new_cluster()
+            progress(f"waiting for {', '.join(missing)}; each replica needs its own host")
+        time.sleep(1)
 
 
 def start(create_database: Callable[[], None]) -> subprocess.Popen[bytes]:
     write_certificate()
+    peers.announce()
+    peers.require_current()
     flags: list[str] = []
     if RESET.exists() or not (DATA / "member/wal").exists():
         shutil.rmtree(DATA, ignore_errors=True)
         flags = new_cluster() if RESET.exists() else join_or_create(create_database)
         RESET.unlink(missing_ok=True)
+        run("sync", VOLUME)
     for side in ("", "peer-"):
         flags += [f"--{side}cert-file={CERTIFICATE}", f"--{side}key-file={KEY}", f"--{side}trusted-ca-file={CERTIFICATE}", f"--{side}client-cert-auth"]
     return subprocess.Popen([
@@ -148,11 +129,11 @@ def is_alone() -> bool:
 
 
 def request_reset() -> None:
-    if not (PGDATA / "global/pg_control").exists():
+    if copies.MARKER.exists() or not (PGDATA / "global/pg_control").exists():
         raise CommandError("this replica has no copy of the database")
     for peer in others():
         if listens(peer, PEER_PORT):
             raise CommandError(f"{peer} is still running, so there could be two primaries")
     RESET.touch()
-    print("This replica restarts as the only member. The volumes of the other replicas must never be used again.")
+    print("This replica restarts as the only member. The volumes of the other replicas are outdated.")
     os.kill(1, signal.SIGTERM)

@@ -23,7 +23,7 @@ def repeat(title: str, step: Callable[[], Iterator[str] | None]) -> None:
             try:
                 text = "\n".join(step() or [])
             except Exception as error:  # noqa: BLE001 - the next run may succeed
-                text = f"{title} failed: {' '.join(str(error).split()):.300}"
+                text = f"{title} failed: {' '.join(str(error).split()):.300}".rstrip(".") + "."
             if text != before:
                 path.write_text(text)
                 print(text or f"{title} has no more warnings")
@@ -52,6 +52,8 @@ class Database:
             if not sql("SELECT FROM pg_stat_wal_receiver WHERE status = 'streaming'"):
                 yield "This standby receives no WAL from a primary. Its log has the cause."
             return
+        if os.environ.get("RESTORE"):
+            yield "The restore is complete. Run `ctl up` without POSTGRES_RESTORE, so that it cannot happen again by itself."
         self.positions.append(position)
         if len(self.positions) == self.positions.maxlen:
             standbys = "SELECT application_name FROM pg_stat_replication WHERE usename = 'replicator' AND replay_lsn < %s"

@@ -33,6 +33,8 @@ def temporary_server(directory: Path, archives: bool = False) -> Iterator[None]:
     settings = {
         "port": 5433, "listen_addresses": "", "hba_file": RUN / "hba.conf", "ident_file": "/dev/null", "shared_buffers": "128MB",
         "synchronous_standby_names": "", "max_logical_replication_workers": 0, "archive_mode": "on" if archives else "off",
+        # A hot standby pauses for good if the WAL raises max_connections.
+        "hot_standby": "off",
     }
     command = ["postgres", "-D", str(directory), *(f"--{name}={value}" for name, value in settings.items())]
     with subprocess.Popen(command, env=os.environ | {"PGBACKREST_PG1_PATH": str(directory)}) as server:
@@ -60,7 +62,7 @@ def resolve_time(when: str) -> datetime.datetime:
     ends = [datetime.datetime.fromtimestamp(backup["timestamp"]["stop"] + 1, datetime.UTC) for backup in backups.info()["backup"]]
     if not ends or time < min(ends):
         raise CommandError(f"the earliest time that can be restored is {min(ends)}" if ends else "there is no backup yet")
-    return datetime.datetime.astimezone(time, datetime.UTC)
+    return datetime.datetime.fromtimestamp(time.timestamp(), datetime.UTC)
 
 
 def flush_archive() -> None:
@@ -103,7 +105,7 @@ def copy_back(when: str, database: str, tables: list[str]) -> None:
     with restored(when) as time:
         print("copying the data to the live server")
         if tables:
-            copy(database, database, [f"--table={table}" for table in tables])
+            copy(database, database, [f"--table-and-children={table}" for table in tables])
             result = f"restored {', '.join(tables)} in {database}"
         else:
             result = f"restored {database} as the database {copy_database(database, f'{database[:40]}_{time:%Y%m%d_%H%M%S}')}"

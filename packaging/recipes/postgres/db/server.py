@@ -14,8 +14,10 @@ from pathlib import Path
 from typing import Any
 
 import backups
+import copies
 import membership
 import monitor
+import peers
 import restore
 import yaml
 from common import (
@@ -68,6 +70,7 @@ def create_database() -> None:
         set_passwords(restore.TEMPORARY)
     (draft / "patroni.dynamic.json").write_text(json.dumps(SHARED))
     run("sync", draft / "patroni.dynamic.json", draft)
+    copies.MARKER.unlink(missing_ok=True)
     draft.rename(PGDATA)
     run("sync", VOLUME)
     if backups.ENABLED and not when:
@@ -119,7 +122,8 @@ def start_patroni() -> subprocess.Popen[bytes]:
     }))
     # The PID in a file from an earlier container may belong to another process here.
     (PGDATA / "postmaster.pid").unlink(missing_ok=True)
-    return subprocess.Popen(["patroni", path])
+    log = subprocess.Popen(["grep", "--text", "--line-buffered", "-v", "INFO: no action"], stdin=subprocess.PIPE)
+    return subprocess.Popen(["patroni", path], env=os.environ | {"PATH": copies.guarded_path()}, stderr=log.stdin)
 
 
 def patroni(path: str, method: str = "GET", body: object = None) -> Any:
@@ -169,12 +173,14 @@ def check_version() -> None:
 def serve() -> None:
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(0))
     progress("starting")
+    copies.discard_unfinished()
     check_version()
     if backups.ENABLED:
         backups.configure()
     processes = [membership.start(create_database)]
 
     def is_running() -> bool:
+        peers.require_current()
         for process in processes:
             if process.poll() is not None:
                 raise CommandError(f"{'etcd' if process is processes[0] else 'Patroni'} exited with code {process.returncode}")
@@ -183,8 +189,9 @@ def serve() -> None:
     try:
         progress("waiting for a majority of the replicas")
         wait_until(lambda: is_running() and membership.become_voter())
+        backups.push_leftovers()
         processes.append(start_patroni())
-        progress("waiting to become the primary, or to catch up with it")
+        progress("waiting to become the primary, or to catch up with it; if the log reports removed WAL, use `patronictl reinit`")
         wait_until(lambda: is_running() and has_caught_up())
         monitor.repeat("The disk check", monitor.disk)
         monitor.repeat("The database check", monitor.Database().step)
