@@ -106,6 +106,7 @@ pub(crate) fn plan(tasks: &BTreeMap<TaskId, Task>, settings: Settings, now: Now)
     let mut plan = Plan::default();
     for task in tasks.values() {
         watch_and_release(task, &mut plan);
+        check_status(task, now.monotonic, &mut plan);
         if task.has_stopped() {
             remove(task, &mut plan);
         } else if task.is_ending() {
@@ -231,28 +232,36 @@ fn start(task: &Task, now: Now, plan: &mut Plan) {
     }
 }
 
+/// These checks continue after the stop signal, because a primary serves until it has handed over.
+fn check_status(task: &Task, now: Instant, plan: &mut Plan) {
+    for (container, state) in task.containers.iter().enumerate() {
+        for kind in [status::Kind::Primary, status::Kind::Warning] {
+            if state.phase == Phase::Running && kind.probe(&state.definition).is_some() {
+                let probe = Action::Probe {
+                    task: task.definition.id.clone(),
+                    container,
+                    status: Some(kind),
+                };
+                plan.at(state.status.due(kind).unwrap_or(now), now, probe);
+            }
+        }
+    }
+}
+
 fn probe(task: &Task, now: Instant, plan: &mut Plan) {
     let running = |c: &(usize, &Container)| c.1.phase == Phase::Running;
     for (container, state) in task.containers.iter().enumerate().filter(running) {
-        let health = state
+        if let Some(due) = state
             .health
             .as_ref()
-            .and_then(|health| Some((None, health.due()?)));
-        let statuses = [status::Kind::Primary, status::Kind::Warning]
-            .into_iter()
-            .filter(|kind| kind.probe(&state.definition).is_some())
-            .map(|kind| (Some(kind), state.status.due(kind).unwrap_or(now)));
-        for (status, due) in statuses.chain(health) {
-            let task = task.definition.id.clone();
-            plan.at(
-                due,
-                now,
-                Action::Probe {
-                    task,
-                    container,
-                    status,
-                },
-            );
+            .and_then(crate::task::health::Health::due)
+        {
+            let probe = Action::Probe {
+                task: task.definition.id.clone(),
+                container,
+                status: None,
+            };
+            plan.at(due, now, probe);
         }
         // In host network mode, the socket list includes other processes' sockets.
         if let Some(due) = state

@@ -103,10 +103,7 @@ fn observed_container(task: &Task, index: usize) -> ObservedContainer {
     let reason = warning
         .filter(|_| is_fine)
         .unwrap_or_else(|| container.reason.clone());
-    // Checks end with the stop signal, so a primary that is shutting down must give up its role here.
-    let primary_since = status
-        .filter(|_| !task.is_ending())
-        .and_then(|status| status.primary_since);
+    let primary_since = status.and_then(|status| status.primary_since);
     ObservedContainer {
         name: container.name().to_owned(),
         last_status: last_status.to_owned(),

@@ -2,7 +2,7 @@
 
 import json
 
-from cluster import failure, fault, import_busybox, shell, start, wait_for_agent
+from cluster import failure, fault, files, import_busybox, shell, start, wait_for_agent
 from harness import contains, ctl, edit, eventually, project, query
 
 COMPOSE = """
@@ -10,7 +10,9 @@ x-common: &common {image: "busybox:1", init: true, stop_grace_period: 1s}
 services:
   db:
     <<: *common
-    command: sh -c 'echo $$ROADSTEAD_REPLICA >/data/index.html; nc -ll -p 81 -e sh -c "echo hello; sleep 1d" & exec httpd -f -h /data'
+    command: sh -c 'echo $$ROADSTEAD_REPLICA >/data/index.html; nc -ll -p 81 -e sh -c "echo hello; sleep 1d" & httpd -h /data;
+      trap "touch /data/stopping" TERM; while test -e /data/primary -o ! -e /data/stopping; do sleep 1; done'
+    stop_grace_period: 1m
     volumes: [data:/data]
     deploy: {replicas: 2, update_config: {monitor: 0s}}
     x-roadstead:
@@ -57,6 +59,13 @@ assert answers() == {"1"}
 shell("touch /data/fine", "shop-db-1")
 eventually(lambda: "warns" not in problems())
 assert query("task list") == tasks
+
+# A primary gets new connections until it has handed over.
+ctl(f"task stop {next(line for line in ctl('task list').splitlines() if '(primary)' in line).split()[0]}")
+eventually(lambda: (files("shop_data-1") / "stopping").exists() and "STOPPING" in ctl(f"task describe {' '.join(tasks['taskArns'])}"))
+assert answers() == {"1"}
+(files("shop_data-1") / "primary").unlink()
+eventually(lambda: answers() == {"0"})
 
 edit("compose.yaml", "    volumes: [data", '    ports: ["8000:80"]\n    volumes: [data')
 contains(ctl("up", code=1), "also lead to its standbys")
