@@ -18,6 +18,7 @@ from recipe import (
     outside_bucket,
     primary,
     sql,
+    tasks,
     wait_for_backup,
     wait_for_standbys,
 )
@@ -53,9 +54,14 @@ def planned_changes(receipts):
         ctl("up", timeout=400)
         wait_for_standbys()
 
+    replicas = tasks()
+    contains(ctl("up --rollback --yes"), "could lose their majority")
+    assert tasks() == replicas
+
     before = timeline()
     with no_loss(receipts, "a rollout"):
         edit("roadstead.d/postgres/db/patroni.yaml", "shared_buffers: 256MB", "shared_buffers: 200MB")
+        edit("roadstead.d/postgres/db/patroni.yaml", "max_connections: 200", "max_connections: 210")
         assert "warning" not in ctl("up")
     assert (sql("SHOW shared_buffers"), timeline()) == ("200MB", before + 1)
     wait_for_standbys()

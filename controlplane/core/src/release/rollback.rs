@@ -141,6 +141,8 @@ fn undo<'a>(state: &ClusterState, releases: &[&'a Release], is_automatic: bool) 
             Exemption::OtherVolume
         } else if own[0].verb != Verb::Create && earliest(own).is_none() {
             Exemption::NeverWorked
+        } else if !is_automatic && crate::network::names::has_primary_check(state, service) {
+            Exemption::Replicated
         } else if !is_automatic || earliest(own) == Some(current) {
             continue;
         } else if !is_known {

@@ -149,6 +149,7 @@ pub enum Exemption {
     ChangedSince,
     OtherVolume,
     NeverWorked,
+    Replicated,
 }
 
 impl fmt::Display for Exemption {
@@ -160,6 +161,7 @@ impl fmt::Display for Exemption {
             Self::RollbackIsOff => "its rollback is turned off",
             Self::ChangedSince => "another client has updated it",
             Self::OtherVolume => "its earlier volume lacks the newer data; to return anyway, deploy the earlier file",
+            Self::Replicated => "its replicas elect a primary, and could lose their majority; to return anyway, deploy the earlier file",
             Self::NeverWorked => "it has no earlier revision that worked",
         })
     }
