@@ -52,6 +52,11 @@ pub fn load(
             secrets.insert(name, SecretValue(value.into_bytes()));
             continue;
         }
+        // The local value may be the key of production's backups.
+        if !is_requested && sources.is_read_by_recipe(variable) {
+            unset.push((variable.to_owned(), String::new()));
+            continue;
+        }
         let subject = if is_requested {
             format!("--secret {variable}")
         } else {

@@ -203,6 +203,12 @@ impl Sources {
         Ok(Model { document, warnings })
     }
 
+    pub(crate) fn is_read_by_recipe(&self, variable: &str) -> bool {
+        self.recipes
+            .iter()
+            .any(|recipe| recipe.reads_variable(variable))
+    }
+
     /// Returns the value that Compose gives to `COMPOSE_PROJECT_NAME`.
     fn normalized_name(&self) -> String {
         let folder = self
