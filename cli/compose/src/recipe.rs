@@ -1,12 +1,15 @@
 //! The built-in recipes, which `ctl compose add` copies into a project's folder.
 
+use std::collections::BTreeSet;
 use std::fs;
 use std::io;
 use std::path::{Path, PathBuf};
 
+use ring::digest;
 use roadstead_base::error::Error;
 
 use crate::load::recipes::FOLDER;
+use crate::project::Build;
 use crate::source::{Files, Source, recipes_need_compose};
 
 const ONE_REPLICA: &str = "&replicas 1";
@@ -99,6 +102,42 @@ fn write(parent: &Path, recipe: Recipe, replicas: u8) -> io::Result<()> {
         )?;
     }
     fs::rename(draft, parent.join(name))
+}
+
+/// Returns the tag of a recipe's image, which depends only on its inputs. Returns `None` for other builds.
+///
+/// The image's ID changes on every machine without a build cache. Using it would restart the database at each deployment from CI.
+pub fn image_tag(build: &Build, platform: &str) -> io::Result<Option<String>> {
+    let context = Path::new(&build.context);
+    if !context
+        .parent()
+        .is_some_and(|parent| parent.ends_with(FOLDER))
+    {
+        return Ok(None);
+    }
+    let mut sum = digest::Context::new(&digest::SHA256);
+    let settings = serde_json::json!([
+        platform,
+        build.platform,
+        build.dockerfile,
+        build.inline_dockerfile,
+        build.flags
+    ]);
+    sum.update(settings.to_string().as_bytes());
+    let mut pending = BTreeSet::from([PathBuf::new()]);
+    while let Some(name) = pending.pop_first() {
+        let path = context.join(&name);
+        let kind = path.symlink_metadata()?.file_type();
+        if kind.is_dir() {
+            for entry in fs::read_dir(path)? {
+                pending.insert(name.join(entry?.file_name()));
+            }
+        } else if kind.is_file() && name != Path::new("compose.yaml") {
+            sum.update(name.as_os_str().as_encoded_bytes());
+            sum.update(digest::digest(&digest::SHA256, &fs::read(path)?).as_ref());
+        }
+    }
+    Ok(Some(format!("recipe-{:.16}", hex::encode(sum.finish()))))
 }
 
 #[cfg(test)]

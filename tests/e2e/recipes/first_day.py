@@ -13,6 +13,7 @@ from recipe import (
     diagnosis,
     django_project,
     follow,
+    tasks,
     wait_for_backup,
     wait_for_standbys,
 )
@@ -37,14 +38,19 @@ run("buildah build --tag debian:13-slim ../base")
 with diagnosis():
     step("two commands")
     output = follow("compose add", "recipes.md", "--builder buildah")
-    print(output[-1500:])
     assert "left out" not in output and "warning" not in output, output
     ctl("exec postgres -- psql -U app -c 'CREATE TABLE orders (id serial PRIMARY KEY)'")
     assert order() == "order 1, 1 queued, invoices 1"
     wait_for_standbys()
     wait_for_backup()
     ordered = admin("SELECT now() + '2 s'")
-    contains(ctl("up --builder buildah"), "no changes")
+
+    step("a machine without the build cache does not restart the database")
+    replicas = tasks()
+    run("buildah rmi localhost/shop/postgres localhost/shop-postgres")
+    output = ctl("up --builder buildah")
+    assert "Using cache" not in output.split("building shop/web")[0] and "secret" not in output, output
+    assert tasks() == replicas
 
     step("the application has only its own keys")
     python = "exec web -- python3 -c "

@@ -216,3 +216,40 @@ fn an_existing_recipe_is_kept_and_nothing_is_added() {
     );
     assert_eq!(fs::read_dir(folder.path().join(FOLDER)).unwrap().count(), 1);
 }
+
+#[test]
+fn a_preview_does_not_get_the_local_key_of_the_backups() {
+    let folder = folder(&[Recipe::Postgres], "services: {}");
+    fs::write(folder.path().join(".env"), "BACKUP_SECRET_KEY=hunter2").unwrap();
+    let options = load::Options {
+        working_dir: folder.path().to_owned(),
+        ..Default::default()
+    };
+    let sources = load::find(&options).unwrap().unwrap();
+    let mut context = Context {
+        is_preview: true,
+        ..Context::default()
+    };
+    let (model, secrets) =
+        variables::load(&sources, &mut context, &[], &["BACKUP_SECRET_KEY"]).unwrap();
+    assert!(secrets.values().all(|secret| secret.0 != b"hunter2"));
+    assert!(!model.document.to_string().contains("hunter2"));
+}
+
+#[test]
+fn the_tag_of_a_recipe_s_image_changes_only_with_its_files() {
+    let tags = |folder: &TempDir| {
+        let builds = load(folder, &[], &[]).unwrap().project.builds;
+        Vec::from_iter(
+            builds
+                .iter()
+                .filter_map(|build| image_tag(build, "linux/amd64").unwrap()),
+        )
+    };
+    let [first, second] =
+        [(); 2].map(|()| folder(Recipe::value_variants(), "services: {web: {build: .}}"));
+    assert_eq!(tags(&first).len(), 1);
+    assert_eq!(tags(&first), tags(&second));
+    fs::write(second.path().join("roadstead.d/postgres/db/server.py"), "").unwrap();
+    assert_ne!(tags(&first), tags(&second));
+}

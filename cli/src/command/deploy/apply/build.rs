@@ -1,6 +1,7 @@
 //! Builds a project's images with the user's own tool, and pushes them to the cluster's registry.
 //!
-//! An image is tagged with its ID, so one that the registry already has is not pushed again.
+//! An image is tagged with its ID, so one that the registry already has is not pushed again. A recipe's image is tagged
+//! with a hash of its files instead.
 
 mod arguments;
 mod builder;
@@ -27,6 +28,7 @@ use crate::command::deploy::apply::record;
 pub(super) struct Built {
     builder: Builder,
     images: Vec<builder::Image>,
+    platform: &'static str,
 }
 
 impl Built {
@@ -68,14 +70,22 @@ pub(super) async fn all(
             .zip(&ignore_files)
             .map(|(build, ignore_file)| builder.build(build, platform, ignore_file.as_deref())),
     )?;
-    Ok(Built { builder, images })
+    Ok(Built {
+        builder,
+        images,
+        platform: platform.unwrap_or(platform_of(std::env::consts::ARCH)),
+    })
 }
 
 /// Replaces the names of the built images in the task definitions. A dry run does not push them.
 pub(super) async fn push(
     connection: &Connection,
     project: &mut Project,
-    Built { builder, images }: &Built,
+    Built {
+        builder,
+        images,
+        platform,
+    }: &Built,
     is_dry_run: bool,
 ) -> Result<(), Error> {
     let request = GetRegistryLoginRequest {
@@ -95,10 +105,12 @@ pub(super) async fn push(
         .await?
         .repositories;
     for (build, builder::Image { id, .. }) in project.builds.iter().zip(images) {
-        let (repository, tag) = (
-            &build.repository,
-            format!("{:.16}", id.trim_start_matches("sha256:")),
-        );
+        let repository = &build.repository;
+        let tag = roadstead_compose::recipe::image_tag(build, platform)
+            .map_err(|error| {
+                Error::InvalidInput(format!("cannot read {}: {error}", build.context))
+            })?
+            .unwrap_or_else(|| format!("{:.16}", id.trim_start_matches("sha256:")));
         let name = format!("{}/{repository}", login.address());
         let mut digest = None;
         if repositories.iter().any(|known| known.name() == repository) {
@@ -186,20 +198,22 @@ async fn foreign_platform(connection: &Connection) -> Result<Option<&'static str
         }
         hosts => hosts?,
     };
-    let platform = |architecture: &str| {
-        if architecture == "x86_64" {
-            "linux/amd64"
-        } else {
-            "linux/arm64"
-        }
-    };
     let architectures = hosts
         .iter()
         .flat_map(|host| &host.attributes)
         .filter(|attribute| attribute.name() == "ecs.cpu-architecture");
-    let platforms = BTreeSet::from_iter(architectures.map(|attribute| platform(attribute.value())));
+    let platforms =
+        BTreeSet::from_iter(architectures.map(|attribute| platform_of(attribute.value())));
     Ok(platforms
         .first()
         .copied()
-        .filter(|_| !platforms.contains(platform(std::env::consts::ARCH))))
+        .filter(|_| !platforms.contains(platform_of(std::env::consts::ARCH))))
+}
+
+fn platform_of(architecture: &str) -> &'static str {
+    if architecture == "x86_64" {
+        "linux/amd64"
+    } else {
+        "linux/arm64"
+    }
 }
