@@ -156,9 +156,13 @@ class Configuration:
         # Once both standbys have caught up, every commit needs one of them. Until then, the database must work alone.
         current = patroni("/config")
         standbys = len(sql("SELECT FROM pg_stat_replication WHERE sync_state = 'quorum'"))
-        was_strict = current.get("synchronous_mode_strict", False)
-        is_strict = standbys >= 2 or (was_strict and (standbys > 0 or not membership.is_alone()))
-        desired = SHARED | {"synchronous_mode_strict": is_strict} | ({"pause": True} if current.get("pause") else {})
+        if standbys == 0 and membership.is_alone():
+            # Ending only the strict mode would leave PostgreSQL waiting for a standby.
+            desired = SHARED | {"synchronous_mode": False}
+        else:
+            desired = SHARED | {"synchronous_mode_strict": standbys >= 2 or current.get("synchronous_mode_strict", False)}
+        if current.get("pause"):
+            desired["pause"] = True
         if current != desired:
             patroni("/config", "PUT", desired)
 
