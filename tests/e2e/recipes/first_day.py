@@ -68,7 +68,9 @@ with diagnosis():
     eventually(lambda: admin(f"SELECT now() - '{ordered}' > '1 minute' FROM pg_sleep(1)") == "t", 90)
     admin("DROP TABLE orders")
     contains(follow("db restore", flags="--table orders"), "restored orders in app")
-    assert order() == "order 2, 2 queued, invoices 1,2"
+    assert admin("SELECT id FROM orders") == "1"
+    # A sequence skips some values after a recovery.
+    assert re.fullmatch(r"order (\d+), 2 queued, invoices 1,\1", reply := order()), reply
 
     step("as a cache, Valkey evicts keys")
     assert valkey("config get maxmemory-policy").endswith("noeviction")
