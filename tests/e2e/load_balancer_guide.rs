@@ -11,7 +11,7 @@ use roadstead_tests::{Cluster, eventually};
 
 use crate::manual::{Example, examples, files, is_as_told, run};
 
-/// The pages in the order of the table of docs/guides/load-balancer.md: the examples of each build on those before.
+/// The pages in the order of the list in docs/guides/load-balancer.md: the examples of each build on those before.
 const GUIDE: &str = concat!(
     include_str!("../../docs/guides/load-balancer.md"),
     "\n",
@@ -21,21 +21,13 @@ const GUIDE: &str = concat!(
     "\n",
     include_str!("../../docs/guides/load-balancer/protocols.md"),
     "\n",
-    include_str!("../../docs/guides/load-balancer/headers.md"),
-    "\n",
     include_str!("../../docs/guides/load-balancer/tcp.md"),
     "\n",
     include_str!("../../docs/guides/load-balancer/target-groups.md"),
     "\n",
-    include_str!("../../docs/guides/load-balancer/health.md"),
-    "\n",
-    include_str!("../../docs/guides/load-balancer/waiting.md"),
-    "\n",
     include_str!("../../docs/guides/load-balancer/limits.md"),
     "\n",
     include_str!("../../docs/guides/load-balancer/observe.md"),
-    "\n",
-    include_str!("../../docs/guides/load-balancer/answers.md"),
     "\n",
     include_str!("../../docs/guides/load-balancer/table-file.md"),
     "\n",
