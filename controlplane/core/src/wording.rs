@@ -12,8 +12,6 @@ pub(crate) const SEE_TROUBLESHOOTING: &str =
 
 /// Starts the reason of a running container whose mapped ports accept no connections.
 pub(crate) const PORT_WARNING: &str = "PortWarning: ";
-/// Starts the reason of a running container whose warning check fails.
-pub(crate) const CHECK_WARNING: &str = "CheckWarning: ";
 
 /// ECS's stop reason for a task that did nothing wrong. The ID of the service's newest deployment and `)` follow.
 pub(crate) const SCALING_ACTIVITY: &str = "Scaling activity initiated by (deployment ";

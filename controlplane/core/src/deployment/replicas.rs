@@ -12,6 +12,7 @@ use crate::Command;
 use crate::fitness::Fitness;
 use crate::scheduler::{Demand, Scratch};
 use crate::state::service::Deployment;
+use crate::state::task::Task;
 use crate::volumes::writers;
 
 pub(super) fn start_and_stop(
@@ -20,12 +21,12 @@ pub(super) fn start_and_stop(
     outside: &mut impl PassInputs,
 ) -> (Vec<Command>, Option<String>) {
     let (state, service) = (pass.state, pass.service);
+    let (stops, mut problem) = stops(pass);
     let mut commands = Vec::from_iter(
-        stops(pass)
+        stops
             .into_iter()
             .map(|(member, reason)| stop(reason, vec![member.task.id.clone()], pass.now)),
     );
-    let mut problem = None;
     for replica in missing(pass) {
         let Some(deployment) = revision(pass, replica) else {
             continue;
@@ -128,7 +129,24 @@ fn revision<'a>(pass: &Pass<'a>, replica: u32) -> Option<&'a Deployment> {
     }
 }
 
-fn stops<'p, 'a>(pass: &'p Pass<'a>) -> Vec<(&'p Member<'a>, String)> {
+/// A standby with a warning may not be replicating, so stopping a sound replica could stop all writes.
+fn reason_to_wait(pass: &Pass<'_>, next: &Task) -> Option<String> {
+    let tasks = || pass.members.iter().map(|member| member.task);
+    if next.check_warning().is_some() || tasks().all(|task| task.primary_since().is_none()) {
+        return None;
+    }
+    let standby =
+        tasks().find(|task| task.primary_since().is_none() && task.check_warning().is_some())?;
+    Some(format!(
+        "is waiting to stop replica {}, because the standby {} has a warning. Resolve it, or run `ctl task stop {}`.",
+        next.settings.replica?,
+        standby.replica_name()?,
+        next.id
+    ))
+}
+
+/// Returns the tasks to stop with their reasons, and the problem if a stop has to wait.
+fn stops<'p, 'a>(pass: &'p Pass<'a>) -> (Vec<(&'p Member<'a>, String)>, Option<String>) {
     let is_surplus = |member: &Member<'_>| {
         member
             .task
@@ -187,8 +205,11 @@ fn stops<'p, 'a>(pass: &'p Pass<'a>) -> Vec<(&'p Member<'a>, String)> {
             || !pass.on_trial
                 && (healthy_others + 1 >= pass.desired || healthy_others == 0 && !next.healthy());
         if is_its_turn && pass.floor_kept_without(&BTreeSet::from([&next.task.id])) {
+            if let Some(problem) = reason_to_wait(pass, next.task).filter(|_| !is_surplus(next)) {
+                return (stops, Some(problem));
+            }
             stops.push((next, pass.scaling_reason()));
         }
     }
-    stops
+    (stops, None)
 }

@@ -97,13 +97,8 @@ pub(super) fn trouble(state: &ClusterState, task: &Task, now: Timestamp) -> Opti
     Some(format!("Task {:.8} {}", task.id.as_str(), sentence(&what)))
 }
 
-/// Returns the output of a task's failing warning check.
 pub(super) fn warning(task: &Task) -> Option<String> {
-    let mut reasons = task
-        .containers
-        .iter()
-        .filter_map(|container| container.reason.as_deref());
-    let output = reasons.find_map(|reason| reason.strip_prefix(wording::CHECK_WARNING))?;
+    let output = task.check_warning()?;
     let name = task
         .replica_name()
         .unwrap_or_else(|| format!("{:.8}", task.id.as_str()));

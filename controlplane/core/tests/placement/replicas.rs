@@ -103,6 +103,47 @@ fn a_rollout_replaces_the_primary_last() {
 }
 
 #[test]
+fn a_sound_replica_is_not_stopped_while_a_standby_warns() {
+    // The primary is replica 0, and replica 2 is the first to stop.
+    for (warning, waits) in [
+        (&[1][..], true),
+        (&[0, 1], true),
+        (&[0], false),
+        (&[1, 2], false),
+    ] {
+        let mut fleet = three_replicas(0);
+        let before = tasks(&fleet);
+        promote(&mut fleet, &before[0], 1);
+        let sound = fleet.state.tasks.clone();
+        for &replica in warning {
+            let mut container = sound[&before[0]].containers[0].clone();
+            container.primary_since.take_if(|_| replica != 0);
+            container.reason = Some("CheckWarning: no WAL".to_owned());
+            std::sync::Arc::make_mut(&mut fleet.state.tasks[&before[replica]]).containers =
+                vec![container];
+        }
+        let revision = fleet.register_writer("db", &["data"], LABELS);
+        deploy(&mut fleet, &revision);
+        fleet.run_for(20);
+        assert_eq!(
+            fleet.state.tasks[&before[2]].desired_status == DesiredStatus::Running,
+            waits,
+            "{warning:?}"
+        );
+        if waits {
+            let problem = fleet.state.services[&service("db")]
+                .problem
+                .clone()
+                .unwrap();
+            assert!(problem.contains("standby db-1 has a warning"), "{problem}");
+            fleet.state.tasks = sound;
+            fleet.run_healthy_for(60);
+            assert!(tasks(&fleet).iter().all(|task| !before.contains(task)));
+        }
+    }
+}
+
+#[test]
 fn the_newest_primary_on_a_connected_host_wins() {
     let mut fleet = three_replicas(0);
     let primary = |fleet: &Fleet| {

@@ -145,6 +145,14 @@ impl Task {
             .find_map(|container| container.primary_since)
     }
 
+    /// Returns the output of its warning check, while that fails.
+    #[must_use]
+    pub fn check_warning(&self) -> Option<&str> {
+        self.containers
+            .iter()
+            .find_map(|container| container.reason.as_deref()?.strip_prefix("CheckWarning: "))
+    }
+
     /// Returns the name that a numbered replica shares with its replacements, such as `db-0`.
     #[must_use]
     pub fn replica_name(&self) -> Option<String> {
