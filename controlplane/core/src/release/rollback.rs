@@ -135,6 +135,10 @@ fn undo<'a>(state: &ClusterState, releases: &[&'a Release], is_automatic: bool) 
             && earliest(own).is_some_and(|previous| data::is_replaced(state, previous, current));
         let is_known =
             service.primary().rolls_back || deployed(own).any(|revision| revision == current);
+        // Such as the bucket of a database that stays.
+        let is_new_store = own[0].verb == Verb::Create
+            && heirs.is_empty()
+            && data::is_shared(state, current, current);
         let exemption = if is_downgrade && has_run() {
             Exemption::Database
         } else if has_moved && has_run() {
@@ -143,6 +147,8 @@ fn undo<'a>(state: &ClusterState, releases: &[&'a Release], is_automatic: bool) 
             Exemption::NeverWorked
         } else if !is_automatic && crate::network::names::has_primary_check(state, service) {
             Exemption::Replicated
+        } else if is_new_store && is_off(service) && has_run() {
+            Exemption::RollbackIsOff
         } else if !is_automatic || earliest(own) == Some(current) {
             continue;
         } else if !is_known {

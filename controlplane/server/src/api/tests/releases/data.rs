@@ -139,3 +139,17 @@ async fn a_database_that_a_superseded_release_has_upgraded_keeps_its_image() {
         .await;
     assert_eq!(fixture.services(), "db=sql:16 web=app:1");
 }
+
+#[tokio::test]
+async fn a_manual_rollback_keeps_a_new_store_whose_rollback_is_off() {
+    for (rollback, expected) in [(false, "bucket=s3:1 web=app:1"), (true, "web=app:1")] {
+        let fixture = Fixture::with(File::new("web=app:1")).await;
+        let file = File::new("bucket=s3:1 web=app:2").volume().set(
+            "/spec/services/0/deploymentConfiguration/deploymentCircuitBreaker/rollback",
+            json!(rollback),
+        );
+        fixture.release(file, "SUCCEEDED").await;
+        fixture.release(File::rollback(None), "SUCCEEDED").await;
+        assert_eq!(fixture.services(), expected);
+    }
+}
