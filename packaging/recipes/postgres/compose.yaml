@@ -40,6 +40,8 @@ services:
     stop_grace_period: 2m
     deploy:
       replicas: *replicas
+      # Without a reservation, any busy task on the host could starve the database.
+      resources: {reservations: {cpus: "0.25"}}
       placement: {max_replicas_per_node: 1}
       # A failed release must not take replicas away.
       update_config: {failure_action: pause}

@@ -174,11 +174,22 @@ def check_version() -> None:
         raise CommandError(f"the data is from PostgreSQL {stored}, and the image has {installed}; a major upgrade needs a new database")
 
 
+def check_name() -> None:
+    """etcd and Patroni store the replicas' names."""
+    file, name = VOLUME / "name", os.environ["ROADSTEAD_REPLICA_HOST"]
+    stored = file.read_text() if file.exists() else ""
+    if not stored:
+        file.write_text(name)
+    elif stored != name:
+        raise CommandError(f"this volume belongs to {stored}, not {name}; give the service its earlier name again")
+
+
 def serve() -> None:
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(0))
     progress("starting")
     copies.discard_unfinished()
     check_version()
+    check_name()
     if backups.ENABLED:
         backups.configure()
     processes = [membership.start(create_database)]
