@@ -59,6 +59,26 @@ with diagnosis():
     assert sql("SELECT count(*) FROM orders") == "10"
     wait_for_backup()
 
+    step("empty volumes return to a point in time")
+    time = sql("SELECT clock_timestamp() FROM pg_sleep(1)")
+    sql("DELETE FROM orders")
+    ctl("exec postgres -- pgbackrest check")
+    ctl("down")
+    edit(FILE, "postgres-18:", "restored:")
+    run(f"env POSTGRES_RESTORE='{time}' ctl up")
+    assert sql("SELECT count(*) FROM orders") == "10"
+
+    step("a renamed service says why it does not start, and keeps its data")
+    ctl("down")
+    edit(FILE, "services:\n  postgres:", "services:\n  pg:")
+    edit("compose.yaml", "[postgres]", "[pg]")
+    contains(ctl("up --progress-timeout 30s", code=None), "earlier name")
+    ctl("down")
+    edit(FILE, "  pg:", "  postgres:")
+    edit("compose.yaml", "[pg]", "[postgres]")
+    ctl("up")
+    assert sql("SELECT count(*) FROM orders") == "10"
+
     step("a preview has an empty database, its own password, and no backups")
     edit("compose.yaml", "  client:", "  web: {image: 'sample:v1', x-roadstead: {host: shop.test, port: 8080}}\n  client:")
     ctl("up --preview one")
