@@ -50,7 +50,7 @@ const HTTP_1_1: &[u8] = b"http/1.1";
 /// Why a listener's TLS settings were rejected.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum TlsError {
-    #[error("it speaks HTTPS and has no certificate")]
+    #[error("it uses TLS and has no certificate")]
     NoCertificate,
     #[error("certificate {certificate} is not in this table")]
     UnknownCertificate { certificate: String },

@@ -39,7 +39,7 @@ pub(crate) struct Args {
     queries: Vec<String>,
     /// Match requests from this address range.
     ///
-    /// Repeat the flag to match any of several ranges. `X-Forwarded-For` is ignored.
+    /// Repeat the flag to match any of several ranges. `X-Forwarded-For` counts only from trusted proxies.
     #[arg(long = "source-ip", value_name = "CIDR")]
     sources: Vec<String>,
 }

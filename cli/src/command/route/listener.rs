@@ -17,7 +17,7 @@ use crate::views;
 pub(crate) enum Command {
     /// Create a listener on a load balancer port.
     ///
-    /// Every `ctl load-balancer run` process listens on the port. The listener uses HTTP unless you pass --certificate or --tcp.
+    /// Every `ctl load-balancer run` process listens on the port. The listener uses HTTP unless you pass --certificate, --tcp or --udp.
     ///
     /// Give it a default action for requests that match no rule: --target-group, --redirect or --fixed-response.
     #[command(after_help = "\
