@@ -1,4 +1,4 @@
-//! Runs PostgreSQL as described in docs/guides/database.md. Its rows survive deployments and a host power loss, a web
+//! Runs PostgreSQL as described in docs/guides/volumes.md. Its rows survive deployments and a host power loss, a web
 //! application reads them, and a failed migration stops the deployment.
 
 use std::fs;

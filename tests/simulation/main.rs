@@ -3,7 +3,7 @@
 //!
 //! The seed determines the entire run. `ROADSTEAD_SEED=17` runs one seed and prints its full trace.
 //! `ROADSTEAD_SEED=201-1000` runs a range that CI does not cover. See docs/design/0009-a-simulation-below-the-loops.md
-//! for the design and the bugs found.
+//! for the design.
 
 mod agent;
 mod balancer;
