@@ -129,14 +129,8 @@ fn revision<'a>(pass: &Pass<'a>, replica: u32) -> Option<&'a Deployment> {
     }
 }
 
-/// A standby with a warning may not be replicating, so stopping a sound replica could stop all writes.
 fn reason_to_wait(pass: &Pass<'_>, next: &Task) -> Option<String> {
-    let tasks = || pass.members.iter().map(|member| member.task);
-    if next.check_warning().is_some() || tasks().all(|task| task.primary_since().is_none()) {
-        return None;
-    }
-    let standby =
-        tasks().find(|task| task.primary_since().is_none() && task.check_warning().is_some())?;
+    let standby = pass.state.doubtful_standby(next)?;
     Some(format!(
         "is waiting to stop replica {}, because the standby {} has a warning. Resolve it, or run `ctl task stop {}`.",
         next.settings.replica?,

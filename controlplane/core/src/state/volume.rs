@@ -82,6 +82,19 @@ impl ClusterState {
         Some(self.volumes.get(id)?.clone().removed(id))
     }
 
+    /// Returns a standby with a warning, if `replica` has none. That standby may not be replicating, so a stop could block all writes.
+    pub(crate) fn doubtful_standby(&self, replica: &Task) -> Option<&Task> {
+        let service = self
+            .service_of(replica)
+            .filter(|_| replica.settings.replica.is_some() && replica.check_warning().is_none())?;
+        self.live_tasks_of(&service.id)
+            .find_map(|task| task.primary_since())?;
+        let mut standbys = self
+            .live_tasks_of(&service.id)
+            .filter(|task| task.primary_since().is_none());
+        Some(standbys.find(|task| task.check_warning().is_some())?)
+    }
+
     /// Returns whether a drain has failed to move these volumes off a host. Their tasks may then run there although it is draining.
     pub(crate) fn is_stuck_on(&self, volumes: &[VolumeId], host: &ContainerInstance) -> bool {
         let mut volumes = volumes.iter().filter_map(|id| self.volumes.get(id));

@@ -247,7 +247,13 @@ pub(crate) fn evacuation(planner: &Planner<'_>, id: &VolumeId) -> Option<Result<
                 .iter()
                 .all(|id| state.volumes[id].protection.policy().moves_on_drain)
         };
-        return (!host.is_in_service() && is_movable()).then(|| planner.relocate(id, None));
+        let must_wait = || {
+            state.live_tasks_on(&host.id).any(|task| {
+                state.doubtful_standby(task).is_some() && state.volumes_of(task).contains(id)
+            })
+        };
+        return (!host.is_in_service() && is_movable() && !must_wait())
+            .then(|| planner.relocate(id, None));
     }
     let is_due = |id: &VolumeId| {
         Some(

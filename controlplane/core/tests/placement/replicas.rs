@@ -144,6 +144,27 @@ fn a_sound_replica_is_not_stopped_while_a_standby_warns() {
 }
 
 #[test]
+fn a_drain_does_not_move_the_primary_while_a_standby_warns() {
+    for warns in [false, true] {
+        let mut fleet = three_replicas(0);
+        let tasks = tasks(&fleet);
+        promote(&mut fleet, &tasks[0], 1);
+        promote(&mut fleet, &tasks[1], 1);
+        let standby =
+            &mut std::sync::Arc::make_mut(&mut fleet.state.tasks[&tasks[1]]).containers[0];
+        (standby.primary_since, standby.reason) =
+            (None, warns.then(|| "CheckWarning: no WAL".to_owned()));
+        fleet.set_host_status(
+            "a",
+            roadstead_core::state::container_instance::InstanceStatus::Draining,
+        );
+        assert_eq!(fleet.schedule_jobs().contains(&"move"), !warns);
+        fleet.run_for(2);
+        assert_eq!(fleet.wanted("db").len(), 3);
+    }
+}
+
+#[test]
 fn the_newest_primary_on_a_connected_host_wins() {
     let mut fleet = three_replicas(0);
     let primary = |fleet: &Fleet| {
