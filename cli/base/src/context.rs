@@ -24,6 +24,8 @@ pub struct Environment {
     context: Option<PathBuf>,
     /// `HOME`
     home: Option<PathBuf>,
+    /// `XDG_CONFIG_HOME`
+    config_home: Option<PathBuf>,
     /// The region whose context file is used.
     region: Option<String>,
 }
@@ -39,6 +41,7 @@ impl Environment {
             cluster: text("ROADSTEAD_CLUSTER"),
             context: std::env::var_os("ROADSTEAD_CONTEXT").map(PathBuf::from),
             home: std::env::var_os("HOME").map(PathBuf::from),
+            config_home: std::env::var_os("XDG_CONFIG_HOME").map(PathBuf::from),
             region: None,
         }
     }
@@ -145,10 +148,26 @@ fn bad_region(region: &str, why: &str) -> ConfigError {
     }
 }
 
+/// Releases before 0.4.0 ignored `XDG_CONFIG_HOME`, so their directory stays in use until the other one exists.
+fn config_directory(environment: &Environment) -> Option<PathBuf> {
+    let default = environment
+        .home
+        .as_ref()
+        .map(|home| home.join(".config/roadstead"));
+    let chosen = environment
+        .config_home
+        .as_ref()
+        .map(|base| base.join("roadstead"));
+    let has_default = default.as_deref().is_some_and(Path::exists);
+    chosen
+        .filter(|chosen| chosen.is_absolute() && (chosen.exists() || !has_default))
+        .or(default)
+}
+
 fn usual_path(environment: &Environment) -> Result<(PathBuf, bool), ConfigError> {
-    match (&environment.context, &environment.home) {
+    match (&environment.context, config_directory(environment)) {
         (Some(named), _) => Ok((named.clone(), true)),
-        (None, Some(home)) => Ok((home.join(".config/roadstead/context.toml"), false)),
+        (None, Some(directory)) => Ok((directory.join("context.toml"), false)),
         (None, None) => Err(ConfigError::Missing {
             key: "context",
             by: "ROADSTEAD_CONTEXT or HOME",
@@ -301,6 +320,29 @@ mod tests {
         let environment = environment("unix:/a", Some("/nonexistent/context.toml".into()));
         let error = find(&globals(&[], None), &environment).unwrap_err();
         assert_eq!(error.to_string(), "cannot read /nonexistent/context.toml");
+    }
+
+    #[test]
+    fn xdg_config_home_does_not_hide_an_existing_login() {
+        let home = tempfile::tempdir().unwrap();
+        let directory = |config_home| {
+            config_directory(&Environment {
+                home: Some(home.path().to_owned()),
+                config_home: Some(config_home),
+                ..Environment::default()
+            })
+            .unwrap()
+        };
+        let [default, chosen] =
+            [".config/roadstead", "xdg/roadstead"].map(|path| home.path().join(path));
+        for ignored in ["", "relative"] {
+            assert_eq!(directory(ignored.into()), default);
+        }
+        assert_eq!(directory(home.path().join("xdg")), chosen);
+        for existing in [default, chosen] {
+            std::fs::create_dir_all(&existing).unwrap();
+            assert_eq!(directory(home.path().join("xdg")), existing);
+        }
     }
 
     #[test]

@@ -18,7 +18,8 @@ pub(crate) enum Command {
     Show,
     /// Save --endpoint and --cluster in the context file.
     ///
-    /// Settings that you omit keep their values. The file is ~/.config/roadstead/context.toml, unless `ROADSTEAD_CONTEXT` is set.
+    /// Settings that you omit keep their values. The file is roadstead/context.toml in `XDG_CONFIG_HOME` or ~/.config,
+    /// unless `ROADSTEAD_CONTEXT` is set.
     ///
     /// With --region, the settings are saved in that region's own context file.
     #[command(after_help = "\
