@@ -18,7 +18,7 @@ use pack::Source;
 #[command(after_help = "\
 Directories are copied recursively. If the destination is an existing directory, the source is
 copied into it. Otherwise the destination is the name of the copy. End the source with /. to copy
-only a directory's contents. A service name selects the service's newest running task.
+only a directory's contents. A service name selects its primary or its newest running task.
 
 Examples:
   ctl cp web:/var/log/app.log .

@@ -32,7 +32,7 @@ Examples:
 pub(crate) struct PortForward {
     /// Task ID or ARN, or service name.
     ///
-    /// For a service, `ctl` uses its newest running task, and switches to another task if that one stops.
+    /// For a service, `ctl` uses its primary or its newest running task, and switches to another task if that one stops.
     #[arg(value_name = "TASK|SERVICE")]
     target: String,
     /// Container ports to forward, each with an optional local port.
