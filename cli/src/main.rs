@@ -42,6 +42,7 @@ use crate::command::route::top;
 use roadstead_roles as roles;
 
 /// Returns unused memory to the system, which glibc does not. See design note 0016.
+#[cfg(target_os = "linux")]
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 

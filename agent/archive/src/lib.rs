@@ -17,9 +17,6 @@ use std::time::SystemTime;
 
 use nix::fcntl::AT_FDCWD;
 use nix::sys::stat::{UtimensatFlags, futimens, utimensat};
-use nix::sys::statfs::{
-    CGROUP_SUPER_MAGIC, CGROUP2_SUPER_MAGIC, PROC_SUPER_MAGIC, SYSFS_MAGIC, statfs,
-};
 use nix::sys::time::TimeSpec;
 use tar::{Builder, EntryType, Header};
 
@@ -202,7 +199,12 @@ fn header(metadata: &Metadata) -> Header {
 }
 
 /// Returns whether the kernel generates a file or directory. Such a file reports a size that is unrelated to its content.
+#[cfg(target_os = "linux")]
 pub fn is_kernel_file(path: &Path) -> io::Result<bool> {
+    use nix::sys::statfs::{
+        CGROUP_SUPER_MAGIC, CGROUP2_SUPER_MAGIC, PROC_SUPER_MAGIC, SYSFS_MAGIC, statfs,
+    };
+
     let generated = [
         PROC_SUPER_MAGIC,
         SYSFS_MAGIC,
@@ -210,6 +212,12 @@ pub fn is_kernel_file(path: &Path) -> io::Result<bool> {
         CGROUP2_SUPER_MAGIC,
     ];
     Ok(generated.contains(&statfs(path)?.filesystem_type()))
+}
+
+/// macOS has no such file systems.
+#[cfg(not(target_os = "linux"))]
+pub fn is_kernel_file(_: &Path) -> io::Result<bool> {
+    Ok(false)
 }
 
 fn read_kernel_file(path: &Path) -> io::Result<Vec<u8>> {

@@ -5,7 +5,7 @@ use std::io::{self, Read};
 use std::path::{Component, Path};
 use std::rc::Rc;
 
-use nix::sys::statvfs::statvfs;
+use rustix::fs::statvfs;
 use tar::{Archive, Entry, EntryType};
 
 const MAX_ENTRIES: u64 = 20_000_000;
@@ -113,9 +113,12 @@ fn exceeds(limit: &str) -> io::Error {
 /// Fails when a new file would leave the host's other tasks too little space or too few inodes.
 pub fn check_room(directory: &Path, size: u64) -> io::Result<()> {
     let disk = statvfs(directory)?;
-    let bytes = |blocks| blocks * disk.fragment_size();
-    fits(size, bytes(disk.blocks_available()), bytes(disk.blocks()))?;
-    has_inodes(disk.files_available(), disk.files())
+    fits(
+        size,
+        disk.f_bavail * disk.f_frsize,
+        disk.f_blocks * disk.f_frsize,
+    )?;
+    has_inodes(disk.f_favail, disk.f_files)
 }
 
 fn fits(size: u64, free: u64, whole: u64) -> io::Result<()> {

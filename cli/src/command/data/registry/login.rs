@@ -18,6 +18,8 @@ const FAMILIES: [&[&str]; 2] = [&["docker"], &["skopeo", "buildah", "podman"]];
 const SYSTEM_CERTIFICATES: &str = "/etc/docker/certs.d";
 /// The per-user CA directory, read by every tool except Docker.
 const USER_CERTIFICATES: &str = ".config/containers/certs.d";
+/// Docker Desktop copies this directory to its virtual machine when it starts.
+const DESKTOP_CERTIFICATES: &str = ".docker/certs.d";
 
 #[derive(Debug, clap::Args)]
 #[command(after_help = "\
@@ -61,10 +63,20 @@ pub(super) async fn run(flags: &Login, connection: &Connection) -> Result<(), Er
 
 /// Installs the registry's CA certificate, and logs one tool in.
 pub(in crate::command) fn with_tool(tool: &str, login: &RegistryLogin) -> Result<(), Error> {
-    let certificate = trust(login)?;
+    let is_desktop = cfg!(target_os = "macos") && tool == "docker";
+    let certificate = trust(
+        login,
+        if is_desktop {
+            DESKTOP_CERTIFICATES
+        } else {
+            USER_CERTIFICATES
+        },
+    )?;
     log_in(tool, login).map_err(|error| {
         let (from, address) = (certificate.display(), login.address());
-        let advice = if tool == "docker" && !certificate.starts_with(SYSTEM_CERTIFICATES) {
+        let advice = if is_desktop {
+            format!("; restart Docker Desktop once, so that it reads {from}")
+        } else if tool == "docker" && !certificate.starts_with(SYSTEM_CERTIFICATES) {
             format!("; Docker trusts the registry after `sudo install -D -t {SYSTEM_CERTIFICATES}/{address} {from}`")
         } else {
             String::new()
@@ -79,13 +91,13 @@ fn is_installed(tool: &str) -> bool {
 }
 
 /// Installs the CA certificate for the container tools and returns its path.
-fn trust(login: &RegistryLogin) -> Result<PathBuf, Error> {
+fn trust(login: &RegistryLogin, user_directory: &str) -> Result<PathBuf, Error> {
     let home = env::home_dir().filter(|_| !nix::unistd::geteuid().is_root());
     let name = Path::new(login.address()).file_name().unwrap_or_default();
     let directory = home
         .map_or_else(
             || SYSTEM_CERTIFICATES.into(),
-            |home| home.join(USER_CERTIFICATES),
+            |home| home.join(user_directory),
         )
         .join(name);
     let path = directory.join("roadstead.crt");
