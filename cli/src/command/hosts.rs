@@ -3,6 +3,7 @@
 pub(crate) mod backup;
 pub(crate) mod cluster;
 pub(crate) mod doctor;
+mod download;
 pub(crate) mod drill;
 pub(crate) mod host;
 pub(crate) mod instance;

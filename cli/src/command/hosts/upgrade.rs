@@ -41,12 +41,16 @@ Each role stores the new binary in its data directory. The installed `ctl` is no
 over again when a package replaces it.
 
 Examples:
-  ctl upgrade --binary ./ctl --dry-run
+  ctl upgrade --to 0.4.0 --dry-run
   ctl upgrade --binary ./ctl")]
+#[command(group = clap::ArgGroup::new("source").args(["binary", "to"]).required(true))]
 pub(crate) struct Upgrade {
     /// New `ctl` binary. Repeat it for each CPU architecture in the cluster.
-    #[arg(long, value_name = "FILE", required = true)]
+    #[arg(long, value_name = "FILE")]
     binary: Vec<PathBuf>,
+    /// Release to download and verify for each CPU architecture, instead of --binary.
+    #[arg(long, value_name = "VERSION", value_parser = super::download::version)]
+    to: Option<String>,
     /// Timeout for each role to become healthy, up to 30m.
     #[arg(
         long,
@@ -70,7 +74,7 @@ struct Run<'a> {
 }
 
 pub(crate) async fn run(connection: &Connection, upgrade: Upgrade) -> Result<(), Error> {
-    let binaries = upgrade
+    let mut binaries = upgrade
         .binary
         .iter()
         .map(|path| Binary::read(path).with_context(|| format!("cannot read {}", path.display())))
@@ -86,6 +90,9 @@ pub(crate) async fn run(connection: &Connection, upgrade: Upgrade) -> Result<(),
         ));
     }
     let roles = Box::pin(inspect(connection, run.timeout)).await?;
+    if let Some(version) = &upgrade.to {
+        binaries = Box::pin(binaries::download(&roles, version)).await?;
+    }
     let planned = plan(&roles, &binaries)
         .map_err(|why| Error::InvalidInput(format!("nothing was upgraded: {why}")))?;
     let names = Vec::from_iter(planned.iter().map(|(role, _)| name(role)));

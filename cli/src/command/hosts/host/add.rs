@@ -30,12 +30,13 @@ pub(crate) struct Args {
 
 pub(super) async fn run(args: &Args, connection: &Connection) -> Result<(), Error> {
     let options = &args.options;
-    let binaries = binary::load(&options.binaries)?;
+    let mut binaries = binary::load(&options.binaries)?;
     let target = Box::pin(describe_target(connection)).await?;
     let mut hosts = Box::pin(survey::inspect(options)).await?;
     for host in &mut hosts {
         host.roles.extend(&args.roles);
     }
+    binary::download_missing(&mut binaries, &hosts, &target.version).await?;
     let mut problems = requirements::check(&hosts, &target, &binaries);
     problems.extend(survey::check_network(&hosts, &target).await);
     survey::reject(&problems)?;

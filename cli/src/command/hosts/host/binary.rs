@@ -7,6 +7,9 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{Context as _, ensure};
 
+use super::Host;
+use crate::command::hosts::download::Source;
+
 const MAX_BYTES: u64 = 2 << 30;
 /// The type of the ELF program header that names a dynamic loader.
 const PT_INTERP: usize = 3;
@@ -47,6 +50,36 @@ pub(super) fn load(paths: &[PathBuf]) -> anyhow::Result<Binaries> {
         binaries.insert(architecture, Binary { contents, version });
     }
     Ok(binaries)
+}
+
+/// Downloads `version` for the hosts that have no suitable binary. Without a download address, the requirements report those hosts.
+pub(super) async fn download_missing(
+    binaries: &mut Binaries,
+    hosts: &[Host],
+    version: &str,
+) -> anyhow::Result<()> {
+    for architecture in ["x86_64", "aarch64"] {
+        let is_needed = hosts
+            .iter()
+            .any(|host| host.facts.needs_binary() && host.facts.architecture == architecture);
+        let is_present = binaries
+            .get(architecture)
+            .is_some_and(|binary| binary.version.is_none_or(|own| own == version));
+        if is_needed
+            && !is_present
+            && let Some(source) = Source::configured()?
+        {
+            let contents = Box::pin(source.binary(version, architecture)).await?;
+            binaries.insert(
+                architecture,
+                Binary {
+                    contents,
+                    version: None,
+                },
+            );
+        }
+    }
+    Ok(())
 }
 
 fn read(path: &Path) -> anyhow::Result<(&'static str, Vec<u8>)> {

@@ -59,7 +59,7 @@ pub(crate) async fn run(
     }
     let options = &args.options;
     let servers = server_count(args.servers, options.hosts.len())?;
-    let binaries = binary::load(&options.binaries)?;
+    let mut binaries = binary::load(&options.binaries)?;
     let hosts = Box::pin(plan(args, servers)).await?;
     let first = &hosts[0];
     let target = Target {
@@ -78,6 +78,7 @@ pub(crate) async fn run(
         .then(|| Login::new(&hosts[..servers], environment))
         .transpose()?;
 
+    binary::download_missing(&mut binaries, &hosts, &target.version).await?;
     let mut problems = requirements::check(&hosts, &target, &binaries);
     problems.extend(survey::check_network(&hosts, &target).await);
     if let Some(login) = &login {

@@ -1,12 +1,16 @@
 //! Chooses each role's new binary by its CPU architecture.
 
+use std::collections::BTreeSet;
 use std::fs::File;
 use std::io::{self, Read as _};
 use std::path::{Path, PathBuf};
 
+use anyhow::Context as _;
 use roadstead_base::checksum::digest_of;
 use roadstead_client::proto::console::RoleReport;
+use tempfile::{NamedTempFile, TempPath};
 
+use crate::command::hosts::download::Source;
 use crate::command::hosts::host::binary::machine;
 use crate::command::hosts::role_reports::name;
 
@@ -15,6 +19,8 @@ pub(super) struct Binary {
     pub(super) path: PathBuf,
     pub(super) digest: String,
     pub(super) architecture: Option<&'static str>,
+    /// Deletes a downloaded file.
+    pub(super) _download: Option<TempPath>,
 }
 
 impl Binary {
@@ -25,8 +31,31 @@ impl Binary {
             path: path.to_owned(),
             digest: digest_of(path)?,
             architecture: machine(&header),
+            _download: None,
         })
     }
+}
+
+/// Downloads a release for each architecture that the roles report.
+pub(super) async fn download(roles: &[RoleReport], version: &str) -> anyhow::Result<Vec<Binary>> {
+    let source = Source::configured()?.context("this `ctl` was built without a download address; pass --binary, or set ROADSTEAD_DOWNLOAD_URL and ROADSTEAD_RELEASE_KEY")?;
+    let mut binaries = Vec::new();
+    for architecture in BTreeSet::from_iter(
+        roles
+            .iter()
+            .filter_map(|role| role.facts.as_ref()?.architecture.as_deref()),
+    ) {
+        let contents = source.binary(version, architecture).await?;
+        let path = NamedTempFile::new()?.into_temp_path();
+        std::fs::write(&path, contents)
+            .with_context(|| format!("cannot write {}", path.display()))?;
+        let binary = Binary::read(&path)?;
+        binaries.push(Binary {
+            _download: Some(path),
+            ..binary
+        });
+    }
+    Ok(binaries)
 }
 
 /// An unknown architecture matches any other. The role still checks that the binary runs before it switches.
@@ -68,6 +97,7 @@ mod tests {
             path: PathBuf::new(),
             digest: (*name).to_owned(),
             architecture: Some(name),
+            _download: None,
         }));
         let facts = RoleFacts {
             architecture: needed.map(str::to_owned),

@@ -125,6 +125,7 @@ mod tests {
             path: "ctl".into(),
             digest: "new".to_owned(),
             architecture: None,
+            _download: None,
         }];
         assert_eq!(
             Vec::from_iter(
