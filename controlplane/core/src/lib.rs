@@ -8,7 +8,7 @@
 //! ```text
 //! action  notify  release           the action log and `ctl why`; incidents; the next step of a release
 //! health                            what is down or degraded, and why
-//! host_scaling                      adds and removes hosts
+//! host_scaling  patching            adds and removes hosts; updates and reboots them
 //! plan                              tries a change on a copy of the state
 //! apply                             `ClusterState::apply`, the only writer
 //! deployment                        which tasks of a service start and stop
@@ -54,6 +54,7 @@ pub mod msgpack;
 pub mod network;
 pub mod no_effect;
 pub mod notify;
+pub mod patching;
 pub mod plan;
 pub mod policy;
 pub mod registry;

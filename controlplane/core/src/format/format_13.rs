@@ -46,6 +46,9 @@ pub(super) fn unknown_before(command: &Command) -> Option<String> {
             | SettingChange::EnforceLimits
             | SettingChange::RestartSources),
         ) => return Some(name_of(change)),
+        Command::ChangeDocument { id, .. } if id.kind >= DocumentKind::HostPatch => {
+            return Some(name_of(&id.kind));
+        }
         Command::ChangeDocument { id, after, .. } => {
             let (text, mut fields) = (after.as_ref()?, NEW_DOCUMENT_FIELDS.iter());
             let is_new = fields.any(|(kind, field)| *kind == id.kind && text.contains(field));

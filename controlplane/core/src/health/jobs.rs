@@ -3,6 +3,7 @@
 use super::{Health, Kind, Row, Rows, sentence};
 use crate::ClusterState;
 use crate::state::author::Automation;
+use crate::state::document::host_patch::HostPatch;
 use crate::state::document::notification::Channel;
 use crate::state::document::{backup_schedule, readable};
 use crate::state::release::{Release, Status};
@@ -41,7 +42,10 @@ pub(super) fn rows(state: &ClusterState) -> impl Iterator<Item = Row> {
                 &rule.failure?,
             ))
         });
+    let patching = HostPatch::newest(state)
+        .and_then(|run| Some(failed(Kind::ControlPlane, "host patching", &run.failure?)));
     schedules
+        .chain(patching)
         .chain(backups)
         .chain(channels)
         .chain(topics)

@@ -13,7 +13,7 @@ use crate::ClusterState;
 use crate::state::document::{
     Document, DocumentId, DocumentKind, account_setting, acme, alarm, backup_schedule,
     capacity_provider, cloud_map, code_deploy, compute, console_session, drill, ec2_join,
-    event_rule, file_system, host_group, identity_provider, kms, login_provider, logs,
+    event_rule, file_system, host_group, host_patch, identity_provider, kms, login_provider, logs,
     managed_policy, monitoring, notification, project, repository, role_failure, scalable_target,
     scaling_policy, scheduled_action, security_group, sns, user, vpc, waf, zone,
 };
@@ -105,6 +105,7 @@ kinds! {
     LogPolicy: logs::LogPolicy => UNAVAILABLE,
     Project: project::Project => "The project cannot be changed, and does not expire.",
     FileSystem: file_system::FileSystem => "No task can mount it.",
+    HostPatch: host_patch::HostPatch => "No further host is patched.",
 }
 
 fn parses<T: Document>(text: &str) -> bool {

@@ -18,6 +18,7 @@ use crate::scheduler::{Demand, Scratch, capacity};
 use crate::state::container_instance::{ContainerInstance, InstanceStatus};
 use crate::state::document;
 use crate::state::document::host_group::{HostGroup, Machine, Phase};
+use crate::state::document::host_patch::HostPatch;
 
 const FIRST_BACKOFF: Duration = Duration::from_secs(30);
 const MAX_BACKOFF: Duration = Duration::from_mins(10);
@@ -44,10 +45,12 @@ impl<'a> Pass<'a> {
             .machines
             .iter()
             .filter_map(|machine| machine.host(state));
+        let patch = HostPatch::newest(state);
         let present = hosts.filter(|host| {
-            host.is_in_service()
-                && (host.agent_connected
-                    || now.distance(host.connection_changed_at) < RECONNECT_GRACE)
+            patch.as_ref().and_then(HostPatch::current) == Some(&host.id)
+                || host.is_in_service()
+                    && (host.agent_connected
+                        || now.distance(host.connection_changed_at) < RECONNECT_GRACE)
         });
         let needed = for_tasks.max(self.floor().saturating_sub(present.count()));
         let is_arriving = |machine: &&Machine| match machine.phase {

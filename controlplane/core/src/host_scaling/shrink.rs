@@ -5,6 +5,7 @@ use crate::id::ContainerInstanceId;
 use crate::plan::{self, Change};
 use crate::state::container_instance::{ContainerInstance, InstanceStatus};
 use crate::state::document::host_group::Phase;
+use crate::state::document::host_patch::HostPatch;
 use crate::state::service::ServiceStatus;
 use crate::state::task::Task;
 use crate::{ClusterState, cost};
@@ -18,7 +19,8 @@ impl<'a> Pass<'a> {
         if !is_short && self.decision.group.count(&[Phase::Draining]) > 0 {
             return;
         }
-        let candidates = if is_short {
+        // The next drain of `ctl host patch` needs the host that it has just emptied.
+        let candidates = if is_short || HostPatch::is_running(self.state) {
             Vec::new()
         } else {
             self.candidates()

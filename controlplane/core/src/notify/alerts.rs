@@ -7,6 +7,7 @@ use super::wording;
 use crate::health::{Kind, RECENT, Row, Server};
 use crate::id::{ContainerInstanceId, ServiceId, ServiceName, VolumeId};
 use crate::state::container_instance::InstanceStatus;
+use crate::state::document::host_patch::HostPatch;
 use crate::state::document::notification::{Alert, HostImpact, Incident, Phase};
 use crate::state::task::{LastStatus, StopCode, Task};
 use crate::{ClusterState, Timestamp};
@@ -83,6 +84,19 @@ pub(super) fn from_problems(
         is_open(alert, Phase::Degraded)
             || !causes.iter().any(|cause| cause.explains(state, row, now))
     }));
+    // A planned reboot explains other problems too, but opens no incident unless it times out.
+    let patch = HostPatch::newest(state);
+    let is_planned = |alert: &Alert| {
+        let rebooting = patch.as_ref().and_then(HostPatch::rebooting);
+        alert
+            .host
+            .as_ref()
+            .zip(rebooting)
+            .is_some_and(|(impact, host)| impact.instances.contains(host))
+    };
+    let hosts = hosts
+        .into_iter()
+        .filter(|alert| !is_planned(alert) || is_open(alert, Phase::Degraded));
     own.into_iter()
         .map(|(_, alert)| alert)
         .chain(hosts)

@@ -17,6 +17,7 @@ pub mod ec2_join;
 pub mod event_rule;
 pub mod file_system;
 pub mod host_group;
+pub mod host_patch;
 pub mod identity_provider;
 mod kind;
 pub mod kms;

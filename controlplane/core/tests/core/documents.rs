@@ -129,6 +129,7 @@ fn released_documents_keep_every_field() {
         LogPolicy: document::logs::LogPolicy,
         Project: document::project::Project,
         FileSystem: document::file_system::FileSystem,
+        HostPatch: document::host_patch::HostPatch,
     }
 }
 

@@ -10,6 +10,7 @@ mod fleet;
 mod gpus;
 mod host_pool;
 mod network;
+mod patching;
 mod plans;
 mod prefetch;
 mod properties;

@@ -132,7 +132,7 @@ fn all_tasks_of_a_pinned_service_share_one_host() {
     assert_eq!(hosts(&fleet), ["a"; 3]);
 }
 
-fn with_host_path(change: impl FnOnce(&mut ServiceSpec)) -> Fleet {
+pub(crate) fn with_host_path(change: impl FnOnce(&mut ServiceSpec)) -> Fleet {
     let mut fleet = Fleet::new(&[]);
     fleet.join_with("a", &["roadstead.capability.advanced-parameters"]);
     let revision = fleet.register("db", |definition| {

@@ -9,7 +9,7 @@ use crate::fleet::Fleet;
 use crate::volume_fleet::data;
 
 /// Runs the leader's incident loop after each second of `step`, and returns the open incidents as `title: cause`.
-fn observe(fleet: &mut Fleet, seconds: u32, step: fn(&mut Fleet)) -> Vec<String> {
+pub(crate) fn observe(fleet: &mut Fleet, seconds: u32, step: fn(&mut Fleet)) -> Vec<String> {
     let mut tracker = Tracker::default();
     for _ in 0..seconds {
         step(fleet);

@@ -71,6 +71,8 @@ pub enum DocumentKind {
     LogPolicy,
     Project,
     FileSystem,
+    // Since format 13.
+    HostPatch,
 }
 
 /// Identifies a document by kind and name.
