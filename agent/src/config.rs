@@ -83,6 +83,9 @@ pub struct Config {
     pub stopped_task_share: u8,
     /// Sources of termination notices, used to drain the host in time. Empty by default.
     pub end_notices: Vec<TerminationNotice>,
+    /// The shell commands of `ctl host patch`. A host has both or neither.
+    pub update_command: Option<String>,
+    pub reboot_command: Option<String>,
     /// The OCI runtime. The default is crun where it works, and otherwise runc.
     pub oci_runtime: Option<PathBuf>,
     /// Run as `LOGGER container-logger DIRECTORY` beside each container; see
@@ -137,6 +140,8 @@ impl Config {
             image_share: 25,
             stopped_task_share: 20,
             end_notices: Vec::new(),
+            update_command: None,
+            reboot_command: None,
             oci_runtime: None,
             logger,
         }

@@ -85,6 +85,7 @@ pub async fn inspect(config: &Config) -> AgentFacts {
     };
     let legacy = String::from_utf8_lossy(&legacy);
     AgentFacts {
+        is_patchable: None,
         tasks: Vec::new(),
         missing_kernel_features: features
             .iter()

@@ -3,6 +3,7 @@
 
 mod address;
 mod facts;
+mod host_command;
 mod orders;
 
 use std::path::PathBuf;

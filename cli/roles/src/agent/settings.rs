@@ -177,6 +177,14 @@ pub struct Settings {
     /// OCI runtime for new containers. The default is crun where it works, and otherwise runc.
     #[arg(long, env = "ROADSTEAD_OCI_RUNTIME", value_name = "BINARY")]
     pub(crate) oci_runtime: Option<PathBuf>,
+    /// Shell command with which `ctl host patch` updates this host, as root [default: none].
+    #[arg(long, env = "ROADSTEAD_UPDATE_COMMAND", value_name = "COMMAND")]
+    pub(crate) update_command: Option<String>,
+    /// Shell command with which `ctl host patch` reboots this host [default: none].
+    ///
+    /// Setting both commands allows global admins to run them.
+    #[arg(long, env = "ROADSTEAD_REBOOT_COMMAND", value_name = "COMMAND")]
+    pub(crate) reboot_command: Option<String>,
 }
 
 impl Settings {
@@ -260,6 +268,14 @@ impl Settings {
             .insecure_registries
             .clone_from(&self.insecure_registries);
         config.oci_runtime.clone_from(&self.oci_runtime);
+        [config.update_command, config.reboot_command] =
+            [&self.update_command, &self.reboot_command]
+                .map(|command| command.clone().filter(|text| !text.trim().is_empty()));
+        if config.update_command.is_some() != config.reboot_command.is_some() {
+            return Err(ConfigError::Role(
+                "set both update_command and reboot_command, or neither".into(),
+            ));
+        }
         config.cpu_units = self.cpu_units;
         let published = self
             .publish_addresses

@@ -85,6 +85,7 @@ impl Maintenance {
         if !inspect.servers.is_empty() {
             facts = Box::pin(roadstead_agent::diagnostics::inspect(config)).await;
         }
+        facts.is_patchable = Some(config.reboot_command.is_some());
         let config = config.clone();
         let tasks =
             roadstead_client::spawn_blocking(move || roadstead_agent::diagnostics::tasks(&config))

@@ -6,12 +6,12 @@ use std::time::Duration;
 use anyhow::{Context as _, anyhow, bail, ensure};
 use roadstead_client::proto::console::RoleFacts;
 use roadstead_client::proto::maintenance::order::Kind;
-use roadstead_client::proto::maintenance::{Answer, Order};
+use roadstead_client::proto::maintenance::{Answer, HostCommandStatus, Order};
 use tokio::sync::mpsc;
 use tokio::time::sleep;
 use tracing::{error, info, warn};
 
-use super::{Maintenance, Role};
+use super::{Maintenance, Role, host_command};
 use crate::program::{self, Programs};
 
 /// Time for the response to be sent before an action that breaks the connection.
@@ -23,6 +23,7 @@ const MAX_TRIAL_DURATION: Duration = Duration::from_hours(1);
 enum CommandOutcome {
     Nothing,
     Facts(Box<RoleFacts>),
+    HostCommand(HostCommandStatus),
     /// This action and the following ones run after the response is sent.
     Restart,
     Crash(Duration),
@@ -43,13 +44,16 @@ impl Maintenance {
             });
         if let CommandOutcome::Facts(facts) = &mut done {
             answer.facts = Some(std::mem::take(facts));
+        } else if let CommandOutcome::HostCommand(status) = &mut done {
+            answer.host_command = Some(std::mem::take(status));
         }
         // Ignore the error if the leader has disconnected.
         drop(answers.send(answer).await);
         drop(answers);
         sleep(HEAD_START).await;
         match done {
-            CommandOutcome::Nothing | CommandOutcome::Facts(_) => {}
+            CommandOutcome::Nothing | CommandOutcome::Facts(_) | CommandOutcome::HostCommand(_) => {
+            }
             CommandOutcome::Restart => self.restart(),
             CommandOutcome::Crash(pause) => {
                 warn!(?pause, "restarting this process for a drill");
@@ -130,6 +134,15 @@ impl Maintenance {
                     .await
                     .map_err(|error| anyhow!(error))?;
                     CommandOutcome::Nothing
+                }
+                Kind::RunHostCommand(order) => {
+                    let config = self.agent()?.clone();
+                    CommandOutcome::HostCommand(
+                        roadstead_client::spawn_blocking(move || {
+                            host_command::run(&config, &order)
+                        })
+                        .await?,
+                    )
                 }
                 Kind::CutNetwork(cut) => {
                     self.agent().and(self.programs())?;
