@@ -21,6 +21,7 @@ pub(crate) mod metrics;
 pub(super) mod network;
 mod notifications;
 pub(super) mod operator;
+pub(crate) mod patching;
 pub(super) mod placement;
 pub(crate) mod problems;
 pub(crate) mod project;
@@ -52,6 +53,7 @@ pub(super) static OPERATIONS: &[Sections] = &[
     network::OPERATIONS,
     notifications::OPERATIONS,
     operator::OPERATIONS,
+    patching::OPERATIONS,
     placement::OPERATIONS,
     problems::OPERATIONS,
     project::OPERATIONS,

@@ -74,7 +74,7 @@ pub(crate) fn start(
     api
 }
 
-fn jobs(api: &Api) -> [BoxFuture<'static, ()>; 13] {
+fn jobs(api: &Api) -> [BoxFuture<'static, ()>; 14] {
     let Services {
         config,
         sealing,
@@ -119,6 +119,9 @@ fn jobs(api: &Api) -> [BoxFuture<'static, ()>; 13] {
         until_stop(Box::pin(
             crate::api::roadstead::project::release::runner::run(api.clone()),
         )),
+        until_stop(Box::pin(crate::api::roadstead::patching::runner::run(
+            api.clone(),
+        ))),
         until_stop(Box::pin(api.notifier().run(observe))),
         until_stop(Box::pin(backup::schedule::run(api.backup_sources()))),
         until_stop(Box::pin(renewal::keep(

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use prost::Message as _;
+use roadstead_core::state::document::host_patch::HostPatch;
 use roadstead_core::wording::name_of;
 use roadstead_proto::console::{InspectHostsRequest, InspectHostsResponse};
 use roadstead_proto::maintenance::order::Kind;
@@ -40,7 +41,18 @@ async fn give_order(api: &Api, order: Order) -> Result<Answer, Status> {
     hosts.leading()?;
     let kind = order
         .kind
+        // Only a run of `ctl host patch` sends this one, after its checks.
+        .filter(|kind| !matches!(kind, Kind::RunHostCommand(_)))
         .ok_or_else(|| Status::invalid_argument("this server does not support that command"))?;
+    let stops_role = matches!(
+        kind,
+        Kind::TryProgram(_) | Kind::Crash(_) | Kind::CutNetwork(_)
+    );
+    if stops_role && HostPatch::is_running(&api.newest()) {
+        return Err(Status::failed_precondition(
+            "hosts are being patched; wait with `ctl host patch`, or add --cancel",
+        ));
+    }
     hosts.ask(&order.role, &order.id, kind, DEADLINE).await
 }
 
