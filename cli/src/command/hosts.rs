@@ -7,6 +7,7 @@ mod download;
 pub(crate) mod drill;
 pub(crate) mod host;
 pub(crate) mod instance;
+pub(crate) mod patch;
 pub(crate) mod role_reports;
 pub(crate) mod server;
 pub(crate) mod setting;

@@ -43,11 +43,15 @@ Examples:
   ctl host add admin@10.0.0.14 --role server,agent
   ctl host add admin@10.0.0.31 --binary arm64/bin/ctl --cluster staging")]
     Add(add::Args),
+    /// Drain, update and reboot hosts, one at a time.
+    Patch(super::patch::Args),
 }
 
 pub(crate) async fn run(command: Command, connection: &Connection) -> Result<(), Error> {
-    let Command::Add(args) = command;
-    Box::pin(add::run(&args, connection)).await
+    match command {
+        Command::Add(args) => Box::pin(add::run(&args, connection)).await,
+        Command::Patch(args) => Box::pin(super::patch::run(args, connection)).await,
+    }
 }
 
 #[derive(Debug, clap::Args)]
@@ -62,7 +66,7 @@ struct Options {
     /// Can be repeated.
     #[arg(long = "address", value_name = "HOST=ADDRESS", value_parser = host_address)]
     addresses: Vec<(String, Ipv4Addr)>,
-    /// Static binary to install on new hosts of its CPU architecture [default: this binary].
+    /// Static binary to install on new hosts of its CPU architecture [default: this binary, or a verified download].
     ///
     /// Can be repeated. A host that has the package or already runs a role keeps its binary.
     #[arg(long = "binary", value_name = "FILE")]
