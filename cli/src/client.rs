@@ -55,7 +55,7 @@ pub(crate) fn run(
         Box::pin(join::renew(&connection, environment, retires)).await;
         let expanded = Box::pin(short_name::expand(&connection, &command)).await;
         let (connection, command) = expanded.unwrap_or((connection, command));
-        match dispatch(command, &connection).await {
+        match dispatch(command, &connection, globals).await {
             Err(error) => Err(Box::pin(suggestion::add(error, &connection)).await),
             Ok(()) => Ok(()),
         }

@@ -13,6 +13,7 @@ pub(crate) mod route;
 
 use clap::Subcommand;
 use roadstead_base::connection::Connection;
+use roadstead_base::context::Globals;
 use roadstead_base::error::Error;
 use roadstead_client::proto::ecs::Failure;
 use serde::Serialize;
@@ -20,9 +21,7 @@ use serde::Serialize;
 use self::access::{access_key, audit, authority, aws, operator, token};
 use self::data::{environment_file, parameter, registry, repository, scan, secret, volume};
 use self::deploy::{apply, plan, service, task, task_definition};
-use self::hosts::{
-    backup, cluster, doctor, drill, host, instance, server, setting, unreadable, upgrade,
-};
+use self::hosts::{backup, cluster, doctor, drill, host, instance, server, setting, upgrade};
 use self::inspect::{console, cp, exec, logs, port_forward, status, top, why};
 use self::monitor::{
     alarm, cost, daemon, log_destination, log_group, metrics, notify, scaling, schedule,
@@ -191,7 +190,7 @@ Examples:
     /// Configure the AWS CLI, Terraform and SDKs for this control plane.
     #[command(subcommand)]
     Aws(aws::Command),
-    /// Add hosts to the cluster over SSH.
+    /// Add hosts over SSH, and patch their operating system.
     #[command(subcommand)]
     Host(host::Command),
     /// Manage container instances (hosts that run tasks).
@@ -260,7 +259,7 @@ Examples:
 Examples:
   ctl doctor
   ctl doctor -o json")]
-    Doctor(unreadable::Args),
+    Doctor(doctor::Args),
     /// Inject real faults, and check that the cluster recovers.
     Drill(drill::Drill),
     /// Parsed as part of `args::Server`.
@@ -274,7 +273,11 @@ Examples:
     Status,
 }
 
-pub(crate) async fn dispatch(command: Command, connection: &Connection) -> Result<(), Error> {
+pub(crate) async fn dispatch(
+    command: Command,
+    connection: &Connection,
+    globals: &Globals,
+) -> Result<(), Error> {
     match command {
         Command::Apply(apply) => Box::pin(apply::run(connection, apply)).await,
         Command::Up(up) => Box::pin(apply::up::run(connection, up)).await,
@@ -337,11 +340,8 @@ pub(crate) async fn dispatch(command: Command, connection: &Connection) -> Resul
         #[cfg(feature = "roles")]
         Command::Restore(restore) => Box::pin(backup::restore::run(connection, restore)).await,
         Command::Upgrade(upgrade) => Box::pin(upgrade::run(connection, upgrade)).await,
-        Command::Doctor(args) => match args.record {
-            Some(name) => Box::pin(unreadable::delete(connection, name, args.yes)).await,
-            None => Box::pin(doctor::run(connection)).await,
-        },
-        Command::Drill(drill) => Box::pin(drill::run(connection, drill)).await,
+        Command::Doctor(args) => Box::pin(doctor::run(connection, args)).await,
+        Command::Drill(drill) => Box::pin(drill::run(connection, drill, globals)).await,
         Command::Status => Box::pin(status::run(connection)).await,
     }
 }

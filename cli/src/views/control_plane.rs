@@ -85,6 +85,10 @@ pub(crate) fn drills(receipts: &[DrillReceipt]) -> String {
             None if receipt.fault() == "restore" => {
                 format!("restored and verified in {:.1} s", receipt.seconds())
             }
+            None if receipt.fault() == "installation" => {
+                format!("passed in {:.1} s", receipt.seconds())
+            }
+            Some(trouble) if receipt.fault() == "installation" => trouble.clone(),
             None => format!("survived, healthy after {:.1} s", receipt.seconds()),
             Some(trouble) => format!("NOT SURVIVED: {trouble}"),
         };

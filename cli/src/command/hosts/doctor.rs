@@ -1,5 +1,9 @@
 //! `ctl doctor`: shows the server's findings.
 
+mod bundle;
+
+use std::path::PathBuf;
+
 use roadstead_base::connection::Connection;
 use roadstead_base::error::Error;
 use roadstead_base::output::grid::grid;
@@ -7,7 +11,28 @@ use roadstead_base::output::terminal::plain;
 use roadstead_client::proto::console::{DiagnoseRequest, DiagnoseResponse, hosts_rpc};
 use serde_json::json;
 
-pub(crate) async fn run(connection: &Connection) -> Result<(), Error> {
+#[derive(Debug, clap::Args)]
+pub(crate) struct Args {
+    /// Write a support bundle for a bug report to this new JSON file.
+    ///
+    /// It has names, addresses, versions and states, but no secrets, variables, commands or logs.
+    #[arg(long, value_name = "FILE", conflicts_with = "record")]
+    bundle: Option<PathBuf>,
+    /// Delete a stored record that is reported as unreadable, instead of running the checks.
+    #[arg(long = "delete-unreadable", value_name = "KIND/NAME")]
+    record: Option<String>,
+    /// Do not ask for confirmation.
+    #[arg(long, requires = "record")]
+    yes: bool,
+}
+
+pub(crate) async fn run(connection: &Connection, args: Args) -> Result<(), Error> {
+    if let Some(name) = args.record {
+        return Box::pin(super::unreadable::delete(connection, name, args.yes)).await;
+    }
+    if let Some(path) = args.bundle {
+        return Box::pin(bundle::write(connection, &path)).await;
+    }
     let report = match connection
         .call(hosts_rpc::Diagnose, &DiagnoseRequest {})
         .await

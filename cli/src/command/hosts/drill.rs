@@ -2,6 +2,7 @@
 //!
 //! Every fault ends automatically, so an interrupted drill leaves nothing broken.
 
+mod installation;
 mod plan;
 mod restore;
 
@@ -9,6 +10,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use roadstead_base::connection::{Connection, every_page};
+use roadstead_base::context::Globals;
 use roadstead_base::error::Error;
 use roadstead_base::{config, confirm};
 use roadstead_client::proto::console::{
@@ -39,13 +41,15 @@ to survive, and starts each fault only when the cluster is healthy. If the clust
 the drill stops and exits with code 1.
 
 Killing a task or disconnecting a host fails the requests that are in flight there.
+`installation` and `restore` cause no fault, and need no confirmation.
 
 Examples:
+  ctl drill installation
   ctl drill --dry-run
   ctl drill restore --volume shop-data
   ctl drill task leader --service web --max-failed-requests 10")]
 pub(crate) struct Drill {
-    /// Faults to inject, in order [default: all except restore].
+    /// Faults to inject, in order [default: all except restore and installation].
     #[arg(value_enum, value_name = "FAULT")]
     faults: Vec<Fault>,
     /// Service whose task is killed.
@@ -56,7 +60,7 @@ pub(crate) struct Drill {
     /// Volume that `restore` tests [default: all volumes of the cluster].
     #[arg(long, conflicts_with_all = ["service", "limit", "max_failed_requests"])]
     volume: Option<String>,
-    /// Maximum time for the cluster to recover from each fault.
+    /// Maximum time for the cluster to recover from each fault, or for a rollout of `installation` to progress.
     #[arg(long, default_value = DEFAULT_LIMIT, value_name = "DURATION")]
     limit: String,
     /// Maximum number of failed requests for each fault [default: unlimited].
@@ -70,9 +74,27 @@ pub(crate) struct Drill {
     /// Do not ask for confirmation.
     #[arg(long)]
     yes: bool,
+    #[command(flatten)]
+    installation: installation::Options,
 }
 
-pub(crate) async fn run(connection: &Connection, drill: Drill) -> Result<(), Error> {
+pub(crate) async fn run(
+    connection: &Connection,
+    drill: Drill,
+    globals: &Globals,
+) -> Result<(), Error> {
+    if drill.faults.contains(&Fault::Installation)
+        || drill.installation != installation::Options::default()
+    {
+        if drill.faults != [Fault::Installation]
+            || drill.service.is_some()
+            || drill.volume.is_some()
+            || drill.max_failed_requests.is_some()
+        {
+            return Err(Error::InvalidInput("--image, --port, --aws-role and --aws-secret belong to `ctl drill installation`, which cannot be combined with faults, --service, --volume or --max-failed-requests".to_owned()));
+        }
+        return Box::pin(installation::run(connection, &drill, globals)).await;
+    }
     if drill.faults.contains(&Fault::Restore) || drill.volume.is_some() {
         if drill.faults.iter().any(|fault| *fault != Fault::Restore)
             || drill.service.is_some()
@@ -208,7 +230,10 @@ async fn all_services(connection: &Connection) -> Result<Vec<Service>, Error> {
     Ok(all)
 }
 
-async fn services(connection: &Connection, cluster: Option<String>) -> Result<Vec<Service>, Error> {
+pub(super) async fn services(
+    connection: &Connection,
+    cluster: Option<String>,
+) -> Result<Vec<Service>, Error> {
     let arns = every_page(async |next_token| {
         let request = ListServicesRequest {
             cluster: cluster.clone(),

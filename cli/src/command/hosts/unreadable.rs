@@ -5,16 +5,6 @@ use roadstead_base::connection::Connection;
 use roadstead_base::error::Error;
 use roadstead_client::proto::console::{DeleteUnreadableRecordRequest, console_rpc};
 
-#[derive(Debug, clap::Args)]
-pub(crate) struct Args {
-    /// Delete a stored record that is reported as unreadable, instead of running the checks.
-    #[arg(long = "delete-unreadable", value_name = "KIND/NAME")]
-    pub(crate) record: Option<String>,
-    /// Do not ask for confirmation.
-    #[arg(long, requires = "record")]
-    pub(crate) yes: bool,
-}
-
 pub(crate) async fn delete(connection: &Connection, name: String, yes: bool) -> Result<(), Error> {
     let question = format!("Permanently delete {name}, with any restrictions that it contains");
     confirm::ask(&question, yes)?;

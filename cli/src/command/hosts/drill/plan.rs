@@ -26,6 +26,8 @@ pub(super) enum Fault {
     Network,
     /// Restore each volume's newest snapshot to a temporary directory, and verify every chunk. No task is disturbed.
     Restore,
+    /// Run temporary tasks on every host, and check the network, DNS, limits, a snapshot and a rollout. No task is disturbed.
+    Installation,
 }
 
 impl Fault {
@@ -38,6 +40,7 @@ impl Fault {
             Self::Leader => "leader",
             Self::Network => "network",
             Self::Restore => "restore",
+            Self::Installation => "installation",
         }
     }
 }
@@ -106,7 +109,7 @@ pub(super) fn step(
                 ..step(agent, format!("kill {target}"), kill, Duration::ZERO)
             })
         }
-        Fault::Restore => Err("it runs on its own, as `ctl drill restore`".to_owned()),
+        Fault::Restore | Fault::Installation => Err("it runs on its own".to_owned()),
         Fault::Agent => Ok(crash(
             of("agent")
                 .max_by_key(|role| has_victim(role))

@@ -17,7 +17,14 @@ operations! {
     }
 }
 
-const FAULTS: [&str; 5] = ["task", "agent", "leader", "network", "restore"];
+const FAULTS: [&str; 6] = [
+    "task",
+    "agent",
+    "leader",
+    "network",
+    "restore",
+    "installation",
+];
 
 async fn record(
     api: &Api,
