@@ -7,7 +7,8 @@
 # what `ctl demo` needs. Nothing starts by itself: provision.sh makes a host run roles.
 #
 # The packages have the architecture of the binaries. For another architecture than this machine's, set HOST_CTL to a native build of
-# the same commit, which generates the manual pages and completions.
+# the same commit, which generates the manual pages and completions. A macOS client gets only a tarball. With RELEASE set, the version
+# has no time stamp.
 set -euo pipefail
 
 [ $# -eq 2 ] || { echo "usage: $0 DIRECTORY OUTPUT" >&2; exit 2; }
@@ -20,44 +21,56 @@ umask 022
 
 fail() { echo "package.sh: $*" >&2; exit 1; }
 
-# Reads e_machine from the ELF header.
+# Reads e_machine from the ELF header, or cputype from the Mach-O header.
 machine_of() {
     case $(od --address-radix=n --format=x1 --read-bytes=20 "$1" | tr -d ' \n') in
         7f454c46*3e00) echo x86_64 ;;
         7f454c46*b700) echo aarch64 ;;
-        *) fail "$1 is not a Linux binary for x86_64 or aarch64" ;;
+        cffaedfe07000001*) echo macos-x86_64 ;;
+        cffaedfe0c000001*) echo macos-aarch64 ;;
+        *) fail "$1 is not a Linux or macOS binary for x86_64 or aarch64" ;;
     esac
 }
 
-machine=$(machine_of "$binaries/ctl")
-for name in load sample-service; do
-    [ "$(machine_of "$binaries/$name")" = "$machine" ] || fail "$name is not built for $machine, as ctl is"
-done
-strip='strip'
-[ "$machine" = "$(uname -m)" ] || strip=$machine-linux-gnu-strip
-command -v "$strip" >/dev/null || fail "$strip is missing: install binutils-${machine/_/-}-linux-gnu"
-command -v rpmbuild >/dev/null || fail "rpmbuild is missing: install rpm"
+add_host_files() {
+    local name strip=strip
+    for name in load sample-service; do
+        [ "$(machine_of "$binaries/$name")" = "$machine" ] || fail "$name is not built for $machine, as ctl is"
+    done
+    [ "$machine" = "$(uname -m)" ] || strip=$machine-linux-gnu-strip
+    command -v "$strip" >/dev/null || fail "$strip is missing: install binutils-${machine/_/-}-linux-gnu"
+    command -v rpmbuild >/dev/null || fail "rpmbuild is missing: install rpm"
+    install -D --mode 0644 --target-directory "$root/lib/roadstead/units" packaging/units/*.service
+    install "$binaries"/{load,sample-service} packaging/demo.sh packaging/demo-down.sh packaging/provision.sh "$root/lib/roadstead/"
+    "$strip" --strip-debug "$root/bin/ctl" "$root"/lib/roadstead/{load,sample-service}
+    install -D --mode 0644 --target-directory "$share/doc/roadstead/console" controlplane/console/web/vendor/LICENSES.txt
+}
 
+machine=$(machine_of "$binaries/ctl")
+target=$machine-unknown-linux-gnu
+[[ $machine != macos-* ]] || target=${machine#macos-}-apple-darwin
 version=$("$host_ctl" --version | cut -d' ' -f2) || fail "$host_ctl does not run here: set HOST_CTL to a native build of ctl"
 # A package replaces another one only if its version is newer: between releases the commit's time makes it so.
 built=$(git log -1 --format=%cd --date=format:%Y%m%d%H%M 2>/dev/null || true)
-version=$version${built:++$built}
+[ -n "${RELEASE-}" ] || version=$version${built:++$built}
+# For packaging/release/site.sh, which must sign with the key that the binaries trust.
+[ -z "${RELEASE-}" ] || echo "$ROADSTEAD_DOWNLOAD_URL $ROADSTEAD_RELEASE_KEY" >"$output/.release"
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 root=$work/roadstead-$version
 share=$root/share
 
-architecture=amd64
+architecture=${machine/#x86_64/amd64}
 [ "$machine" != aarch64 ] || architecture=arm64
-rm -f "$output"/roadstead[_-]*{"$machine","$architecture"}.*
-mkdir -p "$root"/{bin,lib/roadstead/units} "$share"/{man/man1,doc/roadstead,bash-completion/completions,zsh/vendor-completions,fish/vendor_completions.d}
+rm -f "$output"/roadstead[_-]*[0-9][._-]{"$machine","$architecture"}.*
+mkdir -p "$root"/bin "$share"/{man/man1,doc/roadstead,bash-completion/completions,zsh/vendor-completions,fish/vendor_completions.d}
 install "$binaries/ctl" "$root/bin/ctl"
-install "$binaries"/{load,sample-service} packaging/demo.sh packaging/demo-down.sh packaging/provision.sh "$root/lib/roadstead/"
-"$strip" --strip-debug "$root/bin/ctl" "$root"/lib/roadstead/{load,sample-service}
-install --mode 0644 packaging/units/*.service "$root/lib/roadstead/units/"
-install --mode 0644 README.md CHANGELOG.md ARCHITECTURE.md CONTRIBUTING.md "$share/doc/roadstead/"
+[[ $machine == macos-* ]] || add_host_files
+install --mode 0644 README.md CHANGELOG.md ARCHITECTURE.md CONTRIBUTING.md SECURITY.md "$share/doc/roadstead/"
 cp --recursive --no-preserve=mode docs "$share/doc/roadstead/"
-install -D --mode 0644 --target-directory "$share/doc/roadstead/console" controlplane/console/web/vendor/LICENSES.txt
+packaging/release/inventory.py "$target" "$output/roadstead-$version-$machine".{cdx.json,licenses.txt}
+cp "$output/roadstead-$version-$machine.licenses.txt" "$share/doc/roadstead/THIRD-PARTY-LICENSES.txt"
+install -D --mode 0644 packaging/github/deploy.yml "$share/doc/roadstead/packaging/github/deploy.yml"
 "$host_ctl" man-pages "$share/man/man1"
 "$host_ctl" completions bash >"$share/bash-completion/completions/ctl"
 "$host_ctl" completions zsh >"$share/zsh/vendor-completions/_ctl"
@@ -66,6 +79,7 @@ install -D --mode 0644 --target-directory "$share/doc/roadstead/console" control
 install --mode 0644 LICENSE "$share/doc/roadstead/LICENSE"
 tar --create --use-compress-program "gzip -${TAR_COMPRESSOR_LEVEL:-6}" --directory "$work" --owner 0 --group 0 \
     --file "$output/roadstead-$version-$machine.tar.gz" "roadstead-$version"
+[[ $machine != macos-* ]] || exit 0
 
 deb=$work/deb
 mkdir -p "$deb/DEBIAN" "$deb/usr/sbin"
@@ -75,7 +89,7 @@ mv "$deb/usr/share/doc/roadstead/LICENSE" "$deb/usr/share/doc/roadstead/copyrigh
 ln -s ../lib/roadstead/provision.sh "$deb/usr/sbin/roadstead-provision"
 cat >"$deb/DEBIAN/control" <<TEXT
 Package: roadstead
-Version: $version
+Version: ${version//-/\~}
 Architecture: $architecture
 Maintainer: The Roadstead authors <roadstead@roadstead.invalid>
 Section: admin

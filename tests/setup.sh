@@ -1,7 +1,7 @@
 #!/bin/bash
 # Installs what is missing on a Debian machine, and says what and why. Run as root:
 #
-#   tests/setup.sh MODE...      MODE is any of  build  package  run  test  long  fuzz  aarch64  emulator  nfs  vagrant  check  bench
+#   tests/setup.sh MODE...      MODE is any of  build  package  release  macos  run  test  long  fuzz  aarch64  emulator  nfs  vagrant  check  bench
 #
 # What is there already is left alone, also when it came from elsewhere (Docker's containerd, for one). The packages
 # start no daemon, now or at the next boot: Roadstead starts its own containerd, and the tests their own registry.
@@ -42,6 +42,8 @@ need_module() {
     echo "missing: $1 ($2)"
     modules+=("$1")
 }
+
+need_target() { [ -d "$("${RUSTC:-rustc}" --print target-libdir --target "$1")" ] || rustup target add "$1"; }
 
 need_browser() {
     need_command chromium chromium "shows the console"
@@ -127,6 +129,20 @@ for_mode() {
             ;;
         package)
             need_command rpmbuild rpm "builds the rpm"
+            need_command python3 python3 "writes the bill of materials"
+            ;;
+        release)
+            need_command openssl openssl "signs the checksums"
+            need_command gpg-agent gnupg "signs the repositories"
+            need_command rpmsign rpm "signs the rpm"
+            need_command apt-ftparchive apt-utils "indexes the apt repository"
+            need_command createrepo_c createrepo-c "indexes the dnf repository"
+            ;;
+        macos)
+            need_library ziglang ziglang==0.15.2 "compiles C and links for macOS"
+            [ -x "$python/bin/cargo-zigbuild" ] || need_library cargo_zigbuild cargo-zigbuild==0.24.1 "makes Cargo use it"
+            need_target x86_64-apple-darwin
+            need_target aarch64-apple-darwin
             ;;
         run)
             need_command containerd containerd "keeps images and containers"
@@ -188,7 +204,7 @@ for_mode() {
             need_browser
             ;;
         long)
-            need_package awscli "the AWS CLI 2, which must run services"
+            need_command /usr/bin/aws awscli "the AWS CLI 2, which must run services"
             need_command promtool prometheus "Prometheus, whose answers to queries ours must equal"
             need_command node nodejs "runs AWS's SDK for JavaScript"
             need_module "@aws-sdk/client-ecs@3.901.0" "which must run services too"
@@ -210,8 +226,7 @@ for_mode() {
         aarch64)
             need_command aarch64-linux-gnu-gcc gcc-aarch64-linux-gnu "links arm64 binaries"
             need_package libc6-dev-arm64-cross "the C library that they contain"
-            [ -d "$("${RUSTC:-rustc}" --print target-libdir --target aarch64-unknown-linux-gnu)" ] ||
-                rustup target add aarch64-unknown-linux-gnu
+            need_target aarch64-unknown-linux-gnu
             ;;
         emulator)
             need_command qemu-system-aarch64 qemu-system-arm "emulates an arm64 host"
@@ -245,6 +260,7 @@ for_mode() {
                 need_tool cargo-deny "checks licences and sources of the dependencies"
             fi
             need_program ruff ruff "checks Python scripts"
+            need_program actionlint actionlint "checks the workflows"
             need_command mypy mypy "checks the types of the recipes' scripts"
             need_command shellcheck shellcheck "checks the scripts"
             need_module prettier@3.10.3 "checks the formatting of the console"
@@ -254,7 +270,7 @@ for_mode() {
             need_module typescript@5.9.3 "checks the console's JSDoc types"
             need_module @types/node@18.19.130 "types for the browser tests"
             need_module playwright-core@1.56.1 "types for the browser tests"
-            need_command vagrant vagrant "checks vagrant/Vagrantfile; it runs no machine"
+            [ "${VAGRANT-}" = no ] || need_command vagrant vagrant "checks vagrant/Vagrantfile; it runs no machine"
             ;;
         bench)
             need_command nginx nginx-light "the load balancer to compare with"
@@ -271,7 +287,7 @@ for_mode() {
             need_browser
             ;;
         *)
-            echo "usage: $0 build|package|run|test|long|aarch64|emulator|nfs|vagrant|check|bench ..." >&2
+            echo "usage: $0 build|package|release|macos|run|test|long|aarch64|emulator|nfs|vagrant|check|bench ..." >&2
             exit 2
             ;;
     esac

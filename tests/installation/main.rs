@@ -23,7 +23,7 @@ fn systemd_hosts_are_provisioned_upgraded_and_removed() -> anyhow::Result<()> {
 }
 
 #[test]
-#[ignore = "takes a minute: `make test-long`"]
-fn the_packages_install_and_run_the_demo() -> anyhow::Result<()> {
+#[ignore = "takes minutes: `make test-long`"]
+fn a_release_installs_and_runs_the_tutorial() -> anyhow::Result<()> {
     run("package/run.sh")
 }
