@@ -43,6 +43,7 @@ mod manual;
 mod metrics;
 mod mistakes;
 mod on_call;
+mod operators;
 mod placement;
 mod power_loss;
 mod project_files;

@@ -10,5 +10,6 @@ trap 'rm -rf "$root"' EXIT
 "$here/unpack.sh" "$root" busybox-static python3-boto3
 
 cd "$root"
+chroot . /bin/busybox --install -s /bin
 echo 'root:x:0:0:root:/root:/bin/sh' > etc/passwd
 "$here/save.sh" . "$output" boto3:1 '{"Env": ["PATH=/usr/bin:/bin"]}'

@@ -109,6 +109,12 @@ def check_secrets(moto):
     fails(task("local", program, sources), "there is no secret db")
 
 
+def check_drill():
+    arn = role("drill", "ssm:GetParameters")
+    report = json.loads(ctl(f"drill installation --image {ECR}/boto3:1 --aws-role {arn} --aws-secret /shop/token -o json"))
+    assert [check["name"] for check in report["checks"] if check["result"] != "passed"] == ["network"], report
+
+
 def connect(address, mode):
     host, port = address.split(":")
     return task(mode, f"import socket; socket.create_connection(('{host}', {port}), 20)", networkMode=mode)
@@ -141,6 +147,7 @@ def main(image):
                 assert all(value in described for value in [instance, f"{REGION}b", "m7i.large"]), described
                 check_roles(moto)
                 check_secrets(moto)
+                check_drill()
                 for mode in ["bridge", "awsvpc"]:
                     fails(connect(address, mode), "ConnectionRefusedError")
                 fails(connect(address, "host"), "metadata_access")
