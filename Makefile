@@ -30,15 +30,15 @@ slots := --test-threads $$((6 * $$(nproc)))
 # A mirror of Terraform's AWS provider; see tests/tools/skipped.sh.
 export TERRAFORM_PROVIDERS ?= /opt/tf-plugins
 
-.PHONY: build client build-for-tests build-optimised demo demo-down package test test-server test-e2e test-long test-faults test-bootstrap test-systemd test-distribution test-arm64 test-nfs test-vagrant screenshots fuzz simulate check lint released-paths bench bench-lb bench-logs bench-network bench-volumes bench-postgres
+.PHONY: build client build-for-tests build-optimised demo demo-down package package-macos release release-packages release-site advisories test test-server test-e2e test-long test-faults test-bootstrap test-systemd test-distribution test-arm64 test-nfs test-vagrant screenshots fuzz simulate check lint released-paths bench bench-lb bench-logs bench-network bench-volumes bench-postgres
 
 # A panic aborts, as it does in packages. That saves the code for unwinding, which only tests need.
 build:
 	CARGO_PROFILE_DEV_PANIC=abort $(cargo) build --locked $(programs)
 
-# `ctl` without the server, the agent and the load balancer.
+# `ctl` without the server, the agent and the load balancer. This also works on macOS.
 client:
-	CARGO_PROFILE_DEV_PANIC=abort $(cargo) build --locked --target-dir target/client -p roadstead-cli --no-default-features
+	CARGO_PROFILE_DEV_PANIC=abort $(if $(filter Linux,$(shell uname -s)),$(cargo),cargo) build --locked --target-dir target/client -p roadstead-cli --no-default-features
 
 # The same binaries as `make test` builds them. They replace those of `make build`.
 build-for-tests:
@@ -55,6 +55,7 @@ demo:
 demo-down:
 	packaging/demo-down.sh "$(binaries)"
 
+# PART=1/3 runs a third of the tests. So it does for `make test-long`.
 test:
 	tests/setup.sh build
 	$(unoptimised) PROPTEST_RNG_SEED=16 ROADSTEAD_CTL="$(binaries)/ctl" tests/run.sh
@@ -74,12 +75,12 @@ test-e2e:
 # and back, services by AWS's other clients, Terraform where there is one, and whatever else has a mark. It uses what
 # `make test` has built, and goes on after a failure. The releases are built first, unless ROADSTEAD_RELEASED_CTL (0.1.0),
 # ROADSTEAD_CTL_0_2_0 and ROADSTEAD_CTL_0_3_0 name their `ctl`.
-long := $(cargo) nextest run --workspace --locked --test-threads $$((2 * $$(nproc))) --profile long
+long := $(cargo) nextest run --workspace --locked --test-threads $$((2 * $$(nproc))) --profile long $(if $(PART),--partition hash:$(PART) --no-tests warn)
 ROADSTEAD_RELEASED_CTL ?= $$(tests/tools/released.sh d64d75d)
 ROADSTEAD_CTL_0_2_0 ?= $$(tests/tools/released.sh 4255e49)
 ROADSTEAD_CTL_0_3_0 ?= $$(tests/tools/released.sh 4f0f6ea)
 test-long:
-	tests/setup.sh build run test long
+	tests/setup.sh build run test long release
 	$(build-tests) --tests
 	first="$(ROADSTEAD_RELEASED_CTL)" && second="$(ROADSTEAD_CTL_0_2_0)" && third="$(ROADSTEAD_CTL_0_3_0)" || exit; status=0; \
 	ROADSTEAD_CTL="$(binaries)/ctl" ROADSTEAD_RELEASED_CTL="$$first" ROADSTEAD_CTL_0_2_0="$$second" ROADSTEAD_CTL_0_3_0="$$third" \
@@ -103,15 +104,35 @@ test-bootstrap:
 	tests/systemd/run.sh "$(binaries)" --suite trixie --scenario bootstrap
 
 # A .deb, an .rpm and a tarball in target/packages, of optimised binaries.
+host-ctl := "$(or $(HOST_CTL),target/$(native)-unknown-linux-gnu/debug/ctl)"
 package:
 	tests/setup.sh build package
 ifneq ($(ARCH),$(native))
 	tests/setup.sh $(ARCH)
-	$(MAKE) build ARCH=$(native)
+	$(if $(HOST_CTL),,$(MAKE) build ARCH=$(native))
 endif
 	$(MAKE) build-optimised
 	! grep --quiet ROADSTEAD_TEST_FAULTS "$(optimised)/ctl"
-	$(if $(filter-out $(native),$(ARCH)),HOST_CTL=target/$(native)-unknown-linux-gnu/debug/ctl) packaging/package.sh "$(optimised)" target/packages
+	$(if $(filter-out $(native),$(ARCH)),HOST_CTL=$(host-ctl)) packaging/package.sh "$(optimised)" target/packages
+
+# A tarball of the macOS client, cross-compiled on Linux.
+package-macos:
+	tests/setup.sh build package macos
+	$(if $(HOST_CTL),,$(MAKE) build ARCH=$(native))
+	packaging/macos/build.sh $(ARCH) --release
+	HOST_CTL=$(host-ctl) packaging/package.sh target/$(ARCH)-apple-darwin/release target/packages
+
+# All packages, their signatures and the repositories, in target/site. CONTRIBUTING.md lists the parameters.
+release: release-packages
+	$(MAKE) release-site
+
+release-packages:
+	packaging/release/build.sh
+
+release-site:
+	tests/setup.sh release
+	rm -rf target/site
+	packaging/release/site.sh target/packages target/site
 
 # One test of `make test` alone: the provisioning script on three hosts that run systemd.
 test-systemd:
@@ -171,7 +192,11 @@ simulate:
 	ROADSTEAD_HOURS=$(HOURS) CARGO_PROFILE_RELEASE_PANIC=unwind \
 	    cargo test --release --locked -p roadstead-tests --test simulation -- --ignored --nocapture hours_of_faults
 
-# Advisories need the network; they are checked where there is one, by `cargo deny check`.
+# It needs the network, so it is not part of `make check`.
+advisories:
+	tests/setup.sh check
+	PATH=$$PATH:$(CURDIR)/target/conda/bin cargo deny --locked check advisories
+
 check: lint
 	$(cargo) clippy --workspace --all-targets --locked -- -D warnings
 	$(cargo) clippy -p roadstead-cli --no-default-features --locked -- -D warnings
@@ -181,7 +206,7 @@ released-paths := provision.sh units ec2
 released-paths:
 	cd vagrant && rm -r $(released-paths) && cp -r $(addprefix ../packaging/,$(released-paths)) .
 
-# Every check except Clippy, which needs a build.
+# Every check except Clippy, which needs a build. VAGRANT=no leaves out the Vagrantfile, because Ubuntu 24.04 does not package Vagrant.
 lint:
 	tests/setup.sh build check
 	cargo fmt --all --check
@@ -189,12 +214,15 @@ lint:
 	target/javascript/node_modules/.bin/prettier --check controlplane/console/web tests/e2e/console tests/javascript
 	tests/javascript/lint.sh
 	PATH=$$PATH:$(CURDIR)/target/conda/bin ruff check tests/nfs tests/e2e/ec2_hosts tests/e2e/released_data tests/e2e/docker_parity tests/e2e/ecs_import \
-	    packaging/recipes tests/e2e/recipes tests/e2e/on_call tests/e2e/projects tests/e2e/real_clients tests/e2e/aws_model tests/e2e/aws_clients/arguments tests/e2e/volume_snapshots tests/e2e/aws_clients/{authors,code_deploy,express,listeners,live,own_cluster,vpcs}.py
-	mypy --strict --no-site-packages --disable-error-code import --cache-dir target/mypy packaging/recipes/postgres/db
-	shellcheck .ci/* controlplane/console/*.sh tests/*.sh tests/*/*.sh tests/vagrant/steps/*.sh tests/e2e/*/*.sh packaging/*.sh packaging/ec2/*.sh
+	    packaging/recipes packaging/release tests/e2e/operators tests/e2e/recipes tests/e2e/on_call tests/e2e/projects tests/e2e/real_clients tests/e2e/aws_model tests/e2e/aws_clients/arguments tests/e2e/volume_snapshots tests/e2e/aws_clients/{authors,code_deploy,express,listeners,live,own_cluster,vpcs}.py
+	mypy --strict --no-site-packages --disable-error-code import --cache-dir target/mypy packaging/recipes/postgres/db packaging/release
+	PATH=$$PATH:$(CURDIR)/target/conda/bin actionlint .github/workflows/*.yml packaging/github/*.yml
+	shellcheck .ci/* .github/actions/*/*.sh cli/src/command/hosts/drill/installation/checks.sh controlplane/console/*.sh tests/*.sh tests/*/*.sh tests/vagrant/steps/*.sh tests/e2e/*/*.sh packaging/*.sh packaging/*/*.sh
 	for path in $(released-paths); do diff -r packaging/$$path vagrant/$$path || { echo "run make released-paths"; exit 1; }; done
+ifneq ($(VAGRANT),no)
 	cd vagrant && VAGRANT_HOME=$(CURDIR)/target/vagrant VAGRANT_DOTFILE_PATH=$(CURDIR)/target/vagrant/machines \
 	    VAGRANT_CHECKPOINT_DISABLE=1 vagrant validate --ignore-provider
+endif
 
 bench:
 	tests/setup.sh build run test bench

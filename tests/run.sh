@@ -48,11 +48,13 @@ set -m
 chrt --idle 0 cargo build --locked --profile test --workspace --all-targets </dev/null >"$work/background.log" 2>&1 &
 background=$!
 set +m
-cargo nextest run --cargo-metadata "$work/cargo.json" --binaries-metadata "$work/binaries.json" --profile timed -E "($available) & $timed"
+cargo nextest run --cargo-metadata "$work/cargo.json" --binaries-metadata "$work/binaries.json" --profile timed \
+    --partition "hash:${PART:-1/1}" -E "($available) & $timed"
 
 stage "building the other tests"
 finish_background
 
 stage "running the other tests"
-cargo nextest run --locked --workspace --profile untimed --test-threads $((6 * $(nproc) + 1)) -E "($available) - ($timed)"
+cargo nextest run --locked --workspace --profile untimed --test-threads $((6 * $(nproc) + 1)) \
+    --partition "hash:${PART:-1/1}" -E "($available) - ($timed)"
 stage "all tests passed"
