@@ -40,6 +40,7 @@ fn pages() -> Vec<PathBuf> {
         "CONTRIBUTING.md",
         "ARCHITECTURE.md",
         "CHANGELOG.md",
+        "SECURITY.md",
         "docs",
     ];
     names
@@ -288,4 +289,30 @@ fn wrong_commands_and_links_are_found() {
     assert!(check_link(&readme, "docs/README.md#reference").is_ok());
     assert!(check_link(&readme, "docs/README.md#nothing").is_err());
     assert!(check_link(&readme, "nothing.md").is_err());
+}
+
+#[test]
+fn the_readme_quotes_the_benchmarks() {
+    let [readme, benchmarks] = ["README.md", "docs/benchmarks.md"]
+        .map(|name| fs::read_to_string(Path::new(ROOT).join(name)).unwrap());
+    for (row, sentence) in [
+        ("Roll out 10 tasks", "per second takes {} with"),
+        (
+            "HTTP/1.1 keep-alive, 1 KiB",
+            "uses {} times the CPU of nginx",
+        ),
+        ("`make demo`, CPU time", "the demo needs {} of CPU time"),
+        (
+            "`.ci/run`, elapsed time",
+            "The tests take about {} on two cores",
+        ),
+    ] {
+        let (_, cells) = benchmarks.split_once(&format!("\n| {row}")).expect(row);
+        let cell = cells.split('|').nth(1).unwrap();
+        let expected = sentence.replace("{}", cell.split('(').next().unwrap().trim());
+        assert!(
+            readme.replace('\n', " ").contains(&expected),
+            "README.md lacks: {expected}"
+        );
+    }
 }
