@@ -100,8 +100,8 @@ test-faults:
 # `ctl cluster bootstrap`, `ctl host add` and address changes, on four Debian 13 hosts with sshd.
 test-bootstrap:
 	tests/setup.sh build run test
-	$(MAKE) build-for-tests
-	tests/systemd/run.sh "$(binaries)" --suite trixie --scenario bootstrap
+	$(MAKE) build-for-tests client
+	ROADSTEAD_CLIENT="$(CURDIR)/target/client/$(machine)/debug/ctl" tests/systemd/run.sh "$(binaries)" --suite trixie --scenario bootstrap
 
 # A .deb, an .rpm and a tarball in target/packages, of optimised binaries.
 host-ctl := "$(or $(HOST_CTL),target/$(native)-unknown-linux-gnu/debug/ctl)"
