@@ -188,8 +188,9 @@ boot() {
 }
 
 clean_up() {
-    local host group
+    local command=$BASH_COMMAND host group
     if [ $failed = yes ]; then
+        echo "Error: the step \"${current_step-}\" ended at: $command"
         for host in "${!leader[@]}"; do
             printf '\n-- the end of the journal of %s\n' "$host"
             on "$host" journalctl --quiet --no-pager --lines 60 --output short-precise 2>/dev/null || tail -n 20 "$work/$host.console"
@@ -486,10 +487,13 @@ ended_before_the_host() {
     done | grep "The host was shut down"
 }
 await 30 "a task that says why it ended" ended_before_the_host
-# If that took more than a moment, its tasks are elsewhere by now; one more finds most room here.
-on s1 ctl service update web --desired-count 5
-await 60 "a container on s2" has_container
+# Its tasks may be elsewhere by now. One more finds most room here, but only after the agent has connected.
+await 60 "the agent on s2" on s2 systemctl is-active roadstead-agent
 says "nothing to do" provision s2 server agent
+all_are_connected() { [ "$(on s1 ctl instance list | grep -Ec ' ACTIVE +yes ')" = 3 ]; }
+await 60 "three connected agents" all_are_connected
+on s1 ctl service update web --desired-count 5
+await 60 "a new container on s2" has_container
 
 say "Removal leaves nothing"
 instance=$(on s3 cat /var/lib/roadstead/agent/container-instance-id)

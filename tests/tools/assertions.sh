@@ -1,8 +1,9 @@
 # Progress messages, waits and assertions for the tests that are shell scripts.
 # shellcheck shell=bash
 
-say() { printf '\n== %s (%s s)\n' "$*" "$SECONDS"; }
-fail() { printf '%s: %s\n' "${0##*/}" "$*" >&2; exit 1; }
+say() { current_step=$*; printf '\n== %s (%s s)\n' "$*" "$SECONDS"; }
+# .ci/run repeats the lines that start with "Error: " at the end of its output.
+fail() { printf 'Error: %s: %s\n' "${current_step:-${0##*/}}" "$*" >&2; exit 1; }
 
 # await SECONDS WHAT COMMAND...: repeats COMMAND every `poll_interval` seconds until it succeeds.
 await() {
