@@ -34,5 +34,17 @@ async fn tasks_are_reached_whatever_others_do_to_the_firewall() -> anyhow::Resul
         )
         .await?;
     }
+    let agent = hosts.host(AGENT);
+    let tables = agent.shell("nft list tables ip")?;
+    assert!(tables.lines().count() >= 2, "{tables}");
+    for table in tables.lines() {
+        let rules = format!("nft --stateless --terse list {table} | sort");
+        let before = agent.shell(&rules)?;
+        agent.change_firewall(&format!("flush {table}"))?;
+        eventually(DEADLINE, &format!("the rules of {table}"), async || {
+            Ok((agent.shell(&rules)? == before).then_some(()))
+        })
+        .await?;
+    }
     hosts.finish().await
 }

@@ -42,6 +42,9 @@ pub(super) use table::Table;
 const SETTLE: Duration = Duration::from_millis(200);
 /// The delay before a failed repair is retried.
 const REPAIR_RETRY_DELAY: Duration = Duration::from_secs(30);
+/// No packet enters this chain, and its rule never changes. The rule's absence shows that the table was flushed.
+const CANARY_CHAIN: &str = "flush_canary";
+const CANARY_RULE: &str = r#"return comment "detects a flush""#;
 
 #[derive(Debug)]
 pub(super) struct Firewall {
@@ -136,9 +139,10 @@ impl Firewall {
     /// Updates the task network's table in one transaction.
     pub(super) async fn set_network(
         &self,
-        table: Table,
+        mut table: Table,
         subnet: Ipv4Net,
     ) -> Result<(), NetworkError> {
+        table.chain(CANARY_CHAIN, "", CANARY_RULE);
         let mut state = self.state.lock().await;
         if state.network.as_ref() == Some(&table) {
             return Ok(());
@@ -266,15 +270,15 @@ impl Firewall {
         state.trouble.is_none()
     }
 
-    /// Recreates the agent's own tables if they were deleted. Does not read foreign tables.
+    /// Recreates the agent's own tables if they were deleted or flushed. Does not read foreign tables.
     async fn recreate_tables(&self, state: &State) -> Result<(), NetworkError> {
         if let Some(table) = &state.network
-            && list(&self.network_table).await?.is_none()
+            && !is_intact(&self.network_table).await?
         {
             self.apply(&table.whole(&self.network_table)).await?;
         }
         if let Some(ports) = &state.ports
-            && list(&self.table).await?.is_none()
+            && !is_intact(&self.table).await?
         {
             info!(
                 ports = ports.len(),
@@ -299,6 +303,9 @@ impl Firewall {
         rules(table, bridge, subnets, self.gateway, &self.published)
             + &names(table, bridge, subnets, state.name_server)
             + &self.metadata_rules
+            + &format!(
+                "add chain ip {table} {CANARY_CHAIN}\nflush chain ip {table} {CANARY_CHAIN}\nadd rule ip {table} {CANARY_CHAIN} {CANARY_RULE}\n"
+            )
             + &ports.collect::<String>()
     }
 }
@@ -326,6 +333,12 @@ async fn forget_flows(routes: Routes) {
             "clients that have sent UDP to these ports may not reach their new container"
         );
     }
+}
+
+async fn is_intact(table: &str) -> Result<bool, NetworkError> {
+    Ok(list(table)
+        .await?
+        .is_some_and(|listing| listing.contains(CANARY_RULE)))
 }
 
 /// Returns a table without the elements of its sets, or `None` if it does not exist.

@@ -38,7 +38,7 @@ impl Changes {
 
     /// Waits for the next change. A socket buffer overflow counts as a change.
     ///
-    /// The chains and rules of `busy_table` are ignored. The agent changes them with every task, and a repair does not read them.
+    /// The chains and rules of `busy_table` are ignored, except its canary. The agent changes them with every task.
     pub(super) async fn next(&mut self, busy_table: &str) -> io::Result<()> {
         loop {
             match self.socket.recv_from_full().await {
@@ -55,7 +55,8 @@ impl Changes {
 fn need_repair(mut messages: &[u8], busy_table: &str) -> bool {
     while let [a, b, c, d, kind, ..] = *messages {
         let table = messages.get(TABLE_NAME..).unwrap_or_default();
-        let is_busy = matches!(table.strip_prefix(busy_table.as_bytes()), Some([0, ..]));
+        let is_busy = matches!(table.strip_prefix(busy_table.as_bytes()), Some([0, ..]))
+            && !is_about_canary(messages, busy_table);
         if TABLES.contains(&kind) || (CHAINS_AND_RULES.contains(&kind) && !is_busy) {
             return true;
         }
@@ -65,6 +66,14 @@ fn need_repair(mut messages: &[u8], busy_table: &str) -> bool {
         messages = messages.get(next..).unwrap_or_default();
     }
     false
+}
+
+/// A rule's second attribute is the name of its chain.
+fn is_about_canary(message: &[u8], table: &str) -> bool {
+    let chain = TABLE_NAME + (table.len() + 1).next_multiple_of(4) + 4;
+    message
+        .get(chain..)
+        .is_some_and(|name| name.starts_with(super::CANARY_CHAIN.as_bytes()))
 }
 
 #[cfg(test)]
