@@ -9,6 +9,7 @@ pub mod names;
 pub mod nodes;
 pub mod problems;
 pub mod vpc;
+pub mod withdrawal;
 pub mod zones;
 
 use std::net::Ipv4Addr;

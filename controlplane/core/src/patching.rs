@@ -8,9 +8,12 @@ use std::time::Duration;
 
 use crate::display::instance_name_by_id;
 use crate::id::ContainerInstanceId;
+use crate::network::withdrawal::Withdrawal;
+use crate::network::zones;
 use crate::state::container_instance::InstanceStatus;
 use crate::state::document;
 use crate::state::document::host_patch::{HostPatch, Phase};
+use crate::state::join::Role;
 use crate::{ClusterState, Command, Rejection, Timestamp};
 pub use safety::{RoleStatus, command_obstacle, exclusion};
 
@@ -88,9 +91,9 @@ pub fn resume(
     }
 }
 
-/// Ends a run. A host that has been drained is finished first, and one that has failed stays as it is.
+/// Ends a run. A host whose update may have started is finished first, and one that has failed stays as it is.
 pub fn cancel(state: &ClusterState, mut run: HostPatch) -> Result<Command, Rejection> {
-    let finishes = run.current().is_some() && run.phase > Phase::Draining;
+    let finishes = run.current().is_some() && run.phase >= Phase::Updating;
     let activation = if finishes {
         None
     } else {
@@ -150,6 +153,7 @@ pub fn advance(
         (Some(cause), _) => Progress::Failed(cause),
         (None, Phase::Checking) => Progress::unless(safety::drain_obstacle(state, run, roles)),
         (None, Phase::Draining) => Progress::unless(command_obstacle(state, run, roles)),
+        (None, Phase::Withdrawing) => wait_for_clients(state, run, now)?,
         (None, Phase::Updating | Phase::Rebooting) => command,
         (None, Phase::Rejoining) => Progress::unless(safety::unhealthy_role(run, roles)),
         (None, Phase::Recovering) if now.distance(run.since) < SETTLE => Progress::Waiting(None),
@@ -166,7 +170,7 @@ pub fn advance(
             change = complete_phase(state, &mut next, host, roles);
         }
         Progress::Failed(cause) => {
-            if run.phase == Phase::Draining {
+            if matches!(run.phase, Phase::Draining | Phase::Withdrawing) {
                 change = activate(state, &mut next);
             }
             next.failure = Some(format!(
@@ -185,6 +189,22 @@ pub fn advance(
     (next != *run)
         .then(|| write(state, &next, change))
         .transpose()
+}
+
+fn wait_for_clients(
+    state: &ClusterState,
+    run: &HostPatch,
+    now: Timestamp,
+) -> Result<Progress, Rejection> {
+    let seconds = Withdrawal::current(state).seconds(&zones::public(state)?);
+    let reason = format!("health checks and DNS caches need {seconds} s");
+    Ok(if seconds >= run.timeout_seconds {
+        Progress::Failed(format!(
+            "{reason}; raise --timeout, or lower the TTL of the host's records"
+        ))
+    } else {
+        Progress::unless((now.since(run.since).as_secs() < seconds.into()).then_some(reason))
+    })
 }
 
 fn complete_phase(
@@ -207,7 +227,12 @@ fn complete_phase(
             });
             Phase::Draining
         }
-        Phase::Draining => Phase::Updating,
+        Phase::Draining
+            if safety::roles_on(roles, host).any(|role| role.role == Role::LoadBalancer) =>
+        {
+            Phase::Withdrawing
+        }
+        Phase::Draining | Phase::Withdrawing => Phase::Updating,
         Phase::Updating => Phase::Rebooting,
         Phase::Rebooting => Phase::Rejoining,
         Phase::Rejoining => {

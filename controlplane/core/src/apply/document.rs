@@ -73,12 +73,13 @@ impl ClusterState {
     }
 
     fn document_changed(&mut self, id: DocumentId) -> Vec<Event> {
-        // Routing tables hold the challenges of orders, the zones and the web ACLs.
+        // Routing tables hold the challenges of orders, the zones, the web ACLs, and whether a node is withdrawn.
         if [
             DocumentKind::IpSet,
             DocumentKind::WebAcl,
             DocumentKind::CertificateOrder,
             DocumentKind::HostedZone,
+            DocumentKind::HostPatch,
         ]
         .contains(&id.kind)
         {

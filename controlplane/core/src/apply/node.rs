@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use crate::id::NodeId;
 use crate::state::ClusterState;
+use crate::state::document::host_patch::HostPatch;
 use crate::state::node::{LoadBalancerNode, Location};
 use crate::{Event, Rejection, Timestamp};
 
@@ -36,11 +37,12 @@ impl ClusterState {
                 if node.location != Location::default() {
                     self.network.former_nodes.insert(id.clone(), node);
                 }
-                // Alias records resolve to the addresses of the nodes.
+                // Alias records resolve to the addresses of the nodes, and the last node is never withdrawn.
                 if self
                     .documents_of(crate::state::document::DocumentKind::HostedZone)
                     .next()
                     .is_some()
+                    || HostPatch::is_running(self)
                 {
                     self.routing_version = self.version;
                 }

@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use std::net::Ipv4Addr;
 
 use super::Member;
+use super::withdrawal::Withdrawal;
 use crate::ClusterState;
 use crate::arn::name_id;
 use crate::id::NodeId;
@@ -62,6 +63,7 @@ pub fn sources(state: &ClusterState) -> BTreeSet<Ipv4Addr> {
 pub struct Nodes<'a> {
     state: &'a ClusterState,
     silent: &'a BTreeSet<NodeId>,
+    withdrawal: Withdrawal,
     located: Vec<(&'a LoadBalancerNode, Option<Member<'a>>)>,
 }
 
@@ -72,19 +74,21 @@ impl<'a> Nodes<'a> {
         Self {
             state,
             silent,
+            withdrawal: Withdrawal::current(state),
             located: nodes.map(|node| (&**node, host_of(state, node))).collect(),
         }
     }
 
     /// Returns the load balancer address for a host's containers.
     ///
-    /// Prefers a node on the same host, then one in the same zone, then any. Unresponsive nodes rank last. Rendezvous
+    /// Prefers a node on the same host, then one in the same zone, then any. Withdrawn and unresponsive nodes rank last. Rendezvous
     /// hashing spreads hosts over equally near nodes, and keeps the choice stable as other nodes come and go.
     #[must_use]
     pub fn nearest(&self, from: &Member) -> Option<Ipv4Addr> {
         let Self {
             state,
             silent,
+            withdrawal,
             located,
         } = self;
         let ranked = located.iter().filter_map(|&(node, host)| {
@@ -97,6 +101,7 @@ impl<'a> Nodes<'a> {
             let lot = name_id(&format!("{} {}", node.id, from.instance.id));
             Some((
                 !silent.contains(&node.id),
+                !withdrawal.contains(&node.id),
                 is_here,
                 from.instance.attribute(ZONE) == Some(zone),
                 lot,

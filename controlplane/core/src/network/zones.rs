@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 
 use super::nodes;
+use super::withdrawal::Withdrawal;
 use crate::id::LoadBalancerName;
 use crate::state::document;
 use crate::state::document::zone::{Record, Zone};
@@ -14,9 +15,14 @@ const ALIAS_TTL: u32 = 60;
 
 /// Returns the public zones, with addresses in place of aliases.
 pub fn public(state: &ClusterState) -> Result<Vec<Zone>, Rejection> {
-    let stored = Zone::public(state)?;
+    let mut zones = resolve_aliases(state, Zone::public(state)?);
+    Withdrawal::current(state).lower_weights(&mut zones);
+    Ok(zones)
+}
+
+fn resolve_aliases(state: &ClusterState, stored: Vec<Zone>) -> Vec<Zone> {
     if stored.iter().all(|zone| zone.route53.is_none()) {
-        return Ok(stored);
+        return stored;
     }
     let nodes = node_addresses(state);
     let balancers = state
@@ -48,7 +54,7 @@ pub fn public(state: &ClusterState) -> Result<Vec<Zone>, Rejection> {
             route53: None,
         }
     };
-    Ok(stored.iter().map(resolve).collect())
+    stored.iter().map(resolve).collect()
 }
 
 #[must_use]

@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use ipnet::Ipv4Net;
 use roadstead_core::ClusterState;
 use roadstead_core::id::{NodeId, TaskId};
+use roadstead_core::network::withdrawal::Withdrawal;
 use roadstead_core::network::{Member, nodes};
 use roadstead_core::resources::Protocol;
 use roadstead_core::state::load_balancer::Action;
@@ -24,6 +25,7 @@ const PRIVATE: [&str; 7] = [
 ];
 
 pub(crate) fn adapt(table: &mut Table, state: &ClusterState, node: &NodeId) {
+    table.is_withdrawn = Withdrawal::current(state).contains(node);
     let node = state.load_balancer_nodes.get(node);
     let host = node.and_then(|node| nodes::host_of(state, node));
     for target in table

@@ -32,6 +32,8 @@ pub struct HostPatch {
 pub enum Phase {
     Checking,
     Draining,
+    /// Only for a host with a load balancer.
+    Withdrawing,
     Updating,
     Rebooting,
     Rejoining,
@@ -44,6 +46,7 @@ impl Phase {
         match self {
             Self::Checking => "checking the cluster",
             Self::Draining => "draining",
+            Self::Withdrawing => "moving clients to other load balancers",
             Self::Updating => "updating",
             Self::Rebooting => "rebooting",
             Self::Rejoining => "waiting for its roles",
