@@ -11,10 +11,8 @@ use roadstead_tests::{Client, Hosts, eventually};
 use tokio::task::JoinSet;
 use tokio::time::sleep;
 
-use crate::samples::{Samples, heading};
+use crate::samples::{Samples, print_table};
 
-/// Docker Swarm's time to replace the tasks, on the first machine in docs/benchmarks.md.
-const SWARM: Duration = Duration::from_secs(42);
 const LOAD_BALANCER: usize = 0;
 const LOST: usize = 3;
 const TASKS: usize = 10;
@@ -54,11 +52,13 @@ pub(crate) async fn measure(rounds: usize) -> anyhow::Result<()> {
         spread_again(&client).await?;
     }
     hosts.finish().await?;
-    let mut swarm = Samples::default();
-    swarm.push(SWARM);
-    heading("a host with 5 of 10 tasks is cut off", "Swarm");
-    println!("{}", gone.row("the last request that went there", &swarm));
-    println!("{}", replaced.row("all tasks RUNNING elsewhere", &swarm));
+    print_table(
+        "a host with 5 of 10 tasks is cut off",
+        &[
+            ("the last request that went there", &gone),
+            ("all tasks RUNNING elsewhere", &replaced),
+        ],
+    );
     Ok(())
 }
 

@@ -11,10 +11,8 @@ use roadstead_tests::proto::ecs::{DeploymentConfiguration, Task, UpdateServiceRe
 use roadstead_tests::web::{self, WEB, Web};
 
 use crate::baseline::Figures;
-use crate::samples::{Samples, heading, millis};
+use crate::samples::{Samples, millis, print_table};
 
-/// Docker Swarm's rollout time (start-first, two at a time), on the first machine in docs/benchmarks.md.
-const SWARM: Duration = Duration::from_millis(4100);
 /// Lets the host finish removing the containers of the previous rollout.
 const PAUSE: Duration = Duration::from_secs(2);
 
@@ -53,11 +51,8 @@ pub(crate) async fn measure(
     }
     let report = load.stop();
     ensure!(report.failed == 0, "{report}");
-    let mut swarm = Samples::default();
-    swarm.push(SWARM);
     let what = format!("rollout of 10 tasks on {hosts}, at most 12 running");
-    heading(&what, "Swarm on one");
-    println!("{}", durations.row("service update", &swarm));
+    print_table(&what, &[("service update", &durations)]);
     steps.print();
     println!("\nUnder it, the client counted:\n\n```\n{report}```");
     Ok(vec![(

@@ -49,6 +49,15 @@ pub(crate) fn heading(what: &str, base: &str) {
     println!("\n| {what} | median ms | least to most | times {base} |\n|---|---|---|---|");
 }
 
+/// Prints measurements that have no peer.
+pub(crate) fn print_table(what: &str, rows: &[(&str, &Samples)]) {
+    println!("\n| {what} | median ms | least to most |\n|---|---|---|");
+    for (name, samples) in rows {
+        let [median, least, most] = [0.5, 0.0, 1.0].map(|share| millis(samples.quantile(share)));
+        println!("| {name} | {median:.1} | {least:.1} to {most:.1} |");
+    }
+}
+
 pub(crate) fn millis(duration: Duration) -> f64 {
     duration.as_secs_f64() * 1000.0
 }
