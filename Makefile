@@ -162,11 +162,11 @@ test-nfs:
 	tests/nfs/run.sh "$(binaries)"
 
 # Three virtual machines by `vagrant up`, as users have them: limits, kills, a rollout, a reboot, a loss, an upgrade, a restore.
-# `tests/vagrant/run.sh` says how to keep the machines and run single steps.
+# UPGRADE=1 starts from the last release. `tests/vagrant/run.sh` says how to keep the machines and run single steps.
 test-vagrant:
 	tests/setup.sh build vagrant
 	$(MAKE) build-for-tests
-	tests/vagrant/run.sh "$(binaries)"
+	$(if $(UPGRADE),released="$(ROADSTEAD_CTL_0_3_0)" && UPGRADE_FROM="$$(realpath "$$released")") tests/vagrant/run.sh "$(binaries)"
 
 # Every page of the console at three widths, from its tests, and the pictures of the docs.
 screenshots:
@@ -213,7 +213,7 @@ lint:
 	PATH=$$PATH:$(CURDIR)/target/conda/bin cargo deny --locked check licenses sources bans
 	target/javascript/node_modules/.bin/prettier --check controlplane/console/web tests/e2e/console tests/javascript
 	tests/javascript/lint.sh
-	PATH=$$PATH:$(CURDIR)/target/conda/bin ruff check tests/nfs tests/e2e/ec2_hosts tests/e2e/released_data tests/e2e/docker_parity tests/e2e/ecs_import \
+	PATH=$$PATH:$(CURDIR)/target/conda/bin ruff check tests/nfs tests/vagrant/dns_client.py tests/e2e/ec2_hosts tests/e2e/released_data tests/e2e/docker_parity tests/e2e/ecs_import \
 	    packaging/recipes packaging/release tests/e2e/operators tests/e2e/recipes tests/e2e/on_call tests/e2e/projects tests/e2e/real_clients tests/e2e/aws_model tests/e2e/aws_clients/arguments tests/e2e/volume_snapshots tests/e2e/aws_clients/{authors,code_deploy,express,listeners,live,own_cluster,vpcs}.py
 	mypy --strict --no-site-packages --disable-error-code import --cache-dir target/mypy packaging/recipes/postgres/db packaging/release
 	PATH=$$PATH:$(CURDIR)/target/conda/bin actionlint .github/workflows/*.yml packaging/github/*.yml

@@ -250,6 +250,10 @@ for_mode() {
             need_command mkfs.ext4 e2fsprogs "makes a file system of a directory"
             need_command curl curl "asks their load balancers"
             need_command python3 python3 "is their identity provider"
+            need_command haproxy haproxy "chooses a load balancer while they reboot"
+            need_command dig bind9-dnsutils "queries their name servers"
+            need_command dpkg-scanpackages dpkg-dev "indexes an update for them"
+            need_package busybox-static "serves a release, and is the drill's image"
             need_command openssl openssl "signs its tokens"
             ;;
         check)

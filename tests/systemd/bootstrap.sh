@@ -102,15 +102,9 @@ say "A fourth host gets a verified download from the client-only build, as it wo
 ctl cluster create staging
 client_adds() { "${ROADSTEAD_CLIENT:?run make test-bootstrap}" host add --ssh-config "$work/ssh config" s4 --cluster staging; }
 refuses 1 "pass one with --binary" client_adds
-version=$(ctl --version | cut -d ' ' -f 2)
-tarball=$work/site/v$version/roadstead-$version-$(uname -m).tar.gz
-mkdir -p "${tarball%/*}"
-tar --create --directory "$work/files" --transform "s|.*|roadstead-$version/bin/ctl|" ctl-next | gzip --fast >"$tarball"
-openssl genpkey -algorithm EC -pkeyopt ec_paramgen_curve:P-256 -out "$work/release.key"
-DOWNLOAD_URL=http://$subnet.1:8099 SIGNING_KEY=$work/release.key "$repository/packaging/release/sign.sh" "$work/site" "$version"
-busybox httpd -p 8099 -h "$work/site"
-ROADSTEAD_RELEASE_KEY=$(<"$work/site/release.pem")
-export ROADSTEAD_RELEASE_KEY ROADSTEAD_DOWNLOAD_URL=http://$subnet.1:8099
+# shellcheck source=tests/tools/release-server.sh
+. "$repository/tests/tools/release-server.sh"
+serve_release "$work/files/ctl-next" "$work"
 echo >>"$tarball"
 refuses 1 "does not match its signed checksum" client_adds
 assert_untouched s4

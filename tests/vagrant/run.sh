@@ -6,6 +6,8 @@
 #   tests/vagrant/run.sh DIRECTORY keep       makes the machines and keeps them until it is interrupted
 #   tests/vagrant/run.sh DIRECTORY STEP...    these files of tests/vagrant/steps, on the machines that another shell keeps
 #
+# If UPGRADE_FROM names the ctl of an earlier release, that release is installed first and upgraded under load.
+#
 # libvirt, the machines and their networks live in namespaces of processes, mounts and networks that end with this script,
 # however it ends. Its files are in target/vagrant-test; the boxes and their copies in libvirt's pool stay there for the next run.
 # The machines use KVM where a kernel boots by it. Elsewhere they are programs, and all deadlines are made for those.
@@ -47,7 +49,7 @@ fi
 unset ROADSTEAD_IN_NAMESPACES ROADSTEAD_ENDPOINT ROADSTEAD_CLUSTER ROADSTEAD_CONTEXT ROADSTEAD_CONFIG
 
 readonly hosts=(s1 s2 s3)
-declare -rA address=([s1]=192.168.56.11 [s2]=192.168.56.12 [s3]=192.168.56.13)
+declare -rA address=([s1]=192.168.56.11 [s2]=192.168.56.12 [s3]=192.168.56.13 [haproxy]=127.0.0.1)
 
 # shellcheck source=tests/tools/assertions.sh
 . "$repository/tests/tools/assertions.sh"
@@ -61,6 +63,8 @@ on() {
 # ctl COMMAND...: on a machine that is not about to go.
 operator=s1
 ctl() { on $operator ctl "$@"; }
+# local_ctl COMMAND...: on this machine, with the binary in `client` if that is set.
+local_ctl() { HOME=$run ROADSTEAD_CONTEXT=$run/bootstrap.toml "${client:-$run/ctl}" "$@"; }
 machines() { (cd "$repository/vagrant" && vagrant "$@"); }
 
 export VAGRANT_HOME=$work/home VAGRANT_DOTFILE_PATH=$run/machines VAGRANT_CHECKPOINT_DISABLE=1 VAGRANT_DEFAULT_PROVIDER=libvirt
@@ -81,6 +85,7 @@ each_task_reaches_each() {
         done
     done
 }
+boot_id() { on "$1" cat /proc/sys/kernel/random/boot_id; }
 main_pid() { on "$1" systemctl show --property MainPID --value "roadstead-$2"; }
 # is_steady SERVICE: its rollout is complete and all its tasks run.
 is_steady() {

@@ -25,10 +25,9 @@ echo "it runs on $host"
 # Each start of the task adds a line.
 starts() { on "$host" sh -c 'cat /var/lib/roadstead/agent/volumes/shared/data/*/starts | wc -l'; }
 [ "$(starts)" = 1 ] || fail "the volume has $(starts) lines, not 1"
-boot() { on "$1" cat /proc/sys/kernel/random/boot_id; }
-before=$(boot "$host")
+before=$(boot_id "$host")
 on "$host" systemctl reboot || true # the command ends with the host
-has_rebooted() { local now; now=$(boot "$host") && [ "$now" != "$before" ]; }
+has_rebooted() { local now; now=$(boot_id "$host") && [ "$now" != "$before" ]; }
 await 600 "the boot of $host" has_rebooted
 await 300 "three voters" has_voters 3
 await 300 "the agent on $host" has_instances 3
