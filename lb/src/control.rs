@@ -277,6 +277,7 @@ impl Control {
             let zones = self.shared.zones.load().next(&table)?;
             self.shared.zones.store(Arc::new(zones));
         }
+        self.shared.set_withdrawn(table.is_withdrawn);
         let update = self.registry.update(draft, number);
         let before = self.shared.table.swap(Arc::new(update.table));
         for target in update.leaving {

@@ -125,11 +125,10 @@ pub(crate) async fn serve(socket: Socket, shared: Arc<Shared>, stop: Cancellatio
 
 /// Describes any problem that prevents full service, for clients that choose between load balancers.
 fn trouble(shared: &Shared) -> Option<String> {
-    let table = shared.table.load();
-    if table.is_withdrawn {
+    if shared.is_withdrawn() {
         return Some("this host is being patched".to_owned());
     }
-    if table.revision == 0 {
+    if shared.table.load().revision == 0 {
         return Some("there is no routing table yet".to_owned());
     }
     let trouble = shared.trouble.lock().to_string();

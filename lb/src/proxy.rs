@@ -237,6 +237,11 @@ impl Service for Responder {
         self.client.listener.listening()
     }
 
+    /// Closing an idle connection at the reboot could lose a request in transit. HTTP/2 has GOAWAY for that.
+    fn allows_keep_alive(&self) -> bool {
+        !self.client.shared.is_withdrawn()
+    }
+
     fn answer(
         &self,
         head: Box<request::Parts>,

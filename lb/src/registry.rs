@@ -125,7 +125,6 @@ impl Registry {
         }
         let table = RoutingTable {
             revision: draft.revision,
-            is_withdrawn: draft.is_withdrawn,
             udp_listeners: draft.udp_listeners,
             listeners,
             groups: groups.values().cloned().collect(),

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering::{AcqRel, Acquire, Relaxed};
-use std::sync::atomic::{AtomicU8, AtomicUsize};
+use std::sync::atomic::{AtomicBool, AtomicU8, AtomicUsize};
 
 use arc_swap::ArcSwap;
 use parking_lot::Mutex;
@@ -40,6 +40,7 @@ pub(crate) struct Shared {
     pub(crate) under_way: Box<[InFlightCounter]>,
     /// Problems that prevent the newest table from being fully applied.
     pub(crate) trouble: Mutex<Trouble>,
+    is_withdrawn: AtomicBool,
 }
 
 /// A worker's in-flight request count, on its own cache line.
@@ -63,6 +64,15 @@ impl InFlightCounter {
 }
 
 impl Shared {
+    /// Returns whether clients should move to another node, because this host is about to reboot.
+    pub(crate) fn is_withdrawn(&self) -> bool {
+        self.is_withdrawn.load(Relaxed)
+    }
+
+    pub(crate) fn set_withdrawn(&self, is_withdrawn: bool) {
+        self.is_withdrawn.store(is_withdrawn, Relaxed);
+    }
+
     /// Returns the per-worker limit on in-flight requests.
     pub(crate) fn most_under_way(&self) -> usize {
         self.config.max_requests.div_ceil(self.under_way.len())
@@ -103,6 +113,7 @@ impl Shared {
             tracer,
             connections,
             trouble: Mutex::default(),
+            is_withdrawn: AtomicBool::new(false),
         }
     }
 }

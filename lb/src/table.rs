@@ -40,7 +40,6 @@ pub(crate) use udp_listener::UdpListener;
 #[derive(Debug, Default)]
 pub(crate) struct RoutingTable {
     pub(crate) revision: u64,
-    pub(crate) is_withdrawn: bool,
     /// By port. Listeners that share a port are in the order of the control plane.
     pub(crate) listeners: Vec<Listener>,
     pub(crate) udp_listeners: Vec<UdpListener>,
@@ -234,7 +233,6 @@ impl Rounds {
 #[derive(Debug)]
 pub(crate) struct Draft {
     pub(crate) revision: u64,
-    pub(crate) is_withdrawn: bool,
     /// By port.
     pub(crate) listeners: BTreeMap<u16, Vec<ListenerDraft>>,
     pub(crate) udp_listeners: Vec<UdpListener>,
@@ -275,7 +273,6 @@ impl Draft {
         keyring.forget_all_but(table);
         Ok(Self {
             revision: table.revision,
-            is_withdrawn: table.is_withdrawn,
             udp_listeners,
             listeners,
             groups,

@@ -83,6 +83,11 @@ pub trait Service {
     fn settings(&self) -> &Settings;
     fn listening(&self) -> Listening;
 
+    /// Returns whether an HTTP/1 connection may stay open after its next response.
+    fn allows_keep_alive(&self) -> bool {
+        true
+    }
+
     fn answer(
         &self,
         head: Box<Parts>,

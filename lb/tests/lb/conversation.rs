@@ -5,7 +5,9 @@ use std::time::Duration;
 
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
-use crate::harness::{Backend, Connection, Lb, body_of, get, request, target, text, within};
+use crate::harness::{
+    Backend, Connection, Lb, body_of, free_address, get, request, target, text, within,
+};
 
 /// Reads until the load balancer closes; fails if it resets the connection.
 async fn rest(connection: &mut Connection) -> String {
@@ -153,4 +155,30 @@ async fn an_answer_says_when_it_was_given_and_by_whom_if_no_target_says_it() {
         (400, Some("close"))
     );
     assert!(refused.header("date").is_some());
+}
+
+#[tokio::test]
+async fn a_withdrawn_node_serves_but_fails_its_health_check_and_ends_keep_alive() {
+    let (backend, metrics) = (Backend::text("hello").await, free_address());
+    let mut lb = Lb::start_with(&[target("a", backend.address)], |config| {
+        config.metrics = Some(metrics);
+    })
+    .await;
+    let mut earlier = lb.connect().await;
+    assert_eq!(earlier.get("/").await.header("connection"), None);
+
+    lb.apply(|table| table.is_withdrawn = true).await;
+    assert_eq!(get(metrics, "/healthz").await.status, 503);
+    for mut connection in [earlier, lb.connect().await] {
+        let answer = connection.get("/").await;
+        assert_eq!(
+            (answer.text(), answer.header("connection")),
+            ("hello", Some("close"))
+        );
+        connection.closed().await;
+    }
+
+    lb.apply(|table| table.is_withdrawn = false).await;
+    assert_eq!(get(metrics, "/healthz").await.status, 200);
+    assert_eq!(lb.connect().await.get("/").await.header("connection"), None);
 }

@@ -71,7 +71,7 @@ where
     let framing = asked.framing(&head, body.size_hint().exact());
     let settings = service.settings();
     let is_last = is_last
-        || !keep_alive
+        || !keep_alive || !service.allows_keep_alive()
         || framing == Framing::UntilClose
         // The rest of the body would be read as the next request, or delay it.
         || !feed.is_over()
