@@ -201,10 +201,22 @@ impl Hosts {
     /// # Errors
     /// Fails if the load balancer does not start.
     pub async fn start_load_balancer(&mut self, host: usize) -> anyhow::Result<()> {
+        self.start_load_balancer_with(host, &[]).await
+    }
+
+    /// Like `start_load_balancer`, with more flags.
+    ///
+    /// # Errors
+    /// Fails if it does not connect.
+    pub async fn start_load_balancer_with(
+        &mut self,
+        host: usize,
+        flags: &[&str],
+    ) -> anyhow::Result<()> {
         let client = self.client()?;
         let before = client.load_balancer_nodes().await?;
         let (token, endpoint) = self.invitation("load-balancer")?;
-        self.hosts[host].join_as_load_balancer(&endpoint, &token)?;
+        self.hosts[host].join_as_load_balancer(&endpoint, &token, flags)?;
         eventually(START_DEADLINE, "the load balancer", async || {
             Ok((client.load_balancer_nodes().await? > before).then_some(()))
         })

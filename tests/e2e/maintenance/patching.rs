@@ -6,8 +6,9 @@ use std::process::Command;
 
 use anyhow::ensure;
 use roadstead_tests::cluster::Role;
+use roadstead_tests::http::Url;
 use roadstead_tests::load::{Load, Options};
-use roadstead_tests::web::Web;
+use roadstead_tests::web::{Web, free_port};
 use roadstead_tests::{Hosts, eventually};
 
 use super::story::{DEADLINE, SERVERS, assert_none_failed, ctl, json, refused, until_healthy};
@@ -42,8 +43,44 @@ async fn start(directory: &Path) -> anyhow::Result<Hosts> {
             .await?;
     }
     hosts.start_agent(3).await?;
-    hosts.start_load_balancer(3).await?;
     Ok(hosts)
+}
+
+/// Starts a service behind two load balancers, and keep-alive clients behind `HAProxy`, which follows `/healthz` and never retries.
+async fn start_traffic(
+    hosts: &mut Hosts,
+    directory: &Path,
+) -> anyhow::Result<(Load, tokio::process::Child)> {
+    let balancers = [hosts.leader().await?, 3];
+    for host in balancers {
+        hosts
+            .start_load_balancer_with(host, &["--metrics", "0.0.0.0:9464"])
+            .await?;
+    }
+    let web = Web::start(&hosts.client()?, 4).await?;
+    let url = Url::local(free_port()?, "/");
+    let servers = balancers.map(|host| {
+        format!(
+            "server {host} {} check port 9464\n",
+            web.url_at(hosts[host].address()).authority()
+        )
+    });
+    let settings = format!(
+        "listen web\nmode tcp\nbind {}\nretries 0\ntimeout connect 5s\ntimeout client 1m\ntimeout server 1m\noption httpchk GET /healthz\n{}",
+        url.authority(),
+        servers.concat()
+    );
+    fs::write(directory.join("haproxy.cfg"), settings)?;
+    let haproxy = tokio::process::Command::new("/usr/sbin/haproxy")
+        .args(["-db", "-f", "haproxy.cfg"])
+        .current_dir(directory)
+        .kill_on_drop(true)
+        .spawn()?;
+    eventually(DEADLINE, "HAProxy", async || {
+        Ok(std::net::TcpStream::connect(url.authority()).ok())
+    })
+    .await?;
+    Ok((Load::start(Options::new(url))?, haproxy))
 }
 
 /// Waits for a command's run with this index, and returns its host.
@@ -63,9 +100,8 @@ async fn hosts_are_patched_through_a_failure_and_the_loss_of_the_leader() -> any
     let [boot, result, updates, reboots] =
         ["boot", "result", "updates", "reboots"].map(|name| directory.path().join(name));
     let mut hosts = start(directory.path()).await?;
-    let web = Web::start(&hosts.client()?, 4).await?;
-    let load = Load::start(Options::new(web.url_at(hosts[3].address())))?;
-    until_healthy(&hosts[0], 8).await?;
+    let (load, _haproxy) = start_traffic(&mut hosts, directory.path()).await?;
+    until_healthy(&hosts[0], 9).await?;
     let follower = (hosts.leader().await? + 1) % 3;
     for (flags, message) in [
         (String::new(), "pass --yes"),

@@ -166,9 +166,10 @@ impl Host {
         &mut self,
         to: &Endpoint,
         token: &Token,
+        flags: &[&str],
     ) -> anyhow::Result<()> {
         self.join("lb", to, token, &[])?;
-        self.start(Role::LoadBalancer, "lb", &[])
+        self.start(Role::LoadBalancer, "lb", flags)
     }
 
     /// Creates a join token on this host's server.
