@@ -17,6 +17,8 @@ use crate::error::ApiError;
 
 const INTERVAL: Duration = Duration::from_secs(1);
 const DEADLINE: Duration = Duration::from_secs(5);
+/// The data format of the first load balancers that fail their health check before a reboot.
+const WITHDRAWAL_FORMAT: u32 = 13;
 
 pub(crate) async fn run(api: Api) {
     loop {
@@ -93,9 +95,6 @@ async fn poll(
 pub(super) fn statuses(reports: &[RoleReport]) -> Vec<RoleStatus> {
     let status = |report: &RoleReport| {
         let facts = report.facts.as_ref();
-        let unready = facts.map_or(Some("it does not accept commands"), |facts| {
-            facts.on_trial().then_some("it is being upgraded")
-        });
         RoleStatus {
             role: [Role::Server, Role::LoadBalancer]
                 .into_iter()
@@ -111,9 +110,45 @@ pub(super) fn statuses(reports: &[RoleReport]) -> Vec<RoleStatus> {
             trouble: report
                 .trouble
                 .as_deref()
-                .or(unready)
+                .or_else(|| unready_reason(report))
                 .map(|reason| format!("{:.300}: {reason:.500}", report.title())),
         }
     };
     reports.iter().map(status).collect()
+}
+
+fn unready_reason(report: &RoleReport) -> Option<&'static str> {
+    let Some(facts) = &report.facts else {
+        return Some("it does not accept commands");
+    };
+    if report.role() == Role::LoadBalancer.name() && facts.format() < WITHDRAWAL_FORMAT {
+        return Some("it is too old to move its clients away before a reboot, so upgrade it");
+    }
+    facts.on_trial().then_some("it is being upgraded")
+}
+
+#[cfg(test)]
+mod tests {
+    use roadstead_proto::console::RoleFacts;
+
+    use super::*;
+
+    #[test]
+    fn an_old_load_balancer_prevents_patching() {
+        for (role, format, is_ready) in [
+            (Role::LoadBalancer, 12, false),
+            (Role::LoadBalancer, 13, true),
+            (Role::Agent, 12, true),
+        ] {
+            let report = RoleReport {
+                role: Some(role.name().to_owned()),
+                facts: Some(RoleFacts {
+                    format: Some(format),
+                    ..RoleFacts::default()
+                }),
+                ..RoleReport::default()
+            };
+            assert_eq!(statuses(&[report])[0].trouble.is_none(), is_ready);
+        }
+    }
 }
