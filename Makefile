@@ -30,7 +30,7 @@ slots := --test-threads $$((6 * $$(nproc)))
 # A mirror of Terraform's AWS provider; see tests/tools/skipped.sh.
 export TERRAFORM_PROVIDERS ?= /opt/tf-plugins
 
-.PHONY: build client build-for-tests build-optimised demo demo-down package package-macos release release-packages release-site advisories test test-server test-e2e test-long test-faults test-bootstrap test-systemd test-distribution test-arm64 test-nfs test-vagrant screenshots fuzz simulate check lint released-paths bench bench-lb bench-logs bench-network bench-volumes bench-postgres
+.PHONY: build client build-for-tests build-optimised demo demo-down package package-macos release release-packages release-site advisories test test-server test-e2e test-long test-faults test-bootstrap test-systemd test-distribution test-arm64 test-nfs test-vagrant screenshots fuzz simulate check lint released-paths bench bench-lb bench-logs bench-network bench-volumes bench-server
 
 # A panic aborts, as it does in packages. That saves the code for unwinding, which only tests need.
 build:
@@ -224,10 +224,15 @@ ifneq ($(VAGRANT),no)
 	    VAGRANT_CHECKPOINT_DISABLE=1 vagrant validate --ignore-provider
 endif
 
+# The figures of docs/benchmarks.md, or the parts in ONLY. The other bench targets measure one area in more depth.
 bench:
 	tests/setup.sh build run test bench
 	$(MAKE) build-optimised more="--bin bench"
-	tests/bench/run.sh "$(optimised)"
+	tests/bench/run.sh "$(optimised)" $(ONLY)
+
+# The parts of a server that have no peer to compare with.
+bench-server:
+	$(MAKE) bench ONLY="rest metrics wires console"
 	$(cargo-optimised) run --locked --profile dist -p roadstead-store --example day_of_metrics
 	cargo bench --locked -p roadstead-core --bench passes
 
@@ -240,9 +245,7 @@ bench-lb:
 
 # Intake, size and searches of container logs, against zstd and ripgrep. It needs 12 GB in /tmp.
 bench-logs:
-	tests/setup.sh build run bench
-	$(MAKE) build-optimised more="--bin bench"
-	ROADSTEAD_CTL="$(optimised)/ctl" tests/tools/isolate.sh "$(optimised)/bench" --only logs
+	LOG_MEGABYTES=5000 $(MAKE) bench ONLY=logs
 
 # The links between hosts against the plain link and Docker Swarm's overlay. The kernel carries them, so nothing is optimised.
 bench-network:
@@ -254,16 +257,4 @@ bench-network:
 
 # Snapshots and moves of a 500 MB and a 5 GB PostgreSQL, against restic. It needs 40 GB in /tmp.
 bench-volumes:
-	tests/setup.sh build run test long
-	$(MAKE) build-optimised
-	$(build-tests) --tests
-	VOLUME_SCALES="33 330" VOLUME_ROUNDS=3 ROADSTEAD_CTL="$(optimised)/ctl" \
-	    $(cargo) nextest run --workspace --locked --profile long --run-ignored only --no-capture -E 'test(the_volume_benchmark)'
-
-# The PostgreSQL recipe's failovers, its restore in a new cluster, and its throughput.
-bench-postgres:
-	tests/setup.sh build run test long
-	$(MAKE) build-optimised
-	$(build-tests) --tests
-	POSTGRES_ROUNDS=8 ROADSTEAD_CTL="$(optimised)/ctl" \
-	    $(cargo) nextest run --workspace --locked --profile long --run-ignored only --no-capture -E 'test(/postgres_(survives|throughput)/)'
+	VOLUME_SCALES="33 330" $(MAKE) bench ONLY=volumes

@@ -288,6 +288,7 @@ for_mode() {
             need_command zstd zstd "the peer for the size of logs"
             need_command iperf3 iperf3 "measures the links between hosts"
             need_command dockerd docker.io "Swarm's overlay, to compare them with"
+            need_program weed seaweedfs=4.18 "stores the PostgreSQL recipe's backups"
             need_browser
             ;;
         *)

@@ -1,16 +1,35 @@
 #!/bin/bash
-# The job of `make bench`: the figures of docs/benchmarks.md, as Markdown, but those of `make bench-lb`.
+# Measures the figures of docs/benchmarks.md, and continues after a part fails.
 #
-#   tests/bench/run.sh DIRECTORY     where `make build` has put ctl, bench and sample-service
+#   tests/bench/run.sh DIRECTORY [PART...]     DIRECTORY has the optimised ctl, bench, load and sample-service
 #
-# BASELINE names the optimised ctl of an earlier version to compare with.
+# A PART is `lb`, `links`, or a value of `bench --only`. BASELINE names the optimised ctl of an earlier version to compare with.
 set -euo pipefail
 
-[ $# -eq 1 ] || { echo "usage: $0 DIRECTORY" >&2; exit 2; }
+[ $# -ge 1 ] || { echo "usage: $0 DIRECTORY [PART...]" >&2; exit 2; }
 [ "$(id -u)" = 0 ] || { echo "$0: containers need root" >&2; exit 1; }
 binaries=$(realpath "$1")
+here=$(dirname "$0")
+shift
+[ $# -gt 0 ] || set -- starts pulls rollouts failovers losses commits placements network memory lb links logs volumes postgres
 
-echo "Machine: $(nproc) cores ($(sed -n 's/^model name[^:]*: //p' /proc/cpuinfo | head -1)), $(uname -sr), $(date +%F)"
-ROADSTEAD_CTL=$binaries/ctl "$(dirname "$0")/../tools/isolate.sh" "$binaries/bench" --agents 10000 --tasks 1000000 \
-    ${BASELINE:+--baseline "$BASELINE"}
-BASELINE="" "$(dirname "$0")/lb.sh" "$binaries" h1-64 h1-100k http2
+export ROADSTEAD_CTL=$binaries/ctl VOLUME_SCALES=${VOLUME_SCALES:-33} VOLUME_ROUNDS=3 POSTGRES_ROUNDS=5
+
+measure() {
+    case $1 in
+        lb) BASELINE="" ROUNDS=5 SECONDS_EACH=2 "$here/lb.sh" "$binaries" h1-64 h1-100k https handshakes http2 ;;
+        links) RATE=10gbit "$here/network.sh" "$binaries" 3 ;;
+        *)
+            "$here/../tools/isolate.sh" "$binaries/bench" --only "$1" --rounds "${ROUNDS:-1}" --agents 10000 --tasks 1000000 \
+                --log-megabytes "${LOG_MEGABYTES:-1000}" ${BASELINE:+--baseline "$BASELINE"}
+            ;;
+    esac
+}
+
+echo "$("$ROADSTEAD_CTL" --version) on $(nproc) cores ($(sed -n 's/^model name[^:]*: //p' /proc/cpuinfo | head -1)), $(uname -sr), $(date +%F)"
+failed=()
+for part in "$@"; do
+    printf '\n## %s, after %d s\n' "$part" $SECONDS
+    measure "$part" || failed+=("$part")
+done
+[ ${#failed[@]} -eq 0 ] || { echo "$0: failed: ${failed[*]}" >&2; exit 1; }

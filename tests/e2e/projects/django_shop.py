@@ -1,6 +1,6 @@
 """A Django application with PostgreSQL, Redis, a worker, a migration and a nightly job, on three hosts with an ACME certificate.
 
-It prints how long a code change takes; docs/benchmarks.md has the figures.
+It prints how long a code change takes, which `make bench ONLY=projects` reads.
 """
 
 import json

@@ -8,6 +8,7 @@ mod bare;
 mod baseline;
 mod commits;
 mod console;
+mod databases;
 mod docker;
 mod failovers;
 mod logs;
@@ -67,6 +68,10 @@ enum Part {
     Intake,
     /// Intake, size and searches of container logs. It runs only if named.
     Logs,
+    /// Snapshots and moves of a database. It runs only if named.
+    Volumes,
+    /// Failovers and throughput of the PostgreSQL recipe. It runs only if named.
+    Postgres,
 }
 
 #[derive(Debug, Parser)]
@@ -211,6 +216,12 @@ async fn measure(args: Args) -> anyhow::Result<()> {
     }
     if args.only.contains(&Part::Logs) {
         logs::measure(args.log_megabytes, args.log_rate).await?;
+    }
+    if args.only.contains(&Part::Volumes) {
+        databases::volumes().await?;
+    }
+    if args.only.contains(&Part::Postgres) {
+        databases::postgres().await?;
     }
     if wanted(Part::Wires) {
         wires::measure().await?;
