@@ -6,8 +6,16 @@ for host in "${hosts[@]}"; do
     on "$host" sh -c 'cat >/var/tmp/containerd.deb' <"${NEXT_CONTAINERD:-$work/trixie/containerd.deb}"
 done
 start_load s1 s3
-# The rollout replaces one task at a time, so that it outlasts the upgrade.
-ctl service update web --image sample:v2 --maximum-percent 134 &
+# A rollout can be quicker than the upgrade, so it repeats until the upgrade has ended.
+touch "$run/upgrading"
+{
+    ctl service update web --image sample:v2 --maximum-percent 134
+    says '"failedTasks": 0' ctl service describe web --output json
+    while [ -e "$run/upgrading" ]; do
+        ctl service update web --force-new-deployment
+        says '"failedTasks": 0' ctl service describe web --output json
+    done
+} &
 rollout=$!
 await 300 "the first answer of v2" answers s1 v2
 upgrades=()
@@ -16,7 +24,7 @@ for host in "${hosts[@]}"; do
     upgrades+=($!)
 done
 for process in "${upgrades[@]}"; do wait "$process"; done
-! is_steady web || fail "the rollout ended before the upgrade did: that would prove nothing"
+rm "$run/upgrading"
 wait "$rollout"
 runs_installed_containerd() { [ "$(on "$1" readlink "/proc/$(on "$1" pgrep --exact containerd)/exe")" = /usr/bin/containerd ]; }
 for host in "${hosts[@]}"; do
