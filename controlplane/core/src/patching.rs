@@ -159,7 +159,8 @@ pub fn advance(
         (None, Phase::Recovering) if now.distance(run.since) < SETTLE => Progress::Waiting(None),
         (None, Phase::Recovering) => Progress::unless(
             safety::unhealthy_role(run, roles)
-                .or_else(|| safety::short_service(state, &run.services)),
+                .or_else(|| safety::short_service(state, &run.services))
+                .or_else(|| unnoticed_return(state, run, now)),
         ),
     };
     let (mut next, mut change) = (run.clone(), None);
@@ -205,6 +206,13 @@ fn wait_for_clients(
     } else {
         Progress::unless((now.since(run.since).as_secs() < seconds.into()).then_some(reason))
     })
+}
+
+/// If the next load balancer were withdrawn sooner, an outer one could have no healthy target.
+fn unnoticed_return(state: &ClusterState, run: &HostPatch, now: Timestamp) -> Option<String> {
+    let seconds = Withdrawal::seconds_to_return(state, &run.roles);
+    (now.distance(run.since).as_secs() < seconds.into())
+        .then(|| format!("health checks need {seconds} s to use its load balancer again"))
 }
 
 fn complete_phase(

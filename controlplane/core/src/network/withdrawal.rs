@@ -8,7 +8,7 @@ use crate::state::document::host_patch::{HostPatch, Phase};
 use crate::state::document::zone::{Record, Zone};
 use crate::state::node::LoadBalancerNode;
 
-/// How long keepalived or an outer load balancer may take to notice that `/healthz` fails.
+/// How long keepalived or an outer load balancer may take to notice that `/healthz` fails, or passes again.
 const DETECTION_SECONDS: u32 = 30;
 
 /// The load balancer nodes that clients should avoid. They still serve whoever connects.
@@ -28,6 +28,11 @@ impl Withdrawal {
             })
             .map(|run| Self::of_roles(state, &run.roles))
             .unwrap_or_default()
+    }
+
+    /// Returns how long health checks may keep avoiding the nodes among `roles` after a withdrawal has ended.
+    pub(crate) fn seconds_to_return(state: &ClusterState, roles: &[String]) -> u32 {
+        Self::of_roles(state, roles).seconds(&[])
     }
 
     /// Withdraws nothing unless another node can take the clients.

@@ -357,6 +357,16 @@ fn a_load_balancer_leaves_dns_a_ttl_before_the_update_and_returns_after_the_rebo
 }
 
 #[test]
+fn health_checks_see_a_load_balancer_return_before_the_next_one_leaves() {
+    let mut patching = Patching::with_dns(60);
+    patching.until(Phase::Recovering);
+    let returned = patching.run().since;
+    patching.until(Phase::Withdrawing);
+    assert!(patching.run().since.since(returned).as_secs() >= 30);
+    patching.finish(3, "", "");
+}
+
+#[test]
 fn the_last_load_balancer_is_not_withdrawn() {
     let mut patching = Patching::with_dns(60);
     patching.until(Phase::Withdrawing);
