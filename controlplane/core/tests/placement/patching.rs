@@ -1,7 +1,11 @@
 //! `ctl host patch` on three hosts that each run all roles.
 
+use std::collections::BTreeSet;
+use std::time::Duration;
+
 use roadstead_core::Command;
 use roadstead_core::id::{ContainerInstanceId, NodeId};
+use roadstead_core::network::nodes::Nodes;
 use roadstead_core::network::withdrawal::Withdrawal;
 use roadstead_core::network::zones;
 use roadstead_core::patching::{self, Progress, RoleStatus};
@@ -10,7 +14,7 @@ use roadstead_core::state::document::host_patch::{HostPatch, Phase};
 use roadstead_core::state::document::replacement;
 use roadstead_core::state::document::zone::{Record, Zone};
 use roadstead_core::state::join::Role;
-use roadstead_core::state::network::NetworkChange;
+use roadstead_core::state::network::{HostFacts, NetworkChange};
 use roadstead_core::state::node::Location;
 use roadstead_core::state::task::LastStatus;
 
@@ -76,6 +80,7 @@ impl Patching {
             });
             let location = Location {
                 addresses: vec![address.parse().expect("it is an address")],
+                zone: host.to_owned(),
                 ..Location::default()
             };
             fleet.apply(Command::ChangeNetwork(NetworkChange::LocateNode {
@@ -383,4 +388,45 @@ fn a_ttl_beyond_the_timeout_stops_the_run_and_restores_the_host() {
     let mut patching = Patching::with_dns(3600);
     patching.finish(0, "", "need 3630 s; raise --timeout");
     assert_eq!(patching.published().len(), 2);
+}
+
+#[test]
+fn tasks_avoid_a_withdrawn_load_balancer_in_their_zone() {
+    let mut patching = Patching::with_dns(60);
+    patching
+        .fleet
+        .apply(Command::ChangeNetwork(NetworkChange::ReportHost {
+            id: ContainerInstanceId::new("a"),
+            facts: Some(HostFacts {
+                mtu: 1500,
+                ..HostFacts::default()
+            }),
+        }));
+    for (phase, address) in [
+        (Phase::Draining, "192.0.2.1"),
+        (Phase::Withdrawing, "192.0.2.2"),
+        (Phase::Recovering, "192.0.2.1"),
+    ] {
+        patching.until(phase);
+        let state = &patching.fleet.state;
+        let host = state.members().next().unwrap();
+        let nearest = Nodes::from_state(state, &BTreeSet::new()).nearest(&host);
+        assert_eq!(nearest.unwrap().to_string(), address, "{phase:?}");
+    }
+}
+
+#[test]
+fn a_restore_stops_the_run_and_ends_the_withdrawal() {
+    for (phase, drained) in [(Phase::Withdrawing, ""), (Phase::Rebooting, "a")] {
+        let mut patching = Patching::with_dns(60);
+        patching.until(phase);
+        patching.fleet.apply(Command::BeginRestore {
+            lost_servers: Vec::new(),
+            grace: Duration::ZERO,
+            checks_copies: false,
+            at: patching.fleet.now,
+        });
+        patching.finish(0, drained, "the control plane was restored");
+        assert_eq!(patching.published().len(), 2);
+    }
 }
