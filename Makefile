@@ -30,7 +30,7 @@ slots := --test-threads $$((6 * $$(nproc)))
 # A mirror of Terraform's AWS provider; see tests/tools/skipped.sh.
 export TERRAFORM_PROVIDERS ?= /opt/tf-plugins
 
-.PHONY: build client build-for-tests build-optimised demo demo-down package package-macos release release-packages release-site advisories test test-server test-e2e test-long test-faults test-bootstrap test-systemd test-distribution test-arm64 test-nfs test-vagrant screenshots fuzz simulate check lint released-paths bench bench-lb bench-logs bench-network bench-volumes bench-server
+.PHONY: build client build-for-tests build-optimised demo demo-down package package-macos release release-packages release-site advisories test test-server test-e2e test-long test-faults test-bootstrap test-install test-systemd test-distribution test-arm64 test-nfs test-vagrant screenshots fuzz simulate check lint released-paths bench bench-lb bench-logs bench-network bench-volumes bench-server
 
 # A panic aborts, as it does in packages. That saves the code for unwinding, which only tests need.
 build:
@@ -102,6 +102,14 @@ test-bootstrap:
 	tests/setup.sh build run test
 	$(MAKE) build-for-tests client
 	ROADSTEAD_CLIENT="$(CURDIR)/target/client/$(machine)/debug/ctl" tests/systemd/run.sh "$(binaries)" --suite trixie --scenario bootstrap
+
+# `cargo install --git`, and then the users' workflow with the client that it has installed. FLAGS=--debug is quicker.
+test-install:
+	tests/setup.sh build run test release
+	tests/package/cargo-install.sh $(FLAGS)
+	$(MAKE) build-for-tests
+	ROADSTEAD_CLIENT="$(CURDIR)/target/install/client/bin/ctl" ROADSTEAD_CTL="$(binaries)/ctl" \
+	    $(long) --test e2e --run-ignored all the_workflow_for_users
 
 # A .deb, an .rpm and a tarball in target/packages, of optimised binaries.
 host-ctl := "$(or $(HOST_CTL),target/$(native)-unknown-linux-gnu/debug/ctl)"

@@ -49,6 +49,17 @@ jobs:
           name: faults-${{ strategy.job-index }}
           path: target/test-logs
 
+  install:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 120
+    steps:
+      - uses: actions/checkout@v5
+        # Cargo cannot fetch from a shallow clone.
+        with: {fetch-depth: 0}
+      - uses: ./.github/actions/setup
+        with: {cache: test}
+      - run: as-root make test-install
+
   advisories:
     runs-on: ubuntu-24.04
     timeout-minutes: 20
