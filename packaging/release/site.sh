@@ -25,7 +25,7 @@ apt_repository() {
     local release
     mkdir apt
     apt-ftparchive packages "v$version" >apt/Packages
-    release=$(apt-ftparchive -o APT::FTPArchive::Release::Origin=Roadstead release apt)
+    release=$(apt-ftparchive -o APT::FTPArchive::Release::Origin=Roadstead -o APT::FTPArchive::Release::Suite=apt/ release apt)
     gpg_sign --clearsign <<<"$release" >apt/InRelease
     {
         printf 'Types: deb\nURIs: %s\nSuites: apt/\nSigned-By:\n' "$DOWNLOAD_URL"

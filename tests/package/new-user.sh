@@ -22,7 +22,8 @@ say "apt rejects a changed signature, index or package"
 curl -fsSL "$DOWNLOAD_URL/roadstead.sources" -o /etc/apt/sources.list.d/roadstead.sources
 changed /site/apt/InRelease refuses 100 BADSIG update
 changed /site/apt/Packages refuses 100 "Hash Sum mismatch" update
-update
+update 2>&1 | tee /tmp/update
+! grep -q '^W:' /tmp/update || fail "apt warns about the repository"
 changed /site/v*/*.deb refuses 100 "Hash Sum mismatch" apt-get install --yes roadstead
 
 say "The package installs, and the tutorial runs"
