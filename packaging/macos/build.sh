@@ -24,5 +24,6 @@ exports:
 ...
 TEXT
 done
-PATH=$PWD/target/python/bin:$PATH CARGO_ENCODED_RUSTFLAGS="-Lframework=$stubs" \
+# By default, Zig leaves no room in the header for the load command that `codesign` adds.
+PATH=$PWD/target/python/bin:$PATH CARGO_ENCODED_RUSTFLAGS="-Lframework=$stubs"$'\x1f'-Clink-arg=-Wl,-headerpad_max_install_names \
     cargo zigbuild --locked --target "$target" --package roadstead-cli --no-default-features "$@"
