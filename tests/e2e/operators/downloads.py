@@ -21,6 +21,7 @@ Path("binary").write_text(f"#!/bin/sh\n# ROADSTEAD_ENDPOINT\necho ctl {VERSION}\
 Path("binary").chmod(0o755)
 publish("binary")
 contains(ctl(f"upgrade --to v{VERSION} --dry-run"), f"downloading {TARBALL.name}", "would upgrade")
+contains(ctl(f"upgrade --binary {shutil.which('ctl')} --dry-run"), "nothing to upgrade")
 contains(run(f"env -u ROADSTEAD_RELEASE_KEY ctl upgrade --to {VERSION}", code=1), "set ROADSTEAD_RELEASE_KEY")
 for _ in range(2):
     contains(run(INSTALL), f"installed ctl {VERSION}", "PATH")

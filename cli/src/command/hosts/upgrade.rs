@@ -98,7 +98,11 @@ pub(crate) async fn run(connection: &Connection, upgrade: Upgrade) -> Result<(),
     let names = Vec::from_iter(planned.iter().map(|(role, _)| name(role)));
     if upgrade.dry_run {
         return connection.show(&json!({"planned": names}), |_| {
-            format!("would upgrade, in this order:\n  {}", names.join("\n  "))
+            if names.is_empty() {
+                "nothing to upgrade: every role already runs this binary".to_owned()
+            } else {
+                format!("would upgrade, in this order:\n  {}", names.join("\n  "))
+            }
         });
     }
     for (number, (role, binary)) in planned.iter().enumerate() {
