@@ -210,6 +210,7 @@ for_mode() {
             need_module "@aws-sdk/client-ecs@3.901.0" "which must run services too"
             need_module "@aws-sdk/client-sts@3.901.0" "and say who it is"
             need_command mkfs.btrfs btrfs-progs "makes a second kind of disk that has reflinks"
+            need_command keepalived keepalived "moves an address between load balancers"
             need_program minio minio-server "a bucket that verifies session tokens"
             need_program weed seaweedfs=4.18 "the bucket recipe's server"
             need_program valkey-server valkey-server=9.1.0 "the Valkey recipe's server"
@@ -340,7 +341,7 @@ install_packages() {
     "${apt[@]}" install --yes --no-install-recommends "${packages[@]}" >/dev/null
     allow_daemons
     command -v systemctl >/dev/null || return 0
-    for unit in containerd docker docker-registry nginx haproxy postgresql prometheus rsyslog; do
+    for unit in containerd docker docker-registry nginx haproxy keepalived postgresql prometheus rsyslog; do
         if [[ " ${packages[*]/docker.io/docker} " == *" ${unit/%nginx/nginx-light} "* ]]; then
             systemctl --quiet disable "$unit"
         fi

@@ -4,6 +4,7 @@ mod agent_rollback;
 mod backups;
 mod certificates;
 mod drills;
+mod keepalived;
 mod patching;
 mod scripts;
 mod story;

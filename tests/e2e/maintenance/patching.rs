@@ -6,11 +6,12 @@ use std::process::Command;
 
 use anyhow::ensure;
 use roadstead_tests::cluster::Role;
-use roadstead_tests::http::Url;
+use roadstead_tests::http::{self, Url};
 use roadstead_tests::load::{Load, Options};
 use roadstead_tests::web::{Web, free_port};
-use roadstead_tests::{Hosts, eventually};
+use roadstead_tests::{Hosts, Process, eventually};
 
+use super::keepalived::{self, floating_address, has_floating_address};
 use super::story::{DEADLINE, SERVERS, assert_none_failed, ctl, json, refused, until_healthy};
 
 /// The update waits for the file `result` and exits with the code in it.
@@ -46,11 +47,19 @@ async fn start(directory: &Path) -> anyhow::Result<Hosts> {
     Ok(hosts)
 }
 
-/// Starts a service behind two load balancers, and keep-alive clients behind `HAProxy`, which follows `/healthz` and never retries.
-async fn start_traffic(
-    hosts: &mut Hosts,
-    directory: &Path,
-) -> anyhow::Result<(Load, tokio::process::Child)> {
+struct Traffic {
+    /// Keep-alive clients behind `HAProxy`, which follows `/healthz` and never retries.
+    load: Load,
+    /// The service at the floating address, which starts on the leader's host.
+    floating: Url,
+    _haproxy: tokio::process::Child,
+    /// keepalived on the leader's host, which ends with that host's reboot.
+    _active: Process,
+    standby: Process,
+}
+
+/// Starts a service behind two load balancers.
+async fn start_traffic(hosts: &mut Hosts, directory: &Path) -> anyhow::Result<Traffic> {
     let balancers = [hosts.leader().await?, 3];
     for host in balancers {
         hosts
@@ -80,7 +89,20 @@ async fn start_traffic(
         Ok(std::net::TcpStream::connect(url.authority()).ok())
     })
     .await?;
-    Ok((Load::start(Options::new(url))?, haproxy))
+    let [first, second] = balancers.map(|host| &hosts[host]);
+    let active = keepalived::start(first, directory)?;
+    eventually(DEADLINE, "the floating address", async || {
+        ensure!(has_floating_address(first)?, active.log_tail());
+        Ok(Some(()))
+    })
+    .await?;
+    Ok(Traffic {
+        load: Load::start(Options::new(url))?,
+        floating: web.url_at(floating_address(first)),
+        _haproxy: haproxy,
+        _active: active,
+        standby: keepalived::start(second, directory)?,
+    })
 }
 
 /// Waits for a command's run with this index, and returns its host.
@@ -100,7 +122,7 @@ async fn hosts_are_patched_through_a_failure_and_the_loss_of_the_leader() -> any
     let [boot, result, updates, reboots] =
         ["boot", "result", "updates", "reboots"].map(|name| directory.path().join(name));
     let mut hosts = start(directory.path()).await?;
-    let (load, _haproxy) = start_traffic(&mut hosts, directory.path()).await?;
+    let mut traffic = start_traffic(&mut hosts, directory.path()).await?;
     until_healthy(&hosts[0], 9).await?;
     let follower = (hosts.leader().await? + 1) % 3;
     for (flags, message) in [
@@ -154,7 +176,9 @@ async fn hosts_are_patched_through_a_failure_and_the_loss_of_the_leader() -> any
 
     for index in 0..3 {
         let host = hosts.host(nth(&reboots, index).await?);
+        assert!(!has_floating_address(host)?);
         host.power_off().await?;
+        assert_eq!(http::get(&traffic.floating, DEADLINE).await?.status, 200);
         fs::write(&boot, index.to_string())?;
         host.power_on()?;
     }
@@ -167,6 +191,7 @@ async fn hosts_are_patched_through_a_failure_and_the_loss_of_the_leader() -> any
     );
     assert_eq!(fs::read_to_string(updates)?, format!("{first}{order}"));
     assert!(!ctl(&hosts[first], "instance list")?.contains("DRAINING"));
-    assert_none_failed(load);
+    assert_none_failed(traffic.load);
+    traffic.standby.terminate().await?;
     hosts.finish().await
 }
