@@ -69,7 +69,8 @@ test-server:
 test-e2e:
 	tests/setup.sh build run test
 	CARGO_INCREMENTAL=1 $(build-tests) --test e2e
-	CARGO_INCREMENTAL=1 ROADSTEAD_CTL="$(binaries)/ctl" $(cargo) nextest run --locked --workspace --test e2e --test-threads 1 $(TEST)
+	CARGO_INCREMENTAL=1 ROADSTEAD_CTL="$(binaries)/ctl" $(cargo) nextest run --locked --workspace --test e2e --test-threads 1 \
+	    --run-ignored all -E "not $$(tests/tools/long-tests.sh)" $(TEST)
 
 # What takes minutes by itself: thousands of random histories of a cluster, each time others, an upgrade from the last release
 # and back, services by AWS's other clients, Terraform where there is one, and whatever else has a mark. It uses what
@@ -84,7 +85,7 @@ test-long:
 	$(build-tests) --tests
 	first="$(ROADSTEAD_RELEASED_CTL)" && second="$(ROADSTEAD_CTL_0_2_0)" && third="$(ROADSTEAD_CTL_0_3_0)" || exit; status=0; \
 	ROADSTEAD_CTL="$(binaries)/ctl" ROADSTEAD_RELEASED_CTL="$$first" ROADSTEAD_CTL_0_2_0="$$second" ROADSTEAD_CTL_0_3_0="$$third" \
-	    $(long) --run-ignored only -E "$$(tests/tools/skipped.sh)" || status=$$?; \
+	    $(long) --run-ignored only -E "($$(tests/tools/skipped.sh)) & $$(tests/tools/long-tests.sh)" || status=$$?; \
 	PROPTEST_CASES=1024 $(long) -E 'package(roadstead-core) & test(/^properties::/)' || status=$$?; \
 	exit $$status
 
@@ -191,7 +192,7 @@ fuzz:
 	tests/setup.sh build test fuzz
 	FUZZ_DIRECTORY=$(CURDIR)/target/fuzz FUZZ_SECONDS=$$((60 * $(or $(MINUTES),10))) PROPTEST_CASES=$(CASES) \
 	    RUSTC_WORKSPACE_WRAPPER=$(CURDIR)/tests/fuzz/rustc.sh $(cargo) nextest run --locked $(fuzzed) --features roadstead-fuzz/libfuzzer \
-	    --profile fuzz $(slots) -E '(test(fuzz_) | test(::fuzz::)) & test(/$(or $(TEST),.)/)'
+	    --profile fuzz $(slots) --run-ignored all -E '(test(fuzz_) | test(::fuzz::)) & test(/$(or $(TEST),.)/)'
 
 # A million simulated seconds of faults, in pieces of an hour. Tests unwind; unless the programs do too, everything is compiled twice.
 HOURS := 278

@@ -38,6 +38,7 @@ background=$!
 finish_background
 [ $status = 0 ] || exit $status
 available=$(tests/tools/skipped.sh)
+long=$(tests/tools/long-tests.sh)
 
 stage "running the timing-sensitive tests"
 # With these two files nextest does not run cargo, which would wait for the build in the background.
@@ -49,12 +50,12 @@ chrt --idle 0 cargo build --locked --profile test --workspace --all-targets </de
 background=$!
 set +m
 cargo nextest run --cargo-metadata "$work/cargo.json" --binaries-metadata "$work/binaries.json" --profile timed \
-    --partition "hash:${PART:-1/1}" -E "($available) & $timed"
+    --run-ignored all --partition "hash:${PART:-1/1}" -E "(($available) - $long) & $timed"
 
 stage "building the other tests"
 finish_background
 
 stage "running the other tests"
 cargo nextest run --locked --workspace --profile untimed --test-threads $((6 * $(nproc) + 1)) \
-    --partition "hash:${PART:-1/1}" -E "($available) - ($timed)"
+    --run-ignored all --partition "hash:${PART:-1/1}" -E "($available) - $long - ($timed)"
 stage "all tests passed"

@@ -3,6 +3,7 @@
 use roadstead_tests::Cluster;
 
 #[tokio::test]
+#[ignore = "needs root: `make test`"]
 async fn every_accepted_field_is_read_back_changed_and_cleared() -> anyhow::Result<()> {
     let cluster = Cluster::start_with(&[]).await?;
     let tests = env!("CARGO_MANIFEST_DIR");

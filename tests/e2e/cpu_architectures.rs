@@ -25,7 +25,7 @@ fn busybox(binary: &[u8]) -> anyhow::Result<Image> {
 }
 
 #[tokio::test]
-#[ignore = "starts two hosts, which takes over 10 seconds"]
+#[ignore = "starts two hosts, which takes over 10 seconds: `make test-long`"]
 async fn tasks_leave_a_host_that_cannot_run_their_image() -> anyhow::Result<()> {
     let native = fs::read("/bin/busybox")?;
     let mut foreign = native.clone();

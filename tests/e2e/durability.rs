@@ -12,6 +12,7 @@ const KILLS: usize = 5;
 const WRITES: usize = 40;
 
 #[tokio::test]
+#[ignore = "needs root: `make test`"]
 async fn every_acknowledged_write_is_there_after_kill_9() -> anyhow::Result<()> {
     let mut cluster = Cluster::control_plane_alone().await?;
     let mut acknowledged = BTreeSet::from(["default".to_owned()]);

@@ -6,6 +6,7 @@ use roadstead_tests::Cluster;
 use crate::manual::run;
 
 #[tokio::test]
+#[ignore = "needs root: `make test`"]
 async fn an_image_runs_once_and_on_a_schedule_that_is_started_by_hand() -> anyhow::Result<()> {
     let cluster = Cluster::start().await?;
     let folder = tempfile::tempdir()?;

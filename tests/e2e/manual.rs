@@ -92,16 +92,21 @@ pub(crate) fn run(cluster: &Cluster, folder: &Path, command: &str) -> anyhow::Re
     Ok(String::from_utf8_lossy(&output.stdout).into_owned())
 }
 
-#[test]
-fn anything_stands_for_anything_and_the_rest_for_itself() {
-    for (told, line, same) in [
-        ("v1 …", "v1 a1b2", true),
-        ("v1 …", "v2 a1b2", false),
-        ("a=…; Path=/", "a=1; Max-Age=2; Path=/", true),
-        ("a=…; Path=/", "a=1; Path=/x", false),
-        ("web   /health  …  x", "web  /health  30s  x", true),
-        ("open", "opened", false),
-    ] {
-        assert_eq!(is_as_told(told, line), same, "{told} on {line}");
+#[cfg(test)]
+mod tests {
+    use super::is_as_told;
+
+    #[test]
+    fn anything_stands_for_anything_and_the_rest_for_itself() {
+        for (told, line, same) in [
+            ("v1 …", "v1 a1b2", true),
+            ("v1 …", "v2 a1b2", false),
+            ("a=…; Path=/", "a=1; Max-Age=2; Path=/", true),
+            ("a=…; Path=/", "a=1; Path=/x", false),
+            ("web   /health  …  x", "web  /health  30s  x", true),
+            ("open", "opened", false),
+        ] {
+            assert_eq!(is_as_told(told, line), same, "{told} on {line}");
+        }
     }
 }

@@ -69,6 +69,7 @@ async fn serves(port: u16, version: &str) -> anyhow::Result<()> {
 }
 
 #[tokio::test]
+#[ignore = "needs root: `make test`"]
 async fn files_are_applied() -> anyhow::Result<()> {
     let cluster = Cluster::start().await?;
     let file = cluster.directory().join("shop.yaml");

@@ -26,26 +26,31 @@ async fn a_django_application_goes_from_its_folder_to_https() -> anyhow::Result<
 }
 
 #[tokio::test]
+#[ignore = "needs root: `make test`"]
 async fn a_project_is_built_released_previewed_and_deleted() -> anyhow::Result<()> {
     run("lifecycle", 2, &[]).await
 }
 
 #[tokio::test]
+#[ignore = "needs root: `make test`"]
 async fn compose_settings_take_effect_across_hosts() -> anyhow::Result<()> {
     run("semantics", 2, &[]).await
 }
 
 #[tokio::test]
+#[ignore = "needs root: `make test`"]
 async fn an_operator_of_one_cluster_deploys_a_project() -> anyhow::Result<()> {
     run("delegation", 1, &[]).await
 }
 
 #[tokio::test]
+#[ignore = "needs root: `make test`"]
 async fn a_renamed_service_waits_for_the_old_writer() -> anyhow::Result<()> {
     run("rename", 1, &[]).await
 }
 
 #[tokio::test]
+#[ignore = "needs root: `make test`"]
 async fn a_release_ends_in_one_version_without_its_client() -> anyhow::Result<()> {
     run("releases", 1, &[]).await
 }
@@ -57,6 +62,7 @@ async fn a_project_of_an_older_client_is_adopted() -> anyhow::Result<()> {
 }
 
 #[tokio::test]
+#[ignore = "needs root: `make test`"]
 async fn a_service_that_does_not_start_names_its_cause() -> anyhow::Result<()> {
     run("causes", 1, &[]).await
 }
@@ -68,21 +74,25 @@ async fn every_builder_deploys_what_its_inputs_say() -> anyhow::Result<()> {
 }
 
 #[tokio::test]
+#[ignore = "needs root: `make test`"]
 async fn services_sleep_complete_and_time_out() -> anyhow::Result<()> {
     run("dormancy", 1, &[]).await
 }
 
 #[tokio::test]
+#[ignore = "needs root: `make test`"]
 async fn images_are_pulled_while_the_release_job_runs() -> anyhow::Result<()> {
     run("prefetch", 1, &[]).await
 }
 
 #[tokio::test]
+#[ignore = "needs root: `make test`"]
 async fn only_a_trusted_proxy_names_the_client() -> anyhow::Result<()> {
     run("cdn", 1, &[]).await
 }
 
 #[tokio::test]
+#[ignore = "needs root: `make test`"]
 async fn the_deployment_and_incident_procedures_work() -> anyhow::Result<()> {
     run("procedures", 1, &[]).await
 }

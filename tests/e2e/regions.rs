@@ -20,6 +20,7 @@ services:
 ";
 
 #[tokio::test]
+#[ignore = "needs root: `make test`"]
 async fn regions_serve_the_world() -> anyhow::Result<()> {
     let world = World::start().await?;
     world.write("shop.yaml", PROJECT)?;
@@ -159,7 +160,7 @@ async fn requests_change_their_region(world: &World) -> anyhow::Result<()> {
 }
 
 #[tokio::test]
-#[ignore = "waits for a certificate to grow old"]
+#[ignore = "waits for a certificate to grow old: `make test-long`"]
 async fn a_certificate_is_renewed_by_tls_alone_after_a_restart() -> anyhow::Result<()> {
     let mut world = World::start().await?;
     let authority = world.start_authority(15).await?;

@@ -18,16 +18,19 @@ fn check(version: &str) -> anyhow::Result<()> {
 }
 
 #[test]
+#[ignore = "needs root: `make test`"]
 fn opens_the_data_of_release_0_1_0() -> anyhow::Result<()> {
     check("0.1.0")
 }
 
 #[test]
+#[ignore = "needs root: `make test`"]
 fn opens_the_data_of_release_0_2_0() -> anyhow::Result<()> {
     check("0.2.0")
 }
 
 #[test]
+#[ignore = "needs root: `make test`"]
 fn opens_the_data_of_release_0_3_0() -> anyhow::Result<()> {
     check("0.3.0")
 }

@@ -80,6 +80,7 @@ impl Servers {
 }
 
 #[tokio::test]
+#[ignore = "needs root: `make test`"]
 async fn any_of_three_servers_may_be_killed() -> anyhow::Result<()> {
     let directory = tempfile::Builder::new().prefix("rs3").tempdir()?;
     let mut servers = Servers::start(directory.path())?;

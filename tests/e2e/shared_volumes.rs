@@ -46,6 +46,7 @@ fn definition() -> RegisterTaskDefinitionRequest {
 }
 
 #[tokio::test]
+#[ignore = "needs root: `make test`"]
 async fn until_somebody_removes_them() -> anyhow::Result<()> {
     let cluster = Cluster::start().await?;
     let client = &cluster.client;
@@ -120,6 +121,7 @@ fn path(path: &Path) -> anyhow::Result<&str> {
 }
 
 #[tokio::test]
+#[ignore = "needs root: `make test`"]
 async fn what_a_backup_has_comes_back_whole_or_not_at_all() -> anyhow::Result<()> {
     let cluster = Cluster::start().await?;
     cluster.client.register(definition()).await?;

@@ -22,6 +22,7 @@ struct Running {
 }
 
 #[tokio::test]
+#[ignore = "needs root: `make test`"]
 async fn containers_live_on_without_their_agent_and_the_next_one_adopts_them() -> anyhow::Result<()>
 {
     let mut cluster = Cluster::start().await?;
@@ -40,6 +41,7 @@ async fn containers_live_on_without_their_agent_and_the_next_one_adopts_them() -
 }
 
 #[tokio::test]
+#[ignore = "needs root: `make test`"]
 async fn containers_live_on_without_containerd_and_the_agent_finds_them_again() -> anyhow::Result<()>
 {
     let mut cluster = Cluster::start().await?;

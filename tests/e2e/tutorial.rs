@@ -42,6 +42,7 @@ fn check(example: &Example, printed: &str) -> anyhow::Result<()> {
 }
 
 #[tokio::test]
+#[ignore = "needs root: `make test`"]
 async fn the_tutorial_runs_as_shown() -> anyhow::Result<()> {
     let cluster = Cluster::start().await?;
     let folder = tempfile::tempdir()?;

@@ -13,11 +13,13 @@ async fn run(script: &str, count: u8, images: &[&str]) -> anyhow::Result<()> {
 }
 
 #[tokio::test]
+#[ignore = "needs root: `make test`"]
 async fn a_volume_is_snapshotted_restored_moved_and_failed_over() -> anyhow::Result<()> {
     run("lifecycle", 2, &[]).await
 }
 
 #[tokio::test]
+#[ignore = "needs root: `make test`"]
 async fn a_backup_from_before_a_failover_does_not_bring_back_older_data() -> anyhow::Result<()> {
     run("restore", 2, &[]).await
 }
@@ -47,7 +49,7 @@ async fn postgresql_keeps_its_rows_through_moves_and_a_lost_host() -> anyhow::Re
 }
 
 #[tokio::test]
-#[ignore = "`make bench-volumes` runs it with large databases, and `make test-long` with a small one"]
+#[ignore = "a small run of `make bench-volumes`: `make test-long`"]
 async fn the_volume_benchmark_runs() -> anyhow::Result<()> {
     run("benchmark", 2, &["postgres"]).await
 }

@@ -9,7 +9,7 @@ use anyhow::{Context as _, ensure};
 use roadstead_tests::binaries;
 
 fn run(script: &str) -> anyhow::Result<()> {
-    let ctl = binaries::ctl();
+    let ctl = binaries::ctl_without_isolation();
     let status = Command::new(Path::new(env!("CARGO_MANIFEST_DIR")).join(script))
         .arg(ctl.parent().context("`ctl` is in no directory")?)
         .status()?;
@@ -18,6 +18,7 @@ fn run(script: &str) -> anyhow::Result<()> {
 }
 
 #[test]
+#[ignore = "needs root: `make test`"]
 fn systemd_hosts_are_provisioned_upgraded_and_removed() -> anyhow::Result<()> {
     run("systemd/run.sh")
 }

@@ -1,5 +1,6 @@
 //! Checks the structure of every crate in the workspace.
 
+mod ignored;
 mod imports;
 
 use std::collections::BTreeMap;

@@ -5,12 +5,30 @@ use std::process::Command;
 
 use anyhow::Context as _;
 
+/// Stops a test that would otherwise change this machine's interfaces, firewall and mounts.
+pub(crate) fn require_isolation() {
+    assert!(
+        std::env::var_os("ROADSTEAD_HOST_NETWORK").is_some(),
+        "this test must run in tests/tools/isolate.sh: use `make test-e2e TEST=NAME`"
+    );
+}
+
 /// Returns the `ctl` to test: `$ROADSTEAD_CTL` if set, otherwise the binary built by `make test`.
+///
+/// # Panics
+/// Panics outside `tests/tools/isolate.sh`, or if the binary is missing.
+#[must_use]
+pub fn ctl() -> PathBuf {
+    require_isolation();
+    ctl_without_isolation()
+}
+
+/// Like [`ctl`], for a test that creates its own namespaces.
 ///
 /// # Panics
 /// Panics with build instructions if the binary is missing.
 #[must_use]
-pub fn ctl() -> PathBuf {
+pub fn ctl_without_isolation() -> PathBuf {
     if let Some(path) = std::env::var_os("ROADSTEAD_CTL") {
         let path = PathBuf::from(path);
         assert!(

@@ -14,8 +14,6 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use anyhow::{Context, ensure};
-use nix::sys::signal::{Signal, kill};
-use nix::unistd::Pid;
 use roadstead_client::join::{self, Applicant, Token};
 use roadstead_client::{Credentials, DEFAULT_PORT, Endpoint};
 
@@ -24,8 +22,8 @@ pub use self::host::Host;
 use self::network::Network;
 use crate::client::Client;
 use crate::cluster::Role;
-use crate::leftovers::{is_isolated, leftovers, processes, runs};
-use crate::{eventually, sample};
+use crate::leftovers::leftovers;
+use crate::{binaries, eventually, sample};
 
 const START_DEADLINE: Duration = Duration::from_secs(60);
 const CLUSTER: &str = "default";
@@ -51,7 +49,7 @@ impl Hosts {
     /// # Errors
     /// Fails if the network cannot be created.
     pub fn new(count: u8) -> anyhow::Result<Self> {
-        sweep()?;
+        binaries::require_isolation();
         let name = format!("{PREFIX}{:07}", std::process::id());
         let directory = crate::leftovers::parent_directory().join(&name);
         fs::create_dir(&directory)
@@ -334,41 +332,9 @@ impl Drop for Hosts {
                 eprintln!("cannot clean up: {error:#}");
             }
         }
-        // If this fails, the directory is left for the next test run to clean up.
+        // If this fails, `isolate.sh` removes the directory.
         fs::remove_dir_all(&self.directory).ok();
     }
-}
-
-/// Removes hosts whose test process was killed, either manually or by the runner's timeout.
-fn sweep() -> anyhow::Result<()> {
-    if is_isolated() {
-        return Ok(());
-    }
-    for entry in fs::read_dir("/tmp").context("cannot read /tmp")? {
-        let entry = entry?;
-        let name = entry.file_name().display().to_string();
-        let owner = name
-            .strip_prefix(PREFIX)
-            .and_then(|pid| pid.parse::<u32>().ok());
-        if owner.is_none_or(runs) {
-            continue;
-        }
-        // Only the roles have this flag. `agent remove` stops containerd, its shims and the loggers.
-        let roles = format!("--data-dir {}/", entry.path().display());
-        for process in processes(&roles)? {
-            // Fails only if the process has just exited.
-            kill(Pid::from_raw(process.pid), Signal::SIGKILL).ok();
-        }
-        for host in fs::read_dir(entry.path())? {
-            let removed = Host::left_behind(&host?.path()).remove();
-            if let Err(error) = removed {
-                eprintln!("cannot remove what an earlier test left: {error:#}");
-            }
-        }
-        drop(Network::left_behind(&name));
-        fs::remove_dir_all(entry.path())?;
-    }
-    Ok(())
 }
 
 /// Returns the TLS endpoint of a server at `address`.

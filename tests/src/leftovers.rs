@@ -48,11 +48,6 @@ pub(crate) fn parent_directory() -> std::path::PathBuf {
     std::env::var_os("ROADSTEAD_TEST_DIRECTORY").map_or_else(|| "/tmp".into(), Into::into)
 }
 
-/// Returns whether this test runs under `isolate.sh`, which hides other tests' processes and cleans up after this one.
-pub(crate) fn is_isolated() -> bool {
-    std::env::var_os("ROADSTEAD_HOST_NETWORK").is_some()
-}
-
 /// Returns whether a process is running. Zombie processes do not count.
 #[must_use]
 pub fn runs(pid: u32) -> bool {

@@ -7,6 +7,7 @@ use crate::instance::{Instance, get, until};
 use crate::tasks::{container, id, stopped, task, web};
 
 #[tokio::test]
+#[ignore = "needs root: `make test`"]
 async fn containers_outlive_a_killed_agent_and_are_adopted() {
     let mut instance = Instance::start().await;
     let tasks = vec![
@@ -50,6 +51,7 @@ async fn containers_outlive_a_killed_agent_and_are_adopted() {
 }
 
 #[tokio::test]
+#[ignore = "needs root: `make test`"]
 async fn containers_outlive_a_killed_containerd() {
     let instance = Instance::start().await;
     let first = task(1, vec![web()]);
@@ -81,6 +83,7 @@ async fn containers_outlive_a_killed_containerd() {
 }
 
 #[tokio::test]
+#[ignore = "needs root: `make test`"]
 async fn containerd_is_restarted_once_a_working_upgrade_is_installed() {
     let instance = Instance::start().await;
     let old_daemon = instance.containerd_pid();
@@ -107,6 +110,7 @@ async fn containerd_is_restarted_once_a_working_upgrade_is_installed() {
 }
 
 #[tokio::test]
+#[ignore = "needs root: `make test`"]
 async fn a_containerd_that_exits_during_startup_is_reported() {
     let mut instance = Instance::start().await;
     instance.kill_agent();
@@ -119,6 +123,7 @@ async fn a_containerd_that_exits_during_startup_is_reported() {
 }
 
 #[tokio::test]
+#[ignore = "needs root: `make test`"]
 async fn containers_outlive_an_agent_that_cannot_read_their_record() {
     let mut instance = Instance::start().await;
     instance.control_plane.desire(vec![task(1, vec![web()])]);
@@ -152,6 +157,7 @@ async fn containers_outlive_an_agent_that_cannot_read_their_record() {
 }
 
 #[tokio::test]
+#[ignore = "needs root: `make test`"]
 async fn an_agent_starts_again_though_its_containers_have_large_environments() {
     let mut instance = Instance::start().await;
     instance.control_plane.desire(vec![task(1, vec![web()])]);
@@ -165,6 +171,7 @@ async fn an_agent_starts_again_though_its_containers_have_large_environments() {
 }
 
 #[tokio::test]
+#[ignore = "needs root: `make test`"]
 async fn a_task_that_ran_once_is_not_run_again() {
     let instance = Instance::start().await;
     let mut lost = task(1, vec![container("one", "sleep 600")]);
@@ -177,6 +184,7 @@ async fn a_task_that_ran_once_is_not_run_again() {
 }
 
 #[tokio::test]
+#[ignore = "needs root: `make test`"]
 async fn sets_from_the_past_and_from_strangers_are_refused() {
     let instance = Instance::start().await;
     let running = task(1, vec![container("one", "sleep 600")]);
@@ -203,6 +211,7 @@ async fn sets_from_the_past_and_from_strangers_are_refused() {
 }
 
 #[tokio::test]
+#[ignore = "needs root: `make test`"]
 async fn nothing_is_left_though_the_pid_of_containerd_is_lost() {
     let instance = Instance::start().await;
     std::fs::remove_file(instance.config.data_dir.join("containerd/pid")).unwrap();

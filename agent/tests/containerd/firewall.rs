@@ -7,11 +7,8 @@ use crate::instance::{Instance, until};
 use crate::tasks::{container, id, task};
 
 #[tokio::test]
+#[ignore = "needs root: `make test`"]
 async fn a_closed_input_chain_admits_only_the_task_endpoint() {
-    assert!(
-        std::env::var_os("ROADSTEAD_HOST_NETWORK").is_some(),
-        "this test replaces the firewall: run it through tests/tools/isolate.sh"
-    );
     let instance = Instance::start().await;
     let idle = task(1, vec![container("one", "sleep 600")]);
     instance.control_plane.desire(vec![idle]);

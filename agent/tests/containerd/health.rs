@@ -16,6 +16,7 @@ fn checked(command: &str) -> ContainerDefinition {
 }
 
 #[tokio::test]
+#[ignore = "needs root: `make test`"]
 async fn a_check_may_print_and_a_failed_one_says_what_it_printed() {
     let instance = Instance::start().await;
     instance.control_plane.desire(vec![

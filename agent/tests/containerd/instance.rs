@@ -52,8 +52,11 @@ impl Instance {
     }
 
     pub(crate) fn prepare() -> Self {
-        assert!(nix::unistd::geteuid().is_root(), "these tests need root");
-        for program in ["containerd", "runc", "crun", "nft"] {
+        assert!(
+            std::env::var_os("ROADSTEAD_HOST_NETWORK").is_some(),
+            "this test must run in tests/tools/isolate.sh: use `make test`"
+        );
+        for program in ["containerd", "runc", "nft"] {
             let found = Command::new(program).arg("--version").output();
             assert!(found.is_ok(), "{program} is not installed");
         }

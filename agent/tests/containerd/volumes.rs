@@ -44,6 +44,7 @@ pub(crate) async fn run(instance: &Instance, desired: DesiredTask) -> Vec<Option
 }
 
 #[tokio::test]
+#[ignore = "needs root: `make test`"]
 async fn a_shared_volume_outlives_its_task_and_the_others_do_not() {
     let instance = Instance::start().await;
     let volumes = instance.config.data_dir.join("volumes");
@@ -92,6 +93,7 @@ async fn a_shared_volume_outlives_its_task_and_the_others_do_not() {
 }
 
 #[tokio::test]
+#[ignore = "needs root: `make test`"]
 async fn containers_wait_for_each_other_and_share_volumes() {
     let instance = Instance::start().await;
     let mut migration = container("migration", "sleep 0.2; echo done > /shared/state");
@@ -153,6 +155,7 @@ async fn printed(
 }
 
 #[tokio::test]
+#[ignore = "needs root: `make test`"]
 async fn a_container_has_the_advanced_parameters_of_its_definition() {
     let instance = Instance::start().await;
     let change = |desired: &mut DesiredTask| {
@@ -205,6 +208,7 @@ async fn a_container_has_the_advanced_parameters_of_its_definition() {
 }
 
 #[tokio::test]
+#[ignore = "needs root: `make test`"]
 async fn the_init_process_forwards_sigterm() {
     let instance = Instance::start().await;
     let with_init = |desired: &mut DesiredTask| {
@@ -222,6 +226,7 @@ async fn the_init_process_forwards_sigterm() {
 }
 
 #[tokio::test]
+#[ignore = "needs root: `make test`"]
 async fn ports_are_checked_without_a_program_in_the_image() {
     let instance = Instance::start().await;
     let checked = |number, command: &[&str]| {
@@ -259,6 +264,7 @@ async fn ports_are_checked_without_a_program_in_the_image() {
 }
 
 #[tokio::test]
+#[ignore = "needs root: `make test`"]
 async fn a_task_finds_a_service_by_its_name() {
     let instance = Instance::start().await;
     let mut served = task(1, vec![web()]);
@@ -275,6 +281,7 @@ async fn a_task_finds_a_service_by_its_name() {
 }
 
 #[tokio::test]
+#[ignore = "needs root: `make test`"]
 async fn a_container_starts_again_in_place_with_its_files() {
     let instance = Instance::start().await;
     let mut one = container(

@@ -33,6 +33,7 @@ async fn serving(client: &Client, instance: &str) -> anyhow::Result<(usize, usiz
 }
 
 #[tokio::test]
+#[ignore = "needs root: `make test`"]
 async fn a_drained_host_gives_its_tasks_away_and_no_request_is_lost() -> anyhow::Result<()> {
     let (mut hosts, client, load) = under_load().await?;
     let drained = hosts.host(AGENT).container_instance_id()?;

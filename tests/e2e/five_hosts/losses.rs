@@ -13,6 +13,7 @@ use super::story::{
 };
 
 #[tokio::test]
+#[ignore = "needs root: `make test`"]
 async fn traffic_goes_on_without_any_server_and_nothing_acknowledged_is_lost() -> anyhow::Result<()>
 {
     const SECOND: usize = 1;
@@ -57,6 +58,7 @@ async fn traffic_goes_on_without_any_server_and_nothing_acknowledged_is_lost() -
 }
 
 #[tokio::test]
+#[ignore = "needs root: `make test`"]
 async fn a_host_that_is_cut_off_is_replaced_and_its_surplus_stops_when_it_is_back()
 -> anyhow::Result<()> {
     const TASKS: usize = 6;
@@ -107,6 +109,7 @@ async fn a_host_that_is_cut_off_is_replaced_and_its_surplus_stops_when_it_is_bac
 }
 
 #[tokio::test]
+#[ignore = "needs root: `make test`"]
 async fn the_loss_of_the_leaders_host_restarts_nothing() -> anyhow::Result<()> {
     const TASKS: i32 = 4;
     let mut hosts = Hosts::five().await?;

@@ -5,6 +5,7 @@ use roadstead_tests::cluster::Role;
 use super::story::{AGENT, begin, complete, roll_out, spread, under_load};
 
 #[tokio::test]
+#[ignore = "needs root: `make test`"]
 async fn rollouts_over_two_agents_lose_no_request_and_spread_the_tasks() -> anyhow::Result<()> {
     let (hosts, client, load) = under_load().await?;
     for image in ["sample:v2", "sample:v1"].repeat(2) {
@@ -18,6 +19,7 @@ async fn rollouts_over_two_agents_lose_no_request_and_spread_the_tasks() -> anyh
 }
 
 #[tokio::test]
+#[ignore = "needs root: `make test`"]
 async fn a_rollout_survives_the_death_of_each_part() -> anyhow::Result<()> {
     let (mut hosts, client, load) = under_load().await?;
 

@@ -16,6 +16,7 @@ use super::alone::{DEADLINE, TAKEN_OVER};
 use super::loads::{answered, loads, without_loss};
 
 #[tokio::test]
+#[ignore = "needs root: `make test`"]
 async fn five_handovers_in_a_row_and_a_rollout_after_them() -> anyhow::Result<()> {
     let mut cluster = Cluster::start().await?;
     let client = cluster.client.clone();
@@ -52,6 +53,7 @@ async fn have_stopped(client: &Client, number: usize) -> anyhow::Result<()> {
 }
 
 #[tokio::test]
+#[ignore = "needs root: `make test`"]
 async fn only_the_task_with_a_tunnel_in_the_predecessor_waits_for_its_end() -> anyhow::Result<()> {
     // After this timeout, the predecessor reports which targets it still uses.
     let mut cluster = Cluster::start_with(&["--stop-timeout", "1s"]).await?;

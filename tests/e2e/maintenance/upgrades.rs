@@ -36,6 +36,7 @@ fn programs(hosts: &mut Hosts, roles: &[(usize, Role)]) -> anyhow::Result<Vec<Pa
 }
 
 #[tokio::test]
+#[ignore = "needs root: `make test`"]
 async fn an_upgrade_goes_host_by_host_and_back_by_itself() -> anyhow::Result<()> {
     Process::expect_handovers()?;
     let mut hosts = Hosts::new(4)?;

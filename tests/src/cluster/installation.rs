@@ -7,11 +7,8 @@ use std::process::{Command, Output};
 use std::sync::atomic::{AtomicU8, Ordering};
 
 use anyhow::{Context, bail, ensure};
-use nix::sys::signal::{Signal, kill};
-use nix::unistd::Pid;
 
 use crate::binaries;
-use crate::leftovers::{is_isolated, processes, runs};
 
 /// The timeout(1) argument for `ctl` commands, long enough for those that use containerd.
 const COMMAND_SECONDS: &str = "60";
@@ -26,10 +23,9 @@ pub(super) struct Installation {
 }
 
 impl Installation {
-    /// Creates an installation, after removing any left by killed tests.
+    /// Creates an installation. If the test is killed, `isolate.sh` removes it.
     pub(super) fn new() -> anyhow::Result<Self> {
         static NEXT: AtomicU8 = AtomicU8::new(b'a');
-        sweep()?;
         let letter = char::from(NEXT.fetch_add(1, Ordering::Relaxed));
         ensure!(
             letter.is_ascii_lowercase(),
@@ -100,33 +96,4 @@ impl Installation {
         fs::remove_dir_all(&self.directory)
             .with_context(|| format!("cannot remove {}", self.directory.display()))
     }
-}
-
-/// Removes installations whose test process was killed, either manually or by the runner's timeout.
-fn sweep() -> anyhow::Result<()> {
-    if is_isolated() {
-        return Ok(());
-    }
-    for entry in fs::read_dir("/tmp").context("cannot read /tmp")? {
-        let name = entry?.file_name().display().to_string();
-        let owner = name
-            .strip_prefix("rs")
-            .and_then(|rest| rest.strip_suffix(|last: char| last.is_ascii_lowercase()))
-            .and_then(|pid| pid.parse::<u32>().ok());
-        let Some(owner) = owner else { continue };
-        if runs(owner) {
-            continue;
-        }
-        let installation = Installation::named(name);
-        // Only the roles have this flag. `agent remove` stops containerd, its shims and the loggers.
-        let roles = format!("--data-dir {}/", installation.directory.display());
-        for process in processes(&roles)? {
-            // Fails only if the process has just exited.
-            kill(Pid::from_raw(process.pid), Signal::SIGKILL).ok();
-        }
-        if let Err(error) = installation.remove() {
-            eprintln!("cannot remove what an earlier test left: {error:#}");
-        }
-    }
-    Ok(())
 }

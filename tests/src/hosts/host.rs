@@ -55,19 +55,6 @@ impl Host {
         })
     }
 
-    /// Returns a handle for cleaning up a host left by an earlier test, given only its directory.
-    pub(super) fn left_behind(directory: &Path) -> Self {
-        let namespace = directory.file_name().unwrap_or_default();
-        Self {
-            namespace: namespace.display().to_string(),
-            address: Ipv4Addr::UNSPECIFIED,
-            directory: directory.to_owned(),
-            roles: BTreeMap::new(),
-            program: binaries::ctl(),
-            server_flags: SERVER_FLAGS.to_vec(),
-        }
-    }
-
     /// Returns the host's address.
     #[must_use]
     pub fn address(&self) -> Ipv4Addr {

@@ -37,14 +37,6 @@ impl Network {
         Ok(network)
     }
 
-    /// Returns a handle to a network left by an earlier test. Dropping it removes the network.
-    pub(super) fn left_behind(name: &str) -> Self {
-        Self {
-            name: name.to_owned(),
-            prefix: [0, 0],
-        }
-    }
-
     /// Adds a host, and returns its namespace and address. Its veth interface has the same name as the namespace.
     pub(super) fn add_host(&self, number: u8) -> anyhow::Result<(String, Ipv4Addr)> {
         let namespace = format!("{}h{number}", self.name);

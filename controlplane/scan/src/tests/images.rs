@@ -3,6 +3,7 @@ use super::*;
 const LIBA: &str = "liba 1-1+b1 a 1-1";
 
 #[test]
+#[ignore = "needs dpkg: `make test`"]
 fn dpkg_query_agrees_about_this_host() {
     let status = fs::read("/var/lib/dpkg/status").unwrap();
     let listed = shell(

@@ -20,6 +20,7 @@ fn neighbours(format: Format, pattern: &str) -> Vec<(String, String, std::cmp::O
 }
 
 #[test]
+#[ignore = "needs dpkg: `make test`"]
 fn dpkg_agrees_with_our_order() {
     for (left, right, order) in neighbours(
         Format::Dpkg,
@@ -34,6 +35,7 @@ fn dpkg_agrees_with_our_order() {
 }
 
 #[test]
+#[ignore = "needs rpm: `make test`"]
 fn rpm_agrees_with_our_order() {
     let pairs = neighbours(Format::Rpm, "([01]:)?[1a][019aZ._+~^]{0,4}-[01a.~^]{1,2}");
     let questions: String = pairs

@@ -125,6 +125,7 @@ fn reference(fixture: &Fixture) -> Value {
 }
 
 #[test]
+#[ignore = "needs Docker Compose: `make test`"]
 fn generated_projects_load_as_in_docker_compose() {
     let mut fixture = Fixture::new(&[
         (
