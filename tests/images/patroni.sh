@@ -9,12 +9,15 @@ trap 'rm -rf --one-file-system "$work"' EXIT
 online=(${ROADSTEAD_HOST_NETWORK:+nsenter "--net=$ROADSTEAD_HOST_NETWORK"})
 buildah=("${online[@]}" buildah --root "$work/store" --runroot "$work/run" --storage-driver vfs)
 
-# The compiler within PostgreSQL is a third of the image.
-"${online[@]}" mmdebstrap --quiet --variant=apt --include=passwd --dpkgopt=force-unsafe-io \
-    --dpkgopt=path-exclude={'/usr/share/doc/*','*.mo','*/libLLVM*','*/libz3*','*/bitcode/*','*/llvmjit*'} trixie "$work/base.tar"
+# Like debian:13-slim, it has only the required packages, has no manuals or translations, and starts no service during an installation.
+# The compiler within PostgreSQL is omitted too, because it is a third of the image.
+"${online[@]}" mmdebstrap --quiet --variant=minbase --dpkgopt=force-unsafe-io \
+    --dpkgopt=path-exclude={/usr/share/{doc,info,locale,man}/'*','*/libLLVM*','*/libz3*','*/bitcode/*','*/llvmjit*'} trixie "$work/base.tar"
+printf '#!/bin/sh\nexit 101\n' | install /dev/stdin "$work/policy-rc.d"
 base=$("${buildah[@]}" from scratch)
 "${buildah[@]}" add --quiet "$base" "$work/base.tar"
-"${buildah[@]}" config --env PATH=/usr/local/bin:/usr/sbin:/usr/bin "$base"
+"${buildah[@]}" copy --quiet "$base" "$work/policy-rc.d" /usr/sbin/
+"${buildah[@]}" config --cmd bash --env PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin "$base"
 "${buildah[@]}" commit --quiet "$base" debian:13-slim
 "${buildah[@]}" build --isolation chroot --pull-never --disable-compression=false --tag "oci-archive:$1.part:patroni:latest" \
     "$(dirname "$0")/../../packaging/recipes/postgres"
