@@ -21,6 +21,14 @@ trap clean_up EXIT
 
 stage() { echo "== $((SECONDS / 60)) min $((SECONDS % 60)) s: $*"; }
 
+# Starts a build in a process group of its own, so that a failed installation or test stops the compilers at once.
+start_background() {
+    set -m
+    "$@" </dev/null >"$work/background.log" 2>&1 &
+    background=$!
+    set +m
+}
+
 # Waits for the command in the background, and shows its output.
 finish_background() {
     local process=$background
@@ -30,25 +38,18 @@ finish_background() {
 }
 
 stage "building the binaries and the end-to-end tests"
-tests/setup.sh run test >"$work/background.log" 2>&1 &
-status=0
-cargo build --locked --profile test --workspace --bins --test e2e || status=$?
-# apt must not be killed in the middle of an installation.
-background=$!
-finish_background
-[ $status = 0 ] || exit $status
-available=$(tests/tools/skipped.sh)
+start_background cargo build --locked --profile test --workspace --bins --test e2e
+tests/setup.sh run test
+available=$(tests/tools/skipped.sh 2>"$work/skipped")
+cat "$work/skipped"
 long=$(tests/tools/long-tests.sh)
+finish_background
 
 stage "running the timing-sensitive tests"
 # With these two files nextest does not run cargo, which would wait for the build in the background.
 cargo metadata --locked --format-version 1 --filter-platform "$CARGO_BUILD_TARGET" >"$work/cargo.json"
 cargo nextest list --locked --workspace --test e2e --list-type binaries-only --message-format json >"$work/binaries.json"
-# In a process group of its own, so that a failed test also stops the compilers.
-set -m
-chrt --idle 0 cargo build --locked --profile test --workspace --all-targets </dev/null >"$work/background.log" 2>&1 &
-background=$!
-set +m
+start_background chrt --idle 0 cargo build --locked --profile test --workspace --all-targets
 cargo nextest run --cargo-metadata "$work/cargo.json" --binaries-metadata "$work/binaries.json" --profile timed \
     --run-ignored all --partition "hash:${PART:-1/1}" -E "(($available) - $long) & $timed"
 
@@ -58,4 +59,5 @@ finish_background
 stage "running the other tests"
 cargo nextest run --locked --workspace --profile untimed --test-threads $((6 * $(nproc) + 1)) \
     --run-ignored all --partition "hash:${PART:-1/1}" -E "($available) - $long - ($timed)"
+cat "$work/skipped"
 stage "all tests passed"

@@ -1,10 +1,13 @@
 #!/bin/bash
 # Installs what is missing on a Debian machine, and says what and why. Run as root:
 #
-#   tests/setup.sh MODE...      MODE is any of  build  package  release  macos  run  test  long  fuzz  aarch64  emulator  nfs  vagrant  check  bench
+#   tests/setup.sh MODE...      MODE is any of  compile  build  package  release  macos  run  test  long  fuzz  aarch64
+#                                               emulator  nfs  vagrant  check  bench
 #
 # What is there already is left alone, also when it came from elsewhere (Docker's containerd, for one). The packages
 # start no daemon, now or at the next boot: Roadstead starts its own containerd, and the tests their own registry.
+#
+# Only `long` and `bench` require programs from conda-forge. The other modes install them if micromamba is on the path.
 set -euo pipefail
 
 export PATH="$PATH:/usr/sbin:/sbin:${CARGO_HOME:-$HOME/.cargo}/bin"
@@ -12,11 +15,13 @@ packages=()
 tools=()
 modules=()
 programs=()
+optional_programs=()
 libraries=()
-javascript=$(dirname "$(realpath "$0")")/../target/javascript
-conda=$(dirname "$(realpath "$0")")/../target/conda
-python=$(dirname "$(realpath "$0")")/../target/python
-clients=$(dirname "$(realpath "$0")")/../target/clients
+here=$(dirname "$(realpath "$0")")
+javascript=$here/../target/javascript
+conda=$here/../target/conda
+python=$here/../target/python
+clients=$here/../target/clients
 client_requirements=
 docker_root=
 
@@ -28,11 +33,11 @@ need_package() {
     [ "$(dpkg-query --show --showformat '${db:Status-Status}' "$1" 2>/dev/null)" = installed ] || add "$1" "$2"
 }
 
-# need_tool TOOL WHY: a command that cargo builds.
+# need_tool TOOL VERSION WHY: a command that cargo builds. A later version may need a newer Rust than ours.
 need_tool() {
     command -v "$1" >/dev/null && return
-    echo "missing: $1 ($2)"
-    tools+=("$1")
+    echo "missing: $1 ($3)"
+    tools+=("$1@$2")
 }
 
 # need_module MODULE@VERSION WHY: a module for Node.js, in target/javascript. Its version runs on the Node.js of Debian 12.
@@ -59,18 +64,14 @@ need_program() {
     programs+=("$2")
 }
 
-need_crun() {
-    local version
-    version=$(PATH=$conda/bin:$PATH crun --version 2>/dev/null | sed -n 's/^crun version //p') || true
-    dpkg --compare-versions "${version:-0}" lt 1.21 || return 0
-    echo "missing: crun 1.21 or later (starts containers faster than runc)"
-    programs+=(crun=1.27)
-}
-
-need_compose() {
-    "$(dirname "$(realpath "$0")")/tools/docker-compose.sh" version >/dev/null 2>&1 && return
-    echo "missing: a recent Docker Compose (the reference for Compose files; see https://docs.docker.com/compose/install/)"
-    programs+=('docker-compose>=5.5')
+# add_optional PACKAGE WHY: a missing program from conda-forge, without which its tests are reported as skipped.
+add_optional() {
+    if command -v micromamba >/dev/null; then
+        echo "missing: $1 ($2)"
+        optional_programs+=("$1")
+    else
+        echo "optional, not installed: $1 ($2)"
+    fi
 }
 
 # need_library MODULE REQUIREMENT WHY: a Python package from PyPI, in the virtual environment target/python.
@@ -91,7 +92,7 @@ need_aws_provider() {
 # These need an older boto3 than the other tests, so they have their own virtual environment, target/clients.
 need_python_clients() {
     local requirements
-    requirements=$(dirname "$(realpath "$0")")/e2e/real_clients/requirements.txt
+    requirements=$here/e2e/real_clients/requirements.txt
     cmp --silent "$requirements" "$clients/requirements.txt" && return
     need_package python3 "runs inside tasks, which mount /usr"
     need_program uv uv "installs Python packages quickly"
@@ -101,7 +102,7 @@ need_python_clients() {
 
 need_docker_root() {
     local root
-    root=$(dirname "$(realpath "$0")")/../target/roots/docker
+    root=$here/../target/roots/docker
     [ ! -d "$root" ] || return 0
     need_command mmdebstrap mmdebstrap "installs Debian 13 in a directory"
     echo "missing: Debian 13's Docker (has BuildKit and the containerd image store)"
@@ -109,18 +110,23 @@ need_docker_root() {
 }
 
 add() {
+    [[ " ${packages[*]-} " != *" $1 "* ]] || return 0
     echo "missing: $1 ($2)"
     packages+=("$1")
 }
 
 for_mode() {
     case $1 in
-        build)
+        compile)
             need_command cc gcc "links what cargo compiles"
-            need_package libc6-dev "the C library that the static binaries contain"
+            cc -E - <<<'#include <stdio.h>' >/dev/null 2>&1 || add libc6-dev "the C library"
+            need_command protoc protobuf-compiler "containerd's API is generated from its protobuf files"
+            ;;
+        build)
+            for_mode compile
+            [ -f "$(cc -print-file-name=libc.a 2>/dev/null)" ] || add libc6-dev "the static C library, which Fedora calls glibc-static"
             need_command make make "runs the Makefile"
             need_command strip binutils "makes the binaries of a package smaller"
-            need_command protoc protobuf-compiler "containerd's API is generated from its protobuf files"
             ;;
         fuzz)
             need_command g++ g++ "has the C++ library that libFuzzer needs"
@@ -151,14 +157,14 @@ for_mode() {
             ;;
         test)
             need_command ip iproute2 "makes the tests' hosts: network namespaces and a bridge"
-            need_crun
+            "$here/tools/has-crun.sh" || add_optional crun=1.27 "starts containers faster than runc"
             need_command unpigz pigz "containerd unpacks images faster with it"
             need_command strace strace "slows a server's disk"
             need_command wg wireguard-tools "sets up the encrypted links between hosts"
             need_command wireguard-go wireguard-go "carries them where the kernel does not"
             need_command mkfs.ext4 e2fsprogs "makes a disk that can be filled"
             need_command curl curl "asks a provisioned host's load balancer"
-            need_tool cargo-nextest "runs the tests, each in a process of its own with a time limit"
+            need_tool cargo-nextest 0.9.143 "runs the tests, each in a process of its own with a time limit"
             need_package busybox-static "the container of the agent's tests"
             need_command openssl openssl "makes the certificates of the load balancer's guide"
             need_command pebble pebble "an ACME authority, on loopback"
@@ -178,7 +184,7 @@ for_mode() {
             need_command htpasswd apache2-utils "makes the registry's password file"
             need_command dockerd docker.io "builds an image and pushes it to the cluster's registry"
             need_command buildah buildah "does the same without a daemon"
-            need_compose
+            "$here/tools/docker-compose.sh" version >/dev/null 2>&1 || add_optional 'docker-compose>=5.5' "the reference for Compose files"
             need_command podman podman "a third client of the registry"
             need_command skopeo skopeo "the fourth"
             need_command umoci umoci "makes an image for the test of backups"
@@ -204,6 +210,7 @@ for_mode() {
             need_browser
             ;;
         long)
+            need_command git git "extracts the source of earlier releases"
             need_command /usr/bin/aws awscli "the AWS CLI 2, which must run services"
             need_command promtool prometheus "Prometheus, whose answers to queries ours must equal"
             need_command node nodejs "runs AWS's SDK for JavaScript"
@@ -212,7 +219,7 @@ for_mode() {
             need_command mkfs.btrfs btrfs-progs "makes a second kind of disk that has reflinks"
             need_command keepalived keepalived "moves an address between load balancers"
             need_program minio minio-server "a bucket that verifies session tokens"
-            need_program weed seaweedfs=4.18 "the bucket recipe's server"
+            need_program weed seaweedfs=4.18 "stands in for the bucket recipe's later version"
             need_program valkey-server valkey-server=9.1.0 "the Valkey recipe's server"
             need_program otel-tui otel-tui=0.7.1 "receives traces in place of Jaeger"
             need_program cosign 'cosign>=3' "signs them"
@@ -258,14 +265,15 @@ for_mode() {
             need_command openssl openssl "signs its tokens"
             ;;
         check)
-            # Building it takes minutes.
+            # Building cargo-deny takes minutes.
             if command -v micromamba >/dev/null; then
                 need_program cargo-deny cargo-deny "checks licences and sources of the dependencies"
+                need_program ruff ruff "checks Python scripts"
             else
-                need_tool cargo-deny "checks licences and sources of the dependencies"
+                need_tool cargo-deny 0.19.0 "checks licences and sources of the dependencies"
+                command -v ruff >/dev/null || need_library ruff ruff "checks Python scripts"
             fi
-            need_program ruff ruff "checks Python scripts"
-            need_program actionlint actionlint "checks the workflows"
+            PATH=$PATH:$conda/bin command -v actionlint >/dev/null || add_optional actionlint "checks the workflows"
             need_command mypy mypy "checks the types of the recipes' scripts"
             need_command shellcheck shellcheck "checks the scripts"
             need_module prettier@3.10.3 "checks the formatting of the console"
@@ -293,7 +301,7 @@ for_mode() {
             need_browser
             ;;
         *)
-            echo "usage: $0 build|package|release|macos|run|test|long|aarch64|emulator|nfs|vagrant|check|bench ..." >&2
+            echo "usage: $0 compile|build|package|release|macos|run|test|long|fuzz|aarch64|emulator|nfs|vagrant|check|bench ..." >&2
             exit 2
             ;;
     esac
@@ -327,11 +335,23 @@ allow_backports() {
     printf 'Package: qemu-* seabios\nPin: release n=%s\nPin-Priority: 990\n' "$suite" >/etc/apt/preferences.d/roadstead-backports
 }
 
-install_packages() {
-    if [ "$(id -u)" != 0 ]; then
-        echo "$0: only root can install ${packages[*]}" >&2
-        exit 1
+fail() {
+    printf 'error: %s\nhint: %s\n' "$1" "$2" >&2
+    exit 1
+}
+
+# check_installers MODE...: fails before anything is installed, if something cannot be.
+check_installers() {
+    if [ ${#packages[@]} -gt 0 ]; then
+        command -v apt-get >/dev/null ||
+            fail "packages are missing, and this system has no apt" "install its equivalents of Debian's ${packages[*]}"
+        [ "$(id -u)" = 0 ] || fail "only root can install ${packages[*]}" "run: sudo env \"PATH=\$PATH\" \"HOME=\$HOME\" $0 $*"
     fi
+    [ ${#programs[@]} -eq 0 ] || command -v micromamba >/dev/null ||
+        fail "Debian does not package ${programs[*]}" "put them on the path, or micromamba, which installs them"
+}
+
+install_packages() {
     echo "installing ${packages[*]}"
     forbid_daemons
     export DEBIAN_FRONTEND=noninteractive
@@ -346,12 +366,14 @@ install_packages() {
             systemctl --quiet disable "$unit"
         fi
     done
+    [[ " ${packages[*]} " != *" docker.io "* ]] || systemctl --quiet disable docker.socket
+    [[ " ${packages[*]} " != *" podman "* ]] || systemctl --quiet disable podman.{service,socket} podman-restart podman-auto-update.{service,timer}
 }
 
 install_tools() {
     echo "building ${tools[*]} from source; on two cores that takes a few minutes for each"
     # Without optimisation: they build in half the time and run for seconds.
-    cargo install --quiet --locked --debug "${tools[@]}"
+    env -u RUSTFLAGS -u CARGO_BUILD_TARGET -u RUSTC_WORKSPACE_WRAPPER cargo install --quiet --locked --debug "${tools[@]}"
 }
 
 install_modules() {
@@ -361,10 +383,9 @@ install_modules() {
 }
 
 install_programs() {
-    command -v micromamba >/dev/null || { echo "$0: put ${programs[*]} on the path, or micromamba, which installs them" >&2; exit 1; }
-    echo "installing ${programs[*]}"
+    echo "installing $*"
     # The Session Manager plugin depends on the AWS CLI, which may need an older Python than the one that ruff installed.
-    micromamba "$([ -d "$conda" ] && echo install || echo create)" --quiet --yes --no-py-pin --prefix "$conda" --channel conda-forge "${programs[@]}"
+    micromamba "$([ -d "$conda/conda-meta" ] && echo install || echo create)" --quiet --yes --no-py-pin --prefix "$conda" --channel conda-forge "$@"
 }
 
 install_libraries() {
@@ -393,15 +414,18 @@ install_docker_root() {
 for mode in "$@"; do
     for_mode "$mode"
 done
+check_installers "$@"
 # Two runs at once would undo each other's policy-rc.d, and share target/conda and target/javascript.
-if [ -n "${packages[*]}${tools[*]}${modules[*]}${programs[*]}${libraries[*]}$client_requirements$docker_root" ]; then
+if [ -n "${packages[*]}${tools[*]}${modules[*]}${programs[*]}${optional_programs[*]}${libraries[*]}$client_requirements$docker_root" ]; then
     exec 9<"$0"
     flock 9
 fi
 [ ${#packages[@]} -eq 0 ] || install_packages
 [ ${#tools[@]} -eq 0 ] || install_tools
 [ ${#modules[@]} -eq 0 ] || install_modules
-[ ${#programs[@]} -eq 0 ] || install_programs
+[ ${#programs[@]} -eq 0 ] || install_programs "${programs[@]}"
+# CI must not lose tests to a failed download.
+[ ${#optional_programs[@]} -eq 0 ] || install_programs "${optional_programs[@]}" || [ -z "${CI-}" ]
 [ ${#libraries[@]} -eq 0 ] || install_libraries
 [ -z "$client_requirements" ] || install_python_clients
 [ -z "$docker_root" ] || install_docker_root
