@@ -4,6 +4,7 @@
 #   tests/tools/released.sh d64d75d     release 0.1.0
 #   tests/tools/released.sh 4255e49     release 0.2.0
 #   tests/tools/released.sh 4f0f6ea     release 0.3.0
+#   tests/tools/released.sh 2e0c941     release 0.4.0
 set -euo pipefail
 if [[ $# -ne 1 || ! $1 =~ ^[0-9a-f]{7,40}$ ]]; then
     echo "usage: $0 COMMIT" >&2

@@ -1,4 +1,4 @@
-//! `ctl upgrade` under load, and compatibility with the last release.
+//! `ctl upgrade` under load, and compatibility with earlier releases.
 
 use std::fs;
 use std::os::unix::fs::PermissionsExt as _;
@@ -14,6 +14,8 @@ use super::story::{
     AGENTS, DEADLINE, SERVERS, assert_none_failed, ctl, json, refused, tasks, under_load,
     until_healthy,
 };
+
+const URL: &str = "http://127.0.0.1:9/made-up-token";
 
 /// The roles that `ctl upgrade` upgrades in these tests, each with its host.
 const ROLES: [(usize, Role); 5] = [
@@ -128,8 +130,8 @@ async fn an_upgrade_goes_host_by_host_and_back_by_itself() -> anyhow::Result<()>
 }
 
 #[tokio::test]
-#[ignore = "needs the last release: `make test-long`"]
-async fn this_version_and_the_last_release_work_side_by_side() -> anyhow::Result<()> {
+#[ignore = "needs release 0.1.0: `make test-long`"]
+async fn this_version_and_release_0_1_0_work_side_by_side() -> anyhow::Result<()> {
     let released = PathBuf::from(
         std::env::var_os("ROADSTEAD_RELEASED_CTL").context("ROADSTEAD_RELEASED_CTL is not set")?,
     );
@@ -278,10 +280,28 @@ async fn release_0_3_0_upgrades_to_this_version_and_not_back() -> anyhow::Result
 }
 
 #[tokio::test]
+#[ignore = "needs release 0.4.0: `make test-long`"]
+async fn release_0_4_0_upgrades_to_this_version_and_not_back() -> anyhow::Result<()> {
+    Box::pin(upgrades_and_rejects_a_downgrade("ROADSTEAD_CTL_0_4_0", 13)).await
+}
+
+#[tokio::test]
 #[ignore = "needs release 0.3.0: `make test-long`"]
 async fn servers_of_release_0_3_0_read_what_this_version_writes() -> anyhow::Result<()> {
-    const URL: &str = "http://127.0.0.1:9/made-up-token";
-    let (mut hosts, _) = start_release("ROADSTEAD_CTL_0_3_0").await?;
+    Box::pin(old_servers_read_new_writes("ROADSTEAD_CTL_0_3_0", URL)).await
+}
+
+#[tokio::test]
+#[ignore = "needs release 0.4.0: `make test-long`"]
+async fn servers_of_release_0_4_0_read_what_this_version_writes() -> anyhow::Result<()> {
+    // This release encrypts the URL, and shows only its origin.
+    let origin = "http://127.0.0.1:9";
+    Box::pin(old_servers_read_new_writes("ROADSTEAD_CTL_0_4_0", origin)).await
+}
+
+/// `shown_url` is the part of an alarm's [`URL`] that the release shows.
+async fn old_servers_read_new_writes(variable: &str, shown_url: &str) -> anyhow::Result<()> {
+    let (mut hosts, _) = start_release(variable).await?;
     let load = under_load(&hosts).await?;
     for host in [2, 1] {
         hosts.host(host).role(Role::Server)?.terminate().await?;
@@ -297,7 +317,7 @@ async fn servers_of_release_0_3_0_read_what_this_version_writes() -> anyhow::Res
         let alarm = format!("alarm set queue{host} --when shop/Queue>5 --call {URL}");
         ctl(&hosts[host], &alarm)?;
         let described = json(&hosts[0], &format!("alarm describe queue{host}"))?.to_string();
-        assert!(described.contains(URL), "{described}");
+        assert!(described.contains(shown_url), "{described}");
         send_terraform_defaults(&hosts.client_of(host)?).await?;
         redeploy(&hosts)?;
     }

@@ -1,4 +1,4 @@
-"""This `ctl` and those of the last two releases take turns with a project on the same servers."""
+"""This `ctl` and those of earlier releases take turns with a project on the same servers."""
 
 import os
 from pathlib import Path
@@ -46,6 +46,18 @@ assert served() == "one"
 old("0_3_0", "up")
 assert served() == "two"
 contains(old("0_3_0", "down"), "is down")
+
+# Since 0.4.0, the servers run each release, and generate secrets.
+project("store", {"compose.yaml": COMPOSE.replace("one}", "one, KEY: $KEY}") + "x-roadstead: {generate: [KEY]}\n"})
+old("0_4_0", "up")
+check_adoption("up")
+edit("compose.yaml", "one", "two")
+ctl("up")
+assert served() == "two"
+contains(old("0_4_0", "up"), "no changes")
+old("0_4_0", "up --rollback")
+assert served() == "one"
+contains(old("0_4_0", "down"), "is down")
 
 Path("blog.yaml").write_text(PROJECT_FILE)
 old("0_2_0", "apply blog.yaml")

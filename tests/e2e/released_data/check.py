@@ -26,6 +26,9 @@ Answers = dict[str, Any]
 GROWING_QUERIES = ("ctl events", "ctl audit", "ctl setting list", "aws cloudwatch describe_alarm_history")
 GROWING_FIELDS = {"events", "details", "attributes", "Attributes"}
 
+# Queries for values that the sealing key encrypts.
+SEALED_QUERIES = ("aws secretsmanager get_secret_value", "aws ssm get_parameter")
+
 # Answers that a later release changed, as (field, recorded value, new value).
 KNOWN_CHANGES = [
     # 0.1.0 showed the default placement strategy. 0.2.0 shows an empty list for it.
@@ -137,6 +140,13 @@ def check(binary: Path, fixture: Path, directory: Path) -> int:
     (installation.directory / "server/snapshot").unlink()
     with installation.server():
         failures += compare("server from its log", expected["server"], ask(installation, expected["server"]))
+
+    rotated = Installation(binary, installation.directory / "rotated")
+    if rotated.directory.exists():
+        shutil.copy(installation.directory / "access-key.json", rotated.directory)
+        sealed = {query: answer for query, answer in expected["server"].items() if query.startswith(SEALED_QUERIES)}
+        with rotated.server():
+            failures += compare("server with a rotated sealing key", sealed, ask(rotated, sealed))
     return failures
 
 

@@ -18,7 +18,10 @@ from pathlib import Path
 from typing import Any, ClassVar, TypeVar
 
 import boto3
+from botocore.auth import SigV4Auth
+from botocore.awsrequest import AWSRequest
 from botocore.config import Config
+from botocore.credentials import Credentials
 from botocore.exceptions import ClientError
 
 T = TypeVar("T")
@@ -115,6 +118,20 @@ class Installation:
         del response["ResponseMetadata"]
         return json.loads(json.dumps(response, default=to_json))
 
+    def ecs(self, operation: str, /, **parameters: object) -> Any:
+        """Calls an operation of ECS that boto3 1.26 does not have."""
+        key = json.loads((self.directory / "access-key.json").read_text())
+        headers = {"Content-Type": "application/x-amz-json-1.1", "X-Amz-Target": f"AmazonEC2ContainerServiceV20141113.{operation}"}
+        request = AWSRequest("POST", f"http://{AWS_ADDRESS}/", headers, json.dumps(parameters))
+        SigV4Auth(Credentials(key["id"], key["secret"]), "ecs", "us-east-1").add_auth(request)
+
+        with contextlib.closing(http.client.HTTPConnection(AWS_ADDRESS, timeout=TIMEOUT_SECONDS)) as connection:
+            connection.request("POST", "/", request.body, dict(request.headers))
+            response = connection.getresponse()
+            if response.status != 200:
+                raise QueryError(f"{operation}: {response.read().decode()}")
+            return json.load(response)
+
     def query(self, query: str) -> Any:
         """Runs a query, which is a key of `expected.json`."""
         kind, _, rest = query.partition(" ")
@@ -126,6 +143,9 @@ class Installation:
             case "aws":
                 api, operation, parameters = rest.split(" ", 2)
                 return self.aws(api, operation, **json.loads(parameters))
+            case "ecs":
+                operation, parameters = rest.split(" ", 1)
+                return self.ecs(operation, **json.loads(parameters))
             case "http" | "https":
                 return fetch(kind, *rest.split())
             case "dns":

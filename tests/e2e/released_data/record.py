@@ -1,6 +1,7 @@
 """Fills data directories with a released binary, and records what that binary answers after reopening them. Run it through record.sh."""
 
 import json
+import shutil
 import subprocess
 import sys
 import tempfile
@@ -10,6 +11,7 @@ from typing import Any
 import check
 import fill
 import fill_0_3_0
+import fill_0_4_0
 import queries
 from installation import Installation, QueryError, eventually, unpack
 
@@ -18,6 +20,7 @@ RELEASES = {
     "0.1.0": (fill.fill_0_1_0, queries.of_0_1_0),
     "0.2.0": (fill.fill_0_2_0, queries.of_0_2_0),
     "0.3.0": (fill_0_3_0.everything, queries.of_0_3_0),
+    "0.4.0": (fill_0_4_0.everything, queries.of_0_3_0),
 }
 
 # Fields that depend on the clock, the machine or the binary, by the start of their query. They are not recorded.
@@ -26,7 +29,7 @@ VOLATILE = {
     "ctl log-group": {"storedBytes"},
     "ctl notify": {"incidents", "silences"},
     "ctl setting": {"description"},
-    "ctl volume": {"ageSeconds"},
+    "ctl volume": {"ageSeconds", "deletedVolumes"},
     "ctl operator provider": {"authorityDigest"},
     "ctl status": {"term", "appliedIndex", "authority", "loadBalancerNodes", "loadBalancers", "networkProblems", "registryProblems", "problems"},
     "aws cloudwatch describe_alarms {}": {"StateValue", "StateReason", "StateUpdatedTimestamp", "StateTransitionedTimestamp"},
@@ -51,6 +54,14 @@ def stable(answers: check.Answers) -> check.Answers:
     return result
 
 
+def store_rotated_copy(host: Installation) -> None:
+    """Rotates the sealing key in a copy of the server. A rotation purges the log, which the check replays in the original."""
+    copy = Installation(host.binary, host.directory / "rotated")
+    shutil.copytree(host.directory / "server", copy.directory / "server")
+    with copy.server():
+        copy.ctl("authority rotate-sealing-key")
+
+
 def store(host: Installation, version: str, archive: Path) -> dict[str, list[str]]:
     """Writes the archive, and returns the queries for each role."""
     fill_release, list_queries = RELEASES[version]
@@ -58,8 +69,9 @@ def store(host: Installation, version: str, archive: Path) -> dict[str, list[str
     saved.mkdir()
 
     def save_agent() -> None:
-        # containerd's folder has the image, and agent.toml has this run's name and paths.
-        command = "tar --create --exclude=agent/containerd --exclude=agent.toml --one-file-system agent | tar --extract --directory saved"
+        # containerd's folder has the image, and agent.toml has this run's name and paths. The agent installs its logger again.
+        excluded = "--exclude=agent/containerd --exclude=agent.toml --exclude=roadstead-logger"
+        command = f"tar --create {excluded} --one-file-system agent | tar --extract --directory saved"
         subprocess.run(["bash", "-o", "pipefail", "-c", command], cwd=host.directory, check=True)
 
     fill.start_provider(host)
@@ -72,7 +84,9 @@ def store(host: Installation, version: str, archive: Path) -> dict[str, list[str
     # A server of this size has not taken a snapshot yet.
     with host.server("--snapshot-after 10"):
         eventually("a snapshot", (host.directory / "server/snapshot").exists)
-    names = [name for name in ("server", "lb", "access-key.json") if (host.directory / name).exists()]
+    if version not in ("0.1.0", "0.2.0", "0.3.0"):
+        store_rotated_copy(host)
+    names = [name for name in ("server", "rotated/server", "lb", "access-key.json") if (host.directory / name).exists()]
     command = ["tar", "--create", "--use-compress-program=gzip -9n", "--sort=name", "--numeric-owner", "--exclude=ctl.pid", "--file", archive]
     subprocess.run([*command, *names, "--directory", saved, "agent"], cwd=host.directory, check=True)
     return by_role
