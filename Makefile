@@ -48,6 +48,7 @@ build-optimised:
 	$(cargo-optimised) build --locked --profile dist $(programs) $(more)
 
 demo:
+	@tests/tools/preflight.sh $@
 	tests/setup.sh build run
 	$(MAKE) build
 	packaging/demo.sh "$(binaries)"
@@ -57,16 +58,18 @@ demo-down:
 
 # PART=1/3 runs a third of the tests. So it does for `make test-long`.
 test:
+	@tests/tools/preflight.sh $@
 	tests/setup.sh build
 	$(unoptimised) PROPTEST_RNG_SEED=16 ROADSTEAD_CTL="$(binaries)/ctl" tests/run.sh
 
 # The server's in-process tests, or those whose name contains TEST: the quickest loop while you edit a handler.
 test-server:
-	tests/setup.sh build test
-	CARGO_INCREMENTAL=1 cargo nextest run --locked $(slots) --target-dir target/server -p roadstead-server --lib $(TEST)
+	tests/setup.sh compile
+	CARGO_INCREMENTAL=1 cargo test --locked --target-dir target/server -p roadstead-server --lib $(TEST)
 
 # The end-to-end tests whose name contains TEST, one at a time, without building the unit tests.
 test-e2e:
+	@tests/tools/preflight.sh $@
 	tests/setup.sh build run test
 	CARGO_INCREMENTAL=1 $(build-tests) --test e2e
 	CARGO_INCREMENTAL=1 ROADSTEAD_CTL="$(binaries)/ctl" $(cargo) nextest run --locked --workspace --test e2e --test-threads 1 \
@@ -75,16 +78,20 @@ test-e2e:
 # What takes minutes by itself: thousands of random histories of a cluster, each time others, an upgrade from the last release
 # and back, services by AWS's other clients, Terraform where there is one, and whatever else has a mark. It uses what
 # `make test` has built, and goes on after a failure. The releases are built first, unless ROADSTEAD_RELEASED_CTL (0.1.0),
-# ROADSTEAD_CTL_0_2_0 and ROADSTEAD_CTL_0_3_0 name their `ctl`.
+# ROADSTEAD_CTL_0_2_0, ROADSTEAD_CTL_0_3_0 and ROADSTEAD_CTL_0_4_0 name their `ctl`.
 long := $(cargo) nextest run --workspace --locked --test-threads $$((2 * $$(nproc))) --profile long $(if $(PART),--partition hash:$(PART) --no-tests warn)
 ROADSTEAD_RELEASED_CTL ?= $$(tests/tools/released.sh d64d75d)
 ROADSTEAD_CTL_0_2_0 ?= $$(tests/tools/released.sh 4255e49)
 ROADSTEAD_CTL_0_3_0 ?= $$(tests/tools/released.sh 4f0f6ea)
+ROADSTEAD_CTL_0_4_0 ?= $$(tests/tools/released.sh 2e0c941)
 test-long:
+	@tests/tools/preflight.sh $@
 	tests/setup.sh build run test long release
 	$(build-tests) --tests
-	first="$(ROADSTEAD_RELEASED_CTL)" && second="$(ROADSTEAD_CTL_0_2_0)" && third="$(ROADSTEAD_CTL_0_3_0)" || exit; status=0; \
+	first="$(ROADSTEAD_RELEASED_CTL)" && second="$(ROADSTEAD_CTL_0_2_0)" && third="$(ROADSTEAD_CTL_0_3_0)" && \
+	    fourth="$(ROADSTEAD_CTL_0_4_0)" || exit; status=0; \
 	ROADSTEAD_CTL="$(binaries)/ctl" ROADSTEAD_RELEASED_CTL="$$first" ROADSTEAD_CTL_0_2_0="$$second" ROADSTEAD_CTL_0_3_0="$$third" \
+	    ROADSTEAD_CTL_0_4_0="$$fourth" \
 	    $(long) --run-ignored only -E "($$(tests/tools/skipped.sh)) & $$(tests/tools/long-tests.sh)" || status=$$?; \
 	PROPTEST_CASES=1024 $(long) -E 'package(roadstead-core) & test(/^properties::/)' || status=$$?; \
 	exit $$status
@@ -93,9 +100,10 @@ test-long:
 # binary, and SOAK=1 restarts no role and checks for leaks. Every third seed starts with an upgrade from the last release.
 # POSTGRES=1 runs the PostgreSQL recipe as the only work.
 test-faults:
+	@tests/tools/preflight.sh $@
 	tests/setup.sh build run test $(if $(POSTGRES),long)
 	$(build-tests) --test faults
-	$(if $(CTL),,released="$(ROADSTEAD_CTL_0_3_0)" &&) ROADSTEAD_CTL="$(abspath $(or $(CTL),$(binaries)/ctl))" ROADSTEAD_CTL_0_3_0="$${released-}" \
+	$(if $(CTL),,released="$(ROADSTEAD_CTL_0_4_0)" &&) ROADSTEAD_CTL="$(abspath $(or $(CTL),$(binaries)/ctl))" ROADSTEAD_CTL_0_4_0="$${released-}" \
 	    $(cargo) nextest run --workspace --locked --profile long --test faults --run-ignored only --no-capture
 
 # `ctl cluster bootstrap`, `ctl host add` and address changes, on four Debian 13 hosts with sshd.
@@ -175,7 +183,7 @@ test-nfs:
 test-vagrant:
 	tests/setup.sh build vagrant
 	$(MAKE) build-for-tests
-	$(if $(UPGRADE),released="$(ROADSTEAD_CTL_0_3_0)" && UPGRADE_FROM="$$(realpath "$$released")") tests/vagrant/run.sh "$(binaries)"
+	$(if $(UPGRADE),released="$(ROADSTEAD_CTL_0_4_0)" && UPGRADE_FROM="$$(realpath "$$released")") tests/vagrant/run.sh "$(binaries)"
 
 # Every page of the console at three widths, from its tests, and the pictures of the docs.
 screenshots:
@@ -222,11 +230,12 @@ lint:
 	PATH=$$PATH:$(CURDIR)/target/conda/bin cargo deny --locked check licenses sources bans
 	target/javascript/node_modules/.bin/prettier --check controlplane/console/web tests/e2e/console tests/javascript
 	tests/javascript/lint.sh
-	PATH=$$PATH:$(CURDIR)/target/conda/bin ruff check tests/nfs tests/vagrant/dns_client.py tests/e2e/ec2_hosts tests/e2e/released_data tests/e2e/docker_parity tests/e2e/ecs_import \
+	PATH=$$PATH:$(CURDIR)/target/conda/bin:$(CURDIR)/target/python/bin ruff check tests/nfs tests/vagrant/dns_client.py tests/e2e/ec2_hosts tests/e2e/released_data tests/e2e/docker_parity tests/e2e/ecs_import \
 	    packaging/recipes packaging/release tests/e2e/operators tests/e2e/recipes tests/e2e/on_call tests/e2e/projects tests/e2e/real_clients tests/e2e/aws_model tests/e2e/aws_clients/arguments tests/e2e/volume_snapshots tests/e2e/aws_clients/{authors,code_deploy,express,listeners,live,own_cluster,vpcs}.py
 	mypy --strict --no-site-packages --disable-error-code import --cache-dir target/mypy packaging/recipes/postgres/db packaging/release
-	PATH=$$PATH:$(CURDIR)/target/conda/bin actionlint .github/workflows/*.yml packaging/github/*.yml
-	shellcheck .ci/* .github/actions/*/*.sh cli/src/command/hosts/drill/installation/checks.sh controlplane/console/*.sh tests/*.sh tests/*/*.sh tests/vagrant/steps/*.sh tests/e2e/*/*.sh packaging/*.sh packaging/*/*.sh
+	PATH=$$PATH:$(CURDIR)/target/conda/bin; if command -v actionlint >/dev/null; then actionlint .github/workflows/*.yml packaging/github/*.yml; \
+	    else echo "skipping the check of the workflows: install actionlint, or micromamba"; fi
+	shellcheck .ci/* .github/actions/*/*.sh cli/src/command/hosts/drill/installation/checks.sh controlplane/console/*.sh tests/*.sh tests/*/*.sh tests/vagrant/steps/*.sh tests/{e2e,images}/*/*.sh packaging/*.sh packaging/*/*.sh
 	for path in $(released-paths); do diff -r packaging/$$path vagrant/$$path || { echo "run make released-paths"; exit 1; }; done
 ifneq ($(VAGRANT),no)
 	cd vagrant && VAGRANT_HOME=$(CURDIR)/target/vagrant VAGRANT_DOTFILE_PATH=$(CURDIR)/target/vagrant/machines \
