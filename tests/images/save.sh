@@ -20,7 +20,7 @@ blob() {
     printf '"mediaType": "application/vnd.oci.image.%s", "digest": "sha256:%s", "size": %s' "$2" "$sum" "$size"
 }
 
-tar --create --file "$work/layer" --directory "$root" --sort=name --mtime=@0 --owner=0 --group=0 --numeric-owner .
+tar --create --file "$work/layer" --directory "$root" --sort=name --mtime=@0 --numeric-owner .
 read -r content _ < <(sha256sum "$work/layer")
 gzip -1 --no-name "$work/layer"
 layer=$(blob "$work/layer.gz" layer.v1.tar+gzip)

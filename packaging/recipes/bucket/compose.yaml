@@ -6,7 +6,7 @@ x-roadstead:
 
 services:
   bucket:
-    image: chrislusf/seaweedfs:4.18
+    image: chrislusf/seaweedfs:4.44
     environment:
       IDENTITIES: |
         {"identities": [
@@ -30,7 +30,8 @@ services:
         ) &
         # The master, the volume server and the filer have no authentication, so they listen only inside the task.
         exec weed -logtostderr server -dir=/data -ip=127.0.0.1 -master.peers=none -master.volumeSizeLimitMB=1024 \
-          -volume.max=10000 -volume.preStopSeconds=0 -s3 -s3.ip.bind=0.0.0.0 -s3.port.iceberg=0 -s3.config=/dev/shm/s3.json
+          -master.telemetry=false -volume.max=10000 -volume.preStopSeconds=0 \
+          -s3 -s3.ip.bind=0.0.0.0 -s3.port.iceberg=0 -s3.port.lance=0 -s3.config=/dev/shm/s3.json
     init: true
     volumes: [bucket-data:/data]
     networks: [bucket, backups]

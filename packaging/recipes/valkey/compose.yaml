@@ -22,6 +22,8 @@ services:
           *) echo "MODE must be queue or cache" >&2; exit 1 ;;
         esac
         echo "requirepass \"$$REDISCLI_AUTH\"" >/dev/shm/valkey.conf
+        # The image's entry point sets umask 077, and runs the server as the user valkey.
+        chmod 644 /dev/shm/valkey.conf
         exec docker-entrypoint.sh valkey-server /dev/shm/valkey.conf --dir /data --save "" --maxmemory "$$MAX_MEMORY" "$$@"
     volumes: [valkey-data:/data]
     networks: [valkey]

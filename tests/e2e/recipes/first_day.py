@@ -60,6 +60,9 @@ with diagnosis():
     contains(shell("curl -s bucket:8333/app/invoices/1", "postgres"), "AccessDenied")
     shell("curl -s bucket:8888/buckets/app/invoices/1", "postgres", code=7)
 
+    step("Valkey does not run as root")
+    assert shell("stat -c %U:%a /data/appendonlydir", "valkey").strip() == "valkey:700"
+
     step("the queue and the bucket survive a restart")
     for service in ("valkey", "bucket"):
         ctl(f"service update {service} --force-new-deployment")
