@@ -22,7 +22,7 @@ use crate::state::task_definition::NewTaskDefinition;
 use crate::wording::name_of;
 
 /// The format that this version writes.
-pub const FORMAT: u32 = 13;
+pub const FORMAT: u32 = 14;
 
 const COMMANDS_OF_FORMAT_1: &str = "\
     NameControlPlane NameSealingKey CreateJoinToken DeleteJoinToken AdmitServer DismissServer Forget CreateCluster DeleteCluster \
@@ -36,7 +36,7 @@ const COMMANDS_OF_FORMAT_1: &str = "\
 /// Names the part of `command`, if any, that a server with this format does not support.
 #[must_use]
 pub fn unknown_to(format: u32, command: &Command) -> Option<String> {
-    if format >= FORMAT {
+    if format >= 13 {
         return None;
     }
     let new = format_13::unknown_before(command);

@@ -11,15 +11,7 @@ use roadstead_core::format::{FORMAT, unknown_to};
 use crate::probe;
 
 /// Additions that need not be held back, each with the reason.
-const EXEMPT: &[&str] = &[
-    // Only `ctl restore` applies it, to the state of a single server.
-    "BeginRestore.checks_copies",
-    // `Command::clear_task_flags` clears these while a server may be older.
-    "RunSchedule.run.tasks.Ok.settings.execute_command",
-    "RunSchedule.run.tasks.Ok.settings.public_ip",
-    "StartTasks.tasks.settings.execute_command",
-    "StartTasks.tasks.settings.public_ip",
-];
+const EXEMPT: &[&str] = &[];
 
 fn file(format: u32) -> String {
     format!("{}/tests/commands/{format}.txt", env!("CARGO_MANIFEST_DIR"))
