@@ -75,10 +75,20 @@ pub fn run(args: &Args) -> Result<(), Error> {
         )));
     }
     let credentials = join::credentials(&directory)?;
+    let responds = |endpoint: &str| {
+        let endpoint: Endpoint = config::parse("endpoint", endpoint)?;
+        runtime::block_on(async { Ok(endpoint.connect(credentials.as_ref()).await.is_ok()) })
+    };
+    if responds(&member.endpoint)? {
+        return Err(Error::InvalidInput(format!(
+            "a server still runs at {}, so this machine is a clone; shut the original down permanently first",
+            member.endpoint
+        )));
+    }
+
     let mut alive = Vec::new();
     for (id, endpoint) in &others {
-        let endpoint: Endpoint = config::parse("endpoint", endpoint)?;
-        if runtime::block_on(async { Ok(endpoint.connect(credentials.as_ref()).await.is_ok()) })? {
+        if responds(endpoint)? {
             alive.push(id.to_string());
         }
     }

@@ -23,6 +23,7 @@ mod read;
 mod serve;
 mod settings;
 mod snapshot;
+mod startup;
 mod state_machine;
 mod thread;
 
@@ -34,7 +35,7 @@ use roadstead_core::{Command, Rejection, Timestamp};
 use serde::{Deserialize, Serialize};
 
 pub use error::RaftError;
-pub(crate) use network::MAX_MESSAGE;
+pub(crate) use network::{MAX_MESSAGE, request_for};
 pub(crate) use node::{Member, Node};
 pub(crate) use proposer::split_into_entries;
 

@@ -1,5 +1,6 @@
 //! Wires up a server's components and runs them until shutdown.
 
+mod clone;
 pub(crate) mod services;
 mod standby;
 mod tls;
@@ -49,6 +50,16 @@ pub enum ServerError {
     },
     #[error("another server listens on {0}; stop it first, or choose another endpoint")]
     Taken(Endpoint),
+    #[error(
+        "this machine is a clone of server {id}, which was found running at {endpoint}. Remove the clone with \
+         `roadstead-provision --remove server`. If the original is gone for good, delete {} to use this copy",
+        .marker.display()
+    )]
+    Clone {
+        id: u64,
+        endpoint: Endpoint,
+        marker: PathBuf,
+    },
     #[error(transparent)]
     DiskFull(#[from] DiskFull),
     #[error(transparent)]
@@ -93,8 +104,8 @@ pub async fn run(config: Config, stop: CancellationToken) -> Result<(), ServerEr
 async fn run_as_member(config: &Arc<Config>, stop: CancellationToken) -> Result<(), ServerError> {
     let listener = listen(&config.socket).await?;
     renewal::before_start(config);
+    Box::pin(clone::check(config)).await?;
     let node = Arc::new(Node::start(config).await?);
-    tls::load(config, &node)?;
     let tasks = TaskTracker::new();
     tasks.spawn(
         stop.clone()

@@ -1,5 +1,7 @@
 //! Tests that acknowledged writes survive server failures, with real disks and sockets.
 
+#[path = "raft/copies.rs"]
+mod copies;
 #[path = "raft/harness.rs"]
 mod harness;
 

@@ -84,7 +84,7 @@ impl Consistency {
                 resume_at = Instant::now() + pause(started.elapsed(), unix_time);
             }
             let asked = others.into_iter().map(|(id, node)| async {
-                Some((*id, formats::ask(&peers, node).await?.state_hashes))
+                Some((*id, formats::ask(&peers, *id, node).await?.state_hashes))
             });
             let mut hashes = BTreeMap::from_iter(join_all(asked).await.into_iter().flatten());
             hashes.insert(own, self.hashes());

@@ -19,12 +19,12 @@ use serde::{Deserialize, Serialize};
 use tokio::net::TcpStream;
 use tokio::sync::RwLock;
 use tokio::time::{Instant, sleep, sleep_until, timeout};
-use tonic::Request;
 use tracing::{debug, warn};
 
 use super::formats::Formats;
 use super::log_store::LogEnd;
-use super::network::{PeerError, Peers};
+use super::network::{PeerError, Peers, request_for};
+use super::startup::Startup;
 use super::{MemberId, TypeConfig, decode, encode};
 
 /// The election delay for a sole voter, which has no other leader to wait for.
@@ -57,6 +57,7 @@ pub(super) struct Elections {
     log: LogEnd,
     peers: Peers,
     formats: Formats,
+    startup: Startup,
     max_wait: Duration,
     /// When a leader was last heard, or this server last promised to wait for another candidate.
     heard: Arc<Mutex<Instant>>,
@@ -67,19 +68,21 @@ pub(super) struct Elections {
 impl Elections {
     /// Starts the election loop, which runs until raft stops. `max_wait` is the election timeout.
     pub(super) fn start(
-        id: MemberId,
         raft: Raft<TypeConfig>,
         log: LogEnd,
         peers: Peers,
         formats: Formats,
+        startup: Startup,
         max_wait: Duration,
     ) -> Self {
+        let id = raft.metrics().borrow().id;
         let elections = Self {
             id,
             raft,
             log,
             peers,
             formats,
+            startup,
             max_wait,
             heard: Arc::new(Mutex::new(Instant::now())),
             voting: Arc::default(),
@@ -141,7 +144,8 @@ impl Elections {
         let granted = !leads
             && !self.is_voting()
             && self.heard().elapsed() >= self.max_wait
-            && question.last_log_id >= last;
+            && question.last_log_id >= last
+            && self.startup.allows_candidate(question.last_log_id);
         debug!(candidate = question.candidate, granted, "asked for a vote");
         if granted {
             self.hear();
@@ -181,7 +185,8 @@ impl Elections {
             if leads {
                 self.hear();
             }
-            let votes = voters.iter().any(|config| config.contains(&self.id));
+            let votes = voters.iter().any(|config| config.contains(&self.id))
+                && (alone || self.startup.is_reached());
             if votes && !leads && !self.is_voting() && !self.leader_may_return(&metrics).await {
                 let has_stood = self.stand(&metrics).await;
                 if has_stood && alone {
@@ -196,17 +201,19 @@ impl Elections {
     /// Returns whether to give a silent leader more time. One that only lacks CPU is not worth an election, which would add to the load.
     async fn leader_may_return(&self, metrics: &Metrics) -> bool {
         let heard = self.heard();
-        let leader = metrics.current_leader.filter(|id| *id != self.id);
-        let leader = leader.and_then(|id| metrics.membership_config.membership().get_node(&id));
-        let Some(endpoint) = leader.and_then(|node| node.addr.parse().ok()) else {
+        let Some(leader) = metrics.current_leader.filter(|id| *id != self.id) else {
+            return false;
+        };
+        let node = metrics.membership_config.membership().get_node(&leader);
+        let Some(endpoint) = node.and_then(|node| node.addr.parse().ok()) else {
             return false;
         };
         heard.elapsed() < self.max_wait * STALLED_LEADER_TIMEOUTS
-            && (self.is_stalled(&endpoint).await || self.heard() > heard)
+            && (self.is_stalled(leader, &endpoint).await || self.heard() > heard)
     }
 
     /// The kernel accepts connections for a process that is not running. It refuses them for a dead one, and a lost host is silent.
-    async fn is_stalled(&self, endpoint: &Endpoint) -> bool {
+    async fn is_stalled(&self, leader: MemberId, endpoint: &Endpoint) -> bool {
         let (Some(host), Endpoint::Tls { port, .. }) = (endpoint.host(), endpoint) else {
             return false;
         };
@@ -216,7 +223,8 @@ impl Elections {
             return false;
         };
         // A server that responds but sends no heartbeats has stopped leading.
-        let responded = timeout(heartbeat, client.progress(ProgressRequest {})).await;
+        let request = request_for(leader, ProgressRequest {});
+        let responded = timeout(heartbeat, client.progress(request)).await;
         responded.is_err()
     }
 
@@ -225,11 +233,15 @@ impl Elections {
         let Ok(last_log_id) = self.log.last_log_id() else {
             return false;
         };
+        if !self.startup.allows_candidate(last_log_id) {
+            return false;
+        }
+
         let question = PreVote {
             candidate: self.id,
             last_log_id,
         };
-        let would_vote = |node| self.ask(node, &question);
+        let would_vote = |id, node| self.ask(id, node, &question);
         if !self.majority(metrics, self.max_wait, would_vote).await {
             return false;
         }
@@ -237,7 +249,7 @@ impl Elections {
         // votes here first, so that they are already persisted when openraft repeats the request.
         let (_voting, began) = (self.voting.read().await, Instant::now());
         let request = VoteRequest::new(Vote::new(metrics.current_term + 1, self.id), last_log_id);
-        let has_answered = |node| self.ask_for_vote(node, &request);
+        let has_answered = |id, node| self.ask_for_vote(id, node, &request);
         let answered = self
             .majority(metrics, self.max_wait * SLOWEST_VOTE, has_answered)
             .await;
@@ -263,12 +275,12 @@ impl Elections {
         &self,
         metrics: &'a Metrics,
         time: Duration,
-        ask: impl Fn(&'a BasicNode) -> A,
+        ask: impl Fn(MemberId, &'a BasicNode) -> A,
     ) -> bool {
         let mut asked = FuturesUnordered::new();
         for (id, node) in metrics.membership_config.nodes() {
             if *id != self.id {
-                let answer = timeout(time, ask(node));
+                let answer = timeout(time, ask(*id, node));
                 asked.push(async move { (*id, matches!(answer.await, Ok(Ok(true)))) });
             }
         }
@@ -284,11 +296,19 @@ impl Elections {
         true
     }
 
-    async fn ask(&self, node: &BasicNode, question: &PreVote) -> Result<bool, PeerError> {
+    async fn ask(
+        &self,
+        id: MemberId,
+        node: &BasicNode,
+        question: &PreVote,
+    ) -> Result<bool, PeerError> {
         let endpoint: Endpoint = node.addr.parse()?;
-        let mut request = Request::new(Payload {
-            body: encode(question)?,
-        });
+        let mut request = request_for(
+            id,
+            Payload {
+                body: encode(question)?,
+            },
+        );
         request.set_timeout(self.max_wait);
         let answer = self.peers.client(&endpoint)?.pre_vote(request).await?;
         Ok(decode(&answer.into_inner().body)?)
@@ -298,12 +318,13 @@ impl Elections {
     /// own requests.
     async fn ask_for_vote(
         &self,
+        id: MemberId,
         node: &BasicNode,
         request: &VoteRequest<MemberId>,
     ) -> Result<bool, PeerError> {
         let mut member = self.peers.client(&node.addr.parse()?)?;
         let body = encode(request)?;
-        let answer = member.vote(Payload { body }).await?;
+        let answer = member.vote(request_for(id, Payload { body })).await?;
         Ok(decode::<VoteResult>(&answer.into_inner().body)?.is_ok())
     }
 }

@@ -16,7 +16,7 @@ use roadstead_proto::raft::{ProgressRequest, ProgressResponse};
 use tokio::sync::watch;
 use tokio::time::timeout;
 
-use super::network::Peers;
+use super::network::{Peers, request_for};
 use super::{MemberId, TypeConfig};
 use crate::raft::log::Endpoints;
 
@@ -45,7 +45,7 @@ impl Formats {
                 let asked = others.map(|(id, node)| async {
                     (
                         *id,
-                        ask(&peers, node)
+                        ask(&peers, *id, node)
                             .await
                             .map(|progress| progress.format.max(1)),
                     )
@@ -96,9 +96,10 @@ impl Formats {
     }
 }
 
-pub(super) async fn ask(peers: &Peers, node: &BasicNode) -> Option<ProgressResponse> {
+pub(super) async fn ask(peers: &Peers, id: MemberId, node: &BasicNode) -> Option<ProgressResponse> {
     let endpoint: roadstead_client::Endpoint = node.addr.parse().ok()?;
     let mut client = peers.client(&endpoint).ok()?;
-    let answer = timeout(FORMAT_POLL_INTERVAL, client.progress(ProgressRequest {})).await;
+    let request = request_for(id, ProgressRequest {});
+    let answer = timeout(FORMAT_POLL_INTERVAL, client.progress(request)).await;
     Some(answer.ok()?.ok()?.into_inner())
 }

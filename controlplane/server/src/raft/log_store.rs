@@ -108,6 +108,17 @@ impl LogStore {
         Ok(term)
     }
 
+    /// Forgets that this server has won its term. openraft would resume that leadership without an election, also in a copy of the server.
+    pub(super) fn resign(&self, id: MemberId) -> Result<(), LogError> {
+        let vote: Option<Vote<MemberId>> = self.file.cell(VOTE)?;
+        let Some(won) = vote.filter(|vote| vote.committed && vote.leader_id.node_id == id) else {
+            return Ok(());
+        };
+
+        let value = encode(&Vote::new(won.leader_id.term, id))?;
+        self.file.commit(&[Change::Set { cell: VOTE, value }])
+    }
+
     /// Returns a weak handle to the end of the log, which does not keep the file open after raft stops.
     pub(super) fn end(&self) -> LogEnd {
         LogEnd(Arc::downgrade(&self.file))

@@ -18,7 +18,7 @@ use tracing::{info, warn};
 
 use super::error::Leader;
 use super::node::{Member, Node};
-use super::{MemberId, RaftError, TypeConfig};
+use super::{MemberId, RaftError, TypeConfig, request_for};
 use crate::raft::log::Endpoints;
 
 /// Long enough for a new member to catch up.
@@ -68,7 +68,7 @@ impl Node {
         let (mut wanted, mut has_warned) = (self.progress().1, false);
         loop {
             let own = self.progress().1;
-            match self.ask_progress(endpoint).await {
+            match self.ask_progress(id, endpoint).await {
                 Ok(applied) if applied >= wanted => return,
                 Err(reason) if !std::mem::replace(&mut has_warned, true) => warn!(
                     member = id,
@@ -199,11 +199,25 @@ impl Node {
             let progress = if member.id == self.id() {
                 Ok(self.progress().1)
             } else {
-                self.ask_progress(&member.endpoint).await
+                self.ask_progress(member.id, &member.endpoint).await
             };
             (member, progress)
         });
-        futures_util::future::join_all(asked).await
+        let mut members = futures_util::future::join_all(asked).await;
+
+        // A voter that responds would have called this server too.
+        let is_other_voter = |member: &Member| member.id != self.id() && member.votes;
+        if self.startup.is_bypassed()
+            && members
+                .iter()
+                .any(|(member, progress)| is_other_voter(member) && progress.is_ok())
+            && let Some((_, own)) = members
+                .iter_mut()
+                .find(|(member, _)| member.id == self.id())
+        {
+            *own = Err("no server reaches this process at that address, so it is a clone, has moved, or is behind a firewall".to_owned());
+        }
+        members
     }
 
     /// A promotion is two entries: a joint membership, then the final one. Until a second server has the final one, an election
@@ -214,11 +228,11 @@ impl Node {
         adds_voter(newest.membership(), id) || adds_voter(applied.membership(), id)
     }
 
-    async fn ask_progress(&self, endpoint: &str) -> Result<u64, String> {
+    async fn ask_progress(&self, id: MemberId, endpoint: &str) -> Result<u64, String> {
         let endpoint = endpoint.parse();
         let endpoint = endpoint.map_err(|error: EndpointError| error.to_string())?;
         let mut client = self.client(&endpoint).map_err(|error| error.to_string())?;
-        match timeout(SURVEY, client.progress(ProgressRequest {})).await {
+        match timeout(SURVEY, client.progress(request_for(id, ProgressRequest {}))).await {
             Ok(Ok(answer)) => Ok(answer.into_inner().applied_index),
             Ok(Err(status)) => Err(roadstead_client::with_causes(&status)),
             Err(_) => Err(format!("it does not answer within {} s", SURVEY.as_secs())),

@@ -36,6 +36,26 @@ pub(crate) const MAX_MESSAGE: usize = 64 << 20;
 const LARGE_APPEND: usize = 8 << 10;
 const LARGE_APPEND_DEADLINE: Duration = Duration::from_secs(30);
 
+/// Metadata key for the member that a call is meant for. Versions before 0.5.0 do not send it.
+const ADDRESSEE: &str = "roadstead-member";
+
+/// Returns a request that only this member accepts. Its address may belong to another server by now.
+pub(crate) fn request_for<T>(member: MemberId, message: T) -> Request<T> {
+    let mut request = Request::new(message);
+    request.metadata_mut().insert(ADDRESSEE, member.into());
+    request
+}
+
+pub(super) fn addressee<T>(request: &Request<T>) -> Option<MemberId> {
+    request
+        .metadata()
+        .get(ADDRESSEE)?
+        .to_str()
+        .ok()?
+        .parse()
+        .ok()
+}
+
 /// The channels to the members, made when first needed. Clones share them.
 #[derive(Debug, Clone)]
 pub(crate) struct Peers {
@@ -47,11 +67,11 @@ pub(crate) struct Peers {
 }
 
 impl Peers {
-    pub(super) fn on(thread: Handle) -> Self {
+    pub(super) fn on(thread: Handle, credentials: Option<Credentials>) -> Self {
         Self {
             thread,
             channels: Arc::default(),
-            credentials: Arc::default(),
+            credentials: Arc::new(Mutex::new(credentials.map(Arc::new))),
         }
     }
 
@@ -183,9 +203,12 @@ impl Peer {
     {
         self.hearing.asks(Instant::now());
         let asked = async {
-            let mut request = Request::new(Payload {
-                body: encode(question)?,
-            });
+            let mut request = request_for(
+                self.target,
+                Payload {
+                    body: encode(question)?,
+                },
+            );
             request.set_timeout(option.hard_ttl());
             let answer = call(self.client()?, request).await?.into_inner();
             Ok::<Result<T, E>, PeerError>(decode(&answer.body)?)
@@ -203,7 +226,7 @@ impl Peer {
             Some(large) => large,
             None => {
                 let (mut client, body) = (self.client()?, encode(rpc)?);
-                let mut request = Request::new(Payload { body });
+                let mut request = request_for(self.target, Payload { body });
                 request.set_timeout(LARGE_APPEND_DEADLINE);
                 let call = roadstead_client::spawn(async move { client.append(request).await });
                 let call = AbortOnDropHandle::new(call);

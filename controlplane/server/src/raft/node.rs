@@ -6,8 +6,8 @@ use std::time::Duration;
 
 use futures_util::future::BoxFuture;
 use openraft::error::{ForwardToLeader, InitializeError};
-use openraft::{BasicNode, LogId, Raft, StoredMembership};
-use roadstead_client::Backoff;
+use openraft::{BasicNode, Raft, StoredMembership};
+use roadstead_client::{Backoff, Credentials};
 use roadstead_core::state::encoding::encode_commands;
 use roadstead_core::state::trust::Trust;
 use roadstead_core::{ClusterState, Command, Rejection};
@@ -22,10 +22,11 @@ use super::consistency::Consistency;
 use super::election::{Elections, quorum_silence};
 use super::error::{Leader, leader_error, leader_refusal, log_error};
 use super::formats::Formats;
-use super::log_store::{LogError, LogStore};
+use super::log_store::{LogEnd, LogError, LogStore};
 use super::network::Peers;
 use super::proposer::{CommittedProposal, ProposeResult, Proposer};
 use super::snapshot::SnapshotError;
+use super::startup::Startup;
 use super::state_machine::StateMachine;
 use super::thread::Thread;
 use super::{AUTHOR, MemberId, RaftError, TypeConfig, decode, membership, settings};
@@ -65,8 +66,8 @@ pub(crate) struct Node {
     newest: watch::Receiver<Arc<ClusterState>>,
     servers: watch::Receiver<Endpoints>,
     pub(super) applied_membership: watch::Receiver<StoredMembership<MemberId, BasicNode>>,
-    /// Where the log ended when this process started.
-    pub(super) end_at_start: Option<LogId<MemberId>>,
+    pub(super) startup: Startup,
+    pub(super) log_end: LogEnd,
     max_wait: Duration,
     _thread: Thread,
 }
@@ -91,37 +92,44 @@ impl Node {
             .map_err(|error: SnapshotError| log_error(directory, error))?;
         let log = log.with_snapshot(machine.snapshot_end());
         let log = log.map_err(|error| log_error(directory, error))?;
+        log.resign(config.id)
+            .map_err(|error| log_error(directory, error))?;
+
         let trust = machine.trust();
         let consistency = machine.consistency();
         let applied_membership = machine.membership();
         let settings = Arc::new(settings::of(config)?);
         let thread = Thread::start().map_err(|error| RaftError::Start(error.into()))?;
-        let peers = Peers::on(thread.handle.clone());
-        let end = log.end();
-        let end_at_start = end.last_log_id();
-        let end_at_start = end_at_start.map_err(|error| log_error(directory, error))?;
+        let credentials = Credentials::load(&Credentials::directory(directory));
+        let credentials = credentials.map_err(|error| RaftError::Start(error.into()))?;
+        let peers = Peers::on(thread.handle.clone(), credentials);
+
+        let log_end = log.end();
         let raft = Raft::new(config.id, settings, peers.clone(), log, machine);
         let raft = thread.handle.spawn(raft).await;
         let raft = raft.map_err(|error| RaftError::Start(error.into()))?;
         let raft = raft.map_err(|error| RaftError::Start(error.into()))?;
         let max_wait = config.election_timeout;
-        let (proposer, servers, formats, elections) = {
+
+        let (proposer, servers, formats, startup, elections) = {
             let _there = thread.handle.enter();
             let proposer = Proposer::start(raft.clone());
             let servers = membership::follow(raft.metrics());
             roadstead_client::spawn(membership::finish_changes(raft.clone()));
             roadstead_client::spawn(consistency.clone().check(raft.metrics(), peers.clone()));
             let formats = Formats::start(&raft, peers.clone(), servers.clone());
+            let startup = Startup::begin(config.id, raft.clone(), log_end.clone(), peers.clone());
             let elections = Elections::start(
-                config.id,
                 raft.clone(),
-                end,
+                log_end.clone(),
                 peers.clone(),
                 formats.clone(),
+                startup.clone(),
                 max_wait,
             );
-            (proposer, servers, formats, elections)
+            (proposer, servers, formats, startup, elections)
         };
+
         let node = Self {
             _thread: thread,
             id: config.id,
@@ -137,7 +145,8 @@ impl Node {
             newest,
             servers,
             applied_membership,
-            end_at_start,
+            startup,
+            log_end,
             max_wait,
         };
         node.make_first_membership(config).await?;
@@ -292,7 +301,9 @@ impl Node {
     }
 
     pub(super) fn leader_client(&self, leader: &Leader) -> Result<RaftClient, RaftError> {
-        self.client(&leader.endpoint().ok_or(RaftError::NoLeader)?)
+        // A clone of a follower remembers the leader, and must not write in the follower's name.
+        let endpoint = leader.endpoint().filter(|_| self.startup.is_reached());
+        self.client(&endpoint.ok_or(RaftError::NoLeader)?)
     }
 
     /// Returns a receiver of every server's endpoint.
@@ -356,12 +367,12 @@ impl Node {
             Some(leader) if leader == self.id => Leadership::Here {
                 term: metrics.current_term,
             },
-            Some(leader) => {
+            Some(leader) if self.startup.is_reached() => {
                 let mut nodes = metrics.membership_config.nodes();
                 let node = nodes.find(|(id, _)| **id == leader);
                 Leadership::Elsewhere(node.and_then(|(_, node)| node.addr.parse().ok()))
             }
-            None => Leadership::Elsewhere(None),
+            Some(_) | None => Leadership::Elsewhere(None),
         }
     }
 

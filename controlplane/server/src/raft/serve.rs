@@ -1,21 +1,25 @@
 //! Handles the raft messages that other members send to this one.
 
-use openraft::raft::{AppendEntriesRequest, AppendEntriesResponse};
+use openraft::raft::{
+    AppendEntriesRequest, AppendEntriesResponse, InstallSnapshotRequest, VoteRequest,
+};
+use roadstead_core::format::FORMAT;
 use roadstead_core::msgpack::DecodeError;
 use roadstead_core::state::encoding::decode_commands;
-use roadstead_proto::raft::Payload;
+use roadstead_proto::raft::{Payload, ProgressRequest, ProgressResponse};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use tonic::{Request, Response, Status};
 
-use super::{AUTHOR, Node, TypeConfig, decode, encode};
+use super::{AUTHOR, MemberId, Node, TypeConfig, decode, encode};
 
 impl Node {
     pub(crate) async fn serve_append(
         &self,
         request: Request<Payload>,
     ) -> Result<Response<Payload>, Status> {
-        let entries: AppendEntriesRequest<TypeConfig> = question(request)?;
+        let entries: AppendEntriesRequest<TypeConfig> = self.open(request)?;
+        self.startup.check_leader(&entries.vote).await?;
         self.elections.hear_from(&entries.vote);
         let appended = self.raft.append_entries(entries).await;
         // Only a successful append resets the election timer, so a deposed leader cannot.
@@ -31,21 +35,27 @@ impl Node {
         &self,
         request: Request<Payload>,
     ) -> Result<Response<Payload>, Status> {
-        answer(&self.elections.vote(question(request)?).await)
+        let request: VoteRequest<MemberId> = self.open(request)?;
+        if !self.startup.allows_candidate(request.last_log_id) {
+            return Err(Status::unavailable("another server may have a newer log"));
+        }
+        answer(&self.elections.vote(request).await)
     }
 
     pub(crate) fn serve_pre_vote(
         &self,
         request: Request<Payload>,
     ) -> Result<Response<Payload>, Status> {
-        answer(&self.elections.answer(&question(request)?))
+        answer(&self.elections.answer(&self.open(request)?))
     }
 
     pub(crate) async fn serve_install_snapshot(
         &self,
         request: Request<Payload>,
     ) -> Result<Response<Payload>, Status> {
-        let installed = self.raft.install_snapshot(question(request)?).await;
+        let chunk: InstallSnapshotRequest<TypeConfig> = self.open(request)?;
+        self.startup.check_leader(&chunk.vote).await?;
+        let installed = self.raft.install_snapshot(chunk).await;
         if installed.is_ok() {
             self.elections.hear();
         }
@@ -68,10 +78,27 @@ impl Node {
             Err(leader) => Err(roadstead_client::not_leader(leader.endpoint().as_ref())),
         }
     }
-}
 
-fn question<T: DeserializeOwned>(request: Request<Payload>) -> Result<T, Status> {
-    decode(&request.into_inner().body).map_err(|error| undecodable(&error))
+    pub(crate) fn serve_progress(
+        &self,
+        request: &Request<ProgressRequest>,
+    ) -> Result<ProgressResponse, Status> {
+        self.startup.admit(request)?;
+
+        let last = self.log_end.last_log_id();
+        let last = last.map_err(|error| Status::unavailable(error.to_string()))?;
+        Ok(ProgressResponse {
+            applied_index: self.progress().1,
+            format: FORMAT,
+            state_hashes: self.consistency.hashes(),
+            last_log_id: answer(&last)?.into_inner().body,
+        })
+    }
+
+    fn open<T: DeserializeOwned>(&self, request: Request<Payload>) -> Result<T, Status> {
+        self.startup.admit(&request)?;
+        decode(&request.into_inner().body).map_err(|error| undecodable(&error))
+    }
 }
 
 fn undecodable(error: &DecodeError) -> Status {

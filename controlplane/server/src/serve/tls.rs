@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::StreamExt as _;
-use roadstead_client::{Credentials, CredentialsError, accept};
+use roadstead_client::{Credentials, accept};
 use roadstead_core::state::join::Role;
 use roadstead_core::state::trust::Trust;
 use tokio::net::TcpListener;
@@ -23,17 +23,6 @@ use connection::Connection;
 
 /// Enough time for an election and the first log entry.
 const USUAL_START: Duration = Duration::from_secs(10);
-
-/// Loads this server's credentials, which raft needs to connect to the other servers.
-///
-/// # Errors
-/// Fails if the credentials exist but cannot be read.
-pub(crate) fn load(config: &Config, node: &Node) -> Result<(), CredentialsError> {
-    if let Some(credentials) = Credentials::load(&Credentials::directory(&config.data_dir))? {
-        node.identify(credentials);
-    }
-    Ok(())
-}
 
 /// Waits for credentials, then serves other hosts until `stop` is cancelled.
 ///

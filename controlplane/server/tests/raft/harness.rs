@@ -58,6 +58,20 @@ impl Server {
         Endpoint::Unix(self.config.socket.clone())
     }
 
+    /// Returns a copy of this stopped server, which listens at another address.
+    pub(crate) fn copy(&self) -> Self {
+        let mut copy = Self::new(self.config.id);
+        copy.config.members.clear();
+        std::fs::create_dir(&copy.config.data_dir).expect("a directory");
+        copy.take_log_of(self);
+        copy
+    }
+
+    pub(crate) fn take_log_of(&self, other: &Self) {
+        let [from, to] = [other, self].map(|server| server.config.data_dir.join("log.redb"));
+        std::fs::copy(from, to).expect("the server has a log");
+    }
+
     pub(crate) fn start(&mut self) {
         let stop = CancellationToken::new();
         self.running = Some((tokio::spawn(run(self.config.clone(), stop.clone())), stop));
@@ -69,6 +83,11 @@ impl Server {
             task.await
                 .expect("the server does not panic")
                 .expect("the server stops in order");
+
+            // Raft's thread closes the log in the background. Until then, the next start would find it locked.
+            let log = std::fs::File::open(self.config.data_dir.join("log.redb"));
+            let locked = tokio::task::spawn_blocking(|| log?.lock()).await;
+            locked.expect("no panic").expect("the server has a log");
         }
     }
 

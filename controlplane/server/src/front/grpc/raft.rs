@@ -3,7 +3,6 @@
 use std::sync::Arc;
 
 use roadstead_client::{Endpoint, EndpointError};
-use roadstead_core::format::FORMAT;
 use roadstead_core::state::join::Role;
 use roadstead_proto::raft::raft_server::Raft;
 use roadstead_proto::raft::{
@@ -53,14 +52,9 @@ impl Raft for RaftService {
 
     async fn progress(
         &self,
-        _request: Request<ProgressRequest>,
+        request: Request<ProgressRequest>,
     ) -> Result<Response<ProgressResponse>, Status> {
-        let (_, applied_index) = self.node.progress();
-        Ok(Response::new(ProgressResponse {
-            applied_index,
-            format: FORMAT,
-            state_hashes: self.node.consistency.hashes(),
-        }))
+        self.node.serve_progress(&request).map(Response::new)
     }
 
     async fn add_member(
