@@ -222,9 +222,12 @@ impl Elections {
         let (Ok(Ok(_connection)), Ok(mut client)) = (connected, self.peers.client(endpoint)) else {
             return false;
         };
-        // A server that responds but sends no heartbeats has stopped leading.
         let request = request_for(leader, ProgressRequest {});
         let responded = timeout(heartbeat, client.progress(request)).await;
+        if responded.is_ok() {
+            // A leader that has just resumed responds before its next heartbeat. If none follows, it has stopped leading.
+            sleep(self.max_wait).await;
+        }
         responded.is_err()
     }
 
