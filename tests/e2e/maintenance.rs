@@ -3,6 +3,7 @@
 mod agent_rollback;
 mod backups;
 mod certificates;
+mod copies;
 mod drills;
 mod keepalived;
 mod patching;

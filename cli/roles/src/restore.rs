@@ -8,8 +8,8 @@ use anyhow::Context as _;
 use roadstead_base::backup_file::Opened;
 use roadstead_base::error::Error;
 use roadstead_base::join::{Member, Record};
-use roadstead_base::{config, output};
-use roadstead_client::Endpoint;
+use roadstead_base::{config, output, runtime};
+use roadstead_client::{Endpoint, durable};
 use roadstead_server::backup::{self, Contents};
 
 use super::controlplane::{DEFAULT_DATA_DIR, saved_settings};
@@ -41,6 +41,22 @@ pub struct Target {
     /// Its files are moved to a before-restore-TIME subdirectory.
     #[arg(long)]
     replace: bool,
+    /// Restore a copy that contacts no host, changes no bucket and notifies no one.
+    ///
+    /// Use this to check a backup while the original control plane runs.
+    #[arg(long, requires = "address", conflicts_with = "take_over")]
+    rehearse: bool,
+    /// Replace the original control plane, even if it still has a leader.
+    ///
+    /// Shut the original down permanently before you start the restored server.
+    #[arg(long)]
+    take_over: bool,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Mode {
+    Real,
+    Rehearsal,
 }
 
 /// Restores a backup and prints the next steps.
@@ -64,6 +80,16 @@ pub fn run(backup: &Opened, target: &Target) -> Result<(), Error> {
     output::write_line(&next)
 }
 
+/// Returns a server of the backup's control plane that has a leader. It does not search if a flag has chosen the mode.
+fn running_original(backup: &Opened, target: &Target) -> Result<Option<Endpoint>, Error> {
+    if target.rehearse || target.take_over {
+        return Ok(None);
+    }
+
+    let original = backup.read(backup::original)?;
+    runtime::block_on(async { Ok(original.find().await) })
+}
+
 fn for_server(
     backup: &Opened,
     target: &Target,
@@ -74,7 +100,20 @@ fn for_server(
     let grace = config::duration("grace", &target.grace)?;
     data_dir::become_owner(directory)?;
     let _claim = data_dir::claim(directory).context("stop the server first")?;
-    let restored = fill(backup, target, directory, &endpoint, grace)?;
+
+    let original = running_original(backup, target)?;
+    if let Some(original) = &original {
+        eprintln!(
+            "warning: the original control plane still runs at {original}, so this restore is a rehearsal"
+        );
+    }
+    let mode = if target.rehearse || original.is_some() {
+        Mode::Rehearsal
+    } else {
+        Mode::Real
+    };
+
+    let restored = fill(backup, target, directory, &endpoint, grace, mode)?;
     let member = Member {
         id: restored.id,
         endpoint: endpoint.to_string(),
@@ -94,6 +133,15 @@ fn for_server(
                 .to_owned()
         }
     };
+    if mode == Mode::Rehearsal {
+        return Ok(format!(
+            "{}\n\n{settings}\n\nRestored as a REHEARSAL, which contacts no host, changes no bucket and notifies no one. Start it with \
+             `ctl server run`, and inspect it with `ctl` on this machine.\nTo replace the original instead, shut that down \
+             permanently, and restore again with --replace.",
+            crate::backup::contents(&restored.contents)
+        ));
+    }
+
     Ok(format!(
         "{}\n\n{settings}\n\nRestored as server {} at {endpoint}; the previous servers are revoked. Start it with `roadstead-provision server` or \
          `ctl server run`.\nAgents and load balancers reconnect automatically. `ctl status` lists the tasks that are not in the backup; \
@@ -114,8 +162,22 @@ fn for_dev(backup: &Opened, target: &Target, directory: &Path) -> Result<String,
         data_dir::claim(directory).context("stop `ctl dev` first")?,
         data_dir::claim(&server).map_err(anyhow::Error::from)?,
     );
+    if let Some(original) = running_original(backup, target)? {
+        return Err(Error::InvalidInput(format!(
+            "the original control plane still runs at {original}, and `ctl dev` would act in its name; to check the backup, \
+             pass --address HOST --rehearse"
+        )));
+    }
+
     // No grace period is needed, because this command lists the only agent's unknown tasks itself.
-    let restored = fill(backup, target, &server, &endpoint, Duration::ZERO)?;
+    let restored = fill(
+        backup,
+        target,
+        &server,
+        &endpoint,
+        Duration::ZERO,
+        Mode::Real,
+    )?;
     let unknown = unknown_tasks(directory, &restored.contents)?;
     let summary = crate::backup::contents(&restored.contents);
     Ok(format!(
@@ -154,6 +216,7 @@ fn fill(
     directory: &Path,
     endpoint: &Endpoint,
     grace: Duration,
+    mode: Mode,
 ) -> Result<backup::Restored, Error> {
     let before = entries(directory)?;
     if !before.is_empty() && !target.replace {
@@ -179,6 +242,12 @@ fn fill(
             "The previous control plane was moved to {}.",
             aside.display()
         );
+    }
+
+    // The marker comes first, so that an interrupted rehearsal never leaves a real server.
+    if mode == Mode::Rehearsal {
+        durable::replace(&directory.join(backup::REHEARSAL_MARKER), b"")
+            .with_context(|| format!("cannot write to {}", directory.display()))?;
     }
     let restored = backup.read(|file, key| backup::restore(file, key, directory, endpoint, grace));
     if restored.is_err() {

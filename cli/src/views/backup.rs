@@ -34,6 +34,14 @@ pub(crate) fn schedule(schedule: &BackupSchedule) -> String {
 
 /// Renders the status of an unfinished restore.
 pub(crate) fn restore(restore: &RestoreStatus) -> String {
+    if restore.rehearsal() {
+        return format!(
+            "This server is a REHEARSAL, restored at {}. It shows the state in the backup, and it contacts no host, changes no \
+             bucket and notifies no one.",
+            time(restore.restored_at)
+        );
+    }
+
     let mut text = format!(
         "This control plane was restored at {}. Hosts keep their current tasks until {} at the latest, or until you run `ctl restore \
          --finish`. Hosts that have not responded: {}.",

@@ -2,7 +2,7 @@
 //! contains:
 //!
 //! ```text
-//! manifest               JSON: format, time, and raft position
+//! manifest               JSON: format, time, raft position and server addresses
 //! state                  the state in snapshot format, including the certificate authority
 //! sealing/FINGERPRINT    the keys that seal secrets
 //! settings               JSON: the settings of the server that wrote the backup
@@ -16,6 +16,7 @@
 
 mod coverage;
 mod images;
+mod original;
 mod recover;
 mod restore;
 pub(crate) mod resume;
@@ -47,8 +48,12 @@ use crate::sealing::Sealing;
 use crate::store::Store;
 use crate::{Config, clock};
 pub use images::{NamedImage, named_images};
+pub use original::Original;
 pub use recover::Recovery;
-pub use restore::{Contents, Restored, inspect, restore, verify};
+pub use restore::{Contents, Restored, inspect, original, restore, verify};
+
+/// A data directory with this file is a [rehearsal](Config::is_rehearsal).
+pub const REHEARSAL_MARKER: &str = "is-a-rehearsal";
 
 /// Maximum bytes per message.
 const PIECE: usize = 1 << 20;
@@ -64,6 +69,9 @@ struct Manifest {
     /// The raft position of the backup. A restored log continues after it.
     term: u64,
     index: u64,
+    /// The members' endpoints. Empty before format 14.
+    #[serde(default)]
+    servers: Vec<String>,
 }
 
 /// The parts of a server that a backup is read from.
@@ -158,11 +166,13 @@ async fn send_all(
         Status::internal(format!("the backup cannot be made: {error}"))
     };
     let (term, index) = sources.store.node.progress();
+    let members = sources.store.node.members().into_iter();
     let manifest = Manifest {
         format: FORMAT,
         created_at: clock::now(),
         term,
         index,
+        servers: members.map(|member| member.endpoint).collect(),
     };
     to.send(
         "manifest",

@@ -10,6 +10,7 @@ use std::str::FromStr;
 use std::time::Duration;
 
 use roadstead_client::Endpoint;
+use roadstead_store::blobs::{AccessKey, Bucket};
 use serde::{Deserialize, Serialize};
 
 use crate::webhook;
@@ -69,6 +70,8 @@ pub struct Config {
     pub aws_client: roadstead_aws::Client,
     /// The settings that this configuration was built from, for backups. `ctl dev` has none.
     pub saved_settings: Option<SavedSettings>,
+    /// Whether this is a restored copy that must not affect its original: it contacts no host, changes no bucket and notifies no one.
+    pub is_rehearsal: bool,
 }
 
 /// A server's settings as stored in a backup. New fields need a default.
@@ -132,7 +135,23 @@ impl Config {
             capacity_providers: Vec::new(),
             aws_client: roadstead_aws::Client::default(),
             saved_settings: None,
+            is_rehearsal: false,
         }
+    }
+
+    /// Returns a bucket. The server opens every bucket here, so that a rehearsal can change none.
+    pub(crate) fn bucket(
+        &self,
+        url: &str,
+        region: &str,
+        key: Option<&AccessKey>,
+        prefix: String,
+    ) -> io::Result<Bucket> {
+        let mut bucket = Bucket::new(url, region, key, &self.aws_client, prefix)?;
+        if self.is_rehearsal {
+            bucket.forbid_changes("this server is a rehearsal, which changes no bucket");
+        }
+        Ok(bucket)
     }
 }
 

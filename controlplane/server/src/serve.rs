@@ -24,7 +24,7 @@ use tracing::info;
 use crate::disk::{self, DiskFull};
 use crate::pki::PkiError;
 use crate::raft::{Node, RaftError};
-use crate::{Config, clock, front, renewal, sealing};
+use crate::{Config, backup, clock, front, renewal, sealing};
 
 /// The HTTP/2 keepalive interval and timeout, for detecting dead clients.
 const KEEPALIVE: Duration = Duration::from_secs(5);
@@ -76,7 +76,16 @@ pub enum ServerError {
 ///
 /// # Errors
 /// Fails if the data directory or endpoint is unusable, or if raft fails.
-pub async fn run(config: Config, stop: CancellationToken) -> Result<(), ServerError> {
+pub async fn run(mut config: Config, stop: CancellationToken) -> Result<(), ServerError> {
+    config.is_rehearsal |= config.data_dir.join(backup::REHEARSAL_MARKER).exists();
+    if config.is_rehearsal {
+        info!(
+            "this server is a rehearsal: it contacts no host, changes no bucket and notifies no one"
+        );
+        // Without the listener, even a host that knows this address cannot connect.
+        (config.remote, config.audit_destination) = (None, None);
+    }
+
     let config = Arc::new(config);
     make_private_directory(&config.data_dir).map_err(|cause| ServerError::DataDirectory {
         path: config.data_dir.clone(),

@@ -20,7 +20,7 @@ use roadstead_proto::raft::LogCopy;
 use roadstead_store::blobs::Disk;
 use serde::Serialize;
 
-use super::{Manifest, NamedImage, coverage, named_images, volumes};
+use super::{Manifest, NamedImage, Original, coverage, named_images, volumes};
 use crate::config::SavedSettings;
 use crate::convert::seconds;
 use crate::raft::offline::{self, OfflineState};
@@ -78,6 +78,31 @@ pub fn inspect(file: impl Read, key: &Key) -> io::Result<(Contents, Box<ClusterS
     unpack(file, key, None).map(|(contents, stored)| (contents, Box::new(stored.state)))
 }
 
+/// Reads the start of a backup, and returns the servers that it came from.
+///
+/// # Errors
+/// Fails if the backup cannot be decrypted or has no state.
+pub fn original(file: impl Read, key: &Key) -> io::Result<Original> {
+    let mut unpacking = Unpacking::default();
+    let outcome = roadstead_backup::read(file, key, |name, data| {
+        unpacking.take(name, data)?;
+        match unpacking.state {
+            // Only an error ends the reading, and the rest can have many gigabytes.
+            Some(_) => Err(io::ErrorKind::Other.into()),
+            None => Ok(()),
+        }
+    });
+    if unpacking.state.is_none() {
+        outcome?;
+        unpacking.end_entry()?;
+    }
+
+    let (Some(manifest), Some(state)) = (unpacking.manifest, unpacking.state) else {
+        return Err(io::Error::other("it contains no control plane state"));
+    };
+    Original::new(&state, manifest.servers)
+}
+
 /// Restores a backup into an empty data directory, as a single-server control plane at `endpoint`.
 ///
 /// # Errors
@@ -116,6 +141,24 @@ pub fn restore(
             at,
         })
         .map_err(io::Error::other)?;
+
+    // No agent ever connects to a rehearsal, and it runs no loop that would notice.
+    if data_dir.join(super::REHEARSAL_MARKER).exists() {
+        let hosts = state
+            .container_instances
+            .values()
+            .filter(|host| host.agent_connected);
+        for id in Vec::from_iter(hosts.map(|host| host.id.clone())) {
+            state
+                .apply(Command::SetAgentConnected {
+                    id,
+                    connected: false,
+                    at,
+                })
+                .map_err(io::Error::other)?;
+        }
+    }
+
     offline::replace(data_dir, &stored, id, endpoint).map_err(io::Error::other)?;
     Ok(Restored { contents, id })
 }

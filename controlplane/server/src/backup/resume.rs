@@ -38,10 +38,11 @@ pub(crate) struct Resumption(Arc<Mutex<RestoreStatus>>);
 
 impl Resumption {
     /// Returns the progress of an unfinished restore.
-    pub(crate) fn status(&self, state: &ClusterState) -> Option<RestoreStatus> {
+    pub(crate) fn status(&self, state: &ClusterState, config: &Config) -> Option<RestoreStatus> {
         let restore = state.restore.as_ref().filter(|restore| !restore.finished)?;
         Some(RestoreStatus {
             restored_at: Some(seconds(restore.at)),
+            rehearsal: config.is_rehearsal.then_some(true),
             ..self.0.lock().clone()
         })
     }
@@ -113,6 +114,7 @@ impl Resumption {
             }
             *known = RestoreStatus {
                 restored_at: None,
+                rehearsal: None,
                 finishes_at: Some(seconds(
                     clock::now().after(restore.grace.saturating_sub(waited)),
                 )),

@@ -188,13 +188,9 @@ pub(crate) async fn bucket(
     secret: &str,
 ) -> Result<Bucket, ApiError> {
     let key = sources.registry.bucket_key(state, secret).await?;
-    let bucket = Bucket::new(
-        url,
-        region,
-        key.as_ref(),
-        &sources.config.aws_client,
-        "roadstead/backups".to_owned(),
-    );
+    let bucket = sources
+        .config
+        .bucket(url, region, key.as_ref(), "roadstead/backups".to_owned());
     Ok(bucket.map_err(|error| {
         let url = bucket_url::public(url);
         roadstead_core::Rejection::invalid(format!("Bucket {url:.200} cannot be used: {error}."))

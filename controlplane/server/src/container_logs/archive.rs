@@ -118,7 +118,9 @@ impl ContainerLogs {
             return Ok(bucket.clone());
         }
         let prefix = format!("roadstead/logs/{}", state.identity.control_plane_id);
-        let bucket = Bucket::new(&url, &region, key.as_ref(), &self.config.aws_client, prefix)
+        let bucket = self
+            .config
+            .bucket(&url, &region, key.as_ref(), prefix)
             .map_err(failed)?;
         buckets.insert(description.to_owned(), (key, bucket.clone()));
         Ok(bucket)

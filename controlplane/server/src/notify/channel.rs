@@ -103,6 +103,10 @@ impl Notifier {
         channel: &Channel,
         message: &Message<'_>,
     ) -> Result<Option<String>, String> {
+        if self.config.is_rehearsal {
+            return Err("this server is a rehearsal, which notifies no one".to_owned());
+        }
+
         let ((url, key), http) = (self.open(channel).await?, &self.outbox.http);
         let post = |body: serde_json::Value| {
             webhook::send(http, &url, &[webhook::JSON], Some(body.to_string()))

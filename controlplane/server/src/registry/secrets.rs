@@ -134,14 +134,10 @@ impl Registry {
         }
         // Control planes that share a bucket must not collect each other's blobs.
         let prefix = format!("roadstead/{}/blobs", state.identity.control_plane_id);
-        let bucket = Bucket::new(
-            &settings.url,
-            &settings.region,
-            key.as_ref(),
-            &self.config.aws_client,
-            prefix,
-        )
-        .map_err(|error| unusable(settings, &error))?;
+        let bucket = self
+            .config
+            .bucket(&settings.url, &settings.region, key.as_ref(), prefix)
+            .map_err(|error| unusable(settings, &error))?;
         *open = Some((settings.clone(), key, bucket.clone()));
         Ok(bucket)
     }

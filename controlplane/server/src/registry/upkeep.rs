@@ -86,7 +86,7 @@ count => Err(Rejection::client(format!("Server {id} has the only copy of {count}
     }
 
     pub(super) fn leads(&self) -> bool {
-        matches!(self.node.leadership(), Leadership::Here { .. })
+        matches!(self.node.leadership(), Leadership::Here { .. }) && !self.config.is_rehearsal
     }
 
     async fn repeat<Pass: Future<Output = Result<(), ApiError>>>(

@@ -74,7 +74,7 @@ pub(crate) fn start(
     api
 }
 
-fn jobs(api: &Api) -> [BoxFuture<'static, ()>; 14] {
+fn jobs(api: &Api) -> Vec<BoxFuture<'static, ()>> {
     let Services {
         config,
         sealing,
@@ -103,11 +103,20 @@ fn jobs(api: &Api) -> [BoxFuture<'static, ()>; 14] {
         .clone()
         .run(Arc::clone(node), Arc::clone(hosts), Arc::clone(config));
     let (sealing, stop_sealing) = (Arc::clone(sealing), stop.clone());
-    [
+
+    let mut jobs: Vec<BoxFuture<'static, ()>> = vec![
         Box::pin(Arc::clone(metrics).run(leader_terms.clone(), stop.clone())),
         Box::pin(Arc::clone(registry).run()),
-        Box::pin(orders.run(stop.clone())),
         Box::pin(Arc::clone(audit).run(config.audit_destination.clone(), stop.clone())),
+        Box::pin(async move { sealing.keep(&stop_sealing).await }),
+    ];
+    // Without `resume` its restore never finishes, so the leader's loops and sessions do not start either.
+    if config.is_rehearsal {
+        return jobs;
+    }
+
+    jobs.push(Box::pin(orders.run(stop.clone())));
+    jobs.extend([
         until_stop(Box::pin(resume)),
         until_stop(Box::pin(effects::automation::audit_runs(
             Arc::clone(node),
@@ -129,6 +138,6 @@ fn jobs(api: &Api) -> [BoxFuture<'static, ()>; 14] {
             Arc::clone(node),
         ))),
         until_stop(Box::pin(Arc::clone(logs).run())),
-        Box::pin(async move { sealing.keep(&stop_sealing).await }),
-    ]
+    ]);
+    jobs
 }

@@ -71,6 +71,7 @@ pub struct Bucket {
     store: Arc<dyn ObjectStore>,
     builder: Arc<AmazonS3Builder>,
     prefix: String,
+    read_only_reason: Option<&'static str>,
 }
 
 impl Bucket {
@@ -144,7 +145,13 @@ impl Bucket {
             store: Arc::new(builder.clone().build().map_err(client_error)?),
             builder: Arc::new(builder),
             prefix,
+            read_only_reason: None,
         })
+    }
+
+    /// Makes every write and removal fail with this reason.
+    pub fn forbid_changes(&mut self, reason: &'static str) {
+        self.read_only_reason = Some(reason);
     }
 
     /// Returns a handle scoped to a subdirectory.
@@ -160,7 +167,7 @@ impl Bucket {
     pub async fn put(&self, name: &str, data: Vec<u8>) -> io::Result<()> {
         Ok(self
             .store
-            .put(&self.path(name), data.into())
+            .put(&self.writable_path(name)?, data.into())
             .await
             .map(drop)?)
     }
@@ -212,7 +219,7 @@ impl Bucket {
         mut chunks: Chunks,
         part_bytes: usize,
     ) -> io::Result<()> {
-        let mut writer = BufWriter::with_capacity(store, self.path(name), part_bytes)
+        let mut writer = BufWriter::with_capacity(store, self.writable_path(name)?, part_bytes)
             .with_max_concurrency(PARTS_AT_ONCE);
         let written = async {
             while let Some(chunk) = chunks.try_next().await? {
@@ -279,7 +286,14 @@ impl Bucket {
     /// # Errors
     /// Fails if the storage request fails.
     pub async fn remove(&self, name: &str) -> io::Result<()> {
-        Ok(self.store.delete(&self.path(name)).await?)
+        Ok(self.store.delete(&self.writable_path(name)?).await?)
+    }
+
+    fn writable_path(&self, name: &str) -> io::Result<Path> {
+        match self.read_only_reason {
+            Some(reason) => Err(io::Error::new(io::ErrorKind::PermissionDenied, reason)),
+            None => Ok(self.path(name)),
+        }
     }
 
     fn path(&self, name: &str) -> Path {

@@ -20,10 +20,13 @@ use super::KeyArgs;
 Before you restore a control plane, shut down the old servers permanently. The restore undoes every
 change made after the backup. --volumes and --images restore only that data, into a running cluster.
 
+If the original control plane still has a leader, the restore becomes a rehearsal, as with --rehearse.
+
 Set ROADSTEAD_BACKUP_PASSPHRASE, or pass --passphrase-file or --key-file.
 
 Examples:
   ctl restore monday.backup --address 10.0.1.11
+  ctl restore monday.backup --address 10.0.9.9 --rehearse
   ctl restore monday.backup --data-dir /var/lib/roadstead-dev --replace
   ctl restore monday.backup --volumes --only default/data
   ctl restore monday.backup --volumes --only default/data --as staging/data
@@ -39,15 +42,15 @@ pub(crate) struct Restore {
     /// End the grace period on a restored control plane now.
     ///
     /// Stops the tasks that `ctl status` lists as unknown.
-    #[arg(long, conflicts_with_all = ["file", "address", "data_dir"])]
+    #[arg(long, conflicts_with_all = ["file", "address", "data_dir", "rehearse", "take_over"])]
     finish: bool,
     /// Restore the backup's volumes to a running control plane.
     ///
     /// Replaces the files in each volume. Stop the services that use the volumes first.
-    #[arg(long, group = "part", conflicts_with_all = ["finish", "address", "data_dir"])]
+    #[arg(long, group = "part", conflicts_with_all = ["finish", "address", "data_dir", "rehearse", "take_over"])]
     volumes: bool,
     /// Restore the backup's images to the registry of a running control plane.
-    #[arg(long, group = "part", conflicts_with_all = ["finish", "address", "data_dir", "replace"])]
+    #[arg(long, group = "part", conflicts_with_all = ["finish", "address", "data_dir", "replace", "rehearse", "take_over"])]
     images: bool,
     /// Container instance to restore the volumes to (with --volumes).
     #[arg(long, requires = "volumes", conflicts_with = "images")]

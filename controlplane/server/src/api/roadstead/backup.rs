@@ -147,6 +147,12 @@ async fn finish_restore(
     api: &Api,
     _: wire::FinishRestoreRequest,
 ) -> Result<wire::FinishRestoreResponse, ApiError> {
+    if api.services.config.is_rehearsal {
+        return Err(Rejection::client(
+            "This server is a rehearsal. To replace the original, stop both, and run `ctl restore FILE --address HOST --replace`.",
+        ).into());
+    }
+
     api.command(Command::FinishRestore).await?;
     Ok(wire::FinishRestoreResponse {})
 }

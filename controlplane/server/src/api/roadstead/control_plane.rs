@@ -46,7 +46,7 @@ pub(super) async fn describe(
         load_balancers,
         drills: drill::newest(&state),
         backup_schedule: schedule::described(&state),
-        restore: api.services.resumption.status(&state),
+        restore: api.services.resumption.status(&state, &api.services.config),
         aws: Some(AwsEndpoint {
             url: api.services.registry.listening.get().map(|address| {
                 let host = match address.ip() {

@@ -175,11 +175,10 @@ async fn check_bucket(api: &Api, bucket: &Bucket) -> Result<(), ApiError> {
         .bucket_key(&*api.read().await?, &bucket.secret)
         .await?;
     let probe = async {
-        let objects = roadstead_store::blobs::Bucket::new(
+        let objects = api.services.config.bucket(
             &bucket.url,
             &bucket.region,
             key.as_ref(),
-            &api.services.config.aws_client,
             format!("{BUCKET_PREFIX}/.probe"),
         )?;
         objects.put("probe", vec![0]).await?;
