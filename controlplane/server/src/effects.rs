@@ -82,7 +82,7 @@ pub(crate) fn attribute(state: &ClusterState, caller: Actor<'_>, command: Comman
 }
 
 /// Returns a user's clusters, if nothing but the user's role in them allows the registration of this revision.
-fn only_clusters(
+pub(crate) fn only_clusters(
     state: &ClusterState,
     user: Actor<'_>,
     definition: &NewTaskDefinition,

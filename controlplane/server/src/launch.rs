@@ -408,6 +408,25 @@ fn failures(state: &ClusterState, cluster: &ClusterName, nowhere: NoPlacement) -
     nowhere.0.into_iter().map(failure).collect()
 }
 
+/// Like [`resolve`], for a launch in `cluster`. With strict permissions, a bare family never means the revision of an outsider.
+pub(crate) fn resolve_in(
+    state: &ClusterState,
+    cluster: &ClusterName,
+    reference: Option<&str>,
+) -> Result<TaskDefinitionId, Rejection> {
+    let id = resolve(state, reference)?;
+    let (family, revision) = name::revision(state, reference)?;
+    if state.settings.strict_permissions
+        && revision.is_none()
+        && !state.task_definitions[&id].is_followed_in(cluster)
+    {
+        return Err(Rejection::client(format!(
+            "The newest revision of {family}, {id}, was registered by a user without a role in cluster {cluster}. Name the revision that you mean."
+        )));
+    }
+    Ok(id)
+}
+
 /// Resolves a task definition reference. A bare family means its newest active revision.
 pub(crate) fn resolve(
     state: &ClusterState,

@@ -279,6 +279,14 @@ impl TaskDefinition {
         self.registered_for.is_empty() || self.registered_for.contains(cluster)
     }
 
+    /// Returns whether its registrant may deploy wherever an operator of `clusters` may. `None` stands for all clusters.
+    #[must_use]
+    pub fn is_trusted_in(&self, clusters: Option<&[ClusterName]>) -> bool {
+        clusters.map_or(self.registered_for.is_empty(), |clusters| {
+            clusters.iter().all(|cluster| self.is_followed_in(cluster))
+        })
+    }
+
     /// Returns whether new tasks may use it.
     #[must_use]
     pub fn active(&self) -> bool {

@@ -156,6 +156,16 @@ impl NewTaskDefinition {
         self.extensions.is_some() || self.container_extensions().next().is_some()
     }
 
+    /// Returns the project in its labels, if it was converted from a Compose file.
+    #[must_use]
+    pub fn compose_project(&self) -> Option<&str> {
+        let mut labels = self
+            .containers
+            .iter()
+            .map(|container| &container.docker_labels);
+        labels.find_map(|labels| Some(labels.get("com.docker.compose.project")?.as_str()))
+    }
+
     #[must_use]
     pub fn networks(&self) -> &[NetworkMembership] {
         self.extensions

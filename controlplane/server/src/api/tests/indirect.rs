@@ -6,6 +6,7 @@
 mod automations;
 mod cases;
 mod fixture;
+mod shared_families;
 mod strict;
 mod traffic;
 

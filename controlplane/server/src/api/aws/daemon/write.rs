@@ -16,7 +16,7 @@ use super::{DEPLOYMENT, arn_within, find, read};
 use crate::api::Api;
 use crate::convert::{given, name, service as convert, within};
 use crate::error::ApiError;
-use crate::launch::resolve;
+use crate::launch::resolve_in;
 use crate::{clock, id};
 
 const DEFAULT_DRAIN_PERCENT: f64 = 25.0;
@@ -47,7 +47,7 @@ pub(super) async fn create(
         request.daemon_task_definition_arn.as_deref(),
         "daemonTaskDefinitionArn",
     )?;
-    let definition = &state.task_definitions[&resolve(&state, Some(definition))?];
+    let definition = &state.task_definitions[&resolve_in(&state, &id.cluster, Some(definition))?];
     let mut configuration = request.deployment_configuration.unwrap_or_default();
     configuration
         .drain_percent
@@ -94,7 +94,9 @@ pub(super) async fn update(
     let state = api.read().await?;
     let (service, before) = active(&state, request.daemon_arn.as_deref())?;
     let named = request.daemon_task_definition_arn.as_deref();
-    let definition = named.map(|text| resolve(&state, Some(text))).transpose()?;
+    let definition = named
+        .map(|text| resolve_in(&state, &service.id.cluster, Some(text)))
+        .transpose()?;
     let configuration = request.deployment_configuration.unwrap_or_default();
     let as_service = ecs::UpdateServiceRequest {
         deployment_configuration: Some(rollout(&configuration)?),

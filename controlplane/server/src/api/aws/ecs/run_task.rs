@@ -10,7 +10,7 @@ use crate::api::Api;
 use crate::clock;
 use crate::convert::task as convert;
 use crate::error::ApiError;
-use crate::launch::{TaskLaunchRequest, check_instances, resolve};
+use crate::launch::{TaskLaunchRequest, check_instances, resolve, resolve_in};
 
 /// Maximum placement attempts when concurrent writes invalidate a placement.
 const TRIES: usize = 5;
@@ -59,7 +59,7 @@ async fn attempt(wanted: &mut TaskLaunchRequest, api: &Api) -> Result<RunTaskRes
     if let Some(response) = wanted.repeated(&state)? {
         return Ok(response);
     }
-    let id = resolve(&state, wanted.definition.as_deref())?;
+    let id = resolve_in(&state, &wanted.cluster, wanted.definition.as_deref())?;
     // A retry places the same revision.
     wanted.definition = Some(id.to_string());
     let definition = &state.task_definitions[&id];

@@ -19,7 +19,7 @@ use crate::convert::service::{self as convert, discovery, settings};
 use crate::convert::task::volume;
 use crate::convert::{name, placement, within};
 use crate::error::ApiError;
-use crate::launch::resolve;
+use crate::launch::resolve_in;
 use crate::{clock, id};
 
 pub(super) async fn create(
@@ -31,7 +31,7 @@ pub(super) async fn create(
         .map_err(|_| Rejection::invalid("serviceName must not be empty."))?;
     let state = api.read().await?;
     state.active_cluster(&cluster)?;
-    let definition = resolve(&state, request.task_definition.as_deref())?;
+    let definition = resolve_in(&state, &cluster, request.task_definition.as_deref())?;
     let definition = state.task_definitions.get(&definition);
     let definition = definition.ok_or_else(|| {
         Rejection::client("TaskDefinition not found.").because(Cause::NoActiveTaskDefinition)
@@ -90,7 +90,9 @@ pub(in crate::api) async fn update(
         }
     }
     let named = request.task_definition.as_deref();
-    let definition = named.map(|text| resolve(&state, Some(text))).transpose()?;
+    let definition = named
+        .map(|text| resolve_in(&state, &id.cluster, Some(text)))
+        .transpose()?;
     let mut update = convert::update_from_request(&request, definition)?;
     if service.spec.settings.capacity_providers.is_empty() {
         // There is no strategy to remove, and the launch type must stay.

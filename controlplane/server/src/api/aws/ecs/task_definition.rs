@@ -1,6 +1,7 @@
 //! Operations on task definitions.
 
 pub(in crate::api) mod deletion;
+mod inheritance;
 
 use std::collections::BTreeSet;
 
@@ -30,16 +31,7 @@ pub(super) async fn register(
     request: RegisterTaskDefinitionRequest,
 ) -> Result<RegisterTaskDefinitionResponse, ApiError> {
     let mut definition = parsed(request)?;
-    // AWS clients and `ctl` 0.2.0 register a copy with only the fields they know. That must not remove a task from its
-    // networks.
-    if let Ok(newest) = api
-        .read()
-        .await?
-        .usable_task_definition(&definition.family, None)
-        && (api.context.dialect.is_aws() || is_from_compose(&definition))
-    {
-        definition.inherit_extensions(&newest.content);
-    }
+    inheritance::inherit(api, &*api.read().await?, &mut definition)?;
     definition.check()?;
     definition.resolve_file_systems(&api.newest())?;
     // An older server would drop `empty_fields`.
@@ -60,14 +52,6 @@ pub(super) async fn register(
         .task_definition
         .map(|definition| in_dialect(api, definition));
     Ok(response)
-}
-
-fn is_from_compose(definition: &NewTaskDefinition) -> bool {
-    definition.containers.iter().any(|container| {
-        container
-            .docker_labels
-            .contains_key("com.docker.compose.project")
-    })
 }
 
 /// Removes Roadstead's extensions from a response to an AWS client.

@@ -26,7 +26,7 @@ use crate::clock;
 use crate::convert::service::configuration::choice;
 use crate::convert::{certificate, given, mirror};
 use crate::error::ApiError;
-use crate::launch::resolve;
+use crate::launch::resolve_in;
 
 /// The fields of both the creation and the update.
 #[derive(Debug, Default, Deserialize)]
@@ -195,7 +195,7 @@ impl ExpressRequest {
                 let text = "taskDefinitionArn cannot be combined with primaryContainer, executionRoleArn, taskRoleArn, cpu, memory or cpuArchitecture.";
                 return Err(Rejection::invalid(text).into());
             }
-            (Some(arn), _) => resolve(state, Some(arn))?,
+            (Some(arn), _) => resolve_in(state, &id.cluster, Some(arn))?,
             (None, Some(service)) if !is_new => service.spec.task_definition.clone(),
             (None, _) => {
                 let mut definition = current.map_or_else(
