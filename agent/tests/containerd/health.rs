@@ -50,6 +50,38 @@ async fn a_check_may_print_and_a_failed_one_says_what_it_printed() {
     instance.remove().await;
 }
 
+#[tokio::test]
+#[ignore = "needs root: `make test`"]
+async fn a_check_that_times_out_leaves_no_child_to_the_first_process() {
+    let instance = Instance::start().await;
+    // This first process reaps nothing, so an orphan stays as its zombie.
+    let definition = ContainerDefinition {
+        health_check: checked(
+            "sh -c '/bin/sleep 600 | cat; exit 2' || /bin/touch /tmp/continued; exit 1",
+        )
+        .health_check,
+        ..container("one", "exec sleep 600")
+    };
+    instance
+        .control_plane
+        .desire(vec![task(1, vec![definition])]);
+    instance
+        .control_plane
+        .task(&id(1), |task| health_of(task) == "UNHEALTHY")
+        .await;
+
+    let first = &instance.pids(&format!("{}-0", id(1)))[0];
+    let processes = std::fs::read_dir("/proc").unwrap().flatten();
+    let mut statuses =
+        processes.filter_map(|entry| std::fs::read_to_string(entry.path().join("status")).ok());
+    assert_eq!(
+        statuses.find(|status| status.contains(&format!("PPid:\t{first}\n"))),
+        None
+    );
+    assert!(!std::fs::exists(format!("/proc/{first}/root/tmp/continued")).unwrap());
+    instance.remove().await;
+}
+
 fn health_of(task: &roadstead_client::proto::agent::ObservedTask) -> &str {
     &task.containers[0].health_status
 }

@@ -200,7 +200,11 @@ impl Containerd {
         let leader = leader.and_then(|pid| i32::try_from(pid).ok());
         // PID 0 means that the process has not started.
         if let Some(leader) = leader.filter(|pid| *pid > 0) {
-            session::kill(leader, || self.cgroups.processes(id));
+            let (cgroups, container) = (self.cgroups.clone(), id.clone());
+            let kill = move || session::kill(leader, || cgroups.processes(&container));
+            if let Err(error) = roadstead_client::spawn_blocking(kill).await {
+                warn!(container = %id, %error, "cannot kill the processes of a command");
+            }
         }
     }
 

@@ -2,15 +2,24 @@
 //!
 //! The OCI runtime creates a session for each command (setsid(2)). The command's descendants stay in that session even
 //! after their parent exits.
+//!
+//! Children are killed first, and their parents reap them. An orphan would go to the container's first process, and PostgreSQL takes
+//! any killed child for a crashed backend.
 
 use std::collections::BTreeSet;
-use std::fs;
+use std::time::{Duration, Instant};
+use std::{fs, thread};
 
-use nix::sys::signal::{Signal, kill as send};
+use nix::sys::signal::{self, Signal};
 use nix::unistd::Pid;
+use rustix::process::{Resource, Rlimit, prlimit};
 
 /// Processes may fork while others are being killed. This many rounds suffice unless they fork endlessly.
 const ROUNDS: usize = 10;
+/// A parent that has not reaped its children by then is killed anyway.
+const REAP_TIMEOUT: Duration = Duration::from_secs(3);
+/// A parent usually reaps at once, and should be stopped again before it forks its next command.
+const BUSY_WAIT: Duration = Duration::from_millis(2);
 
 /// A process's entry in /proc.
 #[derive(Debug, Clone, Copy)]
@@ -18,21 +27,95 @@ struct Process {
     pid: i32,
     parent: i32,
     session: i32,
+    is_stopped: bool,
 }
 
-/// Kills a session's processes and their descendants. Only considers the PIDs that `processes` returns.
+/// Kills a session's processes and their descendants, which can take seconds. Only considers the PIDs that `processes` returns.
 pub(super) fn kill(leader: i32, processes: impl Fn() -> Vec<i32>) {
-    for _ in 0..ROUNDS {
-        let all: Vec<Process> = processes().into_iter().filter_map(read).collect();
-        let found = of_session(leader, &all);
-        if found.is_empty() {
+    let members = || {
+        let mut all = Vec::from_iter(processes().into_iter().filter_map(read));
+        let session = of_session(leader, &all);
+        all.retain(|process| session.contains(&process.pid));
+        all.extend(Vec::from_iter(all.iter().copied().flat_map(zombies)));
+        all
+    };
+
+    let deadline = Instant::now() + REAP_TIMEOUT;
+    let mut was_stopped = false;
+    while Instant::now() < deadline {
+        let session = members();
+        if session.is_empty() {
             return;
         }
-        for pid in found {
-            // The process may already have exited.
-            let _ = send(Pid::from_raw(pid), Signal::SIGKILL);
+
+        // Only a list that was read after all processes had stopped has every child.
+        let is_stopped = session.iter().all(|process| process.is_stopped);
+        if !is_stopped {
+            session
+                .iter()
+                .for_each(|process| send(process.pid, Signal::SIGSTOP));
+            thread::sleep(BUSY_WAIT);
+        } else if was_stopped {
+            kill_youngest(&session, deadline);
+        }
+        was_stopped = is_stopped && !was_stopped;
+    }
+
+    for _ in 0..ROUNDS {
+        members()
+            .iter()
+            .for_each(|process| send(process.pid, Signal::SIGKILL));
+    }
+}
+
+/// Kills one group of siblings that have no children, and lets their parent run until it has reaped them.
+fn kill_youngest(session: &[Process], deadline: Instant) {
+    let children = |parent: i32| session.iter().filter(move |child| child.parent == parent);
+    let is_leaf = |process: &Process| children(process.pid).next().is_none();
+    let parent = session
+        .iter()
+        .find(|process| !is_leaf(process) && children(process.pid).all(is_leaf));
+    let Some(&Process { pid: parent, .. }) = parent else {
+        return session
+            .iter()
+            .for_each(|process| send(process.pid, Signal::SIGKILL));
+    };
+
+    forbid_commands(parent);
+    children(parent).for_each(|child| send(child.pid, Signal::SIGKILL));
+    send(parent, Signal::SIGCONT);
+
+    let began = Instant::now();
+    let exists = |child: &Process| signal::kill(Pid::from_raw(child.pid), None).is_ok();
+    while children(parent).any(exists) && Instant::now() < deadline {
+        if began.elapsed() > BUSY_WAIT {
+            thread::sleep(BUSY_WAIT);
         }
     }
+    send(parent, Signal::SIGSTOP);
+}
+
+/// Keeps a shell from continuing its script: it can neither open a file nor load a program.
+fn forbid_commands(pid: i32) {
+    let Some(pid) = rustix::process::Pid::from_raw(pid) else {
+        return;
+    };
+    for resource in [Resource::Core, Resource::Nofile, Resource::As] {
+        // The process may already have exited.
+        let _ = prlimit(
+            Some(pid),
+            resource,
+            Rlimit {
+                current: Some(0),
+                maximum: Some(0),
+            },
+        );
+    }
+}
+
+fn send(pid: i32, signal: Signal) {
+    // The process may already have exited.
+    let _ = signal::kill(Pid::from_raw(pid), signal);
 }
 
 fn of_session(leader: i32, all: &[Process]) -> BTreeSet<i32> {
@@ -53,6 +136,22 @@ fn of_session(leader: i32, all: &[Process]) -> BTreeSet<i32> {
     }
 }
 
+/// Returns the children that have exited and are not reaped yet. A cgroup does not list them.
+fn zombies(parent: Process) -> Vec<Process> {
+    let children = fs::read_to_string(format!("/proc/{0}/task/{0}/children", parent.pid));
+    children
+        .unwrap_or_default()
+        .split_whitespace()
+        .filter_map(|pid| pid.parse().ok())
+        .filter(|pid| read(*pid).is_none())
+        .map(|pid| Process {
+            pid,
+            parent: parent.pid,
+            ..parent
+        })
+        .collect()
+}
+
 fn read(pid: i32) -> Option<Process> {
     parse(pid, &fs::read_to_string(format!("/proc/{pid}/stat")).ok()?)
 }
@@ -69,6 +168,8 @@ fn parse(pid: i32, stat: &str) -> Option<Process> {
         pid,
         parent,
         session,
+        // A parent in vfork(2) cannot stop before its child runs a program.
+        is_stopped: matches!(state, "T" | "t" | "D"),
     };
     (!matches!(state, "Z" | "X")).then_some(process)
 }
