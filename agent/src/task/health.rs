@@ -19,6 +19,8 @@ use roadstead_client::proto::ecs::HealthCheck;
 use serde::{Deserialize, Serialize};
 
 const FIRST_PROBE: Duration = Duration::from_secs(1);
+/// A check's output may contain a timestamp, and the control plane persists every change.
+const OUTPUT_INTERVAL: Duration = Duration::from_secs(30);
 
 /// The result of one health check attempt.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -91,6 +93,8 @@ struct Clock {
     due: Instant,
     /// The delay after the next failure during the first interval.
     early: Duration,
+    /// When a different output may replace the recorded one.
+    output_due: Instant,
 }
 
 /// The health of one container.
@@ -101,9 +105,7 @@ pub struct Health {
     failures: u32,
     /// A success ended the start period.
     settled: bool,
-    /// Why the container is not healthy: the first failure after the first interval, later replaced by the failure that
-    /// made it UNHEALTHY. The latest failure is not used, because its text may contain a timestamp and the control
-    /// plane persists every change.
+    /// Why the container is not healthy: a recent failure after the first interval.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     failure: Option<String>,
     #[serde(skip)]
@@ -122,6 +124,7 @@ impl Health {
             clock: Some(Clock {
                 started: now,
                 due: now + FIRST_PROBE,
+                output_due: now,
                 early: FIRST_PROBE,
             }),
         }
@@ -132,6 +135,7 @@ impl Health {
         self.clock = Some(Clock {
             started: now.checked_sub(ago).unwrap_or(now),
             due: now,
+            output_due: now,
             early: FIRST_PROBE,
         });
     }
@@ -152,17 +156,28 @@ impl Health {
     /// Applies a probe result. Returns whether anything other than the schedule changed.
     pub fn observe(&mut self, check: &Check, result: &ProbeResult, now: Instant) -> bool {
         let known = |health: &Self| {
-            let failed = health.failure.is_some();
-            (health.status, health.failures, health.settled, failed)
+            (
+                health.status,
+                health.failures,
+                health.settled,
+                health.failure.clone(),
+            )
         };
         let before = known(self);
         let early = self.is_early(check, now);
         self.judge(check, *result == ProbeResult::Passed, now);
         let turned = before.0 != self.status;
+        let is_due =
+            self.failure.is_none() || self.clock.is_some_and(|clock| clock.output_due <= now);
         match result {
             ProbeResult::Passed => self.failure = None,
             // Early failures are not recorded, because most containers are not ready immediately.
-            ProbeResult::Failed(why) if turned || (self.failure.is_none() && !early) => {
+            ProbeResult::Failed(why)
+                if turned || (is_due && !early && self.failure.as_ref() != Some(why)) =>
+            {
+                if let Some(clock) = &mut self.clock {
+                    clock.output_due = now + OUTPUT_INTERVAL;
+                }
                 self.failure = Some(why.clone());
             }
             ProbeResult::Failed(_) => {}

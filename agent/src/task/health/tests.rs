@@ -81,6 +81,22 @@ fn the_failure_that_is_told_is_the_first_and_then_the_decisive_one() {
 }
 
 #[test]
+fn the_output_of_a_slow_start_is_updated_twice_a_minute() {
+    let start = Instant::now();
+    let mut health = Health::new(start);
+    let reported = [10, 20, 30, 40, 50, 60, 70].map(|seconds| {
+        let now = start + Duration::from_secs(seconds);
+        let is_changed = health.observe(&check(600), &failed(&format!("{seconds}%")), now);
+        health
+            .failure()
+            .filter(|_| is_changed)
+            .unwrap_or("")
+            .to_owned()
+    });
+    assert_eq!(reported, ["10%", "", "", "40%", "", "", "70%"]);
+}
+
+#[test]
 fn an_adopted_container_keeps_its_status_and_its_age() {
     let now = Instant::now();
     let mut health = Health::new(now);
