@@ -22,9 +22,10 @@ use tonic::{Request, Response, Status, Streaming};
 
 use crate::access::caller;
 use crate::leader::LeaderTerms;
+use crate::pki::renewal;
 use crate::raft::Node;
 use crate::raft::log::Leadership;
-use crate::{Config, id};
+use crate::{Config, clock, id};
 
 /// Number of commands buffered per role.
 const QUEUE: usize = 4;
@@ -163,13 +164,14 @@ impl maintenance_server::Maintenance for Hosts {
         {
             superseded.ended.cancel();
         }
+        let certificate_lifetime = self.config.certificate_lifetime;
         let (node, all) = (Arc::clone(&self.node), Arc::clone(&self.attending));
         roadstead_client::spawn(async move {
             tokio::select! {
                 () = attending.ended.cancelled() => {}
                 () = node.wait_for_leader_change(&leadership) => {}
                 () = attending.take(answers) => {}
-                () = attending.renew_with_the_authority(&node) => {}
+                () = attending.renew_with_the_authority(&node, certificate_lifetime) => {}
             }
             attending.ended.cancel();
             let mut all = all.lock();
@@ -197,20 +199,25 @@ impl ConnectedRole {
 
     /// Tells the role to renew its certificate as soon as the trusted authorities change, instead of at its next
     /// scheduled renewal.
-    async fn renew_with_the_authority(&self, node: &Node) {
+    async fn renew_with_the_authority(&self, node: &Node, certificate_lifetime: Duration) {
         let mut trust = node.trust();
-        loop {
-            let known = trust.borrow_and_update().rotation.clone();
+        let mut known = trust.borrow_and_update().rotation.clone();
+
+        // The role may have been between two connections when the rotation began.
+        let interval = renewal::pause(certificate_lifetime);
+        known.take_if(|rotation| clock::now().since(rotation.at) < interval);
+
+        while trust
+            .wait_for(|trust| trust.rotation != known)
+            .await
+            .is_ok()
+        {
+            known = trust.borrow_and_update().rotation.clone();
             let order = Order {
                 kind: Some(Kind::RenewCertificate(RenewCertificate {})),
                 ..Order::default()
             };
-            if trust
-                .wait_for(|trust| trust.rotation != known)
-                .await
-                .is_err()
-                || self.orders.send(order).await.is_err()
-            {
+            if self.orders.send(order).await.is_err() {
                 return;
             }
         }

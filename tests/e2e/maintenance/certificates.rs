@@ -2,6 +2,7 @@
 
 use std::fs;
 
+use nix::sys::signal::Signal;
 use roadstead_tests::cluster::Role;
 use roadstead_tests::{Hosts, eventually};
 
@@ -152,5 +153,34 @@ async fn an_authority_is_rotated_by_hand_and_a_revoked_host_is_out_at_once() -> 
     for host in SERVERS {
         assert!(ctl(&hosts[host], "audit --action Revoke")?.contains(&id));
     }
+    hosts.finish().await
+}
+
+#[tokio::test]
+#[ignore = "needs root: `make test`"]
+async fn a_role_that_reconnects_during_a_rotation_renews_at_once() -> anyhow::Result<()> {
+    let mut hosts = Hosts::new(1)?;
+    hosts.start_control_plane(&[0]).await?;
+    hosts.start_agent(0).await?;
+    until_healthy(&hosts[0], 2).await?;
+
+    let host = hosts.host(0);
+    host.role(Role::Agent)?.signal(Signal::SIGSTOP)?;
+    host.role(Role::Server)?.kill()?;
+    host.role(Role::Server)?.start_again()?;
+    eventually(DEADLINE, "the server", async || {
+        ctl(host, "cluster list").map(Some)
+    })
+    .await?;
+    ctl(host, "authority rotate")?;
+    host.role(Role::Agent)?.signal(Signal::SIGCONT)?;
+
+    let log = host.role(Role::Agent)?.log().to_owned();
+    eventually(DEADLINE, "the renewal", async || {
+        Ok(fs::read_to_string(&log)?
+            .contains("the certificate is renewed")
+            .then_some(()))
+    })
+    .await?;
     hosts.finish().await
 }

@@ -30,6 +30,8 @@ use crate::{clock, id};
 
 /// A signing request is about 300 bytes for an elliptic-curve key, and about 2,000 for a large RSA key.
 const MAX_REQUEST_BYTES: usize = 16 * 1024;
+const CATCH_UP_TIMEOUT: Duration = Duration::from_secs(1);
+const PAUSE_WITHOUT_QUORUM: Duration = Duration::from_secs(15);
 const MAX_AT_ONCE: usize = 16;
 
 /// The gRPC service that issues certificates.
@@ -103,6 +105,16 @@ impl join_server::Join for Join {
             state = self.api.read().await?;
         }
         let (lifetime, now) = (self.api.services.config.certificate_lifetime, clock::now());
+
+        // The leader announces a rotation before a follower has applied it, and the holder would not ask again for an hour.
+        let mut pause = renewal::pause(lifetime);
+        if PresentedCertificate::check(&state, &certificate).is_ok_and(|shown| shown.is_for(&key)) {
+            match tokio::time::timeout(CATCH_UP_TIMEOUT, self.api.read()).await {
+                Ok(Ok(current)) => state = current,
+                Ok(Err(_)) | Err(_) => pause = pause.min(PAUSE_WITHOUT_QUORUM),
+            }
+        }
+
         let renewed = || {
             let shown = Some(PresentedCertificate::check(&state, &certificate)?)
                 .filter(|shown| shown.is_for(&key));
@@ -121,7 +133,7 @@ impl join_server::Join for Join {
         Ok(Response::new(RenewResponse {
             certificate: renewed,
             authority: state.trusted_authorities().unwrap_or_default(),
-            ask_again_seconds: renewal::pause(lifetime).as_secs(),
+            ask_again_seconds: pause.as_secs(),
         }))
     }
 
