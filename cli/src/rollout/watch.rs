@@ -81,9 +81,11 @@ async fn watch(
     let mut backoff = Backoff::new(Duration::from_millis(100), Duration::from_secs(2));
     let mut lost: Option<Instant> = None;
     let mut standstill = StallDetector::default();
+    let mut is_redirected = false;
     loop {
         let status = match open(connection, rollout).await {
             Ok((first, stream)) => {
+                is_redirected = false;
                 if lost.take().is_some() {
                     backoff.reset();
                     display.note(
@@ -110,6 +112,12 @@ async fn watch(
         if is_final(&status) {
             return Err(status.into());
         }
+
+        // A follower names the leader, which is no outage.
+        if connection.control_plane.learn(&status) && !std::mem::replace(&mut is_redirected, true) {
+            continue;
+        }
+
         if lost.is_none() {
             let note = format!(
                 "lost the control plane ({}); trying again",
@@ -124,7 +132,6 @@ async fn watch(
                 rollout.service
             )));
         }
-        connection.control_plane.learn(&status);
         tokio::time::sleep(backoff.pause()).await;
     }
 }

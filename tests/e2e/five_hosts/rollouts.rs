@@ -1,6 +1,7 @@
 //! Rollouts across two agents, alone and during other events.
 
 use roadstead_tests::cluster::Role;
+use roadstead_tests::web::WEB;
 
 use super::story::{AGENT, begin, complete, roll_out, spread, under_load};
 
@@ -13,6 +14,24 @@ async fn rollouts_over_two_agents_lose_no_request_and_spread_the_tasks() -> anyh
         let spread = spread(&client).await?;
         assert_eq!(spread.values().collect::<Vec<_>>(), [&5, &5], "{spread:?}");
     }
+
+    let follower = &hosts[(hosts.leader().await? + 1) % 3];
+    let token = follower.ctl(&["token", "create", "--role", "operator"], "")?;
+    let endpoint = follower.endpoint().to_string();
+    follower.ctl(&["join", "--server", &endpoint], &token)?;
+    let output = follower.ctl(
+        &[
+            "--endpoint",
+            &endpoint,
+            "service",
+            "update",
+            WEB,
+            "--force-new-deployment",
+        ],
+        "",
+    )?;
+    assert!(!output.contains("lost the control plane"), "{output}");
+
     let report = load.stop();
     assert_eq!(report.failed, 0, "{report}");
     hosts.finish().await
