@@ -63,15 +63,28 @@ pub(crate) fn problems(problems: &[Problem]) -> String {
     let line = |problem: &Problem| {
         let cluster = problem.cluster.iter().filter(|name| *name != "default");
         let cluster: String = cluster.map(|name| format!(" in cluster {name}")).collect();
+        // A server's name includes its kind.
+        let name = problem
+            .name()
+            .strip_prefix("server ")
+            .filter(|_| problem.kind() == "server");
         terminal::plain(&format!(
             "{} {}{cluster} is {}: {}",
             problem.kind(),
-            problem.name(),
+            name.unwrap_or(problem.name()),
             problem.health(),
             problem.reason()
         ))
     };
-    let lines: Vec<String> = problems.iter().map(line).collect();
+    let has_own_section = |problem: &Problem| {
+        problem.kind() == "control plane" && ["task network", "registry"].contains(&problem.name())
+    };
+    let lines = Vec::from_iter(
+        problems
+            .iter()
+            .filter(|problem| !has_own_section(problem))
+            .map(line),
+    );
     if lines.is_empty() {
         return String::new();
     }

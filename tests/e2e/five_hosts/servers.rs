@@ -38,6 +38,11 @@ async fn a_server_that_is_cut_off_refuses_and_catches_up() -> anyhow::Result<()>
         let refused = hosts.host(cut_off).ctl(refused, "");
         let said = refused.expect_err("a minority decides nothing").to_string();
         assert!(said.contains("quorum"), "{said}");
+        let status = hosts[(cut_off + 1) % 3].ctl(&["status"], "")?;
+        assert!(
+            status.contains(&format!("\n  server {} is down", cut_off + 1)),
+            "{status}"
+        );
         hosts.host(cut_off).heal()?;
         let host = hosts.host(cut_off);
         eventually(DEADLINE, "the server that was cut off", async || {

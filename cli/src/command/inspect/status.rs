@@ -20,13 +20,12 @@ struct Status {
 }
 
 pub(crate) async fn run(connection: &Connection) -> Result<(), Error> {
-    let control_plane = connection
-        .call(
-            console_rpc::DescribeControlPlane,
-            &DescribeControlPlaneRequest {},
-        )
-        .await?;
-    let problems = problems(connection).await;
+    // Both calls wait for a server that is gone.
+    let request = DescribeControlPlaneRequest {};
+    let describe = connection.call(console_rpc::DescribeControlPlane, &request);
+    let (control_plane, problems) = tokio::join!(describe, problems(connection));
+    let control_plane = control_plane?;
+
     let page = views::control_plane::status(&control_plane)
         + &match &problems {
             Ok(problems) => views::control_plane::problems(problems),

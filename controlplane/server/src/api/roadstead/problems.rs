@@ -51,7 +51,7 @@ async fn list(api: &Api, request: ListProblemsRequest) -> Result<ListProblemsRes
         .cluster
         .as_deref()
         .map(|text| name::cluster(Some(text)));
-    let rows = current(api).await.into_iter();
+    let rows = judge(api, observe(api).await).await.into_iter();
     let rows =
         rows.filter(|row| wanted.is_none() || row.cluster.is_none() || row.cluster == wanted);
     let to_proto = |row: Row| Problem {
@@ -102,10 +102,14 @@ async fn find_unreadable(api: &Api, state: Arc<ClusterState>) -> Vec<DocumentId>
 
 /// Returns the services, tasks, instances, certificates and alarms that are down or degraded, the worst first.
 ///
-/// `DescribeControlPlane` reports on the servers and load balancers, and asking them again would double the wait for one that is gone.
+/// `ctl doctor` has its own checks of the servers and load balancers.
 pub(super) async fn current(api: &Api) -> Vec<Row> {
     let mut observed = HealthObservations::default();
     observe_clusters(api, &mut observed).await;
+    judge(api, observed).await
+}
+
+async fn judge(api: &Api, observed: HealthObservations) -> Vec<Row> {
     let state = api.newest();
     blocking(move || health::problems(health::rows(&state, &observed, clock::now()))).await
 }
