@@ -105,6 +105,10 @@ impl Client {
         }
     }
 
+    pub(crate) fn is_behind_trusted_proxy(&self) -> bool {
+        self.forwarded_for != self.address.to_string()
+    }
+
     /// Returns the client details forwarded to targets.
     pub(crate) fn forwarded(&self, may_leave: bool) -> Forwarded<'_> {
         Forwarded {

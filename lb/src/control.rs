@@ -196,6 +196,7 @@ impl Control {
             bucket_bounds: BOUNDS.to_vec(),
             addresses: self.shared.zones.load().report(),
             trouble: self.shared.trouble.lock().to_string(),
+            warning: self.shared.shared_limit.lock().warning(Instant::now()),
             network_namespace: self.network_namespace.clone(),
             host_addresses: self.host_addresses.clone(),
             bind: self.shared.config.bind.to_string(),

@@ -27,7 +27,7 @@
 //! http2  proxy_protocol  socket          wire protocols and the underlying socket
 //! handover  session  config              process handover in upgrades; the control plane session; settings
 //! alarm  counter  protocol               task wakeups; a single-writer counter; target protocols
-//! reason  trouble                        why a request failed; why a table is not applied
+//! reason  trouble  shared_limit          why a request failed; why a table is not applied; a rate limit that hits a whole region
 //! ```
 //!
 //! The `roadstead-http1` crate implements HTTP/1.1 for both clients and targets.
@@ -62,6 +62,7 @@ mod routing;
 mod run;
 mod session;
 mod shared;
+mod shared_limit;
 mod socket;
 mod table;
 mod target;

@@ -15,6 +15,7 @@ use crate::addresses::Connections;
 use crate::alarm::Alarm;
 use crate::config::Config;
 use crate::handover::Phase;
+use crate::shared_limit::SharedLimit;
 use crate::table::{Listener, ListenerIdentity, RoutingTable};
 use crate::trace::Tracer;
 use crate::trouble::Trouble;
@@ -40,6 +41,7 @@ pub(crate) struct Shared {
     pub(crate) under_way: Box<[InFlightCounter]>,
     /// Problems that prevent the newest table from being fully applied.
     pub(crate) trouble: Mutex<Trouble>,
+    pub(crate) shared_limit: Mutex<SharedLimit>,
     is_withdrawn: AtomicBool,
 }
 
@@ -113,6 +115,7 @@ impl Shared {
             tracer,
             connections,
             trouble: Mutex::default(),
+            shared_limit: Mutex::default(),
             is_withdrawn: AtomicBool::new(false),
         }
     }

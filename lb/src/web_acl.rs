@@ -49,6 +49,12 @@ struct Rule {
     block: Option<StatusCode>,
 }
 
+#[derive(Debug)]
+pub(crate) struct Block {
+    pub(crate) status: StatusCode,
+    pub(crate) is_rate_limit: bool,
+}
+
 impl WebAcl {
     /// The error is the key of an invalid rule.
     pub(crate) fn new<'a>(acl: &'a lb::WebAcl, sets: &IpSets) -> Result<Self, &'a str> {
@@ -61,13 +67,9 @@ impl WebAcl {
         })
     }
 
-    /// Counts a request, and returns the status of the response if it is blocked.
+    /// Counts a request, and returns the response if it is blocked.
     #[inline(never)]
-    pub(crate) fn blocks(
-        &self,
-        request: &RequestAttributes<'_>,
-        now: Instant,
-    ) -> Option<StatusCode> {
+    pub(crate) fn blocks(&self, request: &RequestAttributes<'_>, now: Instant) -> Option<Block> {
         let matches = |rule: &&Rule| {
             rule.statement.matches(request)
                 && rule
@@ -75,7 +77,11 @@ impl WebAcl {
                     .as_ref()
                     .is_none_or(|meter| meter.take(request.source, now).is_err())
         };
-        self.rules.iter().find(matches)?.block
+        let rule = self.rules.iter().find(matches)?;
+        Some(Block {
+            status: rule.block?,
+            is_rate_limit: rule.meter.is_some(),
+        })
     }
 
     pub(crate) fn meters(&self) -> impl Iterator<Item = &Arc<Meter>> {

@@ -11,6 +11,7 @@ use http::header::USER_AGENT;
 
 use super::tried::RetryState;
 use crate::balance::drawn;
+use crate::client::Client;
 use crate::probe;
 use crate::routing::Forward;
 use crate::table::{RoutingTable, TargetGroup};
@@ -20,6 +21,15 @@ use crate::upstream::X_ROADSTEAD_STAY;
 pub(super) fn must_stay(headers: &HeaderMap) -> bool {
     let agent = headers.get(USER_AGENT);
     headers.contains_key(&X_ROADSTEAD_STAY) || agent.is_some_and(|agent| agent == probe::USER_AGENT)
+}
+
+/// Records a rejection by a rate limit, if it has counted another region's load balancer instead of that region's client.
+#[cold]
+pub(super) fn note_rate_limit(client: &Client, headers: &HeaderMap, now: Instant) {
+    if headers.contains_key(&X_ROADSTEAD_STAY) && !client.is_behind_trusted_proxy() {
+        let mut limit = client.shared.shared_limit.lock();
+        limit.record(client.listener.port, client.address, now);
+    }
 }
 
 /// Chooses among the groups of this region.

@@ -146,15 +146,20 @@ impl<'a> Search<'a> {
                 .set_timeout(listener.idle_timeout_seconds);
             if let Some(meter) = listener.meter.as_ref().filter(|_| !measured) {
                 let taken = meter.take(client.address, now);
-                taken.map_err(Refusal::TooManyRequests)?;
+                taken
+                    .inspect_err(|_| elsewhere::note_rate_limit(client, asked.headers, now))
+                    .map_err(Refusal::TooManyRequests)?;
             }
-            if let Some(status) = listener
+            if let Some(block) = listener
                 .web_acl
                 .as_ref()
                 .filter(|_| !measured)
                 .and_then(|acl| acl.blocks(asked, now))
             {
-                return Err(Refusal::WebAcl(status).into());
+                if block.is_rate_limit {
+                    elsewhere::note_rate_limit(client, asked.headers, now);
+                }
+                return Err(Refusal::WebAcl(block.status).into());
             }
             measured = true;
             let rule = routing::route(&listener.rules, asked);

@@ -265,6 +265,35 @@ async fn a_client_that_asks_too_often_gets_a_429_and_is_told_when_to_come_again(
 }
 
 #[tokio::test]
+async fn a_rate_limit_that_counts_another_region_as_one_client_is_reported() {
+    for is_trusted in [false, true] {
+        let (mut lb, _backend) = with_listener(|listener| {
+            (listener.requests_per_second, listener.burst) = (1, 1);
+        })
+        .await;
+        let proxies = Vec::from_iter(is_trusted.then(|| "127.0.0.1/32".to_owned()));
+        let revision = lb.change(|table| table.listeners[0].trusted_proxies = proxies);
+        lb.until(|report| report.table_revision == revision).await;
+
+        let mut rejected = 0;
+        for client in 0..50 {
+            let mut connection = lb.connect().await;
+            let request = format!(
+                "GET / HTTP/1.1\r\nhost: a\r\nx-roadstead-stay: 1\r\nx-forwarded-for: 192.0.2.{client}\r\n\r\n"
+            );
+            connection.try_send(&request).await;
+            rejected += u32::from(connection.try_answer().await.unwrap().status == 429);
+        }
+
+        let revision = lb.change(|_table| {});
+        let report = lb.until(|report| report.table_revision == revision).await;
+        assert_eq!(rejected == 0, is_trusted);
+        assert_eq!(report.warning().contains("--trusted-proxies"), !is_trusted);
+        assert_eq!(report.trouble, "");
+    }
+}
+
+#[tokio::test]
 async fn a_new_table_does_not_give_back_what_a_client_has_used_up() {
     let (mut lb, _backend) = with_listener(|listener| {
         listener.requests_per_second = 1;

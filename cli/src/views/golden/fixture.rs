@@ -245,6 +245,7 @@ pub(super) fn control_plane_without_quorum() -> DescribeControlPlaneResponse {
 
 fn load_balancer(id: &str, trouble: Option<&str>) -> LoadBalancerNode {
     LoadBalancerNode {
+        warning: None,
         id: Some(id.to_owned()),
         table_revision: Some(12),
         uptime_seconds: Some(93_784),

@@ -73,6 +73,7 @@ fn describe_node(report: &NodeReport) -> LoadBalancerNode {
         table_revision: i64::try_from(report.table_revision).ok(),
         uptime_seconds: i64::try_from(report.uptime_milliseconds / 1000).ok(),
         trouble: (!trouble.is_empty()).then(|| trouble.clone()),
+        warning: report.warning.clone(),
     }
 }
 

@@ -194,7 +194,7 @@ async fn observe_servers(api: &Api, observed: &mut HealthObservations) -> Result
     observed.servers = servers.collect();
     let nodes = status.load_balancers.into_iter();
     observed.load_balancers = nodes
-        .map(|node| (node.id().to_owned(), node.trouble))
+        .map(|node| (node.id().to_owned(), node.trouble.or(node.warning)))
         .collect();
     observed.problems.extend([
         ("task network", status.network_problems),

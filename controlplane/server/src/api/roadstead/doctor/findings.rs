@@ -191,6 +191,14 @@ fn of_control_plane(findings: &mut Findings, status: &DescribeControlPlaneRespon
         );
         findings.add(Severity::Warning, "roles", &found, "Join one more server.");
     }
+    for warning in status.load_balancers.iter().flat_map(|node| &node.warning) {
+        findings.add(
+            Severity::Warning,
+            "health",
+            warning,
+            "Run `ctl listener update`.",
+        );
+    }
     for problem in &status.network_problems {
         findings.add(
             Severity::Problem,
