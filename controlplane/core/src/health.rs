@@ -4,6 +4,7 @@
 //! function of a snapshot and a server's observations. `service`, `task` and `instance` evaluate cluster resources, and
 //! `control_plane` the shared ones.
 
+mod cause;
 mod control_plane;
 mod instance;
 mod jobs;
@@ -21,6 +22,7 @@ use crate::id::{ClusterName, ContainerInstanceId, ServiceId, TaskId};
 use crate::state::author::Automation;
 use crate::state::document::DocumentId;
 use crate::{ClusterState, Timestamp};
+pub use cause::Cause;
 pub use instance::without_room;
 pub use service::running_tasks;
 
@@ -112,6 +114,9 @@ pub struct Row {
     /// Distinguishes problems of one volume that need separate messages.
     #[serde(skip)]
     pub topic: Option<Topic>,
+    /// The sentences of each cause, for a resource that can have several at once.
+    #[serde(skip)]
+    pub causes: Vec<(Cause, String)>,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -136,6 +141,7 @@ impl Row {
             risk: None,
             project: None,
             topic: None,
+            causes: Vec::new(),
         }
     }
 
@@ -149,6 +155,16 @@ impl Row {
             },
             None => self,
         }
+    }
+
+    /// Adds a cause if `reason` is `Some`. The reason that is added last comes first.
+    fn with_cause(mut self, cause: Cause, health: Health, reason: Option<String>) -> Self {
+        let Some(reason) = reason else { return self };
+        self.causes.insert(0, (cause, reason));
+
+        let reasons = Vec::from_iter(self.causes.iter().map(|(_, text)| text.as_str()));
+        (self.health, self.reason) = (self.health.min(health), Some(reasons.join(" ")));
+        self
     }
 
     pub(crate) fn key(&self) -> String {

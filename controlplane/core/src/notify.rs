@@ -1,8 +1,10 @@
 //! Decides when a problem becomes an incident, when it is resolved, and which message each channel is owed.
 //!
-//! `alerts` reduces the problem list to its causes, and `wording` describes each. `rate` limits the messages to each recipient.
+//! `alerts` reduces the problem list to its causes, `wording` describes each, and `causes` finds those that arise during an incident.
+//! `rate` limits the messages to each recipient.
 
 mod alerts;
+mod causes;
 pub mod rate;
 mod wording;
 
@@ -21,6 +23,7 @@ const RESOLVE_AFTER: Duration = Duration::from_secs(30);
 /// Messages are retried for as long.
 const HISTORY: Duration = Duration::from_hours(24);
 const MAX_HISTORY: usize = 500;
+const REMIND_EVERY: Duration = Duration::from_hours(24);
 /// The key of a host's alert is this prefix and its address.
 const HOST_KEY: &str = "Host/";
 
@@ -29,6 +32,7 @@ const HOST_KEY: &str = "Host/";
 pub struct Tracker {
     last_pass: Option<Timestamp>,
     sightings: BTreeMap<String, Sighting>,
+    causes: causes::RecentCauses,
 }
 
 #[derive(Debug, Clone, Copy, Default)]
@@ -49,7 +53,8 @@ impl Tracker {
         now: Timestamp,
     ) -> Vec<Command> {
         let (incidents, silences) = (incidents(state), document::readable::<Silence>(state));
-        let mut alerts = alerts::from_problems(state, problems, servers, &incidents, now);
+        let problems = alerts::from_problems(state, problems, servers, &incidents, now);
+        let mut alerts = self.causes.alerts(problems, &incidents, now);
         self.observe(&alerts, &incidents, now);
         let is_silenced = |alert: &Alert| silences.iter().any(|silence| silence.covers(alert, now));
         let mut changed = Vec::new();
@@ -65,6 +70,10 @@ impl Tracker {
                 None => {}
                 Some(alert) => {
                     new.is_silenced = is_silenced(&alert);
+                    self.causes.update(&mut new.alert, &alert);
+                    if new.remind(now) {
+                        new.alert.cause.clone_from(&alert.cause);
+                    }
                     if alert.severity > old.alert.severity && seen.down >= OPEN_AFTER {
                         new.alert = alert;
                     }
@@ -206,7 +215,13 @@ impl Silence {
             .flat_map(|host| &host.names)
             .chain([&alert.name])
             .map(String::as_str)
-            .chain(alert.key.strip_prefix(HOST_KEY));
+            .chain(
+                alert
+                    .follows
+                    .as_ref()
+                    .unwrap_or(&alert.key)
+                    .strip_prefix(HOST_KEY),
+            );
         now < self.until && names.any(|name| self.matches(alert.cluster.as_ref(), name))
     }
 }
@@ -222,7 +237,19 @@ impl Incident {
             is_silenced: false,
             sent: BTreeMap::new(),
             summarized: BTreeSet::new(),
+            reminder: 0,
+            to_remind: BTreeSet::new(),
         }
+    }
+
+    /// Owes its channels a reminder if the incident has lasted another day. Returns whether it has.
+    pub fn remind(&mut self, now: Timestamp) -> bool {
+        let days = now.since(self.opened_at).as_secs() / REMIND_EVERY.as_secs();
+        let is_due = days > self.reminder && self.resolved_at.is_none();
+        if is_due {
+            (self.reminder, self.to_remind) = (days, self.sent.keys().cloned().collect());
+        }
+        is_due
     }
 
     /// Returns the name of its document.
@@ -247,8 +274,10 @@ impl Incident {
             (Some(Phase::Resolved), _) => None,
             (Some(_), Some(_)) => Some(Phase::Resolved),
             (None, Some(resolved_at)) if resolved_at < channel.created_at => None,
-            (sent, _) => Some(self.alert.severity)
-                .filter(|severity| !self.is_silenced && sent < Some(*severity)),
+            (sent, _) => Some(self.alert.severity).filter(|severity| {
+                !self.is_silenced
+                    && (sent < Some(*severity) || self.to_remind.contains(&channel.name))
+            }),
         }
     }
 }

@@ -1,5 +1,6 @@
 //! Health of shared resources: servers, load balancers, certificates, alarms, the task network and the registry.
 
+use super::cause::{Cause, fingerprint};
 use super::{Health, HealthObservations, Kind, Row, sentence};
 use crate::host_scaling::report;
 use crate::network::nodes;
@@ -24,8 +25,14 @@ pub(super) fn rows(
         .iter()
         .filter(|(_, problems)| !problems.is_empty());
     let problems = problems.map(|(part, problems)| {
-        Row::healthy(Kind::ControlPlane, None, part, String::new())
-            .unless(Health::Degraded, Some(problems.join(" ")))
+        let causes = problems
+            .iter()
+            .map(|text| (Cause::Report(fingerprint(text)), text.clone()));
+        Row {
+            causes: causes.collect(),
+            ..Row::healthy(Kind::ControlPlane, None, part, String::new())
+        }
+        .unless(Health::Degraded, Some(problems.join(" ")))
     });
     servers(observed)
         .chain(load_balancers(state, observed))
@@ -73,13 +80,15 @@ fn servers(observed: &HealthObservations) -> impl Iterator<Item = Row> {
             "Its disk is nearly full. A server with a full disk leaves the control plane."
                 .to_owned()
         });
-        row.unless(Health::Degraded, disk).unless(
-            Health::Down,
-            server
-                .trouble
-                .as_deref()
-                .map(|why| format!("It cannot be reached: {}", sentence(why))),
-        )
+        row.with_cause(Cause::Disk, Health::Degraded, disk)
+            .with_cause(
+                Cause::Disconnected,
+                Health::Down,
+                server
+                    .trouble
+                    .as_deref()
+                    .map(|why| format!("It cannot be reached: {}", sentence(why))),
+            )
     })
 }
 
@@ -101,7 +110,12 @@ fn load_balancers(
             )
         };
         match observed.load_balancers.get(node.id.as_str()) {
-            Some(trouble) => row.unless(Health::Degraded, trouble.clone()),
+            Some(Some(trouble)) => row.with_cause(
+                Cause::Report(fingerprint(trouble)),
+                Health::Degraded,
+                Some(trouble.clone()),
+            ),
+            Some(None) => row,
             None => row.unless(
                 Health::Changing,
                 Some("No report has been received for it yet.".to_owned()),

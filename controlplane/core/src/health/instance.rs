@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use super::{Health, HealthObservations, Kind, Row};
+use super::{Cause, Health, HealthObservations, Kind, Row};
 use crate::id::ContainerInstanceId;
 use crate::id::subject::Subject;
 use crate::state::container_instance::{ContainerInstance, InstanceStatus};
@@ -33,7 +33,11 @@ pub(super) fn row(
             .iter()
             .map(|daemon| format!("Its critical daemon {daemon} has failed. "));
         daemons
-            .chain(conditions.iter().map(|condition| format!("{condition} ")))
+            .chain(
+                conditions
+                    .iter()
+                    .map(|(_, condition)| format!("{condition} ")),
+            )
             .chain([Subject::Instance(host.id.clone()).summary(state, &host.cluster)])
             .collect()
     });
@@ -47,6 +51,7 @@ pub(super) fn row(
         name: host.host_name.clone(),
         health,
         reason,
+        causes: conditions,
         risk: observed
             .without_room
             .get(&host.id)
@@ -66,7 +71,7 @@ fn conditions(
     host: &ContainerInstance,
     observed: &HealthObservations,
     now: Timestamp,
-) -> Vec<String> {
+) -> Vec<(Cause, String)> {
     let disk = host.disk_pressure.then(|| {
         let mut text = "Its disk is nearly full, so it gets no new tasks.".to_owned();
         let deleted = Vec::from_iter(state.deleted_volumes_on(&host.id)).join(", ");
@@ -86,7 +91,10 @@ fn conditions(
             host.address, clone.address
         )
     });
-    disk.into_iter().chain(clone).collect()
+    let conditions = [(Cause::Disk, disk), (Cause::Clone, clone)].into_iter();
+    conditions
+        .filter_map(|(cause, text)| Some((cause, text?)))
+        .collect()
 }
 
 /// Simulates losing each of a cluster's fullest instances, and returns those whose tasks would not fit elsewhere.

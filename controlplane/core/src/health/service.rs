@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
+use super::cause::{Cause, fingerprint};
 use super::{Health, Kind, RECENT, Row, Traffic, sentence, task};
 use crate::fitness::passes_checks;
 use crate::id::subject::Subject;
@@ -86,7 +87,7 @@ pub(super) fn row(
     let is_balanced = !spec.load_balancers.is_empty();
     let lacks_balancer = is_balanced && state.load_balancer_nodes.is_empty();
     let (mut serving, mut hosts, mut of_task) = (0, BTreeSet::new(), None);
-    let mut warnings = Vec::new();
+    let (mut warnings, mut causes) = (Vec::new(), Vec::new());
     for one in state.live_tasks_of(id) {
         let host = state.container_instances.get(&one.container_instance);
         // Load balancer health checks still work while a task's agent is disconnected.
@@ -97,6 +98,13 @@ pub(super) fn row(
             Some(host) => {
                 serving += 1;
                 warnings.extend(task::warning(one).filter(|_| warnings.len() < MAX_WARNINGS));
+                let sentences = one
+                    .check_warning()
+                    .into_iter()
+                    .flat_map(|text| text.split(". "));
+                causes.extend(
+                    sentences.map(|text| (Cause::Warning(fingerprint(text)), sentence(text))),
+                );
                 hosts.insert((&host.id, &host.host_name));
             }
             None => of_task = of_task.or_else(|| task::trouble(state, one, now)),
@@ -116,6 +124,7 @@ pub(super) fn row(
         trouble_of_deployments(service, now),
         of_task,
     ];
+    let has_failures = troubles.iter().any(Option::is_some);
     let mut sentences: Vec<_> = troubles.into_iter().flatten().chain(warnings).collect();
     let has_failed_task = service
         .primary()
@@ -158,6 +167,22 @@ pub(super) fn row(
         }));
         sentences.join(" ")
     });
+
+    let fails = has_failures || has_failed_task || service.failed_starts > 0;
+    let has_no_place = service.problem.is_some() && service.failed_starts == 0;
+    causes.extend(
+        reason
+            .iter()
+            .filter(|_| fails)
+            .map(|text| (Cause::Failures, text.clone())),
+    );
+    causes.extend(
+        reason
+            .iter()
+            .filter(|_| has_no_place)
+            .map(|text| (Cause::Placement, text.clone())),
+    );
+
     let only_host = hosts
         .first()
         .filter(|_| hosts.len() == 1 && !spec.settings.is_daemon());
@@ -175,6 +200,7 @@ pub(super) fn row(
     Some(Row {
         health,
         reason,
+        causes,
         risk: only_host.map(|(_, host)| format!("All its tasks run on {host}.")),
         ..Row::healthy(
             Kind::Service,

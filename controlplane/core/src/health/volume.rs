@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use super::{Health, Kind, Row, Topic, sentence};
+use super::{Cause, Health, Kind, Row, Topic, sentence};
 use crate::id::VolumeId;
 use crate::state::volume::{JobKind, Volume};
 use crate::volumes::{self, Planner, time};
@@ -134,14 +134,20 @@ fn availability(state: &ClusterState, id: &VolumeId, volume: &Volume, now: Times
         Health::Changing,
         job.map(|job| format!("A {} is in progress.", job.kind.name())),
     )
-    .unless(
+    .with_cause(
+        Cause::Failover,
         Health::Degraded,
         volumes::failover_obstacle(state, id)
             .map(|obstacle| format!("Its automatic failover cannot work. {obstacle}")),
     )
-    .unless(Health::Degraded, damage(state, id))
-    .unless(Health::Degraded, staleness(state, id, volume, now))
-    .unless(
+    .with_cause(Cause::Damage, Health::Degraded, damage(state, id))
+    .with_cause(
+        Cause::Snapshots,
+        Health::Degraded,
+        staleness(state, id, volume, now),
+    )
+    .with_cause(
+        Cause::Snapshots,
         Health::Degraded,
         volume.protection.snapshot_failure.as_ref().map(|failure| {
             let cause = sentence(&format!("Its last snapshot failed: {}", failure.message));
@@ -152,7 +158,8 @@ fn availability(state: &ClusterState, id: &VolumeId, volume: &Volume, now: Times
             )
         }),
     )
-    .unless(
+    .with_cause(
+        Cause::Drain,
         Health::Degraded,
         obstacle.map(|obstacle| format!("Its host is draining, but it has not moved: {obstacle}")),
     )

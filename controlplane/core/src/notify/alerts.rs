@@ -3,8 +3,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use super::causes::Problem;
 use super::wording;
-use crate::health::{Kind, RECENT, Row, Server};
+use crate::health::{self, Kind, RECENT, Row, Server};
 use crate::id::{ContainerInstanceId, ServiceId, ServiceName, VolumeId};
 use crate::state::container_instance::InstanceStatus;
 use crate::state::document::host_patch::HostPatch;
@@ -27,14 +28,13 @@ struct Cause<'a> {
     ended: Option<Timestamp>,
 }
 
-/// Returns the alerts by their keys.
 pub(super) fn from_problems(
     state: &ClusterState,
     problems: Vec<Row>,
     servers: &[Server],
     incidents: &[Incident],
     now: Timestamp,
-) -> BTreeMap<String, Alert> {
+) -> Vec<Problem> {
     let (mut by_host, mut others) = (BTreeMap::<_, Vec<_>>::new(), Vec::new());
     // Skip one-off tasks: the user who started one sees it fail.
     for row in problems.into_iter().filter(|row| row.kind != Kind::Task) {
@@ -76,14 +76,25 @@ pub(super) fn from_problems(
                 })
             }),
     );
-    let own = others
-        .iter()
-        .map(|row| (row, wording::with_task(state, row)));
-    // A problem that was reported before the host's must not look resolved.
-    let own = Vec::from_iter(own.filter(|(row, alert)| {
-        is_open(alert, Phase::Degraded)
-            || !causes.iter().any(|cause| cause.explains(state, row, now))
-    }));
+
+    let mut problems = Vec::new();
+    for mut row in others {
+        let alert = wording::with_task(state, &row);
+        if causes.iter().any(|cause| cause.explains(state, &row, now)) {
+            // Only the application knows the reason for its warning, so no host explains that.
+            row.causes
+                .retain(|(cause, _)| matches!(cause, health::Cause::Warning(_)));
+            // A problem that was reported before the host's must not look resolved.
+            if row.causes.is_empty() && !is_open(&alert, Phase::Degraded) {
+                continue;
+            }
+        }
+        problems.push(Problem {
+            alert,
+            causes: row.causes,
+        });
+    }
+
     // A planned reboot explains other problems too, but opens no incident unless it times out.
     let patch = HostPatch::newest(state);
     let is_planned = |alert: &Alert| {
@@ -94,14 +105,13 @@ pub(super) fn from_problems(
             .zip(rebooting)
             .is_some_and(|(impact, host)| impact.instances.contains(host))
     };
-    let hosts = hosts
-        .into_iter()
-        .filter(|alert| !is_planned(alert) || is_open(alert, Phase::Degraded));
-    own.into_iter()
-        .map(|(_, alert)| alert)
-        .chain(hosts)
-        .map(|alert| (alert.key.clone(), alert))
-        .collect()
+    for (alert, rows) in hosts.into_iter().zip(by_host.into_values()) {
+        if !is_planned(&alert) || is_open(&alert, Phase::Degraded) {
+            let causes = rows.into_iter().flat_map(|row| row.causes).collect();
+            problems.push(Problem { alert, causes });
+        }
+    }
+    problems
 }
 
 fn instances(rows: &[Row]) -> impl Iterator<Item = ContainerInstanceId> {

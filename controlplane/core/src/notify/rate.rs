@@ -112,14 +112,25 @@ impl Usage {
 }
 
 impl Incident {
+    /// A repeated delivery has the same ID.
+    #[must_use]
+    pub fn message_id(&self, phase: Phase) -> String {
+        match self.reminder {
+            0 => format!("{}-{}", self.id(), phase.name()),
+            day => format!("{}-{}-{day}", self.id(), phase.name()),
+        }
+    }
+
     /// Records that a channel has accepted a separate message.
     pub fn record_message(&mut self, channel: &str, phase: Phase) {
         self.summarized.remove(channel);
+        self.to_remind.remove(channel);
         self.sent.insert(channel.to_owned(), phase);
     }
 
     /// Records that a channel has accepted a summary that was made of `reported`, an earlier copy of this incident.
     pub fn record_summary(&mut self, channel: &str, reported: &Self, phase: Phase) {
+        self.to_remind.remove(channel);
         let is_first = !self.sent.contains_key(channel);
         if is_first {
             self.summarized.insert(channel.to_owned());
@@ -169,7 +180,7 @@ pub fn summary(messages: &[(Incident, Phase)]) -> Option<(Incident, Phase)> {
     let ids = String::from_iter(
         messages
             .iter()
-            .map(|(incident, phase)| incident.id() + phase.name()),
+            .map(|(incident, phase)| incident.message_id(*phase)),
     );
     let alert = Alert {
         key: format!("Summary/{}", arn::name_id(&ids)),

@@ -83,7 +83,7 @@ fn alert(row: &Row) -> Alert {
         next_step,
         page,
         failed_task: row.failed_task.clone(),
-        host: None,
+        ..Alert::default()
     }
 }
 

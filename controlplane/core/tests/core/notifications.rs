@@ -79,7 +79,7 @@ impl Leader {
         for mut incident in notify::incidents(&self.world.state) {
             while let Some(phase) = incident.owed_to(&self.channel) {
                 messages.push(format!("{} {}", incident.alert.kind, phase.name()));
-                incident.sent.insert(self.channel.name.clone(), phase);
+                incident.record_message(&self.channel.name, phase);
                 self.store(&incident.name(), &incident);
             }
         }
@@ -102,6 +102,25 @@ fn a_lost_host_is_reported_once_for_all_its_tasks_and_by_all_leaders() {
     leader.tracker = Tracker::default();
     assert_eq!(leader.run(false, 1800).deliver(), NOTHING);
     assert_eq!(leader.run(true, 1800).deliver(), ["instance resolved"]);
+}
+
+#[test]
+fn a_lasting_outage_gets_one_reminder_a_day() {
+    let mut leader = Leader::new();
+    assert_eq!(leader.run(false, 60).deliver(), ["instance down"]);
+
+    let mut ids = std::collections::BTreeSet::new();
+    for expected in [
+        &NOTHING[..],
+        &["instance down"],
+        &NOTHING,
+        &["instance down"],
+    ] {
+        leader.world.now = leader.world.now.after(Duration::from_hours(12));
+        assert_eq!(leader.run(false, 60).deliver(), expected);
+        ids.insert(notify::incidents(&leader.world.state)[0].message_id(Phase::Down));
+    }
+    assert_eq!(ids.len(), 3, "receivers drop a message with a known ID");
 }
 
 #[test]

@@ -9,6 +9,7 @@ mod dormancy;
 mod fleet;
 mod gpus;
 mod host_pool;
+mod later_causes;
 mod network;
 mod patching;
 mod plans;

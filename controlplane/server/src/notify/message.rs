@@ -18,9 +18,8 @@ pub(super) struct Message<'a> {
 }
 
 impl Message<'_> {
-    /// A repeated delivery has the same ID.
     pub(super) fn id(&self) -> String {
-        format!("{}-{}", self.incident.id(), self.phase.name())
+        self.incident.message_id(self.phase)
     }
 
     pub(super) fn subject(&self) -> String {
@@ -50,8 +49,15 @@ impl Message<'_> {
         } else {
             format!("Last log lines:\n  {}\n\n", lines.join("\n  "))
         };
+        let reminder = match self.incident.reminder {
+            0 => String::new(),
+            _ => format!(
+                "Reminder: this incident has been open since {}.\n\n",
+                date(*opened_at)
+            ),
+        };
         format!(
-            "{}\n\n{log}Next step: {}",
+            "{reminder}{}\n\n{log}Next step: {}",
             one_line(&alert.cause),
             alert.next_step
         )
@@ -108,6 +114,7 @@ impl Message<'_> {
         json!({
             "incident": self.incident.id(),
             "status": self.phase.name(),
+            "daysOpen": self.incident.reminder,
             "kind": alert.kind,
             "name": alert.name,
             "cluster": alert.cluster,

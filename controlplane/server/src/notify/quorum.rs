@@ -55,13 +55,16 @@ impl Notifier {
                 })
             });
             if let Some(incident) = &mut incident {
+                incident.remind(now);
                 let sent = join_all(
                     channels
                         .iter()
                         .map(|channel| self.send_next(incident, channel)),
                 )
                 .await;
-                incident.sent.extend(sent.into_iter().flatten());
+                for (channel, phase) in sent.into_iter().flatten() {
+                    incident.record_message(&channel, phase);
+                }
             }
         }
     }

@@ -109,6 +109,12 @@ pub struct Alert {
     /// Its last log lines are read when a message is sent, so that they are not stored here.
     pub failed_task: Option<TaskId>,
     pub host: Option<HostImpact>,
+    /// The keys of the causes that it reports, for as long as they last. `None` before format 14.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub causes: Option<BTreeSet<String>>,
+    /// The key of the resource's first alert, if this one reports a later cause.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub follows: Option<String>,
 }
 
 /// The effects attributed to a host's problem.
@@ -135,6 +141,12 @@ pub struct Incident {
     /// The channels that know of the incident only from a summary. Its resolution is summarized for them too.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub summarized: BTreeSet<String>,
+    /// The incident's age in days at its latest reminder.
+    #[serde(default)]
+    pub reminder: u64,
+    /// The channels that have not accepted that reminder yet.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub to_remind: BTreeSet<String>,
 }
 
 impl Document for Incident {
