@@ -77,10 +77,15 @@ pub(super) fn from_problems(
             }),
     );
 
+    let patch = HostPatch::newest(state);
     let mut problems = Vec::new();
     for mut row in others {
         let alert = wording::with_task(state, &row);
-        if causes.iter().any(|cause| cause.explains(state, &row, now)) {
+        if causes.iter().any(|cause| cause.explains(state, &row, now))
+            || patch
+                .as_ref()
+                .is_some_and(|run| is_effect_of_patching(state, run, &row))
+        {
             // Only the application knows the reason for its warning, so no host explains that.
             row.causes
                 .retain(|(cause, _)| matches!(cause, health::Cause::Warning(_)));
@@ -96,7 +101,6 @@ pub(super) fn from_problems(
     }
 
     // A planned reboot explains other problems too, but opens no incident unless it times out.
-    let patch = HostPatch::newest(state);
     let is_planned = |alert: &Alert| {
         let rebooting = patch.as_ref().and_then(HostPatch::rebooting);
         alert
@@ -112,6 +116,43 @@ pub(super) fn from_problems(
         }
     }
     problems
+}
+
+/// Returns whether a service or volume only waits for the host that is being patched. If that takes too long, the run fails and is reported.
+fn is_effect_of_patching(state: &ClusterState, run: &HostPatch, row: &Row) -> bool {
+    let Some((host, cluster)) = run.current().zip(row.cluster.clone()) else {
+        return false;
+    };
+    if row.kind != Kind::Volume {
+        let id = ServiceId {
+            cluster,
+            service: ServiceName::new(&row.id),
+        };
+        return run.services.contains(&id)
+            && wording::severity(row) == Phase::Degraded
+            && matches!(row.causes[..], [(health::Cause::Placement, _)]);
+    }
+
+    let id = VolumeId {
+        cluster,
+        name: row.id.clone(),
+    };
+    let is_there = state
+        .volumes
+        .get(&id)
+        .is_some_and(|volume| volume.container_instance == *host);
+    let has_snapshots_there = state
+        .repositories_of(&id)
+        .any(|repository| repository.store.host() == Some(host));
+
+    let is_expected = |cause: &health::Cause| {
+        *cause == health::Cause::Drain && is_there
+            || *cause == health::Cause::Snapshots && (is_there || has_snapshots_there)
+    };
+    match row.topic {
+        Some(topic) => topic == health::Topic::FailedFailover && is_there,
+        None => !row.causes.is_empty() && row.causes.iter().all(|(cause, _)| is_expected(cause)),
+    }
 }
 
 fn instances(rows: &[Row]) -> impl Iterator<Item = ContainerInstanceId> {

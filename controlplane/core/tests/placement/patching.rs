@@ -9,6 +9,7 @@ use roadstead_core::state::container_instance::InstanceStatus;
 use roadstead_core::state::document::host_patch::{HostPatch, Phase};
 use roadstead_core::state::document::replacement;
 use roadstead_core::state::join::Role;
+use roadstead_core::state::placement::Constraint;
 use roadstead_core::state::task::LastStatus;
 
 use crate::fleet::Fleet;
@@ -147,6 +148,20 @@ fn one_empty_host_reboots_at_a_time_and_services_keep_their_minimum() {
     }
     patching.finish(3, "", "");
     assert_eq!(rebooted, "abc");
+}
+
+#[test]
+fn a_replica_that_waits_for_its_patched_host_is_no_incident() {
+    let mut fleet = Fleet::of_peers(&HOSTS);
+    fleet.create_writer("db", &["data"], &[("per-replica", "true")], |spec| {
+        spec.desired_count = 3;
+        spec.settings.placement_constraints = vec![Constraint::DistinctInstance];
+    });
+    let mut patching = Patching::start(fleet);
+    patching.until(Phase::Updating);
+
+    let incidents = observe(&mut patching.fleet, 60, |fleet| fleet.run_jobs_for(1));
+    assert_eq!(incidents, [""; 0]);
 }
 
 #[test]
