@@ -1,5 +1,7 @@
 //! Decides whether a service's task counts as healthy.
 
+pub mod first_start;
+
 use std::time::Duration;
 
 use crate::Timestamp;
@@ -57,8 +59,28 @@ pub(crate) fn healthy_by_time(
     since.map(|since| since.after(PROBATION))
 }
 
+/// Like [`judge`], but a task in its [`first_start`] is not replaced. `apply` must not use this, because older logs replay without it.
+pub(crate) fn judge_for_replacement(
+    state: &ClusterState,
+    service: &Service,
+    task: &Task,
+    now: Timestamp,
+) -> (Fitness, Option<Timestamp>) {
+    let (fitness, expires_at) = judge(state, service, task, now);
+    if matches!(fitness, Fitness::Unhealthy(_))
+        && let Some(deadline) =
+            first_start::deadline(state, service, task).filter(|deadline| now < *deadline)
+    {
+        return (
+            Fitness::Pending,
+            expires_at.into_iter().chain([deadline]).min(),
+        );
+    }
+    (fitness, expires_at)
+}
+
 /// Evaluates a task. Also returns when the result expires if the state does not change, or `None` if it never does.
-pub(crate) fn judge(
+fn judge(
     state: &ClusterState,
     service: &Service,
     task: &Task,

@@ -8,7 +8,7 @@ use std::sync::Arc;
 use super::incumbent::incumbent;
 use super::{Rest, floor_and_ceiling, sides};
 use crate::Timestamp;
-use crate::fitness::{Fitness, judge};
+use crate::fitness::{Fitness, judge_for_replacement};
 use crate::id::TaskId;
 use crate::scheduler::daemon::DaemonScope;
 use crate::scheduler::{Demand, Scratch};
@@ -122,7 +122,7 @@ impl<'a> Pass<'a> {
                 until = until.into_iter().chain(task.protection(now)).min();
                 continue;
             }
-            let (fitness, changes_at) = judge(state, service, task, now);
+            let (fitness, changes_at) = judge_for_replacement(state, service, task, now);
             let protected = task.protection(now);
             until = until.into_iter().chain(changes_at).chain(protected).min();
             let (newest, drains) = (!is_old(task), reach.is_none() && draining(task));

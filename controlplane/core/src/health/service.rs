@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use super::cause::{Cause, fingerprint};
 use super::{Health, Kind, RECENT, Row, Traffic, sentence, task};
-use crate::fitness::passes_checks;
+use crate::fitness::{first_start, passes_checks};
 use crate::id::subject::Subject;
 use crate::network::names;
 use crate::state::service::{Failure, Service, ServiceStatus};
@@ -110,6 +110,15 @@ pub(super) fn row(
             None => of_task = of_task.or_else(|| task::trouble(state, one, now)),
         }
     }
+    if let Some(text) = of_task
+        .as_mut()
+        .filter(|_| first_start::is_under_way(state, service))
+    {
+        text.push_str(
+            " It is not replaced, because this first start may be initializing its data.",
+        );
+    }
+
     let errors = error_percent(traffic);
     let lacks_primary = serving > 0
         && names::has_primary_check(state, service)

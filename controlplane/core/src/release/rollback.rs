@@ -4,6 +4,7 @@ mod data;
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use crate::fitness::first_start;
 use crate::id::TaskDefinitionId;
 use crate::state::release::{Baseline, Exemption, Kind, Release, Status, Step, Verb};
 use crate::state::service::{Service, ServiceStatus};
@@ -139,11 +140,14 @@ fn undo<'a>(state: &ClusterState, releases: &[&'a Release], is_automatic: bool) 
         let is_new_store = own[0].verb == Verb::Create
             && heirs.is_empty()
             && data::is_shared(state, current, current);
+        // The next release would find half of its import, and succeed.
+        let is_importing =
+            is_automatic && is_new_store && first_start::is_under_way(state, service);
         let exemption = if is_downgrade && has_run() {
             Exemption::Database
         } else if has_moved && has_run() {
             Exemption::OtherVolume
-        } else if own[0].verb != Verb::Create && earliest(own).is_none() {
+        } else if is_importing || own[0].verb != Verb::Create && earliest(own).is_none() {
             Exemption::NeverWorked
         } else if !is_automatic && crate::network::names::has_primary_check(state, service) {
             Exemption::Replicated

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use crate::fitness::passes_checks;
+use crate::fitness::{first_start, passes_checks};
 use crate::id::{DeploymentId, TaskId};
 use crate::state::release::{Cause, Failure, Kind, Release};
 use crate::state::service::{Activity, Deployment, RolloutState, Service, ServiceStatus};
@@ -68,7 +68,12 @@ pub(super) fn judge(
         RolloutState::InProgress if is_stalled => {
             let timeout = humantime::format_duration(release.progress_timeout);
             let obstacle = obstacle(state, service).filter(|_| own.newest_failure.is_none());
-            let obstacle = obstacle.map(|text| format!("; {text}")).unwrap_or_default();
+            let mut obstacle = obstacle.map(|text| format!("; {text}")).unwrap_or_default();
+            if first_start::is_under_way(state, service) {
+                obstacle.truncate(obstacle.trim_end_matches('.').len());
+                obstacle += "; this first start may be importing data, which needs a longer --progress-timeout; if the task is \
+                    stopped before it is healthy, delete its new volume";
+            }
             failed(
                 Cause::Timeout,
                 &format!("no progress within {timeout}{obstacle}"),

@@ -6,6 +6,7 @@ mod cloud;
 mod constraints;
 mod daemons;
 mod dormancy;
+mod first_start;
 mod fleet;
 mod gpus;
 mod host_pool;

@@ -153,3 +153,27 @@ async fn a_manual_rollback_keeps_a_new_store_whose_rollback_is_off() {
         assert_eq!(fixture.services(), expected);
     }
 }
+
+#[tokio::test]
+async fn a_rollback_lets_a_new_database_finish_its_first_import() {
+    let fixture = Fixture::with(File::new("web=app:1")).await;
+    let file = File::new("db=sql:slow web=app:1")
+        .volume()
+        .set("/spec/services/0/healthCheckGracePeriodSeconds", json!(0));
+    let plan = fixture
+        .submit(file.clone().set("/progressTimeoutMs", json!(5000)))
+        .await
+        .unwrap();
+
+    let release = fixture.finish(&plan, "ROLLED_BACK").await;
+    assert!(
+        release.failures[0]
+            .reason()
+            .contains("may be importing data")
+    );
+    assert_eq!(fixture.services(), "db=sql:slow web=app:1");
+
+    fixture.holds_slow_tasks.set(false);
+    fixture.release(file, "SUCCEEDED").await;
+    assert_eq!(fixture.tasks_of("db"), 1);
+}
