@@ -8,6 +8,7 @@
 //!    └──────► Superseded
 //! ```
 
+pub mod databases;
 mod job;
 pub mod rollback;
 mod rollout;

@@ -10,7 +10,7 @@ x-common: &common {image: "busybox:1", init: true, stop_grace_period: 1s}
 services:
   db:
     <<: *common
-    command: sh -c 'echo $$ROADSTEAD_REPLICA >/data/index.html; nc -ll -p 81 -e sh -c "echo hello; sleep 1d" & httpd -h /data;
+    command: sh -c 'rm -f /data/stopping; echo $$ROADSTEAD_REPLICA >/data/index.html; nc -ll -p 81 -e sh -c "echo hello; sleep 1d" & httpd -h /data;
       trap "touch /data/stopping" TERM; while test -e /data/primary -o ! -e /data/stopping; do sleep 1; done'
     stop_grace_period: 1m
     volumes: [data:/data]

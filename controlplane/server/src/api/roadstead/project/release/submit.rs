@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use roadstead_core::id::{ClusterName, TaskDefinitionId};
-use roadstead_core::release::rollback;
+use roadstead_core::id::{ClusterName, ServiceId, ServiceName, TaskDefinitionId};
+use roadstead_core::release::{databases, rollback};
 use roadstead_core::state::document::project::{self, express};
 use roadstead_core::state::release::{
     Baseline, Exemption, Kind, Member, Progress, Release, ReleaseChange, ReleaseId, Step, Verb,
@@ -14,6 +14,7 @@ use roadstead_core::volumes::writers;
 use roadstead_core::{ClusterState, Command, Rejection};
 use roadstead_project::{Action, Revision, plan};
 use roadstead_proto::console::{self as wire, ReleasePlan, ReleaseRequest};
+use roadstead_proto::ecs::CreateServiceRequest;
 use serde_json::json;
 use tonic::Status;
 
@@ -283,7 +284,7 @@ impl Submission {
             let name = name.to_owned();
             move |status| Box::new(Rejected { kind, name, status })
         };
-        let (plan, steps) = (&self.plan, self.pinned_steps());
+        let (plan, steps, before) = (&self.plan, self.pinned_steps(), client.api.newest());
         for change in plan
             .changes
             .iter()
@@ -324,8 +325,27 @@ impl Submission {
                 .await
                 .map_err(rejected(step.kind, &step.name))?;
         }
+
+        let after = client.api.newest();
+        for name in plan
+            .spec
+            .services
+            .iter()
+            .map(CreateServiceRequest::service_name)
+        {
+            let id = ServiceId {
+                cluster: self.cluster.clone(),
+                service: ServiceName::new(name),
+            };
+            if let Some(reason) = databases::lost_majority(&before, &after, &id) {
+                return Err(rejected(Kind::Service, name)(invalid(reason)));
+            }
+            self.remarks
+                .extend(databases::interrupted_import(&before, &after, &id));
+        }
+
         // A service would wait forever for another writer of its data to stop.
-        let leftover = writers::leftover(&client.api.newest(), &self.cluster, &self.project);
+        let leftover = writers::leftover(&after, &self.cluster, &self.project);
         leftover.map_or(Ok(()), |reason| {
             Err(rejected(Kind::Project, &self.project)(invalid(reason)))
         })
