@@ -24,7 +24,7 @@ use crate::state::document::DocumentId;
 use crate::{ClusterState, Timestamp};
 pub use cause::Cause;
 pub use instance::without_room;
-pub use service::running_tasks;
+pub use service::{row as service, running_tasks};
 
 pub(crate) use jobs::BACKUPS;
 pub use jobs::add_unacknowledged_runs;

@@ -34,9 +34,15 @@ def problems():
 import_busybox()
 project("shop", {"compose.yaml": COMPOSE})
 ctl("up")
-tasks = query("task list")
 contains(shell("wget -qO- db", "client", code=1), "refused")
 eventually(lambda: "No task passes the primary check" in problems())
+contains(ctl("ps"), "no primary")
+
+# A rollback must not report success while the database is down.
+edit("compose.yaml", "command: sleep 1d", "command: sleep 2d")
+ctl("up")
+contains(ctl("up --rollback", code=4), "shop-db is still down", "primary check")
+tasks = query("task list")
 
 shell("touch /data/primary", "shop-db-0")
 eventually(lambda: answers() == {"0"})
@@ -51,6 +57,7 @@ contains(failure(waiting), "abort")
 eventually(lambda: answers() == {"1"})
 
 eventually(lambda: "Task shop-db-1 warns: The archive is stalled".lower() in problems().lower())
+contains(ctl("ps"), "running, with warnings")
 fault("kill_agent", 0)
 wait_for_agent(0, connected=False)
 fault("start_agent", 0)
@@ -66,6 +73,15 @@ eventually(lambda: (files("shop_data-1") / "stopping").exists() and "STOPPING" i
 assert answers() == {"1"}
 (files("shop_data-1") / "primary").unlink()
 eventually(lambda: answers() == {"0"})
+
+# Neither a new name nor fewer replicas could elect a primary. Shrinking needs the direct command first.
+edit("compose.yaml", "  db:", "  store:")
+contains(ctl("up --prune --yes", code=1), "know each other by name")
+edit("compose.yaml", "  store:", "  db:")
+edit("compose.yaml", "replicas: 2", "replicas: 1")
+contains(ctl("up --yes", code=1), "no majority", "ctl service update shop-db --desired-count 1 --no-wait")
+ctl("service update shop-db --desired-count 1 --no-wait")
+ctl("up --no-wait")
 
 edit("compose.yaml", "    volumes: [data", '    ports: ["8000:80"]\n    volumes: [data')
 contains(ctl("up", code=1), "also lead to its standbys")

@@ -74,7 +74,8 @@ pub fn running_tasks(state: &ClusterState, service: &Service) -> (usize, usize) 
 }
 
 /// Returns `None` for a deleted service.
-pub(super) fn row(
+#[must_use]
+pub fn row(
     state: &ClusterState,
     service: &Service,
     traffic: Traffic,

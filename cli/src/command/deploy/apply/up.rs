@@ -17,6 +17,7 @@ use crate::command::route::certificate::order;
 const MAX_LIFETIME: Duration = Duration::from_hours(366 * 24);
 const MAIN_SERVICES: [&str; 6] = ["web", "app", "frontend", "site", "proxy", "nginx"];
 const READY_TIMEOUT: Duration = Duration::from_secs(30);
+const RECOVERY_TIMEOUT: Duration = Duration::from_secs(10);
 const POLL_INTERVAL: Duration = Duration::from_millis(250);
 
 #[derive(Debug, clap::Args)]
@@ -187,14 +188,40 @@ async fn roll_back(connection: &Connection, up: Up, number: Option<u32>) -> Resu
     project.record.project.name = Some(name.clone());
     let request = ReleaseRequest {
         rollback: Some(ReleaseRollback {
-            project: Some(name),
+            project: Some(name.clone()),
             number,
         }),
         ..up.flags.request(&connection)?
     };
-    Box::pin(release(&connection, None, &up.flags, &project, request))
-        .await
-        .map(drop)
+    Box::pin(release(&connection, None, &up.flags, &project, request)).await?;
+
+    if up.flags.dry_run || up.flags.follow.watch()?.is_none() {
+        return Ok(());
+    }
+    expect_no_outage(&connection, &name).await
+}
+
+/// A rollback leaves some services as they are, so it can complete without ending the outage.
+async fn expect_no_outage(connection: &Connection, project: &str) -> Result<(), Error> {
+    let started = Instant::now();
+    loop {
+        let workloads = record::get(connection, project).await?.workloads;
+        let Some(down) = workloads.iter().find(|workload| workload.outage.is_some()) else {
+            return Ok(());
+        };
+
+        if started.elapsed() > RECOVERY_TIMEOUT {
+            let (name, reason) = (down.name(), down.outage());
+            let message = format!(
+                "{name} is still down after the rollback: {reason}\nhint: run `ctl why {name}`, or deploy a file that worked"
+            );
+            return Err(Error::Ended {
+                code: 4,
+                failure: Some(message),
+            });
+        }
+        tokio::time::sleep(POLL_INTERVAL).await;
+    }
 }
 
 /// Waits for the certificate, prints the project's state, and returns its URLs with the most useful one first.

@@ -4,8 +4,9 @@ use std::collections::BTreeSet;
 
 use roadstead_core::ClusterState;
 use roadstead_core::fitness::passes_checks;
-use roadstead_core::health::{RECENT, running_tasks};
+use roadstead_core::health::{self, Health, RECENT, Traffic, running_tasks};
 use roadstead_core::id::ClusterName;
+use roadstead_core::network::names;
 use roadstead_core::state::document::project::{self, Project, ResourceKind};
 use roadstead_core::state::schedule::outcome::{RunStatus, run_reports};
 use roadstead_core::state::schedule::{Schedule, ScheduleId};
@@ -100,6 +101,11 @@ fn service_row(state: &ClusterState, service: &Service) -> ProjectWorkload {
         .primary()
         .failed_at
         .is_some_and(|at| crate::clock::now().since(at) < RECENT);
+    let lacks_primary =
+        names::has_primary_check(state, service) && names::primary_task(state, service).is_none();
+    let has_warning = tasks().any(|task| task.check_warning().is_some());
+    let health = health::service(state, service, Traffic::default(), crate::clock::now());
+
     let status = match service.primary().rollout_state {
         _ if service.status == ServiceStatus::Draining => "stopping",
         _ if desired == 0 || service.dormancy.failed > 0 => {
@@ -111,6 +117,8 @@ fn service_row(state: &ClusterState, service: &Service) -> ProjectWorkload {
         }
         RolloutState::InProgress => "deploying",
         RolloutState::Completed if healthy < desired => "not ready",
+        RolloutState::Completed if lacks_primary => "no primary",
+        RolloutState::Completed if has_warning => "running, with warnings",
         RolloutState::Completed if service.primary().rolls_back => "running, rolled back",
         RolloutState::Completed if failed_recently => "running, with recent failures",
         RolloutState::Completed => "running",
@@ -133,6 +141,9 @@ fn service_row(state: &ClusterState, service: &Service) -> ProjectWorkload {
             tasks().map(|task| task.container_instance.to_string()),
         )),
         urls,
+        outage: health
+            .filter(|row| row.health == Health::Down)
+            .and_then(|row| row.reason),
         ..row("service", service.id.service.as_str(), status)
     }
 }
