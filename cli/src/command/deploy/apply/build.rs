@@ -196,7 +196,10 @@ async fn foreign_platform(connection: &Connection) -> Result<Option<&'static str
         Err(Error::Rejected { exception, .. }) if exception == "ClusterNotFoundException" => {
             Vec::new()
         }
-        hosts => hosts?,
+        hosts => super::record::or_warn(
+            hosts,
+            "images are built for this machine's architecture, which the hosts may not have",
+        )?,
     };
     let architectures = hosts
         .iter()

@@ -5,21 +5,21 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use roadstead_base::connection::Connection;
+use roadstead_base::connection::{Connection, every_page};
 use roadstead_base::error::Error;
-use roadstead_client::proto::console::{ListVolumesRequest, console_rpc};
+use roadstead_client::proto::console::{ListVolumesRequest, console_rpc, projects_rpc};
 use roadstead_client::proto::ecs::{
-    ContainerInstance, RegisterTaskDefinitionRequest as Definition,
+    ContainerInstance, ListContainerInstancesRequest, RegisterTaskDefinitionRequest as Definition,
 };
 use roadstead_compose::placement::constraint;
 use roadstead_compose::project::Project;
 use roadstead_project::storage::{host_paths, shared_volumes, written_host_paths};
 
-use super::record::{self, unless_unavailable};
+use super::record::{self, or_warn, unless_unavailable};
 use crate::command::hosts::instance;
 use crate::views::arn::last_part;
 
-/// Returns the active hosts that can run the cluster's tasks, as far as the caller may list them.
+/// Returns the active hosts that can run the cluster's tasks.
 pub(super) async fn hosts(
     connection: &Connection,
     filter: Option<String>,
@@ -33,13 +33,34 @@ pub(super) async fn hosts_with_status(
     status: Option<String>,
     filter: Option<String>,
 ) -> Result<Vec<ContainerInstance>, Error> {
-    let pool = connection.to_cluster(
-        instance::pool(connection)
-            .await
-            .or(connection.cluster.clone()),
-    );
-    let arns = unless_unavailable(instance::chosen(&pool, status, filter).await)?;
-    unless_unavailable(instance::describe_all(&pool, &arns).await)
+    let listed = every_page(async |next_token| {
+        let request = ListContainerInstancesRequest {
+            cluster: connection.cluster.clone(),
+            status: status.clone(),
+            filter: filter.clone(),
+            next_token,
+            max_results: None,
+        };
+        let page = connection
+            .call(projects_rpc::ListUsableHosts, &request)
+            .await?;
+        Ok((page.container_instance_arns, page.next_token))
+    })
+    .await;
+
+    match listed {
+        // An older server, or a policy that was written for one, lists borrowed hosts only in their own cluster.
+        Err(error) if record::is_unavailable(&error) => {
+            let pool = connection.to_cluster(
+                instance::pool(connection)
+                    .await
+                    .or(connection.cluster.clone()),
+            );
+            let arns = instance::chosen(&pool, status, filter).await?;
+            instance::describe_all(&pool, &arns).await
+        }
+        arns => instance::describe_all(connection, &arns?).await,
+    }
 }
 
 fn share_files(one: &Definition, other: &Definition) -> bool {
@@ -106,8 +127,13 @@ pub(super) async fn pin(
     let request = ListVolumesRequest {
         cluster: connection.cluster.clone(),
     };
-    let volumes =
-        unless_unavailable(connection.call(console_rpc::ListVolumes, &request).await)?.volumes;
+    let volumes = match connection.call(console_rpc::ListVolumes, &request).await {
+        // A denial must not look like a missing volume, for which the advice is to start empty.
+        Err(error) if !project.external_volumes.is_empty() && !creates_volumes => {
+            return Err(error);
+        }
+        response => or_warn(response, "services may be placed away from their volumes")?.volumes,
+    };
     let missing = Vec::from_iter(
         project
             .external_volumes
@@ -126,7 +152,11 @@ pub(super) async fn pin(
     let mut chosen = BTreeMap::new();
     for group in groups {
         let families = Vec::from_iter(group.iter().map(|definition| definition.family()));
-        let candidates = hosts(connection, constraints(project, &families)).await?;
+        let candidates = hosts(connection, constraints(project, &families)).await;
+        let candidates = or_warn(
+            candidates,
+            "services that share files may run on different hosts",
+        )?;
         // A constraint in the file overrides the earlier choice. That is how an operator moves a group.
         let is_allowed = |host: &&str| {
             constraints(project, &families).is_none()

@@ -86,7 +86,11 @@ async fn hosts_by_image(
     connection: &Connection,
     project: &Project,
 ) -> Result<BTreeMap<String, Vec<String>>, Error> {
-    let hosts = colocation::hosts(connection, None).await?;
+    let hosts = colocation::hosts(connection, None).await;
+    let hosts = record::or_warn(
+        hosts,
+        "files in an image's VOLUME are lost at each deployment, unless your file mounts a volume there",
+    )?;
     let connected = Vec::from_iter(
         hosts
             .iter()

@@ -59,12 +59,19 @@ pub(super) async fn project(
     };
     let mut record = record::fetch(&connection, name.clone()).await?;
     record::check_kind(record.stored(), None)?;
+    // `record::fetch` hides a denial. Without its record, a project would get local values in place of its secret variables.
+    if settings.is_up
+        && record.stored().is_none()
+        && let Err(error) = record::get(&connection, record.project.name()).await
+        && error.is_denial()
+    {
+        return Err(error);
+    }
+
     let mut remembered = record.project.site.clone().unwrap_or_default();
     // The record of the project that a preview copies.
     let mut original = None;
     if let Some((name, preview)) = name.zip(settings.preview.as_ref()) {
-        // `crate::command::apply::record::fetch` hides a denial, but a preview must know the project's secret variables.
-        record::get(&connection, &name).await?;
         let own = record::fetch(&connection, Some(preview_name(&name, preview))).await?;
         original = Some(std::mem::replace(&mut record, own));
         record::check_kind(record.stored(), Some(&name))?;
@@ -155,7 +162,7 @@ async fn from_compose(
     original: Option<&Record>,
     settings: &Settings,
 ) -> Result<Project, Error> {
-    let hosts = colocation::hosts(connection, None).await?;
+    let hosts = record::unless_unavailable(colocation::hosts(connection, None).await)?;
     let own_name = nix::unistd::gethostname().unwrap_or_default();
     let (prefix, delegate) = (
         slug(record.project.name()),

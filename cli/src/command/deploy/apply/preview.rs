@@ -65,7 +65,7 @@ async fn add_from_cluster(
     if response.project.is_none() && response.workloads.is_empty() {
         return Ok(false);
     }
-    let hosts = colocation::hosts_with_status(connection, None, None).await?;
+    let hosts = unless_unavailable(colocation::hosts_with_status(connection, None, None).await)?;
     if may_include_this_machine(&Vec::from_iter(
         hosts.iter().map(ContainerInstance::ec2_instance_id),
     )) {

@@ -2,6 +2,7 @@
 
 use roadstead_base::connection::Connection;
 use roadstead_base::error::Error;
+use roadstead_base::output::terminal;
 use roadstead_client::proto::console::{
     self, GetProjectRequest, GetProjectResponse, PutProjectRequest, projects_rpc,
 };
@@ -21,6 +22,18 @@ pub(super) fn is_unavailable(error: &Error) -> bool {
         || matches!(error, Error::Rejected { exception, .. } if exception == "Unimplemented")
 }
 
+/// Like [`unless_unavailable`], where continuing without the result can do harm. Policies of earlier releases must keep working.
+pub(super) fn or_warn<T: Default>(result: Result<T, Error>, consequence: &str) -> Result<T, Error> {
+    if let Some(error) = result.as_ref().err().filter(|error| is_unavailable(error)) {
+        eprintln!(
+            "warning: {consequence}: {}",
+            terminal::line(&error.to_string())
+        );
+    }
+    unless_unavailable(result)
+}
+
+/// Use this only where an empty result is the safe assumption.
 pub(super) fn unless_unavailable<T: Default>(result: Result<T, Error>) -> Result<T, Error> {
     result.or_else(|error| {
         if is_unavailable(&error) {

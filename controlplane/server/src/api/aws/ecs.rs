@@ -4,7 +4,7 @@ pub(in crate::api) mod account_setting;
 pub(in crate::api) mod attribute;
 pub(in crate::api) mod capacity_provider;
 pub(in crate::api) mod cluster;
-mod container_instance;
+pub(in crate::api) mod container_instance;
 pub(crate) mod execute_command;
 mod hook_url;
 pub(in crate::api) mod run_task;

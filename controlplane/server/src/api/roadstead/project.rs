@@ -23,6 +23,7 @@ use roadstead_proto::console as wire;
 use serde_json::json;
 
 use crate::api::Api;
+use crate::api::aws::ecs::container_instance;
 use crate::api::table::operations;
 use crate::convert::{given, mirror, name};
 use crate::error::ApiError;
@@ -36,6 +37,7 @@ operations! {
     [grpc(console::projects_rpc)] {
         PutProject: put, write(InCluster(Operator)).on(&[on::clusters]).transaction();
         DeleteProject: removal::delete, write(InCluster(Operator)).on(&[on::clusters]);
+        ListUsableHosts: container_instance::list_usable, same_as("ecs:ListContainerInstances");
         CheckChanges: dry_run::check, read(InAnyCluster(Viewer));
         SwitchProtocol: protocol::switch, write(Owner(Operator)).owned_by(on::owner::switched_group);
     }

@@ -16,6 +16,21 @@ use crate::clock;
 use crate::convert::{container_instance as convert, name, placement, within};
 use crate::error::ApiError;
 
+/// Lists the hosts that get a cluster's new tasks. Its users can already describe them, also if they are borrowed.
+pub(in crate::api) async fn list_usable(
+    api: &Api,
+    mut request: ListContainerInstancesRequest,
+) -> Result<ListContainerInstancesResponse, ApiError> {
+    let (state, cluster) = (api.read().await?, name::cluster(request.cluster.as_deref()));
+    state.active_cluster(&cluster)?;
+
+    let owner = state.host_cluster(&cluster);
+    if state.active_cluster(owner).is_ok() {
+        request.cluster = Some(owner.to_string());
+    }
+    list(api, request).await
+}
+
 pub(super) async fn list(
     api: &Api,
     request: ListContainerInstancesRequest,
