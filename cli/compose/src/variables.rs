@@ -1,5 +1,7 @@
 //! Turns variables into secrets: those of `--secret` and `generate`, and in a preview those that are secrets in its project.
 
+pub mod in_use;
+
 use std::collections::{BTreeMap, BTreeSet};
 
 use ring::rand::SystemRandom;

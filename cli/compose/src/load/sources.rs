@@ -203,7 +203,7 @@ impl Sources {
         Ok(Model { document, warnings })
     }
 
-    pub(crate) fn is_read_by_recipe(&self, variable: &str) -> bool {
+    pub fn is_read_by_recipe(&self, variable: &str) -> bool {
         self.recipes
             .iter()
             .any(|recipe| recipe.reads_variable(variable))

@@ -14,10 +14,10 @@ use roadstead_compose::project::record::Record;
 use roadstead_compose::source::Source;
 use roadstead_compose::variables;
 use roadstead_core::delegation;
-use roadstead_core::state::document::project::slug;
+use roadstead_core::state::document::project::{slug, variables_prefix};
 use roadstead_core::state::task_definition::host_access::HOST_FOLDER;
 
-use super::{colocation, images, preview, record, site, view};
+use super::{colocation, deployed, images, preview, record, site, view};
 use crate::command::data::secret;
 
 /// The settings that `ctl up` adds to `ctl apply`.
@@ -238,8 +238,52 @@ async fn from_compose(
     })?;
     view::print_notes(&notes);
     project.new_secrets.extend(new_secrets);
+    Box::pin(keep_values_in_use(
+        connection,
+        sources,
+        record,
+        settings,
+        &mut project,
+    ))
+    .await?;
     if project.uses_host_folder {
         record.project.host_folder = Some(context.host_folder.to_string_lossy().into_owned());
     }
     Ok(project)
+}
+
+/// Keeps the deployed values of the variables that this run would generate.
+async fn keep_values_in_use(
+    connection: &Connection,
+    sources: &Sources,
+    record: &Record,
+    settings: &Settings,
+    project: &mut Project,
+) -> Result<(), Error> {
+    let secret = |variable: &str| format!("{}{variable}", variables_prefix(record.project.name()));
+    // A recipe's passwords are for a new server, even if its variables replace plain ones.
+    let generated = Vec::from_iter(sources.generated.iter().filter(|variable| {
+        project.new_secrets.contains_key(&secret(variable))
+            && !settings.secrets.contains(variable)
+            && !sources.is_read_by_recipe(variable)
+    }));
+    if generated.is_empty() {
+        return Ok(());
+    }
+
+    let deployed = Box::pin(deployed::definitions(connection, record)).await?;
+    let has_data = record.names("volume").next().is_some() || record.project.host_folder.is_some();
+    for variable in generated {
+        let secret = secret(variable);
+        if variables::in_use::adopt(project, &secret, &deployed)? {
+            eprintln!(
+                "note: {variable} keeps its deployed value as the secret {secret}; change it with `ctl secret set {secret} --redeploy`"
+            );
+        } else if has_data && sources.environment.contains_key(variable) {
+            eprintln!(
+                "warning: {variable} is generated, and your local value is ignored; if the project's data needs that value, run `ctl secret set {secret} --redeploy`"
+            );
+        }
+    }
+    Ok(())
 }
