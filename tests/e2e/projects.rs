@@ -45,6 +45,12 @@ async fn an_operator_of_one_cluster_deploys_a_project() -> anyhow::Result<()> {
 
 #[tokio::test]
 #[ignore = "needs root: `make test`"]
+async fn a_database_keeps_its_volume_and_its_password() -> anyhow::Result<()> {
+    run("passwords", 1, &[]).await
+}
+
+#[tokio::test]
+#[ignore = "needs root: `make test`"]
 async fn a_renamed_service_waits_for_the_old_writer() -> anyhow::Result<()> {
     run("rename", 1, &[]).await
 }

@@ -288,6 +288,7 @@ fn of_volumes(change: &VolumeChange) -> Vec<String> {
             .collect(),
         VolumeChange::AdvanceJob(job, _) | VolumeChange::EndJob(job, _) => one("volume-job", job),
         VolumeChange::CheckCopies(host, _) => one("container-instance", host),
+        VolumeChange::KeepSecret(.., name) => one("secret", name),
         VolumeChange::LiftFence(task) => one("task", task),
         VolumeChange::SetBucket(_) => one("setting", "snapshot-bucket"),
     }

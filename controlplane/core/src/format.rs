@@ -19,6 +19,7 @@ use crate::state::service::{
 };
 use crate::state::target_group::ExternalTargets;
 use crate::state::task_definition::NewTaskDefinition;
+use crate::state::volume::VolumeChange;
 use crate::wording::name_of;
 
 /// The format that this version writes.
@@ -36,8 +37,12 @@ const COMMANDS_OF_FORMAT_1: &str = "\
 /// Names the part of `command`, if any, that a server with this format does not support.
 #[must_use]
 pub fn unknown_to(format: u32, command: &Command) -> Option<String> {
-    if format >= 13 {
+    if format >= FORMAT {
         return None;
+    }
+    let new = new_in_format_14(command);
+    if new.is_some() || format >= 13 {
+        return new;
     }
     let new = format_13::unknown_before(command);
     if new.is_some() || format >= 12 {
@@ -67,6 +72,20 @@ pub fn unknown_to(format: u32, command: &Command) -> Option<String> {
         return (!is_known).then_some(name);
     };
     part.map(|part| format!("{name} with {part}"))
+}
+
+fn new_in_format_14(command: &Command) -> Option<String> {
+    if let Command::Atomic(parts) = command {
+        return parts.iter().find_map(new_in_format_14);
+    }
+    matches!(
+        command.unwrapped(),
+        Command::ChangeVolumes {
+            change: VolumeChange::KeepSecret(..),
+            ..
+        }
+    )
+    .then(|| "recoverable secrets".to_owned())
 }
 
 fn new_in_format_12(command: &Command) -> Option<String> {

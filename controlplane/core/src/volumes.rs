@@ -2,12 +2,13 @@
 //!
 //! `plan` turns a request into a job, or explains why it cannot run. `schedule` makes the requests that need no user, and advances
 //! running jobs. `group` finds the volumes that belong together, `placement` chooses hosts, and `writers` keeps a renamed service off its
-//! predecessor's data.
+//! predecessor's data. `secrets` keeps a project's secrets with its deleted volumes.
 
 mod group;
 mod placement;
 mod plan;
 mod schedule;
+pub mod secrets;
 pub mod writers;
 
 use std::time::Duration;

@@ -159,7 +159,9 @@ fn routing_feature(
 
 fn volume_feature(change: &VolumeChange) -> Option<&'static str> {
     match change {
-        VolumeChange::Delete(_) | VolumeChange::Purge(..) => Some("recoverable volume deletion"),
+        VolumeChange::Delete(_) | VolumeChange::Purge(..) | VolumeChange::KeepSecret(..) => {
+            Some("recoverable volume deletion")
+        }
         VolumeChange::CheckCopies(..) | VolumeChange::KeepCurrentCopy(_) => {
             Some("the check of volume copies")
         }

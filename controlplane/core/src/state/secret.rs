@@ -16,7 +16,7 @@ pub use reference::{Source, ValueSourceError};
 /// The stage used by default.
 pub const CURRENT: &str = "AWSCURRENT";
 /// The version that was current before.
-const PREVIOUS: &str = "AWSPREVIOUS";
+pub const PREVIOUS: &str = "AWSPREVIOUS";
 /// Above this limit, the oldest version without a stage is dropped.
 const MAX_VERSIONS: usize = 20;
 /// Lower than the version limit, so there is always room for a new version.

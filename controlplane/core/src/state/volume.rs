@@ -27,7 +27,7 @@ pub use job::{Job, JobKind, Part, Phase};
 pub use outcome::{Cause, Fence, Listing, Outcome};
 use policy::Protection;
 pub use repository::{Repository, RepositoryId, Snapshot, Store};
-pub use trash::DeletedVolume;
+pub use trash::{DeletedProject, DeletedVolume};
 
 /// The attribute of an agent that runs volume jobs. Its value is [`PEER`] if it has a certificate, with which it can reach other agents.
 pub const CAPABILITY: &str = "roadstead.capability.volume-snapshots";

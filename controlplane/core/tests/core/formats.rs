@@ -2,7 +2,7 @@
 //!
 //! `snapshots/N.state` is an encoded state, and `snapshots/N.log` holds the commands that produced it. A format change
 //! adds a pair and keeps the others. `UPDATE=1` regenerates the newest pair while it is unreleased. N numbers the
-//! pairs, not the formats: 13 is stored format 12, and 14 is format 13.
+//! pairs, not the formats: from 13 on, pair N is stored format N - 1.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -15,7 +15,7 @@ use roadstead_core::{ClusterState, Command, msgpack};
 use crate::strategies::by;
 use crate::world::{Step, World};
 
-const NEWEST: u32 = 14;
+const NEWEST: u32 = 15;
 
 fn path(version: u32, kind: &str) -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR"))
@@ -68,6 +68,7 @@ fn eventful() -> World {
     // A restore of the control plane would drop the running jobs.
     world.keep_volume_jobs();
     world.keep_what_format_13_adds();
+    world.add_format_14_data();
     let minute = std::time::Duration::from_secs(60);
     world
         .pause(0, Some(minute))
@@ -122,6 +123,12 @@ fn every_stored_state_and_log_still_loads() {
             assert_eq!(state.restore.is_none(), version < 12);
             assert_eq!(state.authors.is_empty(), version < 14);
             assert_eq!(state.storage.deleted.is_empty(), version < 14);
+            assert_eq!(
+                state
+                    .deleted_volumes()
+                    .all(|deleted| deleted.secrets.is_empty()),
+                version < 15
+            );
             assert_eq!(state.storage.disputed.is_empty(), version < 14);
             assert_eq!(state.is_rotating_key(), version >= 14);
             assert_eq!(state.settings.strict_permissions, version >= 14);

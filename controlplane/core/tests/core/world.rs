@@ -5,6 +5,7 @@ mod aws;
 mod daemon;
 mod format_12;
 mod format_13;
+mod format_14;
 mod network;
 pub(crate) mod registry;
 mod releases;

@@ -30,6 +30,9 @@ pub(super) async fn use_copy(
     let copy = connection
         .call(console_rpc::UseVolumeCopy, &request)
         .await?;
+    for note in &copy.notes {
+        eprintln!("note: {}", roadstead_base::output::terminal::line(note));
+    }
     connection.show(&copy, |copy| {
         format!(
             "volume {} uses copy {} on host {}",

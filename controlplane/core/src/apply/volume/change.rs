@@ -56,6 +56,9 @@ impl ClusterState {
                 [vec![changed(&job)], self.end_job(job, outcome, at)?].concat()
             }
             VolumeChange::Delete(id) => self.delete_volume(id, at)?,
+            VolumeChange::KeepSecret(files, project, name) => {
+                self.keep_secret(&files, project, name)?
+            }
             VolumeChange::Purge(id, files) => self.purge_volume(id, &files, at)?,
             VolumeChange::AcknowledgeLosses(id) => {
                 self.volume(&id)?;

@@ -1,12 +1,14 @@
 //! Deletes, recovers and purges volumes.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use crate::advice::{LIST_VOLUMES, PURGE_VOLUMES};
-use crate::id::VolumeId;
+use crate::id::{SecretName, VolumeId};
 use crate::state::limits::MAX_VOLUMES;
+use crate::state::secret::{CURRENT, Secret};
 use crate::state::volume::VolumeFiles;
-use crate::state::volume::trash::DeletedVolume;
+use crate::state::volume::trash::{DeletedProject, DeletedVolume};
 use crate::{ClusterState, Event, Exception, Rejection, Timestamp};
 
 impl ClusterState {
@@ -50,11 +52,33 @@ impl ClusterState {
             volume,
             deleted_at: at,
             repositories,
+            project: None,
+            secrets: BTreeMap::new(),
         };
         Arc::make_mut(&mut self.storage)
             .deleted
             .insert(deleted.files(), deleted.into());
         Ok(vec![Event::VolumeRemoved(id)])
+    }
+
+    pub(super) fn keep_secret(
+        &mut self,
+        files: &VolumeFiles,
+        project: DeletedProject,
+        name: SecretName,
+    ) -> Result<Vec<Event>, Rejection> {
+        let mut secret = Secret::clone(self.secret(&name)?);
+        secret.versions = Vec::from_iter(secret.staged(CURRENT).cloned());
+        secret.stages.retain(|stage, _| stage == CURRENT);
+
+        let deleted = Arc::make_mut(&mut self.storage).deleted.get_mut(files);
+        let deleted = deleted
+            .map(Arc::make_mut)
+            .ok_or_else(|| Rejection::stale("the volume has been recovered or purged"))?;
+        deleted.project = Some(project);
+        // A later project of the same name must not replace the value that fits this data.
+        deleted.secrets.entry(name).or_insert(secret.into());
+        Ok(vec![Event::VolumeConfigured(deleted.id.clone())])
     }
 
     pub(super) fn purge_volume(

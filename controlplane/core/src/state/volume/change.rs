@@ -9,9 +9,9 @@ use serde::{Deserialize, Serialize};
 use super::job::{Job, Phase};
 use super::outcome::{Fence, Outcome};
 use super::repository::{Repository, RepositoryId};
-use super::{CopyCheck, DeletedVolume, HostCopy, VolumeFiles};
+use super::{CopyCheck, DeletedProject, DeletedVolume, HostCopy, VolumeFiles};
 use crate::Timestamp;
-use crate::id::{ContainerInstanceId, TaskId, VolumeId};
+use crate::id::{ContainerInstanceId, SecretName, TaskId, VolumeId};
 use crate::state::registry::Bucket;
 
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -46,6 +46,8 @@ pub enum VolumeChange {
     LiftFence(TaskId),
     /// Frees a volume's name, and keeps its data for recovery.
     Delete(VolumeId),
+    /// Copies a secret into a deleted volume, before the secret is deleted with the same project.
+    KeepSecret(VolumeFiles, DeletedProject, SecretName),
     /// Destroys the data of a deleted volume.
     Purge(VolumeId, VolumeFiles),
     /// Clears the report of data lost in automatic failovers.

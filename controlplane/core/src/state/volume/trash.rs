@@ -1,12 +1,14 @@
 //! Keeps a deleted volume's files, settings and snapshots for a week. Its name is free at once.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
 use super::{RepositoryId, Volume, VolumeChange, VolumeFiles};
-use crate::id::{ContainerInstanceId, VolumeId};
+use crate::id::{ContainerInstanceId, SecretName, VolumeId};
+use crate::state::secret::Secret;
 use crate::{ClusterState, Command, Timestamp};
 
 const KEPT_FOR: Duration = Duration::from_hours(7 * 24);
@@ -18,6 +20,20 @@ pub struct DeletedVolume {
     pub volume: Volume,
     pub deleted_at: Timestamp,
     pub(crate) repositories: BTreeSet<RepositoryId>,
+    /// The project that was deleted with it, if that had secrets.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub project: Option<DeletedProject>,
+    /// That project's secrets, without which the data may be useless.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub secrets: BTreeMap<SecretName, Arc<Secret>>,
+}
+
+/// The fields of a project's record that decide who can read its secrets.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct DeletedProject {
+    pub name: String,
+    pub preview_of: Option<String>,
+    pub is_delegated: bool,
 }
 
 impl DeletedVolume {

@@ -7,6 +7,7 @@ use roadstead_core::id::{ClusterName, ContainerInstanceId, VolumeId};
 use roadstead_core::state::container_instance::{ContainerInstance, InstanceStatus};
 use roadstead_core::state::principal::Principal;
 use roadstead_core::state::volume::{VolumeChange, VolumeFiles};
+use roadstead_core::volumes::secrets::{self, Recovery};
 use roadstead_core::{ClusterState, Command, Rejection};
 use roadstead_proto::console::{
     ListVolumeCopiesRequest, ListVolumeCopiesResponse, VolumeCopy, VolumeCopyRequest,
@@ -112,10 +113,19 @@ pub(super) async fn use_copy(
     api: &Api,
     request: VolumeCopyRequest,
 ) -> Result<VolumeCopy, ApiError> {
-    let (copy, files) = match find_deleted(&*api.read().await?, &request) {
+    let state = api.read().await?;
+    let (copy, files) = match find_deleted(&state, &request) {
         Some(found) => found,
         None => find(api, &request).await?,
     };
+    let recovery = match state
+        .deleted_volumes()
+        .find(|deleted| deleted.files() == files)
+    {
+        Some(deleted) => secrets::recover(&state, deleted, clock::now())?,
+        None => Recovery::default(),
+    };
+
     let id = VolumeId {
         cluster: name::cluster(request.cluster.as_deref()),
         name: files.name,
@@ -127,13 +137,15 @@ pub(super) async fn use_copy(
             generation: files.generation,
             at: clock::now(),
         };
-        api.write(command).await?;
+        api.write_all([vec![command], recovery.commands].concat())
+            .await?;
     } else if api.read().await?.dispute(&id).is_some() {
         api.write(VolumeChange::KeepCurrentCopy(id).at(clock::now()))
             .await?;
     }
     Ok(VolumeCopy {
         current: Some(true),
+        notes: recovery.notes,
         ..copy
     })
 }

@@ -9,6 +9,7 @@ use roadstead_core::state::author::Automation;
 use roadstead_core::state::document::DocumentKind;
 use roadstead_core::state::document::project::{self, Project, Resource, ResourceKind as Kind};
 use roadstead_core::state::release::ReleaseChange;
+use roadstead_core::volumes::secrets;
 use roadstead_core::{ClusterState, Command};
 use roadstead_proto::console::{DeleteProjectRequest, DeleteProjectResponse};
 use roadstead_wire::Fault;
@@ -123,6 +124,9 @@ async fn pass(
     }
     let is_stopping = waits_for_tasks && inventory.is_stopping();
     let mut budget = MAX_CALLS_PER_PASS;
+    // Secrets come last, because they are copied into the deleted volumes.
+    let mut doomed = Vec::from_iter(doomed);
+    doomed.sort_by_key(|resource| resource.kind == Kind::Secret);
     'resources: for resource in doomed
         .into_iter()
         .filter(|resource| resource.kind <= Kind::Task || !is_stopping)
@@ -140,6 +144,22 @@ async fn pass(
             kept.insert(resource);
             continue;
         }
+
+        if resource.kind == Kind::Secret {
+            let copies = secrets::keep(&state, cluster, project, &resource.name, clock::now());
+            let has_volume = kept.iter().any(|other| other.kind == Kind::Volume);
+            if has_volume || api.node.check_formats(&copies).is_err() {
+                response
+                    .kept
+                    .push(describe(&resource, "the data of a volume may need it"));
+                kept.insert(resource);
+                continue;
+            }
+            if !copies.is_empty() {
+                api.write_all(copies).await?;
+            }
+        }
+
         for call in inventory.deletions(&resource) {
             let Some(left) = budget.checked_sub(1) else {
                 return Ok(response);
