@@ -74,8 +74,12 @@ for shared in /etc/docker/certs.d /run/containers /var/lib/roadstead-projects; d
     mount -t tmpfs tmpfs "$shared"
 done
 
+# Tests use the boto3 and the AWS CLI that tests/setup.sh pins, because Debian 12's are too old.
+target=$(realpath "$(dirname "$(realpath "$0")")/../..")/target
+PATH=$target/python/bin:$PATH
+
 # tests/setup.sh installs it here if the distribution's is too old.
-crun=$(dirname "$(realpath "$0")")/../../target/conda/bin/crun
+crun=$target/conda/bin/crun
 if [ -x "$crun" ]; then
     mkdir "$scratch/bin"
     ln -s "$crun" "$scratch/bin"
