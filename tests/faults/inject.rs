@@ -10,9 +10,9 @@ use rand::{RngExt as _, SeedableRng as _};
 use roadstead_tests::Process;
 
 use crate::history::{Fault, seconds};
-use crate::maintenance;
 use crate::schedule::{HOSTS, Kind, Planned, SERVERS};
 use crate::testbed::{Claim, Part, Testbed, block_on, wait_until};
+use crate::{copies, maintenance};
 
 const SERVER_CRASH_POINTS: &[&str] = &[
     "raft-snapshot-stored",
@@ -105,7 +105,8 @@ fn claim(testbed: &Testbed, kind: Kind, host: usize) -> Option<Claim<'_>> {
         Kind::CrashPoint => Vec::new(),
         Kind::PowerLoss => whole(host..host + 1),
         Kind::Blackout => whole(HOSTS),
-        Kind::DamagedFiles | Kind::ReplaceServer => {
+        Kind::RollBackServer => [whole(SERVERS), vec![Part::Membership]].concat(),
+        Kind::DamagedFiles | Kind::ReplaceServer | Kind::CloneServer => {
             [whole(host..host + 1), vec![Part::Membership]].concat()
         }
         // A restore cannot protect a volume whose newer copy is on a host that stays silent. The backup guide states that limit.
@@ -136,12 +137,7 @@ fn inject(testbed: &Testbed, fault: &Planned) -> anyhow::Result<bool> {
             testbed.time_is_up.pace(fault.duration)
         })
     };
-    let signal = |signal| {
-        testbed
-            .host(host)
-            .processes()
-            .all(|process| process.signal(signal).is_ok())
-    };
+    let signal = |signal| testbed.signal(host, signal);
     match kind {
         Kind::Kill => record(testbed, kind, &[host], "", || {
             testbed
@@ -229,6 +225,12 @@ fn inject(testbed: &Testbed, fault: &Planned) -> anyhow::Result<bool> {
             return Ok(record(testbed, kind, &[host], "", || {
                 maintenance::replace_server(testbed, host, &mut claim)
             }));
+        }
+        Kind::CloneServer => {
+            return copies::clone_server(testbed, host, random.random(), fault.duration);
+        }
+        Kind::RollBackServer => {
+            return copies::roll_back_server(testbed, host, &mut claim, fault.duration);
         }
         Kind::RestoreBackup => {
             return maintenance::restore_backup(testbed, &mut claim, &mut random);

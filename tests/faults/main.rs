@@ -1,10 +1,11 @@
 //! Random work and random faults on three servers, three agents and two load balancers: docs/design/0037-fault-test.md.
 //!
-//! `schedule` turns a seed into faults, and `inject` and `maintenance` carry them out on the `testbed`. Meanwhile the clients in `work`
+//! `schedule` turns a seed into faults, and `inject`, `copies` and `maintenance` carry them out on the `testbed`. Meanwhile the clients in `work`
 //! and the observers in `observe` and `usage` record a `history`. `settle` ends the run, and `check` judges the history.
 
 mod check;
 mod client;
+mod copies;
 mod history;
 mod inject;
 mod maintenance;
@@ -61,7 +62,7 @@ impl Options {
                     .context("MINUTES")?,
             ),
             restarts_roles,
-            upgrades_from: variable("ROADSTEAD_CTL_0_3_0")
+            upgrades_from: variable("ROADSTEAD_CTL_0_4_0")
                 .filter(|_| restarts_roles && !runs_postgres && seed % 3 == 0)
                 .map(PathBuf::from),
         })

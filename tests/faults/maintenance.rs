@@ -245,11 +245,6 @@ pub(crate) fn upgrade(testbed: &Testbed, binary: &Path) -> anyhow::Result<()> {
                 .claim(vec![Part::Process(host)], TIMEOUT)
                 .context("the role stays claimed")?;
             let mut locked = testbed.host(host);
-            // Version 0.3.0 does not sync the layers of images, and has imported them only seconds ago.
-            locked.shell(&format!(
-                "sync --file-system {}",
-                locked.data_directory("").display()
-            ))?;
             relink(&locked.program)?;
             for process in locked.processes() {
                 block_on(process.terminate())?;

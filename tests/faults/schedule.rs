@@ -36,6 +36,8 @@ pub(crate) enum Kind {
     DamagedFiles,
     CrashPoint,
     ReplaceServer,
+    CloneServer,
+    RollBackServer,
     RestoreBackup,
     Upgrade,
 }
@@ -59,6 +61,8 @@ impl Kind {
             Self::DamagedFiles => "fault: damaged files",
             Self::CrashPoint => "fault: crash point",
             Self::ReplaceServer => "fault: replace a server",
+            Self::CloneServer => "fault: clone a server",
+            Self::RollBackServer => "fault: roll a server back",
             Self::RestoreBackup => "fault: restore a backup",
             Self::Upgrade => "fault: upgrade",
         }
@@ -120,6 +124,8 @@ const CONTROL_FAULTS: &[Choice] = &[
     (Kind::DamagedFiles, SERVERS, 1..2, 2),
     (Kind::CrashPoint, 0..6, 60..90, 8),
     (Kind::ReplaceServer, SERVERS, 1..2, 2),
+    (Kind::CloneServer, SERVERS, 10..30, 5),
+    (Kind::RollBackServer, SERVERS, 3..12, 5),
 ];
 
 const OTHER_FAULTS: &[Choice] = &[

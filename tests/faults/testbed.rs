@@ -225,6 +225,13 @@ impl Testbed {
         lock(&self.hosts[number])
     }
 
+    /// Signals the roles of a host, and returns whether all of them run.
+    pub(crate) fn signal(&self, host: usize, signal: nix::sys::signal::Signal) -> bool {
+        self.host(host)
+            .processes()
+            .all(|process| process.signal(signal).is_ok())
+    }
+
     pub(crate) fn history(&self) -> MutexGuard<'_, History> {
         lock(&self.history)
     }

@@ -45,7 +45,12 @@ fn may_be_missing(history: &History, written: Time, read: &LogRead) -> bool {
     let since = Vec::from_iter(history.faults_in(&(written..read.at), seconds(10)));
     let erased_disks = since
         .iter()
-        .filter(|fault| matches!(fault.kind, Kind::ReplaceServer | Kind::DamagedFiles))
+        .filter(|fault| {
+            matches!(
+                fault.kind,
+                Kind::ReplaceServer | Kind::DamagedFiles | Kind::RollBackServer
+            )
+        })
         .count();
     let copies = if history
         .faults_in(&(written..sent_by(history, written)), seconds(10))
