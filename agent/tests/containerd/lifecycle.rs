@@ -47,7 +47,9 @@ async fn a_second_agent_with_the_same_name_touches_nothing() {
     let instance = Instance::start().await;
     instance.control_plane.desire(vec![task(1, vec![web()])]);
     instance.control_plane.status(&id(1), "RUNNING").await;
-    let before = instance.pids(&format!("{}-0", id(1)));
+    // The shell may still be starting its children, so only its own process is certain.
+    let shell = || instance.pids(&format!("{}-0", id(1)))[0].clone();
+    let before = shell();
     let second = Config {
         data_dir: instance.config.data_dir.with_extension("second"),
         ..instance.config.clone()
@@ -61,8 +63,7 @@ async fn a_second_agent_with_the_same_name_touches_nothing() {
         matches!(removal, Err(AgentError::Name(NameError::Taken { .. }))),
         "{removal:?}"
     );
-    assert!(!before.is_empty());
-    assert_eq!(instance.pids(&format!("{}-0", id(1))), before);
+    assert_eq!(shell(), before);
     instance.remove().await;
 }
 
