@@ -40,6 +40,18 @@ async fn postgres_reports_its_problems_without_a_restart() -> anyhow::Result<()>
 
 #[tokio::test]
 #[ignore = "takes minutes: `make test-long`"]
+async fn postgres_survives_full_disks_and_a_long_bucket_outage() -> anyhow::Result<()> {
+    run("disks", 3, &["patroni"]).await
+}
+
+#[tokio::test]
+#[ignore = "takes minutes: `make test-long`"]
+async fn a_copy_of_postgres_never_takes_over_the_archive() -> anyhow::Result<()> {
+    run("ownership", 1, &["patroni"]).await
+}
+
+#[tokio::test]
+#[ignore = "takes minutes: `make test-long`"]
 async fn postgres_is_imported_restored_upgraded_and_previewed() -> anyhow::Result<()> {
     run("migrations", 1, &["patroni", "postgres", "recipes"]).await
 }

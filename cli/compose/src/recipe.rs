@@ -40,8 +40,9 @@ impl Recipe {
     fn contents(self) -> (&'static str, &'static [(&'static str, &'static str)]) {
         match self {
             Self::Postgres => {
-                embed!("postgres": "compose.yaml", "Dockerfile", "patroni.yaml", "db/__main__.py", "db/backups.py",
-                "db/common.py", "db/copies.py", "db/peers.py", "db/membership.py", "db/monitor.py", "db/restore.py", "db/server.py")
+                embed!("postgres": "compose.yaml", "Dockerfile", "patroni.yaml", "db/__main__.py", "db/api.py", "db/backups.py",
+                "db/bucket.py", "db/common.py", "db/copies.py", "db/creation.py", "db/disk.py", "db/membership.py", "db/monitor.py",
+                "db/owner.py", "db/peers.py", "db/restore.py", "db/server.py", "db/standby.py", "db/wal.py")
             }
             Self::Valkey => embed!("valkey": "compose.yaml"),
             Self::Bucket => embed!("bucket": "compose.yaml"),

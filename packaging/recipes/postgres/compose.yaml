@@ -13,6 +13,8 @@ x-settings: &settings
   FULL_BACKUP_HOURS: 168
   DIFFERENTIAL_BACKUP_HOURS: 24
   MAX_DISK_PERCENT: 80
+  # The share of the disk for WAL that waits for the bucket or for a standby. Beyond it, that WAL is dropped.
+  MAX_WAL_PERCENT: 10
   # A preview has no backups.
   PREVIEW: ${ROADSTEAD_PREVIEW:-}
   # The replicas derive their passwords and certificates from this key. Change it only while the project is down.
@@ -29,6 +31,11 @@ services:
       APP_PASSWORD: ${POSTGRES_APP_PASSWORD}
       # `latest` or a time. It applies only if all volumes are empty.
       RESTORE: ${POSTGRES_RESTORE:-}
+      # Another database's BACKUP_URL, which the restore only reads. The other three default to the BACKUP_ settings.
+      RESTORE_URL: ${POSTGRES_RESTORE_URL:-}
+      RESTORE_REGION: ${POSTGRES_RESTORE_REGION:-}
+      RESTORE_ACCESS_KEY: ${POSTGRES_RESTORE_ACCESS_KEY:-}
+      RESTORE_SECRET_KEY: ${POSTGRES_RESTORE_SECRET_KEY:-}
     init: true
     volumes: [postgres-data:/data]
     networks: [postgres, backups]

@@ -5,8 +5,6 @@ postgresql:
     shared_buffers: 256MB
     # Losing all hosts loses at most this much, plus the time of one upload.
     archive_timeout: 30s
-    # Limits the WAL that the primary keeps for an absent standby.
-    max_slot_wal_keep_size: 10GB
     log_checkpoints: "off"
   pg_hba:
     - local all all trust
@@ -20,6 +18,8 @@ shared:
   ttl: 20
   loop_wait: 2
   retry_timeout: 9
+  # A standby replaces a primary that has crashed, instead of waiting five minutes for its restart.
+  primary_start_timeout: 0
   synchronous_mode: quorum
   member_slots_ttl: 7d
   postgresql:

@@ -81,6 +81,6 @@ with diagnosis():
 
     step("a preview has an empty database, its own password, and no backups")
     edit("compose.yaml", "  client:", "  web: {image: 'sample:v1', x-roadstead: {host: shop.test, port: 8080}}\n  client:")
-    ctl("up --preview one")
+    run("env POSTGRES_RESTORE=latest ctl up --preview one")
     assert admin("SELECT to_regclass('orders'), current_setting('archive_mode')", "shop-one-postgres") == "|off"
     assert ctl("exec shop-one-client -- printenv DATABASE_URL") != ctl("exec shop-client -- printenv DATABASE_URL")

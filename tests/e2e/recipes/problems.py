@@ -1,9 +1,7 @@
 """The PostgreSQL recipe's problems reach the shared list without a restart. Then it shrinks to one replica."""
 
-import json
-
 from cluster import give_disk, instance, step, volume, volumes_directory
-from harness import contains, ctl, edit, eventually, query, run
+from harness import contains, ctl, edit, eventually, run
 from recipe import (
     FILE,
     admin,
@@ -14,6 +12,7 @@ from recipe import (
     no_loss,
     outside_bucket,
     primary,
+    problems,
     sql,
     tasks,
     wait_for_backup,
@@ -21,10 +20,6 @@ from recipe import (
 )
 
 WARNINGS = ["WAL archive has been stalled", "shop-postgres-1 is more than 30 s behind", "% full", "cannot connect to the bucket"]
-
-
-def problems():
-    return json.dumps(query("status")["problems"])
 
 
 def write_and_find(parts):
@@ -37,6 +32,7 @@ for host in range(3):
     give_disk(host, "ext4", "4G")
 create(replicas=3)
 edit(FILE, "MAX_DISK_PERCENT: 99", "MAX_DISK_PERCENT: 40")
+edit(FILE, "MAX_WAL_PERCENT: 10", "MAX_WAL_PERCENT: 25")
 with diagnosis():
     with outside_bucket():
         follow("--secret")

@@ -95,6 +95,14 @@ def tasks():
     return sorted(query("task list --service shop-postgres")["taskArns"])
 
 
+def problems():
+    return json.dumps(query("status")["problems"])
+
+
+def wait_for_problem(text):
+    eventually(lambda: text in problems(), 180)
+
+
 def wait_for_standbys():
     standbys = "SELECT count(*) FROM pg_sleep(1), pg_stat_replication WHERE state = 'streaming' AND sync_state = 'quorum'"
     eventually(lambda: admin(standbys, code=None) == "2", 180)
@@ -102,8 +110,8 @@ def wait_for_standbys():
     eventually(lambda: {task["healthStatus"] for task in query(f"task describe {' '.join(tasks())}")["tasks"]} == {"HEALTHY"})
 
 
-def wait_for_backup():
-    eventually(lambda: "full backup:" in shell("sleep 1; pgbackrest info", "shop-postgres", code=None), 180)
+def wait_for_backup(service="shop-postgres"):
+    eventually(lambda: "full backup:" in shell("sleep 1; pgbackrest info", service, code=None), 180)
 
 
 @contextlib.contextmanager

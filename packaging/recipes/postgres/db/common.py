@@ -26,6 +26,14 @@ class CommandError(Exception):
     """A failure that needs no traceback."""
 
 
+class Problem(CommandError):
+    """A failure whose summary is stable enough for a warning. New wording would cause a new notification."""
+
+    def __init__(self, summary: str, detail: str = "") -> None:
+        super().__init__(f"{summary}: {detail}" if detail else summary)
+        self.summary = summary
+
+
 def derive(purpose: str) -> str:
     """Returns a secret that is the same in all replicas."""
     return hmac.new(os.environ["CLUSTER_KEY"].encode(), purpose.encode(), "sha256").hexdigest()
@@ -38,8 +46,24 @@ def run(*command: str | Path, timeout: float | None = None) -> str:
     return result.stdout
 
 
-def sql(statement: str, *values: object, dsn: str = LOCAL) -> list[tuple[Any, ...]]:
-    with contextlib.closing(psycopg2.connect(dsn, connect_timeout=10)) as connection:
+def read(file: Path) -> str:
+    """Returns an empty string if the file is missing."""
+    try:
+        return file.read_text()
+    except FileNotFoundError:
+        return ""
+
+
+def write_durably(file: Path, text: str) -> None:
+    draft = file.with_suffix(".new")
+    draft.write_text(text)
+    run("sync", draft)
+    draft.rename(file)
+    run("sync", file.parent)
+
+
+def sql(statement: str, *values: object, dsn: str = LOCAL, connect_timeout: int = 10) -> list[tuple[Any, ...]]:
+    with contextlib.closing(psycopg2.connect(dsn, connect_timeout=connect_timeout)) as connection:
         connection.autocommit = True
         cursor = connection.cursor()
         cursor.execute(statement, values or None)

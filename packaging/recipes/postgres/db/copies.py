@@ -10,6 +10,7 @@ from pathlib import Path
 from common import PGDATA, VOLUME
 
 MARKER, DISCARDED = VOLUME / "copying", VOLUME / "discarded"
+PROGRAMS = ("pg_rewind", "pg_basebackup")
 WRAPPERS = Path("/tmp/wrappers")
 WRAPPER = """#!/bin/sh
 case $1 in --help | --version) exec {program} "$@" ;; esac
@@ -34,7 +35,7 @@ def discard_unfinished() -> None:
 def guarded_path() -> str:
     """Returns a PATH in which both programs record whether they have finished."""
     WRAPPERS.mkdir(exist_ok=True)
-    for name in ("pg_rewind", "pg_basebackup"):
+    for name in PROGRAMS:
         (WRAPPERS / name).write_text(WRAPPER.format(program=shutil.which(name), marker=MARKER, volume=VOLUME, data=PGDATA, discarded=DISCARDED))
         (WRAPPERS / name).chmod(0o700)
     return f"{WRAPPERS}:{os.environ['PATH']}"

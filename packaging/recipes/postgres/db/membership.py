@@ -25,6 +25,7 @@ RESET = VOLUME / "reset-etcd"
 CERTIFICATE, KEY = RUN / "etcd.crt", RUN / "etcd.key"
 LOCAL_ADDRESS = "127.0.0.1:2379"
 PEER_PORT, CLIENT_PORT = 2380, 2381
+PRIMARY_LOCK = "/service/postgres/leader"
 
 
 def own_url() -> str:
@@ -43,10 +44,13 @@ def write_certificate() -> None:
     KEY.write_bytes(key.private_bytes(pem, serialization.PrivateFormat.PKCS8, serialization.NoEncryption()))
 
 
+def etcdctl(peer: str) -> list[str]:
+    return ["etcdctl", f"--endpoints=https://{peer}:{CLIENT_PORT}", f"--cacert={CERTIFICATE}", f"--cert={CERTIFICATE}", f"--key={KEY}"]
+
+
 def member_command(peer: str, *arguments: str) -> list[dict[str, Any]]:
     """Runs `etcdctl member`, and returns the members."""
-    tls = (f"--cacert={CERTIFICATE}", f"--cert={CERTIFICATE}", f"--key={KEY}")
-    output = run("etcdctl", f"--endpoints=https://{peer}:{CLIENT_PORT}", *tls, "--write-out=json", "member", *arguments)
+    output = run(*etcdctl(peer), "--write-out=json", "member", *arguments)
     return list(json.loads(output)["members"])
 
 
@@ -93,7 +97,6 @@ def join_or_create(create_database: Callable[[], None]) -> list[str]:
 
 def start(create_database: Callable[[], None]) -> subprocess.Popen[bytes]:
     write_certificate()
-    peers.announce()
     peers.require_current()
     flags: list[str] = []
     if RESET.exists() or not (DATA / "member/wal").exists():
@@ -121,6 +124,16 @@ def become_voter() -> bool:
             if listens(peer, CLIENT_PORT):
                 member_command(peer, "promote", f"{status['header']['member_id']:x}")
                 return True
+    return False
+
+
+def release_primary_lock() -> bool:
+    """Deletes Patroni's lock if this replica holds it, so that the standbys need not wait for it to expire."""
+    transaction = f'value("{PRIMARY_LOCK}") = "{os.environ["ROADSTEAD_REPLICA_NAME"]}"\n\ndel {PRIMARY_LOCK}\n\n\n'
+    for peer in others(int(os.environ["REPLICAS"])):
+        with contextlib.suppress(subprocess.SubprocessError):
+            subprocess.run([*etcdctl(peer), "txn"], input=transaction, capture_output=True, text=True, timeout=3, check=True)
+            return True
     return False
 
 

@@ -1,43 +1,47 @@
-"""Finds the problems that `ctl status` lists as this replica's warnings."""
+"""Finds the problems that `ctl status` lists as this replica's warnings.
+
+Each line is one cause. Only its digits may vary, because other wording counts as a new cause.
+"""
 
 import collections
-import os
-import shutil
 import threading
 import time
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 
-from common import VOLUME, WARNINGS, sql
+import owner
+import wal
+from common import STARTING, WARNINGS, Problem, sql
+
+Step = Callable[[], Iterable[str] | None]
 
 INTERVAL = 5
 MAX_LAG_SECONDS = 30
 MAX_ARCHIVE_SECONDS = 60
 
 
-def repeat(title: str, step: Callable[[], Iterator[str] | None]) -> None:
+def repeat(title: str, step: Step, interval: int = INTERVAL) -> None:
     """Runs `step` in the background. Its results, or its error, are warnings until its next run."""
 
     def loop() -> None:
         path, before = WARNINGS / title, ""
         while True:
             try:
-                text = "\n".join(step() or [])
+                warning = log = "\n".join(step() or [])
             except Exception as error:  # noqa: BLE001 - the next run may succeed
-                text = f"{title} failed: {' '.join(str(error).split()):.300}".rstrip(".") + "."
-            if text != before:
-                path.write_text(text)
-                print(text or f"{title} has no more warnings")
-            before = text
-            time.sleep(INTERVAL)
+                warning = f"{title} failed: {error.summary if isinstance(error, Problem) else 'the log has the cause'}."
+                log = f"{title} failed: {' '.join(str(error).split()):.1000}"
+
+            if log != before:
+                path.write_text(warning)
+                print(log or f"{title} has no more warnings")
+            before = log
+            time.sleep(interval)
 
     threading.Thread(target=loop, daemon=True).start()
 
 
-def disk() -> Iterator[str]:
-    usage = shutil.disk_usage(VOLUME)
-    percent = 100 * usage.used // (usage.used + usage.free)
-    if percent >= int(os.environ["MAX_DISK_PERCENT"]):
-        yield f"The database's disk is {percent}% full. PostgreSQL stops when it is full."
+def repeat_while_serving(title: str, step: Step) -> None:
+    repeat(title, lambda: None if STARTING.exists() else step())
 
 
 class Database:
@@ -52,8 +56,8 @@ class Database:
             if not sql("SELECT FROM pg_stat_wal_receiver WHERE status = 'streaming'"):
                 yield "This standby receives no WAL from a primary. Its log has the cause."
             return
-        if os.environ.get("RESTORE"):
-            yield "The restore is complete. Run `ctl up` without POSTGRES_RESTORE, so that it cannot happen again by itself."
+        if wal.GAP.exists() and not owner.is_foreign():
+            yield "The archive has a gap: WAL was dropped to protect the disk. Newer commits cannot be restored until the next backup."
         self.positions.append(position)
         if len(self.positions) == self.positions.maxlen:
             standbys = "SELECT application_name FROM pg_stat_replication WHERE usename = 'replicator' AND replay_lsn < %s"
@@ -61,6 +65,6 @@ class Database:
                 yield f"The standby {name} is more than {MAX_LAG_SECONDS} s behind."
         waiting = "SELECT min(modification) FROM pg_ls_archive_statusdir() WHERE name ~ 'ready$' HAVING min(modification) < now() - %s::interval"
         for (since,) in sql(waiting, f"{MAX_ARCHIVE_SECONDS} s"):
-            yield f"The WAL archive has been stalled since {since:%F %R %Z}, so newer commits have no backup and the disk fills. Check the bucket."
+            yield f"The WAL archive has been stalled since {since:%F %R %Z}, so newer commits have no backup. Check the bucket."
         for (name,) in sql("SELECT name FROM pg_settings WHERE pending_restart"):
             yield f"The new value of {name} needs a restart: run `ctl service update postgres --force-new-deployment`."

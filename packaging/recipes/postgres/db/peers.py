@@ -8,7 +8,7 @@ import os
 import socket
 import threading
 
-from common import VOLUME, CommandError, run
+from common import LOCAL, VOLUME, CommandError, derive, write_durably
 
 GENERATION = VOLUME / "generation"
 EMPTY = 0
@@ -25,6 +25,10 @@ def others(count: int = MAX_REPLICAS) -> list[str]:
     return [host(number) for number in range(count) if number != int(os.environ["ROADSTEAD_REPLICA"])]
 
 
+def dsn(peer: str) -> str:
+    return f"{LOCAL} host={peer} password={derive('postgres')}"
+
+
 def listens(peer: str, port: int) -> bool:
     with contextlib.suppress(OSError), socket.create_connection((peer, port), timeout=2):
         return True
@@ -36,11 +40,7 @@ def own_generation() -> int:
 
 
 def set_generation(number: int) -> None:
-    draft = GENERATION.with_suffix(".new")
-    draft.write_text(str(number))
-    run("sync", draft)
-    draft.rename(GENERATION)
-    run("sync", VOLUME)
+    write_durably(GENERATION, str(number))
 
 
 def generation_of(peer: str) -> int | None:

@@ -1,25 +1,27 @@
 """Runs one replica: etcd, Patroni, and the primary's background work."""
 
-import base64
 import contextlib
 import json
 import os
-import shutil
 import signal
 import subprocess
 import sys
 import time
-import urllib.request
 from pathlib import Path
-from typing import Any
 
 import backups
+import bucket
 import copies
+import creation
+import disk
 import membership
 import monitor
+import owner
 import peers
-import restore
+import standby
+import wal
 import yaml
+from api import patroni
 from common import (
     LOCAL,
     PGDATA,
@@ -38,64 +40,8 @@ from psycopg2 import Error as DatabaseError
 
 SETTINGS = yaml.safe_load((Path(__file__).parent / "patroni.yaml").read_text())
 SHARED = SETTINGS.pop("shared")
-BUCKET_TIMEOUT = 120
+HANDOVER_TIMEOUT = 10
 LAST_UPLOAD_TIMEOUT = 15
-
-
-def create_database() -> None:
-    """Patroni has no `bootstrap` section, so only this function can start from nothing or from a backup."""
-    if PGDATA.exists():
-        return
-    draft, when = VOLUME / "draft", os.environ.get("RESTORE") if backups.ENABLED else None
-    shutil.rmtree(draft, ignore_errors=True)
-    has_backups = backups.ENABLED and bucket_has_database()
-    if when:
-        progress(f"restoring the database from {os.environ['BACKUP_URL']}")
-        restore.download(draft, None if when == "latest" else when)
-    elif has_backups:
-        raise CommandError(
-            f"the volumes are empty, but {os.environ['BACKUP_URL']} has a database. If that database is gone for good, restore it with "
-            "`POSTGRES_RESTORE=latest ctl up`. To start an empty one, change the path in BACKUP_URL."
-        )
-    else:
-        progress("creating the database")
-        run("initdb", "--data-checksums", "--encoding=UTF8", "--locale-provider=builtin", "--locale=C.UTF-8", draft)
-    with restore.temporary_server(draft, archives=bool(when)):
-        if when:
-            statements = [f"ALTER SYSTEM RESET {name}" for name in ("restore_command", "recovery_target_time", "recovery_target_action")]
-        else:
-            statements = ["CREATE ROLE replicator LOGIN REPLICATION", "CREATE ROLE app LOGIN", "CREATE DATABASE app OWNER app"]
-        for statement in statements:
-            sql(statement, dsn=restore.TEMPORARY)
-        set_passwords(restore.TEMPORARY)
-    (draft / "patroni.dynamic.json").write_text(json.dumps(SHARED))
-    run("sync", draft / "patroni.dynamic.json", draft)
-    copies.MARKER.unlink(missing_ok=True)
-    draft.rename(PGDATA)
-    run("sync", VOLUME)
-    if backups.ENABLED and not when:
-        run("pgbackrest", "stanza-create", "--no-online")
-
-
-def bucket_has_database() -> bool:
-    """The bucket may be starting at the same time."""
-    deadline = time.monotonic() + BUCKET_TIMEOUT
-    while True:
-        try:
-            return bool(backups.info()["db"])
-        except CommandError as error:
-            if time.monotonic() > deadline:
-                raise
-            progress(str(error))
-            time.sleep(2)
-
-
-def set_passwords(dsn: str) -> None:
-    """Does not wait for a standby, which may need its new password to connect. A failed statement is not logged."""
-    passwords = {"postgres": derive("postgres"), "replicator": derive("replicator"), "app": os.environ["APP_PASSWORD"]}
-    options = "-c synchronous_commit=local -c log_statement=none -c log_min_error_statement=panic -c log_min_duration_statement=-1"
-    for role, password in passwords.items():
-        sql(f"ALTER ROLE {role} PASSWORD %s", password, dsn=f"{dsn} options='{options}'")
 
 
 def start_patroni() -> subprocess.Popen[bytes]:
@@ -103,7 +49,11 @@ def start_patroni() -> subprocess.Popen[bytes]:
         return {"username": name, "password": derive(name)}
 
     host, path = os.environ["ROADSTEAD_REPLICA_HOST"], os.environ["PATRONICTL_CONFIG_FILE"]
-    archive = {"archive_mode": "on" if backups.ENABLED else "off", "archive_command": "pgbackrest archive-push %p"}
+    archive = {
+        "archive_mode": "on" if bucket.ENABLED else "off",
+        "archive_command": wal.ARCHIVE_COMMAND,
+        "max_slot_wal_keep_size": f"{wal.max_retained_bytes() >> 20}MB",
+    }
     Path(path).write_text(yaml.safe_dump(SETTINGS | {
         "scope": "postgres",
         "name": os.environ["ROADSTEAD_REPLICA_NAME"],
@@ -118,6 +68,7 @@ def start_patroni() -> subprocess.Popen[bytes]:
             "use_unix_socket_repl": True,
             "authentication": {"superuser": login("postgres"), "replication": login("replicator")},
             "parameters": archive | SETTINGS["postgresql"]["parameters"],
+            "recovery_conf": {"restore_command": wal.RESTORE_COMMAND},
         },
     }))
     # The PID in a file from an earlier container may belong to another process here.
@@ -126,16 +77,9 @@ def start_patroni() -> subprocess.Popen[bytes]:
     return subprocess.Popen(["patroni", path], env=os.environ | {"PATH": copies.guarded_path()}, stderr=log.stdin)
 
 
-def patroni(path: str, method: str = "GET", body: object = None) -> Any:
-    headers = {"Authorization": "Basic " + base64.b64encode(f"patroni:{derive('patroni')}".encode()).decode()}
-    request = urllib.request.Request(f"http://127.0.0.1:8008{path}", json.dumps(body).encode() if body else None, headers, method=method)
-    with urllib.request.urlopen(request, timeout=10) as response:
-        return json.load(response)
-
-
 def has_caught_up() -> bool:
     with contextlib.suppress(OSError):
-        status = patroni("/read-only?lag=16MB")
+        status = json.loads(patroni("/read-only?lag=16MB"))
         return bool(status["role"] == "primary" or status.get("replication_state") == "streaming")
     return False
 
@@ -151,10 +95,10 @@ class Configuration:
             self.has_set_passwords = False
             return
         if not self.has_set_passwords:
-            set_passwords(LOCAL)
+            creation.set_passwords(LOCAL)
             self.has_set_passwords = True
         # Once both standbys have caught up, every commit needs one of them. Until then, the database must work alone.
-        current = patroni("/config")
+        current = json.loads(patroni("/config"))
         standbys = len(sql("SELECT FROM pg_stat_replication WHERE sync_state = 'quorum'"))
         if standbys == 0 and membership.is_alone():
             # Ending only the strict mode would leave PostgreSQL waiting for a standby.
@@ -190,33 +134,80 @@ def serve() -> None:
     copies.discard_unfinished()
     check_version()
     check_name()
-    if backups.ENABLED:
-        backups.configure()
-    processes = [membership.start(create_database)]
+    owner.store_identity()
+    creation.forget_restore()
 
-    def is_running() -> bool:
-        peers.require_current()
-        for process in processes:
-            if process.poll() is not None:
-                raise CommandError(f"{'etcd' if process is processes[0] else 'Patroni'} exited with code {process.returncode}")
-        return True
+    if bucket.ENABLED:
+        bucket.ARCHIVE.configure()
+        owner.READ_ONLY.touch()
+        monitor.repeat("The heartbeat", owner.send_heartbeat, owner.HEARTBEAT_INTERVAL)
+    peers.announce()
+    start_checks()
 
-    try:
-        progress("waiting for a majority of the replicas")
-        wait_until(lambda: is_running() and membership.become_voter())
-        backups.push_leftovers()
-        processes.append(start_patroni())
-        progress("waiting to become the primary, or to catch up with it; if the log reports removed WAL, use `patronictl reinit`")
-        wait_until(lambda: is_running() and has_caught_up())
-        monitor.repeat("The disk check", monitor.disk)
-        monitor.repeat("The database check", monitor.Database().step)
-        monitor.repeat("Applying the settings", Configuration().step)
-        if backups.ENABLED:
-            monitor.repeat("The backup", backups.Schedule().step)
-        STARTING.unlink()
-        wait_until(lambda: not is_running())
-    finally:
-        stop(processes)
+    if disk.must_stop():
+        disk.wait_for_room()
+    while True:
+        processes = [membership.start(lambda: creation.create_database(SHARED))]
+        try:
+            run_until_disk_is_full(processes)
+        except BaseException as error:
+            # etcd exits at its first failed write.
+            if not isinstance(error, CommandError) or disk.has_room(disk.MIN_FREE_BYTES):
+                stop(processes)
+                raise
+            print(error)
+        stop_without_writing(processes)
+        disk.wait_for_room()
+
+
+def is_running(processes: list[subprocess.Popen[bytes]]) -> bool:
+    peers.require_current()
+    for process in processes:
+        if process.poll() is not None:
+            raise CommandError(f"{'etcd' if process is processes[0] else 'Patroni'} exited with code {process.returncode}")
+    return True
+
+
+def start_checks() -> None:
+    monitor.repeat("The disk check", disk.warnings)
+    monitor.repeat("Catching up", standby.catch_up)
+    monitor.repeat_while_serving("The database check", monitor.Database().step)
+    monitor.repeat_while_serving("Applying the settings", Configuration().step)
+    if creation.WHEN:
+        monitor.repeat_while_serving("The restore check", creation.report_restore)
+    if bucket.ENABLED:
+        monitor.repeat_while_serving("The backup", backups.Schedule().step)
+
+
+def run_until_disk_is_full(processes: list[subprocess.Popen[bytes]]) -> None:
+    progress("waiting for a majority of the replicas")
+    wait_until(lambda: is_running(processes) and membership.become_voter())
+    backups.push_leftovers()
+    processes.append(start_patroni())
+    progress("waiting to become the primary, or to catch up with it")
+
+    # If the other replicas did not take over, stopping again at once would leave the database without a primary.
+    earliest_stop = time.monotonic() + (0 if disk.has_room(disk.MIN_FREE_BYTES) else disk.FAILOVER_TIMEOUT)
+    while is_running(processes) and not (disk.must_stop() and time.monotonic() >= earliest_stop):
+        if STARTING.exists() and has_caught_up():
+            STARTING.unlink()
+        time.sleep(1)
+
+
+def stop_without_writing(processes: list[subprocess.Popen[bytes]]) -> None:
+    """On a full disk, the shutdown's checkpoint fails, and Patroni may have no etcd in which to give up the primary role."""
+    progress("the disk is full; stopping PostgreSQL")
+    disk.FULL.touch()
+    for process in reversed(processes):
+        process.kill()
+        process.wait()
+    for program in copies.PROGRAMS:
+        subprocess.call(["pkill", "--signal", "KILL", "--exact", program])
+
+    # SIGQUIT is PostgreSQL's immediate shutdown. The lock must outlast its last process.
+    wait_until(lambda: subprocess.call(["pkill", "--signal", "QUIT", "--exact", "postgres"]) == 1)
+    wait_until(membership.release_primary_lock, HANDOVER_TIMEOUT)
+    copies.discard_unfinished()
 
 
 def stop(processes: list[subprocess.Popen[bytes]]) -> None:
@@ -231,5 +222,5 @@ def stop(processes: list[subprocess.Popen[bytes]]) -> None:
         while process.poll() is None:
             if time.monotonic() > deadline:
                 # PostgreSQL would wait for an unreachable bucket. The next primary archives the remaining WAL.
-                subprocess.call(["pkill", "--signal", "KILL", "--exact", "pgbackrest"])
+                subprocess.call(["pkill", "--signal", "KILL", "--full", f"^(pgbackrest|python3 {wal.__file__} push) "])
             time.sleep(0.1)
