@@ -1,7 +1,7 @@
 #!/bin/sh
 # Stands in for the entry point of the Redis and Valkey images. Every command gets a private umask, and the server does not run as root.
 set -eu
-name=$(id -nu 999)
+name=$(sed -n 's/:x:999:.*//p' /etc/passwd)
 umask 077
 
 case $1 in -* | *.conf) set -- "$name-server" "$@" ;; esac
