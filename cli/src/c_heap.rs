@@ -21,6 +21,7 @@ mod tests {
     use super::*;
 
     #[test]
+    #[ignore = "needs a process of its own: `make test`"]
     fn threads_do_not_get_their_own_arenas() {
         const THREADS: usize = 8;
         const ARENA_BYTES: usize = 64 << 20;
