@@ -2,6 +2,8 @@
 //!
 //! The project's own files do not mention the folder, so `docker compose` still runs them on a laptop.
 
+mod known_faults;
+
 use std::collections::BTreeSet;
 use std::io::ErrorKind;
 use std::path::Path;
@@ -26,6 +28,11 @@ pub(crate) struct Recipe {
 }
 
 impl Recipe {
+    pub(super) fn warning(&self) -> Option<String> {
+        let fault = known_faults::find(&self.text)?;
+        Some(format!("{} has a known fault: {fault}", self.file.name))
+    }
+
     pub(crate) fn reads_variable(&self, name: &str) -> bool {
         let is_separator = |next: char| !next.is_ascii_alphanumeric() && next != '_';
         let mut references = self.text.split('$').skip(1);

@@ -110,6 +110,7 @@ pub fn find(options: &Options) -> Result<Option<Sources>, Error> {
         None => project_name(&parsed, &environment, &mut warnings)?,
     };
     let recipes = recipes::read(&folder)?;
+    warnings.extend(recipes.iter().filter_map(recipes::Recipe::warning));
     let generated = recipes::generated(
         parsed
             .iter()

@@ -253,3 +253,24 @@ fn the_tag_of_a_recipe_s_image_changes_only_with_its_files() {
     fs::write(second.path().join("roadstead.d/postgres/db/server.py"), "").unwrap();
     assert_ne!(tags(&first), tags(&second));
 }
+
+#[test]
+fn a_copy_with_a_known_fault_gets_a_warning() {
+    let folder = folder(Recipe::value_variants(), "services: {}");
+    let faults = || {
+        let warnings = load(&folder, &[], &[]).unwrap().warnings.into_iter();
+        String::from_iter(warnings.filter(|warning| warning.contains("known fault")))
+    };
+    assert_eq!(faults(), "");
+
+    for (recipe, current, released) in [
+        ("bucket", "seaweedfs:", "seaweedfs:4.18 #"),
+        ("valkey", "chmod 644", "test -f"),
+        ("postgres", "MAX_WAL_PERCENT", "OTHER"),
+    ] {
+        let name = format!("{FOLDER}/{recipe}/compose.yaml");
+        let text = fs::read_to_string(folder.path().join(&name)).unwrap();
+        fs::write(folder.path().join(&name), text.replace(current, released)).unwrap();
+        assert!(faults().contains(&name), "{recipe}");
+    }
+}
