@@ -253,7 +253,8 @@ start_load() {
     exec 9<>"$work/until"
     load_pids=()
     for host in "$@"; do
-        "$binaries/load" --url "http://$(address "$host")/" --rate 100 --until-stdin-closes --output json \
+        # A restart closes connections that stay idle for 250 ms, which races with their next request. Two connections are never that idle.
+        "$binaries/load" --url "http://$(address "$host")/" --rate 100 --connections 2 --until-stdin-closes --output json \
             <"$work/until" 9>&- >"$work/load-$host.json" &
         load_pids+=($!)
         "$binaries/load" --url "http://$(address "$host")/" --rate 50 --no-keep-alive --until-stdin-closes --output json \
