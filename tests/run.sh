@@ -9,7 +9,7 @@ cd "$(dirname "$0")/.."
 
 # These measure time, or count requests under load while hosts fail.
 timed='binary(=e2e) & test(/^(attacks|connection_floods|rollout_strategies|five_hosts::(losses|load_balancers|rollouts)'
-timed+='|five_hosts::servers::a_follower_with_a_slow_disk|maintenance::upgrades|task_network::names)/)'
+timed+='|five_hosts::servers::a_(follower_with_a_slow_disk|leader_that_stalls)|maintenance::upgrades|task_network::names)/)'
 
 work=$(mktemp -d)
 background=
