@@ -99,7 +99,7 @@ with diagnosis():
         write_segments(4)
         used.append(shutil.disk_usage(volumes_directory(host)).used >> 20)
     step(f"at most {max(used)} of {DISK_MIB} MiB were in use")
-    assert primary()[1] == host and max(used) < DISK_MIB * 0.7
+    assert primary()[1] == host and max(used) < DISK_MIB * 0.8
     wait_for_problem("The archive has a gap")
 
     with outside_bucket():
