@@ -56,7 +56,9 @@ def value(shape, name="", depth=0):
     if kind == "string":
         choices = [choice for choice in shape.enum if f"`{name}`" not in NEUTRAL.get(choice, "")]
         return choices[-1] if choices else f"x{next(numbers)}".ljust(shape.metadata.get("min", 0), "x")
-    return {"boolean": True, "blob": b"x", "timestamp": 1, "double": 1.0, "float": 1.0}.get(kind, max(1, shape.metadata.get("min", 1)))
+    if kind == "boolean":
+        return f"`{name}`" not in NEUTRAL["true"]
+    return {"blob": b"x", "timestamp": 1, "double": 1.0, "float": 1.0}.get(kind, max(1, shape.metadata.get("min", 1)))
 
 
 def requests(shape, is_ec2, depth=0):
