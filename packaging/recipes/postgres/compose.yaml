@@ -1,7 +1,7 @@
 # PostgreSQL with Patroni and pgBackRest. `ctl up` deploys it with the project. PostgreSQL's own settings are in patroni.yaml.
 
 x-settings: &settings
-  # 1 or 3, each on its own host. Raise it at any time. Lowering it stops the database until you run `db promote-alone`.
+  # 1 or 3, each on its own host. Raise it at any time. To lower it, see "Continue with one replica" in the PostgreSQL guide.
   REPLICAS: &replicas 1
   # ENDPOINT/BUCKET/PATH, such as https://s3.eu-west-1.amazonaws.com/my-backups/shop. Each database needs its own path.
   # The default is the bucket recipe, which is lost with your hosts.
