@@ -228,10 +228,12 @@ fn fill(
     if !before.is_empty() {
         // Verify the backup before moving anything.
         backup.read(backup::verify)?;
-        let aside = directory.join(format!(
-            "before-restore-{}",
-            humantime::format_rfc3339_seconds(SystemTime::now())
-        ));
+        let named = |time| directory.join(format!("before-restore-{time}"));
+        let mut aside = named(humantime::format_rfc3339_seconds(SystemTime::now()));
+        if aside.exists() {
+            aside = named(humantime::format_rfc3339_micros(SystemTime::now()));
+        }
+
         let moved = fs::create_dir(&aside).and_then(|()| {
             before
                 .iter()
