@@ -25,4 +25,8 @@ export function replace(path, query) {
   route.set(read());
 }
 
-export const setQuery = (change) => replace(route.get().path, { ...route.get().query, ...change });
+export function setQuery(change) {
+  // A page's timer can fire after the user has left, and before `hashchange` reports that.
+  const { path, query } = read();
+  if (link(path) === link(route.get().path)) replace(path, { ...query, ...change });
+}

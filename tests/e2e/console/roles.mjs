@@ -55,6 +55,16 @@ async function logInOnce(open) {
   return second;
 }
 
+async function leaveBeforeATimerFires(page) {
+  const address = await page.evaluate(async () => {
+    const { go, setQuery } = await import("./route.js");
+    go(["definitions"]);
+    setQuery({ at: "1" });
+    return location.hash;
+  });
+  assert.equal(address, "#/definitions");
+}
+
 async function viewOnly(page) {
   const [{ taskArn, containerInstanceArn }] = ctl(`task describe ${ctl("task list --service shop").taskArns[0]}`).tasks;
   const [{ serviceDeploymentArn }] = ctl("service deployments shop").serviceDeployments;
@@ -135,6 +145,7 @@ await story(async (open) => {
 
   const byLink = await open(ctl("console --user viewer").url);
   await see(byLink, "payroll:1");
+  await leaveBeforeATimerFires(byLink);
   await viewOnly(byLink);
   await followPolicies(byLink);
   assert.equal(ctl("console logout --user viewer").ended, 1);
