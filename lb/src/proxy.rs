@@ -215,7 +215,7 @@ where
         }
         Next::Tunnel(tunnel, mut stream, read) => {
             // It does not matter how the connection ends: protocols such as WebSocket have a closing message.
-            let _is_whole = tunnel.run(&responder, &mut stream, read).await;
+            let _is_whole = tunnel.run(&responder, &mut stream, read, None).await;
         }
     }
 }

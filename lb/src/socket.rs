@@ -9,10 +9,32 @@ use std::pin::Pin;
 use std::task::{Context, Poll, ready};
 use std::time::Duration;
 
+use nix::sys::socket::getsockopt;
+use nix::{getsockopt_impl, libc, sockopt_impl};
 use rustix::net::{RecvFlags, SendFlags, recv, send};
 use socket2::SockRef;
 use tokio::io::{AsyncRead, AsyncWrite, Interest, ReadBuf};
 use tokio::net::TcpStream;
+
+sockopt_impl!(
+    /// The kernel's `tcp_info`, up to and including `tcpi_segs_in`.
+    #[allow(unreachable_pub, reason = "the macro chooses the visibility")]
+    TcpInfo,
+    GetOnly,
+    libc::IPPROTO_TCP,
+    libc::TCP_INFO,
+    [u32; 36]
+);
+
+/// Returns how long ago a connection's peer last sent data or a valid acknowledgement, and how many segments it has sent.
+/// Keep-alive probes increase only the count.
+pub(crate) fn received_segments(stream: &TcpStream) -> Option<(Duration, u32)> {
+    let info = getsockopt(stream, TcpInfo).ok()?;
+    Some((
+        Duration::from_millis(info[13].min(info[14]).into()),
+        info[35],
+    ))
+}
 
 /// A TCP connection registered with the runtime.
 #[derive(Debug)]

@@ -119,7 +119,14 @@ async fn relay(
         entry: None,
     };
     let mut near = Side::new(stream, |stream| stream.socket().reset_at_end());
-    near.is_whole = tunnel.run(&responder, &mut near.stream, read).await;
+    near.is_whole = tunnel
+        .run(
+            &responder,
+            &mut near.stream,
+            read,
+            Some(|stream| stream.socket().as_ref()),
+        )
+        .await;
 }
 
 /// Connects to a target, trying others if it is unreachable. Returns `None` if none is available. Host conditions match

@@ -1,8 +1,10 @@
 //! Relays bytes in both directions on an upgraded connection.
 //!
 //! A tunnel holds its ticket until it closes, so draining waits for tunnels as it does for requests, and aborts them at
-//! the deadline. An idle tunnel closes after the target timeout.
+//! the deadline. An idle tunnel closes after the target timeout. On a TCP listener, keep-alive probes from either side
+//! count as activity, as on NLB.
 
+mod keep_alive;
 mod pump;
 
 use std::pin::pin;
@@ -12,6 +14,7 @@ use std::time::Instant;
 use bytes::BytesMut;
 use roadstead_http1::{Due, Timer};
 use tokio::io::{AsyncRead, AsyncWrite};
+use tokio::net::TcpStream;
 use tokio::time::sleep_until;
 use tracing::debug;
 
@@ -19,6 +22,7 @@ use crate::access_log::Entry;
 use crate::client::Responder;
 use crate::target::Ticket;
 use crate::upstream::{Http1Connection, Stream};
+use keep_alive::{CHECKS_PER_TIMEOUT, Probes};
 use pump::Pump;
 
 /// A tunnel and the resources inherited from its request.
@@ -59,8 +63,14 @@ impl<S> Drop for Side<S> {
 
 impl Tunnel {
     /// Relays until both directions reach EOF, one fails, or the tunnel times out. Returns whether both reached EOF.
-    /// `read` holds bytes already read from the client.
-    pub(super) async fn run<S>(self, responder: &Responder, near: &mut S, read: BytesMut) -> bool
+    /// `read` holds bytes already read from the client. `tcp` returns the client's socket, if keep-alive probes count.
+    pub(super) async fn run<S>(
+        self,
+        responder: &Responder,
+        near: &mut S,
+        read: BytesMut,
+        tcp: Option<fn(&S) -> &TcpStream>,
+    ) -> bool
     where
         S: AsyncRead + AsyncWrite + Unpin,
     {
@@ -73,7 +83,15 @@ impl Tunnel {
         let mut far = Side::new(far, Stream::break_off);
         let (mut up, mut down) = (Pump::new(read), Pump::new(behind));
         let clock = &responder.progress.clock;
-        let mut timer = pin!(sleep_until(clock.latest(clock.begin()).into()));
+        let (mut client_probes, mut target_probes) = (Probes::default(), Probes::default());
+        let probe_interval =
+            tcp.map(|_| responder.client.shared.config.tcp_timeout / CHECKS_PER_TIMEOUT);
+        let next_check = |now: Instant, due: Instant| {
+            probe_interval.map_or(due, |interval| due.min(now + interval))
+        };
+
+        let began = clock.begin();
+        let mut timer = pin!(sleep_until(next_check(began, clock.latest(began)).into()));
         let mut timer = Timer::new(timer.as_mut());
         let is_whole = std::future::poll_fn(|cx| {
             loop {
@@ -104,8 +122,16 @@ impl Tunnel {
                     return Poll::Ready(false);
                 }
                 ready!(timer.poll(cx));
-                match clock.due(Instant::now()) {
-                    Due::At(moment) => timer.set(moment),
+
+                let now = Instant::now();
+                if let Some(tcp) = tcp.filter(|_| !down.is_blocked()) {
+                    let from_client = client_probes.have_arrived(tcp(near), now);
+                    if target_probes.have_arrived(far.stream.tcp(), now) || from_client {
+                        clock.touch();
+                    }
+                }
+                match clock.due(now) {
+                    Due::At(moment) => timer.set(next_check(now, moment)),
                     Due::Expired(_) | Due::Over(_) => return Poll::Ready(false),
                 }
             }

@@ -44,7 +44,7 @@ impl Stream {
     }
 
     /// Returns the TCP connection.
-    pub(super) fn tcp(&self) -> &TcpStream {
+    pub(crate) fn tcp(&self) -> &TcpStream {
         match self {
             Self::Plain(socket) => socket.as_ref(),
             Self::Tls(stream) => stream.get_ref().0.as_ref(),

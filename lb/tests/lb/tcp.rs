@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use roadstead_proto::lb;
+use socket2::{SockRef, TcpKeepalive};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 
@@ -327,4 +328,31 @@ async fn a_rule_that_needs_a_request_is_refused_on_a_listener_without_any() {
     });
     let report = lb.until(|report| report.table_revision > before).await;
     assert_eq!(report.table_revision, revision, "the one between never was");
+}
+
+#[tokio::test]
+async fn keep_alive_probes_hold_a_quiet_connection_open() {
+    let backend = echo().await;
+    let mut lb = Lb::start_with(&[target("b", backend.address)], |config| {
+        config.tcp_timeout = Duration::from_secs(3);
+    })
+    .await;
+    lb.apply(|table| table.listeners[0].protocol = "TCP".to_owned())
+        .await;
+
+    let mut probing = TcpStream::connect(lb.address).await.unwrap();
+    let every_second = TcpKeepalive::new()
+        .with_time(Duration::from_secs(1))
+        .with_interval(Duration::from_secs(1));
+    SockRef::from(&probing)
+        .set_tcp_keepalive(&every_second)
+        .unwrap();
+
+    // Two connections without probes time out, one after the other.
+    for _ in 0..2 {
+        let mut silent = TcpStream::connect(lb.address).await.unwrap();
+        within(silent.read_u8()).await.unwrap_err();
+    }
+    probing.write_u8(7).await.unwrap();
+    assert_eq!(within(probing.read_u8()).await.unwrap(), 7);
 }
