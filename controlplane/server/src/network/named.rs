@@ -10,14 +10,17 @@ use roadstead_core::network::Member;
 use roadstead_core::network::names::{has_primary_check, named_tasks};
 use roadstead_core::state::service::{Service, ServiceStatus};
 use roadstead_core::state::task::{DesiredStatus, Task};
+use roadstead_core::state::task_definition::NewTaskDefinition;
 use roadstead_core::state::task_definition::extensions::NetworkMembership;
-use roadstead_proto::agent::{AliasScope, VirtualAddress};
+use roadstead_proto::agent::{AliasScope, Records, VirtualAddress};
 
 /// A service in a network.
 struct Endpoint<'a> {
     membership: &'a NetworkMembership,
     targets: Vec<u32>,
     follows_primary: bool,
+    /// All of the service's tasks, if they resolve its name to each other.
+    peers: Vec<u32>,
 }
 
 pub(super) struct NamedNetworks<'a>(BTreeMap<(&'a ClusterName, &'a str), Vec<Endpoint<'a>>>);
@@ -39,6 +42,7 @@ impl<'a> NamedNetworks<'a> {
                         membership,
                         targets,
                         follows_primary: has_primary_check(state, service),
+                        peers: peers(state, service, membership),
                     });
             }
         }
@@ -77,8 +81,12 @@ impl<'a> NamedNetworks<'a> {
                 membership,
                 targets,
                 follows_primary,
+                peers,
             } in self.0.get(&network).into_iter().flatten()
             {
+                // The first scope that has a name answers, so this one precedes the network's.
+                scopes.extend(peer_scope(&scope, membership, peers));
+
                 let address = membership.virtual_address.map(u32::from);
                 for alias in &membership.aliases {
                     let records = scope.records.entry(alias.to_ascii_lowercase()).or_default();
@@ -98,6 +106,71 @@ impl<'a> NamedNetworks<'a> {
             scopes.push(scope);
         }
         (scopes, addresses)
+    }
+}
+
+/// Replicas see each other whatever their health, because they may need each other to become healthy.
+fn peers(state: &ClusterState, service: &Service, membership: &NetworkMembership) -> Vec<u32> {
+    if membership.virtual_address.is_some() || has_primary_check(state, service) {
+        return Vec::new();
+    }
+    let tasks = state
+        .live_tasks_of(&service.id)
+        .filter(|task| task.desired_status == DesiredStatus::Running);
+    tasks
+        .filter_map(|task| task.assigned_address.map(u32::from))
+        .collect()
+}
+
+fn peer_scope(
+    network: &AliasScope,
+    membership: &NetworkMembership,
+    peers: &[u32],
+) -> Option<AliasScope> {
+    let clients = Vec::from_iter(
+        peers
+            .iter()
+            .copied()
+            .filter(|peer| network.clients.contains(peer)),
+    );
+    let records = membership.aliases.iter().map(|alias| {
+        (
+            alias.to_ascii_lowercase(),
+            Records {
+                addresses: peers.to_vec(),
+                ..Records::default()
+            },
+        )
+    });
+    (!clients.is_empty()).then(|| AliasScope {
+        clients,
+        records: records.collect(),
+        search_domain: network.search_domain.clone(),
+        ..AliasScope::default()
+    })
+}
+
+/// Removes the names that stand for all replicas from a container's own names, because `/etc/hosts` would hide the other replicas.
+pub(crate) fn remove_shared_names(
+    own_names: &mut Vec<String>,
+    definition: &NewTaskDefinition,
+    task: &Task,
+    hostname: Option<&str>,
+) {
+    if own_names.is_empty() || task.service.is_none() || definition.has_primary_check() {
+        return;
+    }
+    for network in definition
+        .networks()
+        .iter()
+        .filter(|network| network.virtual_address.is_none())
+    {
+        own_names.retain(|name| !network.aliases.contains(name) || Some(name.as_str()) == hostname);
+    }
+
+    // Agents serve Docker's resolver address only to a container that has an own name.
+    if own_names.is_empty() {
+        own_names.push(task.id.to_string());
     }
 }
 

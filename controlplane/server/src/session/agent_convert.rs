@@ -21,6 +21,7 @@ use crate::convert;
 use crate::convert::task_definition::{
     ipc_mode_name, network_mode, pid_mode_name, volume_to_proto,
 };
+use crate::network::named;
 
 /// The longest text that an agent may report as a reason.
 const MAX_REASON_LENGTH: usize = 1024;
@@ -175,7 +176,13 @@ fn desired_task(
             .as_mut()
             .filter(|_| task.last_status == LastStatus::Pending)
         {
-            extensions.network_names = crate::network::named::names_for(state, task);
+            extensions.network_names = named::names_for(state, task);
+            named::remove_shared_names(
+                &mut extensions.own_names,
+                content,
+                task,
+                container.hostname.as_deref(),
+            );
         }
         let changes = task
             .overrides
