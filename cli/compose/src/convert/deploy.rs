@@ -154,6 +154,9 @@ fn update_config(mut fields: Fields<'_>, workload: &mut Workload) {
     workload.starts_first = fields
         .one_of("order", &["start-first", "stop-first"])
         .map(|order| order == "start-first");
+    if !workload.is_daemon() {
+        workload.parallelism = fields.count("parallelism");
+    }
     if !workload.is_daemon()
         && let Some(seconds) = fields.seconds("monitor")
     {
@@ -178,6 +181,32 @@ fn update_config(mut fields: Fields<'_>, workload: &mut Workload) {
             .get_or_insert_default()
             .deployment_circuit_breaker = Some(breaker);
     }
+}
+
+/// Narrows the minimum and maximum percentages so that only `parallelism` replicas are replaced at a time.
+fn in_batches(
+    percentages: Option<(i32, i32)>,
+    parallelism: Option<i32>,
+    replicas: i32,
+) -> Option<(i32, i32)> {
+    // As in Swarm, one replica stops at a time by default.
+    let stops_first = percentages == Some((0, 100));
+    let Some(batch) = parallelism.or(stops_first.then_some(1)) else {
+        return percentages;
+    };
+    let batch = if batch == 0 {
+        replicas
+    } else {
+        batch.min(replicas)
+    };
+
+    let share = (100 * u64::from(batch.unsigned_abs())).div_ceil(replicas.unsigned_abs().into());
+    let share = i32::try_from(share).ok()?;
+    Some(if stops_first {
+        (100 - share, 100)
+    } else {
+        (100, 100 + share)
+    })
 }
 
 /// Keeps two tasks from sharing files, a GPU or a host port, and keeps a service on the host that has its data or its port.
@@ -225,6 +254,17 @@ pub(super) fn choose_rollout(reporter: &Fields<'_>, workload: &mut Workload) {
         _ if shares_volumes => Some((100, 200)),
         _ => Some((0, 100)),
     };
+    // Numbered replicas are always replaced one at a time.
+    let percentages = if shares_volumes {
+        in_batches(
+            percentages,
+            workload.parallelism,
+            workload.service.desired_count(),
+        )
+    } else {
+        // The percentages from a release with more replicas would leave no room for a new task.
+        percentages.or(workload.parallelism.map(|_| (100, 200)))
+    };
     let service = &mut workload.service;
     if let Some((minimum, maximum)) = percentages {
         let configuration = service.deployment_configuration.get_or_insert_default();
@@ -250,5 +290,40 @@ pub(super) fn choose_rollout(reporter: &Fields<'_>, workload: &mut Workload) {
         .take_if(|policy| *policy == DEFAULT_POLICY && (is_balanced || has_host_port || is_daemon));
     if policy.take_if(|_| is_daemon).is_some() {
         reporter.leave_out("restart", "a service with `mode: global` always restarts");
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use roadstead_core::deployment::floor_and_ceiling;
+    use roadstead_core::state::service::DeploymentConfiguration;
+
+    use super::*;
+
+    fn bounds(order: Option<(i32, i32)>, parallelism: Option<i32>, replicas: u8) -> (usize, usize) {
+        let (minimum, maximum) = in_batches(order, parallelism, replicas.into()).unwrap();
+        let configuration = DeploymentConfiguration {
+            minimum_healthy_percent: minimum.unsigned_abs(),
+            maximum_percent: maximum.unsigned_abs(),
+            circuit_breaker: None,
+        };
+        floor_and_ceiling(replicas.into(), configuration)
+    }
+
+    #[test]
+    fn parallelism_is_the_size_of_a_batch() {
+        for replicas in 2..=100_u8 {
+            let all = usize::from(replicas);
+            for batch in 1..=replicas {
+                let (parallelism, size) = (Some(batch.into()), usize::from(batch));
+                assert_eq!(
+                    bounds(Some((0, 100)), parallelism, replicas),
+                    (all - size, all)
+                );
+                assert_eq!(bounds(None, parallelism, replicas), (all, all + size));
+            }
+            assert_eq!(bounds(Some((0, 100)), None, replicas), (all - 1, all));
+            assert_eq!(bounds(Some((0, 100)), Some(0), replicas), (0, all));
+        }
     }
 }

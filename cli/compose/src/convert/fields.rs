@@ -42,7 +42,7 @@ const REASONS: [(&str, &str); 8] = [
     ),
     (
         "parallelism",
-        "a deployment proceeds as fast as its tasks become healthy",
+        "it applies only to a service with replicas, and not to `mode: global`",
     ),
     (
         "pull_policy",

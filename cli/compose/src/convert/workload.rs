@@ -60,6 +60,8 @@ pub(super) struct Workload {
     pub(super) release_command: Vec<String>,
     /// From `deploy.update_config.order`.
     pub(super) starts_first: Option<bool>,
+    /// From `deploy.update_config.parallelism`. 0 replaces all tasks at once.
+    pub(super) parallelism: Option<i32>,
     pub(super) uploaded_bytes: usize,
     pub(super) uses_host_docker: bool,
 }

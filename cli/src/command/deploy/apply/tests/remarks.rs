@@ -61,6 +61,10 @@ fn only_a_deployment_that_stops_first_warns_of_an_outage() {
         ),
         (
             "deploy: {replicas: 2, update_config: {order: stop-first}}",
+            false,
+        ),
+        (
+            "deploy: {replicas: 2, update_config: {order: stop-first, parallelism: 2}}",
             true,
         ),
     ] {
