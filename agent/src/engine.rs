@@ -17,6 +17,7 @@ pub(crate) mod reason;
 pub(crate) mod report;
 mod restore;
 pub(crate) mod role;
+mod serving;
 mod waits;
 
 use std::collections::{BTreeMap, BTreeSet};

@@ -18,6 +18,7 @@ mod netlink;
 pub(crate) mod peers;
 pub(crate) mod program;
 pub(crate) mod resolver;
+pub(crate) mod sockets;
 mod task_network;
 
 use std::collections::BTreeMap;

@@ -17,6 +17,7 @@ pub(crate) mod fixture;
 pub(crate) mod health;
 mod network;
 mod order;
+pub(crate) mod readiness;
 mod restart;
 mod transition;
 
@@ -218,6 +219,8 @@ pub(crate) struct Task {
     pub times: Times,
     /// Whether the task has been removed from the runtime.
     pub removed: bool,
+    /// Present if the task's open ports may decide whether it is ready.
+    pub readiness: Option<readiness::Readiness>,
 }
 
 impl Task {

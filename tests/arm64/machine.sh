@@ -41,7 +41,7 @@ mount -t devtmpfs dev /dev
 mkdir -p /dev/pts /etc/dropbear
 mount -t devpts devpts /dev/pts
 # Under emulation, loading the firewall modules on demand takes longer than the agent waits for nft.
-/usr/sbin/modprobe --all virtio_pci virtio_net overlay bridge veth vxlan nft_chain_nat nft_ct nft_fib_inet nft_masq nft_nat nft_reject_ipv4
+/usr/sbin/modprobe --all virtio_pci virtio_net overlay bridge veth vxlan nft_chain_nat nft_ct nft_fib_inet nft_masq nft_nat nft_reject_ipv4 tcp_diag udp_diag
 hostname arm
 ip link set lo up
 ip address add $guest/24 dev eth0

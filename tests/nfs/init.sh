@@ -19,7 +19,7 @@ ln -s /proc/mounts /etc/mtab
 printf '%s\n' root::0:0::/root:/bin/sh _rpc:x:100:100::/:/bin/false >/etc/passwd
 printf '127.0.0.1 localhost guest\n%s nas\n' "$ADDRESS" >/etc/hosts
 # Under emulation, loading the firewall modules on demand takes longer than the agent waits for nft.
-/usr/sbin/modprobe --all virtio_net nfsd nfsv4 overlay bridge veth vxlan nft_chain_nat nft_ct nft_fib_inet nft_masq nft_nat nft_reject_ipv4
+/usr/sbin/modprobe --all virtio_net nfsd nfsv4 overlay bridge veth vxlan nft_chain_nat nft_ct nft_fib_inet nft_masq nft_nat nft_reject_ipv4 tcp_diag udp_diag
 hostname guest
 ip link set lo up
 ip address add "$ADDRESS/24" dev eth0

@@ -14,17 +14,19 @@ use roadstead_client::with_causes;
 use tokio::sync::{Semaphore, SemaphorePermit};
 use tracing::warn;
 
-use super::{Engine, now, waits};
+use super::{Engine, now, serving, waits};
 use crate::engine::allocation::{AllocationError, Allocations};
 use crate::engine::plan::Action;
 use crate::engine::role::RolePrefetch;
 use crate::logs::firelens;
 use crate::network::is_free;
 use crate::network::names::{self, Names};
+use crate::network::sockets::Sockets;
 use crate::records::RecordError;
 use crate::runtime::{Launch, Runtime, RuntimeError};
 use crate::task::health::{ProbeResult, ports, status};
-use crate::task::{Exit, Image, NetworkMode, Now, Task};
+use crate::task::readiness::Ports;
+use crate::task::{Exit, Image, NetworkMode, Now, Protocol, Task};
 
 /// The result of an action.
 #[derive(Debug)]
@@ -36,6 +38,7 @@ pub(super) enum Outcome {
     Probed(Result<ProbeResult, RuntimeError>),
     /// Contains a warning if the ports accept no connections.
     CheckedPorts(Option<String>),
+    ListedPorts(Result<Ports, RuntimeError>),
     Released(Result<(), RuntimeError>),
     Removed(Result<(), RuntimeError>),
     Forgotten(Result<(), RecordError>),
@@ -142,10 +145,20 @@ impl<R: Runtime> Engine<R> {
                 Box::pin(async move {
                     let _permit = enter(&limits.cleanups).await;
                     let process = runtime.process_id(&id).await.ok().flatten();
-                    let check = move || ports::diagnose(&mapped, &ports::listening(process?).ok()?);
+                    let check = move || {
+                        let sockets = Sockets::of_process(process?).ok()?;
+                        ports::diagnose(&mapped, &sockets.listening(Protocol::Tcp).ok()?)
+                    };
                     Outcome::CheckedPorts(
                         roadstead_client::spawn_blocking(check).await.ok().flatten(),
                     )
+                })
+            }
+            Action::ListPorts { .. } => {
+                let list = serving::list_ports(runtime, task);
+                Box::pin(async move {
+                    let _permit = enter(&limits.probes).await;
+                    list.await
                 })
             }
             Action::Release { container, .. } => {

@@ -51,6 +51,13 @@ impl<R: Runtime> Engine<R> {
                 changed = false;
                 None
             }
+            Outcome::ListedPorts(result) => {
+                let task = self.tasks.get_mut(&id);
+                let observed =
+                    result.map(|open| task.is_some_and(|task| task.observe_ports(open, now())));
+                changed = matches!(observed, Ok(true));
+                observed.err()
+            }
             Outcome::Signalled(result) => self.signalled(&action, container, result),
             Outcome::Released(result) => result.err().or_else(|| {
                 if let Some(task) = self.tasks.get_mut(&id) {
@@ -223,6 +230,9 @@ fn container_of(action: &Action) -> usize {
         | Action::CheckPorts { container, .. }
         | Action::Probe { container, .. }
         | Action::Release { container, .. } => *container,
-        Action::Pull { .. } | Action::Remove { .. } | Action::Forget { .. } => 0,
+        Action::Pull { .. }
+        | Action::ListPorts { .. }
+        | Action::Remove { .. }
+        | Action::Forget { .. } => 0,
     }
 }

@@ -44,6 +44,8 @@ pub(crate) enum Action {
     },
     /// Check which ports a container listens on.
     CheckPorts { task: TaskId, container: usize },
+    /// Find out whether a task without a health check is ready.
+    ListPorts { task: TaskId },
     /// Release a stopped container's resources, except its log.
     Release { task: TaskId, container: usize },
     /// Remove a task from the runtime, but retain its record and logs.
@@ -64,6 +66,7 @@ impl Action {
             | Self::GiveUp { task, .. }
             | Self::Probe { task, .. }
             | Self::CheckPorts { task, .. }
+            | Self::ListPorts { task }
             | Self::Release { task, .. }
             | Self::Remove { task }
             | Self::Forget { task } => task,
@@ -116,6 +119,10 @@ pub(crate) fn plan(tasks: &BTreeMap<TaskId, Task>, settings: Settings, now: Now)
                 start(task, now, &mut plan);
             }
             probe(task, now.monotonic, &mut plan);
+            if let Some(due) = task.next_readiness_check(now) {
+                let task = task.definition.id.clone();
+                plan.at(due, now.monotonic, Action::ListPorts { task });
+            }
         }
     }
     retention::forget(

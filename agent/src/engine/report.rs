@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use roadstead_client::proto::agent::{ObservedContainer, ObservedTask, PortBinding, TaskReport};
 
+use crate::task::readiness::Readiness;
 use crate::task::{Container, Phase, StopCode, Task, TaskId, health};
 
 /// Returns a report of all tasks, including stopped ones, except those retained only for their logs.
@@ -60,6 +61,7 @@ fn observed_task(task: &Task) -> ObservedTask {
         execution_stopped_at: task.times.execution_stopped_at,
         stopped_at: task.times.stopped_at,
         address: address.map(|address| address.to_string()),
+        ports: task.port_readiness().and_then(Readiness::report),
     }
 }
 

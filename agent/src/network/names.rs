@@ -37,7 +37,10 @@ impl Names {
     #[must_use]
     pub(crate) fn from_tasks(tasks: &BTreeMap<TaskId, Task>) -> Self {
         let mut clusters = BTreeMap::<String, ClusterNames>::new();
-        for task in tasks.values().filter(|task| !task.is_ending()) {
+        for task in tasks
+            .values()
+            .filter(|task| !task.is_ending() && !task.awaits_ports())
+        {
             let Some(service) = task.definition.group.strip_prefix(SERVICE_GROUP_PREFIX) else {
                 continue;
             };

@@ -13,6 +13,7 @@ use super::advanced::{FileSystemMount, Volume};
 use super::definition::ContainerDefinition;
 use crate::task::health::Health;
 use crate::task::health::status::StatusChecks;
+use crate::task::readiness::Readiness;
 use crate::task::{
     self, Attachment, DesiredTaskState, Image, NetworkMode, Phase, Sharing, Stop, StopCause, Task,
     TaskId, Times,
@@ -41,6 +42,8 @@ pub(super) struct Record {
     times: Times,
     #[serde(default)]
     removed: bool,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    readiness: Option<Readiness>,
     /// Legacy format only: the file name of the versioned record. Older agents drop this field when they write, so a
     /// legacy record without it is newer than the versioned one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -117,6 +120,7 @@ impl Record {
     /// then find its containers and manage them on a best-effort basis.
     pub(super) fn into_legacy_format(mut self, beside: &str) -> Self {
         self.version = None;
+        self.readiness = None;
         // An older agent assumes one namespace per container. The first container's is the shared one, and is removed
         // with that container.
         match self.definition.network_mode {
@@ -169,6 +173,7 @@ impl From<&Task> for Record {
             cause,
             times,
             removed,
+            readiness,
         } = task.clone();
         Self {
             version: Some(VERSION),
@@ -178,6 +183,7 @@ impl From<&Task> for Record {
             cause,
             times,
             removed,
+            readiness,
             beside: None,
         }
     }
@@ -193,6 +199,7 @@ impl From<Record> for Task {
             cause,
             times,
             removed,
+            readiness,
             beside: _,
         } = record;
         Self {
@@ -202,6 +209,7 @@ impl From<Record> for Task {
             cause,
             times,
             removed,
+            readiness,
         }
     }
 }

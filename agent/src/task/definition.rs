@@ -155,6 +155,8 @@ impl Definition {
             // These two change: `Wanted::of` and `Task::admit` read them.
             desired_status: _,
             known_status: _,
+            // These describe the task's start and stop, and are not part of its definition.
+            expected_ports: _,
             network_mode,
             cpu_units,
             memory_mib,

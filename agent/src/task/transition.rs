@@ -12,6 +12,7 @@ use crate::task::definition::DefinitionError;
 use crate::task::health::ports::PortCheck;
 use crate::task::health::status::StatusChecks;
 use crate::task::health::{Check, Health, ProbeResult};
+use crate::task::readiness::Readiness;
 use crate::task::{ContainerProgress, Exit};
 
 const ESSENTIAL_EXITED: &str = "Essential container in task exited";
@@ -49,6 +50,7 @@ impl Task {
             cause: None,
             times: Times::default(),
             removed: false,
+            readiness: desired.expected_ports.as_ref().map(Readiness::from_proto),
         };
         if let Some(refusal) = refusal {
             task.cause = Some(StopCause::failed_to_start(refusal.to_string()));
@@ -260,6 +262,11 @@ impl Task {
     ///
     /// Any container that has started is treated as running. Waiting on it reveals whether it has exited.
     pub(crate) fn adopt(&mut self, found: impl Fn(usize) -> Option<ContainerProgress>, now: Now) {
+        // An older agent has not recorded the ports that the task's successor must open.
+        if self.definition.group.starts_with("service:") && !self.is_ending() {
+            self.readiness.get_or_insert_default();
+        }
+
         for index in 0..self.containers.len() {
             let begun = matches!(found(index), Some(ContainerProgress::Begun));
             let container = &mut self.containers[index];

@@ -1,6 +1,7 @@
 //! Decides whether a service's task counts as healthy.
 
 pub mod first_start;
+pub mod ports;
 
 use std::time::Duration;
 
@@ -145,7 +146,8 @@ fn check_result(state: &ClusterState, service: &Service, task: &Task) -> CheckRe
     if checked && task.health == HealthStatus::Unhealthy {
         return CheckResult::Unhealthy("Task failed container health checks".to_owned());
     }
-    let mut pending = checked && task.health != HealthStatus::Healthy;
+    let mut pending =
+        (checked && task.health != HealthStatus::Healthy) || task.awaited_ports().is_some();
     let extensions = definition.and_then(|definition| definition.content.extensions.as_ref());
     let optional_ports = extensions.map_or(&[][..], |extensions| &extensions.optional_ports);
     let balancers = &service.spec.load_balancers;

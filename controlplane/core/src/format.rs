@@ -4,6 +4,7 @@
 //! format 11 on. One that reports none is treated as format 1, the only older format that was released.
 
 mod format_13;
+mod format_14;
 
 use crate::Command;
 use crate::state::document::acme::Order;
@@ -19,7 +20,6 @@ use crate::state::service::{
 };
 use crate::state::target_group::ExternalTargets;
 use crate::state::task_definition::NewTaskDefinition;
-use crate::state::volume::VolumeChange;
 use crate::wording::name_of;
 
 /// The format that this version writes.
@@ -40,7 +40,7 @@ pub fn unknown_to(format: u32, command: &Command) -> Option<String> {
     if format >= FORMAT {
         return None;
     }
-    let new = new_in_format_14(command);
+    let new = format_14::unknown_before(command).map(str::to_owned);
     if new.is_some() || format >= 13 {
         return new;
     }
@@ -72,20 +72,6 @@ pub fn unknown_to(format: u32, command: &Command) -> Option<String> {
         return (!is_known).then_some(name);
     };
     part.map(|part| format!("{name} with {part}"))
-}
-
-fn new_in_format_14(command: &Command) -> Option<String> {
-    if let Command::Atomic(parts) = command {
-        return parts.iter().find_map(new_in_format_14);
-    }
-    matches!(
-        command.unwrapped(),
-        Command::ChangeVolumes {
-            change: VolumeChange::KeepSecret(..),
-            ..
-        }
-    )
-    .then(|| "recoverable secrets".to_owned())
 }
 
 fn new_in_format_12(command: &Command) -> Option<String> {

@@ -192,6 +192,10 @@ fn content(revision: &Revision) -> Json {
             members.remove(own);
         }
         members.insert("tags".to_owned(), json(&revision.tags));
+        // These ports matter only while a task starts, so they are no reason to replace a running one.
+        if let Some(Json::Object(extensions)) = members.get_mut("roadstead") {
+            extensions.remove("exposedPorts");
+        }
     }
     content
 }

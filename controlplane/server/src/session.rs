@@ -4,6 +4,7 @@
 mod agent;
 mod agent_convert;
 pub(crate) mod agent_file_systems;
+mod agent_lifecycle;
 mod agent_secrets;
 pub(crate) mod agent_volumes;
 mod load_balancer;

@@ -5,24 +5,13 @@
 
 use std::collections::BTreeMap;
 use std::io;
+use std::net::IpAddr;
 use std::path::Path;
 
-use netlink_sys::protocols::NETLINK_SOCK_DIAG;
-use nix::libc::ENOENT;
 use roadstead_client::proto::agent::{NetworkView, VirtualAddress};
 
-use crate::network::namespace;
-use crate::network::netlink::{self, ACK, DUMP, HEADER, ask, message};
-
-const AF_INET: u8 = 2;
-const AF_INET6: u8 = 10;
-const IPPROTO_TCP: u8 = 6;
-const SOCK_DIAG_BY_FAMILY: u16 = 20;
-const SOCK_DESTROY: u16 = 21;
-/// The states `TCP_ESTABLISHED` and `TCP_SYN_SENT`.
-const OPEN: u32 = 0b110;
-/// The size of `inet_diag_sockid`, which starts with two ports and two addresses of 16 bytes.
-const ID_BYTES: usize = 48;
+use crate::network::sockets::{ESTABLISHED, SYN_SENT, Sockets};
+use crate::task::Protocol;
 
 /// The last primary of each virtual address and client. Networks can use the same address for different services.
 #[derive(Debug, Default)]
@@ -52,41 +41,16 @@ impl Primaries {
 
 /// Aborts the TCP connections in a network namespace that have one of these pairs of remote and local address.
 pub(super) fn close(namespace: &Path, pairs: &[(u32, u32)]) -> io::Result<()> {
-    let socket = namespace::open_in(namespace, || netlink::connect(NETLINK_SOCK_DIAG))?;
-    // Java connects to IPv4 addresses from IPv6 sockets, which have them in their last four bytes.
-    for (family, offset) in [(AF_INET, 0), (AF_INET6, 12)] {
-        let request = |kind, flags, id: &[u8]| {
-            message(
-                kind,
-                flags,
-                &[&[family, IPPROTO_TCP, 0, 0], &OPEN.to_ne_bytes(), id],
-            )
-        };
-        let stale_id = |listed: &[u8]| {
-            let id: [u8; ID_BYTES] = *listed.get(HEADER + 4..)?.first_chunk()?;
-            let address = |start: usize| {
-                id[start + offset..]
-                    .first_chunk()
-                    .copied()
-                    .map(u32::from_be_bytes)
-            };
-            pairs.contains(&(address(20)?, address(4)?)).then_some(id)
-        };
-        let mut stale = Vec::new();
-        ask(
-            &socket,
-            &request(SOCK_DIAG_BY_FAMILY, DUMP, &[0; ID_BYTES]),
-            |listed| stale.extend(stale_id(listed)),
-        )?;
-        for id in stale {
-            match ask(&socket, &request(SOCK_DESTROY, ACK, &id), |_| ()) {
-                // The client has closed it meanwhile.
-                Err(error) if error.raw_os_error() == Some(ENOENT) => {}
-                other => other?,
-            }
+    let sockets = Sockets::in_namespace(namespace)?;
+    let mut stale = Vec::new();
+    sockets.list(Protocol::Tcp, ESTABLISHED | SYN_SENT, &mut |entry, _| {
+        if let (IpAddr::V4(peer), IpAddr::V4(local)) = (entry.peer.ip(), entry.local.ip())
+            && pairs.contains(&(peer.into(), local.into()))
+        {
+            stale.push(entry);
         }
-    }
-    Ok(())
+    })?;
+    stale.iter().try_for_each(|entry| sockets.abort(entry))
 }
 
 #[cfg(test)]

@@ -1,18 +1,13 @@
 //! Explains why a container's mapped ports accept no connections: it listens on the loopback address, or on another port.
 
 use std::collections::BTreeSet;
-use std::fs::File;
-use std::io::{self, BufRead, BufReader};
-use std::net::{IpAddr, SocketAddr};
+use std::net::SocketAddr;
 use std::time::{Duration, Instant};
 
 /// Most applications have opened their port by then.
 const FIRST_CHECK: Duration = Duration::from_secs(5);
 const MAX_PAUSE: Duration = Duration::from_mins(1);
 const MAX_LISTED: usize = 5;
-const MAX_SOCKETS: usize = 4096;
-/// TCP_LISTEN in /proc/net/tcp.
-const LISTEN: &str = "0A";
 
 /// The checks of one container. They end when it listens as it should.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -36,43 +31,6 @@ impl PortCheck {
         self.pause = self.pause.mul_f32(1.25).min(MAX_PAUSE);
         self.warning = warning;
     }
-}
-
-/// Returns the listening TCP sockets in a process's network namespace.
-pub(crate) fn listening(process: u32) -> io::Result<BTreeSet<SocketAddr>> {
-    let read = |table| {
-        File::open(format!("/proc/{process}/net/{table}")).map(|file| parse(BufReader::new(file)))
-    };
-    // A kernel without IPv6 has no second table.
-    Ok(&read("tcp")? | &read("tcp6").unwrap_or_default())
-}
-
-/// The kernel lists the listening sockets first.
-fn parse(table: impl BufRead) -> BTreeSet<SocketAddr> {
-    let socket = |line: io::Result<String>| {
-        let line = line.ok()?;
-        let [_, local, _, LISTEN] = Vec::from_iter(line.split_whitespace().take(4))[..] else {
-            return None;
-        };
-        let (address, port) = local.split_once(':')?;
-        let words = (0..address.len() / 8)
-            .map(|word| u32::from_str_radix(address.get(8 * word..8 * word + 8)?, 16).ok());
-        let bytes =
-            Option::<Vec<_>>::from_iter(words.map(|word| word.map(u32::to_ne_bytes)))?.concat();
-        let address = <[u8; 4]>::try_from(&bytes[..])
-            .map(IpAddr::from)
-            .or_else(|_| <[u8; 16]>::try_from(&bytes[..]).map(IpAddr::from));
-        Some(SocketAddr::new(
-            address.ok()?.to_canonical(),
-            u16::from_str_radix(port, 16).ok()?,
-        ))
-    };
-    table
-        .lines()
-        .skip(1)
-        .take(MAX_SOCKETS)
-        .map_while(socket)
-        .collect()
 }
 
 /// A closed port beside an open one gets no warning, because files often map a port that is rarely used, such as a debugger's.
@@ -107,30 +65,6 @@ pub(crate) fn diagnose(mapped: &BTreeSet<u16>, sockets: &BTreeSet<SocketAddr>) -
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn the_kernel_lists_a_socket_of_this_process() {
-        let listener = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
-        assert!(
-            listening(std::process::id())
-                .unwrap()
-                .contains(&listener.local_addr().unwrap())
-        );
-    }
-
-    #[test]
-    fn ipv6_addresses_are_read_and_connections_are_not() {
-        let table = "sl local_address remote_address st
-            0: 00000000000000000000000001000000:1F40 0:0000 0A
-            1: 0000000000000000FFFF00000100007F:0050 0:0000 0A
-            2: 00000000000000000000000000000000:0051 0:0000 01";
-        assert_eq!(
-            parse(table.as_bytes()),
-            ["[::1]:8000", "127.0.0.1:80"]
-                .map(|socket| socket.parse().unwrap())
-                .into()
-        );
-    }
 
     #[test]
     fn the_warning_names_where_the_container_listens() {

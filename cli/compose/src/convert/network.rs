@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::net::Ipv4Addr;
 
 use roadstead_client::proto::ecs::{HostEntry, NetworkMembership};
+use roadstead_core::state::task::ports::MAX_PORTS;
 use serde_json::Value;
 
 use super::fields::Fields;
@@ -53,8 +54,14 @@ impl<'a> Networks<'a> {
         workload.container.hostname = fields.text("hostname");
         workload.container.dns_servers = fields.texts("dns");
         workload.container.dns_search_domains = fields.texts("dns_search");
-        // `container_name` is an alias, and services reach all of each other's ports.
-        fields.skip(&["container_name", "expose"]);
+        // It is an alias.
+        fields.skip(&["container_name"]);
+        // Services reach all of each other's ports, so `expose` only says when a task is ready. A range is rarely open as a whole.
+        let exposed = fields.texts("expose");
+        let exposed = exposed
+            .iter()
+            .filter_map(|port| port.trim_end_matches("/tcp").parse::<u16>().ok());
+        workload.task_extensions().exposed_ports = exposed.map(u32::from).take(MAX_PORTS).collect();
         for entry in fields.texts("extra_hosts") {
             match entry.split_once(['=', ':']) {
                 Some((name, address)) => workload

@@ -11,6 +11,7 @@ mod host_path;
 mod image;
 mod lifecycle;
 mod pause;
+mod ports;
 mod prefetch;
 mod retry;
 mod scaling;

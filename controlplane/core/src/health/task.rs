@@ -117,7 +117,7 @@ pub fn unready_cause(state: &ClusterState, task: &Task) -> Option<String> {
         .containers
         .iter()
         .filter(|container| container.last_status == LastStatus::Running);
-    running.find_map(|container| {
+    let reported = running.find_map(|container| {
         let reason = container.reason.as_deref()?;
         let check = reason
             .strip_prefix("Health check failed: ")
@@ -126,6 +126,10 @@ pub fn unready_cause(state: &ClusterState, task: &Task) -> Option<String> {
             .as_deref()
             .or(reason.strip_prefix(wording::PORT_WARNING))?;
         Some(format!("container {}: {cause}", container.name))
+    });
+    reported.or_else(|| {
+        let (protocol, port) = task.awaited_ports().filter(|_| task.last_status == LastStatus::Running)?.first()?;
+        Some(format!("port {port}/{}: nothing listens on it yet; if the service has dropped this port, add a health check", protocol.name()))
     })
 }
 

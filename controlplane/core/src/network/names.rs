@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use crate::fitness::passes_checks;
 use crate::state::service::{ALL_TRAFFIC, Service, ServiceRegistry};
-use crate::state::task::Task;
+use crate::state::task::{LastStatus, Task};
 use crate::{ClusterState, Command, Timestamp, weights};
 
 /// How long clients may cache a DNS answer.
@@ -43,6 +43,14 @@ pub fn named_tasks<'a>(
         let instance = state.container_instances.get(&task.container_instance);
         instance.is_some_and(|instance| instance.agent_connected)
     });
+    if heard.is_empty() && silent.is_empty() {
+        // Members of a cluster may look for each other before they listen.
+        let tasks = state.live_tasks_of(&service.id).map(AsRef::as_ref);
+        return Vec::from_iter(tasks.filter(|task| {
+            task.last_status == LastStatus::Running && task.awaited_ports().is_some()
+        }))
+        .into_iter();
+    }
     // Prefer tasks with disconnected agents to an empty answer: they may still be running.
     if heard.is_empty() { silent } else { heard }.into_iter()
 }

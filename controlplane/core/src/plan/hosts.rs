@@ -72,6 +72,7 @@ fn observed(task: &Task, last_status: LastStatus, at: Timestamp) -> Command {
         stop_code: None,
         stopped_reason: None,
         address: None,
+        ports: None,
     };
     Command::SubmitTaskStateChanges {
         changes: vec![change],

@@ -20,7 +20,7 @@ pub(crate) mod rollout;
 pub mod scaling;
 mod settings;
 
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -29,6 +29,7 @@ use serde::{Deserialize, Serialize};
 
 use self::comparison::Comparison;
 use super::task::Task;
+use super::task::ports::Ports;
 use super::task_definition::TaskDefinition;
 use crate::id::{ContainerInstanceId, DeploymentId, ServiceId, TargetGroupName, TaskDefinitionId};
 use crate::state::ClusterState;
@@ -147,6 +148,13 @@ pub struct ServiceSpec {
 }
 
 impl ServiceSpec {
+    /// Returns whether the service follows Roadstead's defaults instead of ECS's. `ctl` and projects always set a minimum ready time,
+    /// and AWS clients cannot.
+    #[must_use]
+    pub fn has_safe_defaults(&self) -> bool {
+        self.rollout.min_ready_seconds.is_some()
+    }
+
     /// Returns all of the service's target groups, including alternates.
     pub fn target_groups(&self) -> impl Iterator<Item = &TargetGroupName> {
         self.load_balancers
@@ -316,6 +324,9 @@ pub struct Service {
     pub pinned_to: Option<ContainerInstanceId>,
     #[serde(default, skip_serializing_if = "Dormancy::is_empty")]
     pub dormancy: Dormancy,
+    /// The ports that the ready tasks of its recent revisions listened on.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub served_ports: BTreeMap<TaskDefinitionId, Ports>,
 }
 
 impl Service {

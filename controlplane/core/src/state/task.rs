@@ -12,6 +12,7 @@
 //! Tasks dominate a large state, so `None` fields are not stored. Every version reads a missing field as `None`.
 
 mod index;
+pub mod ports;
 mod protection;
 pub(crate) mod provisioning;
 mod settings;
@@ -227,6 +228,8 @@ pub struct Task {
     /// Until this time, the task is protected from scale-in and from replacement by a deployment.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub protected_until: Option<Timestamp>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub ports: Option<Box<ports::PortReport>>,
 }
 
 impl Task {
@@ -320,6 +323,7 @@ impl Task {
             was_healthy: false,
             healthy_since: None,
             protected_until: None,
+            ports: None,
         }
     }
 }

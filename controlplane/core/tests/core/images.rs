@@ -32,6 +32,7 @@ fn found(state: &mut ClusterState, task: &Task, digest: &str) {
         stop_code: None,
         stopped_reason: None,
         address: None,
+        ports: None,
     };
     let (changes, at) = (vec![change], task.created_at);
     let command = Command::SubmitTaskStateChanges { changes, at };

@@ -47,6 +47,7 @@ fn exit(fleet: &mut Fleet, code: i32, reason: &str) {
         stop_code: Some(StopCode::EssentialContainerExited),
         stopped_reason: Some(reason.to_owned()),
         address: None,
+        ports: None,
     };
     fleet.apply(Command::SubmitTaskStateChanges {
         changes: vec![change],

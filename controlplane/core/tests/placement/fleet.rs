@@ -187,6 +187,7 @@ impl Fleet {
             stop_code: None,
             stopped_reason: None,
             address: None,
+            ports: None,
         };
         self.state.explain_forgotten_stop(&mut change);
         self.apply(Command::SubmitTaskStateChanges {

@@ -16,6 +16,7 @@ use roadstead_core::{ClusterState, Timestamp};
 use roadstead_proto::{agent, ecs};
 use tonic::Status;
 
+use super::agent_lifecycle;
 use crate::access::task_role::Variables;
 use crate::convert;
 use crate::convert::task_definition::{
@@ -235,6 +236,7 @@ fn desired_task(
             .filter_map(|id| Some((id.name.clone(), state.volumes.get(&id)?.generation)))
             .collect(),
         file_systems: super::agent_file_systems::mounts(state, task, &definition),
+        expected_ports: agent_lifecycle::expected_ports(state, task),
         // `agent_secrets` adds them.
         secrets: Vec::new(),
         secrets_error: String::new(),
@@ -304,6 +306,11 @@ pub(super) fn task_state_change(
         stop_code: stop_code(&observed.stop_code)?,
         stopped_reason: text(&observed.stopped_reason),
         address: observed.address.as_deref().map(address).transpose()?,
+        ports: observed
+            .ports
+            .as_ref()
+            .map(agent_lifecycle::port_report)
+            .map(Box::new),
     })
 }
 

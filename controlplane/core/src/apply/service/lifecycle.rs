@@ -1,6 +1,6 @@
 //! Service creation, update and deletion.
 
-use std::collections::{BTreeSet, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 
 use imbl::Vector;
@@ -99,6 +99,7 @@ impl ClusterState {
             older_starts: Attempts::default(),
             dormancy: crate::state::service::Dormancy::default(),
             pinned_to,
+            served_ports: BTreeMap::new(),
         };
         self.services.insert(id.clone(), Arc::new(service));
         self.update_pin(&id);

@@ -42,12 +42,14 @@ impl ClusterState {
             .get_mut(&id)
             .filter(|task| task.changed_by(&change))?;
         let (before, before_health) = (task.last_status, task.health);
+        let awaited_ports = task.awaited_ports().is_some();
         let instance = task.container_instance.clone();
         let changed = Arc::make_mut(task);
         changed.observe(change, at);
         changed.was_healthy |= ends_healthy;
         let task = Arc::clone(task);
         self.note_images(&task);
+        self.note_ports(&task);
         if task.last_status != before {
             self.touch_instance(&instance);
             if self.target_groups_of(&task).next().is_some() {
@@ -60,7 +62,9 @@ impl ClusterState {
         if before_health != HealthStatus::Unhealthy && task.health == HealthStatus::Unhealthy {
             self.note_unhealthy(&task, at);
         }
-        if before_health != HealthStatus::Healthy && task.health == HealthStatus::Healthy {
+        if (before_health != HealthStatus::Healthy && task.health == HealthStatus::Healthy)
+            || (awaited_ports && task.awaited_ports().is_none())
+        {
             self.note_checked(&task, at);
         }
         if task.stopped() {
@@ -98,6 +102,7 @@ impl ClusterState {
             stop_code: Some(code),
             stopped_reason: Some(reason.to_owned()),
             address: None,
+            ports: None,
         };
         self.task_state_change(change, at)
     }

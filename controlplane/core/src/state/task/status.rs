@@ -4,6 +4,7 @@ use std::net::Ipv4Addr;
 
 use serde::{Deserialize, Serialize};
 
+use super::ports::PortReport;
 use super::{Container, DesiredStatus, HealthStatus, LastStatus, StopCode, Task, TaskTimes};
 use crate::Timestamp;
 use crate::id::{ContainerInstanceId, TaskId};
@@ -26,6 +27,8 @@ pub struct TaskStateChange {
     /// Its own address, in network mode `awsvpc`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub address: Option<Ipv4Addr>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub ports: Option<Box<PortReport>>,
 }
 
 impl Task {
@@ -37,6 +40,7 @@ impl Task {
                 || change.health != self.health
                 || change.containers != self.containers
                 || (change.address.is_some() && change.address != self.address)
+                || change.ports != self.ports
                 || change.times != self.times)
     }
 
@@ -72,6 +76,7 @@ impl Task {
         self.health = change.health;
         self.containers = change.containers;
         self.times = change.times;
+        self.ports = change.ports;
         self.address = change.address.or(self.address);
         if self.last_status >= LastStatus::Running {
             self.running_since.get_or_insert(at);

@@ -32,6 +32,9 @@ pub struct TaskExtensions {
     pub networks: Vec<NetworkMembership>,
     /// Container ports whose load balancer health checks do not decide the task's health.
     pub optional_ports: Vec<u16>,
+    /// TCP ports that other tasks connect to. Without a health check, the task is ready once it listens on them.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub exposed_ports: Vec<u16>,
 }
 
 /// A service does not replace a task that exits with code 0.
@@ -171,6 +174,13 @@ impl NewTaskDefinition {
         self.extensions
             .as_ref()
             .map_or(&[], |extensions| &extensions.networks)
+    }
+
+    #[must_use]
+    pub fn exposed_ports(&self) -> &[u16] {
+        self.extensions
+            .as_ref()
+            .map_or(&[], |extensions| &extensions.exposed_ports)
     }
 
     #[must_use]
@@ -319,8 +329,8 @@ impl TaskExtensions {
             "idleTimeoutSeconds must be at least 5",
         )?;
         require(
-            self.networks.len() <= MAX_ENTRIES,
-            "networks can have at most 100 entries",
+            self.networks.len().max(self.exposed_ports.len()) <= MAX_ENTRIES,
+            "exposedPorts and networks can have at most 100 entries",
         )?;
         for network in &self.networks {
             check_names(std::slice::from_ref(&network.name), "networks")?;

@@ -76,6 +76,7 @@ impl NewTaskDefinition {
             exit_policy: _,
             networks: _,
             optional_ports: _,
+            exposed_ports: _,
         })) = extensions.as_deref();
         let namespaces = [
             (*pid_mode == Some(PidMode::Host), Reach::Root, "pidMode"),

@@ -196,6 +196,7 @@ impl World {
             stopped_reason: (status == LastStatus::Stopped)
                 .then(|| "Essential container in task exited".into()),
             address: None,
+            ports: None,
         };
         self.must(&Command::SubmitTaskStateChanges {
             changes: vec![change],

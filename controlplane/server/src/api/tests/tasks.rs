@@ -106,6 +106,7 @@ async fn report(server: &Server, task: &TaskId, last_status: LastStatus) {
         stop_code: None,
         stopped_reason: None,
         address: Some([10, 0, 0, 17].into()),
+        ports: None,
     }];
     let at = clock::now();
     let command = Command::SubmitTaskStateChanges { changes, at };

@@ -17,6 +17,7 @@ pub(super) fn of_task(task: &TaskExtensions) -> ecs::TaskExtensions {
         }),
         networks: task.networks.iter().map(network).collect(),
         optional_ports: task.optional_ports.iter().copied().map(u32::from).collect(),
+        exposed_ports: task.exposed_ports.iter().copied().map(u32::from).collect(),
     }
 }
 

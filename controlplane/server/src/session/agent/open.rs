@@ -4,6 +4,7 @@ use std::collections::HashSet;
 use std::sync::Arc;
 
 use roadstead_core::Command;
+use roadstead_core::fitness::ports::unchecked_service;
 use roadstead_core::id::{ContainerInstanceId, TaskId};
 use roadstead_core::plan::architecture;
 use roadstead_core::state::container_instance::{InstanceCondition, InstanceStatus};
@@ -269,10 +270,20 @@ impl<L: Log> Session<L> {
             }
             changes.push(change);
         }
+        if self.log.has_member_before_format(14) {
+            changes
+                .iter_mut()
+                .for_each(TaskStateChange::drop_format_14_fields);
+        }
         let state = self.log.newest();
         // The agent may still report tasks that stopped long ago, or that have moved to another host.
-        changes.retain(|change| {
+        changes.retain_mut(|change| {
             let task = state.tasks.get(&change.task);
+            // An agent that has adopted a task does not know whether load balancers check it.
+            change.ports.take_if(|_| {
+                task.and_then(|task| unchecked_service(&state, task))
+                    .is_none()
+            });
             task.is_some_and(|task| task.container_instance == self.id && task.changed_by(change))
         });
         for change in &mut changes {

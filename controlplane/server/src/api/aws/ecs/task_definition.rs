@@ -40,6 +40,12 @@ pub(super) async fn register(
         .empty_fields
         .clone()
         .filter(|_| !api.node.has_member_before_format(12));
+    // Readiness by ports starts once all servers are upgraded. Until then, a Compose file with `expose` must still deploy.
+    if let Some(extensions) = &mut definition.extensions
+        && api.node.has_member_before_format(14)
+    {
+        extensions.exposed_ports.clear();
+    }
     let content = definition.clone();
     let state = api
         .write(Command::RegisterTaskDefinition {

@@ -345,6 +345,7 @@ impl Fixture {
             stop_code: has_stopped.then_some(StopCode::EssentialContainerExited),
             stopped_reason: has_stopped.then(|| "Essential container in task exited".to_owned()),
             address: None,
+            ports: None,
         };
         Some(Command::SubmitTaskStateChanges {
             changes: vec![change],

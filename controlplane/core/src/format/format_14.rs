@@ -1,0 +1,37 @@
+//! The commands and fields that format 14 adds.
+
+use super::first;
+use crate::Command;
+use crate::state::task::TaskStateChange;
+use crate::state::volume::VolumeChange;
+
+/// Names the part of a command that a server of format 13 would misread.
+#[expect(
+    clippy::wildcard_enum_match_arm,
+    reason = "a test finds the additions that are not listed"
+)]
+pub(super) fn unknown_before(command: &Command) -> Option<&'static str> {
+    match command {
+        Command::Atomic(parts) => parts.iter().find_map(unknown_before),
+        Command::Authored { command, .. } => unknown_before(command),
+        Command::ChangeVolumes {
+            change: VolumeChange::KeepSecret(..),
+            ..
+        } => Some("recoverable secrets"),
+        Command::RegisterTaskDefinition { definition, .. }
+        | Command::RegisterForClusters { definition, .. } => {
+            first([(!definition.exposed_ports().is_empty(), "exposedPorts")])
+        }
+        Command::SubmitTaskStateChanges { changes, .. } => changes
+            .iter()
+            .find_map(|change| first([(change.ports.is_some(), "the open ports of tasks")])),
+        _ => None,
+    }
+}
+
+impl TaskStateChange {
+    /// Makes a report readable for older servers.
+    pub fn drop_format_14_fields(&mut self) {
+        self.ports = None;
+    }
+}
