@@ -165,14 +165,14 @@ pub async fn run(
         registry,
         listener,
     };
-    serve(
+    Box::pin(serve(
         &config,
         identity,
         runtime,
         Some(parts),
         control_plane,
         &ending,
-    )
+    ))
     .await
 }
 

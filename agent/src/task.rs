@@ -12,6 +12,7 @@
 
 mod container;
 mod definition;
+pub(crate) mod drain;
 #[cfg(test)]
 pub(crate) mod fixture;
 pub(crate) mod health;
@@ -19,6 +20,7 @@ mod network;
 mod order;
 pub(crate) mod readiness;
 mod restart;
+mod stopping;
 mod transition;
 
 use std::net::Ipv4Addr;
@@ -34,6 +36,7 @@ use self::health::ports::PortCheck;
 use self::health::status::StatusChecks;
 pub(crate) use container::{ContainerId, ContainerProgress, Exit};
 pub(crate) use definition::{Definition, LOG_DRIVERS, NetworkMode, Sharing, TaskId};
+pub(crate) use stopping::Stopping;
 pub(crate) use transition::Now;
 
 /// The kernel's range of CPU shares. ECS uses the minimum for the values 0 and 1.
@@ -221,6 +224,7 @@ pub(crate) struct Task {
     pub removed: bool,
     /// Present if the task's open ports may decide whether it is ready.
     pub readiness: Option<readiness::Readiness>,
+    pub stopping: Stopping,
 }
 
 impl Task {

@@ -32,6 +32,10 @@ use crate::task::{Exit, Image, NetworkMode, Now, Protocol, Task};
 #[derive(Debug)]
 pub(super) enum Outcome {
     Exited(Exit),
+    /// Contains the number of connections that are still in use.
+    Drained(u32),
+    /// Contains the failure, if there was one.
+    RanPreStop(Option<String>),
     Signalled(Result<(), RuntimeError>),
     Pulled(Vec<Result<Image, RuntimeError>>),
     Launched(Result<(), RuntimeError>),
@@ -77,6 +81,11 @@ impl<R: Runtime> Engine<R> {
             Action::Watch { container, .. } => {
                 let id = task.container_id(*container);
                 Box::pin(async move { Outcome::Exited(runtime.wait(&id).await) })
+            }
+            Action::Drain { .. } => serving::drain(runtime, task, task.stopping.drain.clone()?),
+            Action::PreStop { container, .. } => {
+                let timeout = task.containers[*container].stop_timeout(self.settings.stop_timeout);
+                serving::pre_stop(runtime, task, *container, timeout)
             }
             Action::Signal {
                 container, signal, ..

@@ -58,6 +58,19 @@ impl<R: Runtime> Engine<R> {
                 changed = matches!(observed, Ok(true));
                 observed.err()
             }
+            Outcome::Drained(busy_connections) => {
+                self.tasks
+                    .entry(id.clone())
+                    .and_modify(|task| task.drained(busy_connections));
+                changed = false;
+                None
+            }
+            Outcome::RanPreStop(failure) => {
+                self.tasks
+                    .entry(id.clone())
+                    .and_modify(|task| task.ran_pre_stop(container, failure));
+                None
+            }
             Outcome::Signalled(result) => self.signalled(&action, container, result),
             Outcome::Released(result) => result.err().or_else(|| {
                 if let Some(task) = self.tasks.get_mut(&id) {
@@ -223,6 +236,7 @@ impl<R: Runtime> Engine<R> {
 fn container_of(action: &Action) -> usize {
     match action {
         Action::Watch { container, .. }
+        | Action::PreStop { container, .. }
         | Action::Signal { container, .. }
         | Action::Kill { container, .. }
         | Action::Launch { container, .. }
@@ -231,6 +245,7 @@ fn container_of(action: &Action) -> usize {
         | Action::Probe { container, .. }
         | Action::Release { container, .. } => *container,
         Action::Pull { .. }
+        | Action::Drain { .. }
         | Action::ListPorts { .. }
         | Action::Remove { .. }
         | Action::Forget { .. } => 0,

@@ -22,6 +22,10 @@ const DEFAULT_STOP_SIGNAL: i32 = 15;
 pub(crate) enum Action {
     /// Wait for a container to exit.
     Watch { task: TaskId, container: usize },
+    /// Wait until a stopping task has finished its requests.
+    Drain { task: TaskId },
+    /// Run a container's pre-stop commands.
+    PreStop { task: TaskId, container: usize },
     /// Send a container its stop signal.
     Signal {
         task: TaskId,
@@ -59,6 +63,8 @@ impl Action {
     pub(crate) fn task(&self) -> &TaskId {
         match self {
             Self::Watch { task, .. }
+            | Self::Drain { task }
+            | Self::PreStop { task, .. }
             | Self::Signal { task, .. }
             | Self::Kill { task, .. }
             | Self::Pull { task }
@@ -191,18 +197,27 @@ fn stop(task: &Task, stop_timeout: Duration, now: Instant, plan: &mut Plan) {
             }));
         return;
     }
+    if task.stopping.drain.is_some() {
+        let task = task.definition.id.clone();
+        plan.actions.push(Action::Drain { task });
+        return;
+    }
+
     let stops = |c: &(usize, &Container)| c.1.phase == Phase::Running && !task.is_needed(c.0);
     for (container, state) in task.containers.iter().enumerate().filter(stops) {
-        let task = task.definition.id.clone();
+        let (awaits_pre_stop, task) = (task.awaits_pre_stop(container), task.definition.id.clone());
+        if awaits_pre_stop {
+            plan.actions.push(Action::PreStop { task, container });
+            continue;
+        }
+
         let image = state.image.as_ref();
         let signal = Action::Signal {
             task: task.clone(),
             container,
             signal: image.map_or(DEFAULT_STOP_SIGNAL, |image| image.stop_signal),
         };
-        let own = state.definition.stop_timeout;
-        let own = own.and_then(|seconds| u64::try_from(seconds).ok());
-        let max_wait = own.map_or(stop_timeout, Duration::from_secs);
+        let max_wait = state.stop_timeout(stop_timeout);
         let kill = Action::Kill { task, container };
         match state.stop {
             Stop::NotBegun => plan.actions.push(signal),

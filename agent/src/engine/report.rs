@@ -62,6 +62,7 @@ fn observed_task(task: &Task) -> ObservedTask {
         stopped_at: task.times.stopped_at,
         address: address.map(|address| address.to_string()),
         ports: task.port_readiness().and_then(Readiness::report),
+        unclean_stop: task.unclean_stop(),
     }
 }
 

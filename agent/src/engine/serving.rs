@@ -1,16 +1,26 @@
-//! The effects that inspect a task's sockets.
+//! The effects with which a task starts and stops serving.
 
 use std::io;
+use std::net::IpAddr;
 use std::sync::Arc;
+use std::time::Duration;
 
+use roadstead_client::proto::agent;
 use roadstead_client::spawn_blocking;
+use tokio::time::{Instant, sleep};
 use tracing::debug;
 
 use super::effect::{Effect, Outcome};
+use super::reason;
 use crate::network::sockets::Sockets;
 use crate::runtime::{Runtime, RuntimeError};
+use crate::task::drain::{Connections, Drain};
+use crate::task::health::ProbeResult;
 use crate::task::readiness::Ports;
 use crate::task::{ContainerId, Phase, Protocol, Task};
+
+const MIN_DRAIN_PAUSE: Duration = Duration::from_millis(50);
+const MAX_DRAIN_PAUSE: Duration = Duration::from_millis(500);
 
 /// Finds the ports on which other tasks can reach a task.
 pub(super) fn list_ports<R: Runtime>(runtime: Arc<R>, task: &Task) -> Effect {
@@ -48,6 +58,75 @@ fn add_ports(process: u32, open: &mut Ports) -> io::Result<()> {
         open.extend(reachable.map(|address| (protocol, address.port())));
     }
     Ok(())
+}
+
+/// Waits until a task has answered the requests that it is working on.
+pub(super) fn drain<R: Runtime>(runtime: Arc<R>, task: &Task, order: agent::Drain) -> Effect {
+    let (id, containers) = (task.definition.id.clone(), one_per_namespace(task));
+    Box::pin(async move {
+        let drained = match processes(&*runtime, &containers).await {
+            Ok(processes) => wait_for_requests(processes, &order).await,
+            Err(error) => Err(io::Error::other(error)),
+        };
+        Outcome::Drained(drained.unwrap_or_else(|error| {
+            debug!(task = %id, %error, "cannot list a task's connections, so it stops now");
+            0
+        }))
+    })
+}
+
+/// Returns the number of connections that are still in use.
+async fn wait_for_requests(processes: Vec<u32>, order: &agent::Drain) -> io::Result<u32> {
+    let (began, limit) = (Instant::now(), Duration::from_millis(order.milliseconds));
+    let mut drain = None;
+    loop {
+        let processes = processes.clone();
+        let mut connections = spawn_blocking(move || connections(&processes)).await??;
+        connections.retain(|(local, peer), _| {
+            let is_load_balancer = matches!(peer.ip(), IpAddr::V4(peer) if order.load_balancers.contains(&peer.into()));
+            !(is_load_balancer && order.http_ports.contains(&local.port().into()))
+        });
+
+        let drain = drain.get_or_insert_with(|| Drain::new(connections.clone()));
+        let elapsed = began.elapsed();
+        if drain.observe(&connections, elapsed) || elapsed >= limit {
+            return Ok(drain.busy_connections());
+        }
+        sleep((elapsed / 20).clamp(MIN_DRAIN_PAUSE, MAX_DRAIN_PAUSE)).await;
+    }
+}
+
+fn connections(processes: &[u32]) -> io::Result<Connections> {
+    let mut connections = Connections::new();
+    for process in processes {
+        connections.extend(Sockets::of_process(*process)?.incoming(*process)?);
+    }
+    Ok(connections)
+}
+
+/// Runs a container's pre-stop commands in order, until one fails. They share the timeout.
+pub(super) fn pre_stop<R: Runtime>(
+    runtime: Arc<R>,
+    task: &Task,
+    container: usize,
+    timeout: Duration,
+) -> Effect {
+    let (id, commands) = (
+        task.container_id(container),
+        task.containers[container].pre_stop_commands(),
+    );
+    Box::pin(async move {
+        let began = Instant::now();
+        for command in commands {
+            let remaining = timeout.saturating_sub(Duration::from_secs(began.elapsed().as_secs()));
+            match runtime.probe(&id, None, &command, remaining).await {
+                Ok(ProbeResult::Passed) => {}
+                Ok(ProbeResult::Failed(failure)) => return Outcome::RanPreStop(Some(failure)),
+                Err(error) => return Outcome::RanPreStop(Some(reason::of(&error))),
+            }
+        }
+        Outcome::RanPreStop(None)
+    })
 }
 
 /// Returns one running container for each of a task's network namespaces.

@@ -93,6 +93,7 @@ fn capabilities() -> impl Iterator<Item = String> {
         "roadstead.capability.extensions",
         // `primaryCheck` and `warningCheck`.
         "roadstead.capability.status-checks",
+        "roadstead.capability.pre-stop",
     ];
     drivers.chain(others.map(str::to_owned))
 }

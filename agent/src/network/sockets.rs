@@ -1,5 +1,7 @@
 //! Lists and closes the sockets of a container's network namespace, through the kernel's `sock_diag` interface. All calls block.
 
+mod connections;
+
 use std::collections::BTreeSet;
 use std::io;
 use std::net::{IpAddr, SocketAddr};
@@ -24,7 +26,7 @@ const LISTEN: u32 = 1 << 10;
 /// The size of `inet_diag_sockid`, which starts with two ports and two addresses of 16 bytes.
 const ID_BYTES: usize = 48;
 /// The attribute `INET_DIAG_INFO`, and also the flag that requests it.
-pub(super) const TCP_INFO: u8 = 2;
+const TCP_INFO: u8 = 2;
 
 #[derive(Debug)]
 pub(crate) struct Sockets(netlink_sys::Socket);

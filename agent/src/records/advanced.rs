@@ -125,7 +125,11 @@ messages! {
         health_start_interval: Option<u32>,
         primary_check: Vec<String>,
         warning_check: Vec<String>,
+        pre_stop: Vec<PreStopCommand>,
         network_names: Vec<String>,
+    }
+    PreStopCommand {
+        command: Vec<String>,
     }
     ImageHealthCheck {
         disabled: Option<bool>,

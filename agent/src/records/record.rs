@@ -174,6 +174,7 @@ impl From<&Task> for Record {
             times,
             removed,
             readiness,
+            stopping: _,
         } = task.clone();
         Self {
             version: Some(VERSION),
@@ -210,6 +211,7 @@ impl From<Record> for Task {
             times,
             removed,
             readiness,
+            stopping: task::Stopping::default(),
         }
     }
 }

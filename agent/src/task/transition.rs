@@ -6,7 +6,7 @@ use roadstead_client::proto::agent::DesiredTask;
 
 use super::{
     Attachment, Container, Definition, DesiredTaskState, Image, Phase, Stop, StopCause, StopCode,
-    Task, Times,
+    Stopping, Task, Times,
 };
 use crate::task::definition::DefinitionError;
 use crate::task::health::ports::PortCheck;
@@ -16,7 +16,7 @@ use crate::task::readiness::Readiness;
 use crate::task::{ContainerProgress, Exit};
 
 const ESSENTIAL_EXITED: &str = "Essential container in task exited";
-const OUT_OF_MEMORY: &str = "OutOfMemoryError: Container killed due to memory usage";
+pub(super) const OUT_OF_MEMORY: &str = "OutOfMemoryError: Container killed due to memory usage";
 const VANISHED: &str = "The container is gone; its exit code is not known";
 const HOST_SHUT_DOWN: &str = "The host was shut down";
 const HOST_RESTARTED: &str =
@@ -51,6 +51,7 @@ impl Task {
             times: Times::default(),
             removed: false,
             readiness: desired.expected_ports.as_ref().map(Readiness::from_proto),
+            stopping: Stopping::default(),
         };
         if let Some(refusal) = refusal {
             task.cause = Some(StopCause::failed_to_start(refusal.to_string()));
@@ -83,6 +84,7 @@ impl Task {
 
     /// Stops the task because its host is being shut down; returns whether it had to be stopped.
     pub(crate) fn end_with_host(&mut self, now: Now) -> bool {
+        self.want_drain(None);
         if self.is_ending() {
             return false;
         }
@@ -190,6 +192,7 @@ impl Task {
 
     /// Records that a container's process has exited.
     pub(crate) fn exited(&mut self, container: usize, exit: Exit, now: Now) {
+        self.note_exit(container, exit, now);
         let ending = self.is_ending();
         let container = &mut self.containers[container];
         container.phase = Phase::Stopped;

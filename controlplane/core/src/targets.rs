@@ -15,6 +15,9 @@ use crate::state::service::{Service, ServiceStatus};
 use crate::state::target_group::TargetGroup;
 use crate::state::task::{DesiredStatus, LastStatus, Task};
 
+/// How long requests may continue on a stopping task, wherever the default is not ELB's.
+pub const DRAIN_SECONDS: u32 = 90;
+
 /// One port of one task in a target group.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Target {
@@ -131,6 +134,13 @@ fn is_target(task: &Task) -> bool {
 }
 
 impl ClusterState {
+    #[must_use]
+    pub fn is_http_group(&self, name: &TargetGroupName) -> bool {
+        self.target_groups
+            .get(name)
+            .is_some_and(|group| group.spec.protocol.is_http())
+    }
+
     /// Returns the target groups that send requests to a task while it runs: those of its service.
     pub fn target_groups_of(&self, task: &Task) -> impl Iterator<Item = &TargetGroupName> {
         let service = self.service_of(task).into_iter();

@@ -216,9 +216,9 @@ fn to_launch(
     overrides: Overrides<'_>,
 ) -> Vec<Permission> {
     let definition = state.task_definitions.get(revision);
-    let needs = definition.map(|found| container::to_launch(state, &found.content, overrides));
-    let needs = needs.into_iter().flatten();
-    needs.map(|need| need.in_cluster(state, cluster)).collect()
+    definition.map_or_else(Vec::new, |found| {
+        container::to_launch_in(state, cluster, &found.content, overrides)
+    })
 }
 
 fn to_update(state: &ClusterState, service: &ServiceId) -> Permission {

@@ -1,7 +1,8 @@
 //! The keys that describe a container's process and its privileges.
 
 use roadstead_client::proto::ecs::{
-    Device, KernelCapabilities, LogConfiguration, RuntimePlatform, SystemControl, Ulimit,
+    Device, KernelCapabilities, LogConfiguration, PreStopCommand, RuntimePlatform, SystemControl,
+    Ulimit,
 };
 use serde_json::Value;
 
@@ -43,6 +44,32 @@ fn process(fields: &mut Fields<'_>, workload: &mut Workload) {
     workload.linux().shared_memory_size = fields.mebibytes("shm_size");
     workload.extensions().stop_signal = fields.text("stop_signal");
     workload.extensions().groups = fields.texts("group_add");
+    let user = workload.container.user.clone();
+    workload.extensions().pre_stop = fields
+        .children("pre_stop")
+        .into_iter()
+        .filter_map(|hook| pre_stop(hook, user.as_deref()))
+        .collect();
+}
+
+/// A command that asks for another user or environment must not run without it.
+fn pre_stop(mut fields: Fields<'_>, user: Option<&str>) -> Option<PreStopCommand> {
+    let command = match fields.remaining().get("command") {
+        Some(Value::Array(_)) => fields.texts("command"),
+        _ => fields.parsed("command", "a command", crate::words::split)?,
+    };
+    fields.one_of("privileged", &["false"]);
+    fields.one_of("user", user.as_slice());
+
+    if let Some(key) = fields.keys().first() {
+        fields.leave_out(
+            "",
+            format!("the command does not run, because it cannot have its own `{key}`"),
+        );
+        fields.discard();
+        return None;
+    }
+    Some(PreStopCommand { command })
 }
 
 fn ulimits(mut fields: Fields<'_>) -> Vec<Ulimit> {

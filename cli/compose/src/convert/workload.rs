@@ -269,6 +269,7 @@ impl Workload {
             extensions.image_health_check,
             extensions.primary_check,
             extensions.warning_check,
+            extensions.pre_stop,
         ) = Default::default();
         let networks = std::mem::take(&mut job.task_extensions().networks);
         *job.task_extensions() = TaskExtensions {

@@ -19,12 +19,16 @@ pub(super) fn unknown_before(command: &Command) -> Option<&'static str> {
             ..
         } => Some("recoverable secrets"),
         Command::RegisterTaskDefinition { definition, .. }
-        | Command::RegisterForClusters { definition, .. } => {
-            first([(!definition.exposed_ports().is_empty(), "exposedPorts")])
-        }
-        Command::SubmitTaskStateChanges { changes, .. } => changes
-            .iter()
-            .find_map(|change| first([(change.ports.is_some(), "the open ports of tasks")])),
+        | Command::RegisterForClusters { definition, .. } => first([
+            (!definition.exposed_ports().is_empty(), "exposedPorts"),
+            (definition.has_pre_stop(), "preStop"),
+        ]),
+        Command::SubmitTaskStateChanges { changes, .. } => changes.iter().find_map(|change| {
+            first([
+                (change.ports.is_some(), "the open ports of tasks"),
+                (change.unclean_stop.is_some(), "the report of unclean stops"),
+            ])
+        }),
         _ => None,
     }
 }
@@ -33,5 +37,6 @@ impl TaskStateChange {
     /// Makes a report readable for older servers.
     pub fn drop_format_14_fields(&mut self) {
         self.ports = None;
+        self.unclean_stop = None;
     }
 }

@@ -73,6 +73,7 @@ fn observed(task: &Task, last_status: LastStatus, at: Timestamp) -> Command {
         stopped_reason: None,
         address: None,
         ports: None,
+        unclean_stop: None,
     };
     Command::SubmitTaskStateChanges {
         changes: vec![change],

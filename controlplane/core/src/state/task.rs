@@ -18,6 +18,7 @@ pub(crate) mod provisioning;
 mod settings;
 mod size;
 pub(crate) mod status;
+mod unclean_stop;
 
 use std::collections::BTreeMap;
 use std::net::Ipv4Addr;
@@ -36,6 +37,7 @@ pub use provisioning::{MAX_PROVISIONING, Placement};
 pub use settings::{ClientToken, TaskSettings};
 pub use size::Size;
 pub use status::TaskStateChange;
+pub use unclean_stop::UncleanStop;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum DesiredStatus {
@@ -230,6 +232,8 @@ pub struct Task {
     pub protected_until: Option<Timestamp>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub ports: Option<Box<ports::PortReport>>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub unclean_stop: Option<Box<UncleanStop>>,
 }
 
 impl Task {
@@ -324,6 +328,7 @@ impl Task {
             healthy_since: None,
             protected_until: None,
             ports: None,
+            unclean_stop: None,
         }
     }
 }

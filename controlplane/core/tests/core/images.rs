@@ -33,6 +33,7 @@ fn found(state: &mut ClusterState, task: &Task, digest: &str) {
         stopped_reason: None,
         address: None,
         ports: None,
+        unclean_stop: None,
     };
     let (changes, at) = (vec![change], task.created_at);
     let command = Command::SubmitTaskStateChanges { changes, at };

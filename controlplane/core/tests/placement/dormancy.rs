@@ -48,6 +48,7 @@ fn exit(fleet: &mut Fleet, code: i32, reason: &str) {
         stopped_reason: Some(reason.to_owned()),
         address: None,
         ports: None,
+        unclean_stop: None,
     };
     fleet.apply(Command::SubmitTaskStateChanges {
         changes: vec![change],

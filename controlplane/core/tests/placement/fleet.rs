@@ -188,6 +188,7 @@ impl Fleet {
             stopped_reason: None,
             address: None,
             ports: None,
+            unclean_stop: None,
         };
         self.state.explain_forgotten_stop(&mut change);
         self.apply(Command::SubmitTaskStateChanges {

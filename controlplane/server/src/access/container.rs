@@ -2,7 +2,7 @@
 //!
 //! Direct calls, writes and automations all use these functions, so no path can need less than another.
 
-use roadstead_core::id::{RoleName, SecretName};
+use roadstead_core::id::{ClusterName, RoleName, SecretName, TaskId};
 use roadstead_core::state::document::file_system::{FileSystem, Storage};
 use roadstead_core::state::document::kms::key_arn;
 use roadstead_core::state::document::user::OperatorRole::{Admin, Operator};
@@ -104,6 +104,28 @@ pub(crate) fn to_launch(
         .chain(reads)
         .chain(to_reach_host(state, content))
         .collect()
+}
+
+/// Like [`to_launch`], once the cluster is known. A pre-stop command needs the same permission as any other command in a running task.
+pub(crate) fn to_launch_in(
+    state: &ClusterState,
+    cluster: &ClusterName,
+    content: &NewTaskDefinition,
+    overrides: Overrides<'_>,
+) -> Vec<Permission> {
+    let pre_stop = content
+        .has_pre_stop()
+        .then(|| to_execute_in_any_task(state, cluster));
+    let needs = to_launch(state, content, overrides).into_iter();
+    needs
+        .map(|need| need.in_cluster(state, cluster))
+        .chain(pre_stop)
+        .collect()
+}
+
+pub(crate) fn to_execute_in_any_task(state: &ClusterState, cluster: &ClusterName) -> Permission {
+    let any_task = state.arns().task(cluster, &TaskId::new("*"));
+    Permission::new("ecs:ExecuteCommand", any_task, InCluster(Operator)).in_cluster(state, cluster)
 }
 
 /// Returns everything that a command, a file copy or a forwarded port in a task needs.

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use roadstead_core::ClusterState;
 use roadstead_core::automation::services_changed_by;
-use roadstead_core::id::{ServiceId, TaskId, VolumeId};
+use roadstead_core::id::{ServiceId, VolumeId};
 use roadstead_core::policy::Context;
 use roadstead_core::state::author::{Author, Automation};
 use roadstead_core::state::document;
@@ -121,11 +121,13 @@ pub(crate) fn check_run(
         InCluster(Operator),
     );
     let overrides = Overrides::from_request(request.overrides.as_ref());
-    let needs =
-        [own]
-            .into_iter()
-            .chain(container::to_launch(state, &definition.content, overrides));
-    let needs = Vec::from_iter(needs.map(|need| need.in_cluster(state, &cluster)));
+    let mut needs = vec![own.in_cluster(state, &cluster)];
+    needs.extend(container::to_launch_in(
+        state,
+        &cluster,
+        &definition.content,
+        overrides,
+    ));
     actor.check(state, &needs, tag_keys(tags(&request.tags)))
 }
 
@@ -184,11 +186,7 @@ fn check_commands(
         needs.extend(container::to_execute(state, task));
     }
     if needs.is_empty() {
-        let any_task = state.arns().task(&volume.cluster, &TaskId::new("*"));
-        needs.push(
-            Permission::new("ecs:ExecuteCommand", any_task, InCluster(Operator))
-                .in_cluster(state, &volume.cluster),
-        );
+        needs.push(container::to_execute_in_any_task(state, &volume.cluster));
     }
     Ok(actor.check(state, &needs, Context::new())?)
 }

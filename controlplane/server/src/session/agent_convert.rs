@@ -237,6 +237,7 @@ fn desired_task(
             .collect(),
         file_systems: super::agent_file_systems::mounts(state, task, &definition),
         expected_ports: agent_lifecycle::expected_ports(state, task),
+        drain: agent_lifecycle::drain(state, task),
         // `agent_secrets` adds them.
         secrets: Vec::new(),
         secrets_error: String::new(),
@@ -310,6 +311,10 @@ pub(super) fn task_state_change(
             .ports
             .as_ref()
             .map(agent_lifecycle::port_report)
+            .map(Box::new),
+        unclean_stop: observed
+            .unclean_stop
+            .map(agent_lifecycle::unclean_stop)
             .map(Box::new),
     })
 }

@@ -1,10 +1,15 @@
 //! Converts the agent protocol's messages about how a task starts and stops serving.
 
+use roadstead_core::network::nodes;
 use roadstead_core::resources::Protocol;
 use roadstead_core::state::task::ports::{MAX_PORTS, PortReport, Ports};
-use roadstead_core::state::task::{LastStatus, Task};
-use roadstead_core::{ClusterState, fitness};
+use roadstead_core::state::task::{LastStatus, Task, UncleanStop};
+use roadstead_core::{ClusterState, fitness, stopping};
 use roadstead_proto::agent;
+
+use crate::clock;
+
+const MAX_FAILURE_LENGTH: usize = 300;
 
 pub(super) fn expected_ports(state: &ClusterState, task: &Task) -> Option<agent::ExpectedPorts> {
     if task.last_status != LastStatus::Pending {
@@ -39,4 +44,33 @@ fn ports(reported: &[agent::Port]) -> Ports {
         Some((protocol, u16::try_from(port.number).ok()?))
     });
     valid.take(MAX_PORTS).collect()
+}
+
+pub(super) fn drain(state: &ClusterState, task: &Task) -> Option<agent::Drain> {
+    let remaining = stopping::remaining_drain(state, task, clock::now())?;
+    let balancers = state.service_of(task)?.spec.load_balancers.iter();
+    let http = balancers.filter(|balancer| state.is_http_group(&balancer.target_group));
+
+    Some(agent::Drain {
+        milliseconds: u64::try_from(remaining.as_millis()).ok()?,
+        load_balancers: nodes::sources(state).into_iter().map(u32::from).collect(),
+        http_ports: http
+            .map(|balancer| balancer.container_port.into())
+            .collect(),
+    })
+}
+
+pub(super) fn unclean_stop(stop: agent::UncleanStop) -> UncleanStop {
+    let one_line = |text: String| {
+        Vec::from_iter(text.split_whitespace())
+            .join(" ")
+            .chars()
+            .take(MAX_FAILURE_LENGTH)
+            .collect()
+    };
+    UncleanStop {
+        killed: stop.killed,
+        busy_connections: stop.busy_connections,
+        pre_stop_failure: stop.pre_stop_failure.map(one_line),
+    }
 }

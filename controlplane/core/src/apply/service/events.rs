@@ -7,7 +7,9 @@ use crate::id::{ClusterName, DeploymentId, ServiceId, TargetGroupName, TaskId};
 use crate::state::ClusterState;
 use crate::state::service::events::{ServiceEvent, event_id};
 use crate::state::service::{Attempts, Service, ServiceStatus};
-use crate::state::task::{DesiredStatus, LastStatus, StopCode, TargetHealth, Task, TaskService};
+use crate::state::task::{
+    DesiredStatus, LastStatus, StopCode, TargetHealth, Task, TaskService, UncleanStop,
+};
 use crate::wording::{SEE_TROUBLESHOOTING, UNABLE_TO_START};
 use crate::{Event, Rejection, Timestamp};
 
@@ -105,6 +107,20 @@ impl ClusterState {
     /// Handles a stopped task. A failed start delays the next attempt.
     pub(in crate::apply) fn note_ended(&mut self, task: &Task, before: LastStatus, at: Timestamp) {
         let Some(id) = task.service_id() else { return };
+        if let Some((stop, definition)) = task
+            .unclean_stop
+            .as_deref()
+            .zip(self.task_definitions.get(&task.task_definition))
+        {
+            for problem in UncleanStop::describe(&[stop], &definition.content) {
+                self.tell(
+                    &id,
+                    &format!("(task {}) did not stop cleanly: {problem}.", task.id),
+                    at,
+                );
+            }
+        }
+
         if self.apply_exit_policy(&id, task, at) {
             return;
         }

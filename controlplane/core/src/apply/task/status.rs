@@ -103,6 +103,7 @@ impl ClusterState {
             stopped_reason: Some(reason.to_owned()),
             address: None,
             ports: None,
+            unclean_stop: None,
         };
         self.task_state_change(change, at)
     }

@@ -5,7 +5,9 @@ use std::net::Ipv4Addr;
 use serde::{Deserialize, Serialize};
 
 use super::ports::PortReport;
-use super::{Container, DesiredStatus, HealthStatus, LastStatus, StopCode, Task, TaskTimes};
+use super::{
+    Container, DesiredStatus, HealthStatus, LastStatus, StopCode, Task, TaskTimes, UncleanStop,
+};
 use crate::Timestamp;
 use crate::id::{ContainerInstanceId, TaskId};
 
@@ -29,6 +31,8 @@ pub struct TaskStateChange {
     pub address: Option<Ipv4Addr>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub ports: Option<Box<PortReport>>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub unclean_stop: Option<Box<UncleanStop>>,
 }
 
 impl Task {
@@ -85,6 +89,7 @@ impl Task {
         if self.last_status == LastStatus::Stopped {
             self.desired_status = DesiredStatus::Stopped;
             self.draining_until = None;
+            self.unclean_stop = change.unclean_stop;
             self.stopping_at.get_or_insert(at);
             self.times.stopped.get_or_insert(at);
             // A requested stop remains the cause, regardless of how the containers exited.

@@ -95,6 +95,16 @@ pub struct ContainerExtensions {
     /// A health check command whose failure is reported, but does not stop the task.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub warning_check: Vec<String>,
+    /// Commands that run in the container before it gets its stop signal.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub pre_stop: Vec<PreStopCommand>,
+}
+
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct PreStopCommand {
+    /// The executable and its arguments.
+    pub command: Vec<String>,
 }
 
 /// Uses the image's `HEALTHCHECK` with these overrides. Without a check, a container is healthy while it runs.
@@ -187,6 +197,12 @@ impl NewTaskDefinition {
     pub fn has_primary_check(&self) -> bool {
         self.container_extensions()
             .any(|extensions| !extensions.primary_check.is_empty())
+    }
+
+    #[must_use]
+    pub fn has_pre_stop(&self) -> bool {
+        self.container_extensions()
+            .any(|extensions| !extensions.pre_stop.is_empty())
     }
 
     pub(crate) fn has_status_checks(&self) -> bool {
@@ -293,6 +309,14 @@ impl NewTaskDefinition {
                 &format!("{field} must be {CHECK_COMMANDS}"),
             )?;
         }
+        require(
+            extensions.pre_stop.len() <= MAX_ENTRIES
+                && extensions
+                    .pre_stop
+                    .iter()
+                    .all(|hook| !hook.command.is_empty()),
+            "preStop can have at most 100 entries, and each needs a command",
+        )?;
         check_names(&extensions.own_names, "ownNames")?;
         for archive in &extensions.archives {
             require(

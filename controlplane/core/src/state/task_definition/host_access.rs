@@ -260,6 +260,7 @@ fn extension_privilege(extensions: &ContainerExtensions) -> Option<&'static str>
         health_start_interval: _,
         primary_check: _,
         warning_check: _,
+        pre_stop: _,
         host_ports: _,
         secret_templates: _,
         own_names: _,

@@ -21,6 +21,7 @@ const ADVANCED_PARAMETERS: &str = "roadstead.capability.advanced-parameters";
 const EPHEMERAL_STORAGE: &str = "roadstead.capability.ephemeral-storage";
 const EXTENSIONS: &str = "roadstead.capability.extensions";
 const STATUS_CHECKS: &str = "roadstead.capability.status-checks";
+const PRE_STOP: &str = "roadstead.capability.pre-stop";
 const EFS: &str = "ecs.capability.efs";
 /// The agent enforces the size of a volume that is `configuredAtLaunch`.
 const VOLUME_SIZE: &str = "roadstead.capability.volume-size";
@@ -130,6 +131,7 @@ impl TaskDefinition {
                     .has_status_checks()
                     .then(|| capability(STATUS_CHECKS)),
             )
+            .chain(content.has_pre_stop().then(|| capability(PRE_STOP)))
             .chain(content.efs_volumes().map(|_| capability(EFS)))
             .chain(content.launch_volume().map(|_| capability(VOLUME_SIZE)))
             .chain(

@@ -197,6 +197,7 @@ impl World {
                 .then(|| "Essential container in task exited".into()),
             address: None,
             ports: None,
+            unclean_stop: None,
         };
         self.must(&Command::SubmitTaskStateChanges {
             changes: vec![change],

@@ -107,6 +107,7 @@ async fn report(server: &Server, task: &TaskId, last_status: LastStatus) {
         stopped_reason: None,
         address: Some([10, 0, 0, 17].into()),
         ports: None,
+        unclean_stop: None,
     }];
     let at = clock::now();
     let command = Command::SubmitTaskStateChanges { changes, at };

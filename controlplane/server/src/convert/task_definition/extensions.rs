@@ -69,6 +69,9 @@ pub(super) fn of_container(container: &ContainerExtensions) -> ecs::ContainerExt
         health_start_interval: container.health_start_interval,
         primary_check: container.primary_check.clone(),
         warning_check: container.warning_check.clone(),
+        pre_stop: Vec::from_iter(container.pre_stop.iter().map(|hook| ecs::PreStopCommand {
+            command: hook.command.clone(),
+        })),
         network_names: Vec::new(),
     }
 }

@@ -102,6 +102,11 @@ fn launches() -> Vec<Case> {
     let definition = format!("{ECS}:daemon-task-definition/collector:1");
     let new_daemon = json!({"daemonName": "collector", "daemonTaskDefinitionArn": definition});
     let changed_daemon = json!({"daemonArn": format!("{ECS}:daemon/default/collector"), "daemonTaskDefinitionArn": definition});
+    let container = json!({"name": "app", "image": "app", "memory": 64, "roadstead": {"preStop": [{"command": ["true"]}]}});
+    let with_pre_stop = Call::Json(
+        "ecs:RegisterTaskDefinition",
+        json!({"family": "hook", "containerDefinitions": [container]}),
+    );
     let with_role = json!({"taskDefinition": "plain", "overrides": {"taskRoleArn": "admin"}});
     let release = json!({"spec": {"services": [{"serviceName": "new", "taskDefinition": "power:1", "desiredCount": 0}]}});
     vec![
@@ -114,6 +119,18 @@ fn launches() -> Vec<Case> {
         json("ecs:RegisterDaemonTaskDefinition", daemon, &[LAUNCH]),
         json("ecs:RunTask", json!({"taskDefinition": "power"}), &[LAUNCH]),
         json("ecs:RunTask", with_role, &["iam:PassRole"]),
+        json(
+            "ecs:RunTask",
+            json!({"taskDefinition": "hook"}),
+            &["ecs:ExecuteCommand"],
+        )
+        .after(with_pre_stop.clone()),
+        json(
+            "ecs:CreateService",
+            json!({"serviceName": "new", "taskDefinition": "hook", "desiredCount": 0}),
+            &["ecs:ExecuteCommand"],
+        )
+        .after(with_pre_stop),
         json(
             "ecs:StartTask",
             json!({"taskDefinition": "power", "containerInstances": [HOST]}),

@@ -346,6 +346,7 @@ impl Fixture {
             stopped_reason: has_stopped.then(|| "Essential container in task exited".to_owned()),
             address: None,
             ports: None,
+            unclean_stop: None,
         };
         Some(Command::SubmitTaskStateChanges {
             changes: vec![change],
