@@ -147,6 +147,10 @@ impl Health {
         self.state
     }
 
+    pub(crate) fn is_proven(&self) -> bool {
+        self.proven
+    }
+
     pub(crate) fn last(&self) -> Option<Outcome> {
         self.last
     }

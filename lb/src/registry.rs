@@ -107,7 +107,12 @@ impl Registry {
             );
         }
         // Targets removed from the table get no new requests, but may finish their current ones.
-        leaving.extend(before.into_values().map(|entry| entry.target));
+        for entry in before.into_values() {
+            if entry.draining_since.is_some() {
+                entry.target.release();
+            }
+            leaving.push(entry.target);
+        }
         self.groups.retain(|arn, _| groups.contains_key(arn));
         self.deployments.retire(number);
         let ports = &draft.listeners;
@@ -170,6 +175,7 @@ impl Registry {
         } else {
             Start::Full
         };
+        let counts = (!group.deployment.is_empty()).then(|| self.ledger.of(&group.deployment));
         for draft in group.targets {
             let key = (group.arn.clone(), draft.id.clone());
             let check = group.health_check.as_ref();
@@ -189,6 +195,7 @@ impl Registry {
             leaving.extend(entry.former.iter().map(Arc::clone));
             if draft.draining_until.is_some() {
                 entry.draining_since.get_or_insert((number, Instant::now()));
+                entry.target.set_drain_counts(counts.clone());
                 leaving.push(Arc::clone(&entry.target));
             }
             self.targets.insert(key, entry);
@@ -204,7 +211,7 @@ impl Registry {
             protocol_version: group.protocol_version,
             udp_ports,
             targets,
-            counts: (!group.deployment.is_empty()).then(|| self.ledger.of(&group.deployment)),
+            counts,
             rounds,
             algorithm: group.algorithm,
             slow_start: group.slow_start,

@@ -19,6 +19,7 @@ use parking_lot::Mutex;
 use tokio::sync::Notify;
 use tracing::{info, warn};
 
+use crate::counts::Counts;
 use crate::health::{Health, HealthCheck, Outcome, State};
 use crate::protocol::{Protocol, Transport};
 use crate::proxy_protocol::ProxyProtocol;
@@ -37,6 +38,12 @@ pub(crate) struct Target {
     /// The target's opaque ID in cookies, identical on every load balancer.
     mark: String,
     gate: Gate,
+    /// How many of its requests are upgraded connections or event streams, which may never end by themselves.
+    streams: AtomicU64,
+    /// It has drained and left the table, so its task is being stopped.
+    is_released: AtomicBool,
+    /// The receipt of the deployment that drains it. Its requests may have begun during an earlier one.
+    drain_counts: ArcSwapOption<Counts>,
     /// Equals `health.state`, for the cores to read without a lock.
     state: AtomicU8,
     health: Mutex<Health>,
@@ -89,6 +96,9 @@ impl Target {
             address,
             mark,
             gate: Gate::new(),
+            streams: AtomicU64::new(0),
+            is_released: AtomicBool::new(false),
+            drain_counts: ArcSwapOption::empty(),
             state: AtomicU8::new(health.state() as u8),
             health: Mutex::new(health),
             probed: Mutex::default(),
@@ -293,6 +303,20 @@ impl Target {
         // Clear only after setting the flag, which a worker checks under the pool's lock when returning a connection.
         self.pool.clear();
         self.http2_pool.clear();
+    }
+
+    pub(crate) fn set_drain_counts(&self, counts: Option<Arc<Counts>>) {
+        self.drain_counts.store(counts);
+    }
+
+    pub(crate) fn release(&self) {
+        self.is_released.store(true, Release);
+    }
+
+    /// Returns the number of in-flight requests that will end by themselves.
+    pub(crate) fn finite_requests(&self) -> u64 {
+        // A stream leaves this count before the other, so the result is never too low for long.
+        self.requests().saturating_sub(self.streams.load(Acquire))
     }
 
     /// Aborts all in-flight requests. The caller must ring the alarm.

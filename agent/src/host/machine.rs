@@ -93,7 +93,10 @@ fn capabilities() -> impl Iterator<Item = String> {
         "roadstead.capability.extensions",
         // `primaryCheck` and `warningCheck`.
         "roadstead.capability.status-checks",
+        // `preStop` commands.
         "roadstead.capability.pre-stop",
+        // A stopping task finishes its requests before it gets its signal.
+        "roadstead.capability.drain",
     ];
     drivers.chain(others.map(str::to_owned))
 }

@@ -117,6 +117,7 @@ pub fn convert(document: &Value, context: &Context) -> Result<(Project, Notes), 
     for workload in workload::merge_sidecars(&scope, workloads) {
         workload.finish(&scope, &mut project);
     }
+    ports::set_drain_times(&mut project);
     secret_variables::report_unused(&scope, &project);
     let notes = notes.into_inner();
     if notes.errors.is_empty() {

@@ -8,19 +8,19 @@
 use std::time::Duration;
 
 use crate::state::service::Service;
-use crate::state::task::{DesiredStatus, HealthStatus, StopCode, TargetHealth, Task};
+use crate::state::task::{HealthStatus, StopCode, TargetHealth, Task};
+use crate::state::task_definition::NetworkMode;
 use crate::targets::DRAIN_SECONDS;
 use crate::{ClusterState, Timestamp};
 
+const DRAIN_CAPABILITY: &str = "roadstead.capability.drain";
 /// The agents' default.
 const DEFAULT_STOP_SECONDS: u32 = 30;
 
 /// Returns how much longer the agent waits for a task's requests before it signals the task. `None` skips the wait.
 #[must_use]
 pub fn remaining_drain(state: &ClusterState, task: &Task, now: Timestamp) -> Option<Duration> {
-    let began = task
-        .stopping_at
-        .filter(|_| task.instruction() == DesiredStatus::Stopped)?;
+    let began = task.stopping_at?;
     let service = state
         .service_of(task)
         .filter(|service| service.spec.desired_count > 0)?;
@@ -40,6 +40,15 @@ pub fn remaining_drain(state: &ClusterState, task: &Task, now: Timestamp) -> Opt
 
     (!is_unhealthy && !hands_over && !is_urgent)
         .then(|| drain_limit(state, service, task).saturating_sub(now.distance(began)))
+}
+
+/// Returns whether the task's agent can and will wait for its requests.
+pub(crate) fn agent_drains(state: &ClusterState, task: &Task, now: Timestamp) -> bool {
+    let host = state.container_instances.get(&task.container_instance);
+    let definition = state.task_definitions.get(&task.task_definition);
+    host.is_some_and(|host| host.attribute(DRAIN_CAPABILITY).is_some())
+        && definition.is_some_and(|definition| definition.content.network_mode != NetworkMode::Host)
+        && remaining_drain(state, task, now).is_some()
 }
 
 /// Returns whether a task is stopping, and has not used up the time that it is allowed.

@@ -17,6 +17,8 @@ use crate::state::task::{DesiredStatus, LastStatus, Task};
 
 /// How long requests may continue on a stopping task, wherever the default is not ELB's.
 pub const DRAIN_SECONDS: u32 = 90;
+const ELB_DRAIN_SECONDS: u32 = 300;
+const CONNECTION_TERMINATION: &str = "deregistration_delay.connection_termination.enabled";
 
 /// One port of one task in a target group.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -47,6 +49,8 @@ pub struct GroupTargets {
     pub paused_until: Option<Timestamp>,
     /// Its service scales to zero, so requests must wait for a task to start.
     pub wakes_service: bool,
+    /// Load balancers cut nothing at the drain deadline. The task gets its stop signal, and closes its connections itself.
+    pub keeps_connections: bool,
 }
 
 /// Returns every target group with its targets, by name.
@@ -65,6 +69,7 @@ pub fn groups(state: &ClusterState) -> Vec<GroupTargets> {
                     targets: Vec::new(),
                     paused_until: None,
                     wakes_service: false,
+                    keeps_connections: false,
                 },
             )
         })
@@ -80,6 +85,14 @@ pub fn groups(state: &ClusterState) -> Vec<GroupTargets> {
             };
             entry.deployment = Some(service.primary().id);
             entry.wakes_service |= state.idle_timeout(service).is_some();
+            let spec = &entry.group.spec;
+            entry.keeps_connections = signals_early(state, service, group)
+                || !(spec.protocol.is_http()
+                    || spec.protocol.has_udp()
+                    || spec
+                        .declared
+                        .attributes
+                        .contains_key(CONNECTION_TERMINATION));
             entry.paused_until = entry.paused_until.max(service.paused_until);
             entry.targets.extend(targets_of(state, service, group));
         }
@@ -98,9 +111,10 @@ pub fn targets_of(
         .load_balancers
         .iter()
         .find(|balancer| balancer.target_groups().any(|own| own == group));
+    let keeps_last = serves_while_stopping(state, service, group);
     let tasks = state
         .live_tasks_of(&service.id)
-        .filter(|task| is_target(task));
+        .filter(move |task| is_target(task) || (keeps_last && task.was_healthy));
     let has_udp = state
         .target_groups
         .get(group)
@@ -116,7 +130,7 @@ pub fn targets_of(
             address: instance.address.clone(),
             port: host_port(Protocol::Tcp).or(udp_port)?,
             udp_port,
-            draining_until: task.draining_until,
+            draining_until: task.draining_until.filter(|_| !keeps_last),
             suspect: !instance.agent_connected,
             deployment: task.service.as_ref().map(|service| service.deployment),
             zone: instance
@@ -125,6 +139,44 @@ pub fn targets_of(
                 .unwrap_or_default(),
         })
     })
+}
+
+/// Returns whether a task may be signalled while connections without a request are open. Otherwise they get the whole deregistration
+/// delay, as in ECS, which also applies to a delay that a user has chosen.
+pub(crate) fn signals_early(
+    state: &ClusterState,
+    service: &Service,
+    group: &TargetGroupName,
+) -> bool {
+    let definition = state.task_definitions.get(&service.spec.task_definition);
+    let is_compose =
+        definition.is_some_and(|definition| definition.content.compose_project().is_some());
+    state.target_groups.get(group).is_some_and(|group| {
+        let has_default_delay =
+            [DRAIN_SECONDS, ELB_DRAIN_SECONDS].contains(&group.spec.deregistration_delay);
+        !group.spec.protocol.has_udp()
+            && (is_compose || (has_default_delay && service.spec.has_safe_defaults()))
+    })
+}
+
+/// Returns whether a TCP group keeps its stopping tasks because no other runs. A database then accepts connections while its agent waits
+/// for a long query.
+pub(crate) fn serves_while_stopping(
+    state: &ClusterState,
+    service: &Service,
+    group: &TargetGroupName,
+) -> bool {
+    let queues = state
+        .target_groups
+        .get(group)
+        .is_some_and(|group| group.spec.capacity.waiting_seconds > 0);
+    !state.is_http_group(group)
+        && !queues
+        && service.spec.desired_count > 0
+        && signals_early(state, service, group)
+        && state.live_tasks_of(&service.id).all(|task| {
+            task.desired_status == DesiredStatus::Stopped || task.last_status == LastStatus::Pending
+        })
 }
 
 fn is_target(task: &Task) -> bool {

@@ -5,7 +5,8 @@
 //! they may have failed along with the target's host.
 //!
 //! A target has drained when every registered load balancer, even an unresponsive one, reports it drained. After the
-//! deregistration delay, it is enough for a load balancer to have persisted that the target is draining.
+//! deregistration delay, it is enough for a load balancer to have persisted that the target is draining. Where
+//! [`targets::signals_early`], TCP connections and endless streams do not hold the drain up.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -13,12 +14,16 @@ use std::time::Duration;
 
 use crate::id::{NodeId, TargetGroupName, TaskId};
 use crate::network::names;
+use crate::state::service::Service;
 use crate::state::task::{DesiredStatus, LastStatus, TargetHealth, Task};
-use crate::{ClusterState, Command, Timestamp, targets};
+use crate::{ClusterState, Command, Timestamp, stopping, targets};
 
 /// Time for load balancers to report that they cut the remaining requests at the drain deadline. A load balancer that
 /// has not yet learned the deadline, after an election longer than the deregistration delay, has not cut any.
 const DRAIN_REPORT_GRACE: Duration = Duration::from_secs(2);
+
+/// How long streams may end by themselves, because not all of them are endless.
+const STREAM_WAIT: Duration = Duration::from_secs(10);
 
 /// One target as one load balancer sees it.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -28,6 +33,8 @@ pub enum TargetView {
     /// requests to the target.
     Saving,
     Draining,
+    /// Draining, with only upgraded connections and event streams left.
+    Streaming,
     /// This load balancer has no requests in flight to the target and will send no more.
     Drained,
 }
@@ -56,19 +63,9 @@ pub fn judge(state: &ClusterState, reports: &Reports, now: Timestamp) -> Vec<Com
     {
         for task in state.live_tasks_of(&service.id) {
             let mut groups = service.spec.target_groups_of(task);
-            if let Some(until) = task.draining_until {
-                let began = task.stopping_at.unwrap_or(until);
-                let overdue = now.distance(began) > until.since(began) + DRAIN_REPORT_GRACE;
-                // Load balancers cannot report on a target that is in no routing table.
-                let named = |group: &TargetGroupName| {
-                    let mut targets = targets::targets_of(state, service, group);
-                    state.target_groups.contains_key(group)
-                        && targets.any(|target| target.task == task.id)
-                };
+            if task.draining_until.is_some() {
                 if names::has_left(state, task, reports.names_in_force, now)
-                    && groups.all(|group| {
-                        drained(state, reports, group, task, overdue) || (overdue && !named(group))
-                    })
+                    && groups.all(|group| drained(state, reports, service, group, task, now))
                 {
                     commands.push(Command::FinishDrain {
                         task: task.id.clone(),
@@ -88,14 +85,36 @@ pub fn judge(state: &ClusterState, reports: &Reports, now: Timestamp) -> Vec<Com
 fn drained(
     state: &ClusterState,
     reports: &Reports,
+    service: &Service,
     group: &TargetGroupName,
     task: &Task,
-    overdue: bool,
+    now: Timestamp,
 ) -> bool {
+    let until = task.draining_until.unwrap_or(now);
+    let began = task.stopping_at.unwrap_or(until);
+    let overdue = now.distance(began) > until.since(began) + DRAIN_REPORT_GRACE;
+
+    // Load balancers cannot report on a target that is in no routing table.
+    let is_listed = || {
+        state.target_groups.contains_key(group)
+            && targets::targets_of(state, service, group).any(|target| target.task == task.id)
+    };
+    if (overdue && !is_listed()) || targets::serves_while_stopping(state, service, group) {
+        return true;
+    }
+
+    // Only the agent can tell whether a TCP connection has a request. Without an agent that does, connections get as long as streams.
+    let signals_early = targets::signals_early(state, service, group);
+    let streams_are_overdue = signals_early && now.distance(began) >= STREAM_WAIT;
+    let agent_drains = signals_early && stopping::agent_drains(state, task, now);
+    let is_left_to_agent = !state.is_http_group(group) && (agent_drains || streams_are_overdue);
+
     let key = (group.clone(), task.id.clone());
-    let view = |node| reports.views.get(node).and_then(|view| view.get(&key));
-    let mut nodes = state.load_balancer_nodes.keys();
-    nodes.all(|node| let_go(view(node), overdue))
+    state.load_balancer_nodes.keys().all(|node| {
+        let view = reports.views.get(node).and_then(|view| view.get(&key));
+        let_go(view, overdue || is_left_to_agent)
+            || (streams_are_overdue && view == Some(&TargetView::Streaming))
+    })
 }
 
 /// Returns whether a load balancer has released the target. A node that never reports is eventually deregistered, which
@@ -103,7 +122,7 @@ fn drained(
 fn let_go(view: Option<&TargetView>, overdue: bool) -> bool {
     match view {
         Some(TargetView::Drained) => true,
-        Some(TargetView::Draining) => overdue,
+        Some(TargetView::Draining | TargetView::Streaming) => overdue,
         Some(TargetView::Serving(_) | TargetView::Saving) | None => false,
     }
 }
@@ -122,7 +141,10 @@ fn health(
         .filter(|node| !reports.silent.contains(node))
         .map(|node| match reports.views.get(node)?.get(&key)? {
             TargetView::Serving(health) => Some(health),
-            TargetView::Saving | TargetView::Draining | TargetView::Drained => None,
+            TargetView::Saving
+            | TargetView::Draining
+            | TargetView::Streaming
+            | TargetView::Drained => None,
         })
         .collect();
     let known = task.target_health.get(group);

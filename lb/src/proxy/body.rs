@@ -78,23 +78,40 @@ fn reply(head: Box<ResponseHead>, source: Source, record: Record) -> Reply {
 pub(super) fn relay(answered: TargetAnswer, mut record: Record) -> Reply {
     let TargetAnswer { head, body, ticket } = answered;
     record.answered(head.status, Some(&ticket));
-    let stream = Stream { body, ticket };
+    let mut stream = Stream { body, ticket };
     let source = if stream.body.is_complete() {
         stream.finish(record.now(), None);
         Source::Done
     } else {
+        // An event stream in response to a POST is a slow answer, which its client cannot resume.
+        if stream.body.length().is_none()
+            && record.is_get
+            && has_content_type(&head, "text/event-stream")
+        {
+            stream.ticket.becomes_stream();
+        }
         Source::Target(stream)
     };
     reply(head, source, record)
+}
+
+pub(super) fn has_content_type(head: &ResponseHead, media_type: &str) -> bool {
+    let mut found = false;
+    head.headers.each(|name, value| {
+        found |=
+            name.eq_ignore_ascii_case(b"content-type") && value.starts_with(media_type.as_bytes());
+    });
+    found
 }
 
 /// Relays a target's 101 (Switching Protocols). The connection becomes a tunnel once it is sent.
 pub(super) fn switch(
     head: Box<ResponseHead>,
     connection: Box<Http1Connection>,
-    ticket: Ticket,
+    mut ticket: Ticket,
     mut record: Record,
 ) -> Reply {
+    ticket.becomes_stream();
     record.answered(head.status, Some(&ticket));
     let entry = record.entry.take();
     let tunnel = Tunnel {

@@ -18,6 +18,7 @@ pub(super) struct Record {
     pub(super) entry: Option<Box<Entry>>,
     /// A HEAD request, whose response has no body regardless of its headers.
     pub(super) is_head: bool,
+    pub(super) is_get: bool,
     is_http2: bool,
     is_one_too_many: bool,
     begun: Instant,
@@ -43,6 +44,7 @@ impl Record {
             responder,
             entry,
             is_head: head.method == Method::HEAD,
+            is_get: head.method == Method::GET,
             is_http2: head.version == Version::HTTP_2,
             begun,
             now: None,

@@ -82,6 +82,8 @@ impl Entry {
             report.saving = !kept && since.is_some_and(|(_, at)| now < at + TIME_TO_SAVE);
             let is_over = |target: &Arc<Target>| given_up && target.is_cut();
             report.drained = kept && is_alone && self.busy().all(is_over);
+            report.has_only_streams =
+                kept && is_alone && self.busy().all(|target| target.finite_requests() == 0);
             return report;
         }
         let health = self.target.health();

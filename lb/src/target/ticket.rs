@@ -1,6 +1,7 @@
 //! Tracks one request attempt at a target.
 
 use std::sync::Arc;
+use std::sync::atomic::Ordering::{AcqRel, Acquire};
 
 use super::Target;
 use crate::counts::Counts;
@@ -26,6 +27,7 @@ pub(crate) struct Ticket {
     counts: Option<Arc<Counts>>,
     worker: usize,
     end: End,
+    is_stream: bool,
 }
 
 impl Ticket {
@@ -40,6 +42,7 @@ impl Ticket {
             counts: counts.cloned(),
             worker,
             end: End::Open,
+            is_stream: false,
         })
     }
 
@@ -49,6 +52,28 @@ impl Ticket {
 
     pub(crate) fn worker(&self) -> usize {
         self.worker
+    }
+
+    /// Records that the request has become an upgraded connection or an event stream.
+    pub(crate) fn becomes_stream(&mut self) {
+        self.is_stream = true;
+        self.target.streams.fetch_add(1, AcqRel);
+    }
+
+    /// Moves the request to the receipt of the deployment that drains its target. Returns whether the drain has cut the request.
+    #[cold]
+    fn end_during_drain(&mut self) -> bool {
+        self.counts = self
+            .counts
+            .take()
+            .map(|own| self.target.drain_counts.load_full().unwrap_or(own));
+
+        let ends_with_task = self.end == End::Failed && self.target.is_released.load(Acquire);
+        if ends_with_task && self.is_stream {
+            // Its client reconnects.
+            self.end = End::Served;
+        }
+        ends_with_task || self.target.is_cut()
     }
 
     /// Records that the target sent a complete response.
@@ -79,6 +104,11 @@ impl Ticket {
 
 impl Drop for Ticket {
     fn drop(&mut self) {
+        let is_cut = self.target.is_draining() && self.end_during_drain();
+        if self.is_stream {
+            self.target.streams.fetch_sub(1, AcqRel);
+        }
+
         match self.end {
             End::Served => self.target.record_success(),
             End::Failed | End::PassedOn if !self.target.is_draining() => self.target.has_failed(),
@@ -94,9 +124,11 @@ impl Drop for Ticket {
                 End::Open | End::Served => {}
             }
         }
-        // A retried failure still counts against the deployment. An abort at the drain deadline does not.
+        // A retried failure still counts against the deployment. An abort at the drain deadline does not, and neither does a request
+        // that reached a starting target because no other was left.
         if matches!(self.end, End::Failed | End::Expired | End::PassedOn)
-            && !self.target.is_cut()
+            && !is_cut
+            && self.target.health.lock().is_proven()
             && let Some(deployment) = &*self.target.deployment.load()
         {
             deployment.failed(self.worker);
@@ -105,7 +137,7 @@ impl Drop for Ticket {
             let shard = counts.of(self.worker);
             match self.end {
                 End::Served => shard.served.add(1),
-                End::Open | End::Failed | End::Expired if self.target.is_cut() => {
+                End::Open | End::Failed | End::Expired if is_cut => {
                     shard.cut.add(1);
                 }
                 End::Failed | End::Expired => shard.failed.add(1),

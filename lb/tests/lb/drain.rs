@@ -1,6 +1,7 @@
 use std::net::SocketAddr;
 use std::time::Duration;
 
+use tokio::io::AsyncWriteExt as _;
 use tokio::sync::watch;
 
 use crate::harness::{Backend, Lb, Load, draining, get, request, target, text, within};
@@ -148,4 +149,49 @@ async fn at_the_deadline_an_answer_under_way_is_cut_even_if_its_client_does_not_
     lb.until(|report| report.targets[0].drained).await;
     lb.until_counts([0, 0, 0, 1]).await;
     connection.closed().await;
+}
+
+#[tokio::test]
+async fn a_cut_request_counts_for_the_deployment_that_drains_its_target() {
+    let (backend, mut arrivals, _release) = Backend::slow().await;
+    let leaving = target("slow", backend.address);
+    let mut lb = Lb::start(std::slice::from_ref(&leaving)).await;
+    lb.apply(|table| table.target_groups[0].deployment = "d0".to_owned())
+        .await;
+    let mut connection = lb.connect().await;
+    connection.send("GET / HTTP/1.1\r\nHost: lb\r\n\r\n").await;
+    arrivals.wait_for(|arrived| *arrived == 1).await.unwrap();
+
+    lb.apply(|table| table.target_groups[0].deployment = "d1".to_owned())
+        .await;
+    lb.retarget(&[draining(&leaving, Duration::ZERO)]).await;
+    lb.until_counts([0, 0, 0, 1]).await;
+}
+
+#[tokio::test]
+async fn an_event_stream_is_reported_apart_from_a_download() {
+    for (media_type, is_stream) in [("text/event-stream", true), ("text/csv", false)] {
+        let backend = Backend::raw(move |mut stream, _| async move {
+            while request(&mut stream).await {
+                let head = format!("HTTP/1.1 200 OK\r\nContent-Type: {media_type}\r\nTransfer-Encoding: chunked\r\n\r\n1\r\nx\r\n");
+                stream.write_all(head.as_bytes()).await.unwrap();
+            }
+        })
+        .await;
+        let leaving = target("b", backend.address);
+        let mut lb = Lb::start(std::slice::from_ref(&leaving)).await;
+        let mut connection = lb.connect().await;
+        connection.send("GET / HTTP/1.1\r\nHost: lb\r\n\r\n").await;
+        connection.head().await.unwrap();
+
+        lb.retarget(&[draining(&leaving, LONG)]).await;
+        let report = lb.until(|report| !report.targets[0].saving).await;
+        assert_eq!(
+            (
+                report.targets[0].drained,
+                report.targets[0].has_only_streams
+            ),
+            (false, is_stream)
+        );
+    }
 }

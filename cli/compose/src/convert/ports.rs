@@ -8,14 +8,17 @@ use roadstead_client::proto::elb::{
     TargetGroupAttribute,
 };
 use roadstead_core::state::document::project::WEB_PORTS;
+use roadstead_core::targets::DRAIN_SECONDS;
 
 use super::fields::Fields;
 use super::workload::{Kind, Workload};
 use super::{Scope, stable_hash};
 use crate::project::{Listener, Project};
 
-/// How long a connection may continue after its task is told to stop.
-const DRAIN_SECONDS: &str = "10";
+/// While the only task of a service drains, new HTTP requests fail.
+const STOP_FIRST_DRAIN_SECONDS: u32 = 10;
+/// ELB's limit.
+const MAX_DRAIN_SECONDS: u32 = 3600;
 /// ELB's limit for the name of a target group or load balancer.
 const MAX_NAME_BYTES: usize = 32;
 /// A service with more TCP ports than this, such as an FTP server, publishes them on its host.
@@ -241,11 +244,54 @@ pub fn target_group(name: &str, application: Option<&str>, port: i32) -> CreateT
         health_check_interval_seconds: Some(5),
         health_check_timeout_seconds: Some(4),
         healthy_threshold_count: Some(2),
-        attributes: vec![TargetGroupAttribute {
-            key: Some("deregistration_delay.timeout_seconds".to_owned()),
-            value: Some(DRAIN_SECONDS.to_owned()),
-        }],
+        attributes: vec![deregistration_delay(DRAIN_SECONDS)],
         ..CreateTargetGroupRequest::default()
+    }
+}
+
+/// Gives the requests to each service of a Compose project at least its `stop_grace_period` to finish.
+pub fn set_drain_times(project: &mut Project) {
+    for service in project
+        .services
+        .iter()
+        .filter(|service| !service.load_balancers.is_empty())
+    {
+        let definition = project
+            .task_definitions
+            .iter()
+            .find(|definition| definition.family == service.task_definition);
+        let containers = definition
+            .into_iter()
+            .flat_map(|definition| &definition.container_definitions);
+        let grace = containers
+            .map(|container| container.stop_timeout().unsigned_abs())
+            .fold(0, u32::max);
+        let stops_first = service
+            .deployment_configuration
+            .as_ref()
+            .is_some_and(|configuration| configuration.minimum_healthy_percent == Some(0));
+
+        for group in &mut project.target_groups {
+            if service
+                .load_balancers
+                .iter()
+                .any(|target| target.target_group_arn == group.name)
+            {
+                let min = if stops_first && group.protocol() == "HTTP" {
+                    STOP_FIRST_DRAIN_SECONDS
+                } else {
+                    DRAIN_SECONDS
+                };
+                group.attributes = vec![deregistration_delay(grace.clamp(min, MAX_DRAIN_SECONDS))];
+            }
+        }
+    }
+}
+
+fn deregistration_delay(seconds: u32) -> TargetGroupAttribute {
+    TargetGroupAttribute {
+        key: Some("deregistration_delay.timeout_seconds".to_owned()),
+        value: Some(seconds.to_string()),
     }
 }
 

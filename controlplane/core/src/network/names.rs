@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use crate::fitness::passes_checks;
 use crate::state::service::{ALL_TRAFFIC, Service, ServiceRegistry};
-use crate::state::task::{LastStatus, Task};
+use crate::state::task::{HealthStatus, LastStatus, StopCode, Task};
 use crate::{ClusterState, Command, Timestamp, weights};
 
 /// How long clients may cache a DNS answer.
@@ -44,15 +44,30 @@ pub fn named_tasks<'a>(
         instance.is_some_and(|instance| instance.agent_connected)
     });
     if heard.is_empty() && silent.is_empty() {
-        // Members of a cluster may look for each other before they listen.
-        let tasks = state.live_tasks_of(&service.id).map(AsRef::as_ref);
-        return Vec::from_iter(tasks.filter(|task| {
-            task.last_status == LastStatus::Running && task.awaited_ports().is_some()
-        }))
-        .into_iter();
+        return last_resort(state, service).into_iter();
     }
     // Prefer tasks with disconnected agents to an empty answer: they may still be running.
     if heard.is_empty() { silent } else { heard }.into_iter()
+}
+
+/// Returns the tasks that may answer although none is ready: those that are finishing their requests, or else those that are opening
+/// their ports. Members of a cluster may look for each other before they listen.
+fn last_resort<'a>(state: &'a ClusterState, service: &'a Service) -> Vec<&'a Task> {
+    let tasks = || state.live_tasks_of(&service.id).map(AsRef::as_ref);
+    let finishing = Vec::from_iter(tasks().filter(|task| {
+        task.stop_code == Some(StopCode::ServiceSchedulerInitiated)
+            && task.running_since.is_some()
+            && task.health != HealthStatus::Unhealthy
+            && state.is_connected(&task.container_instance)
+    }));
+    if finishing.is_empty() || service.spec.desired_count == 0 {
+        return tasks()
+            .filter(|task| {
+                task.last_status == LastStatus::Running && task.awaited_ports().is_some()
+            })
+            .collect();
+    }
+    finishing
 }
 
 /// Returns whether a service's names lead only to its primary. A deployment that adds the check takes effect once a task passes it,

@@ -154,7 +154,7 @@ fn equivalent<'a>(spec: &TargetGroupSpec, key: &str, value: &'a str) -> &'a str 
         (CROSS_ZONE, "use_load_balancer_configuration") => "true",
         // DNS answers never depend on the number of healthy targets.
         (DNS_FAILOVER, "off") => "1",
-        // A task stops after the deregistration delay, which ends its connections.
+        // `roadstead_core::targets` reads the declared value.
         (TERMINATION, "true") => "false",
         // These groups reject stickiness unless it is disabled.
         (STICKY_BY, "source_ip") if !spec.protocol.is_http() => BY_LOAD_BALANCER,

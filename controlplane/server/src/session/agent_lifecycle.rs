@@ -3,7 +3,7 @@
 use roadstead_core::network::nodes;
 use roadstead_core::resources::Protocol;
 use roadstead_core::state::task::ports::{MAX_PORTS, PortReport, Ports};
-use roadstead_core::state::task::{LastStatus, Task, UncleanStop};
+use roadstead_core::state::task::{DesiredStatus, LastStatus, Task, UncleanStop};
 use roadstead_core::{ClusterState, fitness, stopping};
 use roadstead_proto::agent;
 
@@ -47,6 +47,9 @@ fn ports(reported: &[agent::Port]) -> Ports {
 }
 
 pub(super) fn drain(state: &ClusterState, task: &Task) -> Option<agent::Drain> {
+    if task.instruction() == DesiredStatus::Running {
+        return None;
+    }
     let remaining = stopping::remaining_drain(state, task, clock::now())?;
     let balancers = state.service_of(task)?.spec.load_balancers.iter();
     let http = balancers.filter(|balancer| state.is_http_group(&balancer.target_group));

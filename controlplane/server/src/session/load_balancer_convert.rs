@@ -27,6 +27,9 @@ use crate::store::document;
 /// How long a request waits for a sleeping service, unless its target group sets a time.
 const WAKE_TIMEOUT_SECONDS: u32 = 60;
 
+/// Where a task closes its own connections, its target leaves the table long before this extended deadline.
+const DEADLINE_EXTENSION_MILLISECONDS: i64 = 60_000;
+
 /// Builds the full routing table, including the endpoints of all servers.
 pub(super) fn table(state: &ClusterState, servers: Vec<String>) -> lb::Table {
     let arns = state.arns();
@@ -192,6 +195,11 @@ fn target_group(arns: &Arns, found: GroupTargets) -> lb::TargetGroup {
         .declared
         .separate_health_check_port()
         .map_or(0, u32::from);
+    let extension = if found.keeps_connections {
+        DEADLINE_EXTENSION_MILLISECONDS
+    } else {
+        0
+    };
     let targets = found.targets.into_iter().map(|target| lb::Target {
         health_check_port,
         target_id: target.task.to_string(),
@@ -205,7 +213,7 @@ fn target_group(arns: &Arns, found: GroupTargets) -> lb::TargetGroup {
             .deployment
             .map(|id| id.to_string())
             .unwrap_or_default(),
-        drain_deadline: target.draining_until.map_or(0, |until| until.0),
+        drain_deadline: target.draining_until.map_or(0, |until| until.0 + extension),
     });
     let spec = &found.group.spec;
     let elsewhere = &spec.elsewhere;
@@ -349,6 +357,7 @@ fn target_view(target: &lb::TargetReport) -> Result<TargetView, Status> {
     match target.state.as_str() {
         "draining" if target.drained => Ok(TargetView::Drained),
         "draining" if target.saving => Ok(TargetView::Saving),
+        "draining" if target.has_only_streams => Ok(TargetView::Streaming),
         "draining" => Ok(TargetView::Draining),
         "healthy" => Ok(TargetView::Serving(TargetHealth::Healthy)),
         "initial" => Ok(TargetView::Serving(TargetHealth::Initial {

@@ -152,6 +152,9 @@ pub(super) fn route(
 ) -> Result<(), String> {
     let (service, port) = choose_target(project, site)?;
     let group = register(project, service, port)?;
+    if project.is_compose {
+        ports::set_drain_times(project);
+    }
     if is_preview {
         ports::keep_only(project, &group);
     }

@@ -461,12 +461,6 @@ pub(super) const INERT: &[(&str, &[&str], &[&str], &str)] = &[
     ),
     (
         "elasticloadbalancing",
-        &["ModifyTargetGroupAttributes"],
-        &["*.connection_termination.enabled"],
-        "it is only stored",
-    ),
-    (
-        "elasticloadbalancing",
         &["ModifyListenerAttributes"],
         &["routing.http.response.server.enabled"],
         "no `Server` header is ever added",
