@@ -97,6 +97,8 @@ fn capabilities() -> impl Iterator<Item = String> {
         "roadstead.capability.pre-stop",
         // A stopping task finishes its requests before it gets its signal.
         "roadstead.capability.drain",
+        // Connections to a stopped task's address reach its service.
+        "roadstead.capability.address-forwarding",
     ];
     drivers.chain(others.map(str::to_owned))
 }

@@ -1,9 +1,9 @@
-//! Deletes stale conntrack entries for UDP host ports.
+//! Deletes stale conntrack entries for UDP host ports and service addresses.
 //!
 //! NAT is decided on a flow's first packet, and UDP has no close. A client that keeps sending from one socket would
 //! stay routed to a removed container. After its entry is deleted, its next packet starts a new flow.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::net::{Ipv4Addr, UdpSocket};
 
@@ -13,6 +13,9 @@ use super::netlink::{self, ACK, DUMP, HEADER, IPV4, ask, attributes, message};
 
 /// The current destination of each host port, or `None` if the port is closed.
 pub(super) type Routes = BTreeMap<u16, Option<(Ipv4Addr, u16)>>;
+
+/// The tasks that each virtual or forwarded address leads to.
+pub(super) type Targets = BTreeMap<Ipv4Addr, BTreeSet<Ipv4Addr>>;
 
 /// `NFNL_SUBSYS_CTNETLINK << 8` with `IPCTNL_MSG_CT_GET` and `IPCTNL_MSG_CT_DELETE`.
 const GET: u16 = 0x0101;
@@ -41,10 +44,23 @@ struct Flow {
 
 /// Deletes the flows to these ports that have an outdated destination.
 pub(super) fn forget(routes: &Routes) -> io::Result<()> {
+    delete(&|flow| is_stale(flow, routes, is_here))
+}
+
+/// Deletes the flows to these addresses that lead to none of their targets.
+pub(super) fn move_to(targets: &Targets) -> io::Result<()> {
+    delete(&|flow| {
+        targets
+            .get(&flow.to.0)
+            .is_some_and(|tasks| !tasks.contains(&flow.answers.0))
+    })
+}
+
+fn delete(is_stale: &dyn Fn(&Flow) -> bool) -> io::Result<()> {
     let socket = netlink::connect(NETLINK_NETFILTER)?;
     let mut stale = Vec::new();
     ask(&socket, &message(GET, DUMP, &[&IPV4]), |listed| {
-        let flow = flow(listed).filter(|flow| is_stale(flow, routes, is_here));
+        let flow = flow(listed).filter(is_stale);
         stale.extend(flow);
     })?;
     for flow in stale {

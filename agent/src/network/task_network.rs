@@ -36,7 +36,7 @@ use tokio::sync::watch;
 use tokio::time::{MissedTickBehavior, interval};
 use tracing::{info, warn};
 
-use super::{Network, NetworkError, link, mtu, namespace};
+use super::{Network, NetworkError, flows, link, mtu, namespace};
 use crate::config::Config;
 use crate::network::name_servers::Resolver;
 use crate::network::resolver;
@@ -65,6 +65,7 @@ pub(crate) struct TaskNetwork {
     /// The view that has been fully applied.
     done: Option<Arc<NetworkView>>,
     primaries: failovers::Primaries,
+    targets: flows::Targets,
 }
 
 impl TaskNetwork {
@@ -89,6 +90,7 @@ impl TaskNetwork {
             silent: watch::Sender::default(),
             done: None,
             primaries,
+            targets: flows::Targets::new(),
             network,
         };
         this.survey().await?;
@@ -153,6 +155,7 @@ impl TaskNetwork {
                 .set_network(table, topology.own.subnet)
                 .await?;
             self.close_stale_connections(&named).await?;
+            self.move_udp_flows(&named).await;
             let written = network.resolver.write_view(&named);
             written.map_err(|cause| NetworkError::System("give the resolver its names", cause))?;
             self.done = Some(Arc::clone(view));
@@ -187,6 +190,25 @@ impl TaskNetwork {
         }
         resolver.map_err(|cause| NetworkError::System("start the resolver", cause))?;
         tunnel.and(routed)
+    }
+
+    /// A client that sends from one socket would stay with its first task for ever. A failure affects only such clients.
+    async fn move_udp_flows(&mut self, view: &NetworkView) {
+        let before = std::mem::replace(&mut self.targets, virtual_addresses::targets(view));
+        let mut changed = self.targets.clone();
+        changed.retain(|address, tasks| {
+            before
+                .get(address)
+                .is_none_or(|before| !before.is_subset(tasks))
+        });
+        if changed.is_empty() {
+            return;
+        }
+
+        let moved = roadstead_client::spawn_blocking(move || flows::move_to(&changed)).await;
+        if let Err(error) = moved.unwrap_or_else(|error| Err(error.into())) {
+            warn!(%error, "clients that send UDP to a service may not reach its new tasks");
+        }
     }
 
     async fn close_stale_connections(&mut self, view: &NetworkView) -> Result<(), NetworkError> {

@@ -3,6 +3,7 @@
 //! `links` derives link states from probes, `names` resolves names to tasks, `nodes` locates load balancers, and
 //! `problems` describes faults. See docs/design/0022 for the rationale.
 
+pub mod forwards;
 pub mod links;
 pub mod mount_targets;
 pub mod names;

@@ -38,8 +38,14 @@ pub(super) fn avoiding(
             leave_out(records, |address| is_silent((*address).into()));
         }
     }
-    for entry in &mut view.virtual_addresses {
-        remove_unless_all(&mut entry.targets, |address| is_silent((*address).into()));
+    let forwards = view.forwards.iter_mut().map(|forward| &mut forward.targets);
+    for targets in view
+        .virtual_addresses
+        .iter_mut()
+        .map(|entry| &mut entry.targets)
+        .chain(forwards)
+    {
+        remove_unless_all(targets, |address| is_silent((*address).into()));
     }
     view
 }

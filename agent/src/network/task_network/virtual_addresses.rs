@@ -1,4 +1,4 @@
-//! Sends connections to a service's virtual address on to one of its tasks.
+//! Sends connections to a service's virtual address, or to the address of a former task, on to one of its tasks.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::Ipv4Addr;
@@ -7,6 +7,7 @@ use roadstead_client::proto::agent::{NetworkView, VirtualAddress};
 
 use super::interfaces::hash;
 use crate::network::firewall::Table;
+use crate::network::flows::Targets;
 
 /// The addresses of aliases come from 240.0.0.0/5, which is reserved, and large enough to derive them from the names alone.
 const FIRST_ALIAS: Ipv4Addr = Ipv4Addr::new(240, 0, 0, 0);
@@ -47,27 +48,12 @@ pub(super) fn add(table: &mut Table, view: &NetworkView) {
     }
     let redirects_of = |target: &u32| redirects.get(target).into_iter().flatten();
     let (mut translations, mut refusals) = (Vec::new(), Vec::new());
-    for entry in view
-        .virtual_addresses
-        .iter()
-        .filter(|entry| !entry.clients.is_empty())
-    {
-        let clients = Vec::from_iter(
-            entry
-                .clients
-                .iter()
-                .map(|client| Ipv4Addr::from_bits(*client).to_string()),
-        )
-        .join(", ");
-        let connection = format!(
-            "ip daddr {} ip saddr {{ {clients} }}",
-            Ipv4Addr::from_bits(entry.address)
-        );
+    for (connection, targets) in destinations(view) {
         // A connection is translated only once, so these rules include the translations of the targets' own ports.
-        let ports = entry.targets.iter().flat_map(redirects_of);
+        let ports = targets.iter().flat_map(redirects_of);
         for (udp, port) in BTreeSet::from_iter(ports.map(|redirect| (redirect.udp, redirect.port)))
         {
-            let choice = random(&entry.targets, &|target| {
+            let choice = random(targets, &|target| {
                 let (address, port) = redirects_of(&target)
                     .find(|redirect| (redirect.udp, redirect.port) == (udp, port))
                     .map_or((target, port), |found| (found.to_address, found.to_port));
@@ -78,19 +64,72 @@ pub(super) fn add(table: &mut Table, view: &NetworkView) {
                 "{connection} {protocol} dport {port} dnat ip addr . port to {choice}"
             ));
         }
-        if entry.targets.is_empty() {
+        if targets.is_empty() {
             refusals.push(format!(
                 "{connection} meta l4proto tcp reject with tcp reset\n{connection} reject"
             ));
         } else {
-            let choice = random(&entry.targets, &|target| {
-                Ipv4Addr::from_bits(target).to_string()
-            });
+            let choice = random(targets, &|target| Ipv4Addr::from_bits(target).to_string());
             translations.push(format!("{connection} dnat to {choice}"));
         }
     }
     table.chain("to_services", "", &translations.join("\n"));
     table.chain("without_tasks", "", &refusals.join("\n"));
+}
+
+/// Returns nftables matches for connections, each with the tasks that take them.
+fn destinations(view: &NetworkView) -> impl Iterator<Item = (String, &[u32])> {
+    let in_use = view
+        .virtual_addresses
+        .iter()
+        .filter(|entry| !entry.clients.is_empty());
+    let services = in_use.map(|entry| {
+        let address = Ipv4Addr::from_bits(entry.address);
+        (
+            format!("ip daddr {address} ip saddr {}", set(&entry.clients)),
+            &entry.targets[..],
+        )
+    });
+    let former_tasks = view.forwards.iter().map(|forward| {
+        (
+            format!(
+                "ip daddr {} ip saddr != {}",
+                set(&forward.addresses),
+                set(&forward.exempt_clients)
+            ),
+            &forward.targets[..],
+        )
+    });
+    services.chain(former_tasks)
+}
+
+fn set(addresses: &[u32]) -> String {
+    let addresses = addresses
+        .iter()
+        .map(|address| Ipv4Addr::from_bits(*address).to_string());
+    format!("{{ {} }}", Vec::from_iter(addresses).join(", "))
+}
+
+/// Returns the tasks that each virtual or former address leads to.
+pub(super) fn targets(view: &NetworkView) -> Targets {
+    let services = view
+        .virtual_addresses
+        .iter()
+        .map(|entry| (&entry.address, &entry.targets));
+    let former_tasks = view.forwards.iter().flat_map(|forward| {
+        forward
+            .addresses
+            .iter()
+            .map(|address| (address, &forward.targets))
+    });
+
+    let mut all = Targets::new();
+    for (address, targets) in services.chain(former_tasks) {
+        all.entry((*address).into())
+            .or_default()
+            .extend(targets.iter().copied().map(Ipv4Addr::from_bits));
+    }
+    all
 }
 
 /// Returns an nftables expression that chooses the destination of a random target.

@@ -122,6 +122,10 @@ pub struct HostFacts {
     pub trouble: Option<String>,
 }
 
+/// Delay before a stopped task's address is reused. It outlasts the DNS caches of clients that ignore TTLs, and matches
+/// how long the kernel tracks a closed connection.
+pub(crate) const ADDRESS_REUSE_DELAY: std::time::Duration = std::time::Duration::from_mins(2);
+
 /// A container instance in the task network.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Host {

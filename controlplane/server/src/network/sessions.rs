@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use parking_lot::Mutex;
 use roadstead_core::id::ContainerInstanceId;
+use roadstead_core::network::forwards;
 use roadstead_core::network::links::Report;
 use roadstead_core::network::names::TTL;
 use roadstead_core::{ClusterState, Timestamp};
@@ -136,9 +137,12 @@ impl Sessions {
             .collect()
     }
 
-    /// Returns the time up to which changes are reflected in every DNS response that clients may still have cached.
-    pub(crate) fn in_force(&self) -> Timestamp {
-        self.0.lock().in_force
+    /// Returns the time up to which changes have reached every client, including those with a cached DNS response.
+    pub(crate) fn in_force(&self, state: &ClusterState) -> Timestamp {
+        let are_caches_harmless = forwards::cover_all_clients(state);
+        let inner = self.0.lock();
+        let applied = inner.recent.back().filter(|_| are_caches_harmless);
+        applied.map_or(inner.in_force, |(_, applied)| *applied)
     }
 
     /// Records that the views include every change up to `issued`.

@@ -6,7 +6,7 @@ use std::hash::{DefaultHasher, Hash as _, Hasher as _};
 use ipnet::Ipv4Net;
 use roadstead_core::ClusterState;
 use roadstead_core::id::{ContainerInstanceId, NodeId};
-use roadstead_core::network::{Member, links};
+use roadstead_core::network::{Member, forwards, links};
 use roadstead_core::state::network::{Link, Mode, Subnet, Transport};
 use roadstead_proto::agent::{self, Cidr, Names, NetworkHost, NetworkView, Peer};
 
@@ -19,6 +19,7 @@ pub(crate) struct Views<'a> {
     state: &'a ClusterState,
     groups: SecurityGroups,
     names: Names,
+    forwards: Vec<agent::Forward>,
     networks: super::named::NamedNetworks<'a>,
     translations: Translations<'a>,
     by_address: BTreeMap<&'a str, Vec<Member<'a>>>,
@@ -40,6 +41,7 @@ impl<'a> Views<'a> {
             state,
             groups: SecurityGroups::from_state(state),
             names: names::of(state),
+            forwards: forwards(state),
             networks: super::named::NamedNetworks::from_state(state),
             translations: Translations::from_state(state, silent),
         }
@@ -82,8 +84,23 @@ impl<'a> Views<'a> {
             names: Some(names),
             fenced: fenced(state),
             virtual_addresses,
+            forwards: self.forwards.clone(),
         }
     }
+}
+
+fn forwards(state: &ClusterState) -> Vec<agent::Forward> {
+    let numbers =
+        |addresses: Vec<std::net::Ipv4Addr>| addresses.into_iter().map(u32::from).collect();
+    let all = state
+        .services
+        .values()
+        .filter_map(|service| forwards::of_service(state, service));
+    Vec::from_iter(all.map(|forward| agent::Forward {
+        addresses: numbers(forward.addresses),
+        targets: numbers(forward.targets),
+        exempt_clients: numbers(forward.exempt_clients),
+    }))
 }
 
 fn fenced(state: &ClusterState) -> Vec<agent::FencedEndpoint> {

@@ -4,7 +4,6 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use roadstead_core::network::links::LinkEvaluator;
-use roadstead_core::network::names;
 use roadstead_core::state::network::NetworkChange;
 use roadstead_core::{ClusterState, Command};
 use tokio::time::{Instant, sleep, timeout};
@@ -33,11 +32,6 @@ pub(super) fn decide(
 ) -> Vec<Command> {
     let now = clock::now();
     let mut commands = links.decide(state, &leader_term.network.probes(), now);
-    commands.extend(names::finish_drains(
-        state,
-        leader_term.network.in_force(),
-        now,
-    ));
     let former = state.network.former_nodes.keys();
     let gone =
         former.filter(|node| leader_term.presence.node_silence(node) >= TRUSTED_WHILE_SILENT);

@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use roadstead_core::id::NodeId;
+use roadstead_core::network::names;
 use roadstead_core::verdict::{self, Reports};
 use roadstead_core::{ClusterState, Command};
 
@@ -18,9 +19,12 @@ pub(super) fn decide(state: &ClusterState, leader_term: &LeaderTerm) -> Vec<Comm
     let reports = Reports {
         views: leader_term.presence.views(),
         silent: silent_nodes(state, leader_term),
-        names_in_force: leader_term.network.in_force(),
+        names_in_force: leader_term.network.in_force(state),
     };
-    verdict::judge(state, &reports, clock::now())
+    let now = clock::now();
+    let mut commands = verdict::judge(state, &reports, now);
+    commands.extend(names::finish_drains(state, reports.names_in_force, now));
+    commands
 }
 
 pub(super) fn silent_nodes(state: &ClusterState, leader_term: &LeaderTerm) -> BTreeSet<NodeId> {

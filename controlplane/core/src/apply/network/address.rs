@@ -2,15 +2,11 @@
 
 use std::net::Ipv4Addr;
 use std::sync::Arc;
-use std::time::Duration;
 
+use crate::state::network::ADDRESS_REUSE_DELAY;
 use crate::state::task::{NewTask, Task};
 use crate::state::task_definition::{NetworkMode, TaskDefinition};
 use crate::{ClusterState, Rejection, Timestamp};
-
-/// Delay before a stopped task's address is reused. It outlasts the DNS caches of clients that ignore TTLs, and matches
-/// how long the kernel tracks a closed connection.
-const ADDRESS_REUSE_DELAY: Duration = Duration::from_mins(2);
 
 impl ClusterState {
     /// Allocates an address for each task that needs one. On failure, allocates none.

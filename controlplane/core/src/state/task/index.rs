@@ -14,6 +14,8 @@ pub(crate) struct TaskIndex {
     live_by_instance: OrdSet<(ContainerInstanceId, TaskId)>,
     /// Invariant: the service tasks that are placed and have not stopped, by their service.
     live_by_service: OrdSet<(ServiceId, TaskId)>,
+    /// Invariant: the service tasks that were placed and have stopped, by their service.
+    stopped_by_service: OrdSet<(ServiceId, TaskId)>,
     /// Invariant: the standalone tasks that have not stopped, by their group.
     live_by_group: OrdSet<((ClusterName, String), TaskId)>,
     /// Invariant: the tasks that have a client token, stopped ones too, by that token.
@@ -37,10 +39,13 @@ impl TaskIndex {
         remove(&mut self.live_by_service, by_service(task));
         remove(&mut self.live_by_group, by_group(task));
         self.draining.remove(&task.id);
+        self.stopped_by_service
+            .extend(by_service(task).filter(|_| task.stopped()));
     }
 
-    /// Removes a stopped task from the remaining index.
+    /// Removes a stopped task from the remaining indexes.
     pub(crate) fn forget(&mut self, task: &Task) {
+        remove(&mut self.stopped_by_service, by_service(task));
         remove(&mut self.by_token, by_token(task));
     }
 }
@@ -63,6 +68,11 @@ impl ClusterState {
     /// Returns the tasks of `service` that are placed and have not stopped.
     pub fn live_tasks_of(&self, service: &ServiceId) -> impl Iterator<Item = &Arc<Task>> {
         self.found(under(&self.task_index.live_by_service, service.clone()))
+    }
+
+    /// Returns the stopped tasks of `service` that have not expired yet.
+    pub fn stopped_tasks_of(&self, service: &ServiceId) -> impl Iterator<Item = &Arc<Task>> {
+        self.found(under(&self.task_index.stopped_by_service, service.clone()))
     }
 
     /// Returns the standalone tasks of `group` that have not stopped.
@@ -97,6 +107,7 @@ impl ClusterState {
         self.task_index = TaskIndex {
             live_by_instance: set_of(live().map(by_instance)),
             live_by_service: set_of(live().filter_map(by_service)),
+            stopped_by_service: set_of(all().filter(|task| task.stopped()).filter_map(by_service)),
             live_by_group: set_of(live().filter_map(by_group)),
             by_token: set_of(all().filter_map(by_token)),
             draining: set_of(draining.map(|task| task.id.clone())),
