@@ -3,6 +3,8 @@
 //! Each worker writes to its own cache line; a report adds them up. A request whose client hung up is not counted: neither the service
 //! nor the load balancer has failed.
 
+pub(crate) mod trial;
+
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 
@@ -17,6 +19,7 @@ pub(crate) const MAX_RETIRED: usize = 256;
 #[derive(Debug)]
 pub(crate) struct Counts {
     shards: Box<[Shard]>,
+    pub(crate) trial: trial::Trial,
 }
 
 #[derive(Debug, Default)]
@@ -32,6 +35,7 @@ impl Counts {
     pub(crate) fn new(workers: usize) -> Self {
         Self {
             shards: (0..workers).map(|_| Shard::default()).collect(),
+            trial: trial::Trial::default(),
         }
     }
 
@@ -97,6 +101,7 @@ impl Ledger {
                 retried: counts.sum(|shard| &shard.retried),
                 failed: counts.sum(|shard| &shard.failed),
                 cut: counts.sum(|shard| &shard.cut),
+                trial: counts.trial.report(),
             })
             .collect()
     }

@@ -12,7 +12,8 @@
 //! Routing starts with the listener's web ACL. A rule's login and rewrite run in `filter`, before its action.
 //!
 //! If no target is available and the target group allows queueing, the request waits in "route and pick".
-//! `Forward::choose` in `routing.rs` splits requests between target groups by weight.
+//! `Forward::choose` in `routing.rs` splits requests between target groups by weight. During a rollout, `versions` chooses
+//! between the old and the new targets.
 //!
 //! A request is retried on another target if the first cannot have acted on it: the connection was never established,
 //! no byte was sent, or the target reports over HTTP/2 that it did not process the request. A read-only request (GET,
@@ -39,6 +40,7 @@ mod tcp;
 mod tried;
 mod tunnel;
 mod turn;
+mod versions;
 
 use std::io;
 use std::sync::{Arc, OnceLock};
@@ -365,10 +367,11 @@ async fn forward(
         };
         record.enter(ticket.target());
         // Exchange: send the request and read the response head.
-        let answered = attempts
-            .send(ticket, search.now(), &mut search.tried)
-            .await?;
-        if let Some(mut answered) = answered {
+        let mut attempt = attempts.send(ticket, search.now(), &mut search.tried).await;
+        if let Some(visit) = search.visit.take() {
+            attempt = Box::pin(visit.finish(attempt, attempts.repetition(), record)).await;
+        }
+        if let Some(mut answered) = attempt? {
             responder.progress.clock.uploaded();
             if let Some(sticky) = sticky {
                 sticky.add_to(&mut answered.head.headers);

@@ -223,6 +223,7 @@ impl Registry {
             room,
             traffic,
             deployment_traffic,
+            rollout: group.rollout,
         })
     }
 

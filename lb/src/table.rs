@@ -31,7 +31,7 @@ use crate::traffic::Traffic;
 use crate::waiting::WaitQueue;
 use crate::web_acl::{IpSets, WebAcl};
 pub use error::TableError;
-pub(crate) use group::{GroupDraft, ProtocolVersion, TargetDraft};
+pub(crate) use group::{GroupDraft, ProtocolVersion, Rollout, TargetDraft};
 pub(crate) use listener::{Access, ClientProtocol, ListenerDraft, Restrictions, TcpMatchMode};
 pub(crate) use shared_port::SharedPort;
 pub(crate) use udp_listener::UdpListener;
@@ -101,6 +101,7 @@ pub(crate) struct TargetGroup {
     pub(crate) traffic: Arc<Traffic>,
     /// The counters of its service's primary deployment, for requests that reach no target.
     pub(crate) deployment_traffic: Option<Arc<Traffic>>,
+    pub(crate) rollout: Option<Box<Rollout>>,
 }
 
 /// A target group's queueing policy.

@@ -28,6 +28,7 @@ mod resting;
 mod sides;
 pub(crate) mod steps;
 mod turns;
+pub mod versions;
 
 use std::collections::BTreeSet;
 use std::sync::Arc;

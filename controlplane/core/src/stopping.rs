@@ -13,7 +13,7 @@ use crate::state::task_definition::NetworkMode;
 use crate::targets::DRAIN_SECONDS;
 use crate::{ClusterState, Timestamp};
 
-const DRAIN_CAPABILITY: &str = "roadstead.capability.drain";
+pub(crate) const DRAIN_CAPABILITY: &str = "roadstead.capability.drain";
 /// The agents' default.
 const DEFAULT_STOP_SECONDS: u32 = 30;
 

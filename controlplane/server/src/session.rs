@@ -11,6 +11,7 @@ mod load_balancer;
 mod load_balancer_certificates;
 mod load_balancer_convert;
 mod load_balancer_filters;
+mod load_balancer_rollouts;
 mod load_balancer_rule;
 mod load_balancer_sharing;
 mod logs;

@@ -58,6 +58,12 @@ impl<'a> Attempts<'a> {
         }
     }
 
+    /// Returns a copy of a request that is safe to send again after its response.
+    pub(super) fn repetition(&self) -> Option<Self> {
+        let is_read_only = !self.has_body && matches!(self.head.method, Method::GET | Method::HEAD);
+        is_read_only.then(|| Self::new(self.responder, self.head, None, self.kind))
+    }
+
     /// Must be called before the first attempt.
     pub(super) fn replace_head(&mut self, head: &'a request::Parts) {
         self.head = head;

@@ -8,6 +8,7 @@ use super::refusal::Refusal;
 use super::stickiness::{self, Sticky};
 use super::tried::RetryState;
 use super::turn::Turn;
+use super::versions::{self, Visit};
 use super::{LocalResponse, elsewhere, filter, rule, select};
 use crate::balance::{self, Standing, Targets};
 use crate::client::Responder;
@@ -50,6 +51,8 @@ pub(super) struct Search<'a> {
     turn: Turn,
     pub(super) tried: RetryState,
     pub(super) passed_filters: Option<Arc<Filters>>,
+    /// Set if the picked target's group is in a rollout.
+    pub(super) visit: Option<Box<Visit>>,
 }
 
 impl<'a> Search<'a> {
@@ -68,6 +71,7 @@ impl<'a> Search<'a> {
             turn: Turn::at(begun),
             tried: RetryState::default(),
             passed_filters: None,
+            visit: None,
         }
     }
 
@@ -191,7 +195,12 @@ impl<'a> Search<'a> {
             };
             let mut group = stickiness::group(asked.headers, forward)
                 .or_else(|| stickiness::group_of_target(asked.headers, forward, is_available))
-                .or_else(|| forward.choose(self.draw))
+                .or_else(|| {
+                    let drawn = forward.choose(self.draw)?;
+                    Some(drawn.rollout.as_ref().map_or(drawn, |rollout| {
+                        versions::steer_group(forward, drawn, rollout, asked)
+                    }))
+                })
                 .ok_or(Refusal::NoTarget)?;
             if group.remote || group.failover.is_some() {
                 let stays = elsewhere::must_stay(asked.headers);
@@ -212,15 +221,29 @@ impl<'a> Search<'a> {
             let tried: &RetryState = tried;
             let seen = TargetView { group, tried, now };
             let enough = tried.is_exhausted();
-            let chosen = stickiness::target(asked.headers, group)
-                .filter(|index| {
-                    [Standing::Healthy, Standing::Far].contains(&seen.usual_standing(*index))
-                })
-                .or_else(|| {
-                    let round = group.round(client.worker);
-                    // Rotated, so that the choice of the target does not depend on that of the group.
-                    balance::pick(&seen, group.algorithm, round, self.draw.rotate_left(16))
-                });
+            let sticky = stickiness::target(asked.headers, group).filter(|index| {
+                [Standing::Healthy, Standing::Far].contains(&seen.usual_standing(*index))
+            });
+            // Rotated, so that the choice of the target does not depend on that of the group.
+            let draw = self.draw.rotate_left(16);
+            let (chosen, visit) = if group.rollout.is_some() {
+                Visit::begin(
+                    forward,
+                    group,
+                    &seen,
+                    asked,
+                    sticky,
+                    (group.round(client.worker), draw),
+                )
+                .unzip()
+            } else {
+                (
+                    sticky.or_else(|| {
+                        balance::pick(&seen, group.algorithm, group.round(client.worker), draw)
+                    }),
+                    None,
+                )
+            };
             // A request that may wait takes only a target that is ready.
             let chosen = chosen.filter(|index| !may_wait || seen.is_ready(*index));
             match chosen {
@@ -234,6 +257,7 @@ impl<'a> Search<'a> {
                     if let Some(ticket) =
                         Ticket::begin(target, group.counts.as_ref(), client.worker)
                     {
+                        self.visit = visit;
                         let sticky = Sticky::to(forward, group, target);
                         return Ok(Decision::Go(Picked { ticket, sticky }));
                     }

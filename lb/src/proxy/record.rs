@@ -95,6 +95,13 @@ impl Record {
         }
     }
 
+    /// Records a target's response that the client does not get, because another target had a better one.
+    pub(super) fn discard(&self, status: StatusCode, ticket: Ticket) {
+        let answer = CountedAnswer::new(ResponseOrigin::Target, status, self.begun.elapsed());
+        ticket.target().has_answered(ticket.worker(), answer);
+        ticket.declined();
+    }
+
     /// Records that the load balancer rejected the request.
     pub(super) fn refused(&mut self, refusal: Refusal) {
         if let Some(reason) = refusal.reason() {

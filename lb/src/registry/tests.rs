@@ -49,6 +49,7 @@ fn draft(targets: &[(&str, u16, Option<i64>)]) -> Draft {
                 max_wait: None,
                 paused_until: None,
             },
+            rollout: None,
         }],
     }
 }

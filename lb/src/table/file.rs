@@ -357,6 +357,7 @@ impl TargetGroup {
             waiting: self.waiting.requests,
             waiting_seconds,
             paused_until: 0,
+            rollout: None,
         })
     }
 }

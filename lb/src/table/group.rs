@@ -32,6 +32,16 @@ pub(crate) struct GroupDraft {
     pub(crate) protocol_version: ProtocolVersion,
     pub(crate) transport: Transport,
     pub(crate) proxy_protocol: Option<ProxyProtocol>,
+    pub(crate) rollout: Option<Box<Rollout>>,
+}
+
+/// How a group divides its clients between two versions of its service.
+#[derive(Debug)]
+pub(crate) struct Rollout {
+    pub(crate) settings: lb::Rollout,
+    /// Whether each of the group's targets has the new version.
+    pub(crate) is_new: Vec<bool>,
+    pub(crate) health_path: Option<String>,
 }
 
 /// The application protocol of a group's targets.
@@ -98,9 +108,21 @@ pub(super) fn read(group: &lb::TargetGroup) -> Result<GroupDraft, TableError> {
         });
     }
     let check = group.health_check.as_ref();
+    let health_check = check.map(|check| read_check(group, check)).transpose()?;
+    let rollout = group.rollout.clone().map(|settings| Rollout {
+        settings,
+        is_new: targets
+            .iter()
+            .map(|target| target.deployment == group.deployment)
+            .collect(),
+        health_path: health_check
+            .as_ref()
+            .and_then(|check| Some(check.path.split('?').next()?.to_owned())),
+    });
     Ok(GroupDraft {
         arn: arn.clone(),
-        health_check: check.map(|check| read_check(group, check)).transpose()?,
+        health_check,
+        rollout: rollout.map(Box::new),
         deployment: group.deployment.clone(),
         targets,
         algorithm: read_algorithm(group)?,

@@ -39,7 +39,6 @@ mod losses;
 #[cfg(test)]
 mod messages;
 #[cfg(test)]
-#[cfg(test)]
 mod operation;
 #[cfg(test)]
 mod protection;
@@ -71,6 +70,8 @@ mod traces;
 mod tunnels;
 #[cfg(test)]
 mod udp;
+#[cfg(test)]
+mod versions;
 #[cfg(test)]
 mod web_acl;
 #[cfg(test)]

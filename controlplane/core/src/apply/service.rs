@@ -16,3 +16,4 @@ mod prefetch;
 mod retry;
 mod scaling;
 mod validate;
+mod versions;

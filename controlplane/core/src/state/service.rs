@@ -383,6 +383,22 @@ impl Service {
         (seconds > 0).then(|| Duration::from_secs(seconds.into()))
     }
 
+    /// Returns whether the deployment in progress fails if its tasks have clearly more errors than the old ones.
+    #[must_use]
+    pub fn fails_on_errors(&self) -> bool {
+        let (spec, breaker) = (
+            &self.spec,
+            self.spec.deployment_configuration.circuit_breaker,
+        );
+        let is_default = spec.has_safe_defaults() && breaker.is_some_and(|breaker| breaker.enable);
+        // A canary's share of the traffic is compared as it is.
+        let is_gradual = spec.rollout.shifts_traffic() && spec.rollout.rolls_back_on_regression();
+        let replaces = self
+            .deployment_in_progress()
+            .is_some_and(|deployment| deployment.source.is_some() && !deployment.rolls_back);
+        replaces && !is_gradual && spec.rollout.analysis.rollback.unwrap_or(is_default)
+    }
+
     /// Returns when a task of the deployment in progress completes its minimum ready time, if there is one.
     pub(crate) fn ready_at(&self, task: &Task) -> Option<Timestamp> {
         let since = task.healthy_since.or(task.running_since)?;

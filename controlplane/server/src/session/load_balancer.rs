@@ -19,7 +19,7 @@ use super::agent_convert::bounded;
 use super::load_balancer_certificates::Certificates;
 use super::{
     load_balancer_convert as convert, load_balancer_filters as filters,
-    load_balancer_sharing as sharing,
+    load_balancer_rollouts as rollouts, load_balancer_sharing as sharing,
 };
 use crate::access::caller;
 use crate::leader::{LeaderTerm, LeaderTerms};
@@ -152,6 +152,7 @@ impl<L: Log> Session<L> {
                 let mut table = convert::table(&state, named.to_vec());
                 convert::add_documents(&mut table, &state)
                     .map_err(|rejection| error::rejected(&rejection))?;
+                rollouts::add(&mut table, &state);
                 sharing::add(&mut table, &state);
                 if !shares_ports {
                     sharing::remove_for_older_node(&mut table);

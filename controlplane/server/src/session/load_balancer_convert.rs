@@ -263,6 +263,7 @@ fn target_group(arns: &Arns, found: GroupTargets) -> lb::TargetGroup {
         proxy_protocol_version: spec.proxy_protocol.version(),
         prefers_own_zone: spec.prefers_own_zone,
         paused_until: found.paused_until.map_or(0, |until| until.0),
+        rollout: None,
     }
 }
 

@@ -78,6 +78,7 @@ impl ClusterState {
         if !self.is_healthy(task, at) {
             return;
         }
+        self.note_split_changed(&id);
         let must_wait = self
             .service_of(task)
             .is_some_and(|service| service.min_ready().is_some());

@@ -72,6 +72,7 @@ impl ClusterState {
             service.steady = false;
             service.archive(at);
         });
+        self.note_split_changed(id);
         if shifted || rollback.is_some() {
             self.routing_version = self.version;
         }

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use imbl::Vector;
 
 use super::validate;
-use crate::deployment::incumbent_of_next;
+use crate::deployment::{incumbent_of_next, versions};
 use crate::id::{DeploymentId, ServiceId};
 use crate::state::ClusterState;
 use crate::state::placement::default_strategy;
@@ -375,6 +375,10 @@ impl ClusterState {
         let older_lives = self
             .live_tasks_of(id)
             .any(|task| is_old(task) && self.can_report_stop(task));
+        let was_split = self
+            .services
+            .get(id)
+            .is_some_and(|service| versions::is_split(self, service));
         let Some(service) = self.services.get_mut(id).map(Arc::make_mut) else {
             return Err(Rejection::stale(format!("service {id} is gone")));
         };
@@ -393,6 +397,10 @@ impl ClusterState {
         if service.min_ready().is_some() {
             // With a minimum ready time, tasks only count as proven at this point.
             service.note_healthy();
+        }
+        if was_split {
+            // Load balancers stop telling the versions apart.
+            self.routing_version = self.version;
         }
         service.deployments.truncate(1);
         let primary = &mut service.deployments[0];

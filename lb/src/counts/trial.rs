@@ -1,0 +1,58 @@
+//! Counts the evidence about a new version. Only rollouts write it, so all workers share one lock.
+
+use parking_lot::Mutex;
+use roadstead_proto::lb::TrialCounts;
+
+/// Fewer errors are no reason to send any other request to the old version.
+const ERRORS_BEFORE_DIVERTING: u64 = 3;
+
+/// One of 64 classes of requests, as a bit.
+pub(crate) type Route = u64;
+
+#[derive(Debug, Default)]
+pub(crate) struct Trial(Mutex<State>);
+
+#[derive(Debug, Default)]
+struct State {
+    counts: TrialCounts,
+    has_health_path_failed: bool,
+    /// The routes whose next request goes to the old version.
+    owed_controls: Route,
+}
+
+impl Trial {
+    /// Counts a request to the new version. A health path that works is no evidence, and would hide the other errors.
+    pub(crate) fn count_new(&self, has_failed: bool, is_health_path: bool) {
+        let state = &mut *self.0.lock();
+        state.has_health_path_failed |= is_health_path && has_failed;
+        state.counts.requests += u64::from(!is_health_path || state.has_health_path_failed);
+        state.counts.errors += u64::from(has_failed);
+    }
+
+    pub(crate) fn count_control(&self, has_failed: bool) {
+        let counts = &mut self.0.lock().counts;
+        counts.control_requests += 1;
+        counts.control_errors += u64::from(has_failed);
+    }
+
+    pub(crate) fn count_old_script(&self) {
+        self.0.lock().counts.old_scripts += 1;
+    }
+
+    /// Asks for the next request on this route as a control, in place of a failed one that cannot be repeated.
+    pub(crate) fn request_control(&self, route: Route) {
+        let mut state = self.0.lock();
+        if state.counts.errors >= ERRORS_BEFORE_DIVERTING {
+            state.owed_controls |= route;
+        }
+    }
+
+    pub(crate) fn take_control(&self, route: Route) -> bool {
+        let owed = &mut self.0.lock().owed_controls;
+        std::mem::replace(owed, *owed & !route) & route != 0
+    }
+
+    pub(super) fn report(&self) -> Option<TrialCounts> {
+        Some(self.0.lock().counts).filter(|counts| *counts != TrialCounts::default())
+    }
+}
