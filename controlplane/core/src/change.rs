@@ -109,7 +109,9 @@ fn resources(command: &Command) -> Vec<String> {
                 one("release", format!("{cluster}/{project}"))
             }
             // The commands of the step name the resources.
-            ReleaseChange::AdvanceRelease { .. } => Vec::new(),
+            ReleaseChange::AdvanceRelease { .. } | ReleaseChange::MarkCrashLoop { .. } => {
+                Vec::new()
+            }
         },
         C::NameControlPlane(_)
         | C::NameSealingKey { .. }

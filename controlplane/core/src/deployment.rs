@@ -16,6 +16,7 @@
 //! aborts failing deployments.
 
 pub mod analysis;
+pub mod crashes;
 mod daemon;
 mod incumbent;
 mod monitor;

@@ -8,6 +8,7 @@
 //!    └──────► Superseded
 //! ```
 
+mod crashes;
 pub mod databases;
 mod job;
 pub mod rollback;
@@ -21,6 +22,7 @@ use crate::id::{TaskDefinitionId, TaskId};
 use crate::state::release::{Cause, Failure, Kind, Progress, Release, Status, Step, Verb};
 use crate::state::service::ServiceStatus;
 use crate::{ClusterState, Timestamp};
+pub use crashes::mark_crash_loops;
 use rollout::Rollout;
 pub use rollout::Stalls;
 
@@ -88,7 +90,13 @@ pub fn next(
         if !is_changed && !is_awaited {
             continue;
         }
-        match rollout::judge(state, release, name, stalled.contains(name)) {
+        let rollout = match rollout::judge(state, release, name, stalled.contains(name)) {
+            failed @ Rollout::Failed(_) => failed,
+            other @ (Rollout::InProgress | Rollout::Completed) => {
+                crashes::judge(state, release, name, now).unwrap_or(other)
+            }
+        };
+        match rollout {
             Rollout::Completed => continue,
             Rollout::InProgress => pending.push(name.clone()),
             Rollout::Failed(failure) if rolls_back(state, release, &failure) => {

@@ -12,6 +12,8 @@ pub(crate) const SEE_TROUBLESHOOTING: &str =
 
 /// Starts the reason of a running container whose mapped ports accept no connections.
 pub(crate) const PORT_WARNING: &str = "PortWarning: ";
+/// The stopped reason of a task that ended by itself, as opposed to one that was evicted or lost its host.
+pub(crate) const ESSENTIAL_EXITED: &str = "Essential container in task exited";
 
 /// ECS's stop reason for a task that did nothing wrong. The ID of the service's newest deployment and `)` follow.
 pub(crate) const SCALING_ACTIVITY: &str = "Scaling activity initiated by (deployment ";

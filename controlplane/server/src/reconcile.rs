@@ -113,6 +113,19 @@ fn spawn<L: Log>(
             Vec::from_iter(allowed.filter(|_| !members.has_member_before_format(13)))
         }),
     );
+    let members = Arc::clone(log);
+    start(
+        "crash-loops",
+        LoopTrigger::Seldom,
+        Box::new(move |state, _| {
+            let marks = roadstead_core::release::mark_crash_loops(state, crate::clock::now());
+            Vec::from_iter(
+                marks
+                    .into_iter()
+                    .filter(|_| !members.has_member_before_format(14)),
+            )
+        }),
+    );
     let (retention, mut reaper) = (config.retention, reaper::Reaper::default());
     start(
         "reaper",

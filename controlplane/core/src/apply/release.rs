@@ -48,6 +48,16 @@ impl ClusterState {
                 self.releases.insert(id.clone(), Arc::new(release));
                 Ok(vec![Event::ReleaseChanged(id)])
             }
+            ReleaseChange::MarkCrashLoop { id, failure } => {
+                let release = self
+                    .releases
+                    .get_mut(&id)
+                    .filter(|release| release.status == Status::Succeeded);
+                let release =
+                    release.ok_or_else(|| Rejection::stale(format!("{id} has changed")))?;
+                Arc::make_mut(release).crash_loop = Some(failure);
+                Ok(vec![Event::ReleaseChanged(id)])
+            }
             ReleaseChange::DeleteReleases { cluster, project } => {
                 Ok(self.delete_releases(|id| id.cluster == cluster && id.project == project))
             }

@@ -1,7 +1,7 @@
 //! Monitors deployments using alarms and load balancer reports: fails them, reports regressions, confirms traffic
 //! weights and records receipts.
 
-use super::{PassInputs, steps};
+use super::{PassInputs, crashes, steps};
 use crate::id::DeploymentId;
 use crate::state::service::comparison::Comparison;
 use crate::state::service::{
@@ -61,6 +61,18 @@ fn change(
         return Some(failed);
     }
     let rollout = &service.spec.rollout;
+    let breaker = service
+        .spec
+        .deployment_configuration
+        .circuit_breaker
+        .unwrap_or_default();
+    if breaker.enable && keeps_crashing(state, service, deployment) {
+        return Some(DeploymentChange::Fail {
+            failure: Failure::CircuitBreaker,
+            rollback: breaker.rollback.then(|| reported.deployment_id()),
+        });
+    }
+
     let comparison = reported.compare(deployment, rollout.analysis);
     if let Some(worse) = comparison.filter(|comparison| comparison.verdict.is_worse()) {
         if rollout.rolls_back_on_regression() {
@@ -83,6 +95,26 @@ fn change(
             step: progress.step,
         },
     )
+}
+
+/// A release judges the crashes of its own deployments, because it knows their dependencies.
+fn keeps_crashing(state: &ClusterState, service: &Service, deployment: &Deployment) -> bool {
+    let active = state
+        .releases
+        .values()
+        .filter(|release| release.status.is_active());
+    let has_threshold = service
+        .spec
+        .deployment_configuration
+        .circuit_breaker
+        .is_some_and(|breaker| breaker.threshold.is_some());
+    service.spec.has_safe_defaults()
+        && !has_threshold
+        && deployment.source.is_some()
+        && crashes::is_loop(&crashes::of_deployment(state, service, deployment))
+        && active
+            .flat_map(|release| release.services.values())
+            .all(|member| member.deployment != Some(deployment.id))
 }
 
 /// Ignores alarms that were already firing when the deployment began, because the deployment may be the fix.

@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use super::incumbent::incumbent;
-use super::{Rest, floor_and_ceiling, sides};
+use super::{Rest, crashes, floor_and_ceiling, sides};
 use crate::Timestamp;
 use crate::fitness::{Fitness, judge_for_replacement};
 use crate::id::TaskId;
@@ -75,6 +75,8 @@ pub(super) struct Pass<'a> {
     alone: bool,
     /// Whether the deployment in progress has healthy tasks, none of which has completed its minimum ready time.
     pub(super) on_trial: bool,
+    /// Whether the primary deployment must wait after a failed start.
+    pub(super) backs_off: bool,
     /// Whether hosts are still prefetching images for the replacement tasks.
     pub(super) awaits_images: bool,
     /// When this evaluation expires if the state does not change, or `None` if it never does.
@@ -102,8 +104,9 @@ impl<'a> Pass<'a> {
         let (mut members, mut leaving, mut others) = (Vec::new(), 0, 0);
         let progress = &service.primary().progress;
         let awaits_images = service.awaits_images(state, now);
+        let backoff_end = crashes::backoff_end(state, service, now);
         let times = [
-            service.retry_at,
+            backoff_end,
             service.older_starts.retry_at,
             progress.deadline(),
             awaits_images,
@@ -158,6 +161,7 @@ impl<'a> Pass<'a> {
         });
         Self {
             awaits_images: awaits_images.is_some(),
+            backs_off: backoff_end.is_some(),
             is_numbered,
             alone: writes && ceiling <= desired,
             on_trial: trial_ends.is_some(),
@@ -263,7 +267,7 @@ impl<'a> Pass<'a> {
 
     /// Returns how many tasks the primary deployment lacks, or 0 if it has failed, is held or is backing off.
     pub(super) fn missing(&self) -> usize {
-        if self.failed() || self.is_held() || self.service.attempts().pause(self.now) {
+        if self.failed() || self.is_held() || self.backs_off {
             return 0;
         }
         self.desired.saturating_sub(self.staying())

@@ -124,8 +124,7 @@ fn revision<'a>(pass: &Pass<'a>, replica: u32) -> Option<&'a Deployment> {
     match pass.incumbent.filter(is_numbered) {
         Some(old) if pass.failed() || pass.is_held() => (!old_is_failing).then_some(old),
         Some(old) if is_early && !is_proven && !old_is_failing => Some(old),
-        _ => (!pass.failed() && !pass.is_held() && !pass.service.attempts().pause(pass.now))
-            .then(|| pass.service.primary()),
+        _ => (!pass.failed() && !pass.is_held() && !pass.backs_off).then(|| pass.service.primary()),
     }
 }
 

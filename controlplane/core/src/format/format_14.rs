@@ -2,8 +2,11 @@
 
 use super::first;
 use crate::Command;
+use crate::state::release::ReleaseChange;
 use crate::state::task::TaskStateChange;
 use crate::state::volume::VolumeChange;
+
+const CRASH_LOOPS: &str = "crash loops after a release";
 
 /// Names the part of a command that a server of format 13 would misread.
 #[expect(
@@ -29,6 +32,13 @@ pub(super) fn unknown_before(command: &Command) -> Option<&'static str> {
                 (change.unclean_stop.is_some(), "the report of unclean stops"),
             ])
         }),
+        Command::ChangeReleases { change, .. } => match change {
+            ReleaseChange::MarkCrashLoop { .. } => Some(CRASH_LOOPS),
+            ReleaseChange::StartRelease { release, .. } => {
+                release.crash_loop.as_ref().map(|_| CRASH_LOOPS)
+            }
+            _ => None,
+        },
         _ => None,
     }
 }

@@ -7,6 +7,8 @@ use crate::arn;
 pub enum Cause {
     /// Tasks, deployments or requests fail. One usually leads to the others.
     Failures,
+    /// Tasks keep crashing since a deployment that has succeeded.
+    CrashLoop,
     Placement,
     Disconnected,
     Disk,

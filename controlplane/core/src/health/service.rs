@@ -5,9 +5,11 @@ use std::time::Duration;
 
 use super::cause::{Cause, fingerprint};
 use super::{Health, Kind, RECENT, Row, Traffic, sentence, task};
+use crate::deployment::crashes;
 use crate::fitness::{first_start, passes_checks};
 use crate::id::subject::Subject;
 use crate::network::names;
+use crate::state::document::project;
 use crate::state::service::{Failure, Service, ServiceStatus};
 use crate::state::task::LastStatus;
 use crate::state::volume::Phase;
@@ -124,7 +126,10 @@ pub fn row(
     let lacks_primary = serving > 0
         && names::has_primary_check(state, service)
         && names::primary_task(state, service).is_none();
+    let crash_loop = crash_loop(state, service, now);
+    causes.extend(crash_loop.clone().map(|text| (Cause::CrashLoop, text)));
     let troubles = [
+        crash_loop,
         lacks_primary.then(|| "No task passes the primary check.".to_owned()),
         lacks_balancer.then(|| {
             "No load balancer is connected; `ctl load-balancer run` starts one.".to_owned()
@@ -241,6 +246,41 @@ fn restarts_with_volume(state: &ClusterState, service: &Service, now: Timestamp)
         });
         is_stopped || is_starting
     })
+}
+
+/// Blames a crash loop on the deployment or release before it, if there is a version to return to.
+fn crash_loop(state: &ClusterState, service: &Service, now: Timestamp) -> Option<String> {
+    let (primary, name) = (service.primary(), service.id.service.as_str());
+    primary
+        .source
+        .and(primary.failed_at)
+        .filter(|at| now.distance(*at) < RECENT)?;
+
+    let newest = project::owner(service)
+        .and_then(|project| state.releases_of(&service.id.cluster, project).pop());
+    let release = newest.filter(|release| {
+        release
+            .services
+            .get(name)
+            .is_some_and(|member| member.deployment == Some(primary.id))
+    });
+    let (change, command) = if let Some(release) = release {
+        crashes::loop_after(state, service, release.finished_at?)?;
+        (
+            release.id.to_string(),
+            format!("ctl up --rollback --project {}", release.id.project),
+        )
+    } else {
+        crashes::loop_after(state, service, primary.updated_at)?;
+        (
+            format!("the deployment of {}", primary.task_definition),
+            format!("ctl service rollback {name}"),
+        )
+    };
+    Some(format!(
+        "Its tasks keep crashing since {change}. To undo it, run `{command} --cluster {}`.",
+        service.id.cluster
+    ))
 }
 
 fn error_percent(Traffic { requests, errors }: Traffic) -> Option<f64> {

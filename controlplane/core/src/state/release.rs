@@ -84,6 +84,9 @@ pub struct Release {
     pub failures: Vec<Failure>,
     /// The services that a rollback leaves as they are.
     pub exemptions: BTreeMap<String, Exemption>,
+    /// A service began to crash soon after the release had succeeded.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub crash_loop: Option<Box<Failure>>,
 }
 
 /// The parts of the project's record that a rollback restores.
@@ -188,6 +191,7 @@ impl Release {
             job: None,
             failures: Vec::new(),
             exemptions: BTreeMap::new(),
+            crash_loop: None,
         }
     }
 

@@ -153,9 +153,14 @@ fn releases(releases: &[Release]) -> String {
             .services
             .iter()
             .filter(|service| release.steps.iter().any(|step| step.name == service.name));
+        let afterwards = if release.crash_loop.is_some() {
+            ", then crashed"
+        } else {
+            ""
+        };
         [
             &release.number().to_string(),
-            &release.status().to_lowercase().replace('_', " "),
+            &(release.status().to_lowercase().replace('_', " ") + afterwards),
             release.author(),
             &time(release.created_at),
             &view::images(changed.flat_map(|service| &service.images)),
@@ -170,14 +175,20 @@ fn releases(releases: &[Release]) -> String {
         rows,
     )];
     let number = newest.number();
-    lines.extend(newest.failures.iter().map(|failure| {
-        cell(&format!(
-            "release {number}: {} {} failed: {}",
-            failure.kind(),
-            failure.name(),
-            failure.reason()
-        ))
-    }));
+    lines.extend(
+        newest
+            .failures
+            .iter()
+            .chain(&newest.crash_loop)
+            .map(|failure| {
+                cell(&format!(
+                    "release {number}: {} {} failed: {}",
+                    failure.kind(),
+                    failure.name(),
+                    failure.reason()
+                ))
+            }),
+    );
     lines.extend(
         newest
             .waiting_for

@@ -4,10 +4,8 @@ use crate::id::ServiceId;
 use crate::state::schedule::outcome::essential_containers;
 use crate::state::service::ServiceSpec;
 use crate::state::task::Task;
+use crate::wording::ESSENTIAL_EXITED;
 use crate::{ClusterState, Event, Rejection, Timestamp};
-
-/// The stopped reason of a task that ended by itself, as opposed to one that was evicted or lost its host.
-const EXITED: &str = "Essential container in task exited";
 
 impl ClusterState {
     pub(super) fn check_dormancy(&self, spec: &ServiceSpec) -> Result<(), Rejection> {
@@ -73,7 +71,8 @@ impl ClusterState {
             .services
             .get(id)
             .filter(|service| service.is_primary(task) && service.spec.desired_count > 0);
-        let Some(service) = service.filter(|_| task.stopped_reason.as_deref() == Some(EXITED))
+        let Some(service) =
+            service.filter(|_| task.stopped_reason.as_deref() == Some(ESSENTIAL_EXITED))
         else {
             return false;
         };

@@ -23,6 +23,10 @@ pub enum ReleaseChange {
         version: u32,
         progress: Box<Progress>,
     },
+    MarkCrashLoop {
+        id: ReleaseId,
+        failure: Box<Failure>,
+    },
     /// Also stops a release that is running.
     DeleteReleases {
         cluster: ClusterName,

@@ -93,6 +93,7 @@ pub(super) fn release(state: &ClusterState, release: &Release) -> wire::Release 
             None
         },
         current: Vec::new(),
+        crash_loop: release.crash_loop.as_deref().map(failure),
     }
 }
 
