@@ -15,6 +15,7 @@ mod failovers;
 mod host_ports;
 mod interfaces;
 mod probes;
+mod responses;
 mod routes;
 mod rules;
 mod security_groups;
@@ -97,7 +98,14 @@ impl TaskNetwork {
         Ok(this)
     }
 
-    pub(crate) async fn run(mut self) {
+    pub(crate) async fn run(self) {
+        tokio::join!(
+            Box::pin(responses::run(Arc::clone(&self.network))),
+            Box::pin(self.apply_views())
+        );
+    }
+
+    async fn apply_views(mut self) {
         let mut views = self.network.views.wanted();
         let mut silent = self.silent.subscribe();
         let mut resync = interval(RESYNC);

@@ -28,8 +28,10 @@ mod replicas;
 mod resting;
 mod sides;
 pub(crate) mod steps;
+pub mod trial;
 mod turns;
 pub mod versions;
+pub mod waits;
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -59,6 +61,10 @@ pub trait PassInputs {
     fn deployment_id(&mut self) -> DeploymentId;
     /// Returns a deployment's request counts so far.
     fn counts(&self, deployment: DeploymentId) -> Counts;
+    /// Returns the evidence about a deployment's errors, if it has had requests.
+    fn trial(&self, _deployment: &Deployment) -> Option<trial::Trial> {
+        None
+    }
 }
 
 /// The result of one pass.
@@ -105,10 +111,18 @@ pub fn advance(
     }
     let old_side = sides::old_side(state, service);
     let old = old_side.as_ref().map(|side| Pass::new(state, side, now));
-    let pass = Pass::new(state, service, now);
+    let mut pass = Pass::new(state, service, now);
     if let Some(reach) = &pass.reach {
         return daemon::advance(scratch, &pass, reach, outside);
     }
+    let trial = service
+        .deployment_in_progress()
+        .and_then(|deployment| outside.trial(deployment));
+    let hold = waits::hold(state, service, trial.as_ref(), now);
+    if hold.is_some() {
+        pass.extend_trial();
+    }
+
     let (mut commands, mut problem) = (Vec::new(), None);
     let abandoned = sides::abandoned(state, service, now);
     if !abandoned.is_empty() {
@@ -127,7 +141,9 @@ pub fn advance(
             at: now,
         });
     }
-    commands.extend(steps::next(state, service, now, outside));
+    if hold.is_none() {
+        commands.extend(steps::next(state, service, now, outside));
+    }
     if commands.is_empty() {
         commands.extend(conclude(state, &pass, outside));
     }

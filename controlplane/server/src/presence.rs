@@ -6,6 +6,7 @@
 mod answers;
 mod clock;
 mod queue;
+mod trials;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -52,6 +53,7 @@ struct Inner {
     /// The number of active `Waiting` guards for each agent.
     waiting: BTreeMap<ContainerInstanceId, usize>,
     windows: Windows,
+    trials: trials::Trials,
     /// How many sessions load balancers have opened.
     opened: u64,
     /// One channel per loop. A shared channel wakes its receivers in random order, which would make simulations
@@ -282,6 +284,7 @@ impl Presence {
         let known = inner.nodes.remove(&id);
         let last = known.as_ref().map(|known| &*known.report);
         inner.windows.add(last, &report, crate::clock::now());
+        inner.trials.add_node(&report);
         if let Some(known) = known {
             before = known.before;
             if known.report.incarnation != report.incarnation {

@@ -16,17 +16,26 @@ pub(crate) struct Trial(Mutex<State>);
 struct State {
     counts: TrialCounts,
     has_health_path_failed: bool,
+    failed_routes: Route,
     /// The routes whose next request goes to the old version.
     owed_controls: Route,
 }
 
 impl Trial {
     /// Counts a request to the new version. A health path that works is no evidence, and would hide the other errors.
-    pub(crate) fn count_new(&self, has_failed: bool, is_health_path: bool) {
+    pub(crate) fn count_new(&self, route: Route, has_failed: bool, is_health_path: bool) {
         let state = &mut *self.0.lock();
         state.has_health_path_failed |= is_health_path && has_failed;
         state.counts.requests += u64::from(!is_health_path || state.has_health_path_failed);
         state.counts.errors += u64::from(has_failed);
+
+        // The error that makes a route suspect does not count, or every route would start at 100%.
+        if state.failed_routes & route != 0 {
+            state.counts.suspect_requests += 1;
+            state.counts.suspect_errors += u64::from(has_failed);
+        } else if has_failed {
+            state.failed_routes |= route;
+        }
     }
 
     pub(crate) fn count_control(&self, has_failed: bool) {

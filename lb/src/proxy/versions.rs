@@ -188,7 +188,7 @@ impl Visit {
             Err(_) => return first,
         };
         if is_judged && self.is_new {
-            trial.count_new(has_failed, self.is_health_path);
+            trial.count_new(self.route, has_failed, self.is_health_path);
         } else if is_judged && self.is_control {
             trial.count_control(
                 has_failed || matches!(&first, Ok(Some(answer)) if self.is_missing(answer)),

@@ -69,14 +69,21 @@ async fn on_new_version(lb: &Lb) -> Vec<usize> {
     browsers
 }
 
-/// Waits for the requests and errors of the new version, and then of the controls.
-async fn until_trial(lb: &mut Lb, [requests, errors, control_requests, control_errors]: [u64; 4]) {
+/// Waits for the errors and requests of the new version, of its suspect routes, and of the controls.
+async fn until_trial(lb: &mut Lb, rates: [(u64, u64); 3]) {
+    let [
+        (errors, requests),
+        (suspect_errors, suspect_requests),
+        (control_errors, control_requests),
+    ] = rates;
     let expected = TrialCounts {
         requests,
         errors,
         control_requests,
         control_errors,
         old_scripts: 0,
+        suspect_requests,
+        suspect_errors,
     };
     lb.until(|report| report.counts[0].trial == Some(expected))
         .await;
@@ -152,10 +159,10 @@ async fn a_version_without_traffic_serves_no_asset() {
 async fn a_failed_read_is_repeated_on_the_old_version_as_a_control() {
     let (mut lb, _backends) = start(1000).await;
     assert_eq!(browse(&lb, 1, "/orders").await.status, 200);
-    until_trial(&mut lb, [1, 1, 1, 0]).await;
+    until_trial(&mut lb, [(1, 1), (0, 0), (0, 1)]).await;
 
     assert_eq!(browse(&lb, 1, "/outage").await.status, 500);
-    until_trial(&mut lb, [2, 2, 2, 1]).await;
+    until_trial(&mut lb, [(2, 2), (0, 0), (1, 2)]).await;
 }
 
 #[tokio::test]
@@ -165,5 +172,5 @@ async fn a_failed_write_is_never_repeated_and_the_next_one_is_its_control() {
     for expected in ["new", "new", "new", "old", "new", "old"] {
         assert_eq!(connection.post("/orders", "").await.text(), expected);
     }
-    until_trial(&mut lb, [4, 4, 2, 0]).await;
+    until_trial(&mut lb, [(4, 4), (3, 3), (0, 2)]).await;
 }

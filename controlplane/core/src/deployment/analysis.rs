@@ -24,7 +24,7 @@ const SIGNIFICANT: f64 = 10.0;
 const MIN_LATENCY_WINDOW: Duration = Duration::from_secs(15);
 /// Smaller latency increases are ignored, regardless of the ratio.
 const NOTICEABLE_MICROSECONDS: u64 = 5_000;
-const DEFAULT_ERROR_PERMILLE: u32 = 10;
+pub(super) const DEFAULT_ERROR_PERMILLE: u32 = 10;
 /// Between one and two steps of the load balancers' histogram buckets.
 const DEFAULT_LATENCY_PERCENT: u32 = 180;
 
@@ -147,25 +147,40 @@ impl ResponseStats {
     }
 }
 
-#[derive(Clone, Copy)]
-struct Rate {
-    count: u64,
-    of: u64,
+/// How often something happened, of how many requests.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub struct Rate {
+    pub count: u64,
+    pub of: u64,
+}
+
+impl std::ops::Add for Rate {
+    type Output = Self;
+
+    fn add(self, other: Self) -> Self {
+        Self {
+            count: self.count + other.count,
+            of: self.of + other.of,
+        }
+    }
 }
 
 impl Rate {
-    fn share(self) -> f64 {
+    pub(super) fn share(self) -> f64 {
         self.count as f64 / self.of.max(1) as f64
     }
 
-    /// Returns whether this rate is significantly higher than `other`, using a G-test.
+    /// Returns whether this rate is significantly higher than `other`.
     fn exceeds(self, other: Self) -> bool {
-        let both = Self {
-            count: self.count + other.count,
-            of: self.of + other.of,
-        };
-        let evidence = self.log_likelihood() + other.log_likelihood() - both.log_likelihood();
-        self.share() > other.share() && evidence >= SIGNIFICANT
+        self.evidence_above(other) >= SIGNIFICANT
+    }
+
+    /// Returns the log-likelihood ratio of a G-test, or 0 unless this rate is the higher one.
+    pub(super) fn evidence_above(self, other: Self) -> f64 {
+        if self.share() <= other.share() {
+            return 0.0;
+        }
+        self.log_likelihood() + other.log_likelihood() - (self + other).log_likelihood()
     }
 
     fn log_likelihood(self) -> f64 {

@@ -1,7 +1,8 @@
 //! Monitors deployments using alarms and load balancer reports: fails them, reports regressions, confirms traffic
 //! weights and records receipts.
 
-use super::{PassInputs, crashes, steps};
+use super::trial::Outcome;
+use super::{PassInputs, crashes, steps, waits};
 use crate::id::DeploymentId;
 use crate::state::service::comparison::Comparison;
 use crate::state::service::{
@@ -74,6 +75,21 @@ fn change(
     }
 
     let comparison = reported.compare(deployment, rollout.analysis);
+    if let Some(trial) = reported.trial(deployment)
+        && let Outcome::Failed(worse) = waits::outcome(state, service, &trial, now)
+    {
+        // The totals include latencies, and the old version's earlier requests.
+        let totals = comparison.filter(|totals| totals.new.errors > 0);
+        let worse = totals.map_or(worse, |totals| Comparison {
+            verdict: worse.verdict,
+            ..totals
+        });
+        let rolls_back = rollout.analysis.rollback.unwrap_or(breaker.rollback);
+        return Some(DeploymentChange::Fail {
+            failure: Failure::Worse(worse),
+            rollback: rolls_back.then(|| reported.deployment_id()),
+        });
+    }
     if let Some(worse) = comparison.filter(|comparison| comparison.verdict.is_worse()) {
         if rollout.rolls_back_on_regression() {
             return Some(DeploymentChange::Fail {

@@ -4,6 +4,7 @@ mod stops;
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
+use std::time::Duration;
 
 use super::incumbent::incumbent;
 use super::{Rest, crashes, floor_and_ceiling, sides};
@@ -178,6 +179,16 @@ impl<'a> Pass<'a> {
             reach,
             state,
         }
+    }
+
+    /// Keeps the old tasks for now. Reports change no state, so the next pass needs a timer.
+    pub(super) fn extend_trial(&mut self) {
+        self.on_trial = true;
+        self.until = self
+            .until
+            .into_iter()
+            .chain([self.now.after(Duration::from_secs(1))])
+            .min();
     }
 
     /// Returns how long the service can be skipped after a pass that had nothing to do.

@@ -138,6 +138,13 @@ struct Mark {
 }
 
 impl Stalls {
+    /// Restarts the timeout of a deployment that [waits](crate::deployment::waits) for a reason.
+    pub fn excuse(&mut self, deployment: DeploymentId, elapsed: Duration) {
+        self.0
+            .entry(deployment)
+            .and_modify(|mark| mark.since = elapsed);
+    }
+
     /// Returns the services that have exceeded the release's progress timeout. `elapsed` is from a monotonic clock.
     pub fn update(
         &mut self,

@@ -5,6 +5,7 @@ use std::hash::{DefaultHasher, Hash as _, Hasher as _};
 
 use ipnet::Ipv4Net;
 use roadstead_core::ClusterState;
+use roadstead_core::deployment::waits;
 use roadstead_core::id::{ContainerInstanceId, NodeId};
 use roadstead_core::network::{Member, forwards, links};
 use roadstead_core::state::network::{Link, Mode, Subnet, Transport};
@@ -20,6 +21,7 @@ pub(crate) struct Views<'a> {
     groups: SecurityGroups,
     names: Names,
     forwards: Vec<agent::Forward>,
+    observed: BTreeMap<&'a ContainerInstanceId, Vec<agent::ObservedTraffic>>,
     networks: super::named::NamedNetworks<'a>,
     translations: Translations<'a>,
     by_address: BTreeMap<&'a str, Vec<Member<'a>>>,
@@ -42,6 +44,7 @@ impl<'a> Views<'a> {
             groups: SecurityGroups::from_state(state),
             names: names::of(state),
             forwards: forwards(state),
+            observed: observed(state),
             networks: super::named::NamedNetworks::from_state(state),
             translations: Translations::from_state(state, silent),
         }
@@ -85,6 +88,10 @@ impl<'a> Views<'a> {
             fenced: fenced(state),
             virtual_addresses,
             forwards: self.forwards.clone(),
+            observed: self
+                .observed
+                .get(&host.instance.id)
+                .map_or_else(Vec::new, Vec::clone),
         }
     }
 }
@@ -101,6 +108,30 @@ fn forwards(state: &ClusterState) -> Vec<agent::Forward> {
         targets: numbers(forward.targets),
         exempt_clients: numbers(forward.exempt_clients),
     }))
+}
+
+fn observed(state: &ClusterState) -> BTreeMap<&ContainerInstanceId, Vec<agent::ObservedTraffic>> {
+    let mut by_host = BTreeMap::<_, Vec<_>>::new();
+    for service in state.services.values() {
+        for task in waits::observed_tasks(state, service)
+            .into_iter()
+            .filter(|task| task.assigned_address.is_some())
+        {
+            let deployment = service.primary().id;
+            by_host
+                .entry(&task.container_instance)
+                .or_default()
+                .push(agent::ObservedTraffic {
+                    task_id: task.id.to_string(),
+                    deployment: deployment.to_string(),
+                    is_control: task
+                        .service
+                        .as_ref()
+                        .is_some_and(|of| of.deployment != deployment),
+                });
+        }
+    }
+    by_host
 }
 
 fn fenced(state: &ClusterState) -> Vec<agent::FencedEndpoint> {

@@ -4,6 +4,7 @@
 //! Changes are found by diffing two snapshots that share unchanged data, so a report does not cause a scan of 50,000
 //! idle tasks.
 
+use roadstead_core::deployment::trial::Trial;
 use roadstead_core::deployment::{self, BalancerReports, PassInputs, Rest, Resting, Turns};
 use roadstead_core::host_scaling::{self, Policy};
 use roadstead_core::id::{DeploymentId, TaskId};
@@ -109,6 +110,10 @@ impl PassInputs for Edge<'_> {
 
     fn counts(&self, deployment: DeploymentId) -> Counts {
         self.leader_term.presence.counts(deployment)
+    }
+
+    fn trial(&self, deployment: &Deployment) -> Option<Trial> {
+        self.leader_term.presence.trial(deployment)
     }
 }
 

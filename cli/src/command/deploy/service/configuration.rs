@@ -99,7 +99,8 @@ pub(crate) struct Rollout {
     /// Action to take when the new revision has more errors or is slower.
     ///
     /// `report` records the verdict in the service's events and continues the deployment. The default is `rollback` for
-    /// canary and linear deployments, and `report` otherwise.
+    /// canary and linear deployments. Others report latency, and fail on errors if they have a minimum ready time and a
+    /// circuit breaker.
     #[arg(long, value_enum, value_name = "ACTION")]
     when_worse: Option<WhenWorse>,
     /// Error rate increase that counts as worse, in percentage points [default: 1].

@@ -6,6 +6,7 @@ use super::{Member, Pass};
 use crate::fitness::Fitness;
 use crate::id::TaskId;
 use crate::scheduler::surplus;
+use crate::state::service::Failure;
 use crate::state::task::Task;
 
 impl<'a> Pass<'a> {
@@ -75,8 +76,11 @@ impl<'a> Pass<'a> {
         // oldest.
         let full = self.members.len() >= self.ceiling;
         let held = self.is_held();
-        // A new task that has only just become healthy may still crash, so it replaces no old one yet.
-        let unproven = |member: &&Member<'_>| self.on_trial && member.newest && member.healthy();
+        // A new task that has only just become healthy may still crash, so it replaces no old one yet. Neither does one
+        // that passes its checks and fails its requests.
+        let is_in_doubt =
+            self.on_trial || matches!(self.service.primary().failure, Some(Failure::Worse(_)));
+        let unproven = |member: &&Member<'_>| is_in_doubt && member.newest && member.healthy();
         let proven = healthy - self.members.iter().filter(unproven).count();
         let spare = |member: &Member<'_>| {
             // While the deployment is failed or held, old tasks carry the traffic. Stop one early only to free the slot

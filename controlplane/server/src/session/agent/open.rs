@@ -157,6 +157,11 @@ impl<L: Log> Session<L> {
                 }
                 let report = heartbeat.network.as_ref();
                 self.leader_term.network.note_report(&self.id, report);
+                if let Some(report) = report {
+                    self.leader_term
+                        .presence
+                        .note_responses(&self.log.newest(), &self.id, report);
+                }
                 if report.is_some()
                     && let Some(command) =
                         network::report::of_host(&self.log.newest(), &self.id, report)

@@ -76,10 +76,24 @@ async fn follow(api: &Api, id: ReleaseId) -> ReleaseId {
         else {
             return id;
         };
-        if api.services.leader_terms.current().is_err() {
+        let Ok(leader_term) = api.services.leader_terms.current() else {
             (stalls, failing_since) = Default::default();
             sleep(MAX_PAUSE).await;
             continue;
+        };
+
+        for service in release
+            .services
+            .keys()
+            .filter_map(|name| state.services.get(&id.service(name)))
+        {
+            if leader_term
+                .presence
+                .wait_of(&state, service, clock::now())
+                .is_some()
+            {
+                stalls.excuse(service.primary().id, began.elapsed());
+            }
         }
         let stalled = stalls.update(&state, release, began.elapsed());
         let next = release::next(&state, release, &stalled, clock::now());
