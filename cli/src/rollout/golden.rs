@@ -72,6 +72,7 @@ fn view(
         service_deployments: Vec::new(),
         rollback_deployment_arn: None,
         urls: Vec::new(),
+        waiting_for: None,
         service: Some(Service {
             service_name: Some("web".into()),
             status: Some("ACTIVE".into()),
@@ -89,6 +90,7 @@ fn view(
             retried: Some(2),
             failed: Some(0),
             cut: Some(0),
+            warnings: Vec::new(),
         }],
         rollback_task_definition: None,
     }

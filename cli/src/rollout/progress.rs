@@ -148,6 +148,14 @@ pub(crate) fn waits_for_health(deployment: &Deployment, view: &ServiceView) -> O
             roadstead_base::output::terminal::line(cause)
         ));
     }
+    if let Some(reason) = &view.waiting_for
+        && view
+            .tasks
+            .iter()
+            .all(|task| task.desired_status() != "STOPPED")
+    {
+        return Some(format!("waiting for {reason}"));
+    }
     let wanted = deployment.desired_count.unwrap_or(0);
     let runs = wanted > 0 && deployment.running_count == Some(wanted);
     let going = deployment.rollout_state.as_deref() == Some("IN_PROGRESS");
@@ -243,7 +251,9 @@ pub(crate) fn events_since<'a>(
 
 /// Returns the text to show for an event. Unless `verbose` is set, events that only narrate the rollout are left out.
 pub(crate) fn event_line(event: &ServiceEvent, verbose: bool) -> Option<String> {
-    const ROUTINE: [&str; 10] = [
+    const ROUTINE: [&str; 11] = [
+        // The receipt sums these up.
+        ") did not stop cleanly",
         ") has started ",
         ") has stopped ",
         ") registered ",

@@ -40,6 +40,9 @@ pub(crate) struct Receipt {
     /// Where clients reach the service.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     urls: Vec<String>,
+    /// What was cut or killed, each with the setting that avoids it.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    warnings: Vec<String>,
 }
 
 impl Receipt {
@@ -70,6 +73,7 @@ impl Receipt {
                 .and_then(|deployment| deployment.rollout_state_reason.clone()),
             comparison: progress::comparison(view, &rollout.deployment).cloned(),
             urls: view.urls.clone(),
+            warnings: counted.warnings,
             replaced_by: service
                 .and_then(|service| progress::successor(service, &rollout.deployment))
                 .and_then(|next| next.id.clone()),
@@ -112,6 +116,9 @@ impl Receipt {
     /// Formats the receipt as text.
     pub(crate) fn text(&self, rollout: &Rollout) -> String {
         let mut text = self.result(rollout);
+        for warning in &self.warnings {
+            text.push_str(&format!("\n  warning: {}", output::terminal::line(warning)));
+        }
         if self.rollout_state.as_deref() == Some("COMPLETED") {
             for url in &self.urls {
                 text.push_str(&format!("\n  {}", output::terminal::plain(url)));

@@ -14,7 +14,7 @@ pub(crate) struct StallDetector {
     /// Lowest number of tasks seen in older deployments.
     older: Option<usize>,
     since: Duration,
-    /// Whether the rollout is waiting for a bake time, hook or pause, which does not count as a stall.
+    /// Whether the rollout is waiting for a bake time, hook, pause or grace period, which does not count as a stall.
     waits: bool,
 }
 
@@ -35,7 +35,8 @@ impl StallDetector {
             self.since = elapsed;
         }
         self.healthy = self.healthy.max(healthy);
-        self.waits = progress::reported(view, deployment).is_some_and(|(_, report)| report.waits());
+        self.waits = view.waiting_for.is_some()
+            || progress::reported(view, deployment).is_some_and(|(_, report)| report.waits());
         self.older = Some(self.older.map_or(left, |older| older.min(left)));
     }
 

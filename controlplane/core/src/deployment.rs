@@ -19,6 +19,7 @@ pub mod analysis;
 pub mod crashes;
 mod daemon;
 mod incumbent;
+pub mod losses;
 mod monitor;
 mod pass;
 pub mod prefetch;

@@ -1,5 +1,6 @@
 //! The live view of a service.
 
+use roadstead_core::deployment::losses;
 use roadstead_core::fitness::{Fitness, fitness};
 use roadstead_core::id::ServiceId;
 use roadstead_core::state::service::rollback::Rollback;
@@ -41,6 +42,7 @@ pub(crate) fn view(
             failed: number(counts.failed),
             cut: number(counts.cut),
             server_errors: number(counts.server_errors),
+            warnings: losses::describe(state, service, deployment, counts),
         }
     };
     let reported = |entry: Entry<'_>| {
@@ -63,6 +65,9 @@ pub(crate) fn view(
             .map(|task| task_view(state, service, task, now))
             .collect(),
         urls: super::url::urls(state, service),
+        waiting_for: presence
+            .wait_of(state, service, now)
+            .map(|wait| wait.to_string()),
         receipts: service.deployments.iter().map(receipt).collect(),
         rollback_deployment_arn: Some(match service.rollback() {
             Some(Rollback::StopDeployment { deployment, .. }) => {
