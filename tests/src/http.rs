@@ -238,11 +238,21 @@ impl Connection {
                 let sent = sender.try_send_request(request).await;
                 sent.map_err(|mut error| match error.take_message() {
                     Some(_request) => Failure::Unsent(error.into_error()),
+                    None if is_after_goaway(error.error()) => Failure::Unsent(error.into_error()),
                     None => Failure::Reset(error.into_error()),
                 })
             }
         }
     }
+}
+
+/// A GOAWAY can overtake a request inside the client. Only requests that the server has not processed get this error.
+fn is_after_goaway(error: &hyper::Error) -> bool {
+    let cause =
+        std::error::Error::source(error).and_then(|cause| cause.downcast_ref::<h2::Error>());
+    cause.is_some_and(|cause| {
+        cause.is_go_away() && cause.is_remote() && cause.reason() == Some(h2::Reason::NO_ERROR)
+    })
 }
 
 async fn connect(url: &Url) -> Result<TcpStream, Failure> {
