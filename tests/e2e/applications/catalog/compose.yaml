@@ -1,0 +1,7 @@
+services:
+  web:
+    image: catalog:${VERSION}
+    expose: ["80"]
+    restart: always
+    deploy:
+      replicas: ${REPLICAS}

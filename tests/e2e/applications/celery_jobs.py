@@ -1,0 +1,14 @@
+"""Celery workers on Valkey, with 60 s jobs. The bad release crashes 15 s into every start."""
+
+from suite import images, runner
+from suite.application import Application, Client, Program
+
+producer = Program("python3 -B producer.py", image="celery:5")
+clients = [
+    Client(producer, "short-job", interval=1, timeout=60),
+    Client(producer, "long-job", interval=10, timeout=120, slow=True),
+]
+
+images.load("valkey")
+images.build("reports", "celery", {"reports/app": "/app"})
+runner.main(Application("celery", "reports", "worker", clients, setup=("service create valkey --task-definition valkey",)))

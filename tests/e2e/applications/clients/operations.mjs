@@ -1,0 +1,14 @@
+// The client's side of the protocol in suite/traffic.py.
+
+import { createInterface } from "node:readline";
+
+/** Performs the operations named on standard input. Each resolves to an object with the server's `version`, or rejects. */
+export async function serve(operations) {
+  for await (const line of createInterface({ input: process.stdin })) {
+    const [id, name] = line.split(" ");
+    operations[name]()
+      .catch((error) => ({ error: String(error.cause ?? error).split("\n")[0] }))
+      .then((reply) => console.log(JSON.stringify({ id, ...reply })));
+  }
+  process.exit(0);
+}

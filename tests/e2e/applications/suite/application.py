@@ -1,0 +1,70 @@
+"""How a script describes an application and its clients."""
+
+from dataclasses import dataclass, field
+from pathlib import Path
+
+FOLDER = Path(__file__).parents[1]
+# The clients' tasks mount FOLDER here.
+MOUNT = "/applications"
+DOMAIN = "shop.example"
+VERSIONS = OLD, NEW, BAD = "1", "2", "3"
+
+
+@dataclass(frozen=True)
+class Program:
+    """A program of the folder `clients`. It runs in a task of `image`, or else on the host outside the cluster."""
+
+    command: str
+    image: str | None = None
+
+    @property
+    def service(self):
+        return "client-" + self.image.split(":")[0]
+
+
+@dataclass(frozen=True)
+class Client:
+    """Repeats one operation of a program. Times are in seconds."""
+
+    program: Program
+    operation: str
+    interval: float = 0.5
+    timeout: float = 30
+    # The client continues for this many attempts after the last old task has stopped.
+    final_attempts: int = 6
+    # An attempt takes so long that it is in flight when a task stops.
+    slow: bool = False
+    # An attempt starts only after the previous one has ended.
+    sequential: bool = False
+    # The client must not return to a version that it has left.
+    monotonic: bool = False
+    # Only the application can prevent this client's failures, so `ctl` must report them instead.
+    unavoidable_loss: bool = False
+
+
+@dataclass(frozen=True)
+class Application:
+    name: str
+    # Contains compose.yaml, and a task definition SERVICE.task.yaml for each service.
+    folder: str
+    # The service that is released, scaled and drained.
+    service: str
+    clients: list[Client]
+    replicas: int = 2
+    # The Compose service that serves DOMAIN, and its port.
+    web_service: str | None = None
+    web_port: int = 80
+    # `ctl` commands that precede `ctl service create`, and that command's additional flags.
+    setup: tuple[str, ...] = ()
+    create_flags: str = ""
+    # The files' variables besides VERSION and REPLICAS, and the values that differ in the bad release.
+    variables: dict[str, str] = field(default_factory=dict)
+    bad_variables: dict[str, str] = field(default_factory=dict)
+    scenarios: tuple[str, ...] = ("release", "rollback", "bad-release", "drain", "scale-in")
+
+    @property
+    def programs(self):
+        return {client.program for client in self.clients}
+
+    def environment(self, version):
+        return {"VERSION": version, **self.variables, **(self.bad_variables if version == BAD else {})}

@@ -1,0 +1,145 @@
+"""Performs one operation under traffic. Each scenario prepares its own starting state, so that it can run alone."""
+
+import contextlib
+import shlex
+import subprocess
+import time
+from concurrent.futures import ThreadPoolExecutor
+
+from cluster import on, step
+from harness import ctl, run
+
+from . import tasks
+from .application import BAD, DOMAIN, FOLDER, MOUNT, NEW, OLD
+from .score import Result
+from .traffic import Traffic
+
+
+class Scenarios:
+    def __init__(self, way):
+        self.way, self.application, self.service = way, way.application, way.service
+        # None after a scenario that has left the service in an unknown state.
+        self.version = OLD
+
+    def release(self):
+        self.prepare(OLD)
+        return self.measure(self.way.release(NEW), NEW)
+
+    def rollback(self):
+        if self.version != NEW:
+            self.prepare(OLD)
+        self.prepare(NEW)
+        return self.measure(self.way.rollback(), OLD)
+
+    def bad_release(self):
+        version = self.prepare()
+        return self.measure(self.way.release(BAD), version, must_fail=True)
+
+    def drain(self):
+        version = self.prepare()
+
+        # Prefer the host with fewer tasks of other services, which leaves a broker with one replica in place.
+        others = [tasks.host(task) for task in tasks.live() if task["group"] != f"service:{self.service}"]
+        host = min(map(tasks.host, tasks.live(f"--service {self.service}")), key=others.count)
+        try:
+            return self.measure(f"ctl instance drain {host}", version, drained_host=host)
+        finally:
+            ctl(f"instance activate {host}")
+
+    def scale_in(self):
+        version = self.prepare()
+        run(self.way.scale(version, 2), timeout=tasks.TIMEOUT)
+        tasks.wait_until_stable(self.service)
+        return self.measure(self.way.scale(version, 1), version)
+
+    def steady(self):
+        """Changes nothing."""
+        return self.measure("ctl service list", self.prepare())
+
+    def prepare(self, version=None):
+        """Deploys a version without traffic, and returns it. By default, any working version is enough."""
+        version = version or self.version or OLD
+        if version != self.version:
+            step(f"  preparing version {version}")
+            self.version = None
+            run(self.way.release(version), timeout=tasks.TIMEOUT)
+            self.version = version
+
+        tasks.wait_until_stable(self.service)
+        return version
+
+    def measure(self, command, version, must_fail=False, drained_host=None):
+        """Runs a command under traffic. The clients should see `version` afterwards."""
+        before = tasks.describe_service(self.service)
+        commands = {program: self.client_command(program, before["desiredCount"], drained_host) for program in self.application.programs}
+
+        with contextlib.closing(Traffic(self.application.clients, commands)) as traffic, ThreadPoolExecutor() as executor:
+            traffic.start()
+            original_tasks = tasks.arns(f"--service {self.service}")
+            self.version = None
+
+            step(f"  {command[command.index('ctl '):]}")
+            started = time.monotonic()
+            operation = executor.submit(self.operate, command, must_fail, drained_host)
+
+            # Once tasks are stopping, more slow work would go to their replacements, and only prolong the test.
+            if any(client.slow for client in self.application.clients):
+                tasks.wait_for("a task to stop", lambda: operation.done() or original_tasks - tasks.arns(f"--service {self.service}"))
+                traffic.stop_slow_clients()
+
+            process = operation.result()
+            settled = time.monotonic()
+            step(f"  exit code {process.returncode}, waiting for the clients")
+            attempts = traffic.finish(settled)
+
+        after = tasks.describe_service(self.service)
+        result = Result(
+            expected_version=version,
+            must_fail=must_fail,
+            exit_code=process.returncode,
+            output=process.stdout,
+            events=[event["message"] for event in reversed(after["events"]) if event not in before["events"]],
+            revision_changed=after["taskDefinition"] != before["taskDefinition"],
+            started=started,
+            settled=settled,
+            attempts=attempts,
+            addresses={tasks.address(task) for task in tasks.live(f"--service {self.service}") if tasks.is_running(task)},
+        )
+        if not result.outcome_problems():
+            self.version = version
+        return result
+
+    def operate(self, command, must_fail, drained_host):
+        """Runs a command, and waits until the tasks that it replaces have stopped."""
+        streams = {"stdin": subprocess.DEVNULL, "stdout": subprocess.PIPE, "stderr": subprocess.STDOUT}
+        process = subprocess.run(shlex.split(command), text=True, timeout=tasks.TIMEOUT, check=False, **streams)
+
+        if drained_host:
+            tasks.wait_for("an empty host", lambda: not tasks.live(f"--instance {drained_host}"))
+
+        # A bad release that was accepted may crash forever.
+        if not (must_fail and process.returncode == 0):
+            tasks.wait_until_stable(self.service)
+        return process
+
+    def client_command(self, program, replicas, drained_host):
+        command = f"env DOMAIN={DOMAIN} REPLICAS={replicas} {program.command}"
+        if not program.image:
+            return on(-1, f"env --chdir {FOLDER}/clients {command}")
+
+        flags = f"--service {self.way.service_name(program.service)}"
+        candidates = tasks.wait_for(
+            program.service, lambda: [task for task in tasks.live(flags) if tasks.is_running(task) and tasks.host(task) != drained_host]
+        )
+        return f"ctl exec --interactive --workdir {MOUNT}/clients {candidates[0]['taskArn']} -- {command}"
+
+
+# In the order that needs the least preparation. A scale-in comes last, because it leaves one replica.
+SCENARIOS = {
+    "steady": Scenarios.steady,
+    "release": Scenarios.release,
+    "rollback": Scenarios.rollback,
+    "bad-release": Scenarios.bad_release,
+    "drain": Scenarios.drain,
+    "scale-in": Scenarios.scale_in,
+}
