@@ -30,7 +30,7 @@ slots := --test-threads $$((6 * $$(nproc)))
 # A mirror of Terraform's AWS provider; see tests/tools/skipped.sh.
 export TERRAFORM_PROVIDERS ?= /opt/tf-plugins
 
-.PHONY: build client build-for-tests build-optimised demo demo-down package package-macos release release-packages release-site advisories test test-server test-e2e test-long test-faults test-bootstrap test-install test-systemd test-distribution test-arm64 test-nfs test-vagrant screenshots fuzz simulate check lint released-paths bench bench-lb bench-logs bench-network bench-volumes bench-server
+.PHONY: build client build-for-tests build-optimised demo demo-down package package-macos release release-packages release-site advisories test test-server test-e2e test-long test-faults test-applications test-bootstrap test-install test-systemd test-distribution test-arm64 test-nfs test-vagrant screenshots fuzz simulate check lint released-paths bench bench-lb bench-logs bench-network bench-volumes bench-server
 
 # A panic aborts, as it does in packages. That saves the code for unwinding, which only tests need.
 build:
@@ -86,7 +86,7 @@ ROADSTEAD_CTL_0_3_0 ?= $$(tests/tools/released.sh 4f0f6ea)
 ROADSTEAD_CTL_0_4_0 ?= $$(tests/tools/released.sh 2e0c941)
 test-long:
 	@tests/tools/preflight.sh $@
-	tests/setup.sh build run test long release
+	tests/setup.sh build run test long applications release
 	$(build-tests) --tests
 	first="$(ROADSTEAD_RELEASED_CTL)" && second="$(ROADSTEAD_CTL_0_2_0)" && third="$(ROADSTEAD_CTL_0_3_0)" && \
 	    fourth="$(ROADSTEAD_CTL_0_4_0)" || exit; status=0; \
@@ -105,6 +105,15 @@ test-faults:
 	$(build-tests) --test faults
 	$(if $(CTL),,released="$(ROADSTEAD_CTL_0_4_0)" &&) ROADSTEAD_CTL="$(abspath $(or $(CTL),$(binaries)/ctl))" ROADSTEAD_CTL_0_4_0="$${released-}" \
 	    $(cargo) nextest run --workspace --locked --profile long --test faults --run-ignored only --no-capture
+
+# Rollouts of real applications, with failures counted at their clients: tests/e2e/applications. TEST, WAYS and SCENARIOS select a part,
+# and CTL tests another binary.
+test-applications:
+	@tests/tools/preflight.sh $@
+	tests/setup.sh build run test applications
+	$(build-tests) --test applications
+	ROADSTEAD_CTL="$(abspath $(or $(CTL),$(binaries)/ctl))" $(cargo) nextest run --workspace --locked --profile long --test applications \
+	    --run-ignored only --test-threads $$((3 * $$(nproc))) --success-output immediate $(TEST)
 
 # `ctl cluster bootstrap`, `ctl host add` and address changes, on four Debian 13 hosts with sshd.
 test-bootstrap:
@@ -228,9 +237,9 @@ lint:
 	tests/setup.sh build check
 	cargo fmt --all --check
 	PATH=$$PATH:$(CURDIR)/target/conda/bin cargo deny --locked check licenses sources bans
-	target/javascript/node_modules/.bin/prettier --check controlplane/console/web tests/e2e/console tests/javascript
+	target/javascript/node_modules/.bin/prettier --check controlplane/console/web tests/e2e/applications tests/e2e/console tests/javascript
 	tests/javascript/lint.sh
-	PATH=$$PATH:$(CURDIR)/target/conda/bin:$(CURDIR)/target/python/bin ruff check tests/nfs tests/vagrant/dns_client.py tests/e2e/ec2_hosts tests/e2e/released_data tests/e2e/docker_parity tests/e2e/ecs_import \
+	PATH=$$PATH:$(CURDIR)/target/conda/bin:$(CURDIR)/target/python/bin ruff check tests/e2e/applications tests/nfs tests/vagrant/dns_client.py tests/e2e/ec2_hosts tests/e2e/released_data tests/e2e/docker_parity tests/e2e/ecs_import \
 	    packaging/recipes packaging/release tests/e2e/maintenance/copies.py tests/e2e/operators tests/e2e/recipes tests/e2e/on_call tests/e2e/projects tests/e2e/real_clients tests/e2e/aws_model tests/e2e/aws_clients/arguments tests/e2e/volume_snapshots tests/e2e/aws_clients/{authors,code_deploy,express,listeners,live,own_cluster,vpcs}.py
 	mypy --strict --no-site-packages --disable-error-code import --cache-dir target/mypy packaging/recipes/postgres/db packaging/release
 	PATH=$$PATH:$(CURDIR)/target/conda/bin; if command -v actionlint >/dev/null; then actionlint .github/workflows/*.yml packaging/github/*.yml; \

@@ -2,12 +2,12 @@
 # Installs what is missing on a Debian machine, and says what and why. Run as root:
 #
 #   tests/setup.sh MODE...      MODE is any of  compile  build  package  release  macos  run  test  long  fuzz  aarch64
-#                                               emulator  nfs  vagrant  check  bench
+#                                               emulator  nfs  vagrant  check  bench  applications
 #
 # What is there already is left alone, also when it came from elsewhere (Docker's containerd, for one). The packages
 # start no daemon, now or at the next boot: Roadstead starts its own containerd, and the tests their own registry.
 #
-# Only `long` and `bench` require programs from conda-forge. The other modes install them if micromamba is on the path.
+# Only `long`, `bench` and `applications` require programs from conda-forge. The other modes install them if micromamba is on the path.
 set -euo pipefail
 
 export PATH="$PATH:/usr/sbin:/sbin:${CARGO_HOME:-$HOME/.cargo}/bin"
@@ -230,6 +230,14 @@ for_mode() {
             need_program traefik traefik=3.7.1 "discovers tasks through the ECS API"
             need_python_clients
             ;;
+        applications)
+            command -v micromamba >/dev/null || fail "the Node.js image is built from conda-forge's package" "put micromamba on the path"
+            need_program valkey-server valkey-server=9.1.0 "Celery's broker"
+            need_module vite@6.4.6 "builds a site with hashed assets"
+            need_module socket.io-client@4.8.4 "opens chat sessions"
+            need_module eventsource@3.0.7 "reads event streams as a browser does"
+            need_library psycopg2 psycopg2-binary==2.9.10 "runs long queries"
+            ;;
         aarch64)
             need_command aarch64-linux-gnu-gcc gcc-aarch64-linux-gnu "links arm64 binaries"
             need_package libc6-dev-arm64-cross "the C library that they contain"
@@ -300,7 +308,7 @@ for_mode() {
             need_browser
             ;;
         *)
-            echo "usage: $0 compile|build|package|release|macos|run|test|long|fuzz|aarch64|emulator|nfs|vagrant|check|bench ..." >&2
+            echo "usage: $0 compile|build|package|release|macos|run|test|long|fuzz|aarch64|emulator|nfs|vagrant|check|bench|applications ..." >&2
             exit 2
             ;;
     esac

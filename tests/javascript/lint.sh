@@ -1,11 +1,12 @@
 #!/bin/bash
-# Runs ESLint and `tsc --checkJs` on the console and its tests. unchecked.txt lists the files that predate these checks: do not add to it.
+# Runs ESLint and `tsc --checkJs` on the console and its tests, and ESLint on the test applications.
+# unchecked.txt lists the files that predate these checks: do not add to it.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 tools=target/javascript/node_modules/.bin
 unchecked=tests/javascript/unchecked.txt
 
-find controlplane/console/web tests/e2e/console -name '*.js' -o -name '*.mjs' | grep -vxFf $unchecked |
+find controlplane/console/web tests/e2e/{applications,console} -name '*.js' -o -name '*.mjs' | grep -vxFf $unchecked |
     xargs $tools/eslint --config tests/javascript/eslint.config.mjs --max-warnings 0
 
 # tsc cannot exclude an imported file, so this drops the errors of unchecked files. It exits with code 2 when it has reported errors.
