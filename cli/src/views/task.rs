@@ -43,6 +43,18 @@ fn task_grid<const COLUMNS: usize>(
     table(&headings, rows)
 }
 
+/// Includes the checks of load balancers and ports, which `healthStatus` leaves out.
+fn health(task: &Task) -> String {
+    let unready = task
+        .attributes
+        .iter()
+        .find(|attribute| attribute.name() == StoredTask::HEALTH_ATTRIBUTE);
+    let unready = unready.filter(|_| task.health_status() != "UNHEALTHY");
+    text(unready.map_or(task.health_status.as_ref(), |attribute| {
+        attribute.value.as_ref()
+    }))
+}
+
 fn last_status(task: &Task) -> String {
     if task.last_status() == "RUNNING" && task.connectivity() == "DISCONNECTED" {
         return "UNREACHABLE".to_owned();
@@ -58,7 +70,7 @@ pub(crate) fn tasks(tasks: &[Task]) -> String {
             short(task.task_definition_arn.as_ref()),
             last_status(task),
             text(task.desired_status.as_ref()),
-            text(task.health_status.as_ref()),
+            health(task),
             text(task.group.as_ref()),
             short(task.container_instance_arn.as_ref()),
         ]
@@ -128,7 +140,7 @@ pub(crate) fn task(task: &Task) -> String {
             ("Group", text(task.group.as_ref())),
             ("Last status", last_status(task)),
             ("Desired status", text(task.desired_status.as_ref())),
-            ("Health", text(task.health_status.as_ref())),
+            ("Health", health(task)),
             ("Instance", short(task.container_instance_arn.as_ref())),
             ("Address", address(task)),
             ("Created", time(task.created_at)),

@@ -90,7 +90,7 @@ pub(super) fn trouble(state: &ClusterState, task: &Task, now: Timestamp) -> Opti
     let what = if let Some(reason) = blocked.filter(|_| host.agent_connected) {
         format!("cannot start: {reason}")
     } else if host.agent_connected {
-        failed_check(task).filter(|_| !is_in_grace)?
+        failed_check(task).filter(|_| task.was_healthy || !is_in_grace)?
     } else {
         format!("is on {}, whose agent is not connected", host.host_name)
     };

@@ -5,6 +5,7 @@ pub(crate) mod volume;
 
 use std::net::Ipv4Addr;
 
+use roadstead_core::health::{self, Health};
 use roadstead_core::network::names::primary_task;
 use roadstead_core::scheduler::capacity;
 use roadstead_core::state::service::LaunchType;
@@ -71,6 +72,20 @@ fn stop_code(code: StopCode) -> &'static str {
     }
 }
 
+fn unready_health(state: &ClusterState, task: &Task) -> Option<&'static str> {
+    if task.service.is_none()
+        || task.last_status != LastStatus::Running
+        || task.desired_status != DesiredStatus::Running
+    {
+        return None;
+    }
+    match health::task(state, task, crate::clock::now()).health {
+        Health::Down => Some("UNHEALTHY"),
+        Health::Changing => Some("NOT_READY"),
+        Health::Degraded | Health::Healthy | Health::Idle => None,
+    }
+}
+
 pub(crate) fn to_proto(state: &ClusterState, task: &Task) -> ecs::Task {
     let arns = state.arns();
     let definition = state.task_definitions.get(&task.task_definition);
@@ -92,6 +107,12 @@ pub(crate) fn to_proto(state: &ClusterState, task: &Task) -> ecs::Task {
             is_primary.then(|| "true".to_owned()),
         ),
         attribute(Task::REPLICA_NAME_ATTRIBUTE, task.replica_name()),
+        attribute(
+            Task::HEALTH_ATTRIBUTE,
+            unready_health(state, task)
+                .filter(|_| connected)
+                .map(str::to_owned),
+        ),
         attribute(ARCHITECTURE, host_attribute(ARCHITECTURE)),
     ];
     let volume = content.and_then(NewTaskDefinition::launch_volume);

@@ -133,7 +133,14 @@ pub(super) fn table(status: &GetProjectResponse) -> String {
         ]
         .map(cell)
     });
-    let table = grid(["NAME", "KIND", "STATUS", "TASKS", "HOSTS", "URLS"], rows);
+    let mut table = grid(["NAME", "KIND", "STATUS", "TASKS", "HOSTS", "URLS"], rows);
+    for workload in status
+        .workloads
+        .iter()
+        .filter(|workload| workload.problem.is_some())
+    {
+        table += &format!("\n{}: {}", cell(workload.name()), cell(workload.problem()));
+    }
     match status
         .project
         .as_ref()

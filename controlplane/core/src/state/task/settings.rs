@@ -136,6 +136,9 @@ impl Task {
     pub const REPLICA_NAME_ATTRIBUTE: &str = "roadstead.replica-name";
     /// The task attribute that marks the [primary](crate::network::names::primary_task) of a service.
     pub const PRIMARY_ATTRIBUTE: &str = "roadstead.primary";
+    /// The task attribute with the health of a running task that its service does not count as serving. ECS's `healthStatus` covers only
+    /// container checks.
+    pub const HEALTH_ATTRIBUTE: &str = "roadstead.health";
 
     /// Returns when its primary check began to pass.
     #[must_use]

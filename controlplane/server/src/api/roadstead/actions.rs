@@ -8,12 +8,13 @@ use std::time::Duration;
 use futures_util::future::join_all;
 use roadstead_core::action::why::{self, Name, Query};
 use roadstead_core::action::{Action, host_group};
+use roadstead_core::health::{self, Health};
 use roadstead_core::host_scaling::report;
-use roadstead_core::id::ClusterName;
 use roadstead_core::id::subject::Subject;
+use roadstead_core::id::{ClusterName, ServiceId};
 use roadstead_core::msgpack::{decode, encode};
 use roadstead_core::wording::name_of;
-use roadstead_core::{Rejection, Timestamp, arn};
+use roadstead_core::{ClusterState, Rejection, Timestamp, arn};
 use roadstead_proto::console::actions_client::ActionsClient;
 use roadstead_proto::console::{
     ExplainRequest, ExplainResponse, ListActionsRequest, ListActionsResponse, LoggedAction,
@@ -117,7 +118,7 @@ async fn explain(api: &Api, request: ExplainRequest) -> Result<ExplainResponse, 
         );
     }
     let state = api.node.newest();
-    let mut summary = vec![subject.summary(&state, &query.cluster)];
+    let mut summary = vec![summary(api, &state, &query.cluster, &subject).await];
     summary.extend(network::problems_of(&state, &query.cluster, &subject));
     summary.extend(report::context(
         &state,
@@ -130,6 +131,48 @@ async fn explain(api: &Api, request: ExplainRequest) -> Result<ExplainResponse, 
         actions: actions.into_iter().map(to_proto).collect(),
         unreachable_servers: search.unreachable,
     })
+}
+
+/// Describes a resource's state, with the problem that `ctl status` and the console show for it.
+async fn summary(
+    api: &Api,
+    state: &ClusterState,
+    cluster: &ClusterName,
+    subject: &Subject,
+) -> String {
+    let (plain, now) = (subject.summary(state, cluster), clock::now());
+    let row = match subject {
+        Subject::Service(name) => {
+            let id = ServiceId {
+                cluster: cluster.clone(),
+                service: name.clone(),
+            };
+            let traffic = super::problems::traffic(api)
+                .await
+                .remove(&id)
+                .unwrap_or_default();
+            state
+                .services
+                .get(&id)
+                .and_then(|service| health::service(state, service, traffic, now))
+        }
+        Subject::Task(id) => state
+            .tasks
+            .get(id)
+            .filter(|task| !task.stopped())
+            .map(|task| health::task(state, task, now)),
+        Subject::Instance(_) => None,
+    };
+
+    match row
+        .filter(|row| row.health <= Health::Degraded)
+        .and_then(|row| row.reason)
+    {
+        // A service's reason includes its summary.
+        Some(reason) if matches!(subject, Subject::Service(_)) => reason,
+        Some(reason) => format!("{plain} {reason}"),
+        None => plain,
+    }
 }
 
 async fn read_actions(api: &Api, request: Payload) -> Result<Payload, Status> {

@@ -1,10 +1,11 @@
 //! Collects the observations that `roadstead_core::health` judges, for the console, `ctl status` and `ctl doctor`.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use futures_util::future::join_all;
 use roadstead_core::alarm::Action;
-use roadstead_core::health::{self, Health, HealthObservations, Row, Server, unreadable};
+use roadstead_core::health::{self, Health, HealthObservations, Row, Server, Traffic, unreadable};
 use roadstead_core::id::{ClusterName, ServiceId, ServiceName};
 use roadstead_core::scaling::alarm_rule;
 use roadstead_core::state::document::DocumentId;
@@ -201,6 +202,13 @@ async fn observe_servers(api: &Api, observed: &mut HealthObservations) -> Result
         ("registry", status.registry_problems),
     ]);
     Ok(())
+}
+
+/// Returns each service's recent requests, for views that must agree with `ctl status`. That reports metrics that cannot be read.
+pub(super) async fn traffic(api: &Api) -> BTreeMap<ServiceId, Traffic> {
+    let mut observed = HealthObservations::default();
+    drop(observe_traffic(api, &mut observed).await);
+    observed.traffic
 }
 
 async fn observe_traffic(api: &Api, observed: &mut HealthObservations) -> Result<(), ApiError> {

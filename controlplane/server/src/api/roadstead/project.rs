@@ -219,6 +219,7 @@ async fn get(
     if let Some(project) = &mut stored {
         project.known_writers = writers::known(&state, &cluster, project);
     }
+    let traffic = super::problems::traffic(api).await;
     let mut prefixes = vec![project::variables_prefix(name), project::files_prefix(name)];
     let delegated = delegation::current(api, &state, &cluster, name, stored.as_ref());
     // The cluster's operators cannot look up these secrets, and `ctl up` must not replace one with a local file.
@@ -236,7 +237,7 @@ async fn get(
     });
     Ok(wire::GetProjectResponse {
         secrets: secrets.map(ToString::to_string).collect(),
-        workloads: status::workloads(&state, &cluster, name, stored.as_ref()),
+        workloads: status::workloads(&state, &cluster, name, stored.as_ref(), &traffic),
         project: mirror::to_proto(&stored)?,
         delegated,
     })

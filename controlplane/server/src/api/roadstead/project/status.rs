@@ -1,11 +1,11 @@
 //! The rows of `ctl ps`.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use roadstead_core::ClusterState;
 use roadstead_core::fitness::passes_checks;
 use roadstead_core::health::{self, Health, RECENT, Traffic, running_tasks};
-use roadstead_core::id::ClusterName;
+use roadstead_core::id::{ClusterName, ServiceId};
 use roadstead_core::network::names;
 use roadstead_core::state::document::project::{self, Project, ResourceKind};
 use roadstead_core::state::schedule::outcome::{RunStatus, run_reports};
@@ -24,10 +24,15 @@ pub(super) fn workloads(
     cluster: &ClusterName,
     name: &str,
     record: Option<&Project>,
+    traffic: &BTreeMap<ServiceId, Traffic>,
 ) -> Vec<ProjectWorkload> {
-    let mut rows = Vec::from_iter(
-        project::services(state, cluster, name).map(|service| service_row(state, service)),
-    );
+    let mut rows = Vec::from_iter(project::services(state, cluster, name).map(|service| {
+        service_row(
+            state,
+            service,
+            traffic.get(&service.id).copied().unwrap_or_default(),
+        )
+    }));
     rows.extend(
         record
             .into_iter()
@@ -89,7 +94,7 @@ fn job_rows(state: &ClusterState, cluster: &ClusterName, record: &Project) -> Ve
     families.into_iter().filter_map(job_row).collect()
 }
 
-fn service_row(state: &ClusterState, service: &Service) -> ProjectWorkload {
+fn service_row(state: &ClusterState, service: &Service, traffic: Traffic) -> ProjectWorkload {
     let tasks = || state.live_tasks_of(&service.id);
     let (running, _) = running_tasks(state, service);
     let healthy = tasks()
@@ -104,7 +109,12 @@ fn service_row(state: &ClusterState, service: &Service) -> ProjectWorkload {
     let lacks_primary =
         names::has_primary_check(state, service) && names::primary_task(state, service).is_none();
     let has_warning = tasks().any(|task| task.check_warning().is_some());
-    let health = health::service(state, service, Traffic::default(), crate::clock::now());
+    // The requests of the last minute may have failed on the version that a rollback has just replaced, so they are no outage.
+    let [health, with_requests] = [Traffic::default(), traffic]
+        .map(|traffic| health::service(state, service, traffic, crate::clock::now()));
+    let problem = with_requests
+        .filter(|row| row.health <= Health::Degraded)
+        .and_then(|row| row.reason);
 
     let status = match service.primary().rollout_state {
         _ if service.status == ServiceStatus::Draining => "stopping",
@@ -141,6 +151,7 @@ fn service_row(state: &ClusterState, service: &Service) -> ProjectWorkload {
             tasks().map(|task| task.container_instance.to_string()),
         )),
         urls,
+        problem,
         outage: health
             .filter(|row| row.health == Health::Down)
             .and_then(|row| row.reason),
