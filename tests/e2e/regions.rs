@@ -120,6 +120,11 @@ fn a_file_stops_where_it_does_harm(world: &World) -> anyhow::Result<()> {
     )?;
     world.refuses("east target-group list both", "not found")?;
     world.run("ctl apply group.yaml --regions west,east; east target-group list both")?;
+    // This looks like a retry: nothing changes in the west, and its alarm began within the bake time.
+    world.refuses(
+        "ctl apply shop.yaml --regions west,east --bake 10m",
+        "alarm errors is still firing",
+    )?;
     // The east has no host to run a task on.
     world.refuses(
         "ctl apply shop.yaml --regions east,west --progress-timeout 1s",

@@ -90,6 +90,13 @@ pub(crate) fn comparison<'a>(
     reported(view, deployment)?.1.comparison.as_ref()
 }
 
+pub(crate) fn is_worse(comparison: Option<&TrafficComparison>) -> bool {
+    matches!(
+        comparison.map(TrafficComparison::verdict),
+        Some("MORE_ERRORS" | "SLOWER")
+    )
+}
+
 /// Returns the pause or hook that awaits manual action. A pause takes precedence.
 pub(crate) fn awaited_hook(
     deployment: &ServiceDeployment,

@@ -87,8 +87,7 @@ impl Receipt {
 
     /// Returns whether load balancers have found the new revision worse than the old one.
     pub(crate) fn is_worse(&self) -> bool {
-        let verdict = self.comparison.as_ref().map(TrafficComparison::verdict);
-        matches!(verdict, Some("MORE_ERRORS" | "SLOWER"))
+        progress::is_worse(self.comparison.as_ref())
     }
 
     /// Updates the receipt from a newer view. Keeps the last known counts if the deployment is no longer listed.

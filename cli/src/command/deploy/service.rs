@@ -2,7 +2,7 @@
 
 mod configuration;
 mod create;
-mod deployment;
+pub(crate) mod deployment;
 pub(crate) mod expose;
 pub(crate) mod revision;
 pub(crate) mod safety;

@@ -75,8 +75,8 @@ fn change(
     }
 
     let comparison = reported.compare(deployment, rollout.analysis);
-    if let Some(trial) = reported.trial(deployment)
-        && let Outcome::Failed(worse) = waits::outcome(state, service, &trial, now)
+    if let Outcome::Failed(worse) =
+        waits::outcome(state, service, reported.trial(deployment).as_ref(), now)
     {
         // The totals include latencies, and the old version's earlier requests.
         let totals = comparison.filter(|totals| totals.new.errors > 0);

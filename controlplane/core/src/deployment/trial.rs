@@ -20,7 +20,7 @@ const IGNORED_SLOTS: usize = 2;
 const CONCLUSIVE: f64 = 8.0;
 const SUSPICIOUS: f64 = 1.0;
 /// The longest wait for more requests, from the first error and from the latest.
-const MAX_WAIT: Duration = Duration::from_mins(1);
+pub(super) const MAX_WAIT: Duration = Duration::from_mins(1);
 const MAX_WAIT_WITHOUT_ERRORS: Duration = Duration::from_secs(10);
 /// Without a control, only a version that has never worked fails, and only after this long. Dependencies restart sooner.
 const MIN_OUTAGE: Duration = Duration::from_secs(30);
@@ -69,7 +69,7 @@ pub struct Trial {
     /// The times of the new version's first and latest error.
     errors: Option<(Timestamp, Timestamp)>,
     last_control: Option<Timestamp>,
-    has_worked: bool,
+    pub(super) has_worked: bool,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -4,9 +4,10 @@ use std::fmt;
 use std::time::Duration;
 
 use super::crashes;
-use super::trial::{Outcome, Trial};
+use super::trial::{MAX_WAIT, Outcome, Trial};
 use crate::fitness::passes_checks;
-use crate::state::service::{RolloutState, Service};
+use crate::state::service::comparison::{Comparison, Verdict};
+use crate::state::service::{Deployment, Failure, RolloutState, Service};
 use crate::state::task::{LastStatus, Task};
 use crate::{ClusterState, Timestamp, stopping};
 
@@ -31,7 +32,7 @@ pub enum Wait {
 impl fmt::Display for Wait {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         formatter.write_str(match self {
-            Self::Errors => "more requests, because some have failed on the new tasks",
+            Self::Errors => "more requests, because this version has failed some",
             Self::Crashes => "the new tasks to outlive those that crashed",
             Self::OpenPages => "open pages to load their scripts from the old tasks",
             Self::FirstRequests => "the first requests to the new tasks",
@@ -71,10 +72,11 @@ pub(super) fn hold(
         return Some(Wait::Crashes);
     }
 
-    let trial = trial?;
     if outcome(state, service, trial, now) != Outcome::Passing {
         return Some(Wait::Errors);
     }
+
+    let trial = trial?;
     if !has_old_tasks(state, service) {
         return trial
             .untried_since()
@@ -99,17 +101,53 @@ pub(super) fn hold(
 pub(super) fn outcome(
     state: &ClusterState,
     service: &Service,
-    trial: &Trial,
+    trial: Option<&Trial>,
     now: Timestamp,
 ) -> Outcome {
     if !service.fails_on_errors() {
         return Outcome::Passing;
     }
-    trial.judge(
-        has_old_tasks(state, service),
-        service.spec.rollout.analysis,
-        now,
-    )
+    let has_old_tasks = has_old_tasks(state, service);
+    let outcome = trial.map_or(Outcome::Passing, |trial| {
+        trial.judge(has_old_tasks, service.spec.rollout.analysis, now)
+    });
+    if outcome != Outcome::Passing || trial.is_some_and(|trial| trial.has_worked) {
+        return outcome;
+    }
+
+    // A retry must not succeed just because it happens at a quiet time.
+    let ready_since = healthy(state, service, true)
+        .filter_map(|task| task.healthy_since.or(task.running_since))
+        .min();
+    match earlier_errors(state, service, now).zip(ready_since) {
+        None => Outcome::Passing,
+        Some((_, since)) if now.distance(since) < MAX_WAIT => Outcome::Undecided,
+        Some((earlier, _)) => Outcome::Failed(Comparison {
+            verdict: Verdict::TooFewRequests,
+            ..earlier
+        }),
+    }
+}
+
+/// Returns the errors for which the last attempt to deploy the same definition and images has failed.
+fn earlier_errors(state: &ClusterState, service: &Service, now: Timestamp) -> Option<Comparison> {
+    let content = |deployment: &Deployment| {
+        state
+            .task_definitions
+            .get(&deployment.task_definition)
+            .map(|definition| &definition.content)
+    };
+    let (attempt, _) = service
+        .all_deployments(now)
+        .skip(1)
+        .take(EARLIER_DEPLOYMENTS)
+        .find(|(deployment, _)| !deployment.rolls_back)?;
+    let Some(Failure::Worse(comparison)) = attempt.failure else {
+        return None;
+    };
+    let is_same = attempt.images == service.primary().images
+        && content(attempt) == content(service.primary());
+    (is_same && comparison.verdict != Verdict::Slower).then_some(comparison)
 }
 
 /// After a crash loop, a fix or a retry counts only once a task has run for longer than the crashed ones. `None` if that does not apply.

@@ -1,7 +1,7 @@
 //! `ctl apply --regions`: applies a file to several control planes in turn, and stops if one degrades.
 
-use std::collections::BTreeSet;
-use std::time::{Duration, Instant};
+use std::collections::BTreeMap;
+use std::time::{Duration, Instant, UNIX_EPOCH};
 
 use roadstead_base::config;
 use roadstead_base::connection::Connection;
@@ -11,7 +11,11 @@ use roadstead_compose::project::Project;
 use serde_json::json;
 
 use super::{Apply, apply_in, check, prepare};
+use crate::command::deploy::service::deployment;
+use crate::rollout::progress;
 
+/// For this long after a deployment, applying the same file again counts as a retry.
+const RETRY_TIME: Duration = Duration::from_hours(24);
 const ALARM_POLL_INTERVAL: Duration = Duration::from_secs(1);
 
 pub(crate) async fn run(
@@ -90,6 +94,14 @@ async fn apply_and_watch(
             rollout.service
         )));
     }
+    if rollouts.is_empty()
+        && let Some(why) = earlier_degradation(connection, project, &before, bake).await?
+    {
+        return Err(worse(format!(
+            "{why}\nhint: apply a fixed file, or leave {region} out of --regions to continue anyway"
+        )));
+    }
+
     if !bake.is_zero() {
         eprintln!(
             "watching the region's alarms for {}",
@@ -98,7 +110,11 @@ async fn apply_and_watch(
     }
     let begun = Instant::now();
     loop {
-        if let Some(alarm) = alarms(connection).await?.difference(&before).next() {
+        if let Some(alarm) = alarms(connection)
+            .await?
+            .keys()
+            .find(|alarm| !before.contains_key(*alarm))
+        {
             return Err(worse(format!("alarm {alarm} fired")));
         }
         if begun.elapsed() >= bake {
@@ -108,8 +124,46 @@ async fn apply_and_watch(
     }
 }
 
-/// Returns the firing alarms, except auto scaling alarms, which do not indicate a problem.
-async fn alarms(connection: &Connection) -> Result<BTreeSet<String>, Error> {
+/// Returns what has stopped an earlier attempt in this region. A retry changes nothing here, and would otherwise go on to the next region.
+async fn earlier_degradation(
+    connection: &Connection,
+    project: &Project,
+    alarms: &BTreeMap<String, f64>,
+    bake: Duration,
+) -> Result<Option<String>, Error> {
+    let oldest = UNIX_EPOCH
+        .elapsed()
+        .unwrap_or_default()
+        .saturating_sub(RETRY_TIME)
+        .as_secs_f64();
+    for service in &project.services {
+        let name = service.service_name();
+        let view = deployment::view(connection, name).await?;
+        let primary = view
+            .service
+            .as_ref()
+            .and_then(|service| service.deployments.first());
+        let Some(primary) = primary.filter(|primary| primary.updated_at() >= oldest) else {
+            continue;
+        };
+
+        if progress::is_worse(progress::comparison(&view, primary.id())) {
+            return Ok(Some(format!(
+                "the new revision of {name} fails more often or is slower"
+            )));
+        }
+        // The bake time began a moment after the deployment had ended.
+        let watched = primary.created_at()
+            ..=primary.updated_at() + (bake + Duration::from_mins(1)).as_secs_f64();
+        if let Some((alarm, _)) = alarms.iter().find(|(_, since)| watched.contains(since)) {
+            return Ok(Some(format!("alarm {alarm} is still firing")));
+        }
+    }
+    Ok(None)
+}
+
+/// Returns the firing alarms and since when they fire, except auto scaling alarms, which do not indicate a problem.
+async fn alarms(connection: &Connection) -> Result<BTreeMap<String, f64>, Error> {
     let found = connection
         .alarms("DescribeAlarms", json!({"StateValue": "ALARM"}))
         .await?;
@@ -120,7 +174,12 @@ async fn alarms(connection: &Connection) -> Result<BTreeSet<String>, Error> {
             .contains(":scalingPolicy:")
     });
     Ok(troubles
-        .filter_map(|alarm| Some(alarm["AlarmName"].as_str()?.to_owned()))
+        .filter_map(|alarm| {
+            Some((
+                alarm["AlarmName"].as_str()?.to_owned(),
+                alarm["StateUpdatedTimestamp"].as_f64().unwrap_or(0.0),
+            ))
+        })
         .collect())
 }
 

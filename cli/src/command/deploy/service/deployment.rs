@@ -167,7 +167,7 @@ fn under_way(view: &ServiceView) -> Option<&ServiceDeployment> {
 }
 
 /// Returns the service as the leader sees it now.
-pub(super) async fn view(connection: &Connection, service: &str) -> Result<ServiceView, Error> {
+pub(crate) async fn view(connection: &Connection, service: &str) -> Result<ServiceView, Error> {
     let request = WatchServiceRequest {
         cluster: connection.cluster.clone(),
         service: Some(service.to_owned()),

@@ -198,6 +198,17 @@ pub(crate) async fn send(
 ) -> Result<(), Error> {
     let response: UpdateServiceResponse = connection.call(ecs_rpc::UpdateService, &request).await?;
     safety::print_warnings(response.service.as_ref());
+
+    // A repeated command starts no deployment, and must not succeed while the first one has not.
+    if let Some((service, watch)) = response.service.as_ref().zip(watch)
+        && request.task_definition.is_some()
+        && service
+            .deployments
+            .first()
+            .is_some_and(|primary| primary.rollout_state() != "COMPLETED")
+    {
+        return rollout::follow_primary(connection, service, watch).await;
+    }
     show(connection, before, &response, watch).await
 }
 

@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 use super::{Attempts, Connectivity, Deployment, ResolvedImage, RolloutState, Service, Stage};
 use crate::Timestamp;
 use crate::id::{DeploymentId, TaskDefinitionId};
-use crate::state::service::comparison::Comparison;
+use crate::state::service::comparison::{Comparison, Verdict};
 use crate::state::task::Task;
 
 /// Why a deployment failed.
@@ -28,6 +28,9 @@ impl fmt::Display for Failure {
         match self {
             Self::CircuitBreaker => formatter.write_str("tasks failed to start"),
             Self::Alarm(name) => write!(formatter, "alarm {name} went off"),
+            Self::Worse(Comparison { verdict: Verdict::TooFewRequests, .. }) => formatter.write_str(
+                "the same version has failed with errors before, and too few requests show that it works now; to deploy it anyway, use \
+                 `--when-worse report`, or `failure_action: continue` in a Compose file"),
             Self::Worse(comparison) => write!(formatter, "the new revision {comparison}"),
             Self::HookFailed(stage) => write!(formatter, "the hook at {} failed", stage.name()),
             Self::HookTimedOut(stage) => {
