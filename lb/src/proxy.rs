@@ -369,6 +369,7 @@ async fn forward(
         // Exchange: send the request and read the response head.
         let mut attempt = attempts.send(ticket, search.now(), &mut search.tried).await;
         if let Some(visit) = search.visit.take() {
+            record.picked_at = Some(search.now());
             attempt = Box::pin(visit.finish(attempt, attempts.repetition(), record)).await;
         }
         if let Some(mut answered) = attempt? {

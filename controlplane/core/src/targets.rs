@@ -47,8 +47,8 @@ pub struct GroupTargets {
     pub targets: Vec<Target>,
     /// Requests are held until this time, even if targets are available.
     pub paused_until: Option<Timestamp>,
-    /// Its service scales to zero, so requests must wait for a task to start.
-    pub wakes_service: bool,
+    /// Its service scales to zero, or is in a deployment that stops first, so requests must wait for a task to start.
+    pub holds_requests: bool,
     /// Load balancers cut nothing at the drain deadline. The task gets its stop signal, and closes its connections itself.
     pub keeps_connections: bool,
 }
@@ -68,7 +68,7 @@ pub fn groups(state: &ClusterState) -> Vec<GroupTargets> {
                     deployment: None,
                     targets: Vec::new(),
                     paused_until: None,
-                    wakes_service: false,
+                    holds_requests: false,
                     keeps_connections: false,
                 },
             )
@@ -84,7 +84,8 @@ pub fn groups(state: &ClusterState) -> Vec<GroupTargets> {
                 continue;
             };
             entry.deployment = Some(service.primary().id);
-            entry.wakes_service |= state.idle_timeout(service).is_some();
+            entry.holds_requests |= state.idle_timeout(service).is_some();
+            entry.holds_requests |= service.spec.has_safe_defaults() && service.is_restarting();
             let spec = &entry.group.spec;
             entry.keeps_connections = signals_early(state, service, group)
                 || !(spec.protocol.is_http()

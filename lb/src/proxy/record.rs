@@ -22,6 +22,8 @@ pub(super) struct Record {
     is_http2: bool,
     is_one_too_many: bool,
     begun: Instant,
+    /// Set during a rollout, so that the wait for a new task is not charged to its version.
+    pub(super) picked_at: Option<Instant>,
     /// The cached time of the response head, reused while the body follows immediately, because reading the clock costs
     /// as much as a lock. If the client reads a large head slowly, the value is stale and the pooled connection expires
     /// that much earlier.
@@ -47,6 +49,7 @@ impl Record {
             is_get: head.method == Method::GET,
             is_http2: head.version == Version::HTTP_2,
             begun,
+            picked_at: None,
             now: None,
             sent: 0,
         }
@@ -88,6 +91,9 @@ impl Record {
         let answer = CountedAnswer::new(by, status, took);
         client.arrival.listener.traffic.answered(worker, answer);
         if let Some(ticket) = ticket {
+            let answer = self
+                .picked_at
+                .map_or(answer, |at| CountedAnswer::new(by, status, now - at));
             ticket.target().has_answered(worker, answer);
         }
         if let Some(entry) = &mut self.entry {

@@ -23,6 +23,17 @@ pub fn describe(
     let stops = Vec::from_iter(replaced.filter_map(|task| task.unclean_stop.as_deref()));
     let mut lines = UncleanStop::describe(&stops, &definition.content);
 
+    let stops_first = service
+        .spec
+        .deployment_configuration
+        .minimum_healthy_percent
+        == 0;
+    if counts.failed > 0 && stops_first && deployment.source.is_some() {
+        lines.push(
+            "the service was unavailable for a while, because its old tasks stop first".to_owned(),
+        );
+    }
+
     if counts.cut > 0 {
         let setting = match definition.content.compose_project() {
             Some(_) => "`stop_grace_period`",

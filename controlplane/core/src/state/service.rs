@@ -383,6 +383,13 @@ impl Service {
         (seconds > 0).then(|| Duration::from_secs(seconds.into()))
     }
 
+    /// Returns whether the deployment in progress may stop all old tasks before a new one runs.
+    pub(crate) fn is_restarting(&self) -> bool {
+        self.deployment_in_progress().is_some()
+            && self.deployments.len() > 1
+            && self.spec.deployment_configuration.minimum_healthy_percent == 0
+    }
+
     /// Returns whether the deployment in progress fails if its tasks have clearly more errors than the old ones.
     #[must_use]
     pub fn fails_on_errors(&self) -> bool {

@@ -24,8 +24,8 @@ use tonic::Status;
 use super::load_balancer_rule;
 use crate::store::document;
 
-/// How long a request waits for a sleeping service, unless its target group sets a time.
-const WAKE_TIMEOUT_SECONDS: u32 = 60;
+/// How long a request waits for a sleeping or restarting service, unless its target group sets a time.
+const HOLD_SECONDS: u32 = 60;
 
 /// Where a task closes its own connections, its target leaves the table long before this extended deadline.
 const DEADLINE_EXTENSION_MILLISECONDS: i64 = 60_000;
@@ -249,7 +249,7 @@ fn target_group(arns: &Arns, found: GroupTargets) -> lb::TargetGroup {
         requests_per_target: spec.capacity.requests_per_target,
         waiting: spec.capacity.waiting,
         waiting_seconds: match spec.capacity.waiting_seconds {
-            0 if found.wakes_service => WAKE_TIMEOUT_SECONDS,
+            0 if found.holds_requests => HOLD_SECONDS,
             seconds => seconds,
         },
         // Nodes learn of UDP from the listener.
@@ -402,7 +402,8 @@ mod tests {
                 tags: Vec::new(),
             };
             let found = GroupTargets {
-                wakes_service: false,
+                holds_requests: false,
+                keeps_connections: false,
                 group: Arc::new(group),
                 deployment: None,
                 targets: Vec::new(),

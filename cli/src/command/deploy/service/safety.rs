@@ -18,3 +18,17 @@ pub(in crate::command) fn print_warnings(service: Option<&Service>) {
         eprintln!("warning: service {}: {warning}", service.service_name());
     }
 }
+
+/// Warns if a deployment stops a service's only task first. Several replicas may be replaced in turn.
+pub(super) fn announce_gap(service: &Service) {
+    let stops_first = service
+        .deployment_configuration
+        .as_ref()
+        .is_some_and(|configuration| configuration.minimum_healthy_percent == Some(0));
+    if stops_first && service.desired_count() == 1 && service.deployments.len() > 1 {
+        eprintln!(
+            "warning: {} is unavailable during its deployment, because its old tasks stop first",
+            service.service_name()
+        );
+    }
+}

@@ -198,6 +198,7 @@ pub(crate) async fn send(
 ) -> Result<(), Error> {
     let response: UpdateServiceResponse = connection.call(ecs_rpc::UpdateService, &request).await?;
     safety::print_warnings(response.service.as_ref());
+    response.service.iter().for_each(safety::announce_gap);
 
     // A repeated command starts no deployment, and must not succeed while the first one has not.
     if let Some((service, watch)) = response.service.as_ref().zip(watch)
