@@ -9,7 +9,7 @@ from suite.application import Application, Client, Program
 user = Program("node --no-warnings chat.mjs")
 clients = [
     Client(user, "message"),
-    Client(user, "new-session", interval=1),
+    Client(user, "new-session", interval=1, sequential=True),
     Client(user, "socket", sequential=True),
     Client(user, "event-stream", sequential=True),
 ]

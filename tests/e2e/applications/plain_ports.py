@@ -39,6 +39,11 @@ postgres = Application(
 quiet_clients = [Client(analyst, "short-query", interval=1), Client(analyst, "quiet-query", interval=3600, timeout=400, slow=True)]
 quiet_postgres = replace(postgres, name="postgres-quiet", clients=quiet_clients, scenarios=("steady",))
 
-images.load("celery", "postgres")
-images.build("metrics", "node", {"metrics/app": "/app"})
-runner.main(statsd, postgres, quiet_postgres)
+applications = runner.selected_applications(statsd, postgres, quiet_postgres)
+if statsd in applications:
+    images.load("celery")
+    images.build("metrics", "node", {"metrics/app": "/app"})
+if postgres in applications or quiet_postgres in applications:
+    images.load("postgres")
+
+runner.main(*applications)

@@ -20,9 +20,8 @@ CELL_ERRORS = (AssertionError, subprocess.SubprocessError)
 
 
 def main(*applications):
-    names = selected("APPLICATIONS", [application.name for application in applications])
     scenarios = selected("SCENARIOS", SCENARIOS)
-    applications = [application for application in applications if application.name in names and set(application.scenarios) & set(scenarios)]
+    applications = [application for application in selected_applications(*applications) if set(application.scenarios) & set(scenarios)]
     ways = [WAYS[name](application) for name in selected("WAYS", WAYS) for application in applications]
     assert ways, "no cell is selected"
 
@@ -38,6 +37,11 @@ def main(*applications):
 
     print(f"\n{score.table(rows)}")
     sys.exit(any(row[score.COLUMNS.index("result")] != "pass" for row in rows))
+
+
+def selected_applications(*applications):
+    names = selected("APPLICATIONS", [application.name for application in applications])
+    return [application for application in applications if application.name in names]
 
 
 def selected(variable, names):

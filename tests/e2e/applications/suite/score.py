@@ -53,7 +53,7 @@ class Result:
     def client_problems(self, client, attempts):
         latest = sorted(attempts, key=lambda attempt: attempt.started)[-client.final_attempts // 2 :]
         if not client.slow and any(attempt.error for attempt in latest):
-            yield "does not recover"
+            yield "still fails at the end"
 
         # Clients may notice a bad release until it is rolled back.
         if self.must_fail:

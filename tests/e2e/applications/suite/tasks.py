@@ -16,7 +16,7 @@ def wait_for(description, condition, timeout=TIMEOUT):
     deadline = time.monotonic() + timeout
     while not (value := condition()):
         assert time.monotonic() < deadline, f"timed out waiting for {description}"
-        time.sleep(1)
+        time.sleep(2)
     return value
 
 

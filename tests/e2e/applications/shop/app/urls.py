@@ -1,7 +1,7 @@
 import os
 import time
 
-from django.http import JsonResponse
+from django.http import JsonResponse, StreamingHttpResponse
 from django.urls import path
 
 VERSION = os.environ["VERSION"]
@@ -18,8 +18,17 @@ def orders(request):
 
 
 def export(request):
-    time.sleep(60)
-    return JsonResponse({"version": VERSION})
+    # The response starts before the load balancer's idle timeout of 60 s, which also applies outside a rollout.
+    time.sleep(50)
+    return StreamingHttpResponse(export_chunks(), content_type="application/json", headers={"X-Accel-Buffering": "no"})
+
+
+def export_chunks():
+    yield '{"orders": [0'
+    for number in range(1, 11):
+        time.sleep(1)
+        yield f", {number}"
+    yield f'], "version": "{VERSION}"}}'
 
 
 def upload(request):
