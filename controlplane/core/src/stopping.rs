@@ -10,7 +10,7 @@ use std::time::Duration;
 use crate::state::service::Service;
 use crate::state::task::{HealthStatus, StopCode, TargetHealth, Task};
 use crate::state::task_definition::NetworkMode;
-use crate::targets::DRAIN_SECONDS;
+use crate::targets::{DRAIN_SECONDS, serves_while_stopping};
 use crate::{ClusterState, Timestamp};
 
 pub(crate) const DRAIN_CAPABILITY: &str = "roadstead.capability.drain";
@@ -34,9 +34,16 @@ pub fn remaining_drain(state: &ClusterState, task: &Task, now: Timestamp) -> Opt
     let is_unhealthy = task.health == HealthStatus::Unhealthy || fails_everywhere == Some(true);
     let content = &state.task_definitions.get(&task.task_definition)?.content;
     let hands_over = task.settings.replica.is_some() || content.has_primary_check();
-    // The move or restore of a volume waits for this stop.
-    let is_urgent =
-        task.stop_code == Some(StopCode::UserInitiated) && content.writes_to_shared_volume();
+    // A volume's job waits for this stop. That prolongs the downtime, unless the task keeps getting new connections meanwhile.
+    let keeps_serving = service.spec.has_safe_defaults()
+        && state.moves_with_volume(task)
+        && service
+            .spec
+            .target_groups_of(task)
+            .all(|group| serves_while_stopping(state, service, group));
+    let is_urgent = task.stop_code == Some(StopCode::UserInitiated)
+        && content.writes_to_shared_volume()
+        && !keeps_serving;
 
     (!is_unhealthy && !hands_over && !is_urgent)
         .then(|| drain_limit(state, service, task).saturating_sub(now.distance(began)))

@@ -55,8 +55,9 @@ pub fn named_tasks<'a>(
 fn last_resort<'a>(state: &'a ClusterState, service: &'a Service) -> Vec<&'a Task> {
     let tasks = || state.live_tasks_of(&service.id).map(AsRef::as_ref);
     let finishing = Vec::from_iter(tasks().filter(|task| {
-        task.stop_code == Some(StopCode::ServiceSchedulerInitiated)
-            && task.running_since.is_some()
+        task.stop_code.is_some_and(|code| {
+            code == StopCode::ServiceSchedulerInitiated || state.moves_with_volume(task)
+        }) && task.running_since.is_some()
             && task.health != HealthStatus::Unhealthy
             && state.is_connected(&task.container_instance)
     }));

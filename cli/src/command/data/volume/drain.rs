@@ -37,7 +37,7 @@ pub(in crate::command) async fn explain(connection: &Connection, hosts: &[Contai
             );
         } else {
             eprintln!(
-                "note: volume {name} is on a draining host; follow its move with `ctl volume list`"
+                "note: volume {name} is on a draining host, and its services stop first and restart on another; follow its move with `ctl volume list`"
             );
         }
     }

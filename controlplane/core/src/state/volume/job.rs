@@ -129,6 +129,12 @@ impl ClusterState {
         self.volume_jobs().find(|job| job.concerns(volume))
     }
 
+    pub(crate) fn moves_with_volume(&self, task: &crate::state::task::Task) -> bool {
+        self.volume_jobs().any(|job| {
+            matches!(job.kind, JobKind::Move { .. }) && self.tasks_of_job(job).contains(&task.id)
+        })
+    }
+
     /// Returns the running jobs.
     pub fn volume_jobs(&self) -> impl Iterator<Item = &Job> {
         self.storage.jobs.values().map(AsRef::as_ref)
