@@ -17,6 +17,15 @@ use crate::testbed::{Testbed, block_on, retry};
 const REQUEST_INTERVAL: Duration = Duration::from_millis(100);
 pub(crate) const REQUEST_TIMEOUT: Duration = seconds(10);
 
+/// Good revisions start at once or slowly.
+const STARTS: [&str; 2] = ["/", "/slow?ms=4000"];
+/// On SIGTERM, they finish their requests, exit at once, or keep running.
+const STOPS: [&str; 3] = [
+    "--env HASTY=false --env IGNORE_SIGTERM=false",
+    "--env HASTY=true --env IGNORE_SIGTERM=false",
+    "--env HASTY=false --env IGNORE_SIGTERM=true",
+];
+
 /// Creates the service, and returns its listener's port.
 pub(crate) fn create(client: &Client) -> anyhow::Result<u16> {
     let web = block_on(Web::start(client, 2))?;
@@ -52,9 +61,15 @@ pub(crate) fn change(testbed: &Testbed) -> anyhow::Result<()> {
         })
     };
     for round in (0..).take_while(|_| testbed.time_is_up.pace(seconds(8))) {
+        let (start, stop) = (
+            random.random_range(0..STARTS.len()),
+            random.random_range(0..STOPS.len()),
+        );
         let good = format!(
-            "--image sample:v{} --env ROUND={round} --env AT_START=/",
-            round % 2 + 1
+            "--image sample:v{} --env ROUND={round} --env AT_START={} {}",
+            round % 2 + 1,
+            STARTS[start],
+            STOPS[stop]
         );
         match random.random_range(0..10) {
             0..4 => drop(deploy("web: good rollout", &good, 90)),

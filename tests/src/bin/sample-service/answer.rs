@@ -11,8 +11,8 @@ use http_body_util::combinators::BoxBody;
 use http_body_util::{BodyExt, Full, StreamBody};
 use hyper::body::{Frame, Incoming};
 use hyper::header::{
-    CONNECTION, CONTENT_TYPE, HeaderMap, HeaderValue, SEC_WEBSOCKET_ACCEPT, SEC_WEBSOCKET_KEY,
-    SET_COOKIE, UPGRADE,
+    CONNECTION, CONTENT_TYPE, HOST, HeaderMap, HeaderValue, SEC_WEBSOCKET_ACCEPT,
+    SEC_WEBSOCKET_KEY, SET_COOKIE, UPGRADE,
 };
 use hyper::{Method, Request, Response, StatusCode};
 use hyper_util::rt::TokioIo;
@@ -48,6 +48,11 @@ pub(crate) async fn answer(
     if uri.path() == "/chat" {
         return Ok(chat(request));
     }
+    if let Some(version) = uri.path().trim_start_matches('/').strip_suffix(".js")
+        && greeting.starts_with(format!("{version} ").as_bytes())
+    {
+        return Ok(text(StatusCode::OK, greeting));
+    }
     if uri.path() == "/peer" {
         return Ok(text(StatusCode::OK, peer.to_string().into()));
     }
@@ -57,7 +62,10 @@ pub(crate) async fn answer(
         return Ok(via(target).await.unwrap_or_else(failed));
     }
     let response = match action(uri.path(), uri.query().unwrap_or("")) {
-        Action::Greet => text(crate::flaws::status().await, greeting),
+        Action::Greet => text(
+            crate::flaws::status(request.headers().get(HOST)).await,
+            greeting,
+        ),
         Action::Headers => text(StatusCode::OK, shown(request.headers()).into()),
         Action::LogIn => {
             let mut response = text(StatusCode::OK, greeting);

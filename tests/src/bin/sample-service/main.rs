@@ -6,6 +6,7 @@
 //!   `proxied-for`.
 //! - `/peer` shows the client's address.
 //! - `/via/HOST:PORT/PATH` requests another service.
+//! - `/VERSION.js` is a script that other versions lack.
 //! - `/login` sets a cookie.
 //! - `/slow?ms=N` delays the response.
 //! - `/memory?mib=N` allocates and leaks memory.
@@ -58,6 +59,9 @@ struct Args {
     /// Exits on SIGTERM without finishing in-flight requests, as many services do.
     #[arg(long, env = "HASTY")]
     hasty: bool,
+    /// Keeps serving after SIGTERM, as process 1 does without a handler.
+    #[arg(long, env = "IGNORE_SIGTERM")]
+    ignore_sigterm: bool,
     #[command(flatten)]
     flaws: flaws::Flaws,
     /// A path whose action runs once at startup, such as `/exit?code=3`.
@@ -143,7 +147,7 @@ async fn serve(args: Args) -> anyhow::Result<()> {
                 let (stream, peer) = accepted.context("cannot accept")?;
                 connections.spawn(meet(stream, peer.ip(), tls.clone(), greeting.clone(), stop.clone()));
             }
-            _ = terminate.recv() => break,
+            _ = terminate.recv(), if !args.ignore_sigterm => break,
         }
     }
     if args.hasty {
