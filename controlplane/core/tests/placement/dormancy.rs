@@ -1,14 +1,13 @@
 //! Exit policies, scaling to zero and maximum run times.
 
+use roadstead_core::max_runtime;
 use roadstead_core::scaling::idle::{Activity, IdleTimers};
 use roadstead_core::state::service::{ServiceLoadBalancer, ServiceUpdate};
-use roadstead_core::state::task::{LastStatus, StopCode, TaskStateChange};
-use roadstead_core::{Command, max_runtime};
 use serde_json::{Value, from_value, json};
 
 use crate::fleet::{Fleet, service};
 
-const EXITED: &str = "Essential container in task exited";
+pub(crate) const EXITED: &str = "Essential container in task exited";
 
 fn deploy(fleet: &mut Fleet, extensions: Value, load_balancers: Vec<ServiceLoadBalancer>) {
     let revision = fleet.register("extended", |definition| {
@@ -36,24 +35,7 @@ fn exit(fleet: &mut Fleet, code: i32, reason: &str) {
         .into_iter()
         .max_by_key(|task| task.created_at)
         .expect("the fixture is valid");
-    let container = json!({"name": "app", "last_status": "Stopped", "exit_code": code, "health": "Unknown", "port_bindings": []});
-    let change = TaskStateChange {
-        task: task.id,
-        container_instance: task.container_instance,
-        last_status: LastStatus::Stopped,
-        containers: vec![from_value(container).expect("the fixture is valid")],
-        health: task.health,
-        times: task.times,
-        stop_code: Some(StopCode::EssentialContainerExited),
-        stopped_reason: Some(reason.to_owned()),
-        address: None,
-        ports: None,
-        unclean_stop: None,
-    };
-    fleet.apply(Command::SubmitTaskStateChanges {
-        changes: vec![change],
-        at: fleet.now,
-    });
+    fleet.report_exit(&task.id, code, reason);
     fleet.run_healthy_for(20);
 }
 

@@ -177,12 +177,21 @@ impl Fleet {
 
     /// Reports a task's status on behalf of its agent.
     pub(crate) fn report(&mut self, task: &TaskId, last_status: LastStatus, health: HealthStatus) {
+        self.report_with(task, last_status, |change| change.health = health);
+    }
+
+    pub(crate) fn report_with(
+        &mut self,
+        task: &TaskId,
+        last_status: LastStatus,
+        edit: impl FnOnce(&mut TaskStateChange),
+    ) {
         let mut change = TaskStateChange {
             task: task.clone(),
             container_instance: self.state.tasks[task].container_instance.clone(),
             last_status,
             containers: Vec::new(),
-            health,
+            health: self.state.tasks[task].health,
             times: TaskTimes::default(),
             stop_code: None,
             stopped_reason: None,
@@ -190,6 +199,7 @@ impl Fleet {
             ports: None,
             unclean_stop: None,
         };
+        edit(&mut change);
         self.state.explain_forgotten_stop(&mut change);
         self.apply(Command::SubmitTaskStateChanges {
             changes: vec![change],

@@ -22,6 +22,7 @@ mod replicas;
 mod running;
 mod scale_in;
 mod scale_out;
+mod serving;
 mod stateful;
 mod stories;
 mod subnets;

@@ -44,7 +44,7 @@ impl Fleet {
         fleet
     }
 
-    fn of_two() -> Self {
+    pub(crate) fn of_two() -> Self {
         Self::networked(&[("a", "10.0.0.0/24"), ("b", "10.0.0.0/24")])
     }
 

@@ -10,7 +10,7 @@ use roadstead_core::state::task::{HealthStatus, LastStatus, Task};
 use crate::fleet::{Fleet, service};
 
 /// `web` has two tasks, and the defaults that `ctl` gives it.
-fn with_safe_defaults() -> Fleet {
+pub(crate) fn with_safe_defaults() -> Fleet {
     let mut fleet = Fleet::new(&["a"]);
     fleet.create("web", 2, |spec| {
         spec.rollout.min_ready_seconds = Some(10);
@@ -24,11 +24,11 @@ fn with_safe_defaults() -> Fleet {
     fleet
 }
 
-fn web(fleet: &Fleet) -> &Service {
+pub(crate) fn web(fleet: &Fleet) -> &Service {
     &fleet.state.services[&service("web")]
 }
 
-fn release(fleet: &mut Fleet) {
+pub(crate) fn release(fleet: &mut Fleet) {
     let task_definition = Some(fleet.register("web", |_| {}));
     fleet.begin_update(
         "web",
@@ -39,7 +39,7 @@ fn release(fleet: &mut Fleet) {
     );
 }
 
-fn of_revision(fleet: &Fleet, revision: u32) -> Vec<Task> {
+pub(crate) fn of_revision(fleet: &Fleet, revision: u32) -> Vec<Task> {
     let mut tasks = fleet.wanted("web");
     tasks.retain(|task| task.task_definition.revision.get() == revision);
     tasks

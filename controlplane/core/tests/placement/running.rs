@@ -2,8 +2,10 @@
 
 use roadstead_core::Command;
 use roadstead_core::deployment::PassInputs as _;
+use roadstead_core::id::TaskId;
 use roadstead_core::state::service::ServiceUpdate;
-use roadstead_core::state::task::{DesiredStatus, HealthStatus, LastStatus, Task};
+use roadstead_core::state::task::{DesiredStatus, HealthStatus, LastStatus, StopCode, Task};
+use serde_json::{from_value, json};
 
 use crate::fleet::{Fleet, service};
 
@@ -36,6 +38,15 @@ impl Fleet {
                 self.report(&task, status, HealthStatus::Healthy);
             }
         }
+    }
+
+    pub(crate) fn report_exit(&mut self, task: &TaskId, code: i32, reason: &str) {
+        let container = json!({"name": "app", "last_status": "Stopped", "exit_code": code, "health": "Unknown", "port_bindings": []});
+        self.report_with(task, LastStatus::Stopped, |change| {
+            change.containers = vec![from_value(container).expect("the fixture is valid")];
+            change.stop_code = Some(StopCode::EssentialContainerExited);
+            change.stopped_reason = Some(reason.to_owned());
+        });
     }
 
     /// Returns the tasks of a service that are meant to run.
