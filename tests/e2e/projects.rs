@@ -62,6 +62,24 @@ async fn a_release_ends_in_one_version_without_its_client() -> anyhow::Result<()
 }
 
 #[tokio::test]
+#[ignore = "needs root: `make test`"]
+async fn a_good_release_loses_nothing_between_services() -> anyhow::Result<()> {
+    run("good_releases", 2, &[]).await
+}
+
+#[tokio::test]
+#[ignore = "needs root: `make test`"]
+async fn a_release_that_fails_its_requests_is_rolled_back() -> anyhow::Result<()> {
+    run("bad_releases", 1, &[]).await
+}
+
+#[tokio::test]
+#[ignore = "needs root: `make test`"]
+async fn all_views_agree_about_a_crashing_or_closed_task() -> anyhow::Result<()> {
+    run("verdicts", 1, &[]).await
+}
+
+#[tokio::test]
 #[ignore = "needs the released binaries: `make test-long`"]
 async fn a_project_of_an_older_client_is_adopted() -> anyhow::Result<()> {
     run("adoption", 1, &[]).await
