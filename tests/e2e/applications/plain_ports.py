@@ -25,7 +25,7 @@ postgres = Application(
     "db",
     [
         # Two servers cannot share the volume, so there is a gap between them.
-        Client(analyst, "short-query", interval=1, timeout=120, unavoidable_loss=True),
+        Client(analyst, "short-query", interval=1, timeout=120, unavoidable_errors=("connection",)),
         Client(analyst, "long-query", interval=3600, timeout=90, slow=True),
     ],
     replicas=1,

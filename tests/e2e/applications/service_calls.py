@@ -16,8 +16,10 @@ clients = [
     Client(node, "pool", timeout=10),
     Client(node, "grpc", timeout=10),
 ]
-# Only the server can close a busy pooled connection safely.
-pooled_clients = [replace(client, unavoidable_loss=True) for client in clients]
+
+# Only the server can close a busy pooled connection safely. New connections must still succeed.
+CUT_CONNECTION = ("IOException", "Connection reset", "socket hang up", "ECONNRESET", "EPIPE", "Connection dropped", "RST_STREAM", "CANCELLED")
+pooled_clients = [replace(client, unavoidable_errors=CUT_CONNECTION) for client in clients]
 
 images.load("java")
 images.build("orders", "node", {"orders/app": "/app"})

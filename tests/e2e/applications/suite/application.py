@@ -38,8 +38,8 @@ class Client:
     sequential: bool = False
     # The client must not return to a version that it has left.
     monotonic: bool = False
-    # Only the application can prevent this client's failures, so `ctl` must report them instead.
-    unavoidable_loss: bool = False
+    # Parts of the error messages that only the application can prevent. `ctl` must report such a loss instead.
+    unavoidable_errors: tuple[str, ...] = ()
 
 
 @dataclass(frozen=True)

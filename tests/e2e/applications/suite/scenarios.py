@@ -37,6 +37,7 @@ class Scenarios:
 
     def drain(self):
         version = self.prepare()
+        self.prepare_replicas(self.application.replicas)
 
         # Prefer the host with fewer tasks of other services, which leaves a broker with one replica in place.
         others = [tasks.host(task) for task in tasks.live() if task["group"] != f"service:{self.service}"]
@@ -48,8 +49,7 @@ class Scenarios:
 
     def scale_in(self):
         version = self.prepare()
-        run(self.way.scale(version, 2), timeout=tasks.TIMEOUT)
-        tasks.wait_until_stable(self.service)
+        self.prepare_replicas(2)
         return self.measure(self.way.scale(version, 1), version)
 
     def steady(self):
@@ -67,6 +67,11 @@ class Scenarios:
 
         tasks.wait_until_stable(self.service)
         return version
+
+    def prepare_replicas(self, count):
+        if tasks.describe_service(self.service)["desiredCount"] != count:
+            run(self.way.scale(self.version, count), timeout=tasks.TIMEOUT)
+            tasks.wait_until_stable(self.service)
 
     def measure(self, command, version, must_fail=False, drained_host=None):
         """Runs a command under traffic. The clients should see `version` afterwards."""
@@ -134,12 +139,12 @@ class Scenarios:
         return f"ctl exec --interactive --workdir {MOUNT}/clients {candidates[0]['taskArn']} -- {command}"
 
 
-# In the order that needs the least preparation. A scale-in comes last, because it leaves one replica.
+# In the order that needs the least preparation. A drain comes last, because rebalancing would disturb the next scenario.
 SCENARIOS = {
     "steady": Scenarios.steady,
     "release": Scenarios.release,
     "rollback": Scenarios.rollback,
     "bad-release": Scenarios.bad_release,
-    "drain": Scenarios.drain,
     "scale-in": Scenarios.scale_in,
+    "drain": Scenarios.drain,
 }

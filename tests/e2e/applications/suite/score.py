@@ -51,7 +51,7 @@ class Result:
         return problems
 
     def client_problems(self, client, attempts):
-        latest = sorted(attempts, key=lambda attempt: attempt.started)[-client.final_attempts // 2 :]
+        latest = sorted(attempts, key=lambda attempt: attempt.started)[-min(client.final_attempts, 4) :]
         if not client.slow and any(attempt.error for attempt in latest):
             yield "still fails at the end"
 
@@ -59,11 +59,11 @@ class Result:
         if self.must_fail:
             return
 
-        failures = sum(bool(attempt.error) for attempt in attempts)
-        if failures and not client.unavoidable_loss:
-            yield f"{failures} of {len(attempts)} failed"
-        elif failures and not any(map(reports_loss, self.report())):
-            yield f"{failures} of {len(attempts)} failed without a report"
+        errors = [attempt.error for attempt in attempts if attempt.error]
+        if not all(any(part in error for part in client.unavoidable_errors) for error in errors):
+            yield f"{len(errors)} of {len(attempts)} failed"
+        elif errors and not any(map(reports_loss, self.report())):
+            yield f"{len(errors)} of {len(attempts)} failed without a report"
 
         versions = [version for version, _ in itertools.groupby(attempt.version for attempt in attempts if attempt.version)]
         if client.monotonic and len(versions) > 2:
