@@ -15,6 +15,4 @@ clients = [
 
 images.build("shop", "django", {"shop/app": "/app"})
 images.build("shop-sidecar", "webserver", {"shop/sidecar.conf": "/etc/nginx/conf.d/default.conf"})
-
-# As on ECS, a service that starts slowly behind a load balancer needs a grace period.
-runner.main(Application("django", "shop", "app", clients, web_service="nginx", create_flags="--health-check-grace-period 120"))
+runner.main(Application("django", "shop", "app", clients, web_service="nginx"))

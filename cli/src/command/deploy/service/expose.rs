@@ -179,6 +179,9 @@ async fn create_group(
         .find_map(|group| group.target_group_arn))
 }
 
+/// Without a grace period, the new health check would replace an application that takes 20 s to start.
+const GRACE_SECONDS: i32 = 120;
+
 async fn attach(
     connection: &Connection,
     service: &Service,
@@ -188,6 +191,10 @@ async fn attach(
         cluster: connection.cluster.clone(),
         service: service.service_name.clone(),
         load_balancers: [service.load_balancers.clone(), vec![target]].concat(),
+        // A service reports none until it has one, or a target group.
+        health_check_grace_period_seconds: service
+            .health_check_grace_period_seconds
+            .or(Some(GRACE_SECONDS)),
         ..UpdateServiceRequest::default()
     };
     let response = connection.call(ecs_rpc::UpdateService, &request).await?;
