@@ -24,10 +24,11 @@ async function postMessage() {
   return { version };
 }
 
+/** A session that is still polling when its client changes tasks may reconnect once, like any other stream. */
 async function openSession() {
-  const socket = io(site, { ...options, reconnection: false });
+  const socket = io(site, { ...options, reconnectionAttempts: 1 });
   try {
-    await new Promise((resolve, reject) => socket.on("connect", resolve).on("connect_error", reject));
+    await new Promise((resolve, reject) => socket.on("connect", resolve).io.on("reconnect_error", reject));
     return { version: await socket.emitWithAck("join") };
   } finally {
     socket.close();
