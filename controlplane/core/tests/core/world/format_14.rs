@@ -1,8 +1,17 @@
 //! The data that format 14 adds, for its fixture.
 
+use roadstead_core::Command;
+use roadstead_core::state::release::{Progress, Release, ReleaseChange, ReleaseId};
+use roadstead_core::state::task::{DesiredStatus, LastStatus, StopCode, TaskStateChange};
 use roadstead_core::state::volume::{DeletedProject, VolumeChange};
+use serde::de::DeserializeOwned;
+use serde_json::{Value, json};
 
 use super::World;
+
+fn parse<T: DeserializeOwned>(stored: Value) -> T {
+    serde_json::from_value(stored).expect("the fixture is valid")
+}
 
 impl World {
     pub(crate) fn add_format_14_data(&mut self) {
@@ -19,5 +28,79 @@ impl World {
             is_delegated: true,
         };
         self.must(&VolumeChange::KeepSecret(files, project, secret).at(self.now));
+
+        self.add_ports_and_unclean_stop();
+        self.add_crash_loop();
+    }
+
+    fn add_ports_and_unclean_stop(&mut self) {
+        let task = self
+            .pick(0, |task| {
+                task.service.is_some()
+                    && task.last_status == LastStatus::Running
+                    && task.desired_status == DesiredStatus::Running
+            })
+            .expect("a running task");
+
+        let mut definition = self.state.task_definitions[&task.task_definition]
+            .content
+            .clone();
+        definition.extensions = parse(json!({"exposedPorts": [80]}));
+        definition.containers[0].advanced.extensions =
+            parse(json!({"preStop": [{"command": ["true"]}]}));
+        self.must(&Command::RegisterTaskDefinition {
+            definition,
+            at: self.now,
+        });
+
+        let changes = [LastStatus::Running, LastStatus::Stopped].map(|last_status| TaskStateChange {
+            task: task.id.clone(),
+            container_instance: task.container_instance.clone(),
+            last_status,
+            containers: task.containers.clone(),
+            health: task.health,
+            times: task.times,
+            stop_code: Some(StopCode::EssentialContainerExited),
+            stopped_reason: Some("it was killed".to_owned()),
+            address: None,
+            ports: parse(json!({"open": [["Tcp", 80]], "awaited": []})),
+            unclean_stop: parse(json!({"killed": true, "busy_connections": 2, "pre_stop_failure": "exit code 1"})),
+        });
+        self.must(&Command::SubmitTaskStateChanges {
+            changes: changes.into(),
+            at: self.now,
+        });
+    }
+
+    fn add_crash_loop(&mut self) {
+        let (at, failed) = (
+            self.now,
+            self.state
+                .releases
+                .values()
+                .find(|release| !release.failures.is_empty())
+                .expect("a failed release"),
+        );
+        let (id, failure) = (
+            ReleaseId {
+                project: "wiki".to_owned(),
+                ..failed.id.clone()
+            },
+            Box::new(failed.failures[0].clone()),
+        );
+
+        let release = Box::new(Release::new(id.clone(), failed.author.clone(), at));
+        self.must(&Command::ChangeReleases {
+            change: ReleaseChange::StartRelease {
+                release,
+                after: None,
+            },
+            at,
+        });
+        self.must(&self.state.releases[&id].advance(Progress::End(Vec::new()), at));
+        self.must(&Command::ChangeReleases {
+            change: ReleaseChange::MarkCrashLoop { id, failure },
+            at,
+        });
     }
 }
