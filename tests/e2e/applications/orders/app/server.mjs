@@ -1,4 +1,5 @@
 import { createServer } from "node:http";
+import { Server } from "node:net";
 import { setTimeout } from "node:timers/promises";
 import grpc from "@grpc/grpc-js";
 import { loadSync } from "@grpc/proto-loader";
@@ -30,7 +31,9 @@ grpcServer.bindAsync("0.0.0.0:50051", grpc.ServerCredentials.createInsecure(), (
 
 process.on("SIGTERM", async () => {
   if (process.env.ON_SIGTERM === "close") {
-    await Promise.all([new Promise((resolve) => httpServer.close(resolve)), new Promise((resolve) => grpcServer.tryShutdown(resolve))]);
+    // httpServer.close() would also close idle connections, on which a request may be arriving.
+    const httpClosed = new Promise((resolve) => Server.prototype.close.call(httpServer, resolve));
+    await Promise.all([httpClosed, new Promise((resolve) => grpcServer.tryShutdown(resolve))]);
   }
   process.exit(0);
 });
