@@ -1,4 +1,4 @@
-//! The steps between the order to stop a task and its stop signal, and what went wrong on the way.
+//! The steps before a task gets its stop signal, and the report of an unclean stop.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -28,7 +28,7 @@ pub(crate) struct Stopping {
 }
 
 impl Task {
-    /// Follows the control plane's order to drain. Call it before the task's desired state changes.
+    /// Starts or cancels a drain. Call it before the task's desired state changes.
     pub(crate) fn want_drain(&mut self, drain: Option<&Drain>) {
         if drain.is_none() || (!self.is_ending() && self.has_own_network()) {
             self.stopping.drain = drain.cloned();
@@ -64,7 +64,7 @@ impl Task {
         }
     }
 
-    /// Returns what a stop that the control plane ordered may have cost.
+    /// Returns the problems of a stop that the control plane requested.
     pub(crate) fn unclean_stop(&self) -> Option<UncleanStop> {
         if !self.has_stopped() || self.cause.is_some() || self.wanted != DesiredTaskState::Stopped {
             return None;
