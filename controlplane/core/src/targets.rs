@@ -17,7 +17,9 @@ use crate::state::task::{DesiredStatus, LastStatus, Task};
 
 /// How long requests may continue on a stopping task, wherever the default is not ELB's.
 pub const DRAIN_SECONDS: u32 = 90;
-const ELB_DRAIN_SECONDS: u32 = 300;
+/// The deregistration delay of a new target group.
+pub const ELB_DRAIN_SECONDS: u32 = 300;
+const DELAY: &str = "deregistration_delay.timeout_seconds";
 const CONNECTION_TERMINATION: &str = "deregistration_delay.connection_termination.enabled";
 
 /// One port of one task in a target group.
@@ -153,8 +155,8 @@ pub(crate) fn signals_early(
     let is_compose =
         definition.is_some_and(|definition| definition.content.compose_project().is_some());
     state.target_groups.get(group).is_some_and(|group| {
-        let has_default_delay =
-            [DRAIN_SECONDS, ELB_DRAIN_SECONDS].contains(&group.spec.deregistration_delay);
+        let has_default_delay = group.spec.deregistration_delay == ELB_DRAIN_SECONDS
+            && !group.spec.declared.attributes.contains_key(DELAY);
         !group.spec.protocol.has_udp()
             && (is_compose || (has_default_delay && service.spec.has_safe_defaults()))
     })

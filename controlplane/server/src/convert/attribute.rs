@@ -6,6 +6,7 @@ use std::net::SocketAddr;
 use roadstead_core::Rejection;
 use roadstead_core::id::TargetGroupName;
 use roadstead_core::state::target_group::{Algorithm, ProxyProtocol, TargetGroupSpec};
+use roadstead_core::targets::ELB_DRAIN_SECONDS;
 use roadstead_proto::elb::{TargetGroup, TargetGroupAttribute};
 
 use super::dns::host_name;
@@ -171,7 +172,9 @@ pub(crate) fn change(
         let key = attribute.key.as_deref().unwrap_or_default();
         let value = equivalent(spec, key, attribute.value());
         let declared = &mut spec.declared.attributes;
-        if value == attribute.value() {
+        // A delay that the user has chosen applies to idle connections too, even if it equals the default.
+        let is_explicit_default = key == DELAY && value.parse() == Ok(ELB_DRAIN_SECONDS);
+        if value == attribute.value() && !is_explicit_default {
             declared.remove(key);
         } else {
             declared.insert(key.to_owned(), attribute.value().to_owned());
@@ -294,6 +297,15 @@ mod tests {
         change(&mut again, &to_proto(&spec)).unwrap();
         assert_eq!(again, spec);
         assert_eq!(spec.stickiness.application_cookie, "SESSION");
+    }
+
+    #[test]
+    fn an_explicit_default_delay_is_remembered_until_it_changes() {
+        let explicit = changed(&[(DELAY, "300")]).unwrap();
+        assert!(explicit.declared.attributes.contains_key(DELAY));
+
+        let later = changed(&[(DELAY, "300"), (DELAY, "90")]).unwrap();
+        assert!(to_proto(&later).contains(&attribute(DELAY, "90")));
     }
 
     #[test]
