@@ -72,8 +72,11 @@ impl Store {
     ) -> BoxFuture<'_, Result<Vec<Result<(), Rejection>>, ApiError>> {
         Box::pin(async move {
             // A request that the last release accepted must also succeed during an upgrade.
-            if self.node.check_formats(&commands).is_err() {
-                commands.iter_mut().for_each(Command::drop_declared_values);
+            for downgrade in [Command::drop_derived_values, Command::drop_declared_values] {
+                if self.node.check_formats(&commands).is_ok() {
+                    break;
+                }
+                commands.iter_mut().for_each(downgrade);
             }
             let Some(scratch) = &self.scratch else {
                 return Ok(self.node.propose(commands).await?);

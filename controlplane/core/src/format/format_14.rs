@@ -7,6 +7,7 @@ use crate::state::task::TaskStateChange;
 use crate::state::volume::VolumeChange;
 
 const CRASH_LOOPS: &str = "crash loops after a release";
+const ZERO_GRACE: &str = "an explicit grace period of 0";
 
 /// Names the part of a command that a server of format 13 would misread.
 #[expect(
@@ -26,6 +27,10 @@ pub(super) fn unknown_before(command: &Command) -> Option<&'static str> {
             (!definition.exposed_ports().is_empty(), "exposedPorts"),
             (definition.has_pre_stop(), "preStop"),
         ]),
+        Command::CreateService { spec, .. } => spec.settings.names_zero_grace.then_some(ZERO_GRACE),
+        Command::UpdateService { update, .. } => {
+            update.settings.names_zero_grace.then_some(ZERO_GRACE)
+        }
         Command::SubmitTaskStateChanges { changes, .. } => changes.iter().find_map(|change| {
             first([
                 (change.ports.is_some(), "the open ports of tasks"),
@@ -40,6 +45,19 @@ pub(super) fn unknown_before(command: &Command) -> Option<&'static str> {
             _ => None,
         },
         _ => None,
+    }
+}
+
+impl Command {
+    /// Drops the values that format 14 derives from a request which format 13 accepted too.
+    pub fn drop_derived_values(&mut self) {
+        if let Self::CreateService { spec, .. } = self {
+            spec.settings.names_zero_grace = false;
+        } else if let Self::UpdateService { update, .. } = self {
+            update.settings.names_zero_grace = false;
+        } else if let Self::Authored { command, .. } = self {
+            command.drop_derived_values();
+        }
     }
 }
 

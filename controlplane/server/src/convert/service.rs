@@ -63,6 +63,7 @@ pub(crate) fn to_proto(state: &ClusterState, service: &Service) -> ecs::Service 
         created_at: Some(seconds(service.created_at)),
         placement_strategy: own_strategy(spec).iter().map(strategy_to_proto).collect(),
         health_check_grace_period_seconds: (!spec.load_balancers.is_empty()
+            || spec.settings.names_zero_grace
             || spec.health_check_grace_period_seconds > 0)
             .then(|| count(spec.health_check_grace_period_seconds)),
         ..ecs::Service::default()

@@ -55,6 +55,10 @@ pub enum PropagateTags {
 /// Service settings. `None`, `false` and empty lists mean unspecified.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 #[serde(default)]
+#[expect(
+    clippy::struct_excessive_bools,
+    reason = "they are independent, and stored"
+)]
 pub struct ServiceSettings {
     pub launch_type: Option<LaunchType>,
     pub capacity_providers: Vec<CapacityProvider>,
@@ -66,6 +70,9 @@ pub struct ServiceSettings {
     pub uses_code_deploy: bool,
     /// Whether the placement strategy was specified explicitly.
     pub names_placement_strategy: bool,
+    /// Whether a health check grace period of 0 was specified explicitly.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub names_zero_grace: bool,
     pub managed_tags: Option<bool>,
     pub propagate_tags: Option<PropagateTags>,
     pub execute_command: Option<bool>,
@@ -98,6 +105,8 @@ pub struct SettingsUpdate {
     pub managed_daemon: Option<ManagedDaemon>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub volumes: Option<Vec<LaunchVolume>>,
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub names_zero_grace: bool,
     pub registries: Option<Vec<ServiceRegistry>>,
     pub service_connect: Option<ServiceConnect>,
 }
@@ -145,6 +154,7 @@ impl ServiceSettings {
         {
             *daemon = wanted;
         }
+        self.names_zero_grace |= update.names_zero_grace;
         self.managed_tags = update.managed_tags.or(self.managed_tags);
         self.volumes = update.volumes.unwrap_or(self.volumes);
         self.registries = update.registries.unwrap_or(self.registries);

@@ -55,6 +55,27 @@ async fn with_service() -> Server {
     server
 }
 
+/// `ctl service expose` gives a grace period only to a service that reports none.
+#[tokio::test]
+async fn an_explicit_grace_period_of_zero_reads_back() {
+    let server = with_service().await;
+
+    for (input, expected) in [
+        (json!({"service": "web"}), Value::Null),
+        (
+            json!({"service": "web", "healthCheckGracePeriodSeconds": 0}),
+            json!(0),
+        ),
+        (json!({"service": "web", "desiredCount": 0}), json!(0)),
+    ] {
+        let updated = ecs(&server, "UpdateService", input).await;
+        assert_eq!(
+            updated["service"]["healthCheckGracePeriodSeconds"],
+            expected
+        );
+    }
+}
+
 /// Returns the error code, the reason of the first failure, or `OK`.
 async fn outcome(server: &Server, operation: &str, input: Value) -> String {
     match server.aws(&format!("ecs:{operation}"), input).await {

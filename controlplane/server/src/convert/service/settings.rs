@@ -47,6 +47,7 @@ pub(super) fn from_request(
         names_controller: controller.is_some(),
         uses_code_deploy: controller == Some("CODE_DEPLOY"),
         names_placement_strategy: !request.placement_strategy.is_empty(),
+        names_zero_grace: request.health_check_grace_period_seconds == Some(0),
         managed_tags: request.enable_ecs_managed_tags,
         propagate_tags: propagate_tags(request.propagate_tags.as_deref())?,
         execute_command: request.enable_execute_command,
@@ -80,6 +81,7 @@ pub(super) fn update_from_request(
             given => Some(volume::from_proto(given)?),
         },
         managed_daemon: None,
+        names_zero_grace: request.health_check_grace_period_seconds == Some(0),
         // `discovery` reads these.
         registries: None,
         service_connect: None,
