@@ -60,7 +60,8 @@ pub(crate) fn healthy_by_time(
     since.map(|since| since.after(PROBATION))
 }
 
-/// Like [`judge`], but a task in its [`first_start`] is not replaced. `apply` must not use this, because older logs replay without it.
+/// Like [`judge`], but a task in its [`first_start`] is not replaced, and the grace period does not cover the loss of a host. `apply` must not
+/// use this, because older logs replay without it.
 pub(crate) fn judge_for_replacement(
     state: &ClusterState,
     service: &Service,
@@ -77,7 +78,31 @@ pub(crate) fn judge_for_replacement(
             expires_at.into_iter().chain([deadline]).min(),
         );
     }
+
+    if fitness == Fitness::Pending
+        && let Some(host) = state
+            .container_instances
+            .get(&task.container_instance)
+            .filter(|host| !host.agent_connected)
+        && matches!(
+            check_result(state, service, task),
+            CheckResult::Unhealthy(_)
+        )
+    {
+        let lost_at = host.connection_changed_at.after(TASK_LOST_AFTER);
+        if !now.awaits(lost_at, TASK_LOST_AFTER) {
+            return (lost(task), None);
+        }
+        return (fitness, expires_at.into_iter().chain([lost_at]).min());
+    }
     (fitness, expires_at)
+}
+
+fn lost(task: &Task) -> Fitness {
+    Fitness::Lost(format!(
+        "The agent of container instance {} has been silent for too long",
+        task.container_instance
+    ))
 }
 
 /// Evaluates a task. Also returns when the result expires if the state does not change, or `None` if it never does.
@@ -92,11 +117,7 @@ fn judge(
     }
     let given_up_at = given_up_at(state, service, task);
     if given_up_at.is_some_and(|at| !now.awaits(at, TASK_LOST_AFTER)) {
-        let reason = format!(
-            "The agent of container instance {} has been silent for too long",
-            task.container_instance
-        );
-        return (Fitness::Lost(reason), None);
+        return (lost(task), None);
     }
     if task.last_status != LastStatus::Running {
         return (Fitness::Pending, given_up_at);
