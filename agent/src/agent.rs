@@ -287,6 +287,7 @@ async fn serve<R: Runtime>(
         leaving: ending.leaving.clone(),
         end_notice,
         disk_pressure,
+        load: watch::Sender::default().subscribe(),
         streams: open_stream,
         usage: ask_usage,
         network,
@@ -294,6 +295,7 @@ async fn serve<R: Runtime>(
         revision: 0,
     };
     if let Some(host) = host {
+        host.start_pressure_monitor(config, &mut session, disk.evictions.clone(), &ending.now);
         host.start_volume_services(config, &mut session, &ending.now);
     }
     info!(

@@ -13,6 +13,7 @@ mod effect;
 mod names;
 mod outcome;
 pub(crate) mod plan;
+pub(crate) mod pressure;
 pub(crate) mod reason;
 pub(crate) mod report;
 mod restore;
@@ -263,15 +264,24 @@ impl<R: Runtime> Engine<R> {
         self.unknown = gone;
     }
 
-    fn evict(&mut self, Eviction { task, reason }: Eviction) {
+    fn evict(
+        &mut self,
+        Eviction {
+            task,
+            reason,
+            delays_successor,
+        }: Eviction,
+    ) {
         if self
             .tasks
             .get_mut(&task)
             .is_some_and(|task| task.evict(&reason, now()))
         {
             warn!(%task, reason, "evicting a task");
-            self.evictions
-                .record(&self.tasks[&task].definition, now().monotonic);
+            if delays_successor {
+                self.evictions
+                    .record(&self.tasks[&task].definition, now().monotonic);
+            }
             self.dirty.insert(task);
         }
     }

@@ -8,7 +8,7 @@
 
 pub(crate) mod docker_resolver;
 mod firewall;
-mod flows;
+pub(crate) mod flows;
 mod link;
 mod mtu;
 pub(crate) mod name_servers;

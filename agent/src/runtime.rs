@@ -211,6 +211,10 @@ pub trait Runtime: Send + Sync + 'static {
 pub struct Usage {
     pub cpu_microseconds: u64,
     pub memory_bytes: u64,
+    /// The memory that is no cache.
+    pub unreclaimable_bytes: u64,
+    /// The total length of the periods in which a CPU limit paused it. `None` without a limit.
+    pub throttled_microseconds: Option<u64>,
     /// `None` without a limit.
     pub memory_limit_bytes: Option<u64>,
     pub processes: Vec<i32>,

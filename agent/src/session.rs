@@ -87,6 +87,7 @@ pub(crate) struct Session {
     pub(crate) end_notice: watch::Receiver<String>,
     /// Whether the disk is too full for new tasks.
     pub(crate) disk_pressure: watch::Receiver<bool>,
+    pub(crate) load: watch::Receiver<roadstead_client::proto::agent::HostLoad>,
     /// Streams that the control plane asks for.
     pub(crate) streams: mpsc::Sender<OpenStream>,
     /// Requests for this host's resource usage.
@@ -187,6 +188,7 @@ impl Session {
                         end_notice: self.end_notice.borrow().clone(),
                         network: changed.map(|receiver| receiver.borrow_and_update().clone()),
                         disk_pressure: *self.disk_pressure.borrow(),
+                        load: Some(*self.load.borrow()),
                     };
                     say(&send, Message::Heartbeat(heartbeat)).await?;
                     if self.gpus.refresh().await {

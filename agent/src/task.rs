@@ -34,7 +34,7 @@ use serde::{Deserialize, Serialize};
 use self::health::Health;
 use self::health::ports::PortCheck;
 use self::health::status::StatusChecks;
-pub(crate) use container::{ContainerId, ContainerProgress, Exit};
+pub(crate) use container::{ContainerId, ContainerProgress, Exit, OutOfMemory};
 pub(crate) use definition::{Definition, LOG_DRIVERS, NetworkMode, Sharing, TaskId};
 pub(crate) use stopping::Stopping;
 pub(crate) use transition::Now;
@@ -256,7 +256,7 @@ impl Task {
     #[must_use]
     pub(crate) fn cpu_shares(&self) -> u64 {
         let containers = self.containers.iter();
-        let sum = containers.filter_map(|container| u64::try_from(container.definition.cpu?).ok());
+        let sum = containers.map(|container| container_shares(&container.definition));
         match self.definition.cpu_units {
             0 => sum.sum::<u64>().clamp(MIN_SHARES, MAX_SHARES),
             units => u64::from(units).clamp(MIN_SHARES, MAX_SHARES),
@@ -287,3 +287,13 @@ impl Task {
 
 /// The complete set of tasks assigned to this instance. `None` until the control plane has sent it.
 pub(crate) type Desired = Option<Arc<Vec<DesiredTask>>>;
+
+/// Returns a container's weight under CPU contention. Docker gives every container of a Compose file that of a whole core.
+pub(crate) fn container_shares(definition: &ContainerDefinition) -> u64 {
+    let is_compose = definition
+        .docker_labels
+        .contains_key("com.docker.compose.project");
+    u64::try_from(definition.cpu())
+        .unwrap_or(0)
+        .max(if is_compose { 1024 } else { 0 })
+}

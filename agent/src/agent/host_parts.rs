@@ -1,12 +1,15 @@
-//! The parts that an agent has only on a real host, and the wiring of the volume services that need them.
+//! The parts that an agent has only on a real host, and the wiring of the services that need them.
 
 use std::sync::Arc;
 
 use roadstead_client::proto::agent::blobs_server::BlobsServer;
+use tokio::sync::{mpsc, watch};
 use tokio_util::sync::CancellationToken;
 use tonic::service::Routes;
 use tonic::service::interceptor::InterceptedService;
 
+use crate::engine::disk::Eviction;
+use crate::engine::pressure;
 use crate::network::{Network, peers};
 use crate::runtime::cluster_registry::ClusterRegistry;
 use crate::runtime::containerd::Containerd;
@@ -22,6 +25,26 @@ pub(super) struct HostParts {
 }
 
 impl HostParts {
+    pub(super) fn start_pressure_monitor(
+        &self,
+        config: &Config,
+        session: &mut Session,
+        evictions: mpsc::Sender<Eviction>,
+        stop: &CancellationToken,
+    ) {
+        let monitor = pressure::Monitor {
+            cgroups: self.containerd.cgroups.clone(),
+            memory_mib: config.memory_mib,
+            subnet: config.subnet,
+            desired: session.desired.subscribe(),
+            report: session.report.clone(),
+            evictions,
+            load: watch::Sender::default(),
+        };
+        session.load = monitor.load.subscribe();
+        roadstead_client::spawn(stop.clone().run_until_cancelled_owned(monitor.run()));
+    }
+
     pub(super) fn start_volume_services(
         self,
         config: &Config,

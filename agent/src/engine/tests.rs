@@ -218,7 +218,7 @@ async fn a_killed_agent_s_containers_are_adopted_and_run_once() {
     let container = bench.fake.running().remove(0);
     let exit = Exit::Code {
         code: 7,
-        out_of_memory: false,
+        out_of_memory: None,
     };
     bench.fake.exit(&container, exit);
     let task = bench.status("STOPPED").await;

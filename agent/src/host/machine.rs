@@ -39,6 +39,9 @@ pub(crate) fn register(config: &Config, container_instance_id: &str) -> Register
         address: config.address.to_string(),
         cpu_units: config.cpu_units.unwrap_or(cores * UNITS_PER_CORE),
         memory_mib: config.memory_mib.unwrap_or_else(|| total_mib(&meminfo)),
+        memory_reserve_mib: config
+            .memory_mib
+            .map_or_else(|| reserve_mib(total_mib(&meminfo)), |_| 0),
         reserved_ports: config
             .reserved_ports
             .iter()
@@ -112,12 +115,19 @@ fn architecture() -> &'static str {
 }
 
 /// Parses the total memory in MiB from /proc/meminfo (proc(5)).
-fn total_mib(meminfo: &str) -> u32 {
-    let line = meminfo
-        .lines()
-        .find_map(|line| line.strip_prefix("MemTotal:"));
+pub(crate) fn total_mib(meminfo: &str) -> u32 {
+    u32::try_from(meminfo_bytes(meminfo, "MemTotal:") >> 20).unwrap_or(u32::MAX)
+}
+
+pub(crate) fn meminfo_bytes(meminfo: &str, name: &str) -> u64 {
+    let line = meminfo.lines().find_map(|line| line.strip_prefix(name));
     let kib = line.and_then(|line| line.split_whitespace().next()?.parse::<u64>().ok());
-    u32::try_from(kib.unwrap_or(0) / 1024).unwrap_or(u32::MAX)
+    kib.unwrap_or(0) * 1024
+}
+
+/// Returns the memory that tasks leave to the system, containerd and Roadstead's roles.
+pub(crate) fn reserve_mib(total_mib: u32) -> u32 {
+    (total_mib / 16).clamp(256, 2048).min(total_mib / 4)
 }
 
 #[cfg(test)]

@@ -1,4 +1,4 @@
-//! Deletes stale conntrack entries for UDP host ports and service addresses.
+//! Deletes stale conntrack entries for UDP host ports and service addresses, and frees a table that one task has filled.
 //!
 //! NAT is decided on a flow's first packet, and UDP has no close. A client that keeps sending from one socket would
 //! stay routed to a removed container. After its entry is deleted, its next packet starts a new flow.
@@ -24,6 +24,7 @@ const DELETE: u16 = 0x0102;
 /// Attributes of a flow (`CTA_…`).
 const ORIGINAL: u16 = 1;
 const REPLY: u16 = 2;
+const TIMEOUT: u16 = 7;
 const ID: u16 = 12;
 const ZONE: u16 = 18;
 const UDP: u8 = 17;
@@ -56,15 +57,50 @@ pub(super) fn move_to(targets: &Targets) -> io::Result<()> {
     })
 }
 
+/// If one task has opened more than half of all flows, deletes a quarter of its flows and returns its address. Those that would expire
+/// first are closed or unanswered, so they go first.
+pub(crate) fn shed(is_task: &dyn Fn(Ipv4Addr) -> bool) -> io::Result<Option<Ipv4Addr>> {
+    let socket = netlink::connect(NETLINK_NETFILTER)?;
+    let (mut total, mut by_source) = (0, BTreeMap::<_, Vec<_>>::new());
+    ask(&socket, &message(GET, DUMP, &[&IPV4]), |listed| {
+        total += 1;
+        let listed = listed.get(HEADER + IPV4.len()..).unwrap_or_default();
+        if let Some(source) = source(listed).filter(|source| is_task(*source)) {
+            let timeout = within(listed, TIMEOUT)
+                .and_then(<[u8]>::first_chunk)
+                .map(|seconds| u32::from_be_bytes(*seconds));
+            by_source
+                .entry(source)
+                .or_default()
+                .push((timeout, key(listed)));
+        }
+    })?;
+
+    let Some((source, mut flows)) = by_source
+        .into_iter()
+        .find(|(source, flows)| flows.len() > total / 2 && !is_here(*source))
+    else {
+        return Ok(None);
+    };
+    flows.sort_unstable();
+    flows.truncate(flows.len() / 4);
+    delete_keys(&socket, flows.into_iter().map(|(_, key)| key).collect())?;
+    Ok(Some(source))
+}
+
 fn delete(is_stale: &dyn Fn(&Flow) -> bool) -> io::Result<()> {
     let socket = netlink::connect(NETLINK_NETFILTER)?;
     let mut stale = Vec::new();
     ask(&socket, &message(GET, DUMP, &[&IPV4]), |listed| {
         let flow = flow(listed).filter(is_stale);
-        stale.extend(flow);
+        stale.extend(flow.map(|flow| flow.key));
     })?;
-    for flow in stale {
-        match ask(&socket, &message(DELETE, ACK, &[&IPV4, &flow.key]), |_| ()) {
+    delete_keys(&socket, stale)
+}
+
+fn delete_keys(socket: &netlink_sys::Socket, keys: Vec<Vec<u8>>) -> io::Result<()> {
+    for key in keys {
+        match ask(socket, &message(DELETE, ACK, &[&IPV4, &key]), |_| ()) {
             // The entry has already expired.
             Err(error) if error.raw_os_error() == Some(nix::libc::ENOENT) => {}
             other => other?,
@@ -90,30 +126,37 @@ fn is_here(address: Ipv4Addr) -> bool {
 
 /// Parses a conntrack entry. Returns `None` unless it is UDP over IPv4.
 fn flow(message: &[u8]) -> Option<Flow> {
-    let (mut to, mut answers, mut key) = (None, None, Vec::new());
-    for (kind, value, whole) in attributes(message.get(HEADER + IPV4.len()..)?) {
-        match kind {
-            ORIGINAL => to = Some(ends(value)?.1),
-            REPLY => answers = Some(ends(value)?.0),
-            _ => {}
-        }
-        if matches!(kind, ORIGINAL | ID | ZONE) {
-            key.extend(whole);
-            key.resize(key.len().next_multiple_of(4), 0);
-        }
-    }
+    let entry = message.get(HEADER + IPV4.len()..)?;
     Some(Flow {
-        to: to?,
-        answers: answers?,
-        key,
+        to: ends(within(entry, ORIGINAL)?)?.1,
+        answers: ends(within(entry, REPLY)?)?.0,
+        key: key(entry),
     })
+}
+
+fn key(entry: &[u8]) -> Vec<u8> {
+    let mut key = Vec::new();
+    for (.., whole) in attributes(entry).filter(|(kind, ..)| matches!(*kind, ORIGINAL | ID | ZONE))
+    {
+        key.extend(whole);
+        key.resize(key.len().next_multiple_of(4), 0);
+    }
+    key
+}
+
+/// Parses `CTA_IP_V4_SRC` (1) in `CTA_TUPLE_IP` (1), for any protocol.
+fn source(entry: &[u8]) -> Option<Ipv4Addr> {
+    let address = [ORIGINAL, 1, 1].into_iter().try_fold(entry, within)?;
+    Some(Ipv4Addr::from(*address.first_chunk::<4>()?))
+}
+
+fn within(parent: &[u8], kind: u16) -> Option<&[u8]> {
+    attributes(parent).find_map(|(own, value, _)| (own == kind).then_some(value))
 }
 
 /// Parses the source and destination from `CTA_TUPLE_IP` (1) and `CTA_TUPLE_PROTO` (2).
 fn ends(tuple: &[u8]) -> Option<(End, End)> {
-    let within = |kind| attributes(tuple).find(|attribute| attribute.0 == kind);
-    let (_, addresses, _) = within(1)?;
-    let (_, protocol, _) = within(2)?;
+    let (addresses, protocol) = (within(tuple, 1)?, within(tuple, 2)?);
     let address = |kind| {
         let found = attributes(addresses).find(|attribute| attribute.0 == kind)?;
         Some(Ipv4Addr::from(*found.1.first_chunk::<4>()?))

@@ -49,7 +49,7 @@ use crate::runtime::stream::{Incoming, Outgoing};
 use crate::runtime::{Launch, Runtime, RuntimeError, Usage};
 use crate::task::health::{Probe, ProbeResult};
 use crate::task::{Attachment, ContainerId, ContainerProgress, Image, TaskId};
-use cgroup::Cgroups;
+pub(crate) use cgroup::{Cgroups, Totals};
 pub use client::ContainerdError;
 use client::{Client, answer};
 pub(crate) use freezer::Freezer;
@@ -70,7 +70,7 @@ pub struct Containerd {
     own: Option<ManagedContainerd>,
     images: Arc<Images>,
     network: Arc<Network>,
-    cgroups: Cgroups,
+    pub(crate) cgroups: Cgroups,
     pub(crate) freezer: Arc<Freezer>,
     /// Absent if the kernel cannot enforce one.
     process_limit: Option<u32>,

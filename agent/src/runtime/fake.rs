@@ -201,7 +201,8 @@ impl Runtime for Fake {
             let code = 128 + signal;
             let exit = Exit::Code {
                 code,
-                out_of_memory: signal == SIGKILL && behaviour.had_kills_for_memory,
+                out_of_memory: (signal == SIGKILL && behaviour.had_kills_for_memory)
+                    .then_some(crate::task::OutOfMemory::OwnLimit),
             };
             ended.send_if_modified(|last| last.is_none() && last.replace(exit).is_none());
         }

@@ -12,6 +12,7 @@ fn session(directory: &std::path::Path) -> Session {
     Session {
         gpus: gpu::Monitor::new(Vec::new()),
         disk_pressure: watch::channel(false).1,
+        load: watch::Sender::default().subscribe(),
         control_plane: ControlPlane::new(vec!["unix:/nowhere".parse().unwrap()]),
         identity: Identity::load(directory).unwrap(),
         register: Register::default(),

@@ -104,6 +104,8 @@ pub(crate) fn read(runtime: &impl Runtime, data_dir: &Path, report: &TaskReport)
                 group: None,
                 cpu_microseconds: whole(usage.cpu_microseconds),
                 memory_bytes: whole(usage.memory_bytes),
+                unreclaimable_bytes: whole(usage.unreclaimable_bytes),
+                throttled_microseconds: usage.throttled_microseconds.and_then(whole),
                 memory_limit_bytes: usage.memory_limit_bytes.and_then(whole),
                 received_bytes: own.and_then(|(received, _)| whole(received)),
                 sent_bytes: own.and_then(|(_, sent)| whole(sent)),
@@ -169,11 +171,7 @@ fn busy(text: &str) -> Option<i64> {
 
 /// Parses total and used memory, in bytes, from /proc/meminfo.
 pub(crate) fn host_memory(text: &str) -> (u64, u64) {
-    let value = |name: &str| {
-        let line = text.lines().find_map(|line| line.strip_prefix(name));
-        let kib = line.and_then(|line| line.split_whitespace().next()?.parse::<u64>().ok());
-        kib.unwrap_or(0) * 1024
-    };
+    let value = |name| crate::host::machine::meminfo_bytes(text, name);
     let total = value("MemTotal:");
     (total, total.saturating_sub(value("MemAvailable:")))
 }

@@ -59,8 +59,30 @@ pub enum ContainerProgress {
 pub enum Exit {
     Code {
         code: i32,
-        out_of_memory: bool,
+        out_of_memory: Option<OutOfMemory>,
     },
     /// The exit status is no longer available.
     Vanished,
+}
+
+/// The reason for a kill by the kernel's OOM killer.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum OutOfMemory {
+    OwnLimit,
+    Host,
+}
+
+impl OutOfMemory {
+    /// Every task's OOM score is centred on this value, above that of the host's own processes.
+    pub(crate) const BASE_SCORE: i32 = 500;
+
+    /// Both begin with ECS's text, which tools match on.
+    pub(crate) fn reason(self) -> &'static str {
+        match self {
+            Self::OwnLimit => "OutOfMemoryError: Container killed due to memory usage",
+            Self::Host => {
+                "OutOfMemoryError: Container killed due to memory usage, because the host ran out of memory"
+            }
+        }
+    }
 }

@@ -236,7 +236,7 @@ mod tests {
     fn exit(task: &mut Task, container: usize, code: i32) {
         let exit = Exit::Code {
             code,
-            out_of_memory: false,
+            out_of_memory: None,
         };
         task.exited(container, exit, now());
     }

@@ -43,7 +43,7 @@ mod tests {
         };
         let exit = Exit::Code {
             code,
-            out_of_memory: false,
+            out_of_memory: None,
         };
         task.exited(0, exit, later);
         task

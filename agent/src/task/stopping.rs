@@ -7,8 +7,7 @@ use nix::libc::SIGKILL;
 use roadstead_client::proto::agent::{Drain, UncleanStop};
 
 use super::health::Probe;
-use super::transition::OUT_OF_MEMORY;
-use super::{Container, DesiredTaskState, Exit, Now, Stop, Task};
+use super::{Container, DesiredTaskState, Exit, Now, OutOfMemory, Stop, Task};
 
 /// A server that exits sooner after its signal has not waited for its clients to move.
 const ABRUPT_EXIT: Duration = Duration::from_millis(250);
@@ -93,7 +92,7 @@ impl Container {
             .as_ref()
             .is_some_and(|image| image.stop_signal == SIGKILL);
         self.exit_code == Some(MAX_OWN_EXIT_CODE + SIGKILL)
-            && self.reason != OUT_OF_MEMORY
+            && !self.reason.starts_with(OutOfMemory::OwnLimit.reason())
             && !chose_sigkill
     }
 

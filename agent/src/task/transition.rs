@@ -16,7 +16,6 @@ use crate::task::readiness::Readiness;
 use crate::task::{ContainerProgress, Exit};
 
 const ESSENTIAL_EXITED: &str = "Essential container in task exited";
-pub(super) const OUT_OF_MEMORY: &str = "OutOfMemoryError: Container killed due to memory usage";
 const VANISHED: &str = "The container is gone; its exit code is not known";
 const HOST_SHUT_DOWN: &str = "The host was shut down";
 const HOST_RESTARTED: &str =
@@ -96,7 +95,7 @@ impl Task {
         true
     }
 
-    /// Kills the task because of its disk usage, and returns whether the task changed. A task that is already stopping
+    /// Kills the task to protect its host, and returns whether the task changed. A task that is already stopping
     /// loses its grace period.
     pub(crate) fn evict(&mut self, why: &str, now: Now) -> bool {
         if self.has_stopped() || self.is_evicted() {
@@ -212,8 +211,10 @@ impl Task {
                 container.exit_code = Some(code);
                 // If the agent killed the container, the OOM flag may refer to an earlier kill of another process in
                 // it.
-                if out_of_memory && container.stop != Stop::Killed {
-                    OUT_OF_MEMORY.clone_into(&mut container.reason);
+                if let Some(cause) = out_of_memory
+                    && container.stop != Stop::Killed
+                {
+                    cause.reason().clone_into(&mut container.reason);
                 }
             }
             Exit::Vanished => VANISHED.clone_into(&mut container.reason),

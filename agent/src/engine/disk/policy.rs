@@ -12,6 +12,8 @@ const MIN_DEFAULT_LIMIT: u64 = 20 * GIB;
 pub(crate) struct Eviction {
     pub(crate) task: TaskId,
     pub(crate) reason: String,
+    /// Whether the task's replacement waits, because it would probably do the same at once.
+    pub(crate) delays_successor: bool,
 }
 
 /// A file system, in bytes.
@@ -100,6 +102,7 @@ pub(super) fn evictions(space: Space, tasks: &[Usage]) -> Vec<Eviction> {
             return None;
         };
         Some(Eviction {
+            delays_successor: true,
             task: task.task.clone(),
             reason,
         })

@@ -157,7 +157,7 @@ fn the_container_that_holds_the_network_of_all_is_released_last() {
     run(&mut task, 0, now);
     let exit = Exit::Code {
         code: 0,
-        out_of_memory: false,
+        out_of_memory: None,
     };
     task.exited(0, exit, now);
     assert_eq!(actions(&task, now), ["launch 1"]);

@@ -1,12 +1,14 @@
 //! Manages one cgroup per task, which holds the task's hard limits. The OCI runtime creates a child cgroup per
 //! container. Supports cgroup v1 and v2.
 
+mod totals;
 mod usage;
 
 use std::path::{Path, PathBuf};
 use std::{fs, io};
 
 use crate::task::{ContainerId, Definition, TaskId};
+pub(crate) use totals::Totals;
 
 const ROOT: &str = "/sys/fs/cgroup";
 /// The period of the CPU quota in microseconds (ecs-agent: 100 ms).
@@ -17,7 +19,7 @@ const MIN_QUOTA: u64 = 1_000;
 /// An error setting a cgroup limit.
 #[derive(Debug, thiserror::Error)]
 #[error("cannot write {path}")]
-pub(super) struct CgroupError {
+pub(crate) struct CgroupError {
     path: PathBuf,
     #[source]
     cause: io::Error,
@@ -25,7 +27,7 @@ pub(super) struct CgroupError {
 
 /// The control groups of one agent.
 #[derive(Debug, Clone)]
-pub(super) struct Cgroups {
+pub(crate) struct Cgroups {
     root: PathBuf,
     parent: String,
     unified: bool,
@@ -97,24 +99,9 @@ impl Cgroups {
         controllers.is_ok_and(|names| names.split_whitespace().any(|name| name == "pids"))
     }
 
-    /// Returns whether any of a container's processes was OOM-killed.
-    #[must_use]
-    pub(super) fn was_out_of_memory(&self, id: &ContainerId) -> bool {
-        let group = self.path(id);
-        let group = group.trim_start_matches('/');
-        let file = if self.unified {
-            self.root.join(group).join("memory.events")
-        } else {
-            let memory = self.root.join("memory").join(group);
-            memory.join("memory.oom_control")
-        };
-        // A missing file means that there is no memory controller, and so no limit to exceed.
-        fs::read_to_string(file).is_ok_and(|text| oom_kills(&text) > 0)
-    }
-
     /// Returns the ids of a container's processes.
     #[must_use]
-    pub(super) fn processes(&self, id: &ContainerId) -> Vec<i32> {
+    pub(crate) fn processes(&self, id: &ContainerId) -> Vec<i32> {
         let group = self.path(id);
         let group = group.trim_start_matches('/');
         // The available v1 controllers vary by kernel. Any will do, because the container is in all of them.
@@ -238,12 +225,12 @@ fn bytes(mib: u32) -> String {
     (u64::from(mib) << 20).to_string()
 }
 
-/// Reads the counter `oom_kill` of memory.events (version 2) or memory.oom_control (version 1).
-fn oom_kills(text: &str) -> u64 {
-    let value = text.lines().find_map(|line| line.strip_prefix("oom_kill "));
-    value
-        .and_then(|value| value.trim().parse().ok())
-        .unwrap_or(0)
+/// Reads one line of a file such as memory.stat.
+fn counter(text: &str, name: &str) -> Option<u64> {
+    let value = text
+        .lines()
+        .find_map(|line| line.strip_prefix(name)?.strip_prefix(' '));
+    value?.trim().parse().ok()
 }
 
 fn make(path: &Path) -> Result<(), CgroupError> {
@@ -333,12 +320,12 @@ mod tests {
 
     #[test]
     fn kills_for_memory_are_counted_in_both_versions() {
-        assert_eq!(oom_kills("low 0\noom 3\noom_kill 2\n"), 2);
+        assert_eq!(counter("low 0\noom 3\noom_kill 2\n", "oom_kill"), Some(2));
         assert_eq!(
-            oom_kills("oom_kill_disable 0\nunder_oom 0\noom_kill 1\n"),
-            1
+            counter("oom_kill_disable 0\nunder_oom 0\noom_kill 1\n", "oom_kill"),
+            Some(1)
         );
-        assert_eq!(oom_kills(""), 0);
+        assert_eq!(counter("", "oom_kill"), None);
     }
 
     #[test]

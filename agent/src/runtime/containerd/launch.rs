@@ -116,6 +116,8 @@ impl Containerd {
                 counts_swap: self.cgroups.counts_swap(id.task()),
                 open_files: open_files::default_limit(),
                 process_limit: self.process_limit,
+                task_cpu_units: launch.task.cpu_units,
+                task_memory_mib: launch.task.memory_mib,
                 files: &launch.directory,
             })
         };

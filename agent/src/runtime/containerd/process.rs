@@ -145,7 +145,7 @@ impl Containerd {
         let code = i32::try_from(status).unwrap_or(i32::MAX);
         Exit::Code {
             code,
-            out_of_memory: code == KILLED && self.cgroups.was_out_of_memory(id),
+            out_of_memory: self.cgroups.out_of_memory(id).filter(|_| code == KILLED),
         }
     }
 }

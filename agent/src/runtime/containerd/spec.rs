@@ -96,6 +96,9 @@ pub(super) struct SpecInputs<'a> {
     /// The init binary, run as `PROGRAM container-init -- COMMAND`.
     pub(super) init: &'a Path,
     pub(super) cgroup: &'a str,
+    /// The task's limits, or 0. They are repeated in each container's cgroup, where language runtimes look for them.
+    pub(super) task_cpu_units: u32,
+    pub(super) task_memory_mib: u32,
     /// Whether the host uses cgroup v2.
     pub(super) unified: bool,
     /// Whether the host supports swap limits.

@@ -6,7 +6,7 @@ use crate::engine::report::last_status;
 
 const EXITED: Exit = Exit::Code {
     code: 3,
-    out_of_memory: false,
+    out_of_memory: None,
 };
 
 fn image() -> Result<Image, String> {
@@ -112,10 +112,13 @@ fn memory_is_given_as_the_reason() {
     let mut task = running(&["web"]);
     let exit = Exit::Code {
         code: 137,
-        out_of_memory: true,
+        out_of_memory: Some(crate::task::OutOfMemory::OwnLimit),
     };
     task.exited(0, exit, now());
-    assert_eq!(task.containers[0].reason, OUT_OF_MEMORY);
+    assert_eq!(
+        task.containers[0].reason,
+        "OutOfMemoryError: Container killed due to memory usage"
+    );
     assert_eq!(cause(&task).1, ESSENTIAL_EXITED);
 }
 

@@ -80,7 +80,7 @@ pub struct Settings {
     /// CPU units to offer to tasks, at 1024 per core [default: all cores].
     #[arg(long, env = "ROADSTEAD_CPU_UNITS")]
     pub(crate) cpu_units: Option<u32>,
-    /// Memory to offer to tasks, such as 4GiB [default: all memory].
+    /// Memory to offer to tasks, such as 4GiB [default: all but a reserve for the system].
     #[arg(long, env = "ROADSTEAD_MEMORY", value_name = "SIZE")]
     pub(crate) memory: Option<String>,
     /// Maximum number of processes and threads in each container [default: 16384].

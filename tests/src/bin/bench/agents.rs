@@ -276,6 +276,7 @@ fn register(agent: usize, tasks: u32) -> Register {
         address: "127.0.0.1".to_owned(),
         cpu_units: 4096,
         memory_mib: tasks * MEMORY_MIB,
+        memory_reserve_mib: 0,
         reserved_ports: Vec::new(),
         gpu_ids: Vec::new(),
         attributes: BTreeMap::from([(TASK_ENDPOINT_CAPABILITY.to_owned(), String::new())]),

@@ -3,7 +3,7 @@
 use std::fs;
 use std::path::Path;
 
-use super::Cgroups;
+use super::{Cgroups, PERIOD, counter};
 use crate::runtime::Usage;
 use crate::task::ContainerId;
 
@@ -16,17 +16,8 @@ impl Cgroups {
     pub(in crate::runtime::containerd) fn usage(&self, id: &ContainerId) -> Option<Usage> {
         let group = self.path(id);
         let group = group.trim_start_matches('/');
-        let read = |controller: &str, file: &str| {
-            let hierarchy = if self.unified { "" } else { controller };
-            let path = self.root.join(hierarchy).join(group).join(file);
-            fs::read_to_string(path).ok()
-        };
+        let read = |controller, file| self.read(controller, group, file);
         let number = |text: String| text.trim().parse::<u64>().ok();
-        let counter = |text: &str, name: &str| {
-            let mut lines = text.lines();
-            let value = lines.find_map(|line| line.strip_prefix(name)?.strip_prefix(' '));
-            value.and_then(|value| value.trim().parse::<u64>().ok())
-        };
         let (cpu_microseconds, memory, limit, files) = if self.unified {
             (
                 counter(&read("", "cpu.stat")?, "usage_usec")?,
@@ -43,7 +34,8 @@ impl Cgroups {
             )
         };
         // Exclude the inactive page cache, which the kernel can reclaim.
-        let files = read("memory", "memory.stat").and_then(|text| counter(&text, files));
+        let statistics = read("memory", "memory.stat").unwrap_or_default();
+        let files = counter(&statistics, files);
         let disks = if self.unified {
             "io.stat"
         } else {
@@ -53,9 +45,22 @@ impl Cgroups {
             cpu_microseconds,
             memory_bytes: memory.unwrap_or(0).saturating_sub(files.unwrap_or(0)),
             memory_limit_bytes: limit.filter(|limit| *limit < NO_LIMIT),
+            unreclaimable_bytes: self.unreclaimable(memory.unwrap_or(0), &statistics),
+            throttled_microseconds: self.throttled(id, group),
             processes: self.processes(id),
             disk_bytes: read("blkio", disks).map(|text| disk_bytes(&text)),
         })
+    }
+
+    /// The kernel counts a pause in the group whose limit caused it, which can be the task's. A period in which both pause it counts twice.
+    fn throttled(&self, id: &ContainerId, group: &str) -> Option<u64> {
+        let periods = |group: &str| {
+            let statistics = self.read("cpu", group, "cpu.stat")?;
+            counter(&statistics, "nr_throttled")
+                .filter(|_| counter(&statistics, "nr_periods") > Some(0))
+        };
+        let both = [periods(group), periods(&self.group(Some(id.task())))];
+        Some(both.into_iter().flatten().reduce(u64::saturating_add)? * PERIOD)
     }
 }
 
@@ -100,6 +105,8 @@ mod tests {
             cpu_microseconds: 1500,
             memory_bytes: 700,
             memory_limit_bytes: None,
+            unreclaimable_bytes: 200,
+            throttled_microseconds: Some(300_000),
             processes: vec![7, 8],
             disk_bytes: Some((6, 7)),
         };
@@ -112,7 +119,11 @@ mod tests {
             ("rs/a1/a1-0/cpu.stat", "usage_usec 1500\nuser_usec 9\n"),
             ("rs/a1/a1-0/memory.current", "1000\n"),
             ("rs/a1/a1-0/memory.max", "max\n"),
-            ("rs/a1/a1-0/memory.stat", "file 900\ninactive_file 300\n"),
+            (
+                "rs/a1/a1-0/memory.stat",
+                "file 900\ninactive_file 300\nactive_file 500\n",
+            ),
+            ("rs/a1/cpu.stat", "nr_periods 9\nnr_throttled 3\n"),
             ("rs/a1/a1-0/cgroup.procs", "7\n8\n"),
         ];
         assert_eq!(used(&second), Some(expected.clone()));
@@ -129,8 +140,9 @@ mod tests {
             ),
             (
                 "memory/rs/a1/a1-0/memory.stat",
-                "inactive_file 1\ntotal_inactive_file 300\n",
+                "inactive_file 1\ntotal_inactive_file 300\ntotal_rss 100\ntotal_shmem 100\n",
             ),
+            ("cpu/rs/a1/a1-0/cpu.stat", "nr_periods 9\nnr_throttled 3\n"),
             ("memory/rs/a1/a1-0/cgroup.procs", "7\n8\n"),
         ];
         assert_eq!(used(&first), Some(expected));

@@ -57,7 +57,7 @@ pub(super) fn process(of: &SpecInputs) -> Result<Process, SpecError> {
         .capabilities(capabilities(of)?)
         .rlimits(limits(of)?)
         .no_new_privileges(no_new_privileges)
-        .oom_score_adj(0);
+        .oom_score_adj(crate::task::OutOfMemory::BASE_SCORE);
     Ok(process.build()?)
 }
 

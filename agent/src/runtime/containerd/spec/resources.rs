@@ -7,6 +7,7 @@ use oci_spec::runtime::{
 
 use super::{SpecError, SpecInputs};
 use crate::config::MAX_PROCESS_LIMIT;
+use crate::task::container_shares;
 
 /// The kernel's minimum. ECS also uses it for the values 0 and 1.
 const MIN_SHARES: u64 = 2;
@@ -15,13 +16,18 @@ const CPU_PERIOD: u32 = 100_000;
 const MIN_CPU_QUOTA: i64 = 1000;
 
 pub(super) fn resources(of: &SpecInputs) -> Result<LinuxResources, SpecError> {
-    let shares = of.definition.cpu.and_then(|cpu| u64::try_from(cpu).ok());
-    let mut cpu = LinuxCpuBuilder::default().shares(shares.unwrap_or(0).max(MIN_SHARES));
-    if let Some(units) = of
+    let mut cpu =
+        LinuxCpuBuilder::default().shares(container_shares(of.definition).max(MIN_SHARES));
+    let own_limit = of
         .definition
         .roadstead
         .as_ref()
-        .and_then(|extensions| extensions.cpu_limit)
+        .and_then(|extensions| extensions.cpu_limit);
+    if let Some(units) = own_limit
+        .into_iter()
+        .chain([of.task_cpu_units])
+        .filter(|units| *units > 0)
+        .min()
     {
         cpu = cpu
             .period(CPU_PERIOD)
@@ -74,7 +80,8 @@ fn memory(of: &SpecInputs) -> Result<LinuxMemory, SpecError> {
     let mut memory = LinuxMemoryBuilder::default();
     let linux = of.definition.linux_parameters.as_ref();
     let max_swap = linux.and_then(|linux| linux.max_swap);
-    if let Some(limit) = bytes(of.definition.memory) {
+    let limits = [of.definition.memory, i32::try_from(of.task_memory_mib).ok()];
+    if let Some(limit) = limits.into_iter().filter_map(bytes).min() {
         memory = memory.limit(limit);
         if of.counts_swap {
             // Default to as much swap as memory, like Docker.

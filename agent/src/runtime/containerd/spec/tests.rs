@@ -42,6 +42,8 @@ fn build(
         unified: false,
         open_files: 1024,
         process_limit: Some(1000),
+        task_cpu_units: 0,
+        task_memory_mib: 0,
         files: Path::new("/data/a1/0"),
     })
 }
