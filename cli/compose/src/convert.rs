@@ -105,6 +105,13 @@ pub fn convert(document: &Value, context: &Context) -> Result<(Project, Notes), 
         secret_variables::convert(&scope, &mut fields, &mut workload);
         build::convert(&scope, &mut fields, &mut workload, &mut project);
         container::convert(&mut fields, &mut workload);
+        if scope.context.is_preview {
+            // A preview has low priority, so its author needs no permission for production's.
+            workload
+                .container
+                .docker_labels
+                .remove(roadstead_core::state::priority::LABEL);
+        }
         health::convert(fields.child("healthcheck"), &mut workload);
         deploy::convert(&mut fields, &mut workload);
         networks.convert(&scope, &mut fields, &mut workload);

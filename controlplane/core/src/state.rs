@@ -25,6 +25,7 @@ pub mod node;
 pub mod parameter;
 pub mod placement;
 pub mod principal;
+pub mod priority;
 mod region;
 pub mod registry;
 pub mod release;

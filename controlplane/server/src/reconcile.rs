@@ -137,10 +137,17 @@ fn spawn<L: Log>(
         Arc::clone(leader_term),
         dependencies.metrics.clone(),
     ));
+    let members = Arc::clone(log);
     start(
         "schedules",
         LoopTrigger::Seldom,
-        Box::new(|state, _| schedules::decide(state)),
+        Box::new(move |state, _| {
+            let mut runs = schedules::decide(state);
+            if !runs.is_empty() && members.has_member_before_format(14) {
+                runs.iter_mut().for_each(Command::drop_derived_values);
+            }
+            runs
+        }),
     );
     loops.spawn(alarm_calls::run(
         Arc::clone(log),

@@ -89,6 +89,7 @@ impl ClusterState {
             network_namespace: registration.network_namespace,
             drained_by: kept.map_or_else(BTreeSet::new, |known| known.drained_by.clone()),
             disk_pressure: kept.is_some_and(|known| known.disk_pressure),
+            load: kept.map(|known| known.load).unwrap_or_default(),
             rejected_clone: kept.and_then(|known| known.rejected_clone.clone()),
             configured_cluster,
             tags: kept.map_or_else(Vec::new, |known| known.tags.clone()),
@@ -126,6 +127,7 @@ impl ClusterState {
         let instance = self.usable_instance(id)?;
         match condition {
             InstanceCondition::DiskPressure(pressure) => instance.disk_pressure = pressure,
+            InstanceCondition::Load(load) => instance.load = load,
             InstanceCondition::Cloned(clone) => instance.rejected_clone = Some(clone),
         }
         Ok(vec![Event::ContainerInstanceChanged(id.clone())])

@@ -46,6 +46,7 @@ impl ClusterState {
             SettingChange::RestartSources => self.settings.restarts_sources = true,
             SettingChange::StrictPermissions(on) => self.settings.strict_permissions = on,
             SettingChange::EncryptedDisks(on) => self.settings.encrypted_disks = on,
+            SettingChange::CpuOvercommitPercent(percent) => self.set_cpu_overcommit(percent)?,
             SettingChange::AnyRegion(on) => self.identity.any_region = on,
             SettingChange::Aws(change) => {
                 self.settings.aws = aws::AwsSettings::clone(&self.settings.aws)
@@ -54,6 +55,28 @@ impl ClusterState {
             }
         }
         Ok(vec![Event::SettingChanged])
+    }
+
+    /// A task on a host that is reserved beyond its capacity could not restart there.
+    fn set_cpu_overcommit(&mut self, percent: Option<u32>) -> Result<(), Rejection> {
+        let mut changed = self.clone();
+        changed.settings.cpu_overcommit_percent = percent;
+
+        let mut hosts = self.container_instances.values();
+        if percent < self.settings.cpu_overcommit_percent
+            && let Some(host) =
+                hosts.find(|host| host.reserved.cpu_units > changed.capacity_of(host).cpu_units)
+        {
+            return Err(Rejection::invalid(format!(
+                "The tasks on host {} reserve {} CPU units, and this factor would allow {}. Move or resize some of them first.",
+                host.host_name,
+                host.reserved.cpu_units,
+                changed.capacity_of(host).cpu_units
+            )));
+        }
+
+        self.settings = changed.settings;
+        Ok(())
     }
 }
 

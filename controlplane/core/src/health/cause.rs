@@ -12,6 +12,7 @@ pub enum Cause {
     Placement,
     Disconnected,
     Disk,
+    Shortage(crate::state::container_instance::Shortage),
     Clone,
     Snapshots,
     Damage,

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use super::{Cause, Health, HealthObservations, Kind, Row};
 use crate::id::ContainerInstanceId;
 use crate::id::subject::Subject;
-use crate::state::container_instance::{ContainerInstance, InstanceStatus};
+use crate::state::container_instance::{ContainerInstance, InstanceStatus, Shortage};
 use crate::{ClusterState, Timestamp, cost};
 
 /// Returns `None` for an instance that is deregistered.
@@ -44,7 +44,7 @@ pub(super) fn row(
     let percent = |part: u32, whole: u32| 100 * u64::from(part) / u64::from(whole.max(1));
     let detail = format!(
         "{} % of CPU and {} % of memory reserved",
-        percent(host.reserved.cpu_units, host.registered.cpu_units),
+        percent(host.reserved.cpu_units, state.capacity_of(host).cpu_units),
         percent(host.reserved.memory_mib, host.registered.memory_mib)
     );
     Some(Row {
@@ -94,7 +94,26 @@ fn conditions(
     let conditions = [(Cause::Disk, disk), (Cause::Clone, clone)].into_iter();
     conditions
         .filter_map(|(cause, text)| Some((cause, text?)))
+        .chain(
+            host.load
+                .shortage
+                .map(|shortage| (Cause::Shortage(shortage), describe(shortage).to_owned())),
+        )
         .collect()
+}
+
+fn describe(shortage: Shortage) -> &'static str {
+    match shortage {
+        Shortage::Memory => {
+            "Its memory is nearly used up, so it gets no new tasks. `ctl doctor` lists the services that use more than they reserve."
+        }
+        Shortage::Processes => {
+            "Its tasks have nearly as many processes as it allows, so it gets no new tasks. `ctl top` shows their counts."
+        }
+        Shortage::Connections => {
+            "Its connection tracking table is nearly full, so new connections may fail. Raise net.netfilter.nf_conntrack_max there."
+        }
+    }
 }
 
 /// Simulates losing each of a cluster's fullest instances, and returns those whose tasks would not fit elsewhere.

@@ -54,7 +54,7 @@ pub(super) fn failed_at(task: &Task) -> Option<Timestamp> {
         StopCode::TaskFailedToStart => true,
         StopCode::EssentialContainerExited => task.service.is_some() || !has_succeeded(task),
         StopCode::ServiceSchedulerInitiated => failed_check(task).is_some(),
-        StopCode::UserInitiated => false,
+        StopCode::UserInitiated | StopCode::Displaced => false,
     };
     has_failed.then(|| {
         task.times

@@ -306,6 +306,7 @@ fn with_copies(state: &ClusterState, example: &ContainerInstance, count: usize) 
         host_name: String::new(),
         network_namespace: String::new(),
         disk_pressure: false,
+        load: crate::state::container_instance::HostLoad::default(),
         reserved: daemon_reservation(state, example),
         given_attributes: BTreeMap::from_iter(
             provider.map(|name| (capacity::ATTRIBUTE.to_owned(), name.to_owned())),

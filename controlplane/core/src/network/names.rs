@@ -56,7 +56,10 @@ fn last_resort<'a>(state: &'a ClusterState, service: &'a Service) -> Vec<&'a Tas
     let tasks = || state.live_tasks_of(&service.id).map(AsRef::as_ref);
     let finishing = Vec::from_iter(tasks().filter(|task| {
         task.stop_code.is_some_and(|code| {
-            code == StopCode::ServiceSchedulerInitiated || state.moves_with_volume(task)
+            matches!(
+                code,
+                StopCode::ServiceSchedulerInitiated | StopCode::Displaced
+            ) || state.moves_with_volume(task)
         }) && task.running_since.is_some()
             && task.health != HealthStatus::Unhealthy
             && state.is_connected(&task.container_instance)

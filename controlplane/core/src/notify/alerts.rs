@@ -240,7 +240,7 @@ fn is_affected(state: &ClusterState, task: &Task, now: Timestamp) -> bool {
     };
     let is_planned = matches!(
         task.stop_code,
-        Some(StopCode::UserInitiated | StopCode::ServiceSchedulerInitiated)
+        Some(StopCode::UserInitiated | StopCode::ServiceSchedulerInitiated | StopCode::Displaced)
     );
     let host = state.container_instances.get(&task.container_instance);
     let is_earlier =

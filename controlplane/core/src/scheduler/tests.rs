@@ -31,6 +31,7 @@ pub(crate) fn instance(id: &str, zone: &str, cpu: u32, memory: u32) -> Container
         given_attributes: BTreeMap::new(),
         drained_by: BTreeSet::new(),
         disk_pressure: false,
+        load: crate::state::container_instance::HostLoad::default(),
         rejected_clone: None,
         configured_cluster: None,
     }

@@ -1,5 +1,6 @@
 //! Container instances: the hosts, as their agents register them.
 
+use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
@@ -69,6 +70,8 @@ pub struct ContainerInstance {
     /// Whether its agent reports a nearly full disk. It then gets no new tasks, except those of daemons.
     #[serde(default)]
     pub disk_pressure: bool,
+    #[serde(default, skip_serializing_if = "HostLoad::is_default")]
+    pub load: HostLoad,
     /// The last agent that was rejected because it claimed this instance from another address.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub rejected_clone: Option<RejectedClone>,
@@ -77,6 +80,29 @@ pub struct ContainerInstance {
     pub configured_cluster: Option<ClusterName>,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub tags: Vec<(String, String)>,
+}
+
+/// An agent's measurements, as far as placement needs them.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct HostLoad {
+    /// How much more memory its tasks use than they reserve, in coarse steps.
+    pub excess_memory_mib: u32,
+    pub shortage: Option<Shortage>,
+}
+
+impl HostLoad {
+    fn is_default(&self) -> bool {
+        *self == Self::default()
+    }
+}
+
+/// A resource that a host has nearly used up.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub enum Shortage {
+    Memory,
+    Processes,
+    /// Entries of the kernel's connection tracking table. This alone does not keep tasks away.
+    Connections,
 }
 
 /// An agent that has the identity of an instance, but another address.
@@ -103,6 +129,7 @@ impl RejectedClone {
 pub enum InstanceCondition {
     DiskPressure(bool),
     Cloned(RejectedClone),
+    Load(HostLoad),
 }
 
 /// An agent that stalls for less than this keeps its instance, even while a clone is trying to register.
@@ -175,6 +202,37 @@ impl ContainerInstance {
 }
 
 impl ClusterState {
+    /// Returns the resources that tasks can reserve on a host.
+    #[must_use]
+    pub fn capacity_of<'a>(&self, host: &'a ContainerInstance) -> Cow<'a, Resources> {
+        let mut capacity = Cow::Borrowed(&host.registered);
+        if let Some(percent) = self.settings.cpu_overcommit_percent {
+            capacity.to_mut().cpu_units = host.registered.cpu_units.saturating_mul(percent) / 100;
+        }
+        capacity
+    }
+
+    /// Returns the memory with which a host registers. One that an earlier version has registered without a reserve keeps its
+    /// capacity, because its tasks and their rollouts may need all of it.
+    #[must_use]
+    pub fn memory_after_reserve(
+        &self,
+        host: &ContainerInstanceId,
+        total_mib: u32,
+        reserve_mib: u32,
+    ) -> u32 {
+        // The total varies a little with the kernel.
+        let has_no_reserve = self
+            .container_instances
+            .get(host)
+            .is_some_and(|known| known.registered.memory_mib.abs_diff(total_mib) < reserve_mib / 2);
+        if has_no_reserve {
+            total_mib
+        } else {
+            total_mib.saturating_sub(reserve_mib)
+        }
+    }
+
     #[must_use]
     pub fn is_connected(&self, host: &ContainerInstanceId) -> bool {
         self.container_instances

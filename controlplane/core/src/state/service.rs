@@ -186,6 +186,9 @@ pub struct ServiceUpdate {
     /// Whether this is a rollback, which skips hooks and bake time.
     #[serde(default)]
     pub rolls_back: bool,
+    /// Whether a rollback keeps the tasks that run its revision. Logs from before format 14 replace them.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub keeps_tasks: bool,
     /// The images that a rollback restores. Without them, the new deployment resolves its tags.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub images: Vec<ResolvedImage>,

@@ -24,6 +24,9 @@ pub struct Settings {
     /// An admin's statement that all storage is encrypted below Roadstead.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub encrypted_disks: bool,
+    /// How much of each host's CPU tasks can reserve, if more than all of it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub cpu_overcommit_percent: Option<u32>,
     pub aws: std::sync::Arc<aws::AwsSettings>,
     pub efs: std::sync::Arc<efs::EfsSettings>,
     /// Set by the leader, not by an admin. See [`super::limits`].
@@ -68,6 +71,7 @@ impl Default for Settings {
             console_url: None,
             strict_permissions: false,
             encrypted_disks: false,
+            cpu_overcommit_percent: None,
             aws: std::sync::Arc::default(),
             efs: std::sync::Arc::default(),
             enforces_limits: false,
@@ -91,4 +95,5 @@ pub enum SettingChange {
     EnforceLimits,
     RestartSources,
     EncryptedDisks(bool),
+    CpuOvercommitPercent(Option<u32>),
 }

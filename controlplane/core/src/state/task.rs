@@ -70,6 +70,8 @@ pub enum StopCode {
     EssentialContainerExited,
     UserInitiated,
     ServiceSchedulerInitiated,
+    /// A task of a higher priority needed the room.
+    Displaced,
 }
 
 /// A target's health, aggregated over all load balancers.

@@ -8,6 +8,7 @@ use roadstead_core::state::document::kms::key_arn;
 use roadstead_core::state::document::user::OperatorRole::{Admin, Operator};
 use roadstead_core::state::document::{self, DocumentKind};
 use roadstead_core::state::principal::Session;
+use roadstead_core::state::priority::Priority;
 use roadstead_core::state::sealed::Sealed;
 use roadstead_core::state::secret::{Source, ValueSourceError};
 use roadstead_core::state::task::{NewTask, Task};
@@ -22,6 +23,7 @@ use super::task_role::{role, role_arn};
 use crate::convert::task::is_execute_enabled;
 
 pub(crate) const USE_HOST: &str = "roadstead:UseHost";
+pub(crate) const USE_CRITICAL_PRIORITY: &str = "roadstead:UseCriticalPriority";
 pub(crate) const GET_SECRET: &str = "secretsmanager:GetSecretValue";
 
 /// The roles and environment files that a request puts in place of the task definition's.
@@ -103,7 +105,15 @@ pub(crate) fn to_launch(
     passes
         .chain(reads)
         .chain(to_reach_host(state, content))
+        .chain(to_use_priority(content))
         .collect()
+}
+
+/// Clusters can share hosts, so a critical task can displace those of any cluster.
+fn to_use_priority(content: &NewTaskDefinition) -> Option<Permission> {
+    let permission = Permission::new(USE_CRITICAL_PRIORITY, "*".to_owned(), Global(Admin));
+    (content.declared_priority() == Some(Priority::Critical))
+        .then(|| permission.because("a critical task can displace the tasks of other services"))
 }
 
 /// Like [`to_launch`], once the cluster is known. A pre-stop command needs the same permission as any other command in a running task.

@@ -68,7 +68,8 @@ pub(crate) fn to_proto(spec: &TargetGroupSpec) -> Vec<TargetGroupAttribute> {
     let elsewhere = &spec.elsewhere;
     let remote: Vec<_> = elsewhere.remote.iter().map(ToString::to_string).collect();
     let failover = elsewhere.failover.as_ref().map(ToString::to_string);
-    let declared = &spec.declared.attributes;
+    let mut declared = spec.declared.attributes.clone();
+    declared.remove(DELAY);
     [
         (DELAY, spec.deregistration_delay.to_string()),
         (SLOW_START, spec.slow_start.to_string()),

@@ -21,7 +21,7 @@ pub(crate) fn to_proto(
     state: &ClusterState,
     instance: &ContainerInstance,
 ) -> ecs::ContainerInstance {
-    let total = &instance.registered;
+    let total = &*state.capacity_of(instance);
     // In ECS, the remaining `PORTS` resource lists the ports in use.
     let mut taken = instance.reserved.ports.clone();
     taken.extend(&total.ports);
@@ -45,7 +45,10 @@ pub(crate) fn to_proto(
         name: Some(name.to_owned()),
         value: Some(value.to_owned()),
     };
-    let health = match (instance.agent_connected, instance.disk_pressure) {
+    let health = match (
+        instance.agent_connected,
+        instance.disk_pressure || instance.load.shortage.is_some(),
+    ) {
         (false, _) => "INSUFFICIENT_DATA",
         (true, true) => "IMPAIRED",
         (true, false) => "OK",

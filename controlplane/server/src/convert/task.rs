@@ -69,6 +69,8 @@ fn stop_code(code: StopCode) -> &'static str {
         StopCode::EssentialContainerExited => "EssentialContainerExited",
         StopCode::UserInitiated => "UserInitiated",
         StopCode::ServiceSchedulerInitiated => "ServiceSchedulerInitiated",
+        // ECS's code for a task whose capacity was reclaimed.
+        StopCode::Displaced => "SpotInterruption",
     }
 }
 

@@ -161,7 +161,13 @@ impl<L: Log> Agents<L> {
             !std::mem::take(&mut register.gpu_ids).is_empty() || has_snapshots
         };
         let known = register.known_tasks.take();
-        let instance = agent_convert::registration(register)?;
+        let reserve = register.memory_reserve_mib;
+        let mut instance = agent_convert::registration(register)?;
+        let memory = &mut instance.registered.memory_mib;
+        *memory = self
+            .log
+            .newest()
+            .memory_after_reserve(&instance.id, *memory, reserve);
         let id = instance.id.clone();
         admit(&instance)?;
         Box::pin(self.reject_clone(&instance)).await?;

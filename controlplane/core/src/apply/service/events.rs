@@ -127,7 +127,9 @@ impl ClusterState {
         }
         let asked = matches!(
             task.stop_code,
-            Some(StopCode::UserInitiated | StopCode::ServiceSchedulerInitiated)
+            Some(
+                StopCode::UserInitiated | StopCode::ServiceSchedulerInitiated | StopCode::Displaced
+            )
         );
         let failed = !asked && retry::is_failed_start(task, before);
         let others_are_healthy = !asked && self.became_healthy_since_a_failure(&id, at);

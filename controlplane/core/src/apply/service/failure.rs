@@ -8,7 +8,7 @@ use crate::id::{DeploymentId, ServiceId, TaskId};
 use crate::state::ClusterState;
 use crate::state::document::project::express;
 use crate::state::service::failure::{Failure, RollbackTarget};
-use crate::state::service::{RolloutState, Service, circuit_breaker};
+use crate::state::service::{Connectivity, RolloutState, Service, circuit_breaker};
 use crate::state::task::{DesiredStatus, Task};
 use crate::{Event, Rejection, Timestamp, wording};
 
@@ -95,6 +95,32 @@ impl ClusterState {
             events.push(Event::DeploymentStarted(id.clone(), rollback));
         }
         events
+    }
+
+    /// Lets the rollback that a user or a release has just begun adopt the tasks that equal its own.
+    pub(super) fn adopt_equal_tasks(&mut self, id: &ServiceId) {
+        let service = &self.services[id];
+        let (rollback, connectivity) = (
+            service.primary(),
+            Connectivity::from_settings(&service.spec.settings),
+        );
+        let equal = service.deployments.iter().skip(1).find(|older| {
+            older.rollout_state == RolloutState::Completed
+                && (&older.task_definition, &older.images, older.alternate)
+                    == (
+                        &rollback.task_definition,
+                        &rollback.images,
+                        rollback.alternate,
+                    )
+                && older
+                    .connectivity
+                    .as_deref()
+                    .is_none_or(|own| *own == connectivity)
+        });
+
+        if let Some(older) = equal {
+            self.adopt(id, older.id, rollback.id);
+        }
     }
 
     /// Moves tasks that already run the target revision into the rollback. This is the fastest option, and they are

@@ -293,6 +293,9 @@ impl ClusterState {
                     || deployment.rollout_state == RolloutState::Completed
             });
             service.deployments.push_front(next);
+            if update.keeps_tasks {
+                self.adopt_equal_tasks(id);
+            }
             self.routing_version = self.version;
             events.push(Event::DeploymentStarted(id.clone(), deployment));
             self.warn_of_two_writers(id, at);

@@ -133,7 +133,7 @@ impl ClusterState {
             let reserved = scratch
                 .entry(&instance.id)
                 .or_insert_with(|| instance.reserved.clone());
-            if let Some(lack) = reserved.lack(&instance.registered, &needed) {
+            if let Some(lack) = reserved.lack(&self.capacity_of(instance), &needed) {
                 let resource = match lack {
                     ResourceShortage::Gpu => "GPU",
                     ResourceShortage::Cpu => "CPU",

@@ -20,7 +20,7 @@ impl ClusterState {
         if let Some(unknown) = tasks.iter().find(|id| !self.tasks.contains_key(*id)) {
             return Err(match code {
                 // The scheduler acted on stale state.
-                StopCode::ServiceSchedulerInitiated => {
+                StopCode::ServiceSchedulerInitiated | StopCode::Displaced => {
                     Rejection::stale(format!("task {unknown} is gone"))
                 }
                 StopCode::UserInitiated
@@ -34,6 +34,14 @@ impl ClusterState {
         if code == StopCode::ServiceSchedulerInitiated {
             crate::deployment::check_floor(self, tasks, at)?;
         }
+        if code == StopCode::Displaced
+            && let Some(kept) = tasks
+                .iter()
+                .find(|id| !self.may_yield(&self.tasks[*id], at))
+        {
+            return Err(Rejection::stale(format!("task {kept} cannot be displaced")));
+        }
+
         let (mut stopped, mut cancelled) = (Vec::new(), Vec::new());
         for id in tasks {
             let failed = code == StopCode::ServiceSchedulerInitiated && self.fails_checks(id, at);
@@ -48,7 +56,10 @@ impl ClusterState {
                 }
             }
         }
-        if code == StopCode::ServiceSchedulerInitiated {
+        if matches!(
+            code,
+            StopCode::ServiceSchedulerInitiated | StopCode::Displaced
+        ) {
             self.note_stopped(&stopped, at);
         }
         Ok(stopped

@@ -6,6 +6,7 @@ use super::{ManagedDaemon, Scheduling, ServiceConnect, ServiceRegistry};
 use crate::Rejection;
 use crate::id::ServiceId;
 use crate::state::placement::Constraint;
+use crate::state::priority::{LowPriority, is_spot};
 use crate::state::task::TaskSettings;
 use crate::state::task_definition::{TaskDefinition, tag};
 
@@ -88,6 +89,8 @@ pub struct ServiceSettings {
     /// At most one.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub volumes: Vec<LaunchVolume>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub low_priority: Option<LowPriority>,
 }
 
 /// A settings update that applies to tasks started afterwards. `None` leaves a field unchanged.
@@ -107,6 +110,9 @@ pub struct SettingsUpdate {
     pub volumes: Option<Vec<LaunchVolume>>,
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub names_zero_grace: bool,
+    /// Applies if the update changes the capacity provider strategy to Spot.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub low_priority: Option<LowPriority>,
     pub registries: Option<Vec<ServiceRegistry>>,
     pub service_connect: Option<ServiceConnect>,
 }
@@ -143,6 +149,11 @@ impl ServiceSettings {
     /// Returns the settings after an update.
     pub(crate) fn updated(mut self, update: SettingsUpdate) -> Self {
         if let Some(providers) = update.capacity_providers {
+            if !is_spot(&providers) {
+                self.low_priority.take_if(|low| *low == LowPriority::Spot);
+            } else if !is_spot(&self.capacity_providers) {
+                self.low_priority = self.low_priority.or(update.low_priority);
+            }
             self.capacity_providers = providers;
             self.launch_type = None;
         }

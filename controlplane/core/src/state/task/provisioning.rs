@@ -1,4 +1,4 @@
-//! Tasks that wait in PROVISIONING for a capacity provider to add a host.
+//! Tasks that wait in PROVISIONING for room, or for a capacity provider to add a host.
 //!
 //! Such a task has an empty container instance id. It reserves nothing and is not among the live tasks of its service, so rollouts
 //! treat it as missing. A second `StartTasks` with the same task id places it.

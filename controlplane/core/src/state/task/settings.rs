@@ -7,6 +7,7 @@ use serde::{Deserialize, Serialize};
 use super::{NewTask, Placement, Size, Task};
 use crate::id::{ClusterName, ContainerInstanceId, TaskId};
 use crate::state::ClusterState;
+use crate::state::priority::LowPriority;
 use crate::state::service::LaunchType;
 use crate::{Command, Rejection, Timestamp};
 
@@ -67,6 +68,9 @@ pub struct TaskSettings {
     /// Set while a standalone task waits for a host.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub placement: Option<Box<Placement>>,
+    /// Only for a standalone task.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub low_priority: Option<LowPriority>,
 }
 
 impl TaskSettings {
@@ -78,15 +82,18 @@ impl TaskSettings {
 impl Command {
     /// Clears the task settings that a server of format 12 would drop, so that all servers keep the same state.
     pub fn clear_task_flags(&mut self) {
-        let tasks = if let Self::StartTasks { tasks, .. } = self {
-            tasks.as_mut_slice()
+        for NewTask { settings, .. } in self.new_tasks_mut() {
+            (settings.execute_command, settings.public_ip) = (false, false);
+        }
+    }
+
+    pub(crate) fn new_tasks_mut(&mut self) -> &mut [NewTask] {
+        if let Self::StartTasks { tasks, .. } = self {
+            tasks
         } else if let Self::RunSchedule { run, .. } = self {
             run.tasks.as_deref_mut().unwrap_or_default()
         } else {
-            return;
-        };
-        for NewTask { settings, .. } in tasks {
-            (settings.execute_command, settings.public_ip) = (false, false);
+            &mut []
         }
     }
 }

@@ -31,6 +31,45 @@ impl World {
 
         self.add_ports_and_unclean_stop();
         self.add_crash_loop();
+        self.add_capacity_settings();
+    }
+
+    fn add_capacity_settings(&mut self) {
+        let task = self
+            .pick(0, |task| task.service.is_some() && !task.is_provisioning())
+            .expect("a service's task");
+        self.must(&Command::ChangeSetting(parse(
+            json!({"CpuOvercommitPercent": 250}),
+        )));
+        self.must(&Command::ReportInstanceCondition {
+            id: task.container_instance.clone(),
+            condition: parse(json!({"Load": {"excess_memory_mib": 300, "shortage": "Memory"}})),
+        });
+
+        let spot = json!({"capacity_providers": [{"name": "FARGATE_SPOT"}], "low_priority": "Spot", "names_zero_grace": true});
+        self.must(&Command::UpdateService {
+            id: task.service_id().expect("it has a service"),
+            update: parse(
+                json!({"force_new_deployment": false, "keeps_tasks": true, "settings": spot}),
+            ),
+            deployment: parse(json!(1400)),
+            at: self.now,
+        });
+
+        let waiting = json!({
+            "id": "spot", "cluster": task.cluster, "task_definition": task.task_definition, "container_instance": "", "overrides": [],
+            "settings": {"low_priority": "Preview"},
+        });
+        self.must(&Command::StartTasks {
+            tasks: vec![parse(waiting)],
+            at: self.now,
+        });
+        self.must(&Command::StopTasks {
+            tasks: parse(json!(["spot"])),
+            code: StopCode::Displaced,
+            reason: "Displaced".to_owned(),
+            at: self.now,
+        });
     }
 
     fn add_ports_and_unclean_stop(&mut self) {

@@ -29,7 +29,7 @@ struct Setting {
 const MAX_VALUE_BYTES: usize = 64 << 10;
 const ISSUER: &str = "aws-issuer";
 
-const SETTINGS: [Setting; 14] = [
+const SETTINGS: [Setting; 15] = [
     Setting {
         name: "any-region",
         description: "Whether AWS clients see ARNs and zones in their own region",
@@ -92,6 +92,19 @@ const SETTINGS: [Setting; 14] = [
                         .trim_end_matches("/console")
             };
             Ok(SettingChange::ConsoleUrl(url.map(base)))
+        },
+    },
+    Setting {
+        name: "cpu-overcommit",
+        description: "How many times its CPU the tasks on a host can reserve",
+        get: |state| {
+            Some(
+                (f64::from(state.settings.cpu_overcommit_percent.unwrap_or(100)) / 100.0)
+                    .to_string(),
+            )
+        },
+        parse: |value| {
+            overcommit_percent(value.unwrap_or("1")).map(SettingChange::CpuOvercommitPercent)
         },
     },
     Setting {
@@ -185,6 +198,19 @@ const SETTINGS: [Setting; 14] = [
 fn boolean(name: &str, value: Option<&str>) -> Result<bool, Rejection> {
     let parsed = value.map_or(Ok(false), |text| text.to_ascii_lowercase().parse());
     parsed.map_err(|_| Rejection::invalid(format!("{name} must be true or false.")))
+}
+
+fn overcommit_percent(text: &str) -> Result<Option<u32>, Rejection> {
+    let factor = text
+        .parse::<f64>()
+        .ok()
+        .filter(|factor| (1.0..=20.0).contains(factor));
+    let factor = factor.ok_or_else(|| {
+        Rejection::invalid("cpu-overcommit must be a number from 1 to 20, such as 2.5.")
+    })?;
+    #[expect(clippy::cast_possible_truncation, reason = "it is whole and in range")]
+    let percent = (factor * 100.0).round() as u32;
+    Ok((percent > 100).then_some(percent))
 }
 
 fn split_list(value: Option<&str>) -> impl Iterator<Item = &str> {

@@ -69,6 +69,7 @@ pub(crate) fn update_from_request(
         )?,
         force_new_deployment: request.force_new_deployment.unwrap_or(false),
         rolls_back: request.rollback(),
+        keeps_tasks: request.rollback() && !request.force_new_deployment(),
         images: Vec::new(),
         circuit_breaker: circuit_breaker(given)?,
         rollout: rollout(given)?,

@@ -1,6 +1,7 @@
 //! Service and task settings outside the task definition: constraints, networks, capacity and tags.
 
 use roadstead_core::Rejection;
+use roadstead_core::state::priority::{LowPriority, is_spot};
 use roadstead_core::state::service::{
     CapacityProvider, LaunchType, NetworkConfiguration, PropagateTags, ServiceSettings,
     SettingsUpdate,
@@ -60,7 +61,8 @@ pub(super) fn from_request(
         // `discovery` reads these.
         registries: Vec::new(),
         service_connect: None,
-        // The handler resolves it.
+        // The handler resolves these.
+        low_priority: None,
         role: None,
     })
 }
@@ -81,6 +83,7 @@ pub(super) fn update_from_request(
             given => Some(volume::from_proto(given)?),
         },
         managed_daemon: None,
+        low_priority: is_spot(&providers).then_some(LowPriority::Spot),
         names_zero_grace: request.health_check_grace_period_seconds == Some(0),
         // `discovery` reads these.
         registries: None,

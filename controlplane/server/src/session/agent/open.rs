@@ -7,7 +7,9 @@ use roadstead_core::Command;
 use roadstead_core::fitness::ports::unchecked_service;
 use roadstead_core::id::{ContainerInstanceId, TaskId};
 use roadstead_core::plan::architecture;
-use roadstead_core::state::container_instance::{InstanceCondition, InstanceStatus};
+use roadstead_core::state::container_instance::{
+    HostLoad, InstanceCondition, InstanceStatus, Shortage,
+};
 use roadstead_core::state::registry::RegistrySettings;
 use roadstead_core::state::task::TaskStateChange;
 use roadstead_proto::agent::agent_instruction::Instruction;
@@ -168,7 +170,8 @@ impl<L: Log> Session<L> {
                 {
                     self.write(command).await?;
                 }
-                self.note_disk_pressure(heartbeat.disk_pressure).await;
+                self.note_conditions(heartbeat.disk_pressure, heartbeat.load.unwrap_or_default())
+                    .await;
                 if !heartbeat.end_notice.is_empty() {
                     self.drain(heartbeat.end_notice).await?;
                 }
@@ -180,17 +183,36 @@ impl<L: Log> Session<L> {
         }
     }
 
-    async fn note_disk_pressure(&self, pressure: bool) {
-        let known = self
+    async fn note_conditions(&self, disk_pressure: bool, load: roadstead_proto::agent::HostLoad) {
+        let shortages = [
+            (load.lacks_memory, Shortage::Memory),
+            (load.lacks_processes, Shortage::Processes),
+            (load.lacks_connections, Shortage::Connections),
+        ];
+        let load = HostLoad {
+            excess_memory_mib: load.excess_memory_mib,
+            shortage: shortages
+                .into_iter()
+                .find_map(|(lacks, shortage)| lacks.then_some(shortage)),
+        };
+
+        let changes = self
             .log
             .newest()
             .container_instances
             .get(&self.id)
-            .map(|instance| instance.disk_pressure);
-        if known == Some(!pressure) {
+            .map(|known| {
+                [
+                    (known.disk_pressure != disk_pressure)
+                        .then_some(InstanceCondition::DiskPressure(disk_pressure)),
+                    (known.load != load && !self.log.has_member_before_format(14))
+                        .then_some(InstanceCondition::Load(load)),
+                ]
+            });
+        for condition in changes.unwrap_or_default().into_iter().flatten() {
             let command = Command::ReportInstanceCondition {
                 id: self.id.clone(),
-                condition: InstanceCondition::DiskPressure(pressure),
+                condition,
             };
             // The next heartbeat retries. The write fails for as long as an older server is a member.
             drop(self.write(command).await);

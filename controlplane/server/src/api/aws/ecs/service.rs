@@ -57,6 +57,17 @@ pub(super) async fn create(
         .role
         .map(|role| role_arn(&state, role))
         .transpose()?;
+    let strategy = state.effective_strategy(
+        &cluster,
+        spec.settings.launch_type,
+        &spec.settings.capacity_providers,
+    );
+    let project = spec
+        .settings
+        .tags
+        .iter()
+        .find_map(|(key, name)| (key == project::TAG).then_some(name.as_str()));
+    spec.settings.low_priority = state.low_priority_for(&cluster, strategy, project);
     hook_url::seal(api, &mut spec.rollout, None).await?;
     let id = ServiceId { cluster, service };
     let spec = placement::with_default_rebalancing(&state, &id, spec);

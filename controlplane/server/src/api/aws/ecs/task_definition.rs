@@ -33,6 +33,7 @@ pub(super) async fn register(
     let mut definition = parsed(request)?;
     inheritance::inherit(api, &*api.read().await?, &mut definition)?;
     definition.check()?;
+    definition.check_priority()?;
     definition.resolve_file_systems(&api.newest())?;
     // An older server would drop `empty_fields`.
     definition.empty_fields = api
@@ -95,6 +96,7 @@ pub(in crate::api) fn checked(
 ) -> Result<NewTaskDefinition, Rejection> {
     let definition = parsed(request)?;
     definition.check()?;
+    definition.check_priority()?;
     Ok(definition)
 }
 

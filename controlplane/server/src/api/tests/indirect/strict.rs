@@ -54,6 +54,27 @@ async fn finding(fixture: &Fixture, about: &str) -> Option<String> {
 }
 
 #[tokio::test]
+async fn critical_priority_needs_its_own_permission() {
+    let fixture = Fixture::create().await;
+    let user = fixture.operator_of("default").await;
+    let register = |priority| {
+        Call::Json(
+            REGISTER,
+            with_in_container("dockerLabels", json!({"roadstead.priority": priority})),
+        )
+    };
+
+    fixture.call(&user, &register("low")).await.unwrap();
+    fixture
+        .assert_fails(
+            &user,
+            &register(" CRITICAL"),
+            "roadstead:UseCriticalPriority",
+        )
+        .await;
+}
+
+#[tokio::test]
 async fn every_setting_that_reaches_the_host_needs_use_host_and_is_named() {
     let fixture = Fixture::create().await;
     let user = fixture.operator_of("default").await;

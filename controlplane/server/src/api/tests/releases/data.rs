@@ -174,6 +174,9 @@ async fn a_rollback_lets_a_new_database_finish_its_first_import() {
     assert_eq!(fixture.services(), "db=sql:slow web=app:1");
 
     fixture.holds_slow_tasks.set(false);
-    fixture.release(file, "SUCCEEDED").await;
+    fixture.submit(file).await.unwrap();
+    fixture
+        .until(|state| state.services.values().all(|service| service.steady))
+        .await;
     assert_eq!(fixture.tasks_of("db"), 1);
 }
