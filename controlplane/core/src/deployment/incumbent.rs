@@ -134,7 +134,9 @@ impl<'a> Pass<'a> {
             }
             // A hold can last a long time, and the service needs its full capacity meanwhile.
             RolloutState::InProgress if self.is_held() => self.desired,
-            // If the service scales up during the rollout, the extra tasks use the new revision.
+            // Auto scaling needs tasks that serve, and the new revision has shown none.
+            RolloutState::InProgress if healthy == 0 && self.has_been_scaled() => self.floor,
+            // Otherwise, if the service scales up during the rollout, the extra tasks use the new revision.
             RolloutState::InProgress => match primary.replaces {
                 Some(before) => self.floor.min(before as usize),
                 None => self.floor,
@@ -144,6 +146,12 @@ impl<'a> Pass<'a> {
             RolloutState::Failed => self.desired,
         };
         level.saturating_sub(healthy)
+    }
+
+    /// Returns whether auto scaling has changed the count since the newest deployment began.
+    fn has_been_scaled(&self) -> bool {
+        let last = self.state.last_scaling(&self.service.id);
+        last.is_some_and(|activity| activity.change.at > self.service.primary().created_at)
     }
 
     fn healthy_older(&self) -> usize {
