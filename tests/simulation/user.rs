@@ -313,6 +313,7 @@ impl User {
         };
         let (cluster, strategy) = (cluster(), default_strategy());
         let demand = Demand {
+            priority: Default::default(),
             subnets: &[],
             cluster: &cluster,
             kind: Kind::Group("family:once"),

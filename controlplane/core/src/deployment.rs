@@ -4,7 +4,8 @@
 //!
 //! - Starts the primary deployment's missing tasks, up to the ceiling. Until the primary has taken over, it also
 //!   replaces tasks that older deployments lose.
-//! - Stops old tasks, unhealthy tasks and tasks on draining instances, down to the floor.
+//! - Stops old tasks, unhealthy tasks and tasks on draining instances, down to the floor. A healthy task stops
+//!   only if its successor has `room`.
 //!
 //! The floor is `minimumHealthyPercent` of the desired count, rounded up. A healthy task stops only if at least that
 //! many healthy tasks remain. Unhealthy tasks stop first. If no task is healthy, they keep running until one must make
@@ -22,11 +23,14 @@ mod incumbent;
 pub mod losses;
 mod monitor;
 mod pass;
+mod placement;
 pub mod prefetch;
-pub(crate) mod provisioning;
+pub mod provisioning;
+mod queue;
 mod rebalance;
 mod replicas;
 mod resting;
+mod room;
 mod sides;
 pub(crate) mod steps;
 pub mod trial;
@@ -38,20 +42,21 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use crate::id::{ContainerInstanceId, DeploymentId, ServiceId, TaskId};
-use crate::scheduler::{Demand, Scratch};
+use crate::scheduler::Scratch;
 use crate::state::service::{
     Counts, Deployment, DeploymentConfiguration, Service, ServiceStatus, circuit_breaker,
 };
 use crate::state::task::{DesiredStatus, NewTask, StopCode, TaskService};
 use crate::state::task_definition::TaskDefinition;
-use crate::volumes::writers;
 use crate::{ClusterState, Command, Rejection, Timestamp};
-use incumbent::Start;
 pub use incumbent::source_activation;
 pub(crate) use incumbent::{incumbent, incumbent_of_next};
 pub use monitor::{BalancerReports, monitor};
 use pass::Pass;
+pub use queue::Queue;
+pub(crate) use queue::have_same_needs;
 pub use resting::Resting;
+use room::Moves;
 pub use turns::Turns;
 
 /// External inputs to a pass: fresh IDs and load balancer counters.
@@ -124,17 +129,22 @@ pub fn advance(
         pass.extend_trial();
     }
 
-    let (mut commands, mut problem) = (Vec::new(), None);
+    let mut moves = Moves::default();
     let abandoned = sides::abandoned(state, service, now);
     if !abandoned.is_empty() {
-        commands.push(stop(pass.scaling_reason(), abandoned, now));
+        moves
+            .commands
+            .push(stop(pass.scaling_reason(), abandoned, now));
     }
     // The side that currently serves traffic gets capacity first.
     for side in old.iter().chain([&pass]) {
-        let (moves, trouble) = start_and_stop(state, scratch, service, side, outside);
-        commands.extend(moves);
-        problem = problem.or(trouble);
+        placement::start_and_stop(scratch, service, side, outside, &mut moves);
     }
+    let Moves {
+        mut commands,
+        problem,
+        awaits_room,
+    } = moves;
     if let Some(message) = problem.filter(|message| service.problem.as_ref() != Some(message)) {
         commands.push(Command::ReportProblem {
             service: service.id.clone(),
@@ -148,7 +158,7 @@ pub fn advance(
     if commands.is_empty() {
         commands.extend(conclude(state, &pass, outside));
     }
-    let rest = if commands.is_empty() {
+    let rest = if commands.is_empty() && !awaits_room {
         old.iter().map(Pass::rest).fold(pass.rest(), Rest::min)
     } else {
         Rest::No
@@ -167,83 +177,6 @@ pub(crate) fn next_change(
     now: Timestamp,
 ) -> Option<Timestamp> {
     Pass::new(state, service, now).until
-}
-
-/// Returns the start and stop commands for one side of a service, and any problem that blocks progress.
-fn start_and_stop(
-    state: &ClusterState,
-    scratch: &mut Scratch<'_>,
-    service: &Service,
-    pass: &Pass<'_>,
-    outside: &mut impl PassInputs,
-) -> (Vec<Command>, Option<String>) {
-    if pass.is_numbered {
-        return replicas::start_and_stop(scratch, pass, outside);
-    }
-    let (mut commands, mut unplaced, mut problem) = (Vec::new(), 0, None);
-    let mut waiting = None;
-    for start in pass.may_start() {
-        let (mut tasks, trouble) = place(state, scratch, service, start, outside);
-        if trouble.is_some() && start.deployment.id == pass.service.primary().id {
-            unplaced += start.count - tasks.len();
-        }
-        problem = problem.or(trouble);
-        if !tasks.is_empty() {
-            let waiting = waiting.get_or_insert_with(|| state.provisioning_tasks());
-            provisioning::adopt(waiting, start.deployment.id, &mut tasks);
-            commands.push(Command::StartTasks {
-                tasks,
-                at: pass.now,
-            });
-        }
-    }
-    let stops = pass.may_stop(unplaced).into_iter();
-    commands.extend(stops.map(|(reason, tasks)| stop(reason, tasks, pass.now)));
-    (commands, problem.or_else(|| pass.stuck()))
-}
-
-/// Places as many tasks as fit. Also returns why the rest do not.
-fn place(
-    state: &ClusterState,
-    scratch: &mut Scratch<'_>,
-    service: &Service,
-    start: Start<'_>,
-    outside: &mut impl PassInputs,
-) -> (Vec<NewTask>, Option<String>) {
-    let Start { deployment, count } = start;
-    let Some(definition) = state.task_definitions.get(&deployment.task_definition) else {
-        return (Vec::new(), None);
-    };
-    let demand = Demand::of_service(state, service, deployment.id, definition);
-    if let Some(dispute) = demand.volumes.iter().find_map(|id| state.dispute(id)) {
-        return (
-            Vec::new(),
-            Some(format!("is unable to start a task. {dispute}")),
-        );
-    }
-    // An older revision with numbered replicas cannot stand in for one without.
-    if state.locked_volume(&demand.volumes).is_some() || definition.content.has_replica_volumes() {
-        return (Vec::new(), None);
-    }
-    let mut places = scratch.places(&demand);
-    let mut tasks = Vec::new();
-    for _ in 0..count {
-        let host = match places.take() {
-            Ok(host) => host,
-            Err(nowhere) => return (tasks, Some(nowhere.to_string())),
-        };
-        if let Some(conflict) = writers::conflict(state, service, definition, &host) {
-            return (tasks, conflict.problem());
-        }
-        tasks.push(new_task(
-            outside.task_id(),
-            service,
-            deployment,
-            definition,
-            host,
-        ));
-    }
-    (tasks, None)
 }
 
 fn new_task(

@@ -1,11 +1,10 @@
 //! Adds and removes the hosts of capacity providers that have a driver.
 //!
-//! `queue` manages the tasks that wait in PROVISIONING. [`decide`] makes one pass over one provider: `machines` compares the driver's
+//! [`decide`] makes one pass over one provider: `machines` compares the driver's
 //! list with the stored record, `grow` counts the hosts to add, and `shrink` chooses a host to drain. `report` explains the record.
 
 mod grow;
 mod machines;
-pub mod queue;
 pub mod report;
 mod shrink;
 

@@ -6,12 +6,13 @@
 //! A task waits if no instance fits, even when instances are idle. An instance does not fit if it lacks CPU, memory, a
 //! port or a required attribute, is draining or disconnected, violates a constraint, awaits a critical daemon, or is
 //! outside the task's capacity providers, or if the task's volume is elsewhere. `scheduler/filter.rs` defines these
-//! reasons, and service events report them.
+//! reasons, and service events report them. `holds` keeps room for successors, and `places/room.rs` makes room by priority.
 
 pub mod architecture;
 pub mod capacity;
 pub(crate) mod daemon;
 mod filter;
+mod holds;
 mod places;
 pub(crate) mod surplus;
 mod zone;
@@ -27,12 +28,14 @@ use crate::state::ClusterState;
 use crate::state::container_instance::ContainerInstance;
 use crate::state::placement::constraint::Constraint;
 use crate::state::placement::{SpreadField, Strategy};
+use crate::state::priority::Priority;
 use crate::state::service::{CapacityProvider, Service};
 use crate::state::task::{DesiredStatus, Task};
 use crate::state::task_definition::{Requirement, TaskDefinition};
-use crate::wording::{NO_INSTANCES, SEE_TROUBLESHOOTING};
+use crate::wording::{NO_INSTANCES, SEE_TROUBLESHOOTING, UNABLE_TO_PLACE};
 pub use filter::Ineligible;
 pub(crate) use filter::lacks_subnet;
+pub use holds::room_holders;
 pub use places::Places;
 
 /// The tasks that a task is spread against.
@@ -103,6 +106,7 @@ pub struct Demand<'a> {
     pub cluster: &'a ClusterName,
     pub kind: Kind<'a>,
     pub needed: Resources,
+    pub priority: Priority,
     /// The attributes that an instance must have.
     pub required: Vec<Requirement>,
     /// Persistent volumes. Those that already exist are tied to a host.
@@ -130,6 +134,7 @@ impl<'a> Demand<'a> {
             cluster,
             kind: Kind::Deployment(&service.id, deployment),
             needed: definition.reservation(),
+            priority: state.service_priority(service),
             required: service.requirements(deployment, definition),
             volumes: definition.shared_volumes(cluster, None),
             strategy: &service.spec.placement_strategy,
@@ -163,6 +168,7 @@ impl<'a> Demand<'a> {
                 gpu_ids: BTreeSet::new(),
                 ..task.reserved.clone()
             },
+            priority: state.task_priority(task),
             required: task.sized(definition).requirements(),
             volumes: state.volumes_of(task),
             strategy: placement.map_or(&[], |rules| rules.strategy.as_slice()),
@@ -184,8 +190,9 @@ pub struct NoPlacement(pub Vec<(ContainerInstanceId, Ineligible)>);
 
 impl fmt::Display for NoPlacement {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        formatter.write_str(
-            "was unable to place a task because no container instance met all of its requirements.",
+        write!(
+            formatter,
+            "{UNABLE_TO_PLACE} no container instance met all of its requirements."
         )?;
         match self.0.iter().max_by_key(|(_, ineligible)| *ineligible) {
             None => {
@@ -213,6 +220,8 @@ pub struct Scratch<'a> {
     awaiting: OnceCell<BTreeSet<&'a ContainerInstanceId>>,
     /// The volumes that the placed tasks will create.
     new_volumes: BTreeSet<VolumeId>,
+    holds: OnceCell<holds::Holds<'a>>,
+    expected: places::room::Expected<'a>,
     /// See [`Scratch::breadth`].
     breadths: BTreeMap<(ClusterName, SpreadField, Vec<String>), usize>,
 }
@@ -227,8 +236,23 @@ impl<'a> Scratch<'a> {
             placed: BTreeMap::new(),
             awaiting: OnceCell::new(),
             new_volumes: BTreeSet::new(),
+            holds: OnceCell::new(),
+            expected: places::room::Expected::default(),
             breadths: BTreeMap::new(),
         }
+    }
+
+    /// Ignores held room, which takes a scan of all services to find. For estimates that start and stop no task.
+    pub(crate) fn without_holds(state: &'a ClusterState) -> Self {
+        Self {
+            holds: OnceCell::from(holds::Holds::new()),
+            ..Self::new(state)
+        }
+    }
+
+    /// Returns a way to claim room for tasks that cannot start yet.
+    pub fn claims<'p>(&'p mut self, demand: &'p Demand<'p>) -> Places<'p, 'a> {
+        Places::unranked(self, demand)
     }
 
     /// Returns a source of successive placements for identical tasks.
@@ -253,7 +277,7 @@ impl<'a> Scratch<'a> {
             .container_instances
             .get(instance)
             .ok_or(Ineligible::Inactive)?;
-        self.fits_in_place(instance, &Resources::default(), needed)?;
+        self.fits_in_place(instance, kind, &Resources::default(), needed)?;
         self.take(instance, kind.group(), needed);
         Ok(())
     }
@@ -262,11 +286,17 @@ impl<'a> Scratch<'a> {
     pub(crate) fn fits_in_place(
         &self,
         instance: &ContainerInstance,
+        kind: Kind<'_>,
         freed: &Resources,
         needed: &Resources,
     ) -> Result<(), Ineligible> {
         let mut reserved = self.reserved(instance).clone();
         reserved.release(freed);
+        for hold in self.holds_on(instance) {
+            if !matches!(kind, Kind::Deployment(service, _) if service == hold.service) {
+                reserved.reserve(&hold.room);
+            }
+        }
         filter::lack(self.state, instance, &reserved, needed).map_or(Ok(()), Err)
     }
 
@@ -310,6 +340,12 @@ impl<'a> Scratch<'a> {
                 .state
                 .check_volume_limit(volumes.iter().chain(&self.new_volumes))
                 .is_err()
+    }
+
+    fn holds_on<'s>(&'s self, instance: &ContainerInstance) -> &'s [holds::Hold<'a>] {
+        let all = self.holds.get_or_init(|| holds::find(self.state));
+        all.get::<ContainerInstanceId>(&instance.id)
+            .map_or(&[], Vec::as_slice)
     }
 
     fn placed<'s>(&'s self, instance: &'s ContainerInstance) -> &'s [Arc<str>] {

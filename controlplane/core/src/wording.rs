@@ -24,6 +24,9 @@ pub(crate) const NO_AGENT: &str = "has no connected agent";
 pub(crate) const AGENT_ERROR: &str = "encountered error \"AGENT\"";
 pub(crate) const NO_INSTANCES: &str = "No Container Instances were found in your cluster.";
 pub(crate) const UNABLE_TO_START: &str = "is unable to consistently start tasks successfully.";
+pub(crate) const UNABLE_TO_PLACE: &str = "was unable to place a task because";
+const MAKE_ROOM: &str = " Add a host, reserve less, give other services low priority, or let old tasks stop first. \
+    See docs/guides/capacity.md#when-a-task-does-not-fit.";
 const SEE_PLACEMENT: &str = " See docs/guides/troubleshooting.md#a-task-cannot-be-placed.";
 const SEE_STOPS: &str = " See docs/guides/troubleshooting.md#a-task-keeps-stopping.";
 
@@ -32,6 +35,7 @@ const SEE_STOPS: &str = " See docs/guides/troubleshooting.md#a-task-keeps-stoppi
 pub fn event(message: &str) -> String {
     let text = match message.strip_suffix(SEE_TROUBLESHOOTING) {
         Some(text) if text.ends_with(UNABLE_TO_START) => format!("{text}{SEE_STOPS}"),
+        Some(text) if text.contains(" has insufficient ") => format!("{text}{MAKE_ROOM}"),
         Some(text) => format!("{text}{SEE_PLACEMENT}"),
         None => message.to_owned(),
     };

@@ -197,6 +197,7 @@ impl TaskLaunchRequest {
             cluster: &self.cluster,
             kind: Kind::Group(&group),
             needed: sized.reservation(),
+            priority: definition.content.priority(None),
             required: sized.requirements(),
             volumes: definition.shared_volumes(&self.cluster, None),
             strategy: &self.strategy,

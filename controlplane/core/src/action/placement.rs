@@ -32,10 +32,7 @@ impl<'a> Placements<'a> {
     /// Explains a new task's placement. The caller supplies the subject of the first sentence.
     pub(super) fn explain(&mut self, task: &'a Task) -> String {
         if task.is_provisioning() {
-            return format!(
-                "of {} fits on no host, and waits for a new one.",
-                task.task_definition
-            );
+            return format!("of {} waits for room on a host.", task.task_definition);
         }
         let state = self.before;
         let reasons = self.reasons.entry((&task.group, &task.task_definition));
@@ -159,5 +156,5 @@ fn choice(state: &ClusterState, task: &Task) -> Option<String> {
 
 fn ineligible(state: &ClusterState, task: &Task) -> Option<NoPlacement> {
     let demand = Demand::of_task(state, task)?;
-    Some(Scratch::new(state).ineligible(&demand))
+    Some(Scratch::without_holds(state).ineligible(&demand))
 }

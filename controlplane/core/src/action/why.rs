@@ -10,6 +10,7 @@ use crate::fitness::{PROBATION, healthy_by_time};
 use crate::health::{running_tasks, unready_cause};
 use crate::id::subject::Subject;
 use crate::id::{ClusterName, DeploymentId, ServiceId};
+use crate::state::priority::Priority;
 use crate::state::service::Service;
 use crate::{ClusterState, Timestamp, arn, wording};
 
@@ -32,6 +33,10 @@ fn service_summary(state: &ClusterState, id: &ServiceId) -> Option<String> {
         service.spec.task_definition,
         service.spec.desired_count
     );
+    let priority = state.service_priority(service);
+    if priority != Priority::Normal {
+        text.push_str(&format!(" It has {} priority.", priority.name()));
+    }
     if unreachable > 0 {
         text.push_str(&format!(
             " Tasks on hosts whose agent is not connected: {unreachable}."

@@ -100,7 +100,7 @@ pub fn unplaced(state: &ClusterState, gone: &[&ContainerInstance]) -> Option<Str
                 .1 += 1;
         }
     }
-    let mut scratch = Scratch::new(&without);
+    let mut scratch = Scratch::without_holds(&without);
     kinds.into_values().find_map(|(task, count)| {
         let demand = demand(&without, task)?;
         let mut places = scratch.places(&demand);

@@ -176,7 +176,9 @@ impl DaemonPass<'_, '_> {
             }
             let instance = &pass.state.container_instances[&member.task.container_instance];
             // Keep the old task if the new one would not fit.
-            if let Err(ineligible) = scratch.fits_in_place(instance, &member.task.reserved, &needed)
+            let kind = Kind::Deployment(&pass.service.id, primary.id);
+            if let Err(ineligible) =
+                scratch.fits_in_place(instance, kind, &member.task.reserved, &needed)
             {
                 self.lacks_room(&instance.id, ineligible);
                 continue;

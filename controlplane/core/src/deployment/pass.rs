@@ -47,7 +47,7 @@ impl Member<'_> {
         !self.newest && !self.drains
     }
 
-    fn stays(&self) -> bool {
+    pub(super) fn stays(&self) -> bool {
         self.at_home && !matches!(self.fitness, Fitness::Unhealthy(_) | Fitness::Lost(_))
     }
 
@@ -219,10 +219,16 @@ impl<'a> Pass<'a> {
             return false;
         };
         let demand = Demand::of_service(state, service, service.primary().id, definition);
-        Scratch::new(state).places(&demand).take().is_err()
+        // Only at the ceiling does a task stop before its replacement has started.
+        let mut scratch = if self.room() == 0 {
+            Scratch::new(state)
+        } else {
+            Scratch::without_holds(state)
+        };
+        scratch.places(&demand).take().is_err()
     }
 
-    fn is_on_silent_host(&self, member: &Member<'_>) -> bool {
+    pub(super) fn is_on_silent_host(&self, member: &Member<'_>) -> bool {
         let instances = &self.state.container_instances;
         let instance = instances.get(&member.task.container_instance);
         instance.is_some_and(|instance| !instance.agent_connected)
@@ -274,6 +280,15 @@ impl<'a> Pass<'a> {
                 progress.stage() < Stage::ScaleUp
                     || (progress.paused && self.members.iter().any(|member| !member.newest))
             })
+    }
+
+    /// Returns the deployment that would replace a task that stops now.
+    pub(super) fn next_deployment(&self) -> Option<&'a Deployment> {
+        if self.failed() || self.is_held() {
+            self.incumbent
+        } else {
+            Some(self.service.primary())
+        }
     }
 
     /// Returns how many tasks the primary deployment lacks, or 0 if it has failed, is held or is backing off.
@@ -329,7 +344,9 @@ impl<'a> Pass<'a> {
             && !self.on_trial;
         let quiet = self.leaving == 0 && self.members.iter().all(Member::healthy);
         let full = self.members.len() >= self.ceiling;
-        (wanted && quiet && full && self.may_stop(0).is_empty()).then(|| {
+        let stops_none =
+            || self.may_stop(0).is_empty() && self.outgoing().iter().all(|(_, spare)| *spare == 0);
+        (wanted && quiet && full && stops_none()).then(|| {
             "was unable to stop or start tasks during a deployment because of the service deployment \
              configuration. Update the minimumHealthyPercent or maximumPercent value and try again."
                 .to_owned()

@@ -42,7 +42,7 @@ pub fn begin(state: &ClusterState, service: &Service, now: Timestamp) -> Option<
     }
     if !service.spec.settings.is_daemon() {
         let (mut scratch, demand) = (
-            Scratch::new(state),
+            Scratch::without_holds(state),
             Demand::of_service(state, service, deployment.id, definition),
         );
         let mut places = scratch.places(&demand);

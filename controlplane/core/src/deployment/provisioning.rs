@@ -6,6 +6,7 @@ use super::{Pass, PassInputs, new_task, sides, stop};
 use crate::id::{ContainerInstanceId, DeploymentId, ServiceId};
 use crate::scheduler::capacity::can_wait;
 use crate::scheduler::{Demand, Scratch};
+use crate::state::document::DocumentKind;
 use crate::state::service::{Deployment, Service, ServiceStatus};
 use crate::state::task::{MAX_PROVISIONING, NewTask, Task};
 use crate::{ClusterState, Command, Timestamp};
@@ -14,13 +15,19 @@ use crate::{ClusterState, Command, Timestamp};
 const MAX_PER_DEPLOYMENT: usize = 100;
 
 /// Creates the waiting tasks that services lack, and stops those that they no longer need.
-pub(crate) fn reconcile(
+pub fn reconcile(
     state: &ClusterState,
-    scratch: &mut Scratch<'_>,
     now: Timestamp,
     outside: &mut impl PassInputs,
 ) -> Vec<Command> {
     let all = state.provisioning_tasks();
+    if all.iter().all(|task| task.service.is_none())
+        && state.documents_of(DocumentKind::HostGroup).next().is_none()
+    {
+        return Vec::new();
+    }
+
+    let mut scratch = Scratch::new(state);
     let mut room = MAX_PROVISIONING.saturating_sub(all.len());
     let mut surplus: Vec<&Task> = all
         .into_iter()
@@ -129,6 +136,13 @@ fn missing(
         let blocked = pass.missing().saturating_sub(pass.room());
         if blocked > 0 && pass.is_stranded() {
             add(side.primary(), blocked);
+        } else if pass.room() == 0
+            && service.lacks_room()
+            && !pass.outgoing().is_empty()
+            && let Some(next) = pass.next_deployment()
+        {
+            // An old task keeps running until its successor has room.
+            add(next, 1);
         }
     }
     counts

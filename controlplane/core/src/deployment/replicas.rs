@@ -7,6 +7,7 @@
 use std::collections::BTreeSet;
 
 use super::pass::{Member, Pass};
+use super::room::{Moves, successor};
 use super::{PassInputs, new_task, stop};
 use crate::Command;
 use crate::fitness::Fitness;
@@ -19,14 +20,18 @@ pub(super) fn start_and_stop(
     scratch: &mut Scratch<'_>,
     pass: &Pass<'_>,
     outside: &mut impl PassInputs,
-) -> (Vec<Command>, Option<String>) {
+    moves: &mut Moves,
+) {
     let (state, service) = (pass.state, pass.service);
     let (stops, mut problem) = stops(pass);
-    let mut commands = Vec::from_iter(
-        stops
-            .into_iter()
-            .map(|(member, reason)| stop(reason, vec![member.task.id.clone()], pass.now)),
-    );
+    for (member, reason) in stops {
+        if secures_room(scratch, pass, member, moves) {
+            moves
+                .commands
+                .push(stop(reason, vec![member.task.id.clone()], pass.now));
+        }
+    }
+
     for replica in missing(pass) {
         let Some(deployment) = revision(pass, replica) else {
             continue;
@@ -60,7 +65,8 @@ pub(super) fn start_and_stop(
             )));
             continue;
         }
-        match scratch.places(&demand).take() {
+        let mut places = scratch.places(&demand);
+        match places.take() {
             Ok(host) => {
                 if let Some(conflict) = writers::conflict(state, service, definition, &host) {
                     problem = problem.or(conflict.problem());
@@ -74,17 +80,41 @@ pub(super) fn start_and_stop(
                     deployment.id,
                     &mut tasks,
                 );
-                commands.push(Command::StartTasks {
+                moves.commands.push(Command::StartTasks {
                     tasks,
                     at: pass.now,
                 });
                 // The placement strategy counts only tasks that are in the state, so the next replica waits for the next pass.
                 break;
             }
+            Err(_) if moves.make_room(&mut places, &demand, pass, 1) => {}
             Err(nowhere) => problem = problem.or(Some(nowhere.to_string())),
         }
     }
-    (commands, problem)
+    moves.report(problem);
+}
+
+/// A healthy replica stops only if its successor has room beside its volumes.
+fn secures_room(
+    scratch: &mut Scratch<'_>,
+    pass: &Pass<'_>,
+    member: &Member<'_>,
+    moves: &mut Moves,
+) -> bool {
+    let returns = member
+        .task
+        .settings
+        .replica
+        .is_some_and(|replica| (replica as usize) < pass.desired);
+    successor(pass)
+        .filter(|_| returns && member.healthy())
+        .is_none_or(|demand| {
+            let demand = Demand {
+                volumes: pass.state.volumes_of(member.task),
+                ..demand
+            };
+            moves.secure(&mut scratch.claims(&demand), &demand, pass, member)
+        })
 }
 
 /// Returns the numbers that have no task.

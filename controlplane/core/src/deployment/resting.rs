@@ -3,6 +3,7 @@
 //! A sweep still visits each service every ten seconds. It finds new capacity for rebalancing, and guards against
 //! missed wake-ups. Each service has its own offset in the sweep, so no single pass visits them all.
 
+use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 use std::hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher};
 use std::sync::Arc;
@@ -68,7 +69,7 @@ impl Resting {
         self.services.clear();
     }
 
-    /// Returns the services to reconcile. Daemons come first, so that they have first claim on capacity.
+    /// Returns the services to reconcile, in the order of their [`turn`].
     #[must_use]
     pub fn awake<'a>(&self, state: &'a ClusterState) -> Vec<&'a Arc<Service>> {
         // Both maps have the same order.
@@ -78,7 +79,7 @@ impl Resting {
             resting.next_if_eq(id).is_none()
         });
         let mut awake: Vec<_> = awake.map(|(_, service)| service).collect();
-        awake.sort_by_key(|service| service.spec.settings.scheduling.turn());
+        awake.sort_by_cached_key(|service| turn(state, service));
         awake
     }
 
@@ -107,6 +108,14 @@ impl Resting {
         self.services
             .insert(service.clone(), Sleeper { until, moment });
     }
+}
+
+/// Daemons have first claim on capacity, and then the higher priority.
+pub(super) fn turn(state: &ClusterState, service: &Service) -> impl Ord + use<> {
+    (
+        service.spec.settings.scheduling.turn(),
+        Reverse(state.service_priority(service)),
+    )
 }
 
 fn moment(service: &ServiceId) -> i64 {

@@ -50,6 +50,7 @@ impl Turns {
             self.due.insert(service.id.clone(), due);
             chosen.push(service);
         }
+        chosen.sort_by_cached_key(|service| super::resting::turn(state, service));
         chosen
     }
 }

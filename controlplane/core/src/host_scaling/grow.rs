@@ -105,7 +105,7 @@ impl<'a> Pass<'a> {
         for host in self.decision.group.ready(self.state) {
             let mut reserved = host.reserved.clone();
             reserved.release(&daemon_reservation(self.state, host));
-            cpu += percent(reserved.cpu_units, host.registered.cpu_units);
+            cpu += percent(reserved.cpu_units, self.state.capacity_of(host).cpu_units);
             memory += percent(reserved.memory_mib, host.registered.memory_mib);
             gpus += percent(reserved.gpus, host.registered.gpus);
         }
@@ -212,7 +212,7 @@ fn batches(state: &ClusterState) -> Vec<Batch<'_>> {
             &task.group,
         )
     });
-    let alike = tasks.chunk_by(|a, b| super::queue::have_same_needs(a, b));
+    let alike = tasks.chunk_by(|a, b| crate::deployment::have_same_needs(a, b));
     alike
         .filter_map(|tasks| {
             Some(Batch {

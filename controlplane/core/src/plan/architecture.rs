@@ -48,7 +48,7 @@ fn has_candidate(state: &ClusterState, task: &Task) -> bool {
     let Some(demand) = Demand::of_task(state, task) else {
         return false;
     };
-    match Scratch::new(state).places(&demand).take() {
+    match Scratch::without_holds(state).places(&demand).take() {
         Ok(_) => true,
         Err(nowhere) => nowhere.0.iter().any(|(host, ineligible)| {
             let total = &state.container_instances[host].registered;

@@ -30,7 +30,7 @@ pub fn fallbacks(
     };
     let mut demand = demand.clone();
     demand.required.push(other.into());
-    let mut scratch = Scratch::new(state);
+    let mut scratch = Scratch::without_holds(state);
     let mut places = scratch.places(&demand);
     let hosts: BTreeSet<_> = (0..MAX_FALLBACKS)
         .map_while(|_| places.take().ok())

@@ -1,12 +1,14 @@
 //! Capacity providers, which are named groups of hosts. Each host declares its group in an attribute.
 
+use std::time::Duration;
+
 use crate::id::ClusterName;
 use crate::scheduler::{Demand, Kind};
 use crate::state::ClusterState;
 use crate::state::container_instance::{ContainerInstance, InstanceStatus};
 use crate::state::document;
 use crate::state::document::capacity_provider::{self, AutoScalingGroupProvider, ManagedScaling};
-use crate::state::document::host_group::HostGroup;
+use crate::state::document::host_group::{HostGroup, Phase};
 use crate::state::service::{CapacityProvider, LaunchType};
 
 /// The attribute that names a host's group.
@@ -14,6 +16,8 @@ pub const ATTRIBUTE: &str = "capacity-provider";
 
 /// Fixed-point scale. Weights are at most 1000, so different count-to-weight ratios stay distinct.
 const PRECISION: usize = 1_000_000;
+/// About the time in which a cloud boots a host.
+const NEW_HOST_WAIT: Duration = Duration::from_mins(3);
 
 /// Returns the capacity providers that a task may use. An empty list allows every host.
 ///
@@ -25,11 +29,7 @@ pub fn groups<'a>(
     launch_type: Option<LaunchType>,
     strategy: &'a [CapacityProvider],
 ) -> Vec<&'a CapacityProvider> {
-    let mut strategy = strategy;
-    if strategy.is_empty() && launch_type.is_none() {
-        let cluster = state.clusters.get(cluster);
-        strategy = cluster.map_or(&[], |cluster| cluster.default_strategy.as_slice());
-    }
+    let strategy = state.effective_strategy(cluster, launch_type, strategy);
     if strategy
         .iter()
         .all(|provider| has_hosts(state, cluster, &provider.name))
@@ -94,6 +94,24 @@ pub fn can_wait(state: &ClusterState, demand: &Demand<'_>) -> bool {
         && !has_data
         && state.check_volume_limit(&demand.volumes).is_ok()
         && HostGroup::providers(state, cluster).any(|provider| scales_for(state, provider, demand))
+}
+
+/// Returns whether a waiting task should still expect a new host, instead of displacing other tasks.
+pub(crate) fn expects_host(
+    state: &ClusterState,
+    demand: &Demand<'_>,
+    waited: impl FnOnce() -> Duration,
+) -> bool {
+    let can_grow = |group: &HostGroup| {
+        let is_growing = group.count(&[Phase::Requested, Phase::Booting]) > 0;
+        group.cluster == *state.host_cluster(demand.cluster)
+            && scales_for(state, &group.provider, demand)
+            && (is_growing
+                || (group.machines.len() < group.max_hosts && group.add_failure.is_none()))
+    };
+    can_wait(state, demand)
+        && waited() < NEW_HOST_WAIT
+        && document::readable::<HostGroup>(state).iter().any(can_grow)
 }
 
 pub(crate) fn scales_for(state: &ClusterState, provider: &str, demand: &Demand<'_>) -> bool {

@@ -4,7 +4,7 @@ use std::fmt;
 
 use crate::resources::{ResourceShortage, Resources};
 use crate::state::ClusterState;
-use crate::state::container_instance::{ContainerInstance, InstanceStatus};
+use crate::state::container_instance::{ContainerInstance, InstanceStatus, Shortage};
 use crate::state::limits::MAX_VOLUMES;
 use crate::state::task_definition::Requirement;
 use crate::wording::AGENT_ERROR;
@@ -37,6 +37,12 @@ pub enum Ineligible {
     /// It has a task of the same service or group already.
     DistinctInstance,
     Lacks(ResourceShortage),
+    /// Its agent reports that memory or processes are running out.
+    Short(Shortage),
+    /// Its tasks use the memory that they have not reserved.
+    MemoryInUse,
+    /// The free room is held for the successor of another task.
+    Held(ResourceShortage),
     /// A load balancer on the same host listens on a port that the task needs.
     PortOfListener(u16),
     /// A critical daemon has to run there first.
@@ -44,6 +50,11 @@ pub enum Ineligible {
 }
 
 impl Ineligible {
+    /// Returns whether other tasks take up the room.
+    pub(crate) fn is_full(self) -> bool {
+        matches!(self, Self::Lacks(_) | Self::MemoryInUse | Self::Held(_))
+    }
+
     /// Returns the reason of a `RunTask` failure.
     #[must_use]
     pub fn failure_reason(self) -> &'static str {
@@ -63,7 +74,10 @@ impl Ineligible {
             Self::AwaitsDaemon => "DAEMON",
             Self::Lacks(ResourceShortage::Gpu) => "RESOURCE:GPU",
             Self::Lacks(ResourceShortage::Cpu) => "RESOURCE:CPU",
-            Self::Lacks(ResourceShortage::Memory) => "RESOURCE:MEMORY",
+            Self::Lacks(ResourceShortage::Memory) | Self::MemoryInUse | Self::Short(_) => {
+                "RESOURCE:MEMORY"
+            }
+            Self::Held(lack) => Self::Lacks(lack).failure_reason(),
             Self::Lacks(ResourceShortage::Ports) | Self::PortOfListener(_) => "RESOURCE:PORTS",
         }
     }
@@ -83,9 +97,13 @@ impl Ineligible {
                 "a load balancer on this host listens on port {port}"
             )),
             Self::AwaitsDaemon => Some("a critical daemon does not run there yet".to_owned()),
-            Self::VolumeLimit | Self::DiskPressure | Self::OtherZone | Self::NoSecurityGroups => {
-                Some(format!("it {self}"))
-            }
+            Self::VolumeLimit
+            | Self::DiskPressure
+            | Self::OtherZone
+            | Self::NoSecurityGroups
+            | Self::Short(_)
+            | Self::MemoryInUse
+            | Self::Held(_) => Some(format!("it {self}")),
             Self::MemberOf
             | Self::PinnedElsewhere
             | Self::DistinctInstance
@@ -115,6 +133,11 @@ impl fmt::Display for Ineligible {
             Self::Draining => "is draining",
             Self::OtherZone => "is not in the availability zone of any of the task's subnets",
             Self::DiskPressure => "is low on disk space",
+            Self::Short(Shortage::Memory) => "is low on memory",
+            Self::Short(Shortage::Processes) => "is close to its limit of processes",
+            Self::Short(Shortage::Connections) => "is close to its limit of connections",
+            Self::MemoryInUse => "has insufficient memory available, because its tasks use more than they reserve",
+            Self::Held(lack) => return write!(formatter, "{}, because it holds room for a task that restarts", Self::Lacks(*lack)),
             Self::NoSecurityGroups => {
                 "has no subnet in the task network, so it cannot enforce security groups"
             }
@@ -188,7 +211,7 @@ pub(super) fn lack(
     needed: &Resources,
 ) -> Option<Ineligible> {
     let lack = reserved
-        .lack(&instance.registered, needed)
+        .lack(&state.capacity_of(instance), needed)
         .map(Ineligible::Lacks);
     lack.or_else(|| {
         state

@@ -4,7 +4,9 @@
 //! within its zone only changes when it gets a task. Any placement can change the ranking of zones, but there are few
 //! zones. N placements on M instances in Z zones therefore cost M + N (Z + log M).
 
+mod load;
 mod moves;
+pub(super) mod room;
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet, BinaryHeap};
@@ -18,6 +20,7 @@ use crate::network::vpc::SubnetPlacement;
 use crate::state::container_instance::{ContainerInstance, InstanceStatus};
 use crate::state::placement::query::groups_on;
 use crate::state::placement::{Constraint, SpreadField, Strategy};
+use crate::state::task::Task;
 use crate::state::task_definition::Requirement;
 
 /// The agent isolates the service names and volumes of tasks from different clusters.
@@ -53,6 +56,8 @@ pub struct Places<'p, 'a> {
     /// The instance of the first task, if volumes or `sameInstance` tie the others to it.
     begun: Option<&'a ContainerInstanceId>,
     exceeds_volume_limit: bool,
+    /// See [`Places::succeed`].
+    predecessor: Option<&'a Task>,
 }
 
 impl<'p, 'a> Places<'p, 'a> {
@@ -70,6 +75,7 @@ impl<'p, 'a> Places<'p, 'a> {
             tally: Tally::default(),
             zones: Vec::new(),
             begun: None,
+            predecessor: None,
         }
     }
 
@@ -131,8 +137,7 @@ impl<'p, 'a> Places<'p, 'a> {
     fn take_in(&mut self, zone: usize) -> &'a ContainerInstanceId {
         let Reverse((.., id)) = self.zones[zone].1.pop().expect("a head was seen");
         let instance = &self.scratch.state.container_instances[id];
-        self.scratch
-            .take(instance, Arc::clone(&self.group), &self.demand.needed);
+        self.reserve(instance, &self.demand.needed);
         for volume in &self.demand.volumes {
             if !self.scratch.state.volumes.contains_key(volume) {
                 self.scratch.new_volumes.insert(volume.clone());
@@ -154,7 +159,17 @@ impl<'p, 'a> Places<'p, 'a> {
         id
     }
 
-    fn members(&self) -> impl Iterator<Item = &'a Arc<ContainerInstance>> + use<'a> {
+    pub(crate) fn members(&self) -> impl Iterator<Item = &'a Arc<ContainerInstance>> + use<'a> {
+        let is_member = self.is_member();
+        self.scratch
+            .state
+            .container_instances
+            .values()
+            .filter(move |instance| is_member(instance))
+    }
+
+    /// Returns the test for the instances that the task's cluster can use.
+    fn is_member(&self) -> impl Fn(&ContainerInstance) -> bool + use<'a> {
         let state = self.scratch.state;
         let cluster = state.host_cluster(self.demand.cluster).clone();
         let chosen = self.demand.instance.cloned();
@@ -165,10 +180,10 @@ impl<'p, 'a> Places<'p, 'a> {
             let host = state.container_instances.get(*id);
             host.is_some_and(|host| state.may_use_hosts(self.demand.cluster, &host.cluster))
         });
-        state.container_instances.values().filter(move |instance| {
+        move |instance| {
             (instance.cluster == cluster || tied == Some(&instance.id))
                 && chosen.as_ref().is_none_or(|chosen| instance.id == *chosen)
-        })
+        }
     }
 
     fn ineligible(&self, instance: &ContainerInstance) -> Option<Ineligible> {
@@ -186,7 +201,6 @@ impl<'p, 'a> Places<'p, 'a> {
         if !demand.capacity.is_empty() && capacity::position(&demand.capacity, instance).is_none() {
             return Some(Ineligible::OtherCapacityProvider);
         }
-        let reserved = self.scratch.reserved(instance);
         let as_active = state
             .is_stuck_on(&demand.volumes, instance)
             .then(|| ContainerInstance {
@@ -196,7 +210,7 @@ impl<'p, 'a> Places<'p, 'a> {
         let own = filter::ineligible(
             state,
             as_active.as_ref().unwrap_or(instance),
-            reserved,
+            &self.reserved(instance),
             &demand.needed,
             &demand.required,
         );
@@ -212,7 +226,7 @@ impl<'p, 'a> Places<'p, 'a> {
             .chain(self.lacks_subnet(instance))
             .chain(unprepared);
         let farthest = broken.chain(lacks).min();
-        farthest.or_else(|| {
+        farthest.or_else(|| self.overload(instance)).or_else(|| {
             self.scratch
                 .awaits_daemon(instance)
                 .then_some(Ineligible::AwaitsDaemon)
@@ -233,7 +247,7 @@ impl<'p, 'a> Places<'p, 'a> {
             .then_some(Ineligible::MissingAttribute(VPC_ISOLATION))
     }
 
-    fn is_tied(&self) -> bool {
+    pub(crate) fn is_tied(&self) -> bool {
         let mut volumes = self.demand.volumes.iter();
         volumes.any(|id| self.scratch.state.volumes.contains_key(id)) || self.pinned_to().is_some()
     }
@@ -261,7 +275,8 @@ impl<'p, 'a> Places<'p, 'a> {
         let placed = self.scratch.placed(instance);
         match constraint {
             Constraint::DistinctInstance => {
-                let occupied = self.occupied.as_ref()?.contains(&instance.id);
+                let occupied = self.occupied.as_ref()?.contains(&instance.id)
+                    && self.predecessor_on(instance).is_none();
                 (occupied || placed.contains(&self.group)).then_some(Ineligible::DistinctInstance)
             }
             Constraint::SameInstance => {
@@ -271,6 +286,9 @@ impl<'p, 'a> Places<'p, 'a> {
             Constraint::MemberOf(query) => {
                 let groups = || {
                     let mut groups = groups_on(self.scratch.state, instance);
+                    if let Some(predecessor) = self.predecessor_on(instance) {
+                        groups.retain(|group| *group != predecessor.group);
+                    }
                     groups.extend(placed.iter().map(|group| &**group));
                     groups
                 };
@@ -299,11 +317,19 @@ impl<'p, 'a> Places<'p, 'a> {
         let key = |strategy: &Strategy| match strategy {
             Strategy::Spread(SpreadField::Instance) => Some(self.on(instance)),
             Strategy::Spread(SpreadField::Attribute(_)) => None,
-            Strategy::Binpack(field) => Some(field.left(instance, reserved)),
+            Strategy::Binpack(field) => {
+                Some(field.left(&self.scratch.state.capacity_of(instance), reserved))
+            }
             Strategy::Random => Some(self.lot(instance)),
         };
         let keys = self.demand.strategy.iter().filter_map(key).collect();
-        (keys, reserved.memory_mib, &instance.id)
+        (
+            keys,
+            reserved
+                .memory_mib
+                .saturating_add(instance.load.excess_memory_mib),
+            &instance.id,
+        )
     }
 
     /// Returns a pseudorandom rank seeded by the state version. An instance that got a task in this pass waits for the

@@ -58,7 +58,7 @@ pub(crate) fn choose<'a>(
         zones
             .entry(zone)
             .or_default()
-            .extend(next(&demand, instance, tasks));
+            .extend(next(state, &demand, instance, tasks));
     }
     let take = || {
         let (zone, heap) = zones.iter_mut().max_by_key(|(zone, heap)| {
@@ -78,13 +78,14 @@ pub(crate) fn choose<'a>(
         let tasks = left.get_mut(id)?;
         let (task, _) = tasks.pop()?;
         tally.change(zone, |count| *count -= 1);
-        heap.extend(next(&demand, &instances[id], tasks));
+        heap.extend(next(state, &demand, &instances[id], tasks));
         Some(task)
     };
     std::iter::from_fn(take).take(count).collect()
 }
 
 fn next<'a>(
+    state: &ClusterState,
     demand: &Demand<'_>,
     instance: &'a ContainerInstance,
     tasks: &[Candidate<'a>],
@@ -94,7 +95,9 @@ fn next<'a>(
         Strategy::Spread(SpreadField::Attribute(_)) => None,
         Strategy::Spread(SpreadField::Instance) | Strategy::Random => Some(tasks.len()),
         // Stop tasks on the emptiest instance first.
-        Strategy::Binpack(field) => Some(field.left(instance, &instance.reserved)),
+        Strategy::Binpack(field) => {
+            Some(field.left(&state.capacity_of(instance), &instance.reserved))
+        }
     };
     Some(Next {
         unproven: !healthy,

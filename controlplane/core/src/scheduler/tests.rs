@@ -65,6 +65,7 @@ fn place(
     let mut scratch = Scratch::new(state);
     let cluster = ClusterName::new("default");
     let demand = Demand {
+        priority: Default::default(),
         cluster: &cluster,
         kind: Kind::Group("family:web"),
         needed: needed.clone(),
@@ -104,6 +105,7 @@ fn a_task_goes_only_where_the_instance_has_the_attributes_that_it_requires() {
     let cluster = ClusterName::new("default");
     let requirement = |attribute, value| Requirement { attribute, value };
     let demand = Demand {
+        priority: Default::default(),
         cluster: &cluster,
         kind: Kind::Group("family:web"),
         needed: resources(600, 100),
@@ -357,6 +359,7 @@ fn tasks_with_a_volume_go_where_it_is_or_all_to_where_it_begins() {
     };
     let cluster = ClusterName::new("default");
     let demand = Demand {
+        priority: Default::default(),
         cluster: &cluster,
         kind: Kind::Group("family:db"),
         needed: resources(400, 100),
@@ -415,6 +418,7 @@ fn a_task_whose_new_volume_would_exceed_the_limit_is_told_why() {
     // The pass counts the volume that it has just placed.
     let [last, above, existing] = [limit, limit + 1, 1].map(|number| {
         let demand = Demand {
+            priority: Default::default(),
             cluster: &cluster,
             kind: Kind::Group("family:db"),
             needed: resources(100, 100),
@@ -456,6 +460,7 @@ fn a_capacity_provider_is_its_hosts_or_all_of_them() {
     let place = |names: &[&str]| {
         let strategy: Vec<_> = names.iter().map(|name| provider(name)).collect();
         let demand = Demand {
+            priority: Default::default(),
             cluster: &cluster,
             kind: Kind::Group("family:web"),
             needed: resources(100, 100),

@@ -46,13 +46,13 @@ pub enum BinpackField {
 }
 
 impl BinpackField {
-    /// Returns how much of the resource remains on an instance after `reserved`.
-    pub(crate) fn left(self, instance: &ContainerInstance, reserved: &Resources) -> usize {
+    /// Returns how much of the resource remains after `reserved`.
+    pub(crate) fn left(self, capacity: &Resources, reserved: &Resources) -> usize {
         let amount = |of: &Resources| match self {
             Self::Cpu => of.cpu_units,
             Self::Memory => of.memory_mib,
         };
-        amount(&instance.registered).saturating_sub(amount(reserved)) as usize
+        amount(capacity).saturating_sub(amount(reserved)) as usize
     }
 }
 

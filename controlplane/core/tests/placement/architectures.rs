@@ -1,7 +1,6 @@
 //! Tasks find the CPU architecture that their image supports.
 
 use roadstead_core::Command;
-use roadstead_core::host_scaling::queue;
 use roadstead_core::id::{ContainerInstanceId, TaskId};
 use roadstead_core::plan::architecture::correction;
 use roadstead_core::state::service::{ManagedDaemon, Scheduling, ServiceUpdate};
@@ -204,7 +203,7 @@ fn moves_once(waits: bool) {
         tasks: vec![task],
         at: fleet.now,
     });
-    for command in queue::decide(&fleet.state, fleet.now, &mut fleet.ids) {
+    for command in fleet.decide() {
         fleet.apply(command);
     }
     reject_on(&mut fleet, "arm64");

@@ -4,9 +4,11 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use roadstead_core::action::host_group;
-use roadstead_core::host_scaling::{self, ListedHost, Observation, Policy, queue};
+use roadstead_core::deployment::{Queue, provisioning};
+use roadstead_core::host_scaling::{self, ListedHost, Observation, Policy};
 use roadstead_core::id::ContainerInstanceId;
 use roadstead_core::plan::Change;
+use roadstead_core::scheduler::Scratch;
 use roadstead_core::state::container_instance::InstanceStatus;
 use roadstead_core::state::document;
 use roadstead_core::state::document::host_group::HostGroup;
@@ -84,7 +86,12 @@ impl Cloud {
     pub(crate) fn pass(&mut self) {
         let fleet = &mut self.fleet;
         fleet.now = fleet.now.after(Duration::from_secs(20));
-        for command in queue::decide(&fleet.state, fleet.now, &mut fleet.ids) {
+        let queued =
+            Queue::new(&fleet.state, fleet.now).advance(&mut Scratch::new(&fleet.state), None);
+        for command in queued {
+            fleet.apply(command);
+        }
+        for command in provisioning::reconcile(&fleet.state, fleet.now, &mut fleet.ids) {
             fleet.apply(command);
         }
         let observation = Observation {

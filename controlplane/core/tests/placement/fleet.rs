@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use roadstead_core::deployment::{self, PassInputs, Resting};
+use roadstead_core::deployment::{self, PassInputs, Queue, Resting};
 use roadstead_core::id::{
     ClusterName, ContainerInstanceId, DeploymentId, Family, ServiceId, ServiceName,
     TaskDefinitionId, TaskId,
@@ -166,12 +166,15 @@ impl Fleet {
         self.resting.sweep(self.now);
         let mut scratch = Scratch::new(&self.state);
         let mut commands = Vec::new();
+        let mut queue = Queue::new(&self.state, self.now);
         for service in self.resting.awake(&self.state) {
+            commands.extend(queue.advance(&mut scratch, Some(service)));
             let step =
                 deployment::advance(&self.state, &mut scratch, service, self.now, &mut self.ids);
             commands.extend(step.commands);
             self.resting.note(&service.id, step.rest);
         }
+        commands.extend(queue.advance(&mut scratch, None));
         commands
     }
 

@@ -26,8 +26,11 @@ impl Fleet {
             self.run_for(1);
             let hosts = &self.state.container_instances;
             let tasks = self.state.tasks.values();
-            let reached = tasks
-                .filter(|task| !task.stopped() && hosts[&task.container_instance].agent_connected);
+            let reached = tasks.filter(|task| {
+                !task.stopped()
+                    && !task.is_provisioning()
+                    && hosts[&task.container_instance].agent_connected
+            });
             for (task, desired) in
                 Vec::from_iter(reached.map(|task| (task.id.clone(), task.desired_status)))
             {

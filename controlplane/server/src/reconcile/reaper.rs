@@ -68,10 +68,12 @@ fn destroy_expired(state: &ClusterState, now: Timestamp) -> Vec<Command> {
 
 fn long_stopped(state: &ClusterState, now: Timestamp, retention: Duration) -> Vec<TaskId> {
     let is_over = |at: Timestamp| now.since(at) > retention;
+    let holders = roadstead_core::scheduler::room_holders(state);
     state
         .tasks
         .values()
         .filter(|task| task.stopped() && task.times.stopped.is_some_and(is_over))
+        .filter(|task| !holders.contains(&task.id))
         .map(|task| task.id.clone())
         .collect()
 }

@@ -1,11 +1,11 @@
-//! Maintains each service's desired count and advances its rollouts.
+//! Maintains each service's desired count, advances its rollouts, and starts the standalone tasks that wait for room.
 //!
 //! A pass only examines services that changed since the previous pass, and those waiting for a timer or capacity.
 //! Changes are found by diffing two snapshots that share unchanged data, so a report does not cause a scan of 50,000
 //! idle tasks.
 
 use roadstead_core::deployment::trial::Trial;
-use roadstead_core::deployment::{self, BalancerReports, PassInputs, Rest, Resting, Turns};
+use roadstead_core::deployment::{self, BalancerReports, PassInputs, Queue, Rest, Resting, Turns};
 use roadstead_core::host_scaling::{self, Policy};
 use roadstead_core::id::{DeploymentId, TaskId};
 use roadstead_core::scheduler::Scratch;
@@ -39,7 +39,9 @@ impl Passes {
         self.resting.sweep(now);
         let mut scratch = Scratch::new(state);
         let mut commands = Vec::new();
+        let mut queue = Queue::new(state, now);
         for service in self.turns.choose(state, self.resting.awake(state)) {
+            commands.extend(queue.advance(&mut scratch, Some(service)));
             if let Some(prefetch) = deployment::prefetch::begin(state, service, now) {
                 commands.push(prefetch);
                 continue;
@@ -52,6 +54,7 @@ impl Passes {
             commands.extend(step.commands);
             self.resting.note(&service.id, at_a_tick(step.rest, now));
         }
+        commands.extend(queue.advance(&mut scratch, None));
         commands
     }
 }
@@ -65,14 +68,14 @@ pub(super) fn monitor(state: &ClusterState, leader_term: &LeaderTerm) -> Vec<Com
         .collect()
 }
 
-/// Updates the tasks that wait for a host, and retires the capacity providers that have lost their driver.
+/// Updates the services' tasks that wait for a host, and retires the capacity providers that have lost their driver.
 pub(super) fn provisioning(
     state: &ClusterState,
     leader_term: &LeaderTerm,
     policies: &[Policy],
 ) -> Vec<Command> {
     let now = clock::now();
-    let mut commands = host_scaling::queue::decide(state, now, &mut Edge::new(leader_term));
+    let mut commands = deployment::provisioning::reconcile(state, now, &mut Edge::new(leader_term));
     commands.extend(host_scaling::retire_groups(state, policies, now));
     commands
 }

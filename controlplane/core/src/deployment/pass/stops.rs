@@ -10,7 +10,7 @@ use crate::state::service::Failure;
 use crate::state::task::Task;
 
 impl<'a> Pass<'a> {
-    /// Returns the tasks to stop now, grouped by stop reason.
+    /// Returns the tasks to stop now, grouped by stop reason, apart from the [outgoing](Self::outgoing) ones.
     pub(in crate::deployment) fn may_stop(&self, unplaced: usize) -> BTreeMap<String, Vec<TaskId>> {
         let mut stop: BTreeMap<String, Vec<TaskId>> = BTreeMap::new();
         let mut add =
@@ -72,8 +72,15 @@ impl<'a> Pass<'a> {
                 Fitness::Lost(_) => {}
             }
         }
-        // Stop healthy tasks that need replacing, down to the floor: those on draining instances first, then the
-        // oldest.
+        for task in self.surplus() {
+            add(scaling.clone(), task);
+        }
+        stop
+    }
+
+    /// Returns the healthy tasks that need replacing: those on draining instances first, then the oldest. With each comes the number of
+    /// tasks that the floor can spare if that one is among them.
+    pub(in crate::deployment) fn outgoing(&self) -> Vec<(&Member<'a>, usize)> {
         let full = self.members.len() >= self.ceiling;
         let held = self.is_held();
         // A new task that has only just become healthy may still crash, so it replaces no old one yet. Neither does one
@@ -81,7 +88,7 @@ impl<'a> Pass<'a> {
         let is_in_doubt =
             self.on_trial || matches!(self.service.primary().failure, Some(Failure::Worse(_)));
         let unproven = |member: &&Member<'_>| is_in_doubt && member.newest && member.healthy();
-        let proven = healthy - self.members.iter().filter(unproven).count();
+        let proven = self.healthy() - self.members.iter().filter(unproven).count();
         let spare = |member: &Member<'_>| {
             // While the deployment is failed or held, old tasks carry the traffic. Stop one early only to free the slot
             // for its replacement.
@@ -101,15 +108,7 @@ impl<'a> Pass<'a> {
             .filter(|member| !self.awaits_images || !member.stands_in())
             .collect();
         outgoing.sort_by_key(|member| (!member.drains, member.task.created_at, &member.task.id));
-        for (gone, member) in outgoing.into_iter().enumerate() {
-            if gone < spare(member) {
-                add(scaling.clone(), member.task);
-            }
-        }
-        for task in self.surplus() {
-            add(scaling.clone(), task);
-        }
-        stop
+        Vec::from_iter(outgoing.into_iter().map(|member| (member, spare(member))))
     }
 
     /// Returns how many lost tasks may be stopped.

@@ -52,6 +52,14 @@ pub(crate) struct RollbackTarget {
 }
 
 impl Service {
+    /// Returns whether its last reported problem is that a task fits on no host.
+    #[must_use]
+    pub fn lacks_room(&self) -> bool {
+        self.problem
+            .as_ref()
+            .is_some_and(|problem| problem.starts_with(crate::wording::UNABLE_TO_PLACE))
+    }
+
     /// Records why a task stopped unexpectedly. Increments the failure count if `counts` is set.
     pub(crate) fn note_failure(
         &mut self,

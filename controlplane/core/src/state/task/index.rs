@@ -85,6 +85,11 @@ impl ClusterState {
         self.found(under(&self.task_index.live_by_group, key))
     }
 
+    /// Returns all standalone tasks that have not stopped.
+    pub(crate) fn live_standalone_tasks(&self) -> impl Iterator<Item = &Arc<Task>> {
+        self.found(self.task_index.live_by_group.iter().map(|(_, task)| task))
+    }
+
     /// Returns the tasks that are waiting to be removed from load balancers or DNS.
     pub(crate) fn draining_tasks(&self) -> impl Iterator<Item = &Arc<Task>> {
         self.found(self.task_index.draining.iter())
