@@ -129,8 +129,11 @@ pub(super) fn destination(
         )
     });
     let mut first_obstacle = None;
-    for host in hosts {
-        match obstacle(state, group, host) {
+    let attempts = [false, true]
+        .into_iter()
+        .flat_map(|displaces| hosts.iter().map(move |host| (host, displaces)));
+    for (host, displaces) in attempts {
+        match obstacle(state, group, host, displaces) {
             None => return Ok(host.id.clone()),
             Some(obstacle) => {
                 first_obstacle.get_or_insert(format!("host {} {obstacle}", host.host_name))
@@ -144,8 +147,14 @@ pub(super) fn destination(
     )))
 }
 
-/// Asks the scheduler to place the group's tasks in a state in which the volumes have moved.
-fn obstacle(state: &ClusterState, group: &Group<'_>, host: &ContainerInstance) -> Option<String> {
+/// Asks the scheduler to place the group's tasks in a state in which the volumes have moved. With `displaces`, the room of tasks with a
+/// lower priority counts as free.
+fn obstacle(
+    state: &ClusterState,
+    group: &Group<'_>,
+    host: &ContainerInstance,
+    displaces: bool,
+) -> Option<String> {
     let conditions = [
         (!host.agent_connected, "is disconnected"),
         (!host.takes_tasks(), "is draining"),
@@ -175,7 +184,11 @@ fn obstacle(state: &ClusterState, group: &Group<'_>, host: &ContainerInstance) -
             ..Demand::of_service(state, service, service.primary().id, user.definition)
         };
         let mut places = scratch.places(&demand);
-        let nowhere = (0..user.count).find_map(|_| places.take().err())?;
+        let nowhere = (0..user.count).find_map(|_| {
+            let nowhere = places.take().err()?;
+            (!displaces || places.displace(true, crate::Timestamp::default()).is_none())
+                .then_some(nowhere)
+        })?;
         Some(format!(
             "{} (service {})",
             nowhere.0.first()?.1,
