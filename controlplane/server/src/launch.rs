@@ -1,21 +1,21 @@
 //! Validates a request for standalone tasks and places them, for RunTask, StartTask and schedules. Nothing here writes.
 
 mod chosen;
+mod place;
 pub(crate) mod scheduled;
 pub(crate) mod target;
 
 use prost::Message;
 use roadstead_core::id::{ClusterName, ContainerInstanceId, ServiceId, TaskDefinitionId};
-use roadstead_core::scheduler::{Demand, Kind, NoPlacement, Scratch, architecture, capacity};
+use roadstead_core::scheduler::NoPlacement;
 use roadstead_core::state::container_instance::InstanceStatus;
 use roadstead_core::state::document::host_group::HostGroup;
 use roadstead_core::state::placement::{Constraint, Strategy};
+use roadstead_core::state::priority::LowPriority;
 use roadstead_core::state::service::{
     CapacityProvider, LaunchType, PropagateTags, check_capacity, check_tags,
 };
-use roadstead_core::state::task::{
-    ClientToken, ContainerOverride, MAX_PROVISIONING, NewTask, Placement, TaskSettings,
-};
+use roadstead_core::state::task::{ClientToken, ContainerOverride, NewTask, TaskSettings};
 use roadstead_core::state::task_definition::TaskDefinition;
 use roadstead_core::{ClusterState, Exception, Rejection};
 use roadstead_proto::ecs::{Failure, RunTaskRequest, RunTaskResponse, VolumeConfiguration};
@@ -51,6 +51,8 @@ pub(crate) struct TaskLaunchRequest {
     pub(crate) propagate_tags: bool,
     /// Instances on which to start one task each. If empty, the scheduler places the tasks.
     pub(crate) instances: Vec<ContainerInstanceId>,
+    /// No caller would see and retry a refusal.
+    pub(crate) is_scheduled: bool,
 }
 
 impl TaskLaunchRequest {
@@ -122,6 +124,7 @@ impl TaskLaunchRequest {
             volumes: request.volume_configurations,
             propagate_tags,
             instances: Vec::new(),
+            is_scheduled: false,
         })
     }
 
@@ -180,80 +183,28 @@ impl TaskLaunchRequest {
         }
     }
 
-    /// Places as many tasks as fit. The others wait in PROVISIONING if a driver can add a host, and otherwise fail.
-    pub(crate) fn place(
+    fn low_priority(
         &self,
         state: &ClusterState,
         definition: &TaskDefinition,
-    ) -> (Vec<NewTask>, Vec<Failure>) {
-        let mut scratch = Scratch::new(state);
-        let group = self
-            .group
-            .clone()
-            .unwrap_or_else(|| format!("family:{}", definition.id.family));
-        let service = self.service.as_ref().and_then(|id| state.services.get(id));
-        let sized = definition.sized(self.settings.size, &self.overrides);
-        let demand = Demand {
-            cluster: &self.cluster,
-            kind: Kind::Group(&group),
-            needed: sized.reservation(),
-            priority: definition.content.priority(None),
-            required: sized.requirements(),
-            volumes: definition.shared_volumes(&self.cluster, None),
-            strategy: &self.strategy,
-            subnets: &self.settings.subnets,
-            constraints: definition.constraints_with(&self.constraints),
-            capacity: capacity::groups(
-                state,
-                &self.cluster,
-                self.launch_type,
-                &self.capacity_providers,
-            ),
-            instance: service.and_then(|service| service.pinned_to.as_ref()),
-        };
-        if !self.instances.is_empty() {
-            return self.place_where_chosen(state, definition, &demand);
-        }
-        let mut tasks = Vec::new();
-        let mut places = scratch.places(&demand);
-        for _ in 0..self.count {
-            match places.take() {
-                Ok(container_instance) => {
-                    let mut task = self.new_task(definition, container_instance);
-                    task.settings.fallback_instances =
-                        architecture::fallbacks(state, &demand, &task.container_instance);
-                    tasks.push(task);
-                }
-                Err(_) if roadstead_core::scheduler::capacity::can_wait(state, &demand) => {
-                    if state.provisioning_tasks().len() + tasks.len() >= MAX_PROVISIONING {
-                        let detail = format!(
-                            "at most {MAX_PROVISIONING} tasks can wait for a host; try again later"
-                        );
-                        return (tasks, vec![capacity_failure(detail)]);
-                    }
-                    tasks.push(self.waiting_task(definition, &demand));
-                }
-                Err(nowhere) if nowhere.0.is_empty() => {
-                    let detail = "the cluster has no host, and no capacity provider can add one for this task";
-                    return (tasks, vec![capacity_failure(detail.to_owned())]);
-                }
-                Err(nowhere) => return (tasks, failures(state, &self.cluster, nowhere)),
-            }
-        }
-        (tasks, Vec::new())
+    ) -> Option<LowPriority> {
+        state.low_priority_for(
+            &self.cluster,
+            self.effective_strategy(state),
+            definition.content.compose_project(),
+        )
     }
 
-    fn waiting_task(&self, definition: &TaskDefinition, demand: &Demand<'_>) -> NewTask {
-        let mut task = self.new_task(definition, ContainerInstanceId::unplaced());
-        task.settings.placement = Some(Box::new(Placement {
-            strategy: self.strategy.clone(),
-            constraints: self.constraints.clone(),
-            capacity_providers: demand.capacity.iter().copied().cloned().collect(),
-        }));
-        task
+    fn effective_strategy<'a>(&'a self, state: &'a ClusterState) -> &'a [CapacityProvider] {
+        state.effective_strategy(&self.cluster, self.launch_type, &self.capacity_providers)
     }
 
-    fn new_task(&self, definition: &TaskDefinition, on: ContainerInstanceId) -> NewTask {
+    fn new_task(
+        &self,
+        state: &ClusterState,
+        definition: &TaskDefinition,
+        on: ContainerInstanceId,
+    ) -> NewTask {
         NewTask {
             id: id::task(),
             cluster: self.cluster.clone(),
@@ -263,7 +214,10 @@ impl TaskLaunchRequest {
             group: self.group.clone(),
             started_by: self.started_by.clone(),
             overrides: self.overrides.clone(),
-            settings: self.settings_for(definition),
+            settings: TaskSettings {
+                low_priority: self.low_priority(state, definition),
+                ..self.settings_for(definition)
+            },
         }
     }
 

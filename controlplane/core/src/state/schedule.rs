@@ -179,7 +179,18 @@ impl Schedule {
         if let Some(task) = self.blocking_task(state) {
             return run(due, Err(format!("task {} {SKIPPED}", task.id)), next);
         }
-        match place() {
+        // Otherwise a frequent schedule would fill the queue, and its runs would start all at once.
+        let is_waiting = self
+            .last_tasks
+            .iter()
+            .filter_map(|id| state.tasks.get(id))
+            .any(|task| task.is_provisioning());
+        let placed = if is_waiting {
+            Err("an earlier run is still waiting for room".to_owned())
+        } else {
+            place()
+        };
+        match placed {
             Ok(tasks) => run(due, Ok(tasks), next),
             Err(why) if trouble == Some(&why) => None,
             Err(why) => run(due, Err(why), Some(due)),

@@ -34,7 +34,7 @@ impl TaskLaunchRequest {
                         ..demand.clone()
                     };
                     match scratch.places(&demand).take() {
-                        Ok(on) => tasks.push(self.new_task(definition, on)),
+                        Ok(on) => tasks.push(self.new_task(state, definition, on)),
                         Err(nowhere) => refused.extend(failures(state, &self.cluster, nowhere)),
                     }
                     continue;

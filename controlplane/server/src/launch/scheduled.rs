@@ -30,7 +30,7 @@ pub(crate) fn read(text: &str) -> Result<RunTaskRequest, Rejection> {
     })
 }
 
-/// Places all tasks of a request, or none.
+/// Places or queues all tasks of a request, or none.
 pub(crate) fn place(state: &ClusterState, text: &str) -> Result<Vec<NewTask>, Rejection> {
     let (wanted, definition) = checked(state, read(text)?)?;
     check_instances(state, &wanted.cluster)?;
@@ -69,7 +69,10 @@ fn checked(
     state: &ClusterState,
     request: RunTaskRequest,
 ) -> Result<(TaskLaunchRequest, &TaskDefinition), Rejection> {
-    let wanted = TaskLaunchRequest::read(request)?;
+    let wanted = TaskLaunchRequest {
+        is_scheduled: true,
+        ..TaskLaunchRequest::read(request)?
+    };
     state.active_cluster(&wanted.cluster)?;
     let definition = revision(state, &wanted.cluster, wanted.definition.as_deref())?;
     wanted.check(state, definition)?;
