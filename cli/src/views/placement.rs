@@ -176,6 +176,9 @@ fn action(planned: &PlannedMove) -> String {
     );
     match (planned.action(), &planned.task) {
         ("START", _) => format!("starts a task of {revision} on {host}"),
+        ("STOP", Some(task)) if planned.displaced() => {
+            format!("displaces task {task:.8} of {revision} on {host}, for a higher priority")
+        }
         ("STOP", Some(task)) => format!("stops task {task:.8} of {revision} on {host}"),
         ("STOP", None) => format!("stops a new task of {revision} on {host}"),
         (activity, _) => format!("the deployment {activity}"),

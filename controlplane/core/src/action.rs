@@ -8,6 +8,7 @@ mod document;
 pub mod host_group;
 pub(crate) mod instance;
 mod placement;
+pub mod room;
 mod service;
 mod task;
 mod trigger;

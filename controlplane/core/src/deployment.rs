@@ -55,6 +55,7 @@ pub use monitor::{BalancerReports, monitor};
 use pass::Pass;
 pub use queue::Queue;
 pub(crate) use queue::have_same_needs;
+pub use rebalance::move_task;
 pub use resting::Resting;
 use room::Moves;
 pub use turns::Turns;

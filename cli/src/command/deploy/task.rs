@@ -10,7 +10,7 @@ use roadstead_base::error::Error;
 use roadstead_base::output::{self, Format};
 use roadstead_client::proto::ecs::{
     DescribeTasksRequest, DescribeTasksResponse, ListTasksRequest, ListTasksResponse,
-    StopTaskRequest, ecs_rpc,
+    MoveTaskRequest, StopTaskRequest, ecs_rpc, placement_rpc,
 };
 
 use crate::command::lookup::short_id;
@@ -43,6 +43,14 @@ Examples:
         /// Text to record as the task's stop reason.
         #[arg(long)]
         reason: Option<String>,
+    },
+    /// Move a service's task to another host.
+    ///
+    /// Starts a replacement and prints it. The task stops when the replacement is healthy.
+    #[command(after_help = "Examples:\n  ctl task move f6d11e82")]
+    Move {
+        /// ID, ID prefix or ARN of the task.
+        task: String,
     },
     /// List tasks.
     #[command(after_help = "\
@@ -100,6 +108,16 @@ pub(crate) async fn run(command: Command, connection: &Connection) -> Result<(),
             let response = connection.call(ecs_rpc::StopTask, &request).await?;
             connection.show(&response, |response| {
                 views::task::tasks(response.task.as_slice())
+            })
+        }
+        Command::Move { task } => {
+            let request = MoveTaskRequest {
+                cluster: connection.cluster.clone(),
+                task: Some(short_id::task(connection, task).await?),
+            };
+            let response = connection.call(placement_rpc::MoveTask, &request).await?;
+            connection.show(&response, |response| {
+                views::task::tasks(response.replacement.as_slice())
             })
         }
         Command::List(filters) => list(connection, filters).await,

@@ -10,8 +10,12 @@ const MOST_WARNINGS = 5;
 const MOVES = {
   Step: (move) => move.step,
   Service: (move) => move.service,
-  Action: ({ action, task, taskDefinition, hostName }) =>
-    hostName ? `${action === "START" ? "starts" : "stops"} ${task ? shortId(task) : "a task"} of ${taskDefinition} on ${hostName}` : action,
+  Action: ({ action, task, taskDefinition, hostName, displaced }) => {
+    const stops = displaced ? "displaces" : "stops";
+    return hostName
+      ? `${action === "START" ? "starts" : stops} ${task ? shortId(task) : "a task"} of ${taskDefinition} on ${hostName}`
+      : action;
+  },
   After: (move) => move.afterSeconds > 0 && duration(move.afterSeconds),
 };
 

@@ -9,13 +9,14 @@ use std::time::Duration;
 use super::pass::{Member, Pass};
 use super::resting::next_sweep;
 use super::{PassInputs, Rest, Step, new_task};
-use crate::Command;
 use crate::fitness::Fitness;
-use crate::id::ContainerInstanceId;
+use crate::id::{ContainerInstanceId, TaskId};
 use crate::scheduler::{Demand, Scratch};
 use crate::state::placement::{SpreadField, Strategy};
 use crate::state::service::RolloutState;
+use crate::state::task::{NewTask, Task};
 use crate::state::task_definition::TaskDefinition;
+use crate::{ClusterState, Command, Rejection, Timestamp};
 
 /// How long an agent must be connected before tasks move to its instance. This excludes flapping instances.
 const SETTLING: Duration = Duration::from_secs(10);
@@ -43,6 +44,57 @@ pub(super) fn mark_moves(members: &mut [Member<'_>]) {
             Fitness::Unhealthy(_) | Fitness::Lost(_) => members[new].at_home = false,
         }
     }
+}
+
+/// Returns the task whose start moves `task` to another host.
+///
+/// # Errors
+/// Fails if the task must stay, or if no other host fits it.
+pub fn move_task(
+    state: &ClusterState,
+    task: &Task,
+    id: TaskId,
+    now: Timestamp,
+) -> Result<NewTask, Rejection> {
+    let reject =
+        |reason: &str| Rejection::client(format!("Task {} cannot move: {reason}.", task.id));
+    let (service, definition) = state
+        .service_of(task)
+        .zip(state.task_definitions.get(&task.task_definition))
+        .ok_or_else(|| reject("it belongs to no service"))?;
+    let pass = Pass::new(state, service, now);
+    let obstacles = [
+        (task.stopped(), "it has stopped"),
+        (service.spec.settings.is_daemon(), "it belongs to a daemon"),
+        (
+            definition.content.keeps_files_on_host(),
+            "it has files on its host; use `ctl volume move`",
+        ),
+        (task.protection(now).is_some(), "it is protected"),
+        (
+            !pass.settled() || service.deployment_in_progress().is_some(),
+            "its service is not in a steady state",
+        ),
+        (
+            pass.room() == 0,
+            "its service's maximumPercent allows no additional task",
+        ),
+    ];
+    if let Some((_, reason)) = obstacles.into_iter().find(|(applies, _)| *applies) {
+        return Err(reject(reason));
+    }
+
+    let demand = Demand::of_service(state, service, service.primary().id, definition);
+    let mut scratch = Scratch::new(state);
+    let mut places = scratch.places(&demand);
+    places.retain(|host| host.id != task.container_instance);
+    let host = places
+        .take()
+        .map_err(|_| reject("it fits on no other host"))?;
+
+    let mut replacement = new_task(id, service, service.primary(), definition, host);
+    replacement.settings.replaces = Some(task.id.clone());
+    Ok(replacement)
 }
 
 /// Starts moves for a service that has no other work. `rest` applies if there are none.

@@ -4,11 +4,11 @@ use std::time::{Duration, Instant};
 
 use roadstead_core::id::{ClusterName, ContainerInstanceId};
 use roadstead_core::plan::{self, Change, Move, Plan};
-use roadstead_core::state::task::DesiredStatus;
-use roadstead_core::{ClusterState, Command, Rejection};
+use roadstead_core::state::task::{DesiredStatus, StopCode};
+use roadstead_core::{ClusterState, Command, Rejection, deployment};
 use roadstead_proto::ecs as wire;
 
-use crate::api::aws::ecs::{capacity_provider, cluster, service, task_definition};
+use crate::api::aws::ecs::{capacity_provider, cluster, service, task, task_definition};
 use crate::api::{Api, operations};
 use crate::clock;
 use crate::convert::{self, count, name, within};
@@ -19,6 +19,7 @@ operations! {
         ChangeAttributes: change_attributes, write(InCluster(Operator)).on(&[on::clusters]);
         SetDefaultStrategy: capacity_provider::set_default_strategy, write(InCluster(Admin)).on(&[on::clusters]).transaction();
         SetBorrowsHosts: cluster::set_borrows_hosts, write(Global(Admin)).on(&[on::clusters]);
+        MoveTask: move_task, write(InCluster(Operator)).on(&[on::clusters]);
         MoveContainerInstance: move_instance, write(Global(Admin)).on(&[on::clusters]);
     }
     [grpc(ecs::placement_rpc), console] {
@@ -160,6 +161,9 @@ fn describe_move(before: &ClusterState, after: &ClusterState, planned: &Move) ->
             .then(|| task.id.to_string()),
         container_instance: Some(task.container_instance.to_string()),
         host_name: instance.map(|instance| instance.host_name.clone()),
+        displaced: (planned.to == DesiredStatus::Stopped
+            && task.stop_code == Some(StopCode::Displaced))
+        .then_some(true),
     }
 }
 
@@ -185,6 +189,23 @@ async fn change_attributes(
     Ok(wire::ChangeAttributesResponse {
         container_instance: changed
             .map(|instance| convert::container_instance::to_proto(&state, instance)),
+    })
+}
+
+async fn move_task(
+    api: &Api,
+    request: wire::MoveTaskRequest,
+) -> Result<wire::MoveTaskResponse, ApiError> {
+    let (state, id, at) = (api.read().await?, crate::id::task(), clock::now());
+    let task = task::find(&state, request.cluster.as_deref(), request.task.as_deref())?;
+    let tasks = vec![deployment::move_task(&state, task, id.clone(), at)?];
+
+    let state = api.write(Command::StartTasks { tasks, at }).await?;
+    Ok(wire::MoveTaskResponse {
+        replacement: state
+            .tasks
+            .get(&id)
+            .map(|task| convert::task::to_proto(&state, task)),
     })
 }
 
