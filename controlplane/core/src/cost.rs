@@ -41,6 +41,8 @@ pub struct MeasuredUsage {
     pub mean: Amount,
     /// Absent while there are too few samples to rely on.
     pub peak: Option<Amount>,
+    /// Whether a CPU limit has often paused its tasks. They then need more CPU than the samples show.
+    pub is_throttled: bool,
 }
 
 /// The cost of a cluster.
@@ -188,6 +190,7 @@ fn group<'a>(
         let sized = size::propose(
             state.task_definitions.get(&service.spec.task_definition)?,
             used?.peak?,
+            used?.is_throttled,
         )?;
         let size = Amount::from(&sized.reservation());
         Some((sized, cost - cost_with(&|_| size)))

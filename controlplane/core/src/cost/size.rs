@@ -15,11 +15,15 @@ const STEP: u32 = 16;
 const MIN_TASK_CPU: u32 = 128;
 
 /// Returns a resized definition, or `None` if the new sizes are within 20% of the current ones.
-pub(super) fn propose(definition: &TaskDefinition, peak: Amount) -> Option<TaskDefinition> {
+pub(super) fn propose(
+    definition: &TaskDefinition,
+    peak: Amount,
+    is_throttled: bool,
+) -> Option<TaskDefinition> {
     let (old, mut sized) = (definition.reservation(), definition.clone());
     let content = &mut sized.content;
     let (cpu, memory) = (
-        rounded(peak.cpu_units * CPU_HEADROOM),
+        rounded(peak.cpu_units * CPU_HEADROOM).max(if is_throttled { old.cpu_units } else { 0 }),
         rounded(peak.memory_mib * MEMORY_HEADROOM),
     );
     content.cpu_units = content.cpu_units.map(|_| cpu.max(MIN_TASK_CPU));

@@ -82,6 +82,7 @@ fn amount(cpu_units: f64, memory_mib: f64) -> Amount {
 fn tasks_pay_for_their_shares_of_their_hosts() {
     let state = cluster(&[("32", 2), ("64", 1), ("$5", 1)]);
     let used = MeasuredUsage {
+        is_throttled: false,
         mean: amount(200.0, 64.0),
         peak: Some(amount(85.0, 100.0)),
     };
@@ -133,7 +134,7 @@ fn definition() -> TaskDefinition {
 #[test]
 fn a_proposal_never_lowers_the_memory_limit_of_a_container() {
     let proposed = |cpu, memory| {
-        let web = size::propose(&definition(), amount(cpu, memory))?
+        let web = size::propose(&definition(), amount(cpu, memory), false)?
             .content
             .containers
             .remove(0);
@@ -151,15 +152,35 @@ fn a_definition_for_fargate_gets_one_of_its_sizes() {
     content.network_mode = crate::state::task_definition::NetworkMode::Awsvpc;
     content.requires_compatibilities = vec!["FARGATE".to_owned()];
     (content.cpu_units, content.memory_mib) = (Some(4096), Some(8192));
-    let sized = size::propose(&definition, amount(10.0, 2000.0)).unwrap();
+    let sized = size::propose(&definition, amount(10.0, 2000.0), false).unwrap();
     assert_eq!(Amount::from(&sized.reservation()), amount(512.0, 3072.0));
+}
+
+#[test]
+fn a_throttled_service_keeps_its_cpu() {
+    let sized = size::propose(&definition(), amount(20.0, 50.0), true)
+        .unwrap()
+        .reservation();
+
+    assert_eq!(
+        (sized.cpu_units, sized.memory_mib),
+        (definition().reservation().cpu_units, 64)
+    );
 }
 
 #[test]
 fn fargate_charges_for_the_next_size_that_covers_reservation_and_use() {
     let state = cluster(&[("40", 2)]);
     let size = |mean| {
-        let uses = [(web(), MeasuredUsage { mean, peak: None })].into();
+        let uses = [(
+            web(),
+            MeasuredUsage {
+                is_throttled: false,
+                mean,
+                peak: None,
+            },
+        )]
+        .into();
         bill(&state, &default(), &uses).groups[0].on_fargate
     };
     assert_eq!(size(amount(1.0, 1.0)), Some(amount(512.0, 1024.0)));

@@ -21,6 +21,8 @@ pub(super) fn containers(rows: &[ContainerRow]) -> String {
             row.processes
                 .map_or_else(|| ABSENT.to_owned(), |count| count.to_string()),
             row.host_name.clone(),
+            row.throttled_percent
+                .map_or_else(|| ABSENT.to_owned(), |percent| format!("{percent:.0}%")),
         ]
     });
     let headings = [
@@ -35,6 +37,7 @@ pub(super) fn containers(rows: &[ContainerRow]) -> String {
         "WRITTEN/S",
         "PROCESSES",
         "HOST",
+        "THROTTLED",
     ];
     grid(headings, rows)
 }
@@ -125,6 +128,7 @@ mod tests {
     #[test]
     fn usage_as_a_page() {
         let container = ContainerRow {
+            throttled_percent: Some(12.0),
             task: "a1b2".to_owned(),
             container: "web".to_owned(),
             group: "service:web".to_owned(),
@@ -143,9 +147,9 @@ mod tests {
             ..ContainerRow::default()
         };
         expect![[r#"
-            TASK  CONTAINER  GROUP        CPU UNITS  MEMORY             RECEIVED/S  SENT/S  READ/S  WRITTEN/S  PROCESSES  HOST
-            a1b2  web        service:web  3.2        5.0 MiB of 64 MiB  2.0 KiB     -       0 B     4.0 KiB    3          host-1
-            c3d4                          -          -                  -           -       -       -          -"#]].assert_eq(&containers(&[container, new]));
+            TASK  CONTAINER  GROUP        CPU UNITS  MEMORY             RECEIVED/S  SENT/S  READ/S  WRITTEN/S  PROCESSES  HOST    THROTTLED
+            a1b2  web        service:web  3.2        5.0 MiB of 64 MiB  2.0 KiB     -       0 B     4.0 KiB    3          host-1  12%
+            c3d4                          -          -                  -           -       -       -          -                  -"#]].assert_eq(&containers(&[container, new]));
         let host = InstanceRow {
             container_instance: "0af1".to_owned(),
             host_name: "host-1".to_owned(),

@@ -24,6 +24,8 @@ pub(super) struct ContainerRow {
     pub(super) read_bytes: Option<f64>,
     pub(super) written_bytes: Option<f64>,
     pub(super) processes: Option<i64>,
+    /// The share of the time in which a CPU limit paused it. Absent without a limit.
+    pub(super) throttled_percent: Option<f64>,
 }
 
 /// A host's total resource usage.
@@ -82,6 +84,8 @@ pub(super) fn containers(
                 read_bytes: rate(|usage| usage.read_bytes),
                 written_bytes: rate(|usage| usage.written_bytes),
                 processes: container.processes,
+                throttled_percent: rate(|usage| usage.throttled_microseconds)
+                    .map(|microseconds| (microseconds / 1e4).round().min(100.0)),
             });
         }
     }

@@ -77,6 +77,29 @@ impl NewTask {
     }
 }
 
+impl TaskDefinition {
+    /// Returns the CPU units that a task can use at most, if every container has a `cpuLimit`.
+    #[must_use]
+    pub fn cpu_limit(&self) -> Option<u32> {
+        let mut containers = self.content.containers.iter();
+        let sum = containers.try_fold(0, |sum: u32, container| {
+            Some(sum.saturating_add(container.advanced.extensions.as_ref()?.cpu_limit?))
+        })?;
+        Some(self.content.cpu_units.map_or(sum, |units| units.min(sum)))
+    }
+
+    /// Returns the MiB that a task can use at most, if it has a limit.
+    #[must_use]
+    pub fn memory_limit(&self) -> Option<u32> {
+        let mut containers = self.content.containers.iter();
+        self.content.memory_mib.or_else(|| {
+            containers.try_fold(0, |sum: u32, container| {
+                Some(sum.saturating_add(container.memory_mib?))
+            })
+        })
+    }
+}
+
 impl Task {
     /// Returns the ID of each GPU of the task with the name of its container. `sized` is the result of [`Self::sized`].
     pub fn gpus<'a>(

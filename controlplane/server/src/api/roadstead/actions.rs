@@ -6,6 +6,7 @@
 use std::time::Duration;
 
 use futures_util::future::join_all;
+use roadstead_core::action::room::helpful_move;
 use roadstead_core::action::why::{self, Name, Query};
 use roadstead_core::action::{Action, host_group};
 use roadstead_core::health::{self, Health};
@@ -119,6 +120,13 @@ async fn explain(api: &Api, request: ExplainRequest) -> Result<ExplainResponse, 
     }
     let state = api.node.newest();
     let mut summary = vec![summary(api, &state, &query.cluster, &subject).await];
+    if let Subject::Service(name) = &subject {
+        let id = ServiceId {
+            cluster: query.cluster.clone(),
+            service: name.clone(),
+        };
+        summary.extend(capacity_advice(api, id).await);
+    }
     summary.extend(network::problems_of(&state, &query.cluster, &subject));
     summary.extend(report::context(
         &state,
@@ -131,6 +139,26 @@ async fn explain(api: &Api, request: ExplainRequest) -> Result<ExplainResponse, 
         actions: actions.into_iter().map(to_proto).collect(),
         unreachable_servers: search.unreachable,
     })
+}
+
+/// Says whether a service outgrows its size, and which move would give it room.
+async fn capacity_advice(api: &Api, id: ServiceId) -> Vec<String> {
+    let state = api.newest();
+    let mut advice = match super::metrics::strain::of(api, state.clone(), vec![id.clone()]).await {
+        Ok(all) => Vec::from_iter(
+            all.iter()
+                .map(|strain| format!("Its tasks {}. {}", strain.finding, strain.advice)),
+        ),
+        Err(error) => vec![format!("Its metrics cannot be read: {error}.")],
+    };
+
+    advice.extend(
+        crate::blocking::blocking(move || {
+            helpful_move(&state, state.services.get(&id)?, clock::now())
+        })
+        .await,
+    );
+    advice
 }
 
 /// Describes a resource's state, with the problem that `ctl status` and the console show for it.

@@ -14,6 +14,7 @@ use roadstead_proto::console::{
 };
 use tonic::Status;
 
+use super::metrics::strain;
 use super::{control_plane, hosts, problems};
 use crate::api::{Api, operations};
 use crate::blocking::blocking;
@@ -49,6 +50,7 @@ async fn diagnose(api: &Api, _request: DiagnoseRequest) -> Result<DiagnoseRespon
     findings.extend(blocking(move || permissions::findings(&state, clock::now())).await);
     let state = api.newest();
     findings.extend(blocking(move || aws::findings(&state)).await);
+    findings.extend(sizes(api).await);
     findings.sort_by_key(|finding| Reverse(finding.severity));
     let to_proto = |finding: findings::Finding| Finding {
         severity: Some(finding.severity.name().to_owned()),
@@ -62,6 +64,33 @@ async fn diagnose(api: &Api, _request: DiagnoseRequest) -> Result<DiagnoseRespon
         findings: findings.into_iter().map(to_proto).collect(),
         roles,
     })
+}
+
+async fn sizes(api: &Api) -> Vec<findings::Finding> {
+    let note = |about, found, advice: &str| findings::Finding {
+        severity: findings::Severity::Note,
+        check: "sizes",
+        about,
+        found,
+        advice: advice.to_owned(),
+    };
+    let state = api.newest();
+    let services = state.services.keys().cloned().collect();
+
+    match strain::of(api, state, services).await {
+        Ok(all) => Vec::from_iter(all.into_iter().map(|strain| {
+            note(
+                format!("service {}", strain.service),
+                format!("its tasks {}", strain.finding),
+                strain.advice,
+            )
+        })),
+        Err(error) => vec![note(
+            "control plane".to_owned(),
+            format!("cannot read the metrics: {error}"),
+            "Check the server's disk and journal.",
+        )],
+    }
 }
 
 fn shortened(mut names: Vec<String>) -> Vec<String> {

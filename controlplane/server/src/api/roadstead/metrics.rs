@@ -1,6 +1,7 @@
 //! Serves `ctl metrics` and `ctl cost`. Queries need no leader, so they work without a quorum.
 
 mod cost;
+pub(super) mod strain;
 
 use std::collections::{BTreeMap, BTreeSet};
 

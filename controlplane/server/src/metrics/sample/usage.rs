@@ -1,16 +1,20 @@
 //! Resource usage metrics of hosts and tasks, and their totals for services and clusters.
 
+mod service;
+
 use std::collections::BTreeMap;
 
 use roadstead_core::ClusterState;
+use roadstead_core::fitness::passes_checks;
 use roadstead_core::id::{ContainerInstanceId, TaskId};
 use roadstead_core::state::container_instance::ContainerInstance;
-use roadstead_core::state::task::{LastStatus, Task};
+use roadstead_core::state::task::Task;
 use roadstead_proto::console::{ContainerUsage, InstanceUsage};
 use roadstead_store::metrics::Point;
 
 use super::{INTERVAL, Labels, Round};
 use crate::metrics::MANY_TASKS;
+use service::{add_to_service, amounts, utilization};
 
 const UNITS_PER_CORE: f64 = 1024.0;
 const MEBIBYTE: f64 = 1_048_576.0;
@@ -77,6 +81,8 @@ pub(super) fn sample(
     hosts: &BTreeMap<ContainerInstanceId, InstanceUsage>,
 ) {
     let (mut services, mut shares) = (Services::new(), Shares::new());
+    // The utilization of tasks that do not serve. It counts only while no task of the service does.
+    let mut unready = Services::new();
     for instance in state.container_instances.values() {
         let Some(now) = hosts.get(&instance.id) else {
             continue;
@@ -107,7 +113,16 @@ pub(super) fn sample(
                 if state.tasks.len() <= MANY_TASKS {
                     task(round, instance, own, &used);
                 }
-                add_to_service(&mut services, round.at, own, &used);
+                add_to_service(&mut services, round.at, own, amounts(own, &used));
+                let serves = state.service_of(own).is_none_or(|service| {
+                    !service.spec.has_safe_defaults() || passes_checks(state, service, own)
+                });
+                add_to_service(
+                    if serves { &mut services } else { &mut unready },
+                    round.at,
+                    own,
+                    utilization(state, own, &used),
+                );
             }
         }
         let (has, reserved) = (&instance.registered, &instance.reserved);
@@ -131,6 +146,16 @@ pub(super) fn sample(
             }
         }
     }
+    for (owners, points) in unready {
+        for (name, point) in points {
+            services
+                .entry(owners)
+                .or_default()
+                .entry(name)
+                .or_insert(point);
+        }
+    }
+
     let points = services
         .into_iter()
         .flat_map(|(owners, points)| points.into_iter().map(move |point| (owners, point)));
@@ -206,6 +231,9 @@ fn host(
 struct Used {
     growth: Growth,
     memory_bytes: f64,
+    unreclaimable_bytes: f64,
+    /// The share of the time in which a CPU limit paused its most throttled container.
+    throttled_percent: Option<f64>,
 }
 
 impl Used {
@@ -229,7 +257,7 @@ fn tasks<'a>(
     };
     let earlier = since.iter().flat_map(|(before, _)| &before.containers);
     let earlier: BTreeMap<_, _> = earlier
-        .map(|usage| ((usage.task(), usage.container()), counters(usage)))
+        .map(|usage| ((usage.task(), usage.container()), usage))
         .collect();
     let growth = since.map(|(_, span)| span).unwrap_or_default();
     let mut tasks = BTreeMap::new();
@@ -237,10 +265,21 @@ fn tasks<'a>(
         let used = tasks.entry(container.task()).or_insert(Used {
             growth,
             memory_bytes: 0.0,
+            unreclaimable_bytes: 0.0,
+            throttled_percent: None,
         });
         used.memory_bytes += container.memory_bytes() as f64;
+        used.unreclaimable_bytes += container.unreclaimable_bytes() as f64;
         if let Some(before) = earlier.get(&(container.task(), container.container())) {
-            used.growth.add(*before, counters(container));
+            used.growth.add(counters(before), counters(container));
+            if let Some((before, now)) = before
+                .throttled_microseconds
+                .zip(container.throttled_microseconds)
+            {
+                let percent = now.saturating_sub(before) as f64 / 1e4 / growth.seconds;
+                used.throttled_percent =
+                    Some(percent.clamp(used.throttled_percent.unwrap_or(0.0), 100.0));
+            }
         }
     }
     tasks
@@ -263,41 +302,8 @@ fn task(round: &mut Round<'_>, instance: &ContainerInstance, task: &Task, used: 
     ];
     used.growth.record(round, "task", &labels);
     round.gauge("task_memory_bytes", &labels, used.memory_bytes);
-}
-
-fn add_to_service<'a>(services: &mut Services<'a>, at: u64, task: &'a Task, used: &Used) {
-    let (cluster, service) = owners(task);
-    // A draining task gets no requests, so it would understate its service's load.
-    if task.last_status != LastStatus::Running {
-        return;
-    }
-    let of_service = services.entry((cluster, service)).or_default();
-    let mut add = |name, value| {
-        of_service
-            .entry(name)
-            .or_default()
-            .add(&Point::from_value(at, value));
-    };
-    let (cpu, memory) = (
-        f64::from(task.reserved.cpu_units),
-        f64::from(task.reserved.memory_mib) * MEBIBYTE,
-    );
-    add("cpu_reserved_units", cpu);
-    add("memory_reserved_bytes", memory);
-    add("memory_bytes", used.memory_bytes);
-    if memory > 0.0 {
-        add(
-            "memory_utilization_percent",
-            used.memory_bytes / memory * 100.0,
-        );
-    }
-    if let Some(units) = used.cpu_units() {
-        let whole = if cpu > 0.0 { cpu } else { UNITS_PER_CORE };
-        add("cpu_units", units);
-        add("cpu_utilization_percent", units / whole * 100.0);
-    }
-    for (name, bytes) in used.growth.flows() {
-        add(name, (bytes / used.growth.seconds).round());
+    if let Some(percent) = used.throttled_percent {
+        round.gauge("task_cpu_throttled_percent", &labels, percent);
     }
 }
 

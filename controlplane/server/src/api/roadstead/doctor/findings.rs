@@ -10,7 +10,7 @@ use roadstead_proto::console::{
 
 use crate::convert::date;
 
-pub(super) const CHECKS: [&str; 13] = [
+pub(super) const CHECKS: [&str; 14] = [
     "roles",
     "health",
     "versions",
@@ -24,6 +24,7 @@ pub(super) const CHECKS: [&str; 13] = [
     "backups",
     "settings",
     "permissions",
+    "sizes",
 ];
 
 /// Clock offset thresholds, in seconds. Above the first, logs from different hosts are out of order. Above the second,
@@ -413,10 +414,10 @@ mod tests {
             ..status
         };
         let found = of(&status, &[sound, sick], false, 0.0);
-        // Other functions make the findings of these three checks.
+        // Other functions make the findings of these checks.
         for check in CHECKS
             .into_iter()
-            .filter(|check| !["health", "permissions", "settings"].contains(check))
+            .filter(|check| !["health", "permissions", "settings", "sizes"].contains(check))
         {
             assert_eq!(
                 found

@@ -11,12 +11,13 @@ use roadstead_proto::console::{
     ContainerSize, DescribeCostRequest, DescribeCostResponse, GroupCost, PutPriceRequest,
     PutPriceResponse, SizeProposal, SpareHost, TaskSize,
 };
-use roadstead_store::metrics::{MetricStore, MetricsError, Point, Selection, Series, Tier};
+use roadstead_store::metrics::{MetricStore, MetricsError, Tier};
 
+use super::strain;
 use crate::api::Api;
 use crate::convert::{name, within};
 use crate::error::ApiError;
-use crate::metrics::{INTERVAL, now};
+use crate::metrics::INTERVAL;
 
 const DAY: u64 = 86_400;
 const MAX_HOSTS: usize = 100;
@@ -93,23 +94,12 @@ fn used(
     } else {
         Tier::SECONDS
     };
-    let read = |name| {
-        let series = Series::new(
-            name,
-            &[
-                ("cluster", service.cluster.as_str()),
-                ("service", service.service.as_str()),
-            ],
-        );
-        let mut found = store.read(&Selection::new(
-            &series,
-            tier,
-            now().saturating_sub(since)..u64::MAX,
-        ))?;
-        let (points, mut all) = (found.remove(&series).unwrap_or_default(), Point::default());
-        points.iter().for_each(|point| all.add(point));
-        Ok::<_, MetricsError>((points, all))
-    };
+    let read = |name| strain::points(store, name, service, tier, since);
+    let (throttled, _) = read("roadstead_service_cpu_throttled_percent")?;
+    let throttled_steps = throttled
+        .iter()
+        .filter(|step| step.maximum >= strain::THROTTLED_PERCENT)
+        .count();
     let (mut steps, cpu) = read("roadstead_service_cpu_units")?;
     let (_, memory) = read("roadstead_service_memory_bytes")?;
     steps.sort_by(|one, other| one.maximum.total_cmp(&other.maximum));
@@ -119,6 +109,8 @@ fn used(
         memory_mib: bytes / 1_048_576.0,
     };
     Ok(steps.get(steps.len() * 95 / 100).map(|busy| MeasuredUsage {
+        // Like the peak, this ignores the busiest twentieth, which includes the tasks' starts.
+        is_throttled: throttled_steps > throttled.len() / 20,
         mean: amount(cpu.mean(), memory.mean()),
         peak: is_exhausted.then(|| amount(busy.maximum, memory.maximum)),
     }))
