@@ -5,6 +5,7 @@ mod atomic;
 mod audit;
 mod bad_requests;
 mod bucket_urls;
+mod capacity;
 mod dialects;
 mod doctor;
 mod efs;

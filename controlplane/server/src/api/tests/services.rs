@@ -21,7 +21,7 @@ async fn elb(server: &Server, operation: &str, input: Value) -> Value {
         .await
 }
 
-async fn until(server: &Server, condition: impl Fn(&ClusterState) -> bool) {
+pub(super) async fn until(server: &Server, condition: impl Fn(&ClusterState) -> bool) {
     let mut states = server.api.node.watch();
     let reached = states.wait_for(|state| condition(state));
     timeout(Duration::from_secs(30), reached)
