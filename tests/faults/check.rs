@@ -1,5 +1,6 @@
 //! Pure functions from a history to the guarantees that it violates. Each has a test with a planted violation.
 
+mod capacity;
 mod operation;
 mod traffic;
 mod views;
@@ -18,6 +19,7 @@ pub(crate) enum Guarantee {
     WholeRelease,
     IndependentTraffic,
     TrueViews,
+    KeptPlace,
     CompleteLogs,
     NoCrash,
     Convergence,
@@ -40,6 +42,7 @@ impl Guarantee {
             Self::TrueViews => {
                 "Guarantee 8: all views agree, and each incident reaches a person once"
             }
+            Self::KeptPlace => "Guarantee 10: a task within its reservation keeps its place",
             Self::CompleteLogs => "Logs have each line once",
             Self::NoCrash => "A role does not exit by itself",
             Self::Convergence => "The cluster converges after the faults",
@@ -83,6 +86,7 @@ pub(crate) fn all(history: &History) -> Vec<Violation> {
         views::hosts,
         views::notifications,
         views::agreement,
+        capacity::places,
         operation::logs,
         operation::exits,
         operation::resources,

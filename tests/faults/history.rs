@@ -143,6 +143,8 @@ pub(crate) struct History {
     pub views: Vec<HostView>,
     pub log_reads: Vec<LogRead>,
     pub exits: Vec<Exit>,
+    /// Descriptions of displaced tasks and of databases without room, each with the time at which it was first seen.
+    pub lost_places: BTreeMap<String, Time>,
     /// Samples of each resource of each host, in order.
     pub usage: BTreeMap<(usize, &'static str), Vec<u64>>,
     /// How often each kind of work and fault was tried, and how often it succeeded.

@@ -31,7 +31,7 @@ use check::{Guarantee, Violation};
 use history::{History, seconds};
 use schedule::{BALANCERS, HOSTS};
 use testbed::{Testbed, block_on};
-use work::{on_call, postgres, project, state, volumes, web};
+use work::{neighbours, on_call, postgres, project, state, volumes, web};
 
 const SHOWN_PER_GUARANTEE: usize = 3;
 
@@ -41,6 +41,7 @@ struct Options {
     length: Duration,
     restarts_roles: bool,
     runs_postgres: bool,
+    fills_hosts: bool,
     /// The release from which the run upgrades before its faults begin.
     upgrades_from: Option<PathBuf>,
 }
@@ -56,6 +57,7 @@ impl Options {
         Ok(Self {
             seed,
             runs_postgres,
+            fills_hosts: seed % 3 == 1,
             length: Duration::from_mins(
                 variable("MINUTES")
                     .map_or(Ok(10), |minutes| minutes.parse())
@@ -186,6 +188,9 @@ fn run(testbed: &Testbed, options: &Options, logs: &Path) -> anyhow::Result<Vec<
             Ipv4Addr::new(a, b, c, 1),
             listener.local_addr()?.port()
         ))?;
+        if options.fills_hosts {
+            neighbours::create(testbed)?;
+        }
         let port = web::create(&testbed.client)?;
         volumes::create(testbed, witness)?;
         project::create(testbed, witness)?;
@@ -201,6 +206,9 @@ fn run(testbed: &Testbed, options: &Options, logs: &Path) -> anyhow::Result<Vec<
         })?;
 
         eprintln!("{:5} s  the faults have ended", testbed.now().as_secs());
+        if options.fills_hosts {
+            testbed::retry(seconds(240), || neighbours::shrink(testbed))?;
+        }
         let settled =
             settle::converge(testbed, port).map_err(|failure| (Guarantee::Convergence, failure));
         let settled = settled.and_then(|()| {
@@ -255,6 +263,9 @@ fn work_under_faults(testbed: &Testbed, options: &Options, witness: &Path) -> an
         volumes::DATABASES
             .map(|name| Box::new(move || volumes::change(testbed, name)) as Worker<'_>),
     );
+    if options.fills_hosts {
+        workers.push(Box::new(|| neighbours::watch(testbed)));
+    }
     if !options.restarts_roles {
         workers.push(Box::new(|| usage::watch(testbed)));
     }

@@ -60,14 +60,18 @@ fn plant_a_stuck_service(testbed: &Testbed, port: u16) -> Attempt<()> {
 }
 
 fn services(testbed: &Testbed) -> Attempt<Vec<Value>> {
-    let listed = aws(testbed, "ecs", "ListServices", &json!({}))?;
-    let described = aws(
-        testbed,
-        "ecs",
-        "DescribeServices",
-        &json!({"services": listed["serviceArns"]}),
-    )?;
-    Ok(items(&described["services"]).to_vec())
+    let listed = aws(testbed, "ecs", "ListServices", &json!({"maxResults": 100}))?;
+    let mut services = Vec::new();
+    for arns in items(&listed["serviceArns"]).chunks(10) {
+        let described = aws(
+            testbed,
+            "ecs",
+            "DescribeServices",
+            &json!({"services": arns}),
+        )?;
+        services.extend_from_slice(items(&described["services"]));
+    }
+    Ok(services)
 }
 
 fn is_converged(testbed: &Testbed, port: u16) -> Attempt<()> {

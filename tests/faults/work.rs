@@ -1,5 +1,6 @@
 //! The clients. Each is a loop on its own thread, which ends when the time is up.
 
+pub(crate) mod neighbours;
 pub(crate) mod on_call;
 pub(crate) mod postgres;
 pub(crate) mod project;

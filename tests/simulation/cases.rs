@@ -5,7 +5,7 @@ mod bugs;
 use std::ops::RangeInclusive;
 use std::time::Duration;
 
-use crate::plan::{FIRST_SCENARIO_SEED, FIRST_VOLUME_SEED, Plan};
+use crate::plan::{FIRST_SCENARIO_SEED, FIRST_VOLUME_SEED, FULL_SEED_OFFSET, Plan};
 use crate::run::{Outcome, run};
 use crate::world::Violation;
 
@@ -78,6 +78,21 @@ impl Outcome {
 #[test]
 fn seeds_001_to_025() {
     runs(1..=25);
+}
+
+#[test]
+fn seeds_with_full_hosts() {
+    runs(FULL_SEED_OFFSET + 1..=FULL_SEED_OFFSET + 4);
+    // A pinned service's host is drained for longer than stopped tasks are retained.
+    runs(FULL_SEED_OFFSET + 23..=FULL_SEED_OFFSET + 23);
+    runs(FULL_SEED_OFFSET + FIRST_VOLUME_SEED..=FULL_SEED_OFFSET + FIRST_VOLUME_SEED + 1);
+}
+
+#[test]
+#[ignore = "takes two minutes: `make test-long`"]
+fn more_seeds_with_full_hosts() {
+    runs(FULL_SEED_OFFSET + 5..=FULL_SEED_OFFSET + 30);
+    runs(FULL_SEED_OFFSET + FIRST_VOLUME_SEED + 2..=FULL_SEED_OFFSET + FIRST_VOLUME_SEED + 15);
 }
 
 #[test]

@@ -11,6 +11,7 @@ pub(crate) mod nothing_lost;
 pub(crate) mod replicas_agree;
 pub(crate) mod single_writer;
 pub(crate) mod statuses_only_grow;
+pub(crate) mod tasks_keep_their_place;
 pub(crate) mod weights_follow_health;
 
 use roadstead_core::{ClusterState, Command, Rejection};
@@ -30,6 +31,7 @@ pub(crate) enum Name {
     WeightsFollowHealth,
     ReplicasAgree,
     SingleWriter,
+    TasksKeepTheirPlace,
     EverythingConverges,
 }
 
@@ -56,6 +58,7 @@ pub(crate) fn committed(
     data_stays_on_its_host::check(world, before, command, after);
     weights_follow_health::check(world, before, after);
     single_writer::check_switch(world, before, after);
+    tasks_keep_their_place::check(world, before, command, after);
     no_overcommit::books(world, after);
     floor_and_ceiling::check(world, before, command, after);
     nothing_lost::tasks_stop_where_they_run(world, before, after);

@@ -11,6 +11,9 @@ pub(crate) const CANARY_PERCENT: u32 = 20;
 /// From this seed on, a run has one database with a shared volume instead of the usual services.
 pub(crate) const FIRST_VOLUME_SEED: u64 = 100_001;
 
+/// From this far into the seeds of either kind, other services fill the hosts to 90 to 110 %.
+pub(crate) const FULL_SEED_OFFSET: u64 = 50_000;
+
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Failover {
     Manual,
@@ -47,6 +50,7 @@ pub(crate) struct Plan {
     pub(crate) canary: bool,
     /// Whether `worker` keeps data on its host like a database, and hosts are cloned.
     pub(crate) stateful: bool,
+    pub(crate) full: bool,
     /// How the database's volume fails over, if the run has one.
     pub(crate) volume: Option<Failover>,
     pub(crate) scenario: Option<Scenario>,
@@ -83,6 +87,7 @@ impl Plan {
             },
             canary: seed.is_multiple_of(3),
             stateful: seed % 8 == 7,
+            full: scenario.is_none() && seed % (2 * FULL_SEED_OFFSET) > FULL_SEED_OFFSET,
             volume: has_volume.then_some(failover),
             scenario,
             faults: Duration::from_secs(if has_volume { 120 } else { 30 }),

@@ -5,6 +5,7 @@
 
 mod daemon;
 mod database;
+mod neighbours;
 mod setup;
 
 use std::sync::Arc;
@@ -61,12 +62,15 @@ pub(crate) async fn begin(world: &Arc<World>) -> User {
     }
     if world.plan.volume.is_some() {
         Box::pin(user.create_database(world)).await;
-        return user;
+    } else {
+        for name in SERVICES {
+            user.create(world, name).await;
+        }
+        user.create_daemon(world).await;
     }
-    for name in SERVICES {
-        user.create(world, name).await;
+    if world.plan.full {
+        Box::pin(user.fill_hosts(world)).await;
     }
-    user.create_daemon(world).await;
     user
 }
 
@@ -101,6 +105,9 @@ pub(crate) async fn settle(world: &Arc<World>, mut user: User) {
         let (id, status) = (id.clone(), InstanceStatus::Active);
         user.insist(world, &Command::SetContainerInstanceStatus { id, status })
             .await;
+    }
+    if world.plan.full {
+        Box::pin(user.shrink_neighbours(world)).await;
     }
     if world.plan.volume.is_some() {
         while !Box::pin(user.redeploy_database(world)).await {}

@@ -8,7 +8,7 @@ use std::collections::BTreeSet;
 
 use roadstead_core::fitness::{Fitness, fitness};
 use roadstead_core::id::ServiceId;
-use roadstead_core::state::task::{DesiredStatus, LastStatus, TargetHealth, Task};
+use roadstead_core::state::task::{DesiredStatus, LastStatus, StopCode, TargetHealth, Task};
 use roadstead_core::{ClusterState, Command, Timestamp};
 
 use super::Name::FloorAndCeiling;
@@ -28,8 +28,11 @@ pub(crate) fn check(world: &World, before: &ClusterState, command: &Command, aft
             }
         }
         Command::StopTasks {
-            tasks, reason, at, ..
-        } if reason != STOPPED_BY_USER => {
+            tasks,
+            reason,
+            at,
+            code,
+        } if reason != STOPPED_BY_USER && *code != StopCode::Displaced => {
             let stopped = tasks
                 .iter()
                 .filter_map(|id| before.tasks.get(id)?.service_id());
