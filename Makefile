@@ -30,7 +30,7 @@ slots := --test-threads $$((6 * $$(nproc)))
 # A mirror of Terraform's AWS provider; see tests/tools/skipped.sh.
 export TERRAFORM_PROVIDERS ?= /opt/tf-plugins
 
-.PHONY: build client build-for-tests build-optimised demo demo-down package package-macos release release-packages release-site advisories test test-server test-e2e test-long test-faults test-applications test-bootstrap test-install test-systemd test-distribution test-arm64 test-nfs test-vagrant screenshots fuzz simulate check lint released-paths bench bench-lb bench-logs bench-network bench-volumes bench-server
+.PHONY: build client build-for-tests build-optimised demo demo-down package package-macos release release-packages release-site advisories test test-server test-e2e test-long test-faults test-applications test-bootstrap test-install test-systemd test-distribution test-arm64 test-nfs test-full-host test-vagrant screenshots fuzz simulate check lint released-paths bench bench-lb bench-logs bench-network bench-volumes bench-server
 
 # A panic aborts, as it does in packages. That saves the code for unwinding, which only tests need.
 build:
@@ -97,7 +97,8 @@ test-long:
 	exit $$status
 
 # Random work and random faults on eight hosts: docs/design/0037-fault-test.md. SEED and MINUTES choose the schedule, CTL tests another
-# binary, and SOAK=1 restarts no role and checks for leaks. Every third seed starts with an upgrade from the last release.
+# binary, and SOAK=1 restarts no role and checks for leaks. Every third seed starts with an upgrade from the last release,
+# and the next one runs on full hosts.
 # POSTGRES=1 runs the PostgreSQL recipe as the only work.
 test-faults:
 	@tests/tools/preflight.sh $@
@@ -186,6 +187,12 @@ test-nfs:
 	tests/setup.sh build run test nfs
 	$(MAKE) build-for-tests
 	tests/nfs/run.sh "$(binaries)"
+
+# Leaks, a fork bomb and a full connection table under cgroup v2, in the same machine with 1 GiB.
+test-full-host:
+	tests/setup.sh build run test nfs
+	$(MAKE) build-for-tests
+	tests/nfs/run.sh "$(binaries)" full-host
 
 # Three virtual machines by `vagrant up`, as users have them: limits, kills, a rollout, a reboot, a loss, an upgrade, a restore.
 # UPGRADE=1 starts from the last release. `tests/vagrant/run.sh` says how to keep the machines and run single steps.

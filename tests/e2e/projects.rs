@@ -2,7 +2,7 @@
 
 use anyhow::ensure;
 use roadstead_tests::binaries;
-use roadstead_tests::script::prepare;
+use roadstead_tests::script::{prepare, run_with_faults};
 
 /// Runs a script on the first of `count` hosts. One more host, which has no role, stands for a client on the internet.
 async fn run(script: &str, count: u8, images: &[&str]) -> anyhow::Result<()> {
@@ -119,4 +119,22 @@ async fn only_a_trusted_proxy_names_the_client() -> anyhow::Result<()> {
 #[ignore = "needs root: `make test`"]
 async fn the_deployment_and_incident_procedures_work() -> anyhow::Result<()> {
     run("procedures", 1, &[]).await
+}
+
+#[tokio::test]
+#[ignore = "needs root: `make test`"]
+async fn production_displaces_a_preview_when_full_hosts_lose_one() -> anyhow::Result<()> {
+    run_with_faults("projects/full_hosts", 3, &[], tempfile::tempdir()?.path()).await
+}
+
+#[tokio::test]
+#[ignore = "starts 200 tasks: `make test-long`"]
+async fn two_hundred_jobs_complete_on_a_host_that_fits_four() -> anyhow::Result<()> {
+    run("job_queue", 1, &[]).await
+}
+
+#[tokio::test]
+#[ignore = "waits for metrics and alarms: `make test-long`"]
+async fn throttling_and_excess_memory_are_reported() -> anyhow::Result<()> {
+    run("sizes", 1, &[]).await
 }

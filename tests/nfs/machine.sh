@@ -38,7 +38,7 @@ CONFIG
     ip address add "$native/24" dev guest
     ip link set guest up
     # The cloud kernel has NVMe and ext4 built in, so it needs no initramfs.
-    qemu-system-x86_64 -smp 2 -m 2048 -nodefaults -display none -serial "file:$work/console.log" -kernel "$base"/boot/vmlinuz-* \
+    qemu-system-x86_64 -smp 2 -m "$memory_mib" -nodefaults -display none -serial "file:$work/console.log" -kernel "$base"/boot/vmlinuz-* \
         -append "console=ttyS0 quiet mitigations=off root=/dev/nvme0n1 rootwait rw init=/init ADDRESS=$guest" \
         -drive "id=disk,file=$work/disk,format=raw,if=none,cache=unsafe" -device nvme,drive=disk,serial=root \
         -netdev tap,id=net,ifname=guest,script=no,downscript=no -device virtio-net-pci,netdev=net,romfile= &

@@ -1,12 +1,17 @@
 #!/bin/bash
 # Tests EFS file systems on the kernel's NFS server, and volume snapshots under cgroup v2.
 #
-#   tests/nfs/run.sh BINARIES     the directory of an x86-64 ctl
+#   tests/nfs/run.sh BINARIES               the directory of an x86-64 ctl
+#   tests/nfs/run.sh BINARIES full-host     instead, lets tasks exhaust a small guest
 #
 # The agent and the NFS server run in an emulated guest. The control plane and the clients run outside it, for speed.
 set -euo pipefail
 
-[ $# -eq 1 ] || { echo "usage: $0 BINARIES" >&2; exit 2; }
+case $#:${2-} in
+1:) memory_mib=2048 ;;
+2:full-host) memory_mib=1024 ;;
+*) echo "usage: $0 BINARIES [full-host]" >&2; exit 2 ;;
+esac
 binaries=$(realpath "$1")
 cd "$(dirname "$0")/../.."
 readonly base=$PWD/target/roots/nfs native=10.77.9.1 guest=10.77.9.2
@@ -17,7 +22,7 @@ readonly base=$PWD/target/roots/nfs native=10.77.9.1 guest=10.77.9.2
 
 if [ -z "${ROADSTEAD_HOST_NETWORK-}" ]; then
     [ -d "$base" ] || build_root "$base"
-    exec tests/tools/isolate.sh tests/nfs/run.sh "$binaries"
+    exec tests/tools/isolate.sh tests/nfs/run.sh "$binaries" "${@:2}"
 fi
 
 # isolate.sh removes the files and control groups with this name.
@@ -44,6 +49,12 @@ await 300 "the guest's agent" has_hosts 1
 install -D /bin/busybox "$work/image/bin/sh"
 tests/images/save.sh "$work/image" "$work/image.tar" shell:v1 '{}'
 on_guest ctl image import - <"$work/image.tar"
+
+if [ $# -eq 2 ]; then
+    scenario full_host
+    say "Passed"
+    exit
+fi
 
 say "File systems"
 scenario file_systems
