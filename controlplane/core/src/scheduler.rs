@@ -278,6 +278,7 @@ impl<'a> Scratch<'a> {
             .get(instance)
             .ok_or(Ineligible::Inactive)?;
         self.fits_in_place(instance, kind, &Resources::default(), needed)?;
+        self.end_hold(instance, |hold| hold.is_for(kind));
         self.take(instance, kind.group(), needed);
         Ok(())
     }
@@ -293,7 +294,7 @@ impl<'a> Scratch<'a> {
         let mut reserved = self.reserved(instance).clone();
         reserved.release(freed);
         for hold in self.holds_on(instance) {
-            if !matches!(kind, Kind::Deployment(service, _) if service == hold.service) {
+            if !hold.is_for(kind) {
                 reserved.reserve(&hold.room);
             }
         }
@@ -340,12 +341,6 @@ impl<'a> Scratch<'a> {
                 .state
                 .check_volume_limit(volumes.iter().chain(&self.new_volumes))
                 .is_err()
-    }
-
-    fn holds_on<'s>(&'s self, instance: &ContainerInstance) -> &'s [holds::Hold<'a>] {
-        let all = self.holds.get_or_init(|| holds::find(self.state));
-        all.get::<ContainerInstanceId>(&instance.id)
-            .map_or(&[], Vec::as_slice)
     }
 
     fn placed<'s>(&'s self, instance: &'s ContainerInstance) -> &'s [Arc<str>] {

@@ -6,9 +6,10 @@
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
+use super::{Kind, Scratch};
 use crate::id::{ContainerInstanceId, ServiceId, TaskId};
 use crate::resources::Resources;
-use crate::state::container_instance::InstanceStatus;
+use crate::state::container_instance::{ContainerInstance, InstanceStatus};
 use crate::state::priority::Priority;
 use crate::state::service::{Deployment, RolloutState, Service, ServiceStatus};
 use crate::state::task::{DesiredStatus, StopCode, Task};
@@ -18,12 +19,41 @@ pub(super) type Holds<'a> = BTreeMap<&'a ContainerInstanceId, Vec<Hold<'a>>>;
 
 #[derive(Debug)]
 pub(super) struct Hold<'a> {
-    pub(super) service: &'a ServiceId,
+    service: &'a ServiceId,
     pub(super) predecessor: &'a Task,
     /// The part of the successor's room that the predecessor does not reserve.
     pub(super) room: Resources,
     /// Tasks above this priority can take the room anyway.
     pub(super) priority: Priority,
+}
+
+impl Hold<'_> {
+    pub(super) fn is_for(&self, kind: Kind<'_>) -> bool {
+        matches!(kind, Kind::Deployment(service, _) if service == self.service)
+    }
+}
+
+impl<'a> Scratch<'a> {
+    pub(super) fn holds_on(&self, host: &ContainerInstance) -> &[Hold<'a>] {
+        let all = self.holds.get_or_init(|| find(self.state));
+        all.get::<ContainerInstanceId>(&host.id)
+            .map_or(&[], Vec::as_slice)
+    }
+
+    /// Ends one hold of a task that the pass has placed, so that its room does not count twice.
+    pub(super) fn end_hold(
+        &mut self,
+        host: &'a ContainerInstance,
+        is_own: impl Fn(&Hold<'_>) -> bool,
+    ) {
+        let Some(holds) = self.holds.get_mut().and_then(|all| all.get_mut(&host.id)) else {
+            return;
+        };
+        let own = (0..holds.len()).filter(|index| is_own(&holds[*index]));
+        if let Some(index) = own.max_by_key(|index| holds[*index].predecessor.stopped()) {
+            holds.remove(index);
+        }
+    }
 }
 
 struct Claim<'a> {
@@ -42,7 +72,7 @@ pub fn room_holders(state: &ClusterState) -> BTreeSet<&TaskId> {
         .collect()
 }
 
-pub(super) fn find(state: &ClusterState) -> Holds<'_> {
+fn find(state: &ClusterState) -> Holds<'_> {
     let mut claims = moves(state);
     for service in state
         .services

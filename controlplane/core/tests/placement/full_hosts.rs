@@ -8,8 +8,8 @@ use roadstead_core::state::container_instance::{
     HostLoad, InstanceCondition, InstanceStatus, Shortage,
 };
 use roadstead_core::state::placement::Constraint;
-use roadstead_core::state::service::ServiceUpdate;
 use roadstead_core::state::service::scaling::ScalingChange;
+use roadstead_core::state::service::{Scheduling, ServiceUpdate};
 use roadstead_core::state::task::{HealthStatus, LastStatus};
 
 use crate::cloud::Cloud;
@@ -360,4 +360,23 @@ fn two_services_can_swap_their_ports() {
 
         assert!(fleet.state.services.values().all(|service| service.steady));
     }
+}
+
+#[test]
+fn a_daemon_and_a_database_return_in_the_same_pass() {
+    let mut fleet = Fleet::of_peers(&["a"]);
+    fleet.fill("db", 1, 500, stop_first);
+    fleet.fill("daemon", 0, 500, |spec| {
+        stop_first(spec);
+        spec.placement_strategy.clear();
+        spec.settings.scheduling = Scheduling::Daemon;
+    });
+
+    for name in ["db", "daemon"] {
+        fleet.report_exit(&fleet.wanted(name)[0].id, 1, "the host restarted");
+    }
+    fleet.skip_seconds(60);
+    fleet.run_for(1);
+
+    assert_eq!([fleet.sizes("db"), fleet.sizes("daemon")], [[500], [500]]);
 }

@@ -73,20 +73,9 @@ impl<'a> Places<'_, 'a> {
 
     /// Takes room for one task, which ends one of its holds.
     pub(super) fn reserve(&mut self, host: &'a ContainerInstance, needed: &Resources) {
-        let holds = self.scratch.holds_on(host).iter().enumerate();
-        let own = holds
-            .filter(|(_, hold)| self.owns(hold))
-            .max_by_key(|(_, hold)| hold.predecessor.stopped())
-            .map(|(index, _)| index);
-        if let Some(index) = own
-            && let Some(holds) = self
-                .scratch
-                .holds
-                .get_mut()
-                .and_then(|all| all.get_mut(&host.id))
-        {
-            holds.remove(index);
-        }
+        let (kind, predecessor) = (self.demand.kind, self.predecessor);
+        self.scratch
+            .end_hold(host, |hold| is_own(hold, kind, predecessor));
         self.scratch.take(host, self.group.clone(), needed);
     }
 
@@ -102,9 +91,10 @@ impl<'a> Places<'_, 'a> {
     }
 
     fn owns(&self, hold: &Hold<'_>) -> bool {
-        matches!(self.demand.kind, Kind::Deployment(service, _) if service == hold.service)
-            && self
-                .predecessor
-                .is_none_or(|task| task.id == hold.predecessor.id)
+        is_own(hold, self.demand.kind, self.predecessor)
     }
+}
+
+fn is_own(hold: &Hold<'_>, kind: Kind<'_>, predecessor: Option<&Task>) -> bool {
+    hold.is_for(kind) && predecessor.is_none_or(|task| task.id == hold.predecessor.id)
 }
