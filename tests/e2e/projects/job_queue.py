@@ -20,7 +20,8 @@ batches = [[task["taskArn"] for task in query("task run --file request.json")["t
 
 # A schedule's task joins the end of the same queue.
 ctl("schedule set nightly job --when 'rate(1 day)'")
-contains(ctl("schedule run nightly"), "PROVISIONING")
+ctl("schedule run nightly")
+contains(ctl("task list --started-by schedule/nightly"), "PROVISIONING")
 
 tasks = []
 for batch in batches:
