@@ -109,10 +109,14 @@ def rejected_defaults(service):
                     yield f"{service}:{operation} rejects the default of {'.'.join(path)}"
 
 
-def main(selected):
+def prepare_server():
     os.environ.update(json.loads(subprocess.check_output(["ctl", "aws", "env", "-o", "json"])))
     for setting in SETTINGS.items():
         subprocess.run(["ctl", "setting", "set", *setting], check=True, stdout=subprocess.DEVNULL)
+
+
+def main(selected):
+    prepare_server()
     report, fixtures, responses, conditional, faults = Report(), Fixtures(), Responses(), {}, []
     for service in selected or model.served():
         file = yaml.safe_load((HERE / f"resources/{service}.yaml").read_text())
@@ -132,4 +136,5 @@ def main(selected):
     sys.exit("\n".join(faults) or None)
 
 
-main(sys.argv[1:])
+if __name__ == "__main__":
+    main(sys.argv[1:])

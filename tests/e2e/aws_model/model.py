@@ -27,10 +27,12 @@ def served():
     return services
 
 
-@functools.cache
-def client(service):
+def new_client(service):
     config = Config(retries={"total_max_attempts": 1}, parameter_validation=False)
     return boto3.client(SDK_NAMES.get(service, service), endpoint_url=os.environ["AWS_ENDPOINT_URL"], config=config)
+
+
+client = functools.cache(new_client)
 
 
 def call(service, operation, request):

@@ -88,10 +88,13 @@ class RoundTrip:
         self.resource, self.example, self.report = resource, example, report
         self.settings, self.key = first_values(example), {}
 
-    def call(self, operation, settings):
+    def request(self, operation, settings):
         values = settings | self.key
         fields = {path[0]: self.resource.aliases.get(path[0], path[0]) for path in model.fields(self.resource.service, operation)}
-        response = model.call(self.resource.service, operation, {name: values[own] for name, own in fields.items() if own in values})
+        return {name: values[own] for name, own in fields.items() if own in values}
+
+    def call(self, operation, settings):
+        response = model.call(self.resource.service, operation, self.request(operation, settings))
         if "NextLockToken" in response:
             self.key["LockToken"] = response["NextLockToken"]
         if response.get("FailedEntries"):
@@ -214,8 +217,11 @@ class RoundTrip:
         if self.resource.convertible:
             self.convert(next_example)
 
-    def delete(self):
+    def send_delete(self):
         if self.resource.delete:
             self.call(self.resource.delete, self.required(self.resource.delete, self.read()) | self.settings)
-            if not self.resource.lingers and any(self.read().values()):
-                self.report.fault(self.resource, (), f"it still exists after {self.resource.delete}")
+
+    def delete(self):
+        self.send_delete()
+        if self.resource.delete and not self.resource.lingers and any(self.read().values()):
+            self.report.fault(self.resource, (), f"it still exists after {self.resource.delete}")
