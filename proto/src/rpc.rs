@@ -131,8 +131,12 @@ impl Transport {
     }
 
     /// Calls a unary method with an encoded request, and returns the encoded response.
-    pub async fn call(self, path: &'static str, request: Bytes) -> Result<Response<Bytes>, Status> {
-        self.send(path, Request::new(request)).await
+    pub async fn call(
+        self,
+        path: &'static str,
+        request: impl tonic::IntoRequest<Bytes>,
+    ) -> Result<Response<Bytes>, Status> {
+        self.send(path, request.into_request()).await
     }
 
     fn send(mut self, path: &'static str, mut request: Request<Bytes>) -> RawReply {
@@ -143,6 +147,9 @@ impl Transport {
         Box::pin(async move { self.ready().await?.unary(request, path, RawCodec).await })
     }
 }
+
+/// The metadata key of the ID under which servers and agents log a request.
+pub const REQUEST_ID: &str = "roadstead-request-id";
 
 type RawReply = Pin<Box<dyn Future<Output = Result<Response<Bytes>, Status>> + Send>>;
 

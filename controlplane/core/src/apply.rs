@@ -23,6 +23,7 @@ mod log_group;
 mod network;
 mod node;
 mod parameter;
+mod project;
 mod registry;
 mod release;
 mod restore;

@@ -169,7 +169,8 @@ pub fn name_id(name: &str) -> String {
 }
 
 /// Derives the six-character suffix of a Secrets Manager ARN from the name, so a recreated secret gets the same ARN.
-pub(crate) fn secret_suffix(name: &str) -> String {
+#[must_use]
+pub fn secret_suffix(name: &str) -> String {
     const LETTERS: &[u8; 62] = b"ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789";
     let mut rest = name_hash(name);
     let mut next = || {

@@ -93,7 +93,7 @@ fn resources(command: &Command) -> Vec<String> {
     use Command as C;
     match command {
         C::Atomic(parts) => parts.iter().flat_map(resources).collect(),
-        C::RequireDocumentNames { .. } => Vec::new(),
+        C::RequireDocumentNames { .. } | C::RequireNextRevision(_) => Vec::new(),
         C::Authored { command, .. } => resources(command),
         C::SetAuthor { automations, .. } => automations.iter().map(Automation::to_string).collect(),
         C::ChangeReleases { change, .. } => match change {
@@ -108,10 +108,17 @@ fn resources(command: &Command) -> Vec<String> {
             ReleaseChange::DeleteReleases { cluster, project } => {
                 one("release", format!("{cluster}/{project}"))
             }
+            ReleaseChange::ChangeRemoval {
+                project,
+                before: None,
+                ..
+            } => one("project", project.key()),
             // The commands of the step name the resources.
-            ReleaseChange::AdvanceRelease { .. } | ReleaseChange::MarkCrashLoop { .. } => {
-                Vec::new()
-            }
+            ReleaseChange::AdvanceRelease { .. }
+            | ReleaseChange::Declare { .. }
+            | ReleaseChange::ForgetDeclarations(_)
+            | ReleaseChange::ChangeRemoval { .. }
+            | ReleaseChange::MarkCrashLoop { .. } => Vec::new(),
         },
         C::NameControlPlane(_)
         | C::NameSealingKey { .. }

@@ -7,6 +7,7 @@
 //!
 //! ```text
 //! action  notify  release           the action log and `ctl why`; incidents; the next step of a release
+//! removal                           the next step in the deletion of a project
 //! health                            what is down or degraded, and why
 //! host_scaling  patching            adds and removes hosts; updates and reboots them
 //! plan                              tries a change on a copy of the state
@@ -61,6 +62,7 @@ pub mod policy;
 pub mod registry;
 pub mod rejection;
 pub mod release;
+pub mod removal;
 pub mod resources;
 pub mod scaling;
 pub mod scheduler;

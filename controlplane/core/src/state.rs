@@ -162,6 +162,10 @@ pub struct ClusterState {
     pub authors: OrdMap<Automation, Arc<author::Author>>,
     #[serde(default)]
     pub releases: OrdMap<release::ReleaseId, Arc<release::Release>>,
+    #[serde(default, skip_serializing_if = "OrdMap::is_empty")]
+    pub declarations: OrdMap<release::ProjectId, release::Declarations>,
+    #[serde(default, skip_serializing_if = "OrdMap::is_empty")]
+    pub removals: OrdMap<release::ProjectId, Arc<release::Removal>>,
     #[serde(skip)]
     pub(crate) task_index: TaskIndex,
 }

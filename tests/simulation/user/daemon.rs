@@ -35,6 +35,7 @@ impl User {
             ..ManagedDaemon::default()
         });
         let create = Command::CreateService {
+            request_id: None,
             id: service_id(NAME),
             spec,
             deployment: deployment_id(),

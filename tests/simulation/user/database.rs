@@ -74,6 +74,7 @@ impl User {
         }
         spec.settings.tags = vec![(project::TAG.to_owned(), PROJECT.to_owned())];
         let command = Command::CreateService {
+            request_id: None,
             id: service_id(name),
             spec,
             deployment: deployment_id(),

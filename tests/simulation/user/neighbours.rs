@@ -44,6 +44,7 @@ impl User {
             self.insist(
                 world,
                 &Command::CreateService {
+                    request_id: None,
                     id: service_id(name),
                     spec,
                     deployment: deployment_id(),

@@ -1,5 +1,6 @@
 //! Applies several commands as one: all of them, or none.
 
+use crate::id::TaskDefinitionId;
 use crate::state::ClusterState;
 use crate::state::document::DocumentKind;
 use crate::{Command, Event, Rejection};
@@ -14,6 +15,18 @@ impl ClusterState {
         after.settings.has_atomic_writes = true;
         *self = after;
         Ok(events)
+    }
+
+    pub(super) fn require_next_revision(
+        &self,
+        revision: &TaskDefinitionId,
+    ) -> Result<Vec<Event>, Rejection> {
+        if self.next_revision(&revision.family) == *revision {
+            return Ok(Vec::new());
+        }
+        Err(Rejection::stale(format!(
+            "another request has registered {revision}; try again"
+        )))
     }
 
     pub(super) fn require_document_names(

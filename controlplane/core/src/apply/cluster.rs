@@ -158,6 +158,7 @@ impl ClusterState {
             .insert(name.clone(), Arc::new(Cluster::new(name.clone(), false)));
         self.delete_schedules_of(name);
         self.delete_releases(|id| id.cluster == *name);
+        self.forget_declarations_in(name);
         Ok(vec![Event::ClusterDeleted(name.clone())])
     }
 }

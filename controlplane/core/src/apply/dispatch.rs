@@ -8,6 +8,7 @@ impl ClusterState {
     pub(super) fn dispatch(&mut self, command: Command) -> Result<Vec<Event>, Rejection> {
         match command {
             Command::Atomic(parts) => self.apply_atomic(parts),
+            Command::RequireNextRevision(revision) => self.require_next_revision(&revision),
             Command::RequireDocumentNames { kind, digest } => {
                 self.require_document_names(kind, &digest)
             }
@@ -118,7 +119,8 @@ impl ClusterState {
                 spec,
                 deployment,
                 at,
-            } => self.create_service(id, spec, deployment, at),
+                request_id,
+            } => self.create_service(id, spec, deployment, at, request_id),
             Command::UpdateService {
                 id,
                 update,

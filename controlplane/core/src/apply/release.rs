@@ -36,6 +36,9 @@ impl ClusterState {
                 let mut release = Release::clone(
                     current.ok_or_else(|| Rejection::stale(format!("{id} has changed")))?,
                 );
+                if let Progress::Applied(count) = *progress {
+                    self.declare_steps(&release, count);
+                }
                 self.advance_release(&mut release, *progress, at);
                 let pulls = crate::deployment::prefetch::during_job(self, &release);
                 let tasks = pulls
@@ -58,6 +61,19 @@ impl ClusterState {
                 Arc::make_mut(release).crash_loop = Some(failure);
                 Ok(vec![Event::ReleaseChanged(id)])
             }
+            ReleaseChange::Declare {
+                project,
+                declarations,
+            } => self.declare(project, declarations),
+            ReleaseChange::ForgetDeclarations(project) => {
+                self.declarations.remove(&project);
+                Ok(Vec::new())
+            }
+            ReleaseChange::ChangeRemoval {
+                project,
+                before,
+                after,
+            } => self.change_removal(project, before.as_ref(), after),
             ReleaseChange::DeleteReleases { cluster, project } => {
                 Ok(self.delete_releases(|id| id.cluster == cluster && id.project == project))
             }

@@ -31,6 +31,8 @@ impl ClusterState {
         // These jobs may have succeeded after the backup. Failing them would delete files that are now the only copy.
         Arc::make_mut(&mut self.storage).jobs.clear();
         self.fail_releases_with_jobs(at);
+        // The project may have been deployed again since the backup.
+        self.removals.clear();
         let mut events = vec![Event::RestoreBegun];
         for id in lost_servers {
             events.extend(self.dismiss_server(*id));

@@ -1,14 +1,18 @@
 //! The commands and fields that format 14 adds.
 
+use std::sync::Arc;
+
 use super::first;
 use crate::Command;
 use crate::state::container_instance::InstanceCondition;
-use crate::state::release::ReleaseChange;
+use crate::state::release::{Progress, ReleaseChange, Step};
 use crate::state::settings::SettingChange;
 use crate::state::task::{NewTask, StopCode, TaskStateChange};
 use crate::state::volume::VolumeChange;
 
 const CRASH_LOOPS: &str = "crash loops after a release";
+const DECLARATIONS: &str = "the declared fields of projects";
+const REQUEST_IDS: &str = "request IDs";
 const PRIORITIES: &str = "priorities";
 const ZERO_GRACE: &str = "an explicit grace period of 0";
 
@@ -31,13 +35,19 @@ pub(super) fn unknown_before(command: &Command) -> Option<&'static str> {
             (definition.has_pre_stop(), "preStop"),
             (definition.declared_priority().is_some(), PRIORITIES),
         ]),
-        Command::CreateService { spec, .. } => first([
+        Command::RequireNextRevision(_) => Some("transactions that register a revision"),
+        Command::CreateService {
+            spec, request_id, ..
+        } => first([
+            (request_id.is_some(), REQUEST_IDS),
             (spec.settings.names_zero_grace, ZERO_GRACE),
             (spec.settings.low_priority.is_some(), PRIORITIES),
         ]),
         Command::UpdateService { update, .. } => first([
             (update.settings.names_zero_grace, ZERO_GRACE),
             (update.settings.low_priority.is_some(), PRIORITIES),
+            (update.request_id.is_some(), REQUEST_IDS),
+            (!update.unset.is_empty(), "unset"),
             (update.keeps_tasks, "a rollback that keeps tasks"),
         ]),
         Command::StartTasks { tasks, .. } => tasks.iter().find_map(task_feature),
@@ -60,22 +70,60 @@ pub(super) fn unknown_before(command: &Command) -> Option<&'static str> {
         }),
         Command::ChangeReleases { change, .. } => match change {
             ReleaseChange::MarkCrashLoop { .. } => Some(CRASH_LOOPS),
-            ReleaseChange::StartRelease { release, .. } => {
-                release.crash_loop.as_ref().map(|_| CRASH_LOOPS)
+            ReleaseChange::StartRelease { release, .. } => first([
+                (release.crash_loop.is_some(), CRASH_LOOPS),
+                (release.request_id.is_some(), REQUEST_IDS),
+                (has_fields(&release.steps), DECLARATIONS),
+            ]),
+            ReleaseChange::AdvanceRelease { progress, .. } => {
+                matches!(&**progress, Progress::RollBack { steps, .. } if has_fields(steps))
+                    .then_some(DECLARATIONS)
             }
-            _ => None,
+            ReleaseChange::Declare { .. } | ReleaseChange::ForgetDeclarations(_) => {
+                Some(DECLARATIONS)
+            }
+            ReleaseChange::ChangeRemoval { .. } => Some("the deletion of projects by the leader"),
+            ReleaseChange::DeleteReleases { .. } => None,
         },
         _ => None,
     }
 }
 
 fn task_feature(task: &NewTask) -> Option<&'static str> {
-    task.settings.low_priority.map(|_| PRIORITIES)
+    first([
+        (task.settings.low_priority.is_some(), PRIORITIES),
+        (task.settings.request_id.is_some(), REQUEST_IDS),
+    ])
+}
+
+fn has_fields(steps: &[Arc<Step>]) -> bool {
+    steps.iter().any(|step| step.fields.is_some())
 }
 
 impl Command {
+    /// Records a request's ID in the releases, deployments and tasks that the command starts.
+    pub fn set_request_id(&mut self, id: Option<&str>) {
+        if let Self::CreateService { request_id, .. } = self {
+            *request_id = id.map(str::to_owned);
+        } else if let Self::UpdateService { update, .. } = self {
+            update.request_id = id.map(str::to_owned);
+        } else if let Self::ChangeReleases {
+            change: ReleaseChange::StartRelease { release, .. },
+            ..
+        } = self
+        {
+            release.request_id = id.map(str::to_owned);
+        } else if let Self::Authored { command, .. } = self {
+            command.set_request_id(id);
+        }
+        for task in self.new_tasks_mut() {
+            task.settings.request_id = id.map(str::to_owned);
+        }
+    }
+
     /// Drops the values that format 14 derives from a request which format 13 accepted too.
     pub fn drop_derived_values(&mut self) {
+        self.set_request_id(None);
         if let Self::CreateService { spec, .. } = self {
             spec.settings.names_zero_grace = false;
             spec.settings.low_priority = None;
@@ -85,6 +133,8 @@ impl Command {
             update.keeps_tasks = false;
         } else if let Self::Authored { command, .. } = self {
             command.drop_derived_values();
+        } else if let Self::Atomic(parts) = self {
+            parts.iter_mut().for_each(Self::drop_derived_values);
         }
         for task in self.new_tasks_mut() {
             task.settings.low_priority = None;

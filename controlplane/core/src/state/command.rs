@@ -58,6 +58,8 @@ pub enum Command {
         kind: DocumentKind,
         digest: String,
     },
+    /// Changes nothing, and is rejected unless this is the next revision of its family.
+    RequireNextRevision(TaskDefinitionId),
 
     // The control plane
     /// Sets the control plane's identity. The first leader does this once.
@@ -205,6 +207,8 @@ pub enum Command {
         spec: ServiceSpec,
         deployment: DeploymentId,
         at: Timestamp,
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        request_id: Option<String>,
     },
     /// `deployment` is used only when the update makes a new deployment.
     UpdateService {
@@ -683,7 +687,7 @@ impl Command {
     #[must_use]
     pub fn name(&self) -> String {
         if let Self::Atomic(parts) = self {
-            let is_change = |part: &&Self| !matches!(part, Self::RequireDocumentNames { .. });
+            let is_change = |part: &&Self| !part.is_precondition();
             return parts
                 .iter()
                 .find(is_change)

@@ -1,6 +1,7 @@
 //! A project's numbered releases, as they are stored. [`crate::release`] decides how they proceed.
 
 pub(crate) mod change;
+mod project;
 mod step;
 
 use std::collections::BTreeMap;
@@ -16,7 +17,8 @@ use crate::Timestamp;
 use crate::id::{ClusterName, DeploymentId, ServiceId, ServiceName, TaskId};
 use crate::state::document::project::{Site, Writers};
 pub use change::{Progress, ReleaseChange};
-pub use step::{Difference, Kind, Outcome, Payload, Step, Verb};
+pub use project::{Declarations, ProjectId, Removal};
+pub use step::{DeclaredFields, Difference, FieldChanges, Kind, Outcome, Payload, Step, Verb};
 
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct ReleaseId {
@@ -87,6 +89,9 @@ pub struct Release {
     /// A service began to crash soon after the release had succeeded.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub crash_loop: Option<Box<Failure>>,
+    /// The request that submitted it, for logs.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub request_id: Option<String>,
 }
 
 /// The parts of the project's record that a rollback restores.
@@ -192,6 +197,7 @@ impl Release {
             failures: Vec::new(),
             exemptions: BTreeMap::new(),
             crash_loop: None,
+            request_id: None,
         }
     }
 

@@ -19,6 +19,7 @@ pub mod rollback;
 pub(crate) mod rollout;
 pub mod scaling;
 mod settings;
+mod unset;
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
@@ -56,6 +57,7 @@ pub use settings::{
     CapacityProvider, LaunchType, LaunchVolume, NetworkConfiguration, PropagateTags,
     ServiceSettings, SettingsUpdate, check_capacity, check_tags,
 };
+pub use unset::OptionalSetting;
 
 /// 5000 tasks per service is ECS's quota.
 pub const MAX_TASKS: u32 = 5000;
@@ -210,6 +212,11 @@ pub struct ServiceUpdate {
     pub load_balancers: Option<Vec<ServiceLoadBalancer>>,
     #[serde(default)]
     pub settings: SettingsUpdate,
+    /// These are removed before the other fields are applied.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub unset: Vec<OptionalSetting>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub request_id: Option<String>,
 }
 
 /// The state of a deployment.
@@ -291,6 +298,9 @@ pub struct Deployment {
     /// The architecture that its tasks are limited to, once an image has turned out not to support the other one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub architecture: Option<super::task_definition::CpuArchitecture>,
+    /// The request that started it, for logs.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub request_id: Option<String>,
 }
 
 /// A service. A deleted one stays describable as INACTIVE.
@@ -333,6 +343,16 @@ pub struct Service {
 }
 
 impl Service {
+    /// Returns the ID of the request that started a deployment.
+    #[must_use]
+    pub fn request_id_of(&self, id: DeploymentId) -> Option<&str> {
+        let deployment = self
+            .deployments
+            .iter()
+            .find(|deployment| deployment.id == id)?;
+        deployment.request_id.as_deref()
+    }
+
     /// Returns the newest deployment.
     ///
     /// # Panics
@@ -470,6 +490,7 @@ impl Deployment {
             connectivity: None,
             prefetch: None,
             architecture: None,
+            request_id: None,
         }
     }
 }

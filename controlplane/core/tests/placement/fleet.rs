@@ -153,6 +153,7 @@ impl Fleet {
         change(&mut spec);
         let deployment = self.ids.deployment_id();
         self.apply(Command::CreateService {
+            request_id: None,
             id: service(name),
             spec,
             deployment,

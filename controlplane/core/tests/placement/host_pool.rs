@@ -48,6 +48,7 @@ fn create_in_prod(fleet: &mut Fleet, name: &str, volumes: Vec<Volume>) {
     spec.desired_count = 1;
     let (deployment, at) = (fleet.ids.deployment_id(), fleet.now);
     fleet.apply(Command::CreateService {
+        request_id: None,
         id: in_prod(name),
         spec,
         deployment,

@@ -43,6 +43,7 @@ impl ClusterState {
         spec: ServiceSpec,
         deployment: DeploymentId,
         at: Timestamp,
+        request_id: Option<String>,
     ) -> Result<Vec<Event>, Rejection> {
         self.active_cluster(&id.cluster)?;
         if !is_name(id.service.as_str()) {
@@ -78,7 +79,10 @@ impl ClusterState {
             Some((ServiceStatus::Inactive, _)) | None => {}
         }
         self.check_spec(&id, &spec)?;
-        let first = Deployment::new(deployment, spec.task_definition.clone(), 0, at);
+        let first = Deployment {
+            request_id,
+            ..Deployment::new(deployment, spec.task_definition.clone(), 0, at)
+        };
         let deployments = VecDeque::from([first.with_steps(&spec, None)]);
         // A service that is deleted and created again finds its data where it was.
         let pinned_to = self.services.get(&id).and_then(|old| old.pinned_to.clone());
@@ -144,7 +148,10 @@ impl ClusterState {
         at: Timestamp,
     ) -> Result<Vec<Event>, Rejection> {
         let service = self.active_service(id)?;
-        let before = &service.spec;
+        let before = &mut service.spec.clone();
+        for setting in &update.unset {
+            setting.remove_from(before);
+        }
         crate::state::service::check_desired_count(
             &before.settings.scheduling,
             update.desired_count,
@@ -201,6 +208,8 @@ impl ClusterState {
             },
         };
         self.check_placement(&spec)?;
+
+        let before = &service.spec;
         let connectivity = Connectivity::from_settings(&before.settings);
         let rolls = update.force_new_deployment
             || !update.images.is_empty()
@@ -277,7 +286,10 @@ impl ClusterState {
             *replaces = (*replaces).max(Some(service.spec.desired_count));
         }
         if rolls {
-            let next = service.next_deployment(deployment, before.desired_count, at);
+            let next = Deployment {
+                request_id: update.request_id,
+                ..service.next_deployment(deployment, before.desired_count, at)
+            };
             let next = if update.rolls_back {
                 Deployment {
                     rolls_back: true,

@@ -7,7 +7,9 @@ use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
-use super::{Exemption, Failure, Release, ReleaseId, Status, Step};
+use super::{
+    Declarations, Exemption, Failure, ProjectId, Release, ReleaseId, Removal, Status, Step,
+};
 use crate::id::{ClusterName, TaskId};
 use crate::{Command, Timestamp};
 
@@ -26,6 +28,18 @@ pub enum ReleaseChange {
     MarkCrashLoop {
         id: ReleaseId,
         failure: Box<Failure>,
+    },
+    /// Adds declarations that no step applies, because they already match the cluster.
+    Declare {
+        project: ProjectId,
+        declarations: Declarations,
+    },
+    ForgetDeclarations(ProjectId),
+    /// Is rejected unless the project's removal equals `before`.
+    ChangeRemoval {
+        project: ProjectId,
+        before: Option<Arc<Removal>>,
+        after: Option<Arc<Removal>>,
     },
     /// Also stops a release that is running.
     DeleteReleases {
@@ -52,6 +66,13 @@ pub enum Progress {
         exemptions: BTreeMap<String, Exemption>,
     },
     End(Vec<Failure>),
+}
+
+impl ReleaseChange {
+    #[must_use]
+    pub fn at(self, at: Timestamp) -> Command {
+        Command::ChangeReleases { change: self, at }
+    }
 }
 
 impl Release {

@@ -1,6 +1,6 @@
 //! One change of a release.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
 use serde::{Deserialize, Serialize};
@@ -28,6 +28,21 @@ pub struct Step {
     pub restarts: u32,
     /// `None` until the step is applied.
     pub outcome: Option<Outcome>,
+    /// `None` for a resource that is always replaced whole, and before format 14.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub fields: Option<FieldChanges>,
+}
+
+/// The fields of one resource that a file has declared, each with a digest of its value.
+pub type DeclaredFields = BTreeMap<String, String>;
+
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct FieldChanges {
+    /// The fields that the step changes. A rollback restores only these.
+    pub changed: BTreeSet<String>,
+    /// The fields that belonged to the file before the step.
+    pub declared_before: BTreeSet<String>,
+    pub declared: DeclaredFields,
 }
 
 impl Step {
@@ -45,6 +60,7 @@ impl Step {
             is_final: false,
             restarts: 0,
             outcome: None,
+            fields: None,
         }
     }
 }

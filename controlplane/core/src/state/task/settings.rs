@@ -71,6 +71,9 @@ pub struct TaskSettings {
     /// Only for a standalone task.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub low_priority: Option<LowPriority>,
+    /// The request that started a standalone task, for logs.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub request_id: Option<String>,
 }
 
 impl TaskSettings {

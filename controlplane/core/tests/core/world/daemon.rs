@@ -59,6 +59,7 @@ impl World {
             }
             Some(daemon) if daemon.status == ServiceStatus::Draining => {}
             _ => self.must(&Command::CreateService {
+                request_id: None,
                 id,
                 spec: spec(),
                 deployment,

@@ -117,6 +117,7 @@ impl World {
                 spec: group,
             },
             Command::CreateService {
+                request_id: None,
                 id: service.clone(),
                 spec,
                 deployment,

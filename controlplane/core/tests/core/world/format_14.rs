@@ -1,7 +1,9 @@
 //! The data that format 14 adds, for its fixture.
 
 use roadstead_core::Command;
-use roadstead_core::state::release::{Progress, Release, ReleaseChange, ReleaseId};
+use roadstead_core::state::release::{
+    Declarations, Kind, Progress, ProjectId, Release, ReleaseChange, ReleaseId, Step, Verb,
+};
 use roadstead_core::state::task::{DesiredStatus, LastStatus, StopCode, TaskStateChange};
 use roadstead_core::state::volume::{DeletedProject, VolumeChange};
 use serde::de::DeserializeOwned;
@@ -32,6 +34,78 @@ impl World {
         self.add_ports_and_unclean_stop();
         self.add_crash_loop();
         self.add_capacity_settings();
+        self.add_project_state();
+    }
+
+    fn add_project_state(&mut self) {
+        let (at, mut release) = (
+            self.now,
+            Release::clone(
+                self.state
+                    .releases
+                    .values()
+                    .find(|release| release.id.project == "wiki")
+                    .expect("a release"),
+            ),
+        );
+        let project = ProjectId::new(&release.id.cluster, "wiki");
+        let mut declarations = Declarations::default();
+        declarations
+            .depends_on
+            .insert("web".to_owned(), parse(json!(["db"])));
+        self.must(&ReleaseChange::ForgetDeclarations(project.clone()).at(at));
+        self.must(
+            &ReleaseChange::Declare {
+                project: project.clone(),
+                declarations,
+            }
+            .at(at),
+        );
+
+        let after = Some(release.version);
+        release = Release::new(
+            ReleaseId {
+                number: release.id.number + 1,
+                ..release.id
+            },
+            release.author,
+            at,
+        );
+        let fields = parse(
+            json!({"changed": ["matcher"], "declared_before": ["protocol"], "declared": {"matcher": "00ff"}}),
+        );
+        release.steps = vec![
+            Step {
+                fields,
+                ..Step::new(Verb::Change, Kind::TargetGroup, "web")
+            }
+            .into(),
+        ];
+        release.request_id = Some("7f3a".to_owned());
+        self.must(
+            &ReleaseChange::StartRelease {
+                release: release.clone().into(),
+                after,
+            }
+            .at(at),
+        );
+        self.must(&release.advance(Progress::Applied(1), at));
+
+        let after = parse(json!({
+            "author": release.author, "request_id": "7f3a", "deletes_volumes": true, "updated_at": at,
+            "unreported": [{"kind": "service", "name": "web"}], "kept": ["volume data"],
+        }));
+        self.must(
+            &ReleaseChange::ChangeRemoval {
+                project,
+                before: None,
+                after,
+            }
+            .at(at),
+        );
+        self.must(&Command::RequireNextRevision(parse(
+            json!({"family": "wiki", "revision": 1}),
+        )));
     }
 
     fn add_capacity_settings(&mut self) {
@@ -50,7 +124,7 @@ impl World {
         self.must(&Command::UpdateService {
             id: task.service_id().expect("it has a service"),
             update: parse(
-                json!({"force_new_deployment": false, "keeps_tasks": true, "settings": spot}),
+                json!({"force_new_deployment": false, "keeps_tasks": true, "unset": ["alarms"], "request_id": "7f3a", "settings": spot}),
             ),
             deployment: parse(json!(1400)),
             at: self.now,
@@ -58,7 +132,7 @@ impl World {
 
         let waiting = json!({
             "id": "spot", "cluster": task.cluster, "task_definition": task.task_definition, "container_instance": "", "overrides": [],
-            "settings": {"low_priority": "Preview"},
+            "settings": {"low_priority": "Preview", "request_id": "7f3a"},
         });
         self.must(&Command::StartTasks {
             tasks: vec![parse(waiting)],

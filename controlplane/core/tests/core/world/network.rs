@@ -114,6 +114,7 @@ impl World {
             service: ServiceName::new("orders"),
         };
         self.must(&Command::CreateService {
+            request_id: None,
             id,
             spec,
             deployment,

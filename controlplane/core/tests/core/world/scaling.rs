@@ -33,6 +33,7 @@ impl World {
         };
         let (deployment, at) = (self.deployment(), self.now);
         self.must(&Command::CreateService {
+            request_id: None,
             id,
             spec,
             deployment,

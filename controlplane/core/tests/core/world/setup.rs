@@ -160,6 +160,7 @@ impl World {
         };
         let (id, deployment, at) = (service_id(index), self.deployment(), self.now);
         self.must(&Command::CreateService {
+            request_id: None,
             id,
             spec,
             deployment,
@@ -184,6 +185,7 @@ impl World {
         };
         let (deployment, at) = (self.deployment(), self.now);
         self.must(&Command::CreateService {
+            request_id: None,
             id: id.clone(),
             spec,
             deployment,
