@@ -1,5 +1,7 @@
 //! The API calls of a plan.
 
+use std::collections::BTreeSet;
+
 use roadstead_core::delegation;
 use roadstead_core::state::release::Verb;
 use roadstead_proto::acm::RequestCertificateRequest;
@@ -14,8 +16,10 @@ use roadstead_proto::elb::{
 use roadstead_proto::secretsmanager::CreateSecretRequest;
 use roadstead_proto::{acm, elb};
 use serde::{Deserialize, Serialize};
+use serde_json::{Value as Json, json};
 
 use crate::arn::last_part;
+use crate::fields::Values;
 use crate::scaling;
 use crate::spec::Job;
 
@@ -54,6 +58,76 @@ pub enum Action {
     DeleteSchedule,
     /// The control plane cannot make this change. The text names an alternative.
     Impossible(String),
+    /// Only its tags can change.
+    ModifyLoadBalancer,
+    /// The stored form of a change that includes tags.
+    WithTags(Box<Action>, Retag),
+}
+
+/// Tags have their own operations.
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+pub struct Retag {
+    arn: String,
+    added: Vec<Json>,
+    removed: Vec<String>,
+}
+
+impl Retag {
+    /// Returns `None` if no tag is among the changed fields.
+    pub(crate) fn new(
+        arn: Option<String>,
+        changed: &BTreeSet<String>,
+        desired: &Values,
+    ) -> Option<Self> {
+        let mut tags = Self {
+            arn: arn?,
+            ..Self::default()
+        };
+        for path in changed {
+            match (path.strip_prefix("tags."), desired.get(path)) {
+                (Some(_), Some(tag)) => tags.added.push(tag.json[0].clone()),
+                (Some(key), None) => tags.removed.push(key.to_owned()),
+                (None, _) => {}
+            }
+        }
+        Some(tags).filter(|tags| !tags.calls().is_empty())
+    }
+
+    #[must_use]
+    pub fn calls(&self) -> Vec<scaling::Call> {
+        let Self {
+            arn,
+            added,
+            removed,
+        } = self;
+        let calls = if arn.split(':').nth(2) == Some("ecs") {
+            [
+                (
+                    "ecs:UntagResource",
+                    json!({"resourceArn": arn, "tagKeys": removed}),
+                ),
+                (
+                    "ecs:TagResource",
+                    json!({"resourceArn": arn, "tags": added}),
+                ),
+            ]
+        } else {
+            [
+                (
+                    "elasticloadbalancing:RemoveTags",
+                    json!({"ResourceArns": [arn], "TagKeys": removed}),
+                ),
+                (
+                    "elasticloadbalancing:AddTags",
+                    json!({"ResourceArns": [arn], "Tags": added}),
+                ),
+            ]
+        };
+        let counts = calls.into_iter().zip([removed.len(), added.len()]);
+        counts
+            .filter_map(|(call, count)| (count > 0).then_some(call))
+            .collect()
+    }
 }
 
 impl Action {
@@ -91,6 +165,8 @@ impl Action {
             | Self::ModifyScaling(_)
             | Self::SwitchProtocol(..)
             | Self::ModifySchedule(_)
+            | Self::ModifyLoadBalancer
+            | Self::WithTags(..)
             | Self::UpdateService(_) => Verb::Change,
             Self::DeleteListener(_)
             | Self::DeleteRule(_)
@@ -116,6 +192,7 @@ impl Action {
                 .any(|action| action.authenticate_oidc_config.is_some())
         };
         let configuration = match self {
+            Self::WithTags(action, _) => return action.has_secret(),
             Self::CreateListener(request) => return has_login(&request.default_actions),
             Self::ModifyListener(request) => return has_login(&request.default_actions),
             Self::CreateRule(request) => return has_login(&request.actions),
@@ -138,6 +215,7 @@ impl Action {
     /// whichever revision is the newest at that moment.
     pub fn pin(&mut self, revision: &dyn Fn(&str) -> Option<String>) {
         let reference = match self {
+            Self::WithTags(action, _) => return action.pin(revision),
             Self::CreateService(request) => &mut request.task_definition,
             Self::UpdateService(request) => &mut request.task_definition,
             Self::RunJob(job) => &mut job.run.task_definition,

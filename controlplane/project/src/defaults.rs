@@ -6,17 +6,21 @@ use roadstead_proto::elb::Matcher;
 pub const DAEMON: &str = "DAEMON";
 
 /// Longer than most applications take to crash after they have opened their port.
-const MIN_READY_SECONDS: i32 = 10;
+pub(crate) const MIN_READY_SECONDS: i32 = 10;
 
 /// Fills in the settings that keep a broken release from replacing a working one, unless the request sets them.
 pub fn add_safety(request: &mut CreateServiceRequest) {
+    add_safety_with(request, MIN_READY_SECONDS);
+}
+
+pub(crate) fn add_safety_with(request: &mut CreateServiceRequest, min_ready_seconds: i32) {
     if request.scheduling_strategy() == DAEMON {
         return;
     }
     let configuration = request.deployment_configuration.get_or_insert_default();
     configuration
         .min_ready_seconds
-        .get_or_insert(MIN_READY_SECONDS);
+        .get_or_insert(min_ready_seconds);
     configuration
         .deployment_circuit_breaker
         .get_or_insert_with(|| DeploymentCircuitBreaker {

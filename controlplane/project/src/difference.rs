@@ -11,60 +11,62 @@ const MAX_DISPLAY_LENGTH: usize = 60;
 /// In place of a value that may be a secret.
 pub(crate) const HIDDEN: &str = "***";
 
-/// How to treat fields that appear only in the current state.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Scope {
-    /// The desired state is complete, so other fields count as removed.
-    Everything,
-    /// Unspecified fields are left unchanged.
-    Said,
-}
-
 /// Compares two descriptions of a resource. List elements with names or keys are matched regardless of order.
-pub(super) fn between(found: &Json, wanted: &Json, scope: Scope) -> Vec<Difference> {
-    let mut comparison = Comparison {
-        scope,
-        differences: Vec::new(),
-    };
-    comparison.walk("", found, wanted);
-    comparison.differences
+pub(super) fn between(found: &Json, wanted: &Json) -> Vec<Difference> {
+    let [mut found, mut wanted] = [found.clone(), wanted.clone()];
+    remove_login_secrets(&mut found);
+    remove_login_secrets(&mut wanted);
+
+    let mut differences = Vec::new();
+    walk("", &found, &wanted, &mut differences);
+    differences
 }
 
-struct Comparison {
-    scope: Scope,
-    differences: Vec<Difference>,
-}
-
-impl Comparison {
-    fn walk(&mut self, path: &str, found: &Json, wanted: &Json) {
-        if found == wanted || (is_empty(found) && is_empty(wanted)) {
-            return;
-        }
-        if is_empty(wanted) && self.scope == Scope::Said {
-            return;
-        }
-        if let (Some(found), Some(wanted)) = (members(found), members(wanted)) {
-            let names: BTreeSet<&String> = found.keys().chain(wanted.keys()).collect();
-            for name in names {
-                let path = joined(path, name);
-                let member = |of: &Map<String, Json>| of.get(name).cloned().unwrap_or_default();
-                self.walk(&path, &member(&found), &member(&wanted));
-            }
-            return;
-        }
-        // Environment variables often hold passwords, and this output ends up in CI logs.
-        let hidden = |value: &Json| (!is_empty(value)).then(|| HIDDEN.to_owned());
-        let show = if path.contains("environment.") || path.contains("secretTemplates") {
-            hidden
-        } else {
-            shown
-        };
-        self.differences.push(Difference {
-            path: path.to_owned(),
-            from: show(found),
-            to: show(wanted),
-        });
+fn remove_login_secrets(value: &mut Json) {
+    if let Some(Json::Object(login)) = value.get_mut("AuthenticateOidcConfig") {
+        login.retain(|name, _| !name.ends_with("ClientSecret"));
+    } else if let Json::Object(fields) = value {
+        fields.values_mut().for_each(remove_login_secrets);
+    } else if let Json::Array(items) = value {
+        items.iter_mut().for_each(remove_login_secrets);
     }
+}
+
+/// Converts the path of a field to the spelling of project files.
+pub(crate) fn label(path: &str) -> String {
+    let (field, key) = path.split_at(path.find('.').unwrap_or(path.len()));
+    let mut words = field.trim_start_matches("r#").split('_');
+    let first = words.next().unwrap_or_default().to_owned();
+    words.fold(first, |text, word| {
+        text + &word[..1].to_uppercase() + &word[1..]
+    }) + key
+}
+
+fn walk(path: &str, found: &Json, wanted: &Json, differences: &mut Vec<Difference>) {
+    if found == wanted || (is_empty(found) && is_empty(wanted)) {
+        return;
+    }
+    if let (Some(found), Some(wanted)) = (members(found), members(wanted)) {
+        let names: BTreeSet<&String> = found.keys().chain(wanted.keys()).collect();
+        for name in names {
+            let path = joined(path, name);
+            let member = |of: &Map<String, Json>| of.get(name).cloned().unwrap_or_default();
+            walk(&path, &member(&found), &member(&wanted), differences);
+        }
+        return;
+    }
+    // Environment variables often hold passwords, and this output ends up in CI logs.
+    let hidden = |value: &Json| (!is_empty(value)).then(|| HIDDEN.to_owned());
+    let show = if path.contains("environment.") || path.contains("secretTemplates") {
+        hidden
+    } else {
+        shown
+    };
+    differences.push(Difference {
+        path: path.to_owned(),
+        from: show(found),
+        to: show(wanted),
+    });
 }
 
 fn is_empty(value: &Json) -> bool {
@@ -151,8 +153,8 @@ mod tests {
 
     use super::*;
 
-    fn lines(found: &Json, wanted: &Json, scope: Scope) -> Vec<String> {
-        let differences = between(found, wanted, scope).into_iter();
+    fn lines(found: &Json, wanted: &Json) -> Vec<String> {
+        let differences = between(found, wanted).into_iter();
         let text = |text: Option<String>| text.unwrap_or_else(|| "-".to_owned());
         differences
             .map(|difference| {
@@ -175,7 +177,7 @@ mod tests {
             "environment": [{"name": "B", "value": "2"}, {"name": "A", "value": "3"}],
             "secrets": [{"name": "KEY", "valueFrom": "new"}]}, {"name": "log"}]});
         assert_eq!(
-            lines(&found, &wanted, Scope::Everything),
+            lines(&found, &wanted),
             [
                 "containerDefinitions.app.command: [\"a\"] > [\"a\",\"b\"]",
                 "containerDefinitions.app.environment.A: *** > ***",
@@ -186,11 +188,10 @@ mod tests {
     }
 
     #[test]
-    fn what_is_not_said_stays_unless_everything_is() {
+    fn a_missing_field_counts_as_removed() {
         let found = json!({"Port": 80, "Matcher": {"HttpCode": "200"}, "Rules": []});
         let wanted = json!({"Port": 81});
-        assert_eq!(lines(&found, &wanted, Scope::Said), ["port: 80 > 81"]);
-        let all = lines(&found, &wanted, Scope::Everything);
+        let all = lines(&found, &wanted);
         assert_eq!(
             all,
             ["matcher: {\"HttpCode\":\"200\"} > -", "port: 80 > 81"]

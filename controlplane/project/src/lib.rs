@@ -12,8 +12,10 @@
 //! steps  record                         the stored steps of a release; the project's list of resources
 //! rollback                              the specification that undoes a release
 //! plan                                  the changes between the desired and the current state
-//! action  site                          the API calls of a plan; the listeners of a host name
-//! spec  current  defaults               the desired state; the current state; the defaults of services
+//! action  site  live                    the API calls of a plan; the listeners of a host name; live resources as requests
+//! spec  current                         the desired state; the current state
+//! policy                                the rules that each front end chooses
+//! fields  normal  defaults              the class of each field; one spelling for values; the defaults of services
 //! scaling  storage  difference  arn     sections of a project file, and utilities
 //! ```
 
@@ -22,7 +24,11 @@ pub mod arn;
 mod current;
 pub mod defaults;
 mod difference;
+mod fields;
+mod live;
+mod normal;
 pub mod plan;
+mod policy;
 pub mod record;
 pub mod rollback;
 pub mod scaling;
@@ -34,4 +40,5 @@ pub mod storage;
 pub use action::Action;
 pub use current::{Current, Revision};
 pub use plan::Change;
+pub use policy::Policy;
 pub use spec::Spec;

@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use roadstead_core::Rejection;
 use roadstead_core::state::document::project::Project;
-use roadstead_core::state::release::Kind;
+use roadstead_core::state::release::{FieldChanges, Kind};
 use roadstead_proto::acm::RequestCertificateRequest;
 use roadstead_proto::console::{self as wire, PutScheduleRequest};
 use roadstead_proto::ecs::{CreateServiceRequest, RegisterTaskDefinitionRequest, RunTaskRequest};
@@ -19,7 +19,7 @@ use roadstead_proto::elb::{
 use roadstead_proto::secretsmanager::CreateSecretRequest;
 use serde::{Deserialize, Serialize};
 
-use crate::scaling;
+use crate::{Policy, scaling};
 
 const MAX_RESOURCES: usize = 5000;
 /// Bounds the depth of the search through dependencies.
@@ -31,11 +31,7 @@ pub struct Spec {
     pub record: Project,
     /// A cluster to create if it is missing.
     pub cluster: Option<String>,
-    pub is_compose: bool,
-    /// Whether `ctl up` deploys it, and not `ctl apply`.
-    pub is_up: bool,
-    /// Whether it is an ECS Express service, which every release deploys again.
-    pub is_express: bool,
+    pub policy: Policy,
     pub prunes: bool,
     /// The services, jobs and schedules to deploy. Empty means all.
     pub only: BTreeSet<String>,
@@ -65,6 +61,52 @@ pub struct Rollback {
     pub(crate) rules: Vec<(String, CreateRuleRequest)>,
     /// The resources that did not exist.
     pub(crate) deletions: BTreeSet<(Kind, String)>,
+    /// By resource: the steps to undo, oldest first.
+    pub(crate) steps: BTreeMap<(Kind, String), Vec<Changed>>,
+}
+
+/// The fields that one step has changed.
+#[derive(Debug, Clone)]
+pub(crate) enum Changed {
+    Fields(FieldChanges),
+    /// Version 0.4.0 stored only the paths that it printed.
+    Printed(Vec<String>),
+    Everything,
+}
+
+impl Changed {
+    /// Returns `None` if the step left this field alone, and otherwise whether the field belonged to the file.
+    pub(crate) fn find(&self, path: &str) -> Option<bool> {
+        match self {
+            Self::Fields(fields) => fields
+                .changed
+                .contains(path)
+                .then(|| fields.declared_before.contains(path)),
+            Self::Printed(printed) => {
+                let path = comparable(path);
+                printed
+                    .iter()
+                    .map(|other| comparable(other))
+                    .any(|other| path.starts_with(&other) || other.starts_with(&path))
+                    .then_some(true)
+            }
+            Self::Everything => (!path.starts_with("tags.")).then_some(false),
+        }
+    }
+}
+
+/// Gives a stored path and a printed one the same spelling.
+fn comparable(path: &str) -> String {
+    let field = path
+        .split('[')
+        .next()
+        .filter(|field| !field.is_empty())
+        .unwrap_or("defaultActions");
+    field
+        .replace('_', "")
+        .to_lowercase()
+        .replace("inminutes", "inseconds")
+        + "."
 }
 
 /// A task that must succeed once for each revision, before the services are updated.
@@ -114,9 +156,7 @@ impl Spec {
         let mut converted = Self {
             record,
             cluster: spec.create_cluster().then(|| cluster.to_owned()),
-            is_compose: spec.from_compose(),
-            is_up: spec.up(),
-            is_express: false,
+            policy: Policy::for_file(&spec),
             prunes: spec.prune(),
             depends_on: dependencies(|entry| &entry.depends_on),
             waits_for: dependencies(|entry| &entry.waits_for),
@@ -182,6 +222,16 @@ impl Spec {
         self.task_definitions
             .iter()
             .find(|definition| definition.family == service.task_definition)
+    }
+
+    /// Returns `None` unless a rollback restores this field, and otherwise whether the field belonged to the file.
+    pub(crate) fn undoes(&self, kind: Kind, name: &str, path: &str) -> Option<bool> {
+        let steps = self
+            .rollback
+            .as_ref()?
+            .steps
+            .get(&(kind, name.to_owned()))?;
+        steps.iter().find_map(|step| step.find(path))
     }
 
     /// Returns the names of the resources of one kind that a rollback deletes.
