@@ -1,9 +1,12 @@
 //! Compares a project with the cluster, and lists the changes in order. Dry runs, releases and rollbacks all use [`plan`].
 
+mod confirm;
 mod jobs;
+pub(crate) mod merge;
 mod order;
 mod prune;
 mod remarks;
+mod revision;
 mod routing;
 pub(crate) mod scaling;
 mod selection;
@@ -12,16 +15,13 @@ mod service;
 use std::collections::BTreeSet;
 
 use roadstead_core::state::document::project::{Resource, ResourceKind, files_prefix};
-use roadstead_core::state::release::{Difference, Kind};
-use roadstead_proto::ecs::RegisterTaskDefinitionRequest;
-use serde::Serialize;
-use serde_json::Value as Json;
+use roadstead_core::state::release::{Difference, FieldChanges, Kind};
 
-use crate::difference::{self, Scope};
-use crate::{Action, Current, Revision, Spec};
-pub use prune::belongs_to;
+use crate::action::Retag;
+use crate::{Action, Current, Spec};
+pub use confirm::confirm;
+pub use prune::{belongs_to, groups};
 pub use remarks::remarks;
-pub(crate) use routing::plain_condition;
 pub use selection::destinations;
 
 /// One resource, and the action for it.
@@ -30,7 +30,13 @@ pub struct Change {
     pub kind: Kind,
     pub name: String,
     pub differences: Vec<Difference>,
+    /// Further changes, which the resource's description does not show.
+    pub(crate) undescribed: Vec<Difference>,
     pub action: Action,
+    pub(crate) tags: Option<Retag>,
+    pub(crate) fields: Option<FieldChanges>,
+    /// The paths of settings that stay, although the file does not have them.
+    kept: Vec<String>,
     /// It waits until all deployments have completed.
     pub is_final: bool,
 }
@@ -43,7 +49,7 @@ pub fn plan(project: &Spec, current: &Current) -> Vec<Change> {
         project
             .task_definitions
             .iter()
-            .map(|request| task_definition(request, current)),
+            .map(|request| revision::plan(request, current)),
     );
     let (services, other_deletions): (Vec<_>, Vec<_>) = prune::plan(project, current)
         .into_iter()
@@ -57,7 +63,7 @@ pub fn plan(project: &Spec, current: &Current) -> Vec<Change> {
             .map(|service| service::plan(project, service, current)),
     );
     changes.extend(other_deletions);
-    let removed = if project.is_up {
+    let removed = if project.policy.deletes_removed_routes {
         prune::removed_routes(project, current, &changes)
     } else {
         Vec::new()
@@ -129,80 +135,50 @@ impl Change {
             kind,
             name: name.to_owned(),
             differences: Vec::new(),
+            undescribed: Vec::new(),
             action,
+            tags: None,
+            fields: None,
+            kept: Vec::new(),
             is_final: false,
         }
     }
 
-    /// Returns a change with `action` if there are differences, and a no-op otherwise.
-    pub(crate) fn unless_equal(
-        kind: Kind,
-        name: &str,
-        differences: Vec<Difference>,
-        action: Action,
-    ) -> Self {
-        let action = if differences.is_empty() {
-            Action::Keep
-        } else {
-            action
-        };
-        Self {
-            kind,
-            name: name.to_owned(),
-            differences,
-            action,
-            is_final: false,
-        }
+    /// Returns every difference that the user sees.
+    #[must_use]
+    pub fn all_differences(&self) -> Vec<Difference> {
+        [&self.differences[..], &self.undescribed].concat()
     }
-}
 
-fn task_definition(request: &RegisterTaskDefinitionRequest, current: &Current) -> Change {
-    let family = request.family.as_deref().unwrap_or_default();
-    let register = Action::Register(Box::new(request.clone()));
-    match (current.newest.get(family), current.next.get(family)) {
-        (Some(newest), Some(next)) => {
-            let (existing, wanted) = (content(newest), content(next));
-            let mut differences = difference::between(&existing, &wanted, Scope::Everything);
-            // The list of differences ignores order and empty values, but only an identical revision is reused.
-            if differences.is_empty() && existing != wanted {
-                differences.push(Difference {
-                    path: "revision".to_owned(),
-                    from: Some(newest.name()),
-                    to: Some(next.name()),
-                });
+    /// Removes the parts that a leader of version 0.4.0 could not read. Returns whether the change now does less.
+    pub fn limit_to_format_13(&mut self) -> bool {
+        self.fields = None;
+        let mut is_limited = self.tags.take().is_some();
+        match &mut self.action {
+            Action::UpdateService(request) => {
+                is_limited |= !std::mem::take(&mut request.unset).is_empty();
             }
-            Change::unless_equal(Kind::TaskDefinition, family, differences, register)
+            Action::ModifyLoadBalancer => self.action = Action::Keep,
+            _ => {}
         }
-        _ => Change::of(Kind::TaskDefinition, family, register),
+        is_limited
     }
-}
 
-/// Returns a revision's content in the form in which two revisions are compared.
-fn content(revision: &Revision) -> Json {
-    let mut content = json(&revision.task_definition);
-    if let Json::Object(members) = &mut content {
-        for own in [
-            "taskDefinitionArn",
-            "revision",
-            "status",
-            "registeredAt",
-            "requiresAttributes",
-            "compatibilities",
-        ] {
-            members.remove(own);
-        }
-        members.insert("tags".to_owned(), json(&revision.tags));
-        // These ports matter only while a task starts, so they are no reason to replace a running one.
-        if let Some(Json::Object(extensions)) = members.get_mut("roadstead") {
-            extensions.remove("exposedPorts");
-        }
+    fn rejection(&self, field: &str) -> Action {
+        let Self { kind, name, .. } = self;
+        let remedy = match kind {
+            Kind::Service => format!(
+                "delete it with `ctl service delete {name} --force` and apply the file again when its tasks have stopped"
+            ),
+            Kind::TargetGroup => format!(
+                "delete its service and the listeners and rules that forward to it, run `ctl target-group delete {name}` and apply the file again"
+            ),
+            _ => "set its security groups, subnets or address type with `aws elbv2`".to_owned(),
+        };
+        Action::Impossible(format!(
+            "the {field} of a {kind} cannot be changed: {remedy}, or give the new one another name"
+        ))
     }
-    content
-}
-
-/// Messages of the API always have a JSON form.
-pub(crate) fn json<T: Serialize>(message: &T) -> Json {
-    serde_json::to_value(message).unwrap_or_default()
 }
 
 /// Returns the entry of a resource, if its kind is recorded.

@@ -1,11 +1,11 @@
 //! Updates a project's record, which lists the resources that `ctl down` deletes.
 
 use roadstead_core::state::document::project::{Project, Resource, ResourceKind};
-use roadstead_core::state::release::Verb;
+use roadstead_core::state::release::{Declarations, Verb};
 use roadstead_core::state::volume::policy::is_per_replica;
 
 use crate::plan::resource;
-use crate::{Change, Spec};
+use crate::{Action, Change, Current, Spec};
 
 /// The desired counts are not validated yet. A record with this many resources is too large to store in any case.
 const MAX_RESOURCES: usize = 10_000;
@@ -27,8 +27,7 @@ pub fn planned(project: &Spec, changes: &[Change]) -> (Project, Vec<Resource>) {
         Verb::Delete => false,
         Verb::Create => true,
         Verb::Register if change.differences.is_empty() => true,
-        // The names of a Compose project's resources start with its own.
-        _ => project.is_compose,
+        _ => project.policy.names_resources,
     };
     record.resources.extend(
         changes
@@ -83,4 +82,29 @@ pub fn planned(project: &Spec, changes: &[Change]) -> (Project, Vec<Resource>) {
             .map(volume)
             .collect(),
     )
+}
+
+/// Returns the new declarations that no step will record: the dependencies, and the fields of unchanged resources.
+#[must_use]
+pub fn declarations(project: &Spec, current: &Current, changes: &[Change]) -> Declarations {
+    let (stored, mut additions) = (&current.declarations, Declarations::default());
+
+    for change in changes {
+        let resource = (change.kind, change.name.clone());
+        if let (Action::Keep, Some(fields)) = (&change.action, &change.fields)
+            && stored.fields.get(&resource) != Some(&fields.declared)
+        {
+            additions.fields.insert(resource, fields.declared.clone());
+        }
+
+        let [old, new] = [
+            stored.depends_on.get(&change.name),
+            project.depends_on.get(&change.name),
+        ]
+        .map(|names| names.cloned().unwrap_or_default());
+        if old != new && project.rollback.is_none() && change.action.verb() != Verb::Delete {
+            additions.depends_on.insert(change.name.clone(), new);
+        }
+    }
+    additions
 }

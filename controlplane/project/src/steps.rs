@@ -27,7 +27,7 @@ pub fn from_plan(project: &Spec, current: &Current, changes: &[Change]) -> Vec<(
     let convert = |change: &Change| {
         let mut step = Step {
             differences: change
-                .differences
+                .all_differences()
                 .iter()
                 .take(MAX_DIFFERENCES)
                 .map(|field| for_viewers(change.kind, field))
@@ -39,6 +39,7 @@ pub fn from_plan(project: &Spec, current: &Current, changes: &[Change]) -> Vec<(
                 .filter(|_| change.kind == Kind::Service)
                 .cloned(),
             is_final: change.is_final,
+            fields: rollback::restorable(current, change),
             ..Step::new(change.action.verb(), change.kind, &change.name)
         };
         if matches!(change.kind, Kind::Service | Kind::Job) && step.verb != Verb::Delete {
@@ -53,6 +54,9 @@ pub fn from_plan(project: &Spec, current: &Current, changes: &[Change]) -> Vec<(
         }
         let mut action = change.action.clone();
         action.pin(&compared);
+        if let Some(tags) = change.tags.clone() {
+            action = Action::WithTags(action.into(), tags);
+        }
         (step, action)
     };
     let has_step =

@@ -3,14 +3,10 @@
 use roadstead_core::state::document::project::ResourceKind;
 use roadstead_core::state::release::Kind;
 use roadstead_proto::console::PutScheduleRequest;
-use roadstead_proto::ecs::RunTaskRequest;
 
-use super::{Change, prune, service};
-use crate::Action;
-use crate::arn::last_part;
-use crate::current::Current;
-use crate::difference::{self, Scope};
-use crate::spec::Spec;
+use super::merge::Resource;
+use super::{Change, prune, revision};
+use crate::{Action, Current, Spec, live};
 
 pub(super) fn plan(project: &Spec, current: &Current) -> Vec<Change> {
     let prunes = project.prunes;
@@ -41,8 +37,8 @@ pub(super) fn plan(project: &Spec, current: &Current) -> Vec<Change> {
 
     for job in &project.jobs {
         let family = job.run.task_definition();
-        let has_run = project.record.completed_jobs.get(family)
-            == Some(&service::revision(Some(family), current));
+        let has_run =
+            project.record.completed_jobs.get(family) == Some(&revision::resolve(family, current));
         changes.push(Change::of(
             Kind::Job,
             family,
@@ -53,46 +49,13 @@ pub(super) fn plan(project: &Spec, current: &Current) -> Vec<Change> {
             },
         ));
     }
-    for wanted in &project.schedules {
-        let family = wanted
-            .run_task
-            .as_ref()
-            .map(RunTaskRequest::task_definition);
-        changes.push(match current.schedules.get(wanted.name()) {
-            None => Change::of(
-                Kind::Schedule,
-                wanted.name(),
-                Action::CreateSchedule(Box::new(wanted.clone())),
-            ),
-            Some(existing) => {
-                let before = summary(
-                    existing.schedule_expression(),
-                    existing.timezone.as_deref(),
-                    existing.run_task.as_ref(),
-                    existing
-                        .run_task
-                        .as_ref()
-                        .map(RunTaskRequest::task_definition),
-                );
-                let differences = difference::between(
-                    &before,
-                    &summary(
-                        wanted.schedule_expression(),
-                        wanted.timezone.as_deref(),
-                        wanted.run_task.as_ref(),
-                        Some(service::revision(family, current).as_str()),
-                    ),
-                    Scope::Everything,
-                );
-                Change::unless_equal(
-                    Kind::Schedule,
-                    wanted.name(),
-                    differences,
-                    Action::ModifySchedule(Box::new(wanted.clone())),
-                )
-            }
-        });
-    }
+    changes.extend(
+        project
+            .schedules
+            .iter()
+            .map(|file| schedule(project, file, current)),
+    );
+
     let removed = project.record.names(ResourceKind::Schedule).filter(|name| {
         current.schedules.contains_key(*name)
             && !project
@@ -112,17 +75,26 @@ pub(super) fn plan(project: &Spec, current: &Current) -> Vec<Change> {
     changes
 }
 
-/// Returns the settings of a schedule that the file decides.
-fn summary(
-    expression: &str,
-    timezone: Option<&str>,
-    run: Option<&RunTaskRequest>,
-    task_definition: Option<&str>,
-) -> serde_json::Value {
-    serde_json::json!({
-        "schedule": expression,
-        "timezone": timezone,
-        "placementConstraints": run.map(|run| &run.placement_constraints),
-        "taskDefinition": task_definition.map(last_part),
-    })
+fn schedule(project: &Spec, file: &PutScheduleRequest, current: &Current) -> Change {
+    let resource = Resource {
+        adopted: &|path| path == "timezone" || path.starts_with("run_task.placement_"),
+        ..Resource::new(project, current, Kind::Schedule, file.name())
+    };
+    let Some(live) = live::schedule(current, file.name()) else {
+        return resource.create(file, Action::CreateSchedule(file.clone().into()));
+    };
+
+    let mut declared = file.clone();
+    let run = declared.run_task.get_or_insert_default();
+    let family = run
+        .task_definition
+        .replace(revision::resolve(run.task_definition(), current));
+    let merge = resource.merge(&declared, &live);
+
+    let mut request = merge.desired.clone();
+    if project.rollback.is_none() {
+        // `Action::pin` adds the revision.
+        request.run_task.get_or_insert_default().task_definition = family;
+    }
+    merge.update(Action::ModifySchedule(request.into()))
 }

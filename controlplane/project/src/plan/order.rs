@@ -63,18 +63,13 @@ fn visit<'a>(
     }
 }
 
-/// Returns whether services can join a target group before a listener forwards to it. Only those of Compose files can.
-fn deploys_before_routing(project: &Spec, current: &Current) -> bool {
-    project.is_compose || project.rollback.is_some() && current.has_only_extended_revisions
-}
-
 /// Defers the deletion of each service that is in nothing's way, and the changes to the routes that lead to it.
 fn mark_final(project: &Spec, current: &Current, changes: &mut [Change]) {
     let is_redirect = |change: &&Change| {
         matches!(
             change.action,
             Action::ModifyListener(_) | Action::ModifyRule(_)
-        ) && !deploys_before_routing(project, current)
+        ) && !project.policy.deploys_before_routing
     };
     let redirected = BTreeSet::from_iter(
         changes
@@ -101,7 +96,8 @@ fn mark_final(project: &Spec, current: &Current, changes: &mut [Change]) {
                 .any(|schedule| schedule.name() == change.name);
         let is_in_the_way = becomes_job
             || needs_room
-                && (!project.is_compose || stops_first(service.deployment_configuration.as_ref()))
+                && (!project.policy.names_resources
+                    || stops_first(service.deployment_configuration.as_ref()))
             || !successors(project, &change.name).is_empty()
             || groups_of(service).any(|group| redirected.contains(group));
         change.is_final = !is_in_the_way;
@@ -156,7 +152,7 @@ fn stage(
         _ if becomes_tcp => Stage::BackToTcp,
         _ if change.kind >= Kind::ScalableTarget => Stage::Scaling,
         Action::DeleteListener(_) | Action::DeleteRule(_) => Stage::Reroute,
-        _ if deploys_before_routing(project, current)
+        _ if project.policy.deploys_before_routing
             && !abandoned_groups(current, change).is_empty() =>
         {
             Stage::Reroute

@@ -2,12 +2,12 @@
 
 use std::collections::BTreeSet;
 
+use roadstead_core::state::document::project::TAG;
 use roadstead_core::state::release::Kind;
 use roadstead_proto::ecs::{Service, Tag};
 use roadstead_proto::elb::{Action as Target, Listener, Rule};
 
 use super::Change;
-use super::service::PROJECT;
 use crate::Action;
 use crate::arn::target_group_name;
 use crate::current::Current;
@@ -68,7 +68,7 @@ fn created_since(project: &Spec, current: &Current) -> Vec<Change> {
 
 /// Rejects taking a port from a service that is not in the file and keeps running. Usually the service was renamed.
 pub(super) fn protect_kept_services(project: &Spec, current: &Current, changes: &mut [Change]) {
-    if project.prunes || !project.is_compose {
+    if project.prunes || !project.policy.names_resources {
         return;
     }
     let kept = Vec::from_iter(services_not_in_file(project, current));
@@ -183,7 +183,9 @@ pub(super) fn abandoned_groups(current: &Current, change: &Change) -> BTreeSet<S
         )
     };
     match &change.action {
-        Action::ModifyListener(request) => &of_listener() - &groups(&request.default_actions),
+        Action::ModifyListener(request) if !request.default_actions.is_empty() => {
+            &of_listener() - &groups(&request.default_actions)
+        }
         Action::ModifyRule(request) => &of_rule() - &groups(&request.actions),
         Action::DeleteListener(_) => {
             &of_listener()
@@ -253,7 +255,7 @@ pub(super) fn removed_routes(project: &Spec, current: &Current, planned: &[Chang
 /// Returns whether a service has the project's tag.
 #[must_use]
 pub fn belongs_to(service: &Service, project: &str) -> bool {
-    let mark = |tag: &&Tag| tag.key.as_deref() == Some(PROJECT);
+    let mark = |tag: &&Tag| tag.key.as_deref() == Some(TAG);
     let mark = service.tags.iter().find(mark);
     mark.is_some_and(|tag| tag.value.as_deref() == Some(project))
 }
@@ -268,7 +270,8 @@ pub(super) fn groups_of(service: &Service) -> impl Iterator<Item = &str> {
     arns.filter_map(|balancer| balancer.target_group_arn.as_deref().map(target_group_name))
 }
 
-pub(super) fn groups<'a>(actions: impl IntoIterator<Item = &'a Target>) -> BTreeSet<String> {
+/// Returns the names of the target groups to which these actions forward.
+pub fn groups<'a>(actions: impl IntoIterator<Item = &'a Target>) -> BTreeSet<String> {
     let arns = actions.into_iter().flat_map(|action| {
         let tuples = action.forward_config.iter();
         let tuples = tuples.flat_map(|config| &config.target_groups);

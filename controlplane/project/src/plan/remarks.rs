@@ -48,7 +48,7 @@ pub fn remarks(project: &Spec, current: &Current, changes: &[Change]) -> Vec<Str
             .filter(is_tcp)
             .map(|change| change.name.as_str()),
     );
-    if project.is_compose && !listeners.is_empty() {
+    if project.policy.names_resources && !listeners.is_empty() {
         remarks.push(format!(
             "note: {}: a TCP listener has no request metrics and no rollback on HTTP errors, and the application sees the load \
              balancer's address; for an HTTP service, set `app_protocol: http` on the port, or pass --host",
@@ -95,8 +95,8 @@ fn abandoned_volumes(project: &Spec, current: &Current, changes: &[Change]) -> V
     };
     let mut remarks = Vec::new();
     for Change { name, .. } in changes.iter().filter(is_replaced) {
-        let written = current.written_volumes.get(name).into_iter().flatten();
-        remarks.extend(written.filter(|volume| !mounted.contains(volume.as_str())).map(|volume| {
+        let written = current.written_data.get(name).into_iter().flatten();
+        remarks.extend(written.filter(|volume| !volume.starts_with('/') && !mounted.contains(volume.as_str())).map(|volume| {
             format!(
                 "warning: {name} has its files in volume {volume}, which the new release does not mount; the volume is kept, and \
                  to use its files, mount a volume with `name: {volume}`"
@@ -164,7 +164,7 @@ fn outage(project: &Spec, current: &Current, change: &Change) -> Option<String> 
         .differences
         .iter()
         .any(|field| field.path == "taskDefinition" || field.path.starts_with("loadBalancers"));
-    let setting = if project.is_compose || current.has_only_extended_revisions {
+    let setting = if project.policy.deploys_before_routing {
         "`deploy.update_config.order: start-first`"
     } else {
         "`minimumHealthyPercent: 100` and `maximumPercent: 200`"
@@ -208,10 +208,24 @@ fn lost_default(current: &Current, change: &Change) -> Option<String> {
         })
 }
 
-/// A service keeps the settings that its Compose file omits, even if a new service would get safer ones.
+/// A resource keeps the settings that no file has declared, even if a new one would get safer ones.
 fn kept_settings(project: &Spec, current: &Current, changes: &[Change]) -> Vec<String> {
     let mut remarks = Vec::new();
-    for Change { name, action, .. } in changes.iter().filter(|_| project.is_compose) {
+    for Change {
+        kind, name, kept, ..
+    } in changes.iter().filter(|change| !change.kept.is_empty())
+    {
+        let fields =
+            Vec::from_iter(kept.iter().map(|path| crate::difference::label(path))).join(", ");
+        remarks.push(format!(
+            "note: {kind} {name} keeps settings that differ from the file: {fields}"
+        ));
+    }
+
+    for Change { name, action, .. } in changes
+        .iter()
+        .filter(|_| project.policy.resets_omitted_fields)
+    {
         let service = current
             .services
             .get(name)

@@ -3,9 +3,12 @@
 use roadstead_core::state::release::Kind;
 use serde_json::{Value as Json, json};
 
-use crate::difference::{self, Scope};
+use crate::difference;
 use crate::scaling::Put;
 use crate::{Action, Change, Current};
+
+/// The optional fields that depend on no other.
+const KEPT_IN_ALARMS: [&str; 3] = ["ActionsEnabled", "AlarmDescription", "TreatMissingData"];
 
 /// Each alarm must follow its policy.
 pub(crate) fn plan(puts: &[Put], current: &Current) -> Vec<Change> {
@@ -32,6 +35,15 @@ pub(crate) fn plan(puts: &[Put], current: &Current) -> Vec<Change> {
 pub(crate) fn change(current: &Json, mut put: Put) -> Change {
     let mut compared = json!({});
     if let Some(fields) = put.input.as_object_mut() {
+        // The request replaces the whole alarm, but an omitted field keeps its value.
+        for field in KEPT_IN_ALARMS
+            .iter()
+            .filter(|_| put.kind == Kind::ScalingAlarm)
+        {
+            if let Some(value @ Json::Null) = fields.get_mut(*field) {
+                value.clone_from(&current[field]);
+            }
+        }
         fields.retain(|_, value| !(value.is_null() || value.as_array().is_some_and(Vec::is_empty)));
         for field in fields.keys() {
             compared[field] = current[field].clone();
@@ -41,13 +53,16 @@ pub(crate) fn change(current: &Json, mut put: Put) -> Change {
     if current.is_null() {
         return Change::of(kind, &name, Action::CreateScaling(Box::new(put)));
     }
-    let differences = difference::between(&compared, &put.input, Scope::Everything);
-    Change::unless_equal(
-        kind,
-        &name,
+    let differences = difference::between(&compared, &put.input);
+    let action = if differences.is_empty() {
+        Action::Keep
+    } else {
+        Action::ModifyScaling(Box::new(put))
+    };
+    Change {
         differences,
-        Action::ModifyScaling(Box::new(put)),
-    )
+        ..Change::of(kind, &name, action)
+    }
 }
 
 #[cfg(test)]

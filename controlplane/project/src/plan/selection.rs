@@ -38,7 +38,12 @@ pub(super) fn apply(project: &Spec, current: &Current, changes: &mut Vec<Change>
         Kind::TaskDefinition => families.contains(change.name.as_str()),
         Kind::TargetGroup => own_groups.contains(change.name.as_str()),
         Kind::Listener | Kind::Rule => {
-            let affected = &destinations(&change.action) | &abandoned_groups(current, change);
+            let mut affected = &destinations(&change.action) | &abandoned_groups(current, change);
+            if let (Action::ModifyListener(_), Some((listener, _))) =
+                (&change.action, current.listener(&change.name))
+            {
+                affected.extend(groups(&listener.default_actions));
+            }
             let is_own = affected
                 .iter()
                 .all(|group| own_groups.contains(group.as_str()));

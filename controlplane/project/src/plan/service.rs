@@ -1,363 +1,255 @@
 //! Plans service creation and updates.
 
+use std::collections::BTreeSet;
+
+use roadstead_core::state::document::project::TAG;
 use roadstead_core::state::release::{Difference, Kind};
+use roadstead_core::state::service::OptionalSetting;
 use roadstead_proto::ecs::{
-    CreateServiceRequest, LoadBalancer, PlacementConstraint, PlacementStrategy, Service, Tag,
-    UpdateServiceRequest,
+    AdvancedConfiguration, CreateServiceRequest, LoadBalancer, Service, Tag, UpdateServiceRequest,
 };
-use serde_json::Value as Json;
 
-use super::{Change, json};
-use crate::Action;
-use crate::arn::{last_part, target_group_name};
-use crate::current::{Current, Revision};
-use crate::defaults::{self, DAEMON, first_count};
-use crate::difference::{self, Scope};
-use crate::spec::Spec;
+use super::merge::{Merge, Resource};
+use super::{Change, prune, revision};
+use crate::defaults::{self, DAEMON};
+use crate::fields::{Fields as _, root};
+use crate::storage::written_data;
+use crate::{Action, Current, Spec, live, normal};
 
-/// The tag that marks the services of a project.
-pub(super) const PROJECT: &str = roadstead_core::state::document::project::TAG;
-/// The default of Compose's `update_config.monitor`.
-const UP_MIN_READY_SECONDS: i32 = 5;
-const PLACEMENT_LISTS: [&str; 3] = [
-    "placementConstraints",
-    "placementStrategy",
-    "capacityProviderStrategy",
-];
+pub(super) fn plan(project: &Spec, file: &CreateServiceRequest, current: &Current) -> Change {
+    let name = file.service_name();
+    let resource = Resource::new(project, current, Kind::Service, name);
+    let mut declared = normal::service(file.clone());
+    declared.tags.retain(|tag| tag.key() != TAG);
 
-pub(super) fn plan(project: &Spec, wanted: &CreateServiceRequest, current: &Current) -> Change {
-    let name = wanted.service_name.as_deref().unwrap_or_default();
-    let Some(service) = current.services.get(name) else {
-        let mut request = wanted.clone();
-        request.desired_count = first_count(wanted);
-        if project.is_up && wanted.scheduling_strategy() != DAEMON {
-            request
-                .deployment_configuration
-                .get_or_insert_default()
-                .min_ready_seconds
-                .get_or_insert(UP_MIN_READY_SECONDS);
-        }
-        defaults::add_safety(&mut request);
-        if !project.record.name.is_empty() && project.rollback.is_none() {
-            request.tags.push(Tag {
-                key: Some(PROJECT.to_owned()),
-                value: Some(project.record.name.clone()),
-            });
-        }
-        return Change::of(
-            Kind::Service,
-            name,
-            Action::CreateService(Box::new(request)),
+    let Some((service, live)) = current.services.get(name).zip(live::service(current, name)) else {
+        return resource.create(
+            &declared,
+            Action::CreateService(creation(project, file).into()),
         );
     };
-    if project.is_up
-        && project.is_compose
-        && !super::prune::belongs_to(service, &project.record.name)
+    if project.policy.rejects_foreign_services && !prune::belongs_to(service, &project.record.name)
     {
-        let what = "it exists, and does not belong to this project; choose another project or preview name";
-        return Change::of(Kind::Service, name, Action::Impossible(what.to_owned()));
+        let reason = "it exists, and does not belong to this project; choose another project or preview name";
+        return Change::of(Kind::Service, name, Action::Impossible(reason.to_owned()));
     }
-    let is_daemon = service.scheduling_strategy() == DAEMON;
-    if is_daemon != (wanted.scheduling_strategy() == DAEMON) {
-        let what = format!(
-            "the scheduling strategy of a service cannot be changed: delete it with `ctl service delete {name} --force` first, or give the new one another name"
-        );
-        return Change::of(Kind::Service, name, Action::Impossible(what));
+
+    declared.task_definition = Some(revision::resolve(file.task_definition(), current));
+    if live.scheduling_strategy() == DAEMON || current.scaled.contains(name) {
+        declared.desired_count = live.desired_count;
     }
-    let wanted = &with_exposed(wanted, service);
-    let balancers = |all: &[LoadBalancer]| Json::Array(all.iter().map(balancer).collect());
-    let fixed = difference::between(
-        &balancers(&service.load_balancers),
-        &balancers(&wanted.load_balancers),
-        Scope::Everything,
-    );
-    let only_adds = service.load_balancers.iter().all(|existing| {
-        wanted
+    if project.rollback.is_none() {
+        keep_alternates(&mut declared.load_balancers, &live.load_balancers);
+    }
+
+    // Only its constraint remembers which host has the files of a bind mount, unless the new revision names a host.
+    let names_host = project
+        .definition_of(file)
+        .is_some_and(|definition| !definition.placement_constraints.is_empty());
+    let mut data = current.written_data.get(name).into_iter().flatten();
+    let keeps_host = project.policy.resets_omitted_fields && data.any(|data| data.starts_with('/'));
+    let resource = Resource {
+        defaults: default_settings(project, file).values(),
+        adopted: &|path| {
+            is_adopted(path, file, service)
+                || project.policy.names_resources
+                    && file.network_configuration.is_some()
+                    && root(path) == "network_configuration"
+        },
+        retained: &|path| keeps_host && !names_host && path == "placement_constraints.sameInstance",
+        ..resource
+    };
+    let merge = resource.merge(&declared, &live);
+    let loses_target = merge.live.load_balancers.iter().any(|old| {
+        !merge
+            .desired
             .load_balancers
             .iter()
-            .any(|target| balancer(target) == balancer(existing))
+            .any(|new| target(new) == target(old))
     });
-    if !fixed.is_empty() && !project.is_compose && project.rollback.is_none() && !only_adds {
-        let what = format!(
-            "the load balancers of a service cannot be changed: delete it with `ctl service delete {name} --force` and apply \
-             the file again when its tasks have stopped, or give the new one another name"
-        );
-        let mut change = Change::of(Kind::Service, name, Action::Impossible(what));
-        change.differences = fixed;
-        return change;
+    if loses_target && !project.policy.deploys_before_routing && project.rollback.is_none() {
+        return merge.reject("load balancers");
     }
-    // Auto scaling owns the count. Sleeping and completed tasks still count, but failed ones are started again.
-    let dormant = service
-        .dormant_tasks
-        .as_ref()
-        .filter(|dormant| dormant.reason() != "failed");
-    let keeps_count = is_daemon
-        || current.scaled.contains(name)
-        || dormant.is_some_and(|dormant| {
-            wanted.desired_count == Some(service.desired_count() + dormant.count())
-        });
-    let mut request = UpdateServiceRequest {
-        cluster: None,
-        service: None,
-        desired_count: wanted.desired_count.filter(|_| !keeps_count),
-        task_definition: Some(revision(wanted.task_definition.as_deref(), current)),
-        deployment_configuration: wanted.deployment_configuration.clone(),
-        force_new_deployment: None,
-        health_check_grace_period_seconds: wanted.health_check_grace_period_seconds,
-        network_configuration: wanted.network_configuration.clone(),
-        platform_version: wanted.platform_version.clone(),
-        from_task_definition: None,
-        availability_zone_rebalancing: wanted.availability_zone_rebalancing.clone(),
-        ..UpdateServiceRequest::default()
-    };
-    let existing = Service {
-        task_definition: service
-            .task_definition
-            .as_deref()
-            .map(|arn| last_part(arn).to_owned()),
-        ..service.clone()
-    };
-    let mut differences = difference::between(&json(&existing), &json(&request), Scope::Said);
-    if project.rollback.is_some() {
-        request.rollback = Some(true);
-        // The comparison above ignores a list that becomes empty again.
-        if differences.is_empty() && wanted.network_configuration.is_some() {
-            let [had, wants] = [
-                &service.network_configuration,
-                &wanted.network_configuration,
-            ]
-            .map(json);
-            differences = difference::between(&had, &wants, Scope::Everything);
-        }
-        differences.extend(restore_placement(service, wanted, &mut request));
-    } else {
-        differences.extend(placement(service, wanted, &mut request));
+
+    let mut request = update(&merge, project.rollback.is_some());
+    if project.rollback.is_none() {
+        // The revision's number is certain only after its registration, so `Action::pin` adds it.
+        request.task_definition.clone_from(&file.task_definition);
     }
-    differences.extend(attachments(service, wanted, &mut request));
-    let [had, wants] = [&service.load_balancers, &wanted.load_balancers].map(|all| alternates(all));
-    let advanced = difference::between(&had, &wants, Scope::Said);
-    if !advanced.is_empty() || !fixed.is_empty() {
-        request.load_balancers.clone_from(&wanted.load_balancers);
-        // One empty entry removes them all.
-        request
-            .load_balancers
-            .resize(wanted.load_balancers.len().max(1), LoadBalancer::default());
-        differences.extend(advanced.into_iter().filter(|_| fixed.is_empty()));
-        differences.extend(fixed.into_iter().map(|field| Difference {
-            path: format!("loadBalancers{}", field.path),
-            ..field
-        }));
-    }
+
     // A failed deployment starts no more tasks, so a repeated release must replace it.
     let has_failed = service
         .deployments
         .first()
         .is_some_and(|primary| primary.rollout_state() == "FAILED");
-    if (has_failed || project.is_express) && request.task_definition == existing.task_definition {
-        request.force_new_deployment = Some(true);
-        differences.push(Difference {
+    let is_forced = (has_failed || project.policy.always_deploys)
+        && merge.desired.task_definition == live.task_definition;
+    request.force_new_deployment = is_forced.then_some(true);
+
+    let action = Action::UpdateService(request.into());
+    let mut change = merge.update(action.clone());
+    change.undescribed =
+        revision::returning_differences(file.task_definition(), live.task_definition(), current);
+    if is_forced && !matches!(change.action, Action::Impossible(_)) {
+        change.action = action;
+        change.undescribed.push(Difference {
             path: "deployment".to_owned(),
             from: has_failed.then(|| "failed".to_owned()),
             to: Some("new".to_owned()),
         });
     }
-    request.service = Some(name.to_owned());
-    // The revision's number is certain only after its registration, so `Action::pin` adds it.
-    request.task_definition.clone_from(&wanted.task_definition);
-    let update = Action::UpdateService(Box::new(request));
-    Change::unless_equal(Kind::Service, name, differences, update)
+    change
 }
 
-/// Adds target groups that `ctl service expose` attached to the service and that are not in the file.
-fn with_exposed(wanted: &CreateServiceRequest, service: &Service) -> CreateServiceRequest {
-    let mut wanted = wanted.clone();
-    for had in &service.load_balancers {
-        let name = defaults::exposed_group_name(service, had.container_port());
-        let is_it =
-            |balancer: &LoadBalancer| target_group_name(balancer.target_group_arn()) == name;
-        if is_it(had) && !wanted.load_balancers.iter().any(is_it) {
-            wanted.load_balancers.push(had.clone());
-        }
-    }
-    wanted
-}
-
-/// Adds the file's Cloud Map, volume and Service Connect settings to an update, and returns the differences.
-fn attachments(
-    service: &Service,
-    wanted: &CreateServiceRequest,
-    request: &mut UpdateServiceRequest,
-) -> Vec<Difference> {
-    let mut differences = Vec::new();
-    let mut compare = |member: &str, current: Json, said: Json| {
-        let [current, said] = [current, said].map(|value| serde_json::json!({ member: value }));
-        differences.extend(difference::between(&current, &said, Scope::Everything));
-        current != said
+fn creation(project: &Spec, file: &CreateServiceRequest) -> CreateServiceRequest {
+    let mut request = CreateServiceRequest {
+        desired_count: defaults::first_count(file),
+        ..file.clone()
     };
-    let registries = &wanted.service_registries;
-    if !registries.is_empty()
-        && compare(
-            "serviceRegistries",
-            json(&service.service_registries),
-            json(registries),
-        )
-    {
-        request.service_registries.clone_from(registries);
+    defaults::add_safety_with(&mut request, project.policy.min_ready_seconds);
+    if !project.record.name.is_empty() && project.rollback.is_none() {
+        request.tags.push(Tag {
+            key: Some(TAG.to_owned()),
+            value: Some(project.record.name.clone()),
+        });
     }
-    let volumes = &wanted.volume_configurations;
-    if let Some(primary) = service.deployments.first()
-        && (!volumes.is_empty() || request.rollback())
-        && compare(
-            "volumeConfigurations",
-            json(&primary.volume_configurations),
-            json(volumes),
-        )
-    {
-        // One empty entry removes the configuration.
-        let list = &mut request.volume_configurations;
-        list.clone_from(volumes);
-        list.resize_with(volumes.len().max(1), Default::default);
-    }
-    if let Some(connect) = &wanted.service_connect_configuration {
-        // The primary deployment describes it. All disabled configurations are equivalent.
-        let current = service
-            .deployments
-            .first()
-            .and_then(|deployment| deployment.service_connect_configuration.as_ref())
-            .filter(|current| current.enabled());
-        if compare(
-            "serviceConnectConfiguration",
-            json(&current),
-            json(&connect.enabled().then_some(connect)),
-        ) {
-            request.service_connect_configuration = Some(connect.clone());
-        }
-    }
-    differences
+    request
 }
 
-/// Adds the placement lists to an update, and returns the differences. A list in the file replaces the service's entire
-/// list.
-fn placement(
-    service: &Service,
-    wanted: &CreateServiceRequest,
-    request: &mut UpdateServiceRequest,
-) -> Vec<Difference> {
-    request
-        .placement_constraints
-        .clone_from(&wanted.placement_constraints);
-    // A bind mount implies this constraint, so the file does not mean to replace the others.
-    let pin = PlacementConstraint {
-        r#type: Some("sameInstance".to_owned()),
-        expression: None,
-    };
-    if wanted.placement_constraints == [pin.clone()] {
-        request
-            .placement_constraints
-            .clone_from(&service.placement_constraints);
-        if !service.placement_constraints.contains(&pin) {
-            request.placement_constraints.push(pin);
-        }
-    }
-    request.placement_strategy = wanted
-        .placement_strategy
-        .iter()
-        .map(normalize_strategy)
-        .collect();
-    request
-        .capacity_provider_strategy
-        .clone_from(&wanted.capacity_provider_strategy);
-    let (current, said) = (json(service), json(&*request));
-    let given = PLACEMENT_LISTS
+/// Returns the settings that a new service would get.
+fn default_settings(project: &Spec, file: &CreateServiceRequest) -> CreateServiceRequest {
+    let mut data = project
+        .definition_of(file)
         .into_iter()
-        .filter(|list| said[list].get(0).is_some());
-    let compare = |list: &str| {
-        let only = |all: &Json| serde_json::json!({ list: all[list] });
-        difference::between(&only(&current), &only(&said), Scope::Everything)
-    };
-    given.flat_map(compare).collect()
+        .flat_map(written_data);
+    let stops_first =
+        file.scheduling_strategy() == DAEMON || data.any(|data| !data.starts_with('/'));
+
+    let mut request = creation(project, file);
+    let rollout = request.deployment_configuration.get_or_insert_default();
+    rollout.minimum_healthy_percent = Some(if stops_first { 0 } else { 100 });
+    rollout.maximum_percent = Some(if stops_first { 100 } else { 200 });
+    request
 }
 
-/// Like [`placement`], but an empty list clears the setting.
-fn restore_placement(
-    service: &Service,
-    wanted: &CreateServiceRequest,
-    request: &mut UpdateServiceRequest,
-) -> Vec<Difference> {
-    fn replacement<T: Clone + Default + PartialEq>(existing: &[T], wanted: &[T]) -> Vec<T> {
-        match wanted {
-            _ if existing == wanted => Vec::new(),
-            // One empty entry removes them all.
-            [] => vec![T::default()],
-            _ => wanted.to_vec(),
-        }
+fn is_adopted(path: &str, file: &CreateServiceRequest, service: &Service) -> bool {
+    match path.split_once('.') {
+        Some(("load_balancers", group)) => service
+            .load_balancers
+            .iter()
+            .all(|target| defaults::exposed_group_name(service, target.container_port()) != group),
+        Some(("placement_constraints", _)) => file
+            .placement_constraints
+            .iter()
+            .any(|constraint| constraint.r#type() != "sameInstance"),
+        _ => false,
     }
-    request.placement_constraints = replacement(
-        &service.placement_constraints,
-        &wanted.placement_constraints,
-    );
-    request.placement_strategy =
-        replacement(&service.placement_strategy, &wanted.placement_strategy);
-    request
-        .capacity_provider_strategy
-        .clone_from(&wanted.capacity_provider_strategy);
-    let lists = |all: Json| Json::from_iter(PLACEMENT_LISTS.map(|list| (list, all[list].clone())));
-    difference::between(
-        &lists(json(service)),
-        &lists(json(wanted)),
-        Scope::Everything,
+}
+
+fn target(balancer: &LoadBalancer) -> (&str, &str, i32) {
+    (
+        balancer.target_group_arn(),
+        balancer.container_name(),
+        balancer.container_port(),
     )
 }
 
-/// Normalizes a strategy to the form that describe calls return, so a second run finds no difference.
-fn normalize_strategy(strategy: &PlacementStrategy) -> PlacementStrategy {
-    let field = strategy
-        .field
-        .as_deref()
-        .map(|field| match (strategy.r#type(), field) {
-            ("binpack", _) => field.to_uppercase(),
-            (_, "host") => "instanceId".to_owned(),
-            _ => field.to_owned(),
+/// `ctl service update --strategy` adds alternate target groups to the file's registrations.
+fn keep_alternates(declared: &mut [LoadBalancer], live: &[LoadBalancer]) {
+    for balancer in declared {
+        let existing = live
+            .iter()
+            .find(|existing| existing.target_group_arn == balancer.target_group_arn);
+        let Some(old) = existing.and_then(|existing| existing.advanced_configuration.clone())
+        else {
+            continue;
+        };
+        let new = balancer.advanced_configuration.take().unwrap_or_default();
+        balancer.advanced_configuration = Some(AdvancedConfiguration {
+            alternate_target_group_arn: new
+                .alternate_target_group_arn
+                .or(old.alternate_target_group_arn),
+            production_listener_rule: new
+                .production_listener_rule
+                .or(old.production_listener_rule),
+            test_listener_rule: new.test_listener_rule.or(old.test_listener_rule),
+            role_arn: new.role_arn.or(old.role_arn),
         });
-    PlacementStrategy {
-        field,
-        ..strategy.clone()
     }
 }
 
-/// Resolves a task definition reference to `family:revision`. A bare family means its newest revision, which may not be
-/// registered yet.
-pub(super) fn revision(reference: Option<&str>, current: &Current) -> String {
-    let reference = last_part(reference.unwrap_or_default());
-    if reference.contains(':') {
-        return reference.to_owned();
+fn update(merge: &Merge<CreateServiceRequest>, is_rollback: bool) -> UpdateServiceRequest {
+    let (live, desired, patch) = (&merge.live, merge.desired.clone(), merge.patch.clone());
+
+    let mut rollout = patch.deployment_configuration.unwrap_or_default();
+    if let Some(whole) = desired.deployment_configuration.filter(|_| is_rollback) {
+        // Without percentages, the API would choose them by the volumes of the returning revision.
+        (rollout.minimum_healthy_percent, rollout.maximum_percent) =
+            (whole.minimum_healthy_percent, whole.maximum_percent);
+        rollout.traffic_analysis = whole.traffic_analysis;
     }
-    let (newest, next) = (current.newest.get(reference), current.next.get(reference));
-    let revision = match (newest, next) {
-        (Some(newest), Some(next)) if super::content(newest) != super::content(next) => Some(next),
-        (Some(newest), _) => Some(newest),
-        (None, next) => next,
-    };
-    revision.map_or_else(|| reference.to_owned(), Revision::name)
+
+    UpdateServiceRequest {
+        service: desired.service_name,
+        task_definition: desired.task_definition,
+        desired_count: desired
+            .desired_count
+            .filter(|count| live.desired_count != Some(*count)),
+        deployment_configuration: Some(rollout),
+        health_check_grace_period_seconds: patch.health_check_grace_period_seconds,
+        platform_version: patch.platform_version,
+        enable_ecs_managed_tags: patch.enable_ecs_managed_tags,
+        propagate_tags: patch.propagate_tags,
+        enable_execute_command: patch.enable_execute_command,
+        availability_zone_rebalancing: patch.availability_zone_rebalancing,
+        network_configuration: desired
+            .network_configuration
+            .filter(|network| live.network_configuration.as_ref() != Some(network)),
+        service_connect_configuration: desired.service_connect_configuration.filter(|connect| {
+            live.service_connect_configuration.as_ref() != connect.enabled().then_some(connect)
+        }),
+        capacity_provider_strategy: replacement(
+            &live.capacity_provider_strategy,
+            desired.capacity_provider_strategy,
+        ),
+        placement_strategy: replacement(&live.placement_strategy, desired.placement_strategy),
+        placement_constraints: replacement(
+            &live.placement_constraints,
+            desired.placement_constraints,
+        ),
+        load_balancers: replacement(&live.load_balancers, desired.load_balancers),
+        service_registries: replacement(&live.service_registries, desired.service_registries),
+        volume_configurations: replacement(
+            &live.volume_configurations,
+            desired.volume_configurations,
+        ),
+        unset: removed_settings(merge),
+        rollback: is_rollback.then_some(true),
+        cluster: None,
+        deployment_controller: None,
+        force_new_deployment: None,
+        from_task_definition: None,
+    }
 }
 
-/// Returns the updatable settings of a service's load balancers.
-fn alternates(balancers: &[LoadBalancer]) -> Json {
-    let each = balancers.iter().map(|balancer| {
-        let mut advanced = balancer.advanced_configuration.clone().unwrap_or_default();
-        advanced.alternate_target_group_arn = advanced
-            .alternate_target_group_arn
-            .map(|arn| target_group_name(&arn).to_owned());
-        serde_json::json!({"advancedConfiguration": advanced})
-    });
-    serde_json::json!({"loadBalancers": each.collect::<Json>()})
+/// In an update, an empty list changes nothing, and one empty entry removes all entries.
+fn replacement<T: Default + PartialEq>(live: &[T], desired: Vec<T>) -> Vec<T> {
+    match desired.as_slice() {
+        unchanged if unchanged == live => Vec::new(),
+        [] => vec![T::default()],
+        _ => desired,
+    }
 }
 
-fn balancer(balancer: &LoadBalancer) -> Json {
-    let group = balancer.target_group_arn.as_deref().unwrap_or_default();
-    serde_json::json!({
-        "targetGroup": target_group_name(group),
-        "containerName": balancer.container_name,
-        "containerPort": balancer.container_port,
-    })
+fn removed_settings(merge: &Merge<CreateServiceRequest>) -> Vec<String> {
+    let (live, desired) = (merge.live.values(), merge.desired.values());
+    let removed = live.keys().filter(|path| !desired.contains_key(*path));
+    let names = BTreeSet::from_iter(
+        removed.map(|path| root(path.trim_start_matches("deployment_configuration."))),
+    );
+    names
+        .into_iter()
+        .filter(|name| OptionalSetting::from_name(name).is_some())
+        .map(str::to_owned)
+        .collect()
 }

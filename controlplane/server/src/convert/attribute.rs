@@ -109,6 +109,15 @@ fn attribute(key: &str, value: &str) -> TargetGroupAttribute {
     }
 }
 
+/// Adds the defaults of the attributes that a description lists only when they have another value.
+pub(crate) fn add_implied(attributes: &mut Vec<TargetGroupAttribute>) {
+    for (key, value) in [(DNS_FAILOVER, "1"), (TERMINATION, "false")] {
+        if attributes.iter().all(|known| known.key() != key) {
+            attributes.push(attribute(key, value));
+        }
+    }
+}
+
 /// Returns a group's attributes with the fixed ones. Terraform treats a missing attribute as a change.
 pub(crate) fn with_defaults(group: TargetGroup) -> Vec<TargetGroupAttribute> {
     let is_http = group.protocol().starts_with("HTTP");

@@ -60,6 +60,22 @@ pub(crate) fn with_defaults(listener: &Listener) -> Vec<elb::ListenerAttribute> 
         .collect()
 }
 
+/// Returns every attribute that can have more than one value.
+pub(crate) fn settable(attributes: &ListenerAttributes) -> Vec<elb::ListenerAttribute> {
+    let mut all = to_proto(attributes);
+    all.push(attribute(
+        SERVER_HEADER,
+        &attributes.server_header.unwrap_or(true).to_string(),
+    ));
+    all.extend(
+        attributes
+            .trusted_proxies
+            .is_empty()
+            .then(|| attribute(TRUSTED_PROXIES, "")),
+    );
+    all
+}
+
 fn attribute(key: &str, value: &str) -> elb::ListenerAttribute {
     elb::ListenerAttribute {
         key: Some(key.to_owned()),

@@ -25,10 +25,10 @@ use spec::ExpressRequest;
 operations! {
     [aws(Ecs)] {
         CreateExpressGatewayService: create,
-            write(InCluster(Operator)).on(&[on::ecs::service, on::ecs::cluster]).in_cluster().transaction();
+            write(InCluster(Operator)).on(&[on::ecs::service, on::ecs::cluster]).in_cluster();
         DescribeExpressGatewayService: get, read(InCluster(Viewer)).on(&[on::ecs::arn]);
-        UpdateExpressGatewayService: update, write(InCluster(Operator)).on(&[on::ecs::arn]).transaction();
-        DeleteExpressGatewayService: delete, write(InCluster(Operator)).on(&[on::ecs::arn]).transaction();
+        UpdateExpressGatewayService: update, write(InCluster(Operator)).on(&[on::ecs::arn]);
+        DeleteExpressGatewayService: delete, write(InCluster(Operator)).on(&[on::ecs::arn]);
     }
 }
 
@@ -90,7 +90,12 @@ async fn release(api: &Api, id: &ServiceId, spec: ProjectSpec) -> Result<Value, 
         spec: Some(spec),
         ..Default::default()
     };
-    Box::pin(submit::start(api, request, true)).await?;
+    Box::pin(submit::start(
+        api,
+        request,
+        Some(roadstead_project::Policy::for_express()),
+    ))
+    .await?;
     Ok(describe::service(&api.newest(), id, true)?)
 }
 
@@ -106,7 +111,7 @@ async fn get(api: &Api, request: ExpressReference) -> Result<Value, ApiError> {
 async fn delete(api: &Api, request: ExpressReference) -> Result<Value, ApiError> {
     let state = api.read().await?;
     let id = &find_active(&state, request.service_arn.as_deref())?.id;
-    let kept = removal::delete_at_once(api, &id.cluster, express::name(id)).await?;
+    let kept = removal::delete_at_once(api, &id.cluster, &express::name(id)).await?;
     let mut described = describe::service(&api.newest(), id, true)?;
     if !kept.is_empty() {
         described["status"]["statusReason"] = format!("Not deleted: {}", kept.join("; ")).into();

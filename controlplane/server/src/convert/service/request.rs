@@ -2,7 +2,7 @@
 
 use roadstead_core::Rejection;
 use roadstead_core::id::TaskDefinitionId;
-use roadstead_core::state::service::{ServiceSpec, ServiceUpdate};
+use roadstead_core::state::service::{OptionalSetting, ServiceSpec, ServiceUpdate};
 use roadstead_core::state::task_definition::TaskDefinition;
 use roadstead_proto::ecs;
 
@@ -71,6 +71,12 @@ pub(crate) fn update_from_request(
         rolls_back: request.rollback(),
         keeps_tasks: request.rollback() && !request.force_new_deployment(),
         images: Vec::new(),
+        unset: request
+            .unset
+            .iter()
+            .map(|name| optional_setting(name))
+            .collect::<Result<_, _>>()?,
+        request_id: None,
         circuit_breaker: circuit_breaker(given)?,
         rollout: rollout(given)?,
         network_configuration: settings::network(request.network_configuration.as_ref())?,
@@ -104,6 +110,11 @@ pub(super) fn all<T: Default + PartialEq>(given: &[T]) -> &[T] {
         [only] if *only == T::default() => &[],
         given => given,
     }
+}
+
+fn optional_setting(name: &str) -> Result<OptionalSetting, Rejection> {
+    OptionalSetting::from_name(name)
+        .ok_or_else(|| Rejection::invalid(format!("The setting '{name:.100}' cannot be unset.")))
 }
 
 fn revision(text: &str) -> Result<TaskDefinitionId, Rejection> {

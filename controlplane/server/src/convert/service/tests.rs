@@ -33,6 +33,7 @@ fn created(request: &ecs::CreateServiceRequest) -> Result<(ClusterState, Service
         service: ServiceName::new("web"),
     };
     let create = Command::CreateService {
+        request_id: None,
         id: id.clone(),
         spec,
         deployment: DeploymentId(7),

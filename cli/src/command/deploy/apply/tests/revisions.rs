@@ -38,6 +38,7 @@ fn replan(scheduled: &str, newest_variables: &[&str]) -> String {
     let schedule = Schedule {
         schedule_expression: wanted.schedule_expression,
         timezone: wanted.timezone,
+        skip_if_running: wanted.skip_if_running,
         run_task: Some(RunTaskRequest {
             task_definition: Some(scheduled.to_owned()),
             ..wanted.run_task.unwrap()

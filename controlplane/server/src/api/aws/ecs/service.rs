@@ -4,7 +4,7 @@ use roadstead_core::id::ServiceId;
 use roadstead_core::network::vpc::{check_network_mode, check_one_vpc};
 use roadstead_core::state::document::project::{self, express};
 use roadstead_core::state::document::{DocumentId, DocumentKind};
-use roadstead_core::state::service::{RolloutConfiguration, ServiceStatus};
+use roadstead_core::state::service::{OptionalSetting, RolloutConfiguration, ServiceStatus};
 use roadstead_core::{Cause, ClusterState, Command, Rejection, arn};
 use roadstead_proto::ecs::{
     self, CreateServiceRequest, CreateServiceResponse, DeleteServiceRequest, DeleteServiceResponse,
@@ -72,6 +72,7 @@ pub(super) async fn create(
     let id = ServiceId { cluster, service };
     let spec = placement::with_default_rebalancing(&state, &id, spec);
     let command = Command::CreateService {
+        request_id: None,
         id: id.clone(),
         spec,
         deployment: id::deployment(),
@@ -134,10 +135,16 @@ pub(in crate::api) async fn update(
         .as_ref()
         .unwrap_or(&service.spec.task_definition);
     if let Some(definition) = state.task_definitions.get(revision) {
-        let subnets = update
-            .network_configuration
-            .as_ref()
-            .map_or(service.spec.settings.subnets(), |network| &network.subnets);
+        let subnets = match &update.network_configuration {
+            Some(network) => network.subnets.as_slice(),
+            None if update
+                .unset
+                .contains(&OptionalSetting::NetworkConfiguration) =>
+            {
+                &[]
+            }
+            None => service.spec.settings.subnets(),
+        };
         check_network_mode(&state, subnets, definition.content.network_mode)?;
         // A rollback can restore a configuration whose volume has been renamed.
         let definition = (!update.rolls_back).then_some(&**definition);

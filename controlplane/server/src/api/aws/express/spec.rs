@@ -97,8 +97,6 @@ impl ExpressRequest {
         let (state, name) = (api.newest(), express::name(id));
         let mut spec = ProjectSpec {
             create_cluster: Some(id.cluster.as_str() == "default"),
-            // The resources are named after the project, and the service's port may change.
-            from_compose: Some(true),
             ..Default::default()
         };
         let network = self.network_configuration.as_ref();

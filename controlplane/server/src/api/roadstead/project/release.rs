@@ -3,7 +3,6 @@
 //! `submit` plans and stores a release, and `runner` applies its steps on the leader. Both read the cluster with `survey` and change it
 //! with `execute`. These use a `client`, which calls the API's own handlers with the submitter's permissions.
 
-mod client;
 mod describe;
 mod execute;
 mod planning;
@@ -26,7 +25,7 @@ use crate::error::ApiError;
 operations! {
     [grpc(console::releases_rpc), console] {
         PlanRelease: submit::plan, read(Anyone).large();
-        SubmitRelease: submit::submit, write(Anyone).large().transaction();
+        SubmitRelease: submit::submit, write(Anyone).large();
         GetRelease: get, read(Anyone);
         ListReleases: list, same_as("roadstead:GetProject");
     }

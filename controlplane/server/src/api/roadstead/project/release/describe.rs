@@ -13,7 +13,7 @@ use roadstead_project::arn::last_part;
 use roadstead_project::{Action, Change, Current};
 use roadstead_proto::console as wire;
 
-use super::client::error_code;
+use crate::api::roadstead::client::error_code;
 use crate::clock;
 use crate::convert::seconds;
 
@@ -30,7 +30,7 @@ pub(super) fn change(current: &Current, change: &Change) -> wire::ReleaseStep {
         kind: Some(change.kind.to_string()),
         name: Some(change.name.clone()),
         action: Some(change.action.verb().name().to_owned()),
-        differences: differences(&change.differences),
+        differences: differences(&change.all_differences()),
         deployment: unfinished.and_then(|primary| primary.id.clone()),
         task_definition: unfinished.map(|primary| last_part(primary.task_definition()).to_owned()),
         is_final: change.is_final.then_some(true),

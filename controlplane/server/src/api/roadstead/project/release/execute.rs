@@ -14,7 +14,7 @@ use roadstead_proto::secretsmanager::secrets_manager_rpc;
 use tonic::Status;
 
 use super::super::inventory;
-use super::client::Client;
+use crate::api::roadstead::client::Client;
 
 /// A method's path, and its encoded request.
 type Call = (&'static str, Bytes);
@@ -25,6 +25,13 @@ pub(super) async fn action(
     name: &str,
     mut action: Action,
 ) -> Result<Bytes, Status> {
+    // Tags come first, so that the tasks of a new deployment inherit them.
+    if let Action::WithTags(inner, tags) = action {
+        for call in tags.calls() {
+            client.call_json(call).await?;
+        }
+        action = *inner;
+    }
     if let Action::CreateScaling(put) | Action::ModifyScaling(put) = &mut action {
         if let Some(policy) = put.policy_query() {
             let (policy, alarm) = (client.find(policy).await?, client.find(put.query()).await?);
@@ -58,6 +65,8 @@ fn calls(client: &Client, name: &str, action: Action) -> Vec<Call> {
     vec![match action {
         Action::Keep
         | Action::Impossible(_)
+        | Action::ModifyLoadBalancer
+        | Action::WithTags(..)
         | Action::CreateScaling(_)
         | Action::ModifyScaling(_) => return Vec::new(),
         Action::SwitchProtocol(switch, modify) => {

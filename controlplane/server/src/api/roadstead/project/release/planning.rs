@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use roadstead_core::id::ClusterName;
 use roadstead_core::state::document::project::{self, Project};
-use roadstead_core::state::release::{Payload, Step};
+use roadstead_core::state::release::{Declarations, Payload, ProjectId, ReleaseChange, Step};
 use roadstead_core::volumes::writers;
 use roadstead_core::{ClusterState, Rejection};
 use roadstead_project::{Action, Change, Current, Spec, plan, record, steps};
@@ -12,11 +12,13 @@ use roadstead_proto::console::{PutProjectRequest, projects_rpc};
 use serde_json::json;
 use tonic::Status;
 
-use super::client::{Client, invalid};
 use super::survey;
 use crate::api::Api;
+use crate::api::roadstead::client::{Client, invalid};
+use crate::clock;
 use crate::convert::mirror;
 use crate::error::ApiError;
+use crate::launch::resolve;
 use crate::store::document;
 
 /// The name under which an action is sealed.
@@ -26,6 +28,8 @@ pub(super) struct Plan {
     pub(super) spec: Spec,
     pub(super) current: Current,
     pub(super) changes: Vec<Change>,
+    /// Whether some changes are left out, because an older server could not apply them.
+    pub(super) is_limited: bool,
 }
 
 /// Returns a project's record with its current groups of writers, or an empty one.
@@ -44,14 +48,30 @@ pub(super) fn stored_record(
 }
 
 impl Plan {
-    pub(super) async fn new(client: &Client, spec: Spec) -> Result<Self, Status> {
+    pub(super) async fn new(client: &Client, mut spec: Spec) -> Result<Self, Status> {
+        if spec.rollback.is_some() {
+            // Only the revisions of a Compose file, which have Roadstead's extensions, allow this order.
+            let state = client.api.newest();
+            spec.policy.deploys_before_routing = spec.services.iter().all(|service| {
+                resolve(&state, service.task_definition.as_deref())
+                    .is_ok_and(|id| state.task_definitions[&id].content.has_extensions())
+            });
+        }
+
         let current = Box::pin(survey::current(client, &spec)).await?;
         let mut plan = crate::blocking::blocking(move || Self {
             changes: plan::plan(&spec, &current),
             spec,
             current,
+            is_limited: false,
         })
         .await;
+
+        if !client.api.node.has_format_14() {
+            for change in &mut plan.changes {
+                plan.is_limited |= change.limit_to_format_13();
+            }
+        }
         if plan.spec.record.is_delegated() {
             for change in &mut plan.changes {
                 change.action.delegate_to(client.cluster.as_str());
@@ -72,6 +92,28 @@ impl Plan {
             .call(projects_rpc::PutProject, &request)
             .await
             .map(drop)
+    }
+
+    /// The first write also makes the project's steps record their fields.
+    pub(super) async fn write_declarations(&self, client: &Client) -> Result<(), ApiError> {
+        let project = ProjectId::new(&client.cluster, &self.spec.record.name);
+        let declarations = record::declarations(&self.spec, &self.current, &self.changes);
+
+        let is_current = declarations == Declarations::default()
+            && client.api.newest().declarations.contains_key(&project);
+        if is_current || !client.api.node.has_format_14() {
+            return Ok(());
+        }
+        client
+            .api
+            .command(
+                ReleaseChange::Declare {
+                    project,
+                    declarations,
+                }
+                .at(clock::now()),
+            )
+            .await
     }
 
     pub(super) fn steps(&self) -> Vec<(Step, Action)> {

@@ -12,18 +12,18 @@ use roadstead_core::state::release::{
 };
 use roadstead_core::volumes::writers;
 use roadstead_core::{ClusterState, Command, Rejection};
-use roadstead_project::{Action, Revision, plan};
+use roadstead_project::{Action, Policy, Revision, plan};
 use roadstead_proto::console::{self as wire, ReleasePlan, ReleaseRequest};
 use roadstead_proto::ecs::CreateServiceRequest;
 use serde_json::json;
 use tonic::Status;
 
 use super::super::delegation;
-use super::client::{Client, about, invalid, is_transient};
 use super::planning::{Plan, stored_record};
 use super::spec::from_file;
-use super::{describe, execute};
+use super::{describe, execute, survey};
 use crate::api::Api;
+use crate::api::roadstead::client::{Client, about, invalid, is_transient};
 use crate::clock;
 use crate::convert::{given, name};
 use crate::error::{ApiError, rejected};
@@ -31,6 +31,8 @@ use crate::launch::resolve;
 use crate::store::document;
 
 const MAX_TOKEN_BYTES: usize = 64;
+const DURING_UPGRADE: &str =
+    "warning: a server is older than 0.5.0, so this release changes no tags and unsets no settings";
 
 /// A plan that was tried on a copy of the state.
 struct Submission {
@@ -52,23 +54,22 @@ struct Rejected {
 }
 
 pub(super) async fn plan(api: &Api, mut request: ReleaseRequest) -> Result<ReleasePlan, Status> {
-    Ok(Box::pin(Submission::prepare(api, &mut request, false))
+    Ok(Box::pin(Submission::prepare(api, &mut request, None))
         .await?
         .describe())
 }
 
 pub(super) async fn submit(api: &Api, request: ReleaseRequest) -> Result<ReleasePlan, Status> {
-    Box::pin(start(api, request, false)).await
+    Box::pin(start(api, request, None)).await
 }
 
 /// Runs in a transaction, so the record, the secrets and the release are written together.
 ///
-/// For an Express service the steps are part of that write, because clients read their result at once. The leader only follows the
-/// deployment, and rolls back.
+/// `policy` replaces the one that the request's flags choose.
 pub(in crate::api) async fn start(
     api: &Api,
     mut request: ReleaseRequest,
-    is_express: bool,
+    policy: Option<Policy>,
 ) -> Result<ReleasePlan, Status> {
     let state = api.read().await?;
     let is_repeat = |release: &Release| {
@@ -82,7 +83,7 @@ pub(in crate::api) async fn start(
             ..Default::default()
         });
     }
-    let submission = Box::pin(Submission::prepare(api, &mut request, is_express)).await?;
+    let submission = Box::pin(Submission::prepare(api, &mut request, policy)).await?;
     submission.check(request.confirmed.as_ref())?;
 
     let client = Client::new(api.clone(), &submission.cluster);
@@ -97,6 +98,7 @@ pub(in crate::api) async fn start(
     }
     if is_recorded {
         submission.plan.write_record(&client).await?;
+        submission.plan.write_declarations(&client).await?;
     }
     for change in submission
         .plan
@@ -121,7 +123,7 @@ pub(in crate::api) async fn start(
         return Ok(response);
     }
     let mut immediate = Vec::new();
-    if is_express {
+    if submission.plan.spec.policy.applies_at_once {
         submission.expect_revisions(&mut steps);
         immediate = submission.pinned_steps();
     }
@@ -155,7 +157,7 @@ impl Submission {
     async fn prepare(
         api: &Api,
         request: &mut ReleaseRequest,
-        is_express: bool,
+        policy: Option<Policy>,
     ) -> Result<Self, Status> {
         let cluster = name::cluster(request.cluster.as_deref());
         api.require(
@@ -199,8 +201,8 @@ impl Submission {
             ));
         }
         let mut spec = spec.map_err(ApiError::from)?;
-        spec.is_express = is_express;
-        if !is_express
+        spec.policy = policy.unwrap_or(spec.policy);
+        if policy.is_none()
             && rollback.is_none()
             && project::services(&state, &cluster, &spec.record.name).any(express::is_express)
         {
@@ -215,7 +217,7 @@ impl Submission {
         spec.record.delegated = spec.record.delegated.or(delegated);
         let plan = Plan::new(&client, spec).await?;
         let mut submission = Self {
-            remarks: plan::remarks(&plan.spec, &plan.current, &plan.changes),
+            remarks: Vec::from_iter(plan.is_limited.then(|| DURING_UPGRADE.to_owned())),
             problems: plan::problems(&plan.changes),
             project: plan.spec.record.name.clone(),
             rejection: None,
@@ -240,6 +242,16 @@ impl Submission {
         {
             return Err(rejected.status);
         }
+
+        let Plan {
+            spec,
+            current,
+            changes,
+            ..
+        } = &submission.plan;
+        submission
+            .remarks
+            .splice(..0, plan::remarks(spec, current, changes));
         for (service, exemption) in submission
             .rollback
             .iter()
@@ -299,8 +311,7 @@ impl Submission {
         {
             let is_running =
                 running_release(&client.api.newest(), &self.cluster, &self.project).is_some();
-            let needs_record = plan.spec.is_up || plan.spec.is_express || self.rollback.is_some();
-            if needs_record || is_running || is_transient(&status) {
+            if plan.spec.policy.needs_record || is_running || is_transient(&status) {
                 return Err(rejected(Kind::Project, &self.project)(status));
             }
             self.project.clear();
@@ -342,6 +353,11 @@ impl Submission {
             }
             self.remarks
                 .extend(databases::interrupted_import(&before, &after, &id));
+        }
+
+        // A user may be allowed to create a resource but not to describe it. The plan then stays as it was predicted.
+        if let Ok(result) = Box::pin(survey::resources(client, &plan.spec)).await {
+            plan::confirm(&mut self.plan.changes, &self.plan.current, &result);
         }
 
         // A service would wait forever for another writer of its data to stop.

@@ -2,34 +2,53 @@
 //!
 //! The snapshot only selects the resources. Their descriptions come from the API, so a plan shows nothing that its user cannot read.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use roadstead_core::ClusterState;
 use roadstead_core::id::{Family, TargetGroupName};
 use roadstead_core::state::document::project::{self, ResourceKind};
 use roadstead_core::state::document::scalable_target::ScalableTarget;
-use roadstead_core::state::release::Kind;
+use roadstead_core::state::release::{Kind, ProjectId};
 use roadstead_core::state::service::{Service, ServiceStatus};
+use roadstead_project::arn::last_part;
 use roadstead_project::{Current, Revision, Spec};
 use roadstead_proto::console::{ListSchedulesRequest, schedules_rpc};
 use roadstead_proto::ecs::{self, ecs_rpc};
 use roadstead_proto::elb::{self, elb_rpc};
 use tonic::Status;
 
-use super::client::{Client, about};
 use crate::api::aws::ecs::task_definition;
+use crate::api::aws::elb::tag;
+use crate::api::roadstead::client::{Client, about};
+use crate::convert::{attribute, listener_attribute, name};
 use crate::error::rejected;
-use crate::launch::resolve;
 use crate::store::document;
 
 /// The client's store must be a copy of the state, so that all descriptions are from one moment.
 pub(super) async fn current(client: &Client, project: &Spec) -> Result<Current, Status> {
-    let state = client.api.newest();
+    let mut current = resources(client, project).await?;
+    revisions(client, &client.api.newest(), project, &mut current).await?;
+    for put in &project.scaling {
+        current.scaling.insert(
+            (put.kind, put.name.clone()),
+            client.find(put.query()).await?,
+        );
+    }
+    Ok(current)
+}
+
+/// Describes only the services, routes and schedules.
+pub(super) async fn resources(client: &Client, project: &Spec) -> Result<Current, Status> {
+    let (state, id) = (
+        client.api.newest(),
+        ProjectId::new(&client.cluster, &project.record.name),
+    );
     let mut current = Current {
         has_cluster: state.active_cluster(&client.cluster).is_ok(),
+        declarations: state.declarations.get(&id).cloned().unwrap_or_default(),
         ..Current::default()
     };
-    revisions(client, &state, project, &mut current).await?;
+
     let groups = services(client, &state, project, &mut current).await?;
     routes(client, &state, project, &groups, &mut current).await?;
     let mut recorded = project
@@ -50,12 +69,7 @@ pub(super) async fn current(client: &Client, project: &Spec) -> Result<Current, 
                 .insert(schedule.name().to_owned(), schedule);
         }
     }
-    for put in &project.scaling {
-        current.scaling.insert(
-            (put.kind, put.name.clone()),
-            client.find(put.query()).await?,
-        );
-    }
+    complete(&state, &mut current);
     Ok(current)
 }
 
@@ -71,11 +85,6 @@ async fn revisions(
             .iter()
             .map(ecs::CreateServiceRequest::task_definition),
     );
-    current.has_only_extended_revisions = project.rollback.is_some()
-        && families.iter().all(|revision| {
-            resolve(state, Some(revision))
-                .is_ok_and(|id| state.task_definitions[&id].content.has_extensions())
-        });
     families.extend(
         project
             .schedules
@@ -103,23 +112,78 @@ async fn revisions(
             .revisions(&Family::new(*family))
             .any(|revision| revision.active())
     });
+
+    let scheduled = current
+        .schedules
+        .values()
+        .flat_map(|schedule| &schedule.run_task)
+        .map(ecs::RunTaskRequest::task_definition);
+    let running = scheduled
+        .chain(current.services.values().map(ecs::Service::task_definition))
+        .map(last_part);
+    let running =
+        BTreeMap::from_iter(running.filter_map(|name| Some((name.split_once(':')?.0, name))));
     for family in families {
-        let request = ecs::DescribeTaskDefinitionRequest {
-            task_definition: Some(family.to_owned()),
-            include: vec!["TAGS".to_owned()],
-        };
-        let newest = client
-            .call(ecs_rpc::DescribeTaskDefinition, &request)
-            .await?;
-        current.newest.insert(
-            family.to_owned(),
-            Revision {
-                task_definition: newest.task_definition.unwrap_or_default(),
-                tags: newest.tags,
-            },
-        );
+        let newest = revision(client, family).await?;
+        // A revision that was deleted while in use cannot be compared.
+        if let Some(name) = running.get(family).filter(|name| **name != newest.name())
+            && let Ok(deployed) = revision(client, name).await
+        {
+            current.deployed.insert(family.to_owned(), deployed);
+        }
+        current.newest.insert(family.to_owned(), newest);
     }
     Ok(())
+}
+
+async fn revision(client: &Client, name: &str) -> Result<Revision, Status> {
+    let request = ecs::DescribeTaskDefinitionRequest {
+        task_definition: Some(name.to_owned()),
+        include: vec!["TAGS".to_owned()],
+    };
+    let response = client
+        .call(ecs_rpc::DescribeTaskDefinition, &request)
+        .await?;
+    Ok(Revision {
+        task_definition: response.task_definition.unwrap_or_default(),
+        tags: response.tags,
+    })
+}
+
+/// Adds the tags and attributes that the descriptions of routes omit.
+fn complete(state: &ClusterState, current: &mut Current) {
+    let mut arns = Vec::from_iter(
+        current
+            .load_balancer_settings
+            .values()
+            .map(elb::LoadBalancer::load_balancer_arn),
+    );
+    for group in current.target_groups.values_mut() {
+        attribute::add_implied(&mut group.attributes);
+        arns.push(group.target_group_arn());
+    }
+    for (listener, rules) in current.load_balancers.values_mut().flatten() {
+        if let Ok(stored) =
+            name::listener(listener.listener_arn.as_deref()).and_then(|id| state.listener(&id))
+        {
+            listener.attributes = listener_attribute::settable(&stored.attributes);
+        }
+        arns.extend(
+            rules
+                .iter()
+                .map(elb::Rule::rule_arn)
+                .chain([listener.listener_arn()]),
+        );
+    }
+
+    for arn in arns {
+        let pairs = tag::resource(arn).and_then(|resource| state.tags(&resource));
+        let tags = pairs.into_iter().flatten().map(|(key, value)| elb::Tag {
+            key: Some(key.clone()),
+            value: Some(value.clone()),
+        });
+        current.tags.insert(arn.to_owned(), tags.collect());
+    }
 }
 
 /// Returns the target groups of the project's services.
@@ -171,9 +235,13 @@ async fn services(
             .await?
             .services
             .pop();
-        current
-            .services
-            .extend(described.map(|described| (name.clone(), described)));
+        if let Some(mut described) = described {
+            // The API shows a missing grace period as 0, but an explicit 0 behaves differently.
+            described
+                .health_check_grace_period_seconds
+                .take_if(|seconds| *seconds == 0 && !service.spec.settings.names_zero_grace);
+            current.services.insert(name.clone(), described);
+        }
         current.completed.extend(
             service
                 .completed
@@ -183,10 +251,9 @@ async fn services(
         let revision = state.task_definitions.get(&service.spec.task_definition);
         let volumes = revision
             .into_iter()
-            .flat_map(|revision| revision.content.written_data())
-            .filter(|data| !data.starts_with('/'));
+            .flat_map(|revision| revision.content.written_data());
         current
-            .written_volumes
+            .written_data
             .insert(name.clone(), volumes.map(str::to_owned).collect());
         if in_file.contains(name.as_str())
             && document::is_stored::<ScalableTarget>(state, &format!("service/{}", service.id))
@@ -229,7 +296,7 @@ async fn routes(
             .iter()
             .map(|balancer| balancer.name.as_str()),
     );
-    if project.prunes || project.is_up || !names.is_empty() {
+    if project.prunes || project.policy.deletes_removed_routes || !names.is_empty() {
         names.extend(project.record.names(ResourceKind::LoadBalancer));
     }
     if project.prunes {
@@ -250,11 +317,14 @@ async fn routes(
             names: vec![name.to_string()],
             ..Default::default()
         };
+        let mut response = client
+            .call(elb_rpc::DescribeLoadBalancers, &request)
+            .await?;
         current.load_balancer_settings.extend(
-            client
-                .call(elb_rpc::DescribeLoadBalancers, &request)
-                .await?
-                .load_balancers,
+            response
+                .load_balancers
+                .pop()
+                .map(|balancer| (name.to_string(), balancer)),
         );
         let request = elb::DescribeListenersRequest {
             load_balancer_arn: Some(state.arns().load_balancer(name)),
