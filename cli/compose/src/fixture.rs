@@ -45,7 +45,7 @@ pub fn convert_with(text: &str, adjust: impl Fn(&mut Context)) -> Converted {
     adjust(&mut context);
     let document = sources
         .load(&secret_variables::placeholders(&context), &context.boundary)
-        .unwrap()
+        .map_err(|error| vec![Problem::new("", error.to_string())])?
         .document;
     let (mut project, notes) = crate::convert::convert(&document, &context)?;
     project.record.project.name = Some(context.prefix);

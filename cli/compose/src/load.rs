@@ -17,6 +17,8 @@ mod ports;
 mod project;
 mod providers;
 pub(crate) mod recipes;
+#[cfg(feature = "fixture")]
+pub mod samples;
 mod scalar;
 mod schema;
 mod services;

@@ -78,7 +78,7 @@ const INCLUDE: Shape = Fields(&[
     ("project_directory", Path),
 ]);
 
-const SERVICE: Shape = Fields(&[
+pub(super) const SERVICE: Shape = Fields(&[
     // Image and process
     ("image platform pull_policy pull_refresh_after", Text),
     ("build", Keyed("context", &BUILD)),
