@@ -8,20 +8,20 @@ pub(crate) mod client;
 use std::sync::Arc;
 use std::time::Duration;
 
-use futures_util::{StreamExt as _, stream};
+use futures_util::{FutureExt as _, StreamExt as _, stream};
 use rcgen::{CertificateParams, DistinguishedName, KeyPair};
 use roadstead_core::state::document::acme::{Account, Challenge, Method, Order, PrivateAuthority};
 use roadstead_core::state::join::Authority;
 use roadstead_core::{ClusterState, Command, Timestamp};
 use rustls::crypto::ring::default_provider;
 use serde_json::json;
-use tokio::time::{sleep, timeout};
-use tokio_util::sync::CancellationToken;
+use tokio::time::timeout;
 use tonic::Status;
 use tracing::{info, warn};
 
 use crate::error::ApiError;
-use crate::leader::{LeaderTerm, LeaderTerms};
+use crate::jobs::Job;
+use crate::leader::LeaderTerm;
 use crate::sealing::{self, Sealing};
 use crate::store::{Store, document};
 use crate::{certificate, clock, pki};
@@ -43,36 +43,31 @@ type Failure = Box<dyn std::error::Error + Send + Sync>;
 pub(crate) struct Orders {
     store: Store,
     sealing: Arc<Sealing>,
-    leader_terms: LeaderTerms,
 }
 
 impl Orders {
-    pub(crate) fn new(store: Store, sealing: &Arc<Sealing>, leader_terms: &LeaderTerms) -> Self {
-        Self {
-            store,
-            sealing: Arc::clone(sealing),
-            leader_terms: leader_terms.clone(),
-        }
+    pub(crate) fn job<'a>(
+        store: &'a Store,
+        sealing: &'a Arc<Sealing>,
+        term: &Arc<LeaderTerm>,
+    ) -> Job<'a> {
+        let term = Arc::clone(term);
+        Job::every("certificate", TICK, move || {
+            let orders = Self {
+                store: store.clone(),
+                sealing: Arc::clone(sealing),
+            };
+            Box::pin(orders.pass(Arc::clone(&term)).map(Ok))
+        })
     }
 
-    pub(crate) async fn run(self, stop: CancellationToken) {
-        while stop.run_until_cancelled(sleep(TICK)).await.is_some() {
-            if let Ok(leader_term) = self.leader_terms.current() {
-                leader_term
-                    .ended
-                    .run_until_cancelled(self.pass(&leader_term))
-                    .await;
-            }
-        }
-    }
-
-    async fn pass(&self, leader_term: &LeaderTerm) {
+    async fn pass(self, leader_term: Arc<LeaderTerm>) {
         let state = self.store.newest();
         let mut orders = document::readable::<Order>(&state);
         orders.retain(|order| order.is_due(&state, clock::now()));
         stream::iter(orders)
             .for_each_concurrent(MAX_CONCURRENT_ORDERS, |order| {
-                self.attempt(order, leader_term)
+                self.attempt(order, &leader_term)
             })
             .await;
     }

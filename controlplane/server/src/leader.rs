@@ -22,8 +22,34 @@ pub(crate) struct LeaderTerm {
     pub(crate) volume_jobs: parking_lot::Mutex<
         std::collections::BTreeMap<u64, roadstead_proto::agent::VolumeJobReport>,
     >,
+    /// By job: its subjects that are stuck or failing.
+    pub(crate) job_problems:
+        parking_lot::Mutex<std::collections::BTreeMap<&'static str, Vec<String>>>,
     /// Cancelled when leadership moves, so that sessions close and reconnect to the new leader.
     pub(crate) ended: CancellationToken,
+}
+
+/// Keeps the report readable when many subjects fail for one cause.
+const MAX_PROBLEMS_PER_JOB: usize = 5;
+
+impl LeaderTerm {
+    pub(crate) fn new() -> Self {
+        Self {
+            presence: Presence::new(),
+            network: network::Sessions::default(),
+            volume_jobs: parking_lot::Mutex::default(),
+            job_problems: parking_lot::Mutex::default(),
+            ended: CancellationToken::new(),
+        }
+    }
+
+    pub(crate) fn list_job_problems(&self) -> Vec<String> {
+        let jobs = self.job_problems.lock();
+        jobs.values()
+            .flat_map(|problems| problems.iter().take(MAX_PROBLEMS_PER_JOB))
+            .cloned()
+            .collect()
+    }
 }
 
 /// Provides the current leader term to sessions and views that only the leader can serve.
@@ -56,13 +82,13 @@ impl<L: Log> LeaderTerms<L> {
             .ok_or_else(|| self.not_leader())
     }
 
-    #[cfg(test)]
-    pub(crate) async fn until_leading(&self) {
-        self.current
-            .clone()
-            .wait_for(Option::is_some)
-            .await
-            .unwrap();
+    /// Waits until this server leads. Returns `None` when it stops.
+    pub(crate) async fn next(&mut self) -> Option<Arc<LeaderTerm>> {
+        self.current.wait_for(Option::is_some).await.ok()?.clone()
+    }
+
+    pub(crate) fn states(&self) -> watch::Receiver<Arc<roadstead_core::ClusterState>> {
+        self.log.watch()
     }
 
     pub(crate) fn not_leader(&self) -> Status {

@@ -9,6 +9,7 @@
 //! session  reconcile  backup  acme  notify    sessions with agents and load balancers; the leader's loops; background jobs
 //! container_logs  effects                     stored logs; the permissions that writes and automations need
 //! registry  metrics  hosts  launch            images; samples; commands to the roles; placement of standalone tasks
+//! jobs                                        the driver of the leader's jobs
 //! leader                                      state that lasts for one term as the leader
 //! access  network                             callers, permissions and the audit log; each host's view of the task network
 //! convert  store                              protobuf to core types and back; reads and writes of the replicated state
@@ -18,6 +19,7 @@
 //! raft                                        the replicated log
 //! actions  config  pki  presence  issuer      the action log; settings; certificates; heartbeats; OpenID Connect tokens
 //! certificate  webhook  own_socket  disk      imported certificates; outgoing HTTP; a client of this server; free space
+//! trace                                       request IDs and their spans
 //! clock  id                                   the time of day; random ids
 //! seeded  blocking                            time and randomness for the simulation; work on other threads
 //! ```
@@ -40,6 +42,7 @@ mod front;
 mod hosts;
 mod id;
 mod issuer;
+mod jobs;
 mod launch;
 mod leader;
 mod metrics;
@@ -61,6 +64,7 @@ mod session;
 #[cfg(feature = "simulation")]
 pub mod simulation;
 mod store;
+mod trace;
 mod webhook;
 
 pub use config::{

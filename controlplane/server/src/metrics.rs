@@ -21,7 +21,8 @@ use tokio::time::sleep;
 use tokio_util::sync::CancellationToken;
 use tracing::{debug, info, warn};
 
-use crate::leader::{LeaderTerm, LeaderTerms};
+use crate::jobs::{Job, JobError};
+use crate::leader::LeaderTerm;
 use crate::raft::Node;
 use crate::{Config, clock, disk};
 pub(crate) use cloudwatch::{MetricQuery, Reader, Statistic};
@@ -78,10 +79,9 @@ impl Metrics {
         Reader::from_store(&self.store)
     }
 
-    /// Samples while this server leads, and maintains its store, until `stop` is cancelled.
-    pub(crate) async fn run(self: Arc<Self>, leader_terms: LeaderTerms, stop: CancellationToken) {
-        let all =
-            async { tokio::join!(self.sample(&leader_terms), self.settle(), self.catch_up()) };
+    /// Maintains this server's store until `stop` is cancelled.
+    pub(crate) async fn run(self: Arc<Self>, stop: CancellationToken) {
+        let all = async { tokio::join!(self.settle(), self.catch_up()) };
         stop.run_until_cancelled(Box::pin(all)).await;
     }
 
@@ -103,26 +103,36 @@ impl Metrics {
         Ok(())
     }
 
-    async fn sample(self: &Arc<Self>, leader_terms: &LeaderTerms) {
-        loop {
-            let mut at = next_multiple(INTERVAL).await;
-            let Ok(leader_term) = leader_terms.current() else {
-                continue;
-            };
-            // The previous leader can no longer notify this server of missed batches.
-            self.copies.behind.notify_one();
-            let mut sampler = Sampler::default();
-            while !leader_term.ended.is_cancelled() {
-                sampler = self.sample_once(&leader_term, sampler, at).await;
-                let has_many = self.node.newest().tasks.len() > MANY_TASKS;
-                at = next_multiple(if has_many {
-                    INTERVAL_OF_MANY_TASKS
-                } else {
-                    INTERVAL
-                })
-                .await;
-            }
+    pub(crate) fn job<'a>(self: &'a Arc<Self>, term: &Arc<LeaderTerm>) -> Job<'a> {
+        // The previous leader can no longer notify this server of missed batches.
+        self.copies.behind.notify_one();
+
+        let (term, sampler) = (Arc::clone(term), Arc::default());
+        let job = Job::every("metrics", Duration::from_secs(1), move || {
+            Box::pin(self.sample(Arc::clone(&term), Arc::clone(&sampler)))
+        });
+        Job {
+            pause: Duration::ZERO,
+            ..job
         }
+    }
+
+    async fn sample(
+        self: &Arc<Self>,
+        term: Arc<LeaderTerm>,
+        sampler: Arc<parking_lot::Mutex<Sampler>>,
+    ) -> Result<(), JobError> {
+        let has_many = self.node.newest().tasks.len() > MANY_TASKS;
+        let at = next_multiple(if has_many {
+            INTERVAL_OF_MANY_TASKS
+        } else {
+            INTERVAL
+        })
+        .await;
+
+        let earlier = std::mem::take(&mut *sampler.lock());
+        *sampler.lock() = self.sample_once(&term, earlier, at).await;
+        Ok(())
     }
 
     async fn sample_once(

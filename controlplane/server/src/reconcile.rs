@@ -1,7 +1,6 @@
 //! The leader's reconcile loops. They are level-triggered: each pass reads the latest snapshot, and the next pass is
 //! the retry. Restarts, failovers and missed events therefore need no special handling.
 
-mod alarm_calls;
 pub(crate) mod capacity;
 mod hooks;
 mod idle;
@@ -149,11 +148,6 @@ fn spawn<L: Log>(
             runs
         }),
     );
-    loops.spawn(alarm_calls::run(
-        Arc::clone(log),
-        Arc::clone(leader_term),
-        dependencies.webhooks.clone(),
-    ));
     let policies = Vec::from_iter(
         config
             .capacity_providers
@@ -264,6 +258,9 @@ async fn run<L: Log>(
             pass()
         };
         let length = began.elapsed();
+        if length > crate::trace::SLOW {
+            tracing::info!(name, elapsed = ?length, "slow pass");
+        }
         propose(name, &*log, &commands).await;
         if length > LONG_PASS {
             sleep_until(began + (length * PASS_INTERVAL_FACTOR).min(length + TICK)).await;

@@ -147,13 +147,9 @@ impl Sealing {
         Ok(self.named(fingerprint).await?.bytes().to_vec())
     }
 
-    /// Fetches the current key and continues rotations, until `stop`.
+    /// Fetches the current key whenever it changes, until `stop`.
     pub(crate) async fn keep(&self, stop: &CancellationToken) {
-        tokio::select! {
-            () = stop.cancelled() => {}
-            () = Box::pin(self.keep_files()) => {}
-            () = Box::pin(self.run_rotations()) => {}
-        }
+        stop.run_until_cancelled(Box::pin(self.keep_files())).await;
     }
 
     /// Returns the current key. Generates one if there is none or all servers have lost it.

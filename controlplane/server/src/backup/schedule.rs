@@ -13,13 +13,12 @@ use roadstead_core::state::document::backup_schedule::{Destination, Schedule, Sc
 use roadstead_core::{ClusterState, bucket_url};
 use roadstead_proto::console as wire;
 use roadstead_store::blobs::Bucket;
-use tokio::time::sleep;
 use tracing::{info, warn};
 
 use super::{Sources, volumes};
 use crate::convert::seconds;
 use crate::error::ApiError;
-use crate::raft::log::Leadership;
+use crate::jobs::{Job, JobError};
 use crate::store::document;
 use crate::{clock, disk};
 
@@ -53,46 +52,48 @@ pub(crate) fn described(state: &ClusterState) -> Option<wire::BackupSchedule> {
     })
 }
 
-/// Writes backups while this server leads, for as long as it is polled.
-pub(crate) async fn run(sources: Sources) {
-    loop {
-        sleep(SCHEDULE_POLL_INTERVAL).await;
-        let (state, at) = (sources.store.newest(), clock::now());
-        let leads = matches!(sources.store.node.leadership(), Leadership::Here { .. })
-            && !state.is_being_restored();
-        let schedule = document::find::<Schedule>(&state, NAME).ok().flatten();
-        let Some(schedule) = schedule.filter(|schedule| leads && schedule.is_due(at)) else {
-            continue;
-        };
-        let left_out = left_out(&sources, &state, &schedule);
-        let written = Box::pin(write(&sources, &state, &schedule, &left_out))
-            .await
-            .map_err(|error| with_causes(&*error));
-        match &written {
-            Ok(backup) => info!(backup, "a backup is written"),
-            Err(reason) => warn!(reason, "the scheduled backup failed"),
-        }
-        let noted = document::change(&sources.store, NAME, |_, known: Option<Schedule>| {
-            Ok(known.map(|known| match &written {
-                _ if known.destination != schedule.destination => known,
-                Ok(backup) => Schedule {
-                    last: Some((at, backup.clone())),
-                    failure: lack(&left_out).map(|lack| (at, lack)),
-                    ..known
-                },
-                Err(reason) => Schedule {
-                    failure: Some((clock::now(), format!("{reason:.1000}"))),
-                    ..known
-                },
-            }))
-        });
-        if let Err(refusal) = noted.await {
-            warn!(
-                reason = refusal.into_message(),
-                "cannot record the result of a backup"
-            );
-        }
+pub(crate) fn job<'a>(sources: Sources) -> Job<'a> {
+    let job = Job::every("backup", SCHEDULE_POLL_INTERVAL, move || {
+        Box::pin(write_if_due(sources.clone()))
+    });
+    Job {
+        outlives_term: true,
+        stuck_after: Duration::from_hours(12),
+        ..job
     }
+}
+
+async fn write_if_due(sources: Sources) -> Result<(), JobError> {
+    let (state, at) = (sources.store.newest(), clock::now());
+    let schedule = document::find::<Schedule>(&state, NAME).ok().flatten();
+    let Some(schedule) = schedule.filter(|schedule| schedule.is_due(at)) else {
+        return Ok(());
+    };
+
+    let left_out = left_out(&sources, &state, &schedule);
+    let written = Box::pin(write(&sources, &state, &schedule, &left_out))
+        .await
+        .map_err(|error| with_causes(&*error));
+    match &written {
+        Ok(backup) => info!(backup, "a backup is written"),
+        Err(reason) => warn!(reason, "the scheduled backup failed"),
+    }
+
+    let noted = document::change(&sources.store, NAME, |_, known: Option<Schedule>| {
+        Ok(known.map(|known| match &written {
+            _ if known.destination != schedule.destination => known,
+            Ok(backup) => Schedule {
+                last: Some((at, backup.clone())),
+                failure: lack(&left_out).map(|lack| (at, lack)),
+                ..known
+            },
+            Err(reason) => Schedule {
+                failure: Some((clock::now(), format!("{reason:.1000}"))),
+                ..known
+            },
+        }))
+    });
+    Ok(noted.await.map(drop)?)
 }
 
 /// Returns the volumes to skip because their hosts are disconnected. They are skipped only after a failed attempt,

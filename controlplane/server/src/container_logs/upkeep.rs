@@ -16,7 +16,6 @@ use tonic::Status;
 use super::peer::{List, Request};
 use super::{ContainerLogs, stream};
 use crate::convert::date;
-use crate::raft::log::Leadership;
 use crate::{clock, disk};
 
 const HOUR_MS: i64 = 3_600_000;
@@ -30,7 +29,7 @@ const MAX_SENTENCES: usize = 5;
 type Job = fn(&ContainerLogs) -> BoxFuture<'_, Result<(), Status>>;
 
 /// Each job with its interval in seconds.
-const JOBS: [(&str, u64, Job); 6] = [
+const JOBS: [(&str, u64, Job); 5] = [
     ("publish the metrics of log filters", 2, |logs| {
         Box::pin(logs.publish_metrics())
     }),
@@ -45,9 +44,6 @@ const JOBS: [(&str, u64, Job); 6] = [
     }),
     ("delete archived logs", 60, |logs| {
         Box::pin(logs.delete_expired_objects())
-    }),
-    ("delete empty log streams", 3600, |logs| {
-        Box::pin(logs.delete_empty_streams())
     }),
 ];
 
@@ -209,9 +205,9 @@ impl ContainerLogs {
         .await
     }
 
-    async fn delete_empty_streams(&self) -> Result<(), Status> {
+    pub(crate) async fn delete_empty_streams(&self) -> Result<(), Status> {
         let (state, now) = (self.node.newest(), clock::now_for_expiry().0);
-        if !matches!(self.node.leadership(), Leadership::Here { .. }) {
+        if state.documents_of(DocumentKind::LogStream).next().is_none() {
             return Ok(());
         }
         let (members, listings) = self

@@ -25,13 +25,13 @@ use sha2::{Digest as _, Sha256};
 use tokio::sync::Semaphore;
 use tokio::time::{Instant, sleep, timeout};
 use tokio_util::sync::CancellationToken;
-use tokio_util::task::TaskTracker;
 use tracing::warn;
 
 use crate::blocking::blocking;
 use crate::config::{HostDriver, ManagedProvider};
 use crate::hosts::Hosts;
-use crate::leader::LeaderTerms;
+use crate::jobs::{Job, JobError, Step};
+use crate::leader::LeaderTerm;
 use crate::raft::Node;
 use crate::{Config, clock, id, pki};
 use auto_scaling::AutoScaling;
@@ -51,26 +51,41 @@ struct Scaler {
     aws: roadstead_aws::Client,
 }
 
-/// Starts one loop for each provider that has a driver. The loops act only while this server leads.
-pub(crate) fn spawn(
-    node: &Arc<Node>,
-    config: &Config,
-    hosts: &Arc<Hosts>,
-    terms: &LeaderTerms,
-    tasks: &TaskTracker,
-    stop: &CancellationToken,
-) {
-    for provider in &config.capacity_providers {
-        let scaler = Scaler {
-            node: Arc::clone(node),
-            hosts: Arc::clone(hosts),
-            provider: provider.clone(),
-            aws: config.aws_client.clone(),
-        };
-        tasks.spawn(
-            stop.clone()
-                .run_until_cancelled_owned(scaler.run(terms.clone())),
-        );
+/// Returns the job that scales the providers with a driver.
+pub(crate) fn job<'a>(
+    node: &'a Arc<Node>,
+    config: &'a Config,
+    hosts: &'a Arc<Hosts>,
+    term: &LeaderTerm,
+) -> Job<'a> {
+    let (ended, began) = (term.ended.clone(), Instant::now());
+    let job = Job::new("host scaling", super::SLOW_TICK, move |_| {
+        let steps = config.capacity_providers.iter().map(|provider| {
+            let scaler = Scaler {
+                node: Arc::clone(node),
+                hosts: Arc::clone(hosts),
+                provider: provider.clone(),
+                aws: config.aws_client.clone(),
+            };
+            Step::new(
+                provider.policy.provider.clone(),
+                Box::pin(scaler.step(ended.clone(), began)),
+            )
+        });
+        steps.collect()
+    });
+
+    // The next leader will not repeat the calls of a pass that has committed its intent.
+    let longest_poll = config
+        .capacity_providers
+        .iter()
+        .map(|provider| provider.poll_interval)
+        .max();
+    Job {
+        pause: Duration::ZERO,
+        outlives_term: true,
+        stuck_after: job.stuck_after + longest_poll.unwrap_or_default(),
+        ..job
     }
 }
 
@@ -100,20 +115,16 @@ impl Listing {
 }
 
 impl Scaler {
-    /// A pass that has committed its intent finishes even after the term: the next leader will not repeat its calls.
-    async fn run(self, terms: LeaderTerms) {
-        loop {
-            let (term, started) = (terms.current().ok(), Instant::now());
-            while let Some(term) = term.as_ref().filter(|term| !term.ended.is_cancelled()) {
-                if let Err(error) = Box::pin(self.pass(&term.ended, started.elapsed())).await {
-                    warn!(provider = self.provider.policy.provider, %error, "cannot scale hosts; the next pass will retry");
-                }
-                term.ended
-                    .run_until_cancelled(sleep(self.provider.poll_interval))
-                    .await;
-            }
-            sleep(super::TICK).await;
-        }
+    async fn step(
+        self,
+        term_ended: CancellationToken,
+        term_began: Instant,
+    ) -> Result<(), JobError> {
+        let result = Box::pin(self.pass(&term_ended, term_began.elapsed())).await;
+        term_ended
+            .run_until_cancelled(sleep(self.provider.poll_interval))
+            .await;
+        result.map_err(JobError::new)
     }
 
     async fn pass(

@@ -16,9 +16,8 @@ use tracing::{info, warn};
 use self::flapping::FlapDetector;
 use super::Dependencies;
 use crate::leader::{LeaderTerm, LeaderTerms};
-use crate::presence::Presence;
 use crate::raft::log::{Leadership, Log};
-use crate::{Config, id, network, pki};
+use crate::{Config, id, pki};
 
 const FIRST_PAUSE: Duration = Duration::from_millis(50);
 const MAX_PAUSE: Duration = Duration::from_secs(1);
@@ -89,12 +88,7 @@ async fn leader_term<L: Log>(
             drop(log.watch().wait_for(|state| !state.is_being_restored()).await);
         } => {}
     }
-    let leader_term = Arc::new(LeaderTerm {
-        presence: Presence::new(),
-        network: network::Sessions::default(),
-        volume_jobs: parking_lot::Mutex::default(),
-        ended: CancellationToken::new(),
-    });
+    let leader_term = Arc::new(LeaderTerm::new());
     let loops = TaskTracker::new();
     super::spawn(log, config, &leader_term, dependencies, &loops);
     loops.close();

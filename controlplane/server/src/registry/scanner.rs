@@ -15,12 +15,13 @@ use roadstead_scan::{Advisories, Finding, Inventory, Layers, ScanError};
 use roadstead_store::blobs::CHUNK;
 use serde::{Deserialize, Serialize};
 use tokio::io::AsyncWriteExt as _;
-use tokio::time::{Instant, sleep};
+use tokio::time::Instant;
 use tokio_util::io::SyncIoBridge;
 
 use super::{Registry, blocking, unavailable};
 use crate::clock;
 use crate::error::ApiError;
+use crate::jobs::{Job, JobError};
 
 const TICK: Duration = Duration::from_millis(500);
 /// The retry delay for an image whose blobs cannot be read.
@@ -35,6 +36,13 @@ struct Report {
 
 /// The advisories that were used last, with their digest.
 type CachedAdvisories = Option<(Digest, Arc<Advisories>)>;
+
+#[derive(Clone, Default)]
+struct Progress {
+    /// The registry at the start of the last pass.
+    done: state::Registry,
+    failed: BTreeMap<Digest, Instant>,
+}
 
 impl Registry {
     /// Replaces the advisories of a release, and returns its name.
@@ -91,26 +99,37 @@ impl Registry {
         }
     }
 
-    pub(super) async fn scan_as_needed(self: &Arc<Self>) {
-        let (mut done, mut failed) = (
-            state::Registry::default(),
-            BTreeMap::<Digest, Instant>::new(),
-        );
-        loop {
-            sleep(TICK).await;
-            let now = self.node.newest().registry.clone();
-            let is_unchanged =
-                now.repositories.ptr_eq(&done.repositories) && now.advisories == done.advisories;
-            if now.generation == 0 || (is_unchanged && failed.is_empty()) || !self.leads() {
-                continue;
-            }
-            failed.retain(|_, at| at.elapsed() < AFTER_FAILURE);
-            let outcome = Box::pin(self.scan_all(&mut failed)).await;
-            if outcome.is_err() || failed.is_empty() {
-                self.note("scan images", outcome);
-            }
-            done = now;
+    pub(super) fn scan_job(self: &Arc<Self>) -> Job<'_> {
+        let progress = Arc::default();
+        let job = Job::every("image scan", TICK, move || {
+            Box::pin(self.scan_changes(Arc::clone(&progress)))
+        });
+        // New advisories make every image due.
+        Job {
+            stuck_after: Duration::from_hours(12),
+            ..job
         }
+    }
+
+    async fn scan_changes(
+        self: &Arc<Self>,
+        progress: Arc<parking_lot::Mutex<Progress>>,
+    ) -> Result<(), JobError> {
+        let Progress { done, mut failed } = progress.lock().clone();
+        let now = self.node.newest().registry.clone();
+        let is_unchanged =
+            now.repositories.ptr_eq(&done.repositories) && now.advisories == done.advisories;
+        if now.generation == 0 || (is_unchanged && failed.is_empty()) {
+            return Ok(());
+        }
+
+        failed.retain(|_, at| at.elapsed() < AFTER_FAILURE);
+        let outcome = Box::pin(self.scan_all(&mut failed)).await;
+        if outcome.is_err() || failed.is_empty() {
+            self.note("scan images", outcome);
+        }
+        *progress.lock() = Progress { done: now, failed };
+        Ok(())
     }
 
     /// Runs all due scans, stopping at the first failure.
@@ -119,7 +138,7 @@ impl Registry {
         failed: &mut BTreeMap<Digest, Instant>,
     ) -> Result<(), ApiError> {
         let mut loaded = None;
-        while self.leads() {
+        loop {
             let state = self.node.newest();
             let (registry, skipped) = (state.registry.clone(), failed.clone());
             let Some((repository, digest, image)) =

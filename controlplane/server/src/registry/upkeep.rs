@@ -6,6 +6,8 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures_util::FutureExt as _;
+use futures_util::future::BoxFuture;
 use parking_lot::Mutex;
 use roadstead_core::registry::{copies, garbage};
 use roadstead_core::state::document::repository::Repository;
@@ -19,7 +21,7 @@ use tracing::{info, warn};
 use super::{Registry, blocking, command, unavailable};
 use crate::clock;
 use crate::error::ApiError;
-use crate::raft::log::Leadership;
+use crate::jobs::{Job, Step};
 use crate::registry::lifecycle::lifecycle_policy;
 use crate::store::document;
 
@@ -33,27 +35,78 @@ const CHANGES_AT_ONCE: usize = 64;
 /// The error from each loop's last pass, if it failed.
 pub(super) type LoopErrors = Mutex<BTreeMap<&'static str, String>>;
 
+type Pass = fn(&Registry) -> BoxFuture<'_, Result<(), ApiError>>;
+
+/// Records the errors of one of the leader's activities, and forgets them when the term ends.
+struct TermErrors<'a>(&'a Registry, &'static str);
+
+impl<'a> TermErrors<'a> {
+    fn step(&self, pass: BoxFuture<'a, Result<(), ApiError>>) -> Step<'a> {
+        let Self(registry, activity) = *self;
+        Step::new(
+            String::new(),
+            Box::pin(
+                pass.map(move |result| registry.note(activity, result))
+                    .map(Ok),
+            ),
+        )
+    }
+}
+
+impl Drop for TermErrors<'_> {
+    fn drop(&mut self) {
+        self.0.note(self.1, Ok(()));
+    }
+}
+
+fn often(settings: &RegistrySettings) -> Duration {
+    (settings.grace_period.min(settings.repair_after) / 2).min(MAX_PAUSE)
+}
+
 impl Registry {
     /// Runs the loops until the server stops.
     pub(crate) async fn run(self: Arc<Self>) {
-        let often = |settings: &RegistrySettings| {
-            (settings.grace_period.min(settings.repair_after) / 2).min(MAX_PAUSE)
-        };
         let loops = async {
             tokio::join!(
-                self.repeat("clean up its disk", often, || self.tidy_disk()),
-                self.repeat("copy blobs", often, || self.repair()),
-                self.repeat("collect garbage", often, || self.collect()),
-                // Listing a bucket costs money.
-                self.repeat(
-                    "maintain the bucket",
-                    |settings| settings.grace_period / 2,
-                    || self.tidy_bucket()
-                ),
-                self.scan_as_needed(),
+                self.repeat("clean up its disk", || self.tidy_disk()),
+                self.repeat("copy blobs", || self.repair())
             )
         };
         self.stop.run_until_cancelled(Box::pin(loops)).await;
+    }
+
+    /// Returns the work that only the leader does. Its failures are problems of the registry.
+    pub(crate) fn jobs(self: &Arc<Self>) -> Vec<Job<'_>> {
+        vec![
+            self.job("image expiry", "collect garbage", often, |registry| {
+                Box::pin(registry.collect())
+            }),
+            // Listing a bucket costs money.
+            self.job(
+                "registry bucket",
+                "maintain the bucket",
+                |settings| settings.grace_period / 2,
+                |registry| Box::pin(registry.tidy_bucket()),
+            ),
+            self.scan_job(),
+        ]
+    }
+
+    fn job(
+        &self,
+        name: &'static str,
+        activity: &'static str,
+        pause: fn(&RegistrySettings) -> Duration,
+        pass: Pass,
+    ) -> Job<'_> {
+        let (mut last, errors) = (None::<Instant>, TermErrors(self, activity));
+        Job::new(name, TICK, move |state| {
+            if last.is_some_and(|last| last.elapsed() < pause(&state.registry.settings).max(TICK)) {
+                return Vec::new();
+            }
+            last = Some(Instant::now());
+            vec![errors.step(pass(self))]
+        })
     }
 
     /// Lists the registry problems visible to this server.
@@ -85,21 +138,16 @@ count => Err(Rejection::client(format!("Server {id} has the only copy of {count}
 }
     }
 
-    pub(super) fn leads(&self) -> bool {
-        matches!(self.node.leadership(), Leadership::Here { .. }) && !self.config.is_rehearsal
-    }
-
     async fn repeat<Pass: Future<Output = Result<(), ApiError>>>(
         &self,
         job: &'static str,
-        pause: fn(&RegistrySettings) -> Duration,
         pass: impl Fn() -> Pass,
     ) {
         let mut last: Option<Instant> = None;
         loop {
             sleep(TICK).await;
             if last
-                .is_none_or(|last| last.elapsed() >= pause(&self.node.newest().registry.settings))
+                .is_none_or(|last| last.elapsed() >= often(&self.node.newest().registry.settings))
             {
                 self.note(job, Box::pin(pass()).await);
                 last = Some(Instant::now());
@@ -155,7 +203,7 @@ count => Err(Rejection::client(format!("Server {id} has the only copy of {count}
     }
 
     async fn tidy_bucket(&self) -> Result<(), ApiError> {
-        let Some(bucket) = self.bucket().await?.filter(|_| self.leads()) else {
+        let Some(bucket) = self.bucket().await? else {
             return Ok(());
         };
         let failed = |error| self.cannot("use the bucket", &error);
@@ -232,9 +280,6 @@ count => Err(Rejection::client(format!("Server {id} has the only copy of {count}
     }
 
     async fn collect(&self) -> Result<(), ApiError> {
-        if !self.leads() {
-            return Ok(());
-        }
         let Some(state) = self.used().await? else {
             return Ok(());
         };

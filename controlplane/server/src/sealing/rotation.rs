@@ -17,11 +17,9 @@ use tracing::{info, warn};
 use super::{FIRST_PAUSE, MAX_PAUSE, Sealing, SealingError};
 use crate::blocking::blocking;
 use crate::clock;
-use crate::raft::log::Leadership;
 
 /// The ciphertext in one raft command.
 const BATCH_BYTES: usize = 256 << 10;
-const RETRY_PAUSE: Duration = Duration::from_secs(1);
 /// A request can seal a value before a rotation and store it afterwards. The leader looks for such values for this long.
 const SWEEP_PERIOD: Duration = Duration::from_secs(600);
 const SWEEP_INTERVAL: Duration = Duration::from_secs(10);
@@ -74,36 +72,28 @@ impl Sealing {
         Ok(Ok(()))
     }
 
-    /// Continues rotations whenever this server leads. Returns when raft stops.
-    pub(super) async fn run_rotations(&self) {
-        let mut newest = self.node.watch();
-        loop {
-            let started = async {
-                newest
-                    .wait_for(|state| state.is_rotating_key())
-                    .await
-                    .is_ok()
-            };
-            if timeout(SWEEP_INTERVAL, started).await == Ok(false) {
-                return;
-            }
-            let state = self.node.newest();
-            let is_recent = state.key_rotation.as_ref().is_some_and(|rotation| {
-                rotation
-                    .finished_at
-                    .is_none_or(|at| clock::now().since(at) < SWEEP_PERIOD)
-            });
-            if is_recent && matches!(self.node.leadership(), Leadership::Here { .. }) {
-                match self.advance_rotation(state).await {
-                    Ok(()) => continue,
-                    Err(error) => {
-                        let error: &dyn Error = &*error;
-                        warn!(error, "cannot re-encrypt secrets; retrying");
-                    }
-                }
-            }
-            sleep(RETRY_PAUSE).await;
+    /// Completes a rotation, and for a while re-encrypts the values that arrive with an old key.
+    pub(crate) async fn continue_rotation(&self) -> Result<(), Failure> {
+        while self.node.newest().is_rotating_key() {
+            self.advance_rotation(self.node.newest()).await?;
         }
+
+        let state = self.node.newest();
+        let finished_at = state
+            .key_rotation
+            .as_ref()
+            .and_then(|rotation| rotation.finished_at);
+        if finished_at.is_some_and(|at| clock::now().since(at) < SWEEP_PERIOD) {
+            self.advance_rotation(state).await?;
+            drop(
+                timeout(
+                    SWEEP_INTERVAL,
+                    self.node.watch().wait_for(|state| state.is_rotating_key()),
+                )
+                .await,
+            );
+        }
+        Ok(())
     }
 
     /// Re-encrypts one batch of values, or finishes the rotation if none is left.

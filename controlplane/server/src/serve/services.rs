@@ -1,26 +1,29 @@
 //! Creates the long-lived parts of a server on a running raft node, and starts their background jobs. Nothing listens yet.
 
 use std::sync::Arc;
+use std::time::Duration;
 
+use futures_util::TryFutureExt as _;
 use futures_util::future::BoxFuture;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
 use crate::access::audit::Audit;
 use crate::access::aws_roles::AwsRoles;
-use crate::api::roadstead::problems;
+use crate::api::roadstead::{patching, problems, project};
 use crate::api::{Api, Services};
 use crate::backup::resume::Resumption;
 use crate::container_logs::ContainerLogs;
 use crate::hosts::Hosts;
 use crate::issuer::Issuers;
+use crate::jobs::{self, Job, JobError};
+use crate::leader::LeaderTerm;
 use crate::metrics::Metrics;
 use crate::raft::Node;
 use crate::registry::Registry;
 use crate::sealing::{self, Sealing};
 use crate::session::{LogRelay, StreamRelay};
-use crate::store::Store;
-use crate::{Config, acme, backup, effects, notify, reconcile, renewal, sealed_url};
+use crate::{Config, acme, backup, effects, reconcile, renewal, sealed_url};
 
 /// The jobs run on `tasks` until `stop`.
 pub(crate) fn start(
@@ -53,32 +56,79 @@ pub(crate) fn start(
         streams: StreamRelay::default(),
         outbox: Arc::default(),
         resumption: Resumption::default(),
+        retry_turn: tokio::sync::Semaphore::new(1),
         unreadable: parking_lot::Mutex::default(),
         stop: stop.clone(),
         metrics,
         leader_terms,
         sealing,
     };
-    reconcile::capacity::spawn(
-        node,
-        config,
-        &services.hosts,
-        &services.leader_terms,
-        tasks,
-        stop,
-    );
     let api = Api::new(node, services);
-    for job in jobs(&api) {
+    for job in background(&api) {
         tasks.spawn(job);
     }
     api
 }
 
-fn jobs(api: &Api) -> Vec<BoxFuture<'static, ()>> {
+type JobGroup = for<'a> fn(&'a Api, &Arc<LeaderTerm>) -> Vec<Job<'a>>;
+
+/// Each group has its own task, so that a busy one delays no other.
+const LEADER_JOBS: &[JobGroup] = &[
+    |api, term| {
+        vec![jobs::releases::job(term, |decision| {
+            Box::pin(project::release::runner::step(api, decision))
+        })]
+    },
+    |api, _| project::removal::jobs(api),
+    |api, _| vec![patching::runner::job(api)],
+    |api, _| vec![backup::schedule::job(api.backup_sources())],
+    |api, term| vec![acme::Orders::job(api, &api.services.sealing, term)],
+    |api, term| {
+        vec![reconcile::capacity::job(
+            &api.node,
+            &api.services.config,
+            &api.services.hosts,
+            term,
+        )]
+    },
+    |api, term| vec![api.services.metrics.job(term)],
+    |api, _| api.services.registry.jobs(),
+    |api, _| {
+        vec![
+            Job::every("key rotation", Duration::from_secs(1), || {
+                Box::pin(
+                    api.services
+                        .sealing
+                        .continue_rotation()
+                        .map_err(JobError::new),
+                )
+            }),
+            Job::every("log stream expiry", Duration::from_hours(1), || {
+                Box::pin(
+                    api.services
+                        .logs
+                        .delete_empty_streams()
+                        .map_err(|status| JobError::new(status.message())),
+                )
+            }),
+        ]
+    },
+];
+
+async fn lead(api: Api, group: JobGroup) {
+    jobs::drive(api.services.leader_terms.clone(), &|term| group(&api, term)).await;
+}
+
+async fn notify(api: Api) {
+    api.notifier()
+        .run(&|| Box::pin(problems::observe(&api)))
+        .await;
+}
+
+fn background(api: &Api) -> Vec<BoxFuture<'static, ()>> {
     let Services {
         config,
         sealing,
-        leader_terms,
         audit,
         logs,
         metrics,
@@ -93,19 +143,13 @@ fn jobs(api: &Api) -> Vec<BoxFuture<'static, ()>> {
         let job = stop.clone().run_until_cancelled_owned(job);
         Box::pin(async { job.await.unwrap_or_default() })
     };
-    let observer = api.clone();
-    let observe: notify::Observe = Box::new(move || {
-        let api = observer.clone();
-        Box::pin(async move { problems::observe(&api).await })
-    });
-    let orders = acme::Orders::new(Store::new(node, None), sealing, leader_terms);
     let resume = resumption
         .clone()
         .run(Arc::clone(node), Arc::clone(hosts), Arc::clone(config));
     let (sealing, stop_sealing) = (Arc::clone(sealing), stop.clone());
 
     let mut jobs: Vec<BoxFuture<'static, ()>> = vec![
-        Box::pin(Arc::clone(metrics).run(leader_terms.clone(), stop.clone())),
+        Box::pin(Arc::clone(metrics).run(stop.clone())),
         Box::pin(Arc::clone(registry).run()),
         Box::pin(Arc::clone(audit).run(config.audit_destination.clone(), stop.clone())),
         Box::pin(async move { sealing.keep(&stop_sealing).await }),
@@ -115,24 +159,18 @@ fn jobs(api: &Api) -> Vec<BoxFuture<'static, ()>> {
         return jobs;
     }
 
-    jobs.push(Box::pin(orders.run(stop.clone())));
+    jobs.extend(
+        LEADER_JOBS
+            .iter()
+            .map(|group| until_stop(Box::pin(lead(api.clone(), *group)))),
+    );
     jobs.extend([
         until_stop(Box::pin(resume)),
         until_stop(Box::pin(effects::automation::audit_runs(
             Arc::clone(node),
             Arc::clone(audit),
         ))),
-        until_stop(Box::pin(
-            crate::api::roadstead::project::removal::expire_previews(api.clone()),
-        )),
-        until_stop(Box::pin(
-            crate::api::roadstead::project::release::runner::run(api.clone()),
-        )),
-        until_stop(Box::pin(crate::api::roadstead::patching::runner::run(
-            api.clone(),
-        ))),
-        until_stop(Box::pin(api.notifier().run(observe))),
-        until_stop(Box::pin(backup::schedule::run(api.backup_sources()))),
+        until_stop(Box::pin(notify(api.clone()))),
         until_stop(Box::pin(renewal::keep(
             Arc::clone(config),
             Arc::clone(node),

@@ -10,9 +10,11 @@ use roadstead_core::id::{ClusterName, ServiceId, ServiceName};
 use roadstead_core::scaling::alarm_rule;
 use roadstead_core::state::document::DocumentId;
 use roadstead_core::{ClusterState, Command, Rejection};
+use roadstead_proto::console::console_client::ConsoleClient;
 use roadstead_proto::console::{
     DeleteUnreadableRecordRequest, DeleteUnreadableRecordResponse, DescribeControlPlaneRequest,
-    ListProblemsRequest, ListProblemsResponse, Problem, QueryMetricsRequest,
+    ListJobProblemsRequest, ListJobProblemsResponse, ListProblemsRequest, ListProblemsResponse,
+    Problem, QueryMetricsRequest,
 };
 
 use super::{control_plane, metrics};
@@ -24,14 +26,19 @@ use crate::blocking::blocking;
 use crate::clock;
 use crate::convert::name;
 use crate::error::ApiError;
+use crate::leader::forward;
 
 operations! {
     [grpc(console::console_rpc)] {
-        ListProblems: list, by_request(requirement);
+        ListProblems: list, by_request(requirement).direct(OnlyReads);
         DeleteUnreadableRecord: delete_unreadable, write(Global(Admin));
+    }
+    [grpc(console::console_rpc), servers] {
+        ListJobProblems: list_job_problems, read(Global(Viewer)).on_leader();
     }
 }
 
+const LEADER_TIMEOUT: std::time::Duration = std::time::Duration::from_secs(1);
 const REQUESTS: &str =
     "sum by (cluster, service, code) (increase(roadstead_deployment_answers_total[1m]))";
 
@@ -72,6 +79,34 @@ async fn list(api: &Api, request: ListProblemsRequest) -> Result<ListProblemsRes
     Ok(ListProblemsResponse {
         problems: rows.map(to_proto).collect(),
     })
+}
+
+async fn list_job_problems(
+    api: &Api,
+    _request: ListJobProblemsRequest,
+) -> Result<ListJobProblemsResponse, tonic::Status> {
+    let problems = api.services.leader_terms.current()?.list_job_problems();
+    Ok(ListJobProblemsResponse { problems })
+}
+
+/// Returns none if the leader does not answer. That is a problem of its own.
+async fn job_problems(api: &Api) -> Vec<String> {
+    if let Ok(term) = api.services.leader_terms.current() {
+        return term.list_job_problems();
+    }
+
+    let call = async {
+        let mut leader = ConsoleClient::new(forward::channel(&api.node).await?);
+        leader
+            .list_job_problems(forward::passed_on(ListJobProblemsRequest {}))
+            .await
+            .ok()
+    };
+    let response = tokio::time::timeout(LEADER_TIMEOUT, call)
+        .await
+        .ok()
+        .flatten();
+    response.map_or_else(Vec::new, |response| response.into_inner().problems)
 }
 
 /// The resource's own operations cannot delete it, because they read it first.
@@ -126,6 +161,9 @@ pub(crate) async fn observe(api: &Api) -> HealthObservations {
 
 async fn observe_clusters(api: &Api, observed: &mut HealthObservations) {
     observed.unreadable = find_unreadable(api, api.newest()).await;
+    observed
+        .problems
+        .insert("jobs", Box::pin(job_problems(api)).await);
     observed.refused = super::automation::refused(api).await;
     let traffic = observe_traffic(api, observed).await;
     note_failure(observed, "metrics", traffic);

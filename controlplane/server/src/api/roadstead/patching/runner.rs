@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use futures_util::TryFutureExt as _;
 use roadstead_core::id::ContainerInstanceId;
 use roadstead_core::patching::{self, Progress, RoleStatus};
 use roadstead_core::state::document::host_patch::{HostPatch, Phase};
@@ -9,33 +10,26 @@ use roadstead_core::state::join::Role;
 use roadstead_proto::console::{AgentFacts, InspectHostsRequest, RoleReport};
 use roadstead_proto::maintenance::RunHostCommand;
 use roadstead_proto::maintenance::order::Kind;
-use tracing::warn;
 
 use crate::api::Api;
 use crate::clock;
 use crate::error::ApiError;
+use crate::jobs::Job;
 
 const INTERVAL: Duration = Duration::from_secs(1);
 const DEADLINE: Duration = Duration::from_secs(5);
 /// The data format of the first load balancers that fail their health check before a reboot.
 const WITHDRAWAL_FORMAT: u32 = 13;
 
-pub(crate) async fn run(api: Api) {
-    loop {
-        tokio::time::sleep(INTERVAL).await;
-        if api.services.leader_terms.current().is_ok()
-            && HostPatch::is_running(&api.newest())
-            && let Err(error) = Box::pin(step(&api)).await
-        {
-            warn!(
-                error = error.into_message(),
-                "cannot continue patching hosts; retrying"
-            );
-        }
-    }
+pub(crate) fn job(api: &Api) -> Job<'_> {
+    Job::every("host patching", INTERVAL, || Box::pin(step(api).err_into()))
 }
 
 async fn step(api: &Api) -> Result<(), ApiError> {
+    if !HostPatch::is_running(&api.newest()) {
+        return Ok(());
+    }
+
     let roles = statuses(
         &api.services
             .hosts

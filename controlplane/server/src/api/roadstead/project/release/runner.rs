@@ -1,123 +1,46 @@
-//! Runs the releases on the leader. [`release::next`] makes the decisions.
+//! Carries out the decisions of the release job through the API.
 
 use std::collections::BTreeSet;
 use std::ops::Range;
-use std::time::Duration;
 
-use futures_util::StreamExt as _;
-use futures_util::stream::FuturesUnordered;
 use roadstead_core::ClusterState;
 use roadstead_core::id::TaskId;
-use roadstead_core::release::{self, Next, Stalls, rollback};
+use roadstead_core::release::{self, Next, rollback};
 use roadstead_core::state::document::project::{self, Project};
-use roadstead_core::state::release::{
-    Cause, Failure, Kind, Progress, Release, ReleaseId, Step, Verb,
-};
+use roadstead_core::state::release::{Cause, Failure, Kind, Progress, Release, Step, Verb};
 use roadstead_core::state::service::ServiceStatus;
 use roadstead_project::arn::last_part;
 use roadstead_project::{Action, plan};
 use roadstead_proto::ecs::ecs_rpc;
-use tokio::time::{Instant, sleep, timeout};
 use tonic::Status;
-use tracing::{info, warn};
+use tracing::info;
 
 use super::super::inventory;
-use super::client::{Client, invalid, is_transient};
 use super::planning::{Plan, stored_action, stored_record};
 use super::{describe, execute};
 use crate::access::audit;
 use crate::actions::trail::{Changes, recording};
 use crate::api::Api;
+use crate::api::roadstead::client::{Client, invalid, is_transient};
 use crate::error::{ApiError, DENIED, fault};
+use crate::jobs::JobError;
+use crate::jobs::releases::Decision;
 use crate::store::document;
 use crate::{actions, clock};
 
-/// The least time between two looks at a release that is waiting.
-const MIN_PAUSE: Duration = Duration::from_millis(25);
-/// Timeouts and the pauses between a job's attempts end without a change of the state.
-const MAX_PAUSE: Duration = Duration::from_millis(500);
-/// A step that keeps failing with transient errors for this long is rejected.
-const RETRY_TIMEOUT: Duration = Duration::from_mins(5);
-
-/// Follows every active release, on all servers. Only the leader acts.
-pub(crate) async fn run(api: Api) {
-    let (mut states, mut seen) = (api.node.watch(), None);
-    let (mut followed, mut followers) = (BTreeSet::new(), FuturesUnordered::new());
-    loop {
-        let releases = states.borrow_and_update().releases.clone();
-        if seen.as_ref().is_none_or(|seen| !releases.ptr_eq(seen)) {
-            for (id, release) in &releases {
-                if release.status.is_active() && followed.insert(id.clone()) {
-                    followers.push(Box::pin(follow(&api, id.clone())));
-                }
-            }
-            seen = Some(releases);
-        }
-        tokio::select! {
-            Some(id) = followers.next() => {
-                // After `ctl down`, a new release can have the same number.
-                followed.remove(&id);
-                seen = None;
-            }
-            changed = states.changed() => if changed.is_err() { return },
-        }
-    }
-}
-
-async fn follow(api: &Api, id: ReleaseId) -> ReleaseId {
-    let (mut states, began) = (api.node.watch(), Instant::now());
-    let (mut stalls, mut failing_since) = (Stalls::default(), None::<Instant>);
-    loop {
-        let state = states.borrow_and_update().clone();
-        let Some(release) = state
-            .releases
-            .get(&id)
-            .filter(|release| release.status.is_active())
-        else {
-            return id;
-        };
-        let Ok(leader_term) = api.services.leader_terms.current() else {
-            (stalls, failing_since) = Default::default();
-            sleep(MAX_PAUSE).await;
-            continue;
-        };
-
-        for service in release
-            .services
-            .keys()
-            .filter_map(|name| state.services.get(&id.service(name)))
-        {
-            if leader_term
-                .presence
-                .wait_of(&state, service, clock::now())
-                .is_some()
-            {
-                stalls.excuse(service.primary().id, began.elapsed());
-            }
-        }
-        let stalled = stalls.update(&state, release, began.elapsed());
-        let next = release::next(&state, release, &stalled, clock::now());
-        if matches!(next, Next::Wait(_)) {
-            sleep(MIN_PAUSE).await;
-            drop(timeout(MAX_PAUSE, states.changed()).await);
-            continue;
-        }
-        let runner = Runner {
-            api: api.as_author(&release.author),
-            release,
-            retries: failing_since.is_none_or(|since| since.elapsed() < RETRY_TIMEOUT),
-        };
-        match actions::by(release.author.name.clone(), Box::pin(runner.act(next))).await {
-            Ok(()) => failing_since = None,
-            Err(status) => {
-                if failing_since.is_none() {
-                    warn!(release = %id, error = status.message(), "a release cannot continue yet");
-                }
-                failing_since.get_or_insert_with(Instant::now);
-                sleep(MAX_PAUSE).await;
-            }
-        }
-    }
+pub(crate) async fn step(api: &Api, decision: Decision) -> Result<(), JobError> {
+    let Decision {
+        release,
+        next,
+        retries,
+    } = decision;
+    let runner = Runner {
+        api: api.as_author(&release.author),
+        release: &release,
+        retries,
+    };
+    let result = actions::by(release.author.name.clone(), Box::pin(runner.act(next))).await;
+    result.map_err(|status| JobError::new(status.message()))
 }
 
 /// Carries out one decision about one snapshot of a release.
@@ -236,6 +159,7 @@ impl Runner<'_> {
         step: &Step,
     ) -> Result<Option<bytes::Bytes>, Status> {
         let (state, id) = (client.api.newest(), &self.release.id);
+        info!(action = step.verb.name(), kind = %step.kind, name = step.name, "applying a step");
         self.check_author(client)?;
         let mut action = stored_action(&client.api, step).await?;
         action.pin(&|family| {
