@@ -6,7 +6,7 @@
 mod shape;
 mod target;
 
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -14,19 +14,34 @@ use roadstead_core::ClusterState;
 use roadstead_core::event_bus::{self, Pattern};
 use roadstead_core::state::document::DocumentKind;
 use roadstead_core::state::document::event_rule::EventRule;
+use roadstead_wire::Fault;
 use serde_json::Value;
-use tokio::time::sleep;
+use tokio::time::{Instant, sleep};
 use tracing::warn;
 
-use super::Notifier;
+use super::{Notifier, RETRIED_FOR, delivery};
 use crate::blocking::blocking;
 use crate::clock;
+use crate::jobs::Step;
 use crate::raft::log::Leadership;
 use crate::store::document;
 
 /// Changes that are closer together become one event.
 const PASS_INTERVAL: Duration = Duration::from_millis(100);
 const REMEMBERED_PASSES: usize = 50;
+/// For each step.
+const BATCH: usize = 100;
+/// For each target.
+const MAX_PENDING: usize = 50_000;
+
+/// By rule and target, oldest first.
+pub(super) type Queues = BTreeMap<(String, String), VecDeque<Pending>>;
+
+#[derive(Debug, Clone)]
+pub(super) struct Pending {
+    event: Arc<Value>,
+    at: Instant,
+}
 
 impl Notifier {
     pub(super) async fn route_events(&self) {
@@ -54,6 +69,17 @@ impl Notifier {
                     }
                     history = [state].into();
                 } else if matches!(self.store.node.leadership(), Leadership::Elsewhere(Some(_))) {
+                    // The new leader repeats the recent events.
+                    let dropped: usize = std::mem::take(&mut *self.outbox.events.lock())
+                        .values()
+                        .map(VecDeque::len)
+                        .sum();
+                    if dropped > 0 {
+                        warn!(
+                            dropped,
+                            "the leadership has moved before some events were delivered"
+                        );
+                    }
                     history.push_back(state);
                     history.drain(..history.len().saturating_sub(REMEMBERED_PASSES));
                 }
@@ -67,31 +93,102 @@ impl Notifier {
 
     async fn route(&self, before: Arc<ClusterState>, after: Arc<ClusterState>) {
         for (rule, events) in blocking(move || matches(&before, &after)).await {
-            let mut failure = None;
-            for event in &events {
-                for target in &rule.targets {
-                    if let Err(refusal) = Box::pin(self.invoke(&rule.name, target, event)).await {
-                        let reason = format!(
-                            "An event did not reach target {}: {:.300}",
-                            target.id,
-                            refusal.into_message()
-                        );
-                        warn!(rule = rule.name, reason, "a target has failed");
-                        failure = Some(reason);
-                    }
+            let mut queues = self.outbox.events.lock();
+            for target in &rule.targets {
+                let queue = queues
+                    .entry((rule.name.clone(), target.id.clone()))
+                    .or_default();
+                queue.extend(events.iter().map(|event| Pending {
+                    event: Arc::clone(event),
+                    at: Instant::now(),
+                }));
+                if queue.len() > MAX_PENDING {
+                    warn!(
+                        rule = rule.name,
+                        "too many events are waiting, so some are dropped"
+                    );
+                    queue.truncate(MAX_PENDING);
                 }
-            }
-            if failure != rule.failure {
-                // The next event records its own outcome.
-                drop(
-                    document::update(&self.store, &rule.name, |stored: &mut EventRule| {
-                        stored.failure.clone_from(&failure);
-                    })
-                    .await,
-                );
             }
         }
     }
+
+    pub(super) fn event_attempts(&self) -> Vec<Step<'_>> {
+        let mut queues = self.outbox.events.lock();
+        queues.retain(|_, queue| !queue.is_empty());
+        queues
+            .keys()
+            .map(|key| {
+                delivery(
+                    format!("target {} of event rule {}", key.1, key.0),
+                    Box::pin(self.deliver_events(key.clone())),
+                )
+            })
+            .collect()
+    }
+
+    /// An event leaves its queue only after its delivery, because an election can cancel this step.
+    async fn deliver_events(&self, key: (String, String)) -> bool {
+        let batch = Vec::from_iter(
+            self.outbox
+                .events
+                .lock()
+                .get(&key)
+                .into_iter()
+                .flatten()
+                .take(BATCH)
+                .cloned(),
+        );
+        for Pending { event, at } in batch {
+            if !self.deliver_event(&key.0, &key.1, &event).await && at.elapsed() < RETRIED_FOR {
+                return false;
+            }
+            self.outbox
+                .events
+                .lock()
+                .get_mut(&key)
+                .and_then(VecDeque::pop_front);
+        }
+        true
+    }
+
+    /// Returns false if the event must be retried. A rejected event is not, because it would be rejected again.
+    async fn deliver_event(&self, name: &str, id: &str, event: &Value) -> bool {
+        let Ok(Some(rule)) = document::find::<EventRule>(&self.store.newest(), name) else {
+            return true;
+        };
+        let Some(target) = rule.targets.iter().find(|target| target.id == id) else {
+            return true;
+        };
+
+        let fault = Box::pin(self.invoke(name, target, event))
+            .await
+            .err()
+            .map(Fault::from);
+        let failure = fault
+            .as_ref()
+            .map(|fault| format!("{}{:.300}", failure_prefix(id), fault.message));
+        if let Some(reason) = &failure {
+            warn!(rule = name, reason, "a target has failed");
+        }
+
+        // A rule has room for one failure, which only its own target replaces.
+        let mut others = rule.targets.iter().filter(|other| other.id != id);
+        let is_taken = rule
+            .failure
+            .as_ref()
+            .is_some_and(|text| others.any(|other| text.starts_with(&failure_prefix(&other.id))));
+        if failure != rule.failure && !is_taken {
+            // The next event records its own outcome.
+            let record = |stored: &mut EventRule| stored.failure.clone_from(&failure);
+            drop(document::update(&self.store, name, record).await);
+        }
+        fault.is_none_or(|fault| !fault.status.is_server_error())
+    }
+}
+
+fn failure_prefix(target: &str) -> String {
+    format!("An event did not reach target {target}: ")
 }
 
 /// Returns the rules that have matching events.

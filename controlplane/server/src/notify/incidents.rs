@@ -1,8 +1,10 @@
-//! The leader's loops for channels: it stores incidents, sends their messages, and calls the heartbeat URLs.
+//! The leader's jobs for channels: it stores incidents, sends their messages, and calls the heartbeat URLs.
 
+use std::sync::Arc;
 use std::time::Duration;
 
-use futures_util::future::join_all;
+use futures_util::TryFutureExt as _;
+use parking_lot::Mutex;
 use roadstead_core::notify::rate::{self, Batch, Limit};
 use roadstead_core::notify::{self, Tracker};
 use roadstead_core::state::document::DocumentKind;
@@ -15,9 +17,11 @@ use roadstead_logs::store::Selector;
 use tokio::time::{sleep, timeout};
 use tracing::{info, warn};
 
-use super::{Attempt, Notifier, Observe};
+use super::{Notifier, Observe, delivery};
 use crate::blocking::blocking;
 use crate::clock;
+use crate::error::ApiError;
+use crate::jobs::{Job, Step};
 use crate::store::document;
 
 const TRACK_INTERVAL: Duration = Duration::from_secs(2);
@@ -29,49 +33,49 @@ const LOG_TIMEOUT: Duration = Duration::from_secs(8);
 const MAX_FAILURES: usize = 5;
 
 impl Notifier {
-    pub(super) async fn track_incidents(&self, observe: &Observe) {
-        let mut tracker = Tracker::default();
-        loop {
-            sleep(TRACK_INTERVAL).await;
-            let state = self.store.newest();
-            if [DocumentKind::NotificationChannel, DocumentKind::Incident]
-                .into_iter()
-                .all(|kind| state.documents_of(kind).next().is_none())
-            {
-                continue;
-            }
-            let (observed, state, now) = (observe().await, self.store.newest(), clock::now());
-            let commands;
-            (commands, tracker) = blocking(move || {
-                (
-                    tracker.decide(
-                        &state,
-                        health::problems(health::rows(&state, &observed, now)),
-                        &observed.servers,
-                        now,
-                    ),
-                    tracker,
-                )
-            })
-            .await;
-            if commands.is_empty() {
-                continue;
-            }
-            // One incident that cannot be stored must not block the others.
-            let written = self.store.write_each(commands).await;
-            let written = written.and_then(|(outcomes, _)| {
-                Ok(outcomes.into_iter().try_for_each(|outcome| outcome)?)
-            });
-            if let Err(refusal) = written {
-                warn!(
-                    reason = refusal.into_message(),
-                    "cannot store an incident; trying again"
-                );
-            }
-        }
+    pub(super) fn incident_job<'a>(&'a self, observe: &'a Observe<'_>) -> Job<'a> {
+        let tracker = Arc::default();
+        Job::every("incident", TRACK_INTERVAL, move || {
+            Box::pin(
+                self.track_incidents(observe, Arc::clone(&tracker))
+                    .err_into(),
+            )
+        })
     }
 
-    pub(super) fn channel_attempts(&self, state: &ClusterState) -> Vec<(String, Attempt<'_>)> {
+    async fn track_incidents(
+        &self,
+        observe: &Observe<'_>,
+        tracker: Arc<Mutex<Tracker>>,
+    ) -> Result<(), ApiError> {
+        let kinds = [DocumentKind::NotificationChannel, DocumentKind::Incident];
+        if kinds
+            .iter()
+            .all(|kind| self.store.newest().documents_of(*kind).next().is_none())
+        {
+            return Ok(());
+        }
+
+        let (observed, state, now) = (observe().await, self.store.newest(), clock::now());
+        let commands = blocking(move || {
+            let problems = health::problems(health::rows(&state, &observed, now));
+            tracker
+                .lock()
+                .decide(&state, problems, &observed.servers, now)
+        })
+        .await;
+
+        // One incident that cannot be stored must not block or delay the others.
+        if !commands.is_empty() {
+            let (outcomes, _) = self.store.write_each(commands).await?;
+            for rejection in outcomes.into_iter().filter_map(Result::err) {
+                warn!(%rejection, "cannot store an incident; trying again");
+            }
+        }
+        Ok(())
+    }
+
+    pub(super) fn channel_attempts(&self, state: &ClusterState) -> Vec<Step<'_>> {
         let incidents = notify::incidents(state);
         let attempts = document::readable::<Channel>(state)
             .into_iter()
@@ -82,9 +86,9 @@ impl Notifier {
                     .lock()
                     .batch(&channel, &incidents, clock::now());
                 (!batch.separate.is_empty() || !batch.summarized.is_empty()).then(|| {
-                    (
+                    delivery(
                         format!("channel {}", channel.name),
-                        Box::pin(self.send_batch(channel, batch)) as Attempt<'_>,
+                        Box::pin(self.send_batch(channel, batch)),
                     )
                 })
             });
@@ -246,20 +250,27 @@ impl Notifier {
         Some(lines.split_off(lines.len().saturating_sub(LOG_LINES)))
     }
 
-    pub(super) async fn send_heartbeats(&self) {
-        loop {
-            // The read proves that a majority of the servers works.
-            if let Ok(state) = self.store.read().await {
-                let monitors = document::readable::<Channel>(&state)
-                    .into_iter()
-                    .filter(|channel| channel.kind == ChannelKind::Heartbeat);
-                join_all(monitors.map(|channel| async move {
-                    self.record_outcome(&channel, self.test(&channel).await.as_ref().err())
-                        .await;
-                }))
-                .await;
-            }
-            sleep(HEARTBEAT_INTERVAL).await;
-        }
+    pub(super) fn heartbeat_job(&self) -> Job<'_> {
+        Job::new("heartbeat", HEARTBEAT_INTERVAL, |state| {
+            let monitors = document::readable::<Channel>(state)
+                .into_iter()
+                .filter(|channel| channel.kind == ChannelKind::Heartbeat);
+            monitors
+                .map(|channel| {
+                    Step::new(
+                        channel.name.clone(),
+                        Box::pin(self.send_heartbeat(channel).err_into()),
+                    )
+                })
+                .collect()
+        })
+    }
+
+    async fn send_heartbeat(&self, channel: Channel) -> Result<(), ApiError> {
+        // The read proves that a majority of the servers works.
+        self.store.read().await?;
+        self.record_outcome(&channel, self.test(&channel).await.as_ref().err())
+            .await;
+        Ok(())
     }
 }

@@ -14,7 +14,7 @@ use crate::{clock, id};
 
 impl Notifier {
     /// Returns false if the call has to be tried again.
-    pub(super) async fn publish_alarm(&self, name: String, call: AlarmCall) -> bool {
+    pub(in crate::notify) async fn publish_alarm(&self, name: String, call: AlarmCall) -> bool {
         let state = self.store.newest();
         let Ok(Some(Alarm { said, .. })) = document::find(&state, &name) else {
             return false;

@@ -16,30 +16,18 @@ use tracing::warn;
 use super::secret_name;
 use crate::convert::date;
 use crate::error::ApiError;
+use crate::jobs::Step;
 use crate::notify::mail::{Mail, check_address};
-use crate::notify::{Attempt, Notifier};
+use crate::notify::{Notifier, RETRIED_FOR, delivery};
 use crate::store::document;
 use crate::{clock, id, webhook};
 
-const RETRIED_FOR: Duration = Duration::from_hours(6);
 const REMEMBERED_FOR: Duration = Duration::from_secs(60);
 const MAX_FAILURES: usize = 5;
 
 impl Notifier {
-    pub(crate) fn topic_attempts(&self, state: &ClusterState) -> Vec<(String, Attempt<'_>)> {
-        let mut attempts = Vec::<(String, Attempt<'_>)>::new();
-        for (name, status) in &state.alarms {
-            if let Some(call) = status
-                .calls
-                .iter()
-                .find(|call| sns::topic_name(&call.url).is_some())
-            {
-                attempts.push((
-                    format!("alarm {name}"),
-                    Box::pin(self.publish_alarm(name.clone(), call.clone())),
-                ));
-            }
-        }
+    pub(crate) fn topic_attempts(&self, state: &ClusterState) -> Vec<Step<'_>> {
+        let mut attempts = Vec::new();
         let (mut messages, now) = (document::readable::<TopicMessage>(state), clock::now());
         messages.sort_by_key(|message| message.at);
         let topics = if messages.is_empty() {
@@ -76,13 +64,13 @@ impl Notifier {
                         || self.may_send(Limit::Digests, &subscription.id))
             })
         {
-            attempts.push((
+            attempts.push(delivery(
                 format!("subscription {id}"),
                 Box::pin(self.deliver_queue(subscription, queue)),
             ));
         }
         if !expired.is_empty() {
-            attempts.push((
+            attempts.push(delivery(
                 "expired messages".to_owned(),
                 Box::pin(async { self.store.write_each(expired).await.is_ok() }),
             ));
