@@ -80,7 +80,7 @@ pub(in crate::command) async fn run(connection: &Connection, down: Down) -> Resu
     let (mut total, started) = (DeleteProjectResponse::default(), Instant::now());
     while !total.done() {
         if started.elapsed() > TIMEOUT {
-            return Err(Error::InvalidInput("the project's tasks have not stopped within 10 minutes; run `ctl down` again to continue".to_owned()));
+            return Err(Error::InvalidInput("the deletion has not finished within 10 minutes, and continues; `ctl status` says why, and `ctl down` follows it again".to_owned()));
         }
         let pass = call(false).await?;
         if pass.deleted.is_empty() {

@@ -15,6 +15,7 @@ use roadstead_core::delegation::{in_tags, repositories, retag};
 use roadstead_core::id::{ClusterName, VolumeId};
 use roadstead_core::state::document::DocumentKind;
 use roadstead_core::state::document::project::{self, Project, Resource, ResourceKind};
+use roadstead_core::state::release::ProjectId;
 use roadstead_core::state::service::ServiceStatus;
 use roadstead_core::state::task_definition::ContainerDefinition;
 use roadstead_core::volumes::writers;
@@ -35,7 +36,7 @@ operations! {
         ListProjects: list, read(InCluster(Viewer)).on(&[on::clusters]);
     }
     [grpc(console::projects_rpc)] {
-        PutProject: put, write(InCluster(Operator)).on(&[on::clusters]).transaction();
+        PutProject: put, write(InCluster(Operator)).on(&[on::clusters]);
         DeleteProject: removal::delete, write(InCluster(Operator)).on(&[on::clusters]);
         ListUsableHosts: container_instance::list_usable, same_as("ecs:ListContainerInstances");
         CheckChanges: dry_run::check, read(InAnyCluster(Viewer));
@@ -98,6 +99,7 @@ async fn put(
         Ok(Some(project))
     })
     .await?;
+    removal::cancel(api, ProjectId::new(&cluster, &update.name)).await?;
     if changes_delegation && let Some(project) = document::find(&state, &key)? {
         api.write_all(retag(&state, &cluster, &project)?).await?;
     }

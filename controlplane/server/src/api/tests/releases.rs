@@ -4,6 +4,7 @@ mod access;
 mod data;
 mod delegation;
 mod fixture;
+mod removal;
 mod retries;
 mod rollbacks;
 

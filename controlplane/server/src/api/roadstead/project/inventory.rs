@@ -10,7 +10,7 @@ use roadstead_core::state::document::{DocumentId, DocumentKind, readable};
 use roadstead_core::state::load_balancer::Listener;
 use roadstead_core::state::schedule::ScheduleId;
 use roadstead_core::state::service::ServiceStatus;
-use roadstead_core::state::task::{DesiredStatus, Task};
+use roadstead_core::state::task::DesiredStatus;
 use serde_json::json;
 
 use super::call::Call;
@@ -39,8 +39,7 @@ impl Inventory<'_> {
                     .map(|kind| resource(kind, service.id.service.as_str())),
             );
         }
-        let standalone = self
-            .tasks()
+        let standalone = roadstead_core::removal::tasks(self.state, self.cluster, self.project)
             .filter(|task| task.service.is_none() && task.desired_status == DesiredStatus::Running);
         resources.extend(standalone.map(|task| resource(Kind::Task, task.id.as_str())));
         let slug = project::slug(&self.project.name);
@@ -66,40 +65,6 @@ impl Inventory<'_> {
         resources.extend(variables.map(|name| resource(Kind::Secret, name.as_str())));
         resources.retain(|resource| !self.deletions(resource).is_empty());
         resources
-    }
-
-    /// Returns whether tasks are still stopping. A host that is not connected is not waited for.
-    pub(super) fn is_stopping(&self) -> bool {
-        let is_connected = |task: &Task| {
-            self.state
-                .container_instances
-                .get(&task.container_instance)
-                .is_some_and(|host| host.agent_connected)
-        };
-        project::services(self.state, self.cluster, &self.project.name)
-            .next()
-            .is_some()
-            || self.tasks().any(is_connected)
-    }
-
-    fn tasks(&self) -> impl Iterator<Item = &Task> {
-        let families = BTreeSet::from_iter(self.project.names(Kind::TaskDefinition));
-        let live = self
-            .state
-            .container_instances
-            .keys()
-            .flat_map(|host| self.state.live_tasks_on(host))
-            .map(AsRef::as_ref);
-        live.filter(move |task: &&Task| {
-            task.cluster == *self.cluster
-                && match task
-                    .service_id()
-                    .and_then(|id| self.state.services.get(&id))
-                {
-                    Some(service) => project::owner(service) == Some(&self.project.name),
-                    None => families.contains(task.task_definition.family.as_str()),
-                }
-        })
     }
 
     /// Names something else that depends on a resource, where its deletion would not be rejected for that reason.

@@ -1,365 +1,354 @@
-//! Deletes a project, on request or when a preview expires. Each pass deletes as much as it can, and the next one
-//! continues.
+//! Deletes a project, on request or when a preview expires. A request stores a [`Removal`], and the leader completes it.
 
-use std::collections::{BTreeMap, BTreeSet};
+mod pass;
+mod permissions;
+
+use std::sync::Arc;
 use std::time::Duration;
 
 use roadstead_core::id::ClusterName;
 use roadstead_core::state::author::Automation;
-use roadstead_core::state::document::DocumentKind;
-use roadstead_core::state::document::project::{self, Project, Resource, ResourceKind as Kind};
-use roadstead_core::state::release::ReleaseChange;
-use roadstead_core::volumes::secrets;
-use roadstead_core::{ClusterState, Command};
+use roadstead_core::state::release::{ProjectId, ReleaseChange, Removal};
+use roadstead_core::{Rejection, removal};
 use roadstead_proto::console::{DeleteProjectRequest, DeleteProjectResponse};
 use roadstead_wire::Fault;
-use serde_json::json;
-use tracing::{info, warn};
+use tracing::info;
 
-use super::inventory::{Inventory, delete_action};
 use crate::access::audit;
 use crate::actions::trail::recording;
-use crate::api::Api;
+use crate::api::{Api, table};
 use crate::convert::{given, mirror, name};
-use crate::effects::automation::authorize_with;
-use crate::error::{ApiError, fault};
-use crate::store::document;
-use crate::{actions, clock};
+use crate::error::{ApiError, DENIED, fault};
+use crate::jobs::{Job, JobError, Step};
+use crate::{actions, clock, trace};
+use pass::{Outcome, Pass};
+pub(in crate::api) use permissions::{authorize_author, authorize_expiry};
 
+const INTERVAL: Duration = Duration::from_millis(250);
+/// A client that follows the deletion fetches its result within this time.
+const FRESH_FOR: Duration = Duration::from_secs(5);
 const EXPIRY_INTERVAL: Duration = Duration::from_secs(2);
-/// The pause after an expired preview could not be deleted completely.
-const RETRY_INTERVAL: Duration = Duration::from_mins(10);
-/// Keeps one pass well within a client's timeout.
-const MAX_CALLS_PER_PASS: usize = 200;
+/// How long a deletion may wait for tasks before it is a problem, and how long its result waits for a client.
+const TIMEOUT: Duration = Duration::from_mins(10);
 
+/// Starts a deletion, or reports its progress.
 pub(super) async fn delete(
     api: &Api,
     request: DeleteProjectRequest,
 ) -> Result<DeleteProjectResponse, ApiError> {
-    pass(api, &request, true).await
+    let id = ProjectId::new(
+        &name::cluster(request.cluster.as_deref()),
+        given(request.name.as_deref(), "name")?,
+    );
+    let pass = Pass::new(api, &id, request.volumes())?;
+    let stored = api.newest().removals.get(&id).cloned();
+
+    let outcome = if request.dry_run() {
+        pass.preview()
+    } else if !api.node.has_format_14() || stored.is_none() && pass.is_idle() {
+        // An older leader would not continue the deletion, so each call takes one step.
+        Box::pin(pass.run(true)).await?
+    } else {
+        report(api, id.clone(), stored, request.volumes()).await?
+    };
+    Ok(DeleteProjectResponse {
+        deleted: mirror::to_proto(&outcome.deleted)?,
+        kept: outcome.kept,
+        done: outcome.is_done.then_some(true),
+    })
+}
+
+/// Takes the progress out of the stored removal. The newest request decides whether volumes are deleted.
+async fn report(
+    api: &Api,
+    id: ProjectId,
+    stored: Option<Arc<Removal>>,
+    deletes_volumes: bool,
+) -> Result<Outcome, ApiError> {
+    let author = api.context.to_author(&api.newest());
+    let request_id = trace::request_id().map(|id| id.to_string());
+
+    // The command that started a removal gets its failure. Another command starts it again, with its own permissions.
+    let own = stored
+        .as_ref()
+        .filter(|removal| request_id.is_some() && removal.request_id == request_id);
+    if let Some(failure) = own.and_then(|removal| removal.failure.as_ref()) {
+        return Err(Rejection::client(failure).into());
+    }
+
+    let deleted = stored
+        .as_ref()
+        .map_or_else(Vec::new, |removal| removal.unreported.clone());
+    let same = stored
+        .as_deref()
+        .filter(|removal| removal.deletes_volumes == deletes_volumes && removal.failure.is_none());
+
+    // The result of an earlier command may be out of date.
+    let kept = same
+        .filter(|removal| clock::now().since(removal.updated_at) < FRESH_FOR)
+        .and_then(|removal| removal.kept.clone());
+    let after = match same {
+        _ if kept.is_some() => None,
+        Some(removal) if removal.kept.is_none() => Some(Removal {
+            unreported: Vec::new(),
+            ..removal.clone()
+        }),
+        Some(_) | None => Some(Removal {
+            author,
+            request_id,
+            failure: None,
+            deletes_volumes,
+            updated_at: clock::now(),
+            unreported: Vec::new(),
+            kept: None,
+        }),
+    };
+    store(api, id, after).await?;
+    Ok(Outcome {
+        deleted,
+        is_done: kept.is_some(),
+        kept: kept.unwrap_or_default(),
+    })
+}
+
+/// A new deployment ends the deletion, and keeps the resources that remain.
+pub(super) async fn cancel(api: &Api, id: ProjectId) -> Result<(), ApiError> {
+    let Some(removal) = api.newest().removals.get(&id).cloned() else {
+        return Ok(());
+    };
+    let failure = Some("The project was deployed again, so its deletion was cancelled.".to_owned());
+    store(
+        api,
+        id,
+        Some(Removal {
+            failure,
+            kept: Some(Vec::new()),
+            unreported: Vec::new(),
+            ..Removal::clone(&removal)
+        }),
+    )
+    .await
+}
+
+/// Call it in a transaction, which conflicts if the removal has changed since its start.
+async fn store(api: &Api, project: ProjectId, after: Option<Removal>) -> Result<(), ApiError> {
+    let (before, after) = (
+        api.newest().removals.get(&project).cloned(),
+        after.map(Arc::new),
+    );
+    if before == after {
+        return Ok(());
+    }
+    api.command(
+        ReleaseChange::ChangeRemoval {
+            project,
+            before,
+            after,
+        }
+        .at(clock::now()),
+    )
+    .await
 }
 
 /// Deletes a project without waiting for its tasks to stop, so that it fits in one transaction. Returns the resources that remain.
 pub(in crate::api) async fn delete_at_once(
     api: &Api,
     cluster: &ClusterName,
-    name: String,
+    name: &str,
 ) -> Result<Vec<String>, ApiError> {
-    let request = DeleteProjectRequest {
-        cluster: Some(cluster.to_string()),
-        name: Some(name),
-        ..Default::default()
-    };
+    let id = ProjectId::new(cluster, name);
     loop {
-        let response = Box::pin(pass(api, &request, false)).await?;
-        if response.done() {
-            return Ok(response.kept);
+        let outcome = Box::pin(Pass::new(api, &id, false)?.run(false)).await?;
+        if outcome.is_done {
+            return Ok(outcome.kept);
         }
     }
 }
 
-async fn pass(
-    api: &Api,
-    request: &DeleteProjectRequest,
-    waits_for_tasks: bool,
-) -> Result<DeleteProjectResponse, ApiError> {
-    let (cluster, name) = (
-        &name::cluster(request.cluster.as_deref()),
-        given(request.name.as_deref(), "name")?,
-    );
-    let key = project::key(cluster, name);
-    let state = api.read().await?;
-    let project = &document::find(&state, &key)?.unwrap_or_else(|| Project {
-        name: name.to_owned(),
-        ..Project::default()
-    });
-    let inventory = Inventory {
-        state: &state,
-        cluster,
-        project,
-    };
-    let keeps_data = !request.volumes() && project.preview_of.is_none();
-    let (mut kept, mut doomed): (BTreeSet<_>, _) = inventory
-        .resources()
-        .into_iter()
-        .partition(|resource| keeps_data && resource.kind >= Kind::Secret);
-    authorize(api, &inventory, &doomed)?;
-
-    let mut response = DeleteProjectResponse {
-        kept: kept
+pub(crate) fn jobs(api: &Api) -> Vec<Job<'_>> {
+    let deletions = Job::new("deletion", INTERVAL, |state| {
+        let due = state
+            .removals
             .iter()
-            .map(|resource| describe(resource, "`--volumes` deletes it"))
-            .collect(),
-        ..Default::default()
-    };
-    let is_denied = |resource: &Resource| {
-        may_remain(project, resource.kind)
-            && inventory
-                .deletions(resource)
-                .iter()
-                .any(|call| call.authorize(api).is_err())
-    };
-    for resource in doomed.extract_if(.., is_denied) {
-        response
-            .kept
-            .push(describe(&resource, "a global operator can delete it"));
-        kept.insert(resource);
-    }
-    if request.dry_run() {
-        response.deleted = mirror::to_proto(&doomed)?;
-        return Ok(response);
-    }
-    if !state.releases_of(cluster, name).is_empty() {
-        // A running release may have created more resources since they were listed, so the deletion starts in the next pass.
-        let change = ReleaseChange::DeleteReleases {
-            cluster: cluster.clone(),
-            project: name.to_owned(),
-        };
-        api.command(Command::ChangeReleases {
-            change,
-            at: clock::now(),
+            .filter(|(_, removal)| removal.kept.is_none() || is_overdue(removal));
+        due.map(|(id, removal)| Step {
+            // A new command does not wait for the retry of an earlier one.
+            subject: format!(
+                "project {} (request {})",
+                id.key(),
+                removal.request_id.as_deref().unwrap_or("unknown")
+            ),
+            request_id: removal.request_id.clone(),
+            work: Box::pin(advance(api, id.clone(), Arc::clone(removal))),
         })
-        .await?;
-        return Ok(response);
-    }
-    let is_stopping = waits_for_tasks && inventory.is_stopping();
-    let mut budget = MAX_CALLS_PER_PASS;
-    // Secrets come last, because they are copied into the deleted volumes.
-    let mut doomed = Vec::from_iter(doomed);
-    doomed.sort_by_key(|resource| resource.kind == Kind::Secret);
-    'resources: for resource in doomed
-        .into_iter()
-        .filter(|resource| resource.kind <= Kind::Task || !is_stopping)
-    {
-        let state = api.newest();
-        let inventory = Inventory {
-            state: &state,
-            cluster,
-            project,
-        };
-        if let Some(user) = inventory.other_user(&resource) {
-            response
-                .kept
-                .push(describe(&resource, &format!("{user} uses it")));
-            kept.insert(resource);
-            continue;
-        }
+        .collect()
+    });
 
-        if resource.kind == Kind::Secret {
-            let copies = secrets::keep(&state, cluster, project, &resource.name, clock::now());
-            let has_volume = kept.iter().any(|other| other.kind == Kind::Volume);
-            if has_volume || api.node.check_formats(&copies).is_err() {
-                response
-                    .kept
-                    .push(describe(&resource, "the data of a volume may need it"));
-                kept.insert(resource);
-                continue;
-            }
-            if !copies.is_empty() {
-                api.write_all(copies).await?;
-            }
-        }
-
-        for call in inventory.deletions(&resource) {
-            let Some(left) = budget.checked_sub(1) else {
-                return Ok(response);
-            };
-            match Box::pin(call.run(api)).await.map_err(Fault::from) {
-                Ok(()) => budget = left,
-                Err(error) if error.code == "ServiceUnavailable" || resource.kind <= Kind::Task => {
-                    return Err(fault(&error.code, describe(&resource, &error.message)));
-                }
-                Err(error) => {
-                    response.kept.push(describe(&resource, &error.message));
-                    kept.insert(resource);
-                    continue 'resources;
-                }
-            }
-        }
-        response.deleted.push(mirror::to_proto(&resource)?);
-    }
-    if !is_stopping {
-        // Bind-mounted data stays on its hosts, so the next `ctl up` must choose the same hosts and folder.
-        let remains = !kept.is_empty()
-            || (keeps_data && (!project.hosts.is_empty() || project.host_folder.is_some()));
-        let remainder = Project {
-            resources: kept,
-            completed_jobs: BTreeMap::new(),
-            site: None,
-            ..project.clone()
-        };
-        document::change(api, &key, |_, _| Ok(remains.then(|| remainder.clone()))).await?;
-        response.done = Some(true);
-    }
-    Ok(response)
-}
-
-fn describe(resource: &Resource, reason: &str) -> String {
-    match mirror::to_proto::<String>(&resource.kind) {
-        Ok(kind) => format!("{kind} {}: {reason}", resource.name),
-        Err(_) => format!("{}: {reason}", resource.name),
-    }
-}
-
-/// A global operator can add resources to a delegated project that its cluster's operators cannot delete. The rest is still deleted.
-fn may_remain(project: &Project, kind: Kind) -> bool {
-    project.is_delegated() && (Kind::Rule..=Kind::Secret).contains(&kind)
-}
-
-/// Checks every deletion before the first one runs. A preview's volumes are its own, and need no admin.
-fn authorize(
-    api: &Api,
-    inventory: &Inventory<'_>,
-    resources: &BTreeSet<Resource>,
-) -> Result<(), ApiError> {
-    let guarded = resources
-        .iter()
-        .filter(|resource| resource.kind != Kind::Volume || inventory.project.preview_of.is_none());
-    guarded
-        .filter(|resource| !may_remain(inventory.project, resource.kind))
-        .flat_map(|resource| inventory.deletions(resource))
-        .try_for_each(|call| call.authorize(api))
-}
-
-/// An expired preview is deleted with its author's permissions, so they must be enough from the start.
-pub(super) fn authorize_expiry(
-    api: &Api,
-    cluster: &ClusterName,
-    project: &Project,
-) -> Result<(), ApiError> {
-    let inventory = Inventory {
-        state: &api.newest(),
-        cluster,
-        project,
-    };
-    authorize(api, &inventory, &inventory.resources())?;
-    // The other resources do not exist yet.
-    authorize_kinds(api, cluster, project)
-}
-
-/// Checks that the caller may delete the project, and every resource of its kinds.
-fn authorize_kinds(api: &Api, cluster: &ClusterName, project: &Project) -> Result<(), ApiError> {
-    let kinds = BTreeSet::from_iter(
-        project
-            .resources
-            .iter()
-            .map(|resource| resource.kind)
-            .chain([Kind::Service, Kind::Files]),
-    );
-    let actions = kinds
-        .into_iter()
-        .filter(|kind| *kind != Kind::Volume && !may_remain(project, *kind))
-        .map(delete_action);
-    let request = json!({"cluster": cluster.as_str()});
-    actions
-        .chain(["roadstead:DeleteProject"])
-        .try_for_each(|action| api.require(action, &request))
-}
-
-/// Fails if the author of a preview may not delete it any more.
-pub(in crate::api) fn authorize_author(
-    api: &Api,
-    state: &ClusterState,
-    key: &str,
-) -> Result<(), String> {
-    authorize_with(
-        state,
-        &Automation::PreviewExpiry(key.to_owned()),
-        &|author| {
-            let (api, project) = (
-                api.for_author(author),
-                document::find::<Project>(state, key)?,
+    let expiry = Job::new("expiry", EXPIRY_INTERVAL, |state| {
+        let due = removal::expired_previews(state, clock::now_for_expiry());
+        due.map(|id| {
+            // With its author in the subject, a preview that was taken over does not wait for the next retry.
+            let author = state.authors.get(&Automation::PreviewExpiry(id.key()));
+            let subject = format!(
+                "preview {} by {}",
+                id.key(),
+                author.map_or("an operator", |author| &author.name)
             );
-            let Some(((cluster, _), project)) = key.split_once(':').zip(project) else {
-                return Ok(());
-            };
-            // Finding the resources reads all tasks and secrets, so it waits until the preview is due.
-            let is_due = project
-                .expires_at_ms
-                .is_some_and(|at| at <= clock::now_for_expiry().0);
-            let check = if is_due {
-                authorize_expiry
-            } else {
-                authorize_kinds
-            };
-            check(&api, &ClusterName::new(cluster), &project)
+            Step::new(subject, Box::pin(expire(api, id)))
+        })
+        .collect()
+    });
+    vec![
+        deletions,
+        Job {
+            last_retry: TIMEOUT,
+            ..expiry
         },
-    )
+    ]
 }
 
-/// Deletes expired previews while this server leads.
-pub(crate) async fn expire_previews(api: Api) {
-    let (mut paused_until, mut authors) = (BTreeMap::new(), api.newest().authors.clone());
-    loop {
-        tokio::time::sleep(EXPIRY_INTERVAL).await;
-        if api.services.leader_terms.current().is_err() {
-            continue;
-        }
-        let (state, now) = (api.newest(), clock::now_for_expiry());
-        paused_until.retain(|_, until| now < *until);
-        if !authors.ptr_eq(&state.authors) {
-            // A preview that was taken over need not wait.
-            paused_until.clear();
-            authors = state.authors.clone();
-        }
-        let mut expired = Vec::new();
-        for (key, text) in state.documents_of(DocumentKind::Project) {
-            if !paused_until.contains_key(key)
-                && serde_json::from_str(text).is_ok_and(|project: Project| {
-                    project.expires_at_ms.is_some_and(|at| at <= now.0)
-                })
-            {
-                expired.push(key);
-            }
-        }
-        for key in expired {
-            if let Err(problem) = Box::pin(expire(&api, key)).await {
-                warn!(
-                    preview = key,
-                    problem, "cannot delete an expired preview completely"
-                );
-                paused_until.insert(key.to_owned(), now.after(RETRY_INTERVAL));
-            }
-        }
-    }
+fn is_overdue(removal: &Removal) -> bool {
+    clock::now().since(removal.updated_at) > TIMEOUT
 }
 
-async fn expire(api: &Api, key: &str) -> Result<(), String> {
-    let (cluster, name) = key.split_once(':').ok_or("its key names no cluster")?;
-    let request = DeleteProjectRequest {
-        cluster: Some(cluster.to_owned()),
-        name: Some(name.to_owned()),
-        ..Default::default()
+async fn advance(api: &Api, id: ProjectId, removal: Arc<Removal>) -> Result<(), JobError> {
+    let (api, name) = (api.as_author(&removal.author), &removal.author.name);
+    let call = audit::Call::new(
+        "roadstead:DeleteProject",
+        vec![format!("project/{}", id.key())],
+    );
+    let entry = api.services.audit.begin_on_leader(
+        name.clone(),
+        Some(format!("the deletion of {}", id.name)),
+        call,
+    );
+
+    let step = table::transaction(&api, |staged| Box::pin(take_step(staged, &id, &removal)));
+    let outcome = match audited(entry, name.clone(), Box::pin(step)).await {
+        Ok(outcome) => outcome,
+        Err(fault) => {
+            let failure = Some(fault.message.clone());
+            if !fault.status.is_server_error() && removal.failure != failure {
+                let after = Some(Arc::new(Removal {
+                    failure,
+                    ..Removal::clone(&removal)
+                }));
+                api.command(
+                    ReleaseChange::ChangeRemoval {
+                        project: id,
+                        before: Some(removal),
+                        after,
+                    }
+                    .at(clock::now()),
+                )
+                .await?;
+            }
+            return Err(JobError::new(fault.message));
+        }
     };
-    let (state, automation) = (api.newest(), Automation::PreviewExpiry(key.to_owned()));
+
+    if is_overdue(&removal) && !outcome.is_done && outcome.deleted.is_empty() {
+        return Err(JobError::new(
+            "its tasks have not stopped; `ctl task list` shows them",
+        ));
+    }
+    Ok(())
+}
+
+/// Writes the deletions together with the progress, so that a cancelled removal deletes nothing more.
+async fn take_step(api: Api, id: &ProjectId, removal: &Arc<Removal>) -> Result<Outcome, ApiError> {
+    let state = api.newest();
+    if state.removals.get(id) != Some(removal) {
+        return Ok(Outcome::default());
+    }
+    if removal.kept.is_some() {
+        store(&api, id.clone(), None).await?;
+        return Ok(Outcome {
+            is_done: true,
+            ..Outcome::default()
+        });
+    }
+    if removal.author.is_deleted(&state) {
+        return Err(fault(
+            DENIED,
+            "its author was deleted; run `ctl down` again",
+        ));
+    }
+    api.require(
+        "roadstead:DeleteProject",
+        &serde_json::json!({"cluster": id.cluster.as_str()}),
+    )?;
+
+    let outcome = Pass::new(&api, id, removal.deletes_volumes)?
+        .run(true)
+        .await?;
+    if outcome.is_done || api.newest().version != state.version {
+        let progress = Removal {
+            updated_at: clock::now().max(removal.updated_at.after(Duration::from_millis(1))),
+            unreported: [&removal.unreported[..], &outcome.deleted].concat(),
+            failure: None,
+            kept: outcome.is_done.then(|| outcome.kept.clone()),
+            ..Removal::clone(removal)
+        };
+        store(&api, id.clone(), Some(progress)).await?;
+    }
+    Ok(outcome)
+}
+
+async fn expire(api: &Api, id: ProjectId) -> Result<(), JobError> {
+    let (state, automation) = (api.newest(), Automation::PreviewExpiry(id.key()));
     let entry = api
         .services
         .audit
         .begin_for(&state, Some(&automation), "roadstead:DeleteProject");
-    if let Err(reason) = authorize_author(api, &state, key) {
+    if authorize_author(api, &state, &id.key()).is_err() {
         entry.end(audit::DENIED);
-        return Err(reason);
+        return Err(JobError::Reported);
     }
-    let api = state
-        .authors
-        .get(&automation)
-        .map_or_else(|| api.clone(), |author| api.for_author(author));
-    let deletion = recording(entry.changes(), delete(&api, request));
-    let response = actions::by(format!("the expiry of preview {name}"), deletion)
-        .await
-        .map_err(Fault::from);
-    match &response {
-        // Most passes only wait for tasks to stop.
-        Ok(_) if entry.changes().lock().is_empty() => entry.forget(),
-        Ok(_) => entry.end(audit::DONE),
-        Err(fault) => entry.end(&fault.code),
-    }
-    let response = response.map_err(|fault| fault.message)?;
-    if !response.kept.is_empty() {
-        return Err(response.kept.join("; "));
-    }
-    if response.done() {
-        info!(cluster, preview = name, "deleted an expired preview");
+
+    let (api, id) = (
+        state
+            .authors
+            .get(&automation)
+            .map_or_else(|| api.clone(), |author| api.for_author(author)),
+        &id,
+    );
+    let step = table::transaction(&api, |staged| {
+        Box::pin(async move { Pass::new(&staged, id, false)?.run_if_expired().await })
+    });
+    let outcome = audited(
+        entry,
+        format!("the expiry of preview {}", id.name),
+        Box::pin(step),
+    )
+    .await
+    .map_err(ApiError::from)?;
+
+    if outcome.is_done && !outcome.kept.is_empty() {
+        return Err(JobError::new(outcome.kept.join("; ")));
     }
     Ok(())
+}
+
+async fn audited(
+    entry: audit::Entry,
+    by: String,
+    step: futures_util::future::BoxFuture<'_, Result<Outcome, ApiError>>,
+) -> Result<Outcome, Fault> {
+    let result = actions::by(by, recording(entry.changes(), step))
+        .await
+        .map_err(Fault::from);
+    match &result {
+        // Most passes only wait for tasks to stop.
+        Ok(_) if entry.changes().lock().is_empty() => entry.forget(),
+        Ok(outcome) => {
+            info!(
+                count = outcome.deleted.len(),
+                outcome.is_done, "deleted resources of a project"
+            );
+            entry.end(audit::DONE);
+        }
+        Err(fault) => entry.end(&fault.code),
+    }
+    result
 }

@@ -1,0 +1,142 @@
+//! The leader deletes a project without its client.
+
+use roadstead_core::ClusterState;
+use roadstead_core::state::service::ServiceStatus;
+use roadstead_proto::console::{DeleteProjectRequest, DeleteProjectResponse, projects_rpc};
+
+use super::{File, Fixture};
+
+async fn down(fixture: &Fixture, volumes: bool) -> DeleteProjectResponse {
+    let request = DeleteProjectRequest {
+        name: Some("shop".to_owned()),
+        volumes: Some(volumes),
+        ..Default::default()
+    };
+    fixture
+        .server
+        .grpc(&projects_rpc::DeleteProject.0, &request)
+        .await
+        .unwrap()
+}
+
+fn is_active(state: &ClusterState, name: &str) -> bool {
+    state.services.values().any(|service| {
+        service.id.service.as_str() == name && service.status == ServiceStatus::Active
+    })
+}
+
+fn has_task(state: &ClusterState, name: &str) -> bool {
+    state
+        .tasks
+        .values()
+        .any(|task| task.task_definition.family.as_str() == name && !task.stopped())
+}
+
+fn has_ended(state: &ClusterState) -> bool {
+    state
+        .removals
+        .values()
+        .all(|removal| removal.kept.is_some())
+}
+
+#[tokio::test]
+async fn one_call_deletes_a_project_and_a_service_outlives_those_that_need_it() {
+    let services = || File::new("db=db:1 worker=worker:1");
+    for file in [
+        services().after("worker", "db"),
+        services().volume(),
+        services()
+            .job("job:1")
+            .after("worker", "migrate")
+            .after("migrate", "db"),
+    ] {
+        let fixture = Fixture::with(file).await;
+        down(&fixture, true).await;
+        fixture
+            .until(|state| {
+                assert!(is_active(state, "db") || !has_task(state, "worker"));
+                has_ended(state)
+            })
+            .await;
+
+        let state = fixture.server.api.newest();
+        assert!(
+            !has_task(&state, "db") && state.volumes.is_empty() && state.declarations.is_empty()
+        );
+        let result = down(&fixture, true).await;
+        assert_eq!(
+            (result.deleted[0].name(), result.deleted[1].name()),
+            ("worker", "db")
+        );
+    }
+}
+
+#[tokio::test]
+async fn services_that_need_each_other_stop_together() {
+    let mutual = |name, other| serde_json::json!({"name": name, "dependsOn": [other]});
+    let fixture = Fixture::with(
+        File::new("a=a:1 b=b:1")
+            .add("dependencies", mutual("a", "b"))
+            .add("dependencies", mutual("b", "a")),
+    )
+    .await;
+    down(&fixture, false).await;
+    fixture.until(has_ended).await;
+    assert_eq!(fixture.services(), "");
+}
+
+#[tokio::test]
+async fn a_release_or_a_request_without_volumes_saves_the_volumes() {
+    for deploys in [false, true] {
+        let file = File::new("db=db:1 worker=worker:1").volume();
+        let fixture = Fixture::with(file.clone()).await;
+        down(&fixture, true).await;
+        // The host reports nothing, so the worker's task keeps stopping.
+        let is_gone = |state: &ClusterState| {
+            state
+                .services
+                .values()
+                .any(|service| service.status == ServiceStatus::Inactive)
+        };
+        drop(
+            fixture
+                .server
+                .api
+                .node
+                .watch()
+                .wait_for(|state| is_gone(state))
+                .await
+                .unwrap(),
+        );
+
+        if deploys {
+            fixture.release(file, "SUCCEEDED").await;
+        } else {
+            down(&fixture, false).await;
+        }
+        fixture.until(has_ended).await;
+        assert_eq!(fixture.server.api.newest().volumes.len(), 1);
+        assert_eq!(fixture.services().is_empty(), !deploys);
+    }
+}
+
+#[tokio::test]
+async fn a_command_that_still_waits_does_not_delete_a_new_release() {
+    let fixture = Fixture::with(File::new("web=web:1")).await;
+    crate::trace::resume(Some("down"), down(&fixture, true)).await;
+    fixture.release(File::new("api=api:1"), "SUCCEEDED").await;
+
+    let request = DeleteProjectRequest {
+        name: Some("shop".to_owned()),
+        volumes: Some(true),
+        ..Default::default()
+    };
+    let poll = crate::trace::resume(
+        Some("down"),
+        fixture
+            .server
+            .grpc(&projects_rpc::DeleteProject.0, &request),
+    );
+    assert!(poll.await.unwrap_err().message().contains("cancelled"));
+    assert_eq!(fixture.services(), "api=api:1");
+}
