@@ -5,7 +5,7 @@ mod bugs;
 use std::ops::RangeInclusive;
 use std::time::Duration;
 
-use crate::plan::{FIRST_SCENARIO_SEED, FIRST_VOLUME_SEED, FULL_SEED_OFFSET, Plan};
+use crate::plan::{FIRST_JOB_SEED, FIRST_SCENARIO_SEED, FIRST_VOLUME_SEED, FULL_SEED_OFFSET, Plan};
 use crate::run::{Outcome, run};
 use crate::world::Violation;
 
@@ -93,6 +93,19 @@ fn seeds_with_full_hosts() {
 fn more_seeds_with_full_hosts() {
     runs(FULL_SEED_OFFSET + 5..=FULL_SEED_OFFSET + 30);
     runs(FULL_SEED_OFFSET + FIRST_VOLUME_SEED + 2..=FULL_SEED_OFFSET + FIRST_VOLUME_SEED + 15);
+}
+
+#[test]
+fn seeds_with_jobs() {
+    runs(FIRST_JOB_SEED..=FIRST_JOB_SEED + 1);
+}
+
+#[test]
+#[ignore = "takes two minutes: `make test-long`"]
+fn more_seeds_with_jobs() {
+    runs(FIRST_JOB_SEED + 2..=FIRST_JOB_SEED + 19);
+    let [first, second] = [FIRST_JOB_SEED; 2].map(|seed| run(seed, Plan::from_seed(seed)).digest);
+    assert_eq!(first, second, "the driver is not deterministic");
 }
 
 #[test]

@@ -32,6 +32,7 @@ pub(crate) enum Name {
     ReplicasAgree,
     SingleWriter,
     TasksKeepTheirPlace,
+    JobsFinishSafely,
     EverythingConverges,
 }
 

@@ -11,6 +11,7 @@ mod cases;
 mod faults;
 mod host;
 mod invariants;
+mod jobs;
 mod log;
 mod network;
 mod plan;

@@ -30,6 +30,9 @@ pub(crate) enum Scenario {
     Rename,
 }
 
+/// From this seed on, the leader's jobs release a preview, patch the hosts and delete the preview.
+pub(crate) const FIRST_JOB_SEED: u64 = 300_001;
+
 /// Which components have faults injected.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum FaultScope {
@@ -66,6 +69,13 @@ pub(crate) struct Plan {
 impl Plan {
     /// Derives a plan from a seed.
     pub(crate) fn from_seed(seed: u64) -> Self {
+        if seed >= FIRST_JOB_SEED {
+            return Self {
+                trouble: FaultScope::Servers,
+                ..Self::from_seed(1)
+            };
+        }
+
         let has_volume = seed >= FIRST_VOLUME_SEED;
         let scenario = (seed >= FIRST_SCENARIO_SEED).then_some(match seed % 3 {
             0 => Scenario::ClockStep,

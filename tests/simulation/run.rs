@@ -61,6 +61,12 @@ async fn story(world: &Arc<World>) -> Option<Duration> {
     if world.plan.volume.is_some() {
         tokio::spawn(single_writer::run_client(Arc::clone(world)));
     }
+    if world.seed >= crate::plan::FIRST_JOB_SEED {
+        let trouble = tokio::spawn(faults::run(Arc::clone(world)));
+        Box::pin(user.use_jobs(world)).await;
+        end_faults(world, &trouble);
+        return rest(world).await;
+    }
     if let Some(scenario) = world.plan.scenario {
         let trouble = tokio::spawn(faults::run(Arc::clone(world)));
         Box::pin(scenarios::run(world, scenario, &mut user)).await;

@@ -46,8 +46,12 @@ impl Servers {
         let life = world.log.start(server);
         world.note(format_args!("server {server} starts"));
         let replica = Arc::new(Replica::new(world, server, life));
+        let server = Arc::new(Server::start(&replica, RETENTION));
+        if world.seed >= crate::plan::FIRST_JOB_SEED {
+            crate::jobs::start(world, &server, &replica);
+        }
         *slot = Some(ServerIncarnation {
-            server: Arc::new(Server::start(&replica, RETENTION)),
+            server,
             replica,
             ended: CancellationToken::new(),
         });

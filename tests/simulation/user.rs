@@ -6,6 +6,7 @@
 mod daemon;
 mod database;
 mod neighbours;
+mod preview;
 mod setup;
 
 use std::sync::Arc;
@@ -204,6 +205,7 @@ impl User {
         );
         let id = service_id(name);
         let command = Command::CreateService {
+            request_id: None,
             id: id.clone(),
             spec: spec.clone(),
             deployment: deployment_id(),

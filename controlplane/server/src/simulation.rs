@@ -18,16 +18,20 @@ use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 use tonic::Status;
 
+pub use crate::jobs::releases::Decision;
+pub use crate::jobs::{Job, JobError, Step, Work};
+use crate::leader::LeaderTerms;
 pub use crate::raft::log::{Endpoints, Leadership, Log};
-use crate::reconcile;
 use crate::session::{Agents, LoadBalancers, LogRelay};
 use crate::{clock, id, seeded};
+use crate::{jobs, reconcile};
 
 /// One run of a server, from start to crash.
 #[derive(Debug)]
 pub struct Server<L> {
     agents: Agents<L>,
     load_balancers: LoadBalancers<L>,
+    leader_terms: LeaderTerms<L>,
     stop: CancellationToken,
 }
 
@@ -50,8 +54,27 @@ impl<L: Log> Server<L> {
         Self {
             agents: Agents::new(log, &leader_terms, &LogRelay::default(), stop.clone()),
             load_balancers: LoadBalancers::new(log, &leader_terms, stop.clone()),
+            leader_terms,
             stop,
         }
+    }
+
+    /// Runs the release job and the jobs of `others` whenever this server leads. The API needs raft, so the caller provides their effects.
+    pub fn run_jobs(
+        &self,
+        release: impl Fn(Decision) -> Work<'static> + Clone + Send + Sync + 'static,
+        others: impl Fn() -> Vec<Job<'static>> + Send + Sync + 'static,
+    ) {
+        let terms = self.leader_terms.clone();
+        tokio::spawn(self.stop.clone().run_until_cancelled_owned(async move {
+            jobs::drive(terms, &|term| {
+                others()
+                    .into_iter()
+                    .chain([jobs::releases::job(term, release.clone())])
+                    .collect()
+            })
+            .await;
+        }));
     }
 
     /// Opens an agent session.
@@ -80,6 +103,12 @@ impl<L: Log> Server<L> {
     pub fn crash(&self) {
         self.stop.cancel();
     }
+}
+
+/// Returns the servers' wall-clock time.
+#[must_use]
+pub fn now() -> Timestamp {
+    clock::now()
 }
 
 /// Generates a task id as the API does.
