@@ -108,10 +108,20 @@ pub(crate) fn authored(author: Author, automations: Vec<Automation>, command: Co
     }
 }
 
-/// Checks the permissions for a command's launches, routes and rollbacks.
+macro_rules! any_of {
+    ($($variant:ident)+) => { $(Command::$variant { .. })|+ };
+}
+
+/// Checks the permissions for a command's launches, routes and rollbacks. A new command does not compile until it is listed.
+#[warn(clippy::wildcard_enum_match_arm)]
 fn check(state: &ClusterState, caller: Actor<'_>, command: &Command) -> Result<(), ApiError> {
     let needs = match command {
-        Command::RegisterTaskDefinition { definition, .. } => {
+        Command::Atomic(parts) => {
+            return parts.iter().try_for_each(|part| check(state, caller, part));
+        }
+        Command::Authored { command, .. } => return check(state, caller, command),
+        Command::RegisterTaskDefinition { definition, .. }
+        | Command::RegisterForClusters { definition, .. } => {
             // It includes the extensions that the handler has copied from an earlier revision.
             let needs = container::to_launch(state, definition, Overrides::default());
             Vec::from_iter(
@@ -153,12 +163,26 @@ fn check(state: &ClusterState, caller: Actor<'_>, command: &Command) -> Result<(
                 &Routes::from_update(state, &id.cluster, update),
             )?;
             let service = state.service(id)?;
-            let new = update
-                .task_definition
-                .iter()
-                .filter(|revision| !may_return_to(service, revision));
-            new.flat_map(|revision| to_launch(state, &id.cluster, revision, Overrides::default()))
-                .collect()
+            let Some(revision) = update.task_definition.as_ref() else {
+                return Ok(());
+            };
+
+            let mut needs = to_launch(state, &id.cluster, revision, Overrides::default());
+            if may_return_to(service, revision) {
+                // A rollback must not undo an admin's removal of the critical priority.
+                let current = to_launch(
+                    state,
+                    &id.cluster,
+                    service.completed.first().unwrap_or(revision),
+                    Overrides::default(),
+                );
+                let is_critical =
+                    |need: &Permission| need.action == container::USE_CRITICAL_PRIORITY;
+                let is_kept =
+                    *revision == service.spec.task_definition || current.iter().any(is_critical);
+                needs.retain(|need| is_critical(need) && !is_kept);
+            }
+            needs
         }
         Command::SetAlarmState { name, .. } => {
             let alarms = roadstead_core::scaling::alarm_rule::all(state)?;
@@ -180,7 +204,24 @@ fn check(state: &ClusterState, caller: Actor<'_>, command: &Command) -> Result<(
                 .iter()
                 .try_for_each(|automation| automation::check(state, caller, automation));
         }
-        _ => return Ok(()),
+        // These start no task that the user chooses, so the permissions of their operations are enough.
+        any_of! {
+            RequireDocumentNames RequireNextRevision NameControlPlane ChangeSetting NameSealingKey RotateSealingKey CreateJoinToken
+            DeleteJoinToken AdmitServer DismissServer ChangeTrust BeginRestore FinishRestore Forget CreateCluster UpdateCluster
+            PutClusterCapacityProviders SetDefaultNamespace SetBorrowsHosts DeleteCluster RegisterContainerInstance SetAgentConnected
+            ReportInstanceCondition MoveContainerInstance SetContainerInstanceStatus EndDaemonDrain ChangeAttributes
+            DeregisterContainerInstance DeregisterTaskDefinition DeleteTaskDefinition PauseService ReportSteadyState SetDaemonCount
+            ReportProblem CompleteDeployment FailDeployment ChangeDeployment RecordReceipt DeleteService FinishServiceDeletion
+            AvoidArchitecture SubmitTaskStateChanges ProtectTasks StopTasks SetTargetHealth FinishDrain FinishAlarmCall ForgetAlarm
+            ScaleService SetSleeping EndScalingActivity PutSchedule DeleteSchedule ChangeVolumes RestoreVolume UseVolumeCopy
+            DiscardVolume RemoveVolume CreateLoadBalancer ModifyLoadBalancer DeleteLoadBalancer RegisterLoadBalancerNode
+            ForgetLoadBalancerNode CreateTargetGroup ModifyTargetGroup DeleteTargetGroup CreateListener ModifyListener
+            AddListenerCertificates RemoveListenerCertificates DeleteListener CreateRule ModifyRule SetRulePriorities DeleteRule
+            ImportCertificate DeleteCertificate CreateSecret DescribeSecret ProtectSecret PutSecretValue UpdateSecretVersionStage
+            ScheduleSecretDeletion DeleteSecret PutParameter DeleteParameter PutEnvironmentFile DeleteEnvironmentFile ChangeNetwork
+            ChangeRegistry CreateLogGroup PutRetentionPolicy ConfigureLogGroup DeleteLogGroup CreateAccessKey SwitchAccessKey
+            DeleteAccessKey CreateRole ChangeRole DeleteRole ChangeReleases Tag ChangeDocument
+        } => return Ok(()),
     };
     Ok(caller.check(state, &needs, Context::new())?)
 }
