@@ -61,6 +61,8 @@ pub(crate) struct Services {
     pub(crate) outbox: Arc<Outbox>,
     pub(crate) resumption: Resumption,
     pub(crate) unreadable: parking_lot::Mutex<Scanner>,
+    /// Has one permit, for the transaction that retries after a conflict.
+    pub(crate) retry_turn: tokio::sync::Semaphore,
     pub(crate) stop: CancellationToken,
 }
 

@@ -13,6 +13,7 @@ use roadstead_core::{ClusterState, Command, Exception, Rejection};
 
 use crate::error::ApiError;
 use crate::raft::Node;
+use crate::trace;
 use scratch::Scratch;
 
 /// Maximum attempts for an optimistic update. One writer wins each round, so this many can update a resource
@@ -71,6 +72,12 @@ impl Store {
         mut commands: Vec<Command>,
     ) -> BoxFuture<'_, Result<Vec<Result<(), Rejection>>, ApiError>> {
         Box::pin(async move {
+            if let Some(id) = trace::request_id().filter(|_| self.node.has_format_14()) {
+                for command in &mut commands {
+                    command.set_request_id(Some(&id));
+                }
+            }
+
             // A request that the last release accepted must also succeed during an upgrade.
             for downgrade in [Command::drop_derived_values, Command::drop_declared_values] {
                 if self.node.check_formats(&commands).is_ok() {
@@ -99,7 +106,7 @@ impl Store {
                 for command in &commands {
                     state.apply(command.clone())?;
                 }
-                commands.retain(|command| !matches!(command, Command::RequireDocumentNames { .. }));
+                commands.retain(|command| !command.is_precondition());
             }
             if !commands.is_empty() {
                 self.submit(commands)

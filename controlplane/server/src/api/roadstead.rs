@@ -5,6 +5,7 @@ pub(super) mod audit;
 pub(super) mod authority;
 mod automation;
 pub(super) mod backup;
+mod client;
 pub(crate) mod console_session;
 pub(super) mod control_plane;
 pub(super) mod dns;
@@ -29,6 +30,7 @@ pub(super) mod registry;
 pub(super) mod scaling;
 pub(super) mod schedule;
 pub(super) mod settings;
+mod transact;
 mod volume;
 
 use crate::api::table::Sections;
@@ -62,5 +64,6 @@ pub(super) static OPERATIONS: &[Sections] = &[
     scaling::OPERATIONS,
     schedule::OPERATIONS,
     settings::OPERATIONS,
+    transact::OPERATIONS,
     volume::OPERATIONS,
 ];

@@ -26,6 +26,7 @@ use std::sync::LazyLock;
 
 use roadstead_wire::protocol::Service;
 
+pub(super) use call::transaction;
 pub(crate) use check::{Check, Request, Requirement, fields};
 pub(crate) use spec::Spec;
 
@@ -33,6 +34,9 @@ pub(crate) use spec::Spec;
 pub(crate) mod prelude {
     pub(crate) use roadstead_core::state::document::user::OperatorRole::{Admin, Operator, Viewer};
 
+    pub(crate) use super::spec::Direct::{
+        BeforeFormat14, OnlyReads, OtherEffects, ResultFromLog, Waits, Wrapper,
+    };
     pub(crate) use super::spec::{by_request, read, read_secret, same_as, write};
     pub(crate) use super::{alias, needs, on};
     pub(crate) use crate::access::grant::MinimumRole::{

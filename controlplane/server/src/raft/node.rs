@@ -329,6 +329,14 @@ impl Node {
                 || self.members().iter().all(is_known))
     }
 
+    /// Like [`Self::has_format_13`].
+    pub(crate) fn has_format_14(&self) -> bool {
+        let is_known =
+            |member: &Member| member.id == self.id || self.formats.has_answered(member.id);
+        !self.formats.has_before(14)
+            && (!self.newest().declarations.is_empty() || self.members().iter().all(is_known))
+    }
+
     /// Rejects the commands if an older member would misread any of them.
     pub(crate) fn check_formats(&self, commands: &[Command]) -> Result<(), Rejection> {
         self.formats.check(commands)

@@ -93,9 +93,17 @@ impl Store {
             let Scratch { base, commands, .. } = &mut *scratch.lock();
             [base.preconditions_for(commands), std::mem::take(commands)].concat()
         });
-        let commands = Vec::from_iter(commands);
+        let mut commands = Vec::from_iter(commands);
+        if !self.node.has_format_14() {
+            commands.retain(|command| !matches!(command, Command::RequireNextRevision(_)));
+        }
+
+        // The copy has accepted these commands, so the state has changed. The handler decides what that means for its request.
+        let is_atomic = self.node.has_format_13();
         match self.submit_atomic(commands).await {
-            Err(ApiError::Rejected(rejection)) if rejection.exception == Exception::Stale => {
+            Err(ApiError::Rejected(rejection))
+                if is_atomic || rejection.exception == Exception::Stale =>
+            {
                 Ok(false)
             }
             written => written.map(|()| true),

@@ -29,7 +29,7 @@ operations! {
     [aws(ApplicationAutoScaling)] {
         RegisterScalableTarget: register, write(Global(Operator));
         DescribeScalableTargets: describe, read(InAnyCluster(Viewer));
-        DeregisterScalableTarget: deregister, write(Global(Operator)).transaction();
+        DeregisterScalableTarget: deregister, write(Global(Operator));
         PutScalingPolicy: policy::put, write(Global(Operator));
         DescribeScalingPolicies: policy::describe, read(InAnyCluster(Viewer));
         DeleteScalingPolicy: policy::delete, write(Global(Operator));

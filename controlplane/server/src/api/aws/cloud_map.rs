@@ -19,15 +19,15 @@ use crate::{clock, id};
 
 operations! {
     [aws(CloudMap)] {
-        CreateHttpNamespace: namespace::create_http, write(Global(Operator)).transaction();
-        CreatePrivateDnsNamespace: namespace::create_private, write(Global(Operator)).transaction();
+        CreateHttpNamespace: namespace::create_http, write(Global(Operator));
+        CreatePrivateDnsNamespace: namespace::create_private, write(Global(Operator));
         GetNamespace: namespace::get, read(Global(Viewer)).on(&[on::cloud_map]);
         ListNamespaces: namespace::list, read(Global(Viewer));
         UpdateHttpNamespace: namespace::update, write(Global(Operator)).on(&[on::cloud_map]);
         UpdatePrivateDnsNamespace: namespace::update, write(Global(Operator)).on(&[on::cloud_map]);
         DeleteNamespace: namespace::delete, write(Global(Operator)).on(&[on::cloud_map]);
         GetOperation: namespace::get_operation, read(Global(Viewer));
-        CreateService: service::create, write(Global(Operator)).on(&[on::cloud_map]).transaction();
+        CreateService: service::create, write(Global(Operator)).on(&[on::cloud_map]);
         GetService: service::get, read(Global(Viewer)).on(&[on::cloud_map]);
         ListServices: service::list, read(Global(Viewer));
         UpdateService: service::update, write(Global(Operator)).on(&[on::cloud_map]);

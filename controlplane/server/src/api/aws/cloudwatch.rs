@@ -30,11 +30,11 @@ operations! {
     [aws(CloudWatch)] {
         PutMetricAlarm: put, write(Global(Operator)).on(&[on::alarm]);
         DescribeAlarms: describe, read(InAnyCluster(Viewer)).on(&[on::alarm]);
-        DeleteAlarms: delete, write(Global(Operator)).on(&[on::alarm]).transaction();
+        DeleteAlarms: delete, write(Global(Operator)).on(&[on::alarm]);
         SetAlarmState: state::set, write(Global(Operator)).on(&[on::alarm]);
         DescribeAlarmHistory: state::history, read(InAnyCluster(Viewer)).on(&[on::alarm]);
-        EnableAlarmActions: state::enable_actions, write(Global(Operator)).on(&[on::alarm]).transaction();
-        DisableAlarmActions: state::disable_actions, write(Global(Operator)).on(&[on::alarm]).transaction();
+        EnableAlarmActions: state::enable_actions, write(Global(Operator)).on(&[on::alarm]);
+        DisableAlarmActions: state::disable_actions, write(Global(Operator)).on(&[on::alarm]);
         ListTagsForResource: super::dashboard::list_tags, read(InAnyCluster(Viewer)).on(&[on::alarm]);
         TagResource: super::dashboard::add_tags, write(Global(Operator)).on(&[on::alarm]);
         UntagResource: super::dashboard::remove_tags, write(Global(Operator)).on(&[on::alarm]);

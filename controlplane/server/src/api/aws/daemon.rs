@@ -18,9 +18,9 @@ use crate::convert::given;
 operations! {
     [aws(Ecs), grpc(ecs::daemons_rpc)] {
         CreateDaemon: write::create,
-            write(InCluster(Operator)).on(&[on::ecs::new_daemon]).in_cluster();
+            write(InCluster(Operator)).on(&[on::ecs::new_daemon]).in_cluster().direct(ResultFromLog);
         UpdateDaemon: write::update,
-            write(InCluster(Operator)).on(&[on::ecs::daemon]).in_cluster();
+            write(InCluster(Operator)).on(&[on::ecs::daemon]).in_cluster().direct(ResultFromLog);
         DeleteDaemon: write::delete, write(InCluster(Operator)).on(&[on::ecs::daemon]).in_cluster();
         ListDaemons: read::list, read(InCluster(Viewer)).on(&[on::ecs::daemon_cluster]).in_cluster();
         DescribeDaemon: read::describe, read(InCluster(Viewer)).on(&[on::ecs::daemon]).in_cluster();

@@ -37,8 +37,8 @@ operations! {
         ModifyVpcAttribute: vpc::modify_attribute, write(Global(Operator)).on(&[on::ec2::resources]);
         AssociateVpcCidrBlock: vpc::associate_range, write(Global(Operator)).on(&[on::ec2::resources]);
         DisassociateVpcCidrBlock: vpc::disassociate_range, write(Global(Operator)).on(&[on::ec2::resources]);
-        DeleteVpc: vpc::delete, write(Global(Operator)).on(&[on::ec2::resources]).transaction();
-        CreateSubnet: subnet::create, write(Global(Operator)).on(&[on::ec2::resources]).transaction();
+        DeleteVpc: vpc::delete, write(Global(Operator)).on(&[on::ec2::resources]);
+        CreateSubnet: subnet::create, write(Global(Operator)).on(&[on::ec2::resources]);
         DescribeSubnets: subnet::describe, read(InAnyCluster(Viewer));
         ModifySubnetAttribute: subnet::modify_attribute, write(Global(Operator)).on(&[on::ec2::resources]);
         DeleteSubnet: subnet::delete, write(Global(Operator)).on(&[on::ec2::resources]);
@@ -81,13 +81,13 @@ operations! {
         CreateVpcEndpoint: endpoint::create, write(Global(Operator)).on(&[on::ec2::resources]);
         DescribeVpcEndpoints: endpoint::describe, read(InAnyCluster(Viewer));
         ModifyVpcEndpoint: endpoint::modify, write(Global(Operator)).on(&[on::ec2::resources]);
-        DeleteVpcEndpoints: endpoint::delete, write(Global(Operator)).on(&[on::ec2::resources]).transaction();
+        DeleteVpcEndpoints: endpoint::delete, write(Global(Operator)).on(&[on::ec2::resources]);
         DescribeVpcEndpointServices: endpoint::describe_services, read(InAnyCluster(Viewer));
         DescribePrefixLists: endpoint::describe_prefix_lists, read(InAnyCluster(Viewer));
         CreateFlowLogs: flow_log::create, write(Global(Operator));
         DescribeFlowLogs: flow_log::describe, read(InAnyCluster(Viewer));
-        DeleteFlowLogs: flow_log::delete, write(Global(Operator)).on(&[on::ec2::resources]).transaction();
-        CreateSecurityGroup: security_group::create, write(Global(Operator)).transaction();
+        DeleteFlowLogs: flow_log::delete, write(Global(Operator)).on(&[on::ec2::resources]);
+        CreateSecurityGroup: security_group::create, write(Global(Operator));
         DescribeSecurityGroups: security_group::describe, read(InAnyCluster(Viewer)).on(&[on::security_group]);
         DescribeSecurityGroupRules: rule::describe_rules, read(InAnyCluster(Viewer));
         AuthorizeSecurityGroupIngress: rule::authorize_ingress, write(Global(Operator)).on(&[on::security_group]);
@@ -112,9 +112,9 @@ operations! {
         DeleteLaunchTemplateVersions: launch_template::delete_versions, write(Global(Operator)).on(&[on::ec2::resources]);
         ModifyLaunchTemplate: launch_template::modify, write(Global(Operator)).on(&[on::ec2::resources]);
         DeleteLaunchTemplate: launch_template::delete, write(Global(Operator)).on(&[on::ec2::resources]);
-        CreateTags: tag::create, write(Global(Operator)).on(&[on::ec2::tagged]).transaction();
+        CreateTags: tag::create, write(Global(Operator)).on(&[on::ec2::tagged]);
         DescribeTags: tag::describe, read(InAnyCluster(Viewer));
-        DeleteTags: tag::delete, write(Global(Operator)).on(&[on::ec2::tagged]).transaction();
+        DeleteTags: tag::delete, write(Global(Operator)).on(&[on::ec2::tagged]);
     }
 }
 

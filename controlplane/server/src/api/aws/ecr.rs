@@ -47,23 +47,23 @@ operations! {
         ListTagsForResource: tag::list, read(InAnyCluster(Viewer)).on(&[on::repository]);
         TagResource: tag::add, write(Global(Operator)).on(&[on::repository]);
         UntagResource: tag::remove, write(Global(Operator)).on(&[on::repository]);
-        PutImage: image::put, write(Owner(Operator)).on(&[on::repository]);
+        PutImage: image::put, write(Owner(Operator)).on(&[on::repository]).direct(OtherEffects);
         BatchGetImage: image::get, read(Owner(Operator)).on(&[on::repository]);
         ListImages: image::list, read(InAnyCluster(Viewer)).on(&[on::repository]);
         DescribeImages: image::describe, read(InAnyCluster(Viewer)).on(&[on::repository]);
         ListImageReferrers: image::list_referrers, read(InAnyCluster(Viewer)).on(&[on::repository]);
-        BatchDeleteImage: image::delete, write(Owner(Operator)).on(&[on::repository]);
+        BatchDeleteImage: image::delete, write(Owner(Operator)).on(&[on::repository]).direct(OtherEffects);
         BatchCheckLayerAvailability: layer::check, read(Owner(Operator)).on(&[on::repository]);
-        InitiateLayerUpload: layer::initiate, write(Owner(Operator)).on(&[on::repository]);
-        UploadLayerPart: layer::upload_part, write(Owner(Operator)).on(&[on::repository]);
-        CompleteLayerUpload: layer::complete, write(Owner(Operator)).on(&[on::repository]);
+        InitiateLayerUpload: layer::initiate, write(Owner(Operator)).on(&[on::repository]).direct(OtherEffects);
+        UploadLayerPart: layer::upload_part, write(Owner(Operator)).on(&[on::repository]).direct(OtherEffects);
+        CompleteLayerUpload: layer::complete, write(Owner(Operator)).on(&[on::repository]).direct(OtherEffects);
         GetDownloadUrlForLayer: layer::download_url, read(Owner(Operator)).on(&[on::repository]);
-        StartImageScan: scan::start, write(Global(Operator)).on(&[on::repository]);
+        StartImageScan: scan::start, write(Global(Operator)).on(&[on::repository]).direct(OtherEffects);
         DescribeImageScanFindings: scan::describe, read(InAnyCluster(Viewer)).on(&[on::repository]);
-        CreatePullThroughCacheRule: cache::create, write(Global(Operator)).also(needs::to_send_credential);
+        CreatePullThroughCacheRule: cache::create, write(Global(Operator)).also(needs::to_send_credential).direct(OtherEffects);
         DescribePullThroughCacheRules: cache::describe, read(InAnyCluster(Viewer));
-        UpdatePullThroughCacheRule: cache::update, write(Global(Operator)).also(needs::to_send_credential);
-        DeletePullThroughCacheRule: cache::delete, write(Global(Operator));
+        UpdatePullThroughCacheRule: cache::update, write(Global(Operator)).also(needs::to_send_credential).direct(OtherEffects);
+        DeletePullThroughCacheRule: cache::delete, write(Global(Operator)).direct(OtherEffects);
     }
 }
 
@@ -252,15 +252,15 @@ struct DeleteRepositoryRequest {
 async fn delete(api: &Api, request: DeleteRepositoryRequest) -> Result<OneRepository, ApiError> {
     let name = given(request.repository_name.as_deref(), "repositoryName")?;
     let before = found(&*api.read().await?, name)?;
+    let change = RepositoryChange::Delete {
+        force: request.force,
+    }
+    .of(name);
     let state = api
-        .services
-        .registry
-        .change(
-            RepositoryChange::Delete {
-                force: request.force,
-            }
-            .of(name),
-        )
+        .write(roadstead_core::Command::ChangeRegistry {
+            change,
+            at: crate::clock::now(),
+        })
         .await?;
     let host = login::host(api, &state).await?;
     Ok(OneRepository {

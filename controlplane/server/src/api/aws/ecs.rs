@@ -22,25 +22,25 @@ operations! {
         CreateCluster: cluster::create, write(InCluster(Admin)).on(&[on::ecs::cluster]).in_cluster();
         DescribeClusters: cluster::describe, read(InCluster(Viewer)).on(&[on::ecs::cluster]).in_cluster();
         ListClusters: cluster::list, read(InAnyCluster(Viewer));
-        DeleteCluster: cluster::delete, write(InCluster(Admin)).on(&[on::ecs::cluster]).in_cluster().transaction();
+        DeleteCluster: cluster::delete, write(InCluster(Admin)).on(&[on::ecs::cluster]).in_cluster();
         UpdateCluster: cluster::update, write(InCluster(Admin)).on(&[on::ecs::cluster]).in_cluster();
         RegisterTaskDefinition: task_definition::register,
-            write(InAnyCluster(Operator)).on(&[on::ecs::family]).also(needs::to_register);
+            write(InAnyCluster(Operator)).on(&[on::ecs::family]).also(needs::to_register).direct(BeforeFormat14);
         DescribeTaskDefinition: task_definition::describe, read(InAnyCluster(Viewer)).on(&[on::ecs::definition]);
         ListTaskDefinitions: task_definition::list, read(InAnyCluster(Viewer));
         ListTaskDefinitionFamilies: task_definition::families, read(InAnyCluster(Viewer));
         DeregisterTaskDefinition: task_definition::deregister, write(Owner(Operator)).on(&[on::ecs::definition]);
         CreateService: service::create,
-            write(InCluster(Operator)).on(&[on::ecs::service, on::ecs::definition, on::ecs::cluster]).in_cluster();
+            write(InCluster(Operator)).on(&[on::ecs::service, on::ecs::definition, on::ecs::cluster]).in_cluster().direct(ResultFromLog);
         UpdateService: service::update,
-            write(InCluster(Operator)).on(&[on::ecs::service, on::ecs::definition, on::ecs::cluster]).in_cluster();
+            write(InCluster(Operator)).on(&[on::ecs::service, on::ecs::definition, on::ecs::cluster]).in_cluster().direct(ResultFromLog);
         DeleteService: service::delete,
             write(InCluster(Operator)).on(&[on::ecs::service, on::ecs::cluster]).in_cluster();
         DescribeServices: service::describe,
             read(InCluster(Viewer)).on(&[on::ecs::service, on::ecs::cluster]).in_cluster();
         ListServices: service::list, read(InCluster(Viewer)).on(&[on::ecs::cluster]).in_cluster();
         RunTask: run_task::run,
-            write(InCluster(Operator)).on(&[on::ecs::definition, on::ecs::cluster]).in_cluster().also(needs::to_run);
+            write(InCluster(Operator)).on(&[on::ecs::definition, on::ecs::cluster]).in_cluster().also(needs::to_run).direct(Waits);
         StopTask: task::stop, write(InCluster(Operator)).on(&[on::ecs::task, on::ecs::cluster]).in_cluster();
         DescribeTasks: task::describe, read(InCluster(Viewer)).on(&[on::ecs::task, on::ecs::cluster]).in_cluster();
         ListTasks: task::list,
@@ -51,6 +51,6 @@ operations! {
         DeregisterContainerInstance: container_instance::deregister,
             write(InCluster(Admin)).on(&[on::ecs::instance, on::ecs::cluster]).in_cluster();
         UpdateContainerInstancesState: container_instance::update_state,
-            write(InCluster(Operator)).on(&[on::ecs::instance, on::ecs::cluster]).in_cluster().transaction();
+            write(InCluster(Operator)).on(&[on::ecs::instance, on::ecs::cluster]).in_cluster();
     }
 }

@@ -25,7 +25,7 @@ const MAX_PAGE_SIZE: usize = 100;
 
 operations! {
     [aws(Efs)] {
-        CreateFileSystem: file_system::create, write(Global(Operator)).also(needs::to_create_file_system).transaction();
+        CreateFileSystem: file_system::create, write(Global(Operator)).also(needs::to_create_file_system);
         DescribeFileSystems: file_system::describe, read(Global(Viewer)).on(&[on::efs]);
         UpdateFileSystem: file_system::update, write(Global(Operator)).on(&[on::efs]);
         DeleteFileSystem: file_system::delete, write(Global(Operator)).on(&[on::efs]);

@@ -6,7 +6,7 @@ pub(in crate::api) mod load_balancer;
 mod registered_target;
 pub(in crate::api) mod report;
 mod rule;
-mod tag;
+pub(in crate::api) mod tag;
 mod target_group;
 pub(in crate::api) mod tls_policy;
 
@@ -31,10 +31,10 @@ operations! {
             read(InAnyCluster(Viewer)).on(&[on::elb::target_group]);
         DeleteTargetGroup: target_group::delete, write(Owner(Operator)).on(&[on::elb::target_group]);
         DescribeTargetHealth: target_group::health, read(InAnyCluster(Viewer)).on(&[on::elb::target_group]);
-        CreateListener: listener::create, write(Owner(Operator)).on(&[on::elb::load_balancer]);
+        CreateListener: listener::create, write(Owner(Operator)).on(&[on::elb::load_balancer]).direct(Waits);
         DescribeListeners: listener::describe,
             read(InAnyCluster(Viewer)).on(&[on::elb::listener, on::elb::load_balancer]);
-        ModifyListener: listener::modify, write(Owner(Operator)).on(&[on::elb::listener]);
+        ModifyListener: listener::modify, write(Owner(Operator)).on(&[on::elb::listener]).direct(Waits);
         AddListenerCertificates: listener::add_certificates, write(Global(Operator)).on(&[on::elb::listener]);
         RemoveListenerCertificates: listener::remove_certificates, write(Global(Operator)).on(&[on::elb::listener]);
         DescribeListenerCertificates: listener::describe_certificates,

@@ -18,7 +18,7 @@ use crate::store::document;
 
 operations! {
     [aws(Route53)] {
-        CreateHostedZone: zone::create, write(Global(Operator)).transaction();
+        CreateHostedZone: zone::create, write(Global(Operator));
         GetHostedZone: zone::get, read(Global(Viewer)).on(&[on::hosted_zone]);
         ListHostedZones: zone::list, read(Global(Viewer));
         ListHostedZonesByName: zone::list_by_name, read(Global(Viewer));

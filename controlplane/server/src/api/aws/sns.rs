@@ -26,7 +26,7 @@ operations! {
         ListTopics: list, read(Global(Viewer));
         GetTopicAttributes: get_attributes, read(Global(Viewer)).on(&[on::topic]);
         SetTopicAttributes: set_attribute, write(Global(Operator)).on(&[on::topic]);
-        Publish: publish, write(Global(Operator)).on(&[on::topic]);
+        Publish: publish, write(Global(Operator)).on(&[on::topic]).direct(OtherEffects);
         Subscribe: subscription::create, write(Global(Operator)).on(&[on::topic]);
         Unsubscribe: subscription::delete, write(Global(Operator)).on(&[on::topic]);
         GetSubscriptionAttributes: subscription::get_attributes, read(Global(Viewer)).on(&[on::topic]);

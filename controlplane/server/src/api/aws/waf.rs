@@ -17,12 +17,12 @@ use crate::error::{ApiError, fault};
 
 operations! {
     [aws(Waf)] {
-        CreateIPSet: ip_set::create, write(Global(Operator)).on(&[on::new_ip_set]).transaction();
+        CreateIPSet: ip_set::create, write(Global(Operator)).on(&[on::new_ip_set]);
         GetIPSet: ip_set::get, read(Global(Viewer)).on(&[on::waf]);
         ListIPSets: ip_set::list, read(Global(Viewer));
         UpdateIPSet: ip_set::update, write(Global(Operator)).on(&[on::waf]);
         DeleteIPSet: ip_set::delete, write(Global(Operator)).on(&[on::waf]);
-        CreateWebACL: web_acl::create, write(Global(Operator)).on(&[on::new_web_acl]).transaction();
+        CreateWebACL: web_acl::create, write(Global(Operator)).on(&[on::new_web_acl]);
         GetWebACL: web_acl::get, read(Global(Viewer)).on(&[on::waf]);
         ListWebACLs: web_acl::list, read(Global(Viewer));
         UpdateWebACL: web_acl::update, write(Global(Operator)).on(&[on::waf]);

@@ -32,7 +32,7 @@ use crate::{clock, convert, error, network};
 
 operations! {
     [grpc(console::actions_rpc), servers] {
-        ReadActions: read_actions, write(Global(Admin));
+        ReadActions: read_actions, write(Global(Admin)).direct(OnlyReads);
     }
     [grpc(console::actions_rpc), console, servers] {
         ListActions: list_actions, read(InCluster(Viewer)).on(&[on::clusters]).or_in_console(alias::describe_clusters);

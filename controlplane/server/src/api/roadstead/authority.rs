@@ -24,7 +24,7 @@ operations! {
         RetireAuthority: retire, write(Global(Admin));
         Readmit: readmit, write(Global(Admin));
         Revoke: revoke, write(Global(Admin));
-        RotateSealingKey: rotate_sealing_key, write(Global(Admin));
+        RotateSealingKey: rotate_sealing_key, write(Global(Admin)).direct(OtherEffects);
     }
 }
 

@@ -24,7 +24,7 @@ operations! {
         FinishRestore: finish_restore, write(Global(Admin));
     }
     [grpc(console::backup_files_rpc)] {
-        CreateBackup: create, write(Global(Admin));
+        CreateBackup: create, write(Global(Admin)).direct(OtherEffects);
     }
     [grpc(console::backups_rpc), console] {
         PutBackupSchedule: put_schedule, write(Global(Admin));

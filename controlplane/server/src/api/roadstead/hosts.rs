@@ -19,7 +19,7 @@ operations! {
         InspectHosts: inspect, read(Global(Viewer)).on_leader();
     }
     [grpc(maintenance::orders_rpc), servers] {
-        GiveOrder: give_order, by_request(order_requirement).on_leader();
+        GiveOrder: give_order, by_request(order_requirement).on_leader().direct(OtherEffects);
     }
 }
 

@@ -36,7 +36,7 @@ operations! {
     [grpc(console::console_rpc), servers] {
         WatchService: watch_service, same_as("ecs:DescribeServices").on_leader();
         TaskLogs: task_logs::open, read(InCluster(Viewer)).on(&[on::clusters]).on_leader();
-        OpenStream: streams::open, by_request(streams::requirement).on_leader();
+        OpenStream: streams::open, by_request(streams::requirement).on_leader().direct(OtherEffects);
         ListLogStreams: list_log_streams, read(InCluster(Viewer)).on(&[on::clusters]);
         PutRetentionPolicy: put_retention_policy, same_as("logs:PutRetentionPolicy");
         ListLogGroups: super::logs::list_groups, read(Global(Viewer));
@@ -50,7 +50,7 @@ operations! {
     }
     [grpc(console::console_rpc), console, servers] {
         ListVolumes: volumes::list, read(InCluster(Viewer)).on(&[on::clusters]);
-        RemoveVolume: volumes::remove, write(InCluster(Admin)).on(&[on::clusters]);
+        RemoveVolume: volumes::remove, write(InCluster(Admin)).on(&[on::clusters]).direct(Waits);
         PauseDeployment: pause_deployment, same_as("ecs:StopServiceDeployment");
         PreviewTaskDefinition: preview_task_definition,
             read(InAnyCluster(Viewer)).or_in_console(alias::register_task_definition);
@@ -136,8 +136,7 @@ async fn put_retention_policy(
         group: request.log_group_name.unwrap_or_default(),
         retention_in_days: days.map_err(negative).map_err(ApiError::from)?,
     };
-    let written = api.node.write(command).await.map_err(ApiError::from)?;
-    written.map_err(ApiError::from)?;
+    api.command(command).await?;
     Ok(PutRetentionPolicyResponse {})
 }
 
@@ -172,7 +171,7 @@ async fn pause_deployment(
 ) -> Result<PauseDeploymentResponse, Status> {
     let state = api.read().await?;
     let command = service_deployment::pause(&state, request.service_deployment_arn())?;
-    api.node.write(command).await?.map_err(ApiError::from)?;
+    api.command(command).await?;
     Ok(PauseDeploymentResponse {})
 }
 
@@ -201,8 +200,6 @@ async fn pause(
     at: Timestamp,
 ) -> Result<(), ApiError> {
     let id = service::reference(cluster.as_deref(), service.as_deref())?;
-    api.node
-        .write(Command::PauseService { id, until, at })
-        .await??;
+    api.command(Command::PauseService { id, until, at }).await?;
     Ok(())
 }

@@ -27,7 +27,7 @@ operations! {
         CreateJoinToken: create_token, write(Global(Admin));
         ListJoinTokens: list_tokens, read(Global(Admin));
         DeleteJoinToken: delete_token, write(Global(Admin));
-        RemoveMember: remove_member, write(Global(Admin)).on_leader();
+        RemoveMember: remove_member, write(Global(Admin)).on_leader().direct(OtherEffects);
     }
 }
 
@@ -151,7 +151,7 @@ async fn delete_token(
     request: DeleteJoinTokenRequest,
 ) -> Result<DeleteJoinTokenResponse, ApiError> {
     let id = JoinTokenId::new(request.id.unwrap_or_default());
-    api.node.write(Command::DeleteJoinToken { id }).await??;
+    api.command(Command::DeleteJoinToken { id }).await?;
     Ok(DeleteJoinTokenResponse {})
 }
 

@@ -20,7 +20,7 @@ operations! {
     [grpc(console::notifications_rpc), console] {
         PutChannel: put, write(Global(Admin));
         DeleteChannel: delete, write(Global(Admin));
-        TestChannels: test, write(Global(Operator));
+        TestChannels: test, write(Global(Operator)).direct(OtherEffects);
         DescribeNotifications: describe, read(Global(Viewer));
         PutSilence: put_silence, write(Global(Operator));
     }

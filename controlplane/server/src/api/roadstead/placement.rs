@@ -17,7 +17,7 @@ use crate::error::ApiError;
 operations! {
     [grpc(ecs::placement_rpc)] {
         ChangeAttributes: change_attributes, write(InCluster(Operator)).on(&[on::clusters]);
-        SetDefaultStrategy: capacity_provider::set_default_strategy, write(InCluster(Admin)).on(&[on::clusters]).transaction();
+        SetDefaultStrategy: capacity_provider::set_default_strategy, write(InCluster(Admin)).on(&[on::clusters]);
         SetBorrowsHosts: cluster::set_borrows_hosts, write(Global(Admin)).on(&[on::clusters]);
         MoveTask: move_task, write(InCluster(Operator)).on(&[on::clusters]);
         MoveContainerInstance: move_instance, write(Global(Admin)).on(&[on::clusters]);

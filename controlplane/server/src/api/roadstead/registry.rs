@@ -21,17 +21,17 @@ use crate::registry::blocking;
 operations! {
     [grpc(console::image_registry_rpc)] {
         DescribeRegistry: describe, read(InAnyCluster(Viewer));
-        ConfigureRegistry: configure, write(Global(Admin));
+        ConfigureRegistry: configure, write(Global(Admin)).direct(OtherEffects);
         GetRegistryLogin: login, read_secret(InAnyCluster(Operator));
-        PutAdvisories: put_advisories, write(Global(Admin)).large();
+        PutAdvisories: put_advisories, write(Global(Admin)).large().direct(OtherEffects);
         PutRepository: repository::put, write(Owner(Operator)).owned_by(on::owner::new_repository);
-        ScanImage: image::scan, write(Global(Operator));
+        ScanImage: image::scan, write(Global(Operator)).direct(OtherEffects);
     }
     [grpc(console::image_registry_rpc), console] {
         ListRepositories: repository::list, read(InAnyCluster(Viewer));
-        DeleteRepository: repository::delete, write(Global(Operator));
+        DeleteRepository: repository::delete, write(Global(Operator)).direct(OtherEffects);
         ListImages: image::list, read(InAnyCluster(Viewer));
-        DeleteImage: image::delete, write(Global(Operator));
+        DeleteImage: image::delete, write(Global(Operator)).direct(OtherEffects);
     }
 }
 

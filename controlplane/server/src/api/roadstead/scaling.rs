@@ -14,9 +14,9 @@ use crate::error::EXCEPTION_METADATA;
 operations! {
     [grpc(console::scaling_rpc)] {
         ApplicationAutoScaling: auto_scaling,
-            by_request(|request| requirement(Service::ApplicationAutoScaling, request));
-        Alarms: alarms, by_request(|request| requirement(Service::CloudWatch, request));
-        TaskProtection: protection, by_request(|request| requirement(Service::Ecs, request));
+            by_request(|request| requirement(Service::ApplicationAutoScaling, request)).direct(Wrapper);
+        Alarms: alarms, by_request(|request| requirement(Service::CloudWatch, request)).direct(Wrapper);
+        TaskProtection: protection, by_request(|request| requirement(Service::Ecs, request)).direct(Wrapper);
     }
 }
 

@@ -21,7 +21,7 @@ operations! {
     [grpc(console::volumes_rpc), console, servers] {
         DescribeVolume: describe, read(InCluster(Viewer)).on(&[on::clusters]);
         ConfigureVolume: configure, write(InCluster(Admin)).on(&[on::clusters]);
-        StartVolumeJob: job::start, write(InCluster(Admin)).on(&[on::clusters]).chosen_by("kind");
+        StartVolumeJob: job::start, write(InCluster(Admin)).on(&[on::clusters]).chosen_by("kind").direct(Waits);
         DescribeVolumeJob: job::describe, read(InCluster(Viewer)).on(&[on::clusters]).on_leader();
         CancelVolumeJob: job::cancel, write(InCluster(Admin)).on(&[on::clusters]);
         DeleteVolumeSnapshot: delete_snapshot, write(InCluster(Admin)).on(&[on::clusters]);

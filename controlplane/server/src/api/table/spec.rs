@@ -44,7 +44,24 @@ pub(crate) struct Spec {
     pub(crate) unsigned: bool,
     pub(crate) on_leader: bool,
     pub(crate) large: bool,
-    pub(super) transaction: bool,
+    pub(super) direct: Option<Direct>,
+}
+
+/// Why a write operation cannot be a transaction.
+#[derive(Debug, Clone, Copy)]
+pub(crate) enum Direct {
+    /// It streams, or acts outside its store.
+    OtherEffects,
+    /// It waits for hosts or for other writers, which a copy of the state does not show.
+    Waits,
+    /// It writes once, and its response depends on that write's place in the log.
+    ResultFromLog,
+    /// It calls other operations, or opens its own transactions.
+    Wrapper,
+    /// Its permissions depend on the request, but it never writes.
+    OnlyReads,
+    /// Only while a server is older than 0.5.0, which cannot check that a revision's number is still free.
+    BeforeFormat14,
 }
 
 const fn spec(source: Source, access: Access, role: MinimumRole) -> Spec {
@@ -61,7 +78,7 @@ const fn spec(source: Source, access: Access, role: MinimumRole) -> Spec {
         unsigned: false,
         on_leader: false,
         large: false,
-        transaction: false,
+        direct: None,
     }
 }
 
@@ -73,6 +90,8 @@ pub(crate) const fn read_secret(role: MinimumRole) -> Spec {
     spec(Source::Own, Access::ReadSecret, role)
 }
 
+/// The handler runs on a copy of the state, and its writes are committed together when it succeeds. It runs again after a conflict, so
+/// it must have no other effects. [`Spec::direct`] opts out.
 pub(crate) const fn write(role: MinimumRole) -> Spec {
     spec(Source::Own, Access::Write, role)
 }
@@ -142,11 +161,10 @@ impl Spec {
         }
     }
 
-    /// The handler runs on a copy of the state, and its writes are committed together when it succeeds. It runs again after a conflict,
-    /// so it must have no other effects. Use this for several writes, and for a new document that must differ from the others of its kind.
-    pub(crate) const fn transaction(self) -> Self {
+    /// The handler runs once, and each of its writes takes effect at once.
+    pub(crate) const fn direct(self, reason: Direct) -> Self {
         Self {
-            transaction: true,
+            direct: Some(reason),
             ..self
         }
     }

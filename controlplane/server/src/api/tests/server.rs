@@ -44,7 +44,7 @@ impl Server {
             CancellationToken::new(),
         );
         let api = services::start(&node, &config, &keys, &TaskTracker::new(), &stop);
-        timeout(START_TIMEOUT, api.services.leader_terms.until_leading())
+        timeout(START_TIMEOUT, api.services.leader_terms.clone().next())
             .await
             .expect("the server leads");
         let server = Self {

@@ -75,6 +75,7 @@ pub(super) async fn create(
     )?;
     spec.settings.scheduling = Scheduling::Managed(daemon);
     let command = Command::CreateService {
+        request_id: None,
         id: id.clone(),
         spec,
         deployment: id::deployment(),

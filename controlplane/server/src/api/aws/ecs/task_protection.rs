@@ -16,7 +16,7 @@ use crate::error::ApiError;
 operations! {
     [aws(Ecs)] {
         GetTaskProtection: get, read(InCluster(Viewer)).on(&[on::ecs::task, on::ecs::cluster]).in_cluster();
-        UpdateTaskProtection: update, write(InCluster(Operator)).on(&[on::ecs::task, on::ecs::cluster]).in_cluster();
+        UpdateTaskProtection: update, write(InCluster(Operator)).on(&[on::ecs::task, on::ecs::cluster]).in_cluster().direct(ResultFromLog);
     }
 }
 

@@ -88,7 +88,7 @@ async fn change(
     Ok(Nothing {})
 }
 
-fn resource(text: &str) -> Result<TaggedResource, Rejection> {
+pub(in crate::api) fn resource(text: &str) -> Result<TaggedResource, Rejection> {
     match arn::resource(text).and_then(|parts| parts.first().copied()) {
         Some("loadbalancer") => name::load_balancer(Some(text)).map(TaggedResource::LoadBalancer),
         Some("targetgroup") => name::target_group(Some(text)).map(TaggedResource::TargetGroup),

@@ -15,7 +15,7 @@ use crate::launch::TaskLaunchRequest;
 
 operations! {
     [aws(Ecs)] {
-        StartTask: start, write(InCluster(Operator)).on(&[on::ecs::definition]).in_cluster().also(needs::to_run);
+        StartTask: start, write(InCluster(Operator)).on(&[on::ecs::definition]).in_cluster().also(needs::to_run).direct(Waits);
     }
 }
 

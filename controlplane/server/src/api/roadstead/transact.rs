@@ -1,0 +1,118 @@
+//! Runs several calls as one write, for the `ctl` commands that need more than one.
+
+use parking_lot::Mutex;
+use roadstead_proto::console::{EncodedCall, TransactRequest, TransactResponse};
+use tonic::Status;
+
+use super::client::{Client, error_code, invalid};
+use crate::access::audit;
+use crate::actions::trail::{Changes, recording};
+use crate::api::{Api, operations, table};
+use crate::convert::name;
+
+// Each call is checked and audited as itself.
+operations! {
+    [grpc(console::console_rpc)] {
+        Transact: transact, read(Anyone);
+    }
+}
+
+const MAX_CALLS: usize = 1000;
+/// These change nothing except through their store.
+const OPERATIONS_IN_TRANSACTIONS: [&str; 9] = [
+    "Alarms",
+    "ApplicationAutoScaling",
+    "CreateSecret",
+    "CreateService",
+    "CreateTargetGroup",
+    "PutSecretValue",
+    "RegisterTaskDefinition",
+    "RunTask",
+    "UpdateService",
+];
+
+async fn transact(api: &Api, request: TransactRequest) -> Result<TransactResponse, Status> {
+    // The client then sends the calls one by one.
+    if !api.node.has_format_14() {
+        return Err(Status::unimplemented(
+            "Transactions need version 0.5.0 on every server.",
+        ));
+    }
+    if request.calls.len() > MAX_CALLS {
+        return Err(invalid(format!(
+            "A transaction can have at most {MAX_CALLS} calls."
+        )));
+    }
+
+    if request
+        .calls
+        .iter()
+        .any(|call| call.method().ends_with("/RunTask"))
+    {
+        api.read_with_volumes().await?;
+    }
+
+    let (calls, audited, changes) = (&request.calls, &Mutex::default(), Changes::default());
+    let api = &if request.dry_run() {
+        api.dry_run().await?
+    } else {
+        api.clone()
+    };
+    let transaction = table::transaction(api, |staged| {
+        Box::pin(async move {
+            let client = Client::new(staged, &name::cluster(None));
+            let response = send_all(&client, calls).await;
+            *audited.lock() = client.audited.into_inner();
+            response
+        })
+    });
+    let response = recording(changes.clone(), transaction).await;
+    if request.dry_run() && response.is_ok() {
+        return response;
+    }
+
+    let outcome = response
+        .as_ref()
+        .map_or_else(error_code, |_| audit::DONE.to_owned());
+    let (mut calls, mut changes) = (
+        std::mem::take(&mut *audited.lock()).into_iter(),
+        changes.lock(),
+    );
+    while let Some(call) = calls.next() {
+        // The last call also gets the changes that are not named after their operation.
+        let own = Vec::from_iter(changes.extract_if(.., |change| {
+            calls.len() == 0 || call.action.ends_with(&change.action)
+        }));
+        let entry = api.services.audit.begin(
+            api.context.peer.clone(),
+            api.context.origin.map(|origin| origin.address),
+            call,
+        );
+        *entry.changes().lock() = own;
+        entry.end(&outcome);
+    }
+    tracing::info!(user = api.context.peer, outcome, "transaction finished");
+    response
+}
+
+async fn send_all(client: &Client, calls: &[EncodedCall]) -> Result<TransactResponse, Status> {
+    let mut results = Vec::new();
+    for call in calls {
+        let operation = table::find(call.method())
+            .filter(|operation| OPERATIONS_IN_TRANSACTIONS.contains(&operation.name));
+        let Some(method) = operation.and_then(|operation| operation.grpc) else {
+            return Err(invalid(format!(
+                "{:.200} cannot be part of a transaction.",
+                call.method()
+            )));
+        };
+        let response = client
+            .send(method.path, call.message().to_vec().into())
+            .await?;
+        results.push(EncodedCall {
+            method: call.method.clone(),
+            message: Some(response.into()),
+        });
+    }
+    Ok(TransactResponse { results })
+}
