@@ -5,14 +5,17 @@
 
 mod attempts;
 mod scaling;
+mod transaction;
 
+use std::sync::LazyLock;
 use std::time::Duration;
 
 use roadstead_client::ControlPlane;
 use roadstead_client::proto::console::console_client::ConsoleClient;
-use roadstead_client::proto::rpc::{Message, Transport, Unary};
+use roadstead_client::proto::rpc::{self, Message, Transport, Unary};
 use serde::Serialize;
 use tonic::codegen::Bytes;
+use tonic::metadata::MetadataValue;
 use tonic::transport::Channel;
 use tonic::{Code, Response, Status};
 
@@ -20,6 +23,11 @@ use crate::context::Context;
 use crate::error::Error;
 use crate::output::{self, Format};
 use attempts::{Attempts, CallKind};
+pub use scaling::json_output;
+pub use transaction::Transaction;
+
+/// Servers and agents log all calls of one command under this ID.
+static REQUEST_ID: LazyLock<String> = LazyLock::new(|| format!("{:016x}", rand::random::<u64>()));
 
 /// Large enough for a page of 100 task definitions of 64 KiB each, or a report of tens of thousands of targets.
 pub const MAX_BYTES: usize = 64 * 1024 * 1024;
@@ -80,9 +88,14 @@ impl Connection {
 
     async fn call_encoded(&self, path: &'static str, request: Bytes) -> Result<Bytes, Error> {
         let method = path.rsplit('/').next().unwrap_or_default();
+        tracing::debug!(request_id = %*REQUEST_ID, method, "calling the control plane");
         self.retry(CallKind::from_method(method), async |channel| {
             let transport = Transport::new(channel).max_decoding_message_size(MAX_BYTES);
-            transport.call(path, request.clone()).await
+            let mut request = tonic::Request::new(request.clone());
+            request
+                .metadata_mut()
+                .insert(rpc::REQUEST_ID, MetadataValue::from_static(&REQUEST_ID));
+            transport.call(path, request).await
         })
         .await
     }

@@ -31,7 +31,9 @@ impl CallKind {
             .any(is_read)
         {
             Self::Read
-        } else if ["RunTask", "StartTask"].contains(&method) || method.contains("Volume") {
+        } else if ["RunTask", "StartTask", "Transact"].contains(&method)
+            || method.contains("Volume")
+        {
             Self::VolumeWrite
         } else {
             Self::Write

@@ -6,6 +6,7 @@ use clap::Subcommand;
 use roadstead_base::connection::{Connection, every_page};
 use roadstead_base::error::Error;
 use roadstead_base::{input, output};
+use roadstead_client::proto::ecs::{Service, UpdateServiceRequest};
 use roadstead_client::proto::secretsmanager::{
     CreateSecretRequest, DeleteSecretRequest, DescribeSecretRequest, GetSecretValueRequest,
     ListSecretsRequest, ListSecretsResponse, PutSecretValueRequest, PutSecretValueResponse,
@@ -97,14 +98,19 @@ pub(crate) async fn run(command: Command, connection: &Connection) -> Result<(),
             redeploy,
         } => {
             let value = input::read_value(&name, file.as_deref())?;
-            let response = set(connection, name, value, description).await?;
+            let updates = if redeploy {
+                Box::pin(redeploy::updates(connection, &name)).await?
+            } else {
+                Vec::new()
+            };
+            let (response, services) = set(connection, name, value, description, &updates).await?;
             connection.show(&response, |response| {
                 let name = response.name.as_deref().unwrap_or_default();
                 let version = response.version_id.as_deref().unwrap_or_default();
                 format!("secret {name} has a new value, version {version}")
             })?;
             if redeploy {
-                Box::pin(redeploy::run(connection, response.name(), response.arn())).await?;
+                Box::pin(redeploy::follow(connection, response.name(), &services)).await?;
             }
             Ok(())
         }
@@ -205,7 +211,8 @@ async fn set(
     name: String,
     value: Vec<u8>,
     description: Option<String>,
-) -> Result<PutSecretValueResponse, Error> {
+    updates: &[UpdateServiceRequest],
+) -> Result<(PutSecretValueResponse, Vec<Service>), Error> {
     let (text, binary) = text_or_binary(value.clone());
     let put = PutSecretValueRequest {
         secret_id: Some(name.clone()),
@@ -213,36 +220,36 @@ async fn set(
         secret_binary: binary,
         ..PutSecretValueRequest::default()
     };
-    let known = connection
-        .call(secrets_manager_rpc::PutSecretValue, &put)
-        .await;
-    match known {
-        Err(Error::Rejected { exception, .. }) if exception == "ResourceNotFoundException" => {
-            create(connection, name, value, description).await
-        }
-        known => known,
+    match redeploy::write(
+        connection,
+        secrets_manager_rpc::PutSecretValue,
+        &put,
+        updates,
+    )
+    .await
+    {
+        Err(Error::Rejected { exception, .. }) if exception == "ResourceNotFoundException" => {}
+        known => return known,
     }
-}
 
-pub(crate) async fn create(
-    connection: &Connection,
-    name: String,
-    value: Vec<u8>,
-    description: Option<String>,
-) -> Result<PutSecretValueResponse, Error> {
     let create = CreateSecretRequest {
         description,
         ..create_request(name, value)
     };
-    let created = connection
-        .call(secrets_manager_rpc::CreateSecret, &create)
-        .await?;
-    Ok(PutSecretValueResponse {
+    let (created, services) = redeploy::write(
+        connection,
+        secrets_manager_rpc::CreateSecret,
+        &create,
+        updates,
+    )
+    .await?;
+    let response = PutSecretValueResponse {
         arn: created.arn,
         name: created.name,
         version_id: created.version_id,
         version_stages: vec![CURRENT.to_owned()],
-    })
+    };
+    Ok((response, services))
 }
 
 async fn rollback(connection: &Connection, secret: String) -> Result<(), Error> {

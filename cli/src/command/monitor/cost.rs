@@ -4,7 +4,7 @@ mod page;
 
 use clap::Subcommand;
 use roadstead_base::config;
-use roadstead_base::connection::Connection;
+use roadstead_base::connection::{Connection, Transaction};
 use roadstead_base::error::Error;
 use roadstead_client::proto::console::{
     DescribeCostRequest, PutPriceRequest, SizeProposal, metrics_rpc,
@@ -118,17 +118,18 @@ async fn apply(
     };
     let current = task_definition::describe(connection, proposal.task_definition()).await?;
     let copy = sized(service::revision::with_images(current, &[])?, &proposal);
-    let registered = task_definition::register(connection, copy)
-        .await?
-        .task_definition;
+    let mut transaction = Transaction::default();
     let request = UpdateServiceRequest {
         cluster: connection.cluster.clone(),
         service: Some(name.to_owned()),
-        task_definition: registered.and_then(|registered| registered.task_definition_arn),
+        task_definition: Some(task_definition::from_flags::register(
+            &mut transaction,
+            &copy,
+        )),
         from_task_definition: proposal.task_definition,
         ..UpdateServiceRequest::default()
     };
-    service::update::send(connection, &before, request, watch).await
+    service::update::send(connection, &before, transaction, request, watch).await
 }
 
 fn sized(

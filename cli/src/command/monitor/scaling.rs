@@ -5,7 +5,7 @@ mod set;
 use std::time::Duration;
 
 use clap::Subcommand;
-use roadstead_base::connection::Connection;
+use roadstead_base::connection::{Connection, Transaction, json_output};
 use roadstead_base::error::Error;
 use serde_json::{Value, json};
 
@@ -274,10 +274,13 @@ async fn delete(connection: &Connection, delete: Delete) -> Result<(), Error> {
             )
         }
     };
-    let response = connection.auto_scaling(operation, request).await?;
+
+    let mut transaction = Transaction::default();
+    transaction.add_auto_scaling(operation, request);
     for policy in policies {
         let request = json!({"AlarmNames": [alarm_of(&resource, &policy)]});
-        connection.alarms("DeleteAlarms", request).await?;
+        transaction.add_alarms("DeleteAlarms", &request);
     }
+    let response = json_output(&transaction.commit(connection).await?[0])?;
     connection.show(&response, |_| done)
 }

@@ -1,6 +1,6 @@
 //! `ctl service create`: from flags, or from a file that the flags override.
 
-use roadstead_base::connection::Connection;
+use roadstead_base::connection::{Connection, Transaction};
 use roadstead_base::error::Error;
 use roadstead_base::input;
 use roadstead_base::output::Format;
@@ -85,9 +85,18 @@ pub(super) async fn run(connection: &Connection, create: Create) -> Result<(), E
             .unwrap_or_default();
         load_balancer.target_group_arn = Some(name::target_group(connection, named).await?);
     }
-    request.task_definition = definition(connection, &request, &edits, ports, size).await?;
+    let mut transaction = Transaction::default();
+    request.task_definition =
+        definition(connection, &mut transaction, &request, &edits, ports, size).await?;
     roadstead_project::defaults::add_safety(&mut request);
-    let response = connection.call(ecs_rpc::CreateService, &request).await?;
+    let response = transaction
+        .commit_with(
+            connection,
+            ecs_rpc::CreateService,
+            request.clone(),
+            |request| &mut request.task_definition,
+        )
+        .await?;
     safety::print_warnings(response.service.as_ref());
     let show = |response: &CreateServiceResponse| {
         connection.show(response, |response| {
@@ -114,6 +123,7 @@ pub(super) async fn run(connection: &Connection, create: Create) -> Result<(), E
 /// Returns the task definition to run, and first registers it if the flags describe a new one.
 async fn definition(
     connection: &Connection,
+    transaction: &mut Transaction,
     request: &CreateServiceRequest,
     edits: &Edits,
     mut ports: Vec<u16>,
@@ -127,7 +137,6 @@ async fn definition(
     if edits.is_empty() {
         return Ok(request.task_definition.clone());
     }
-    // Otherwise the failed command would leave a new revision behind.
     let name = request.service_name();
     let cluster = connection.to_cluster(request.cluster.clone());
     if find(&cluster, name)
@@ -156,7 +165,7 @@ async fn definition(
     } else {
         edits.copy(connection, request.task_definition()).await?
     };
-    from_flags::register_once(connection, definition)
+    from_flags::register_once(connection, transaction, definition)
         .await
         .map(Some)
 }

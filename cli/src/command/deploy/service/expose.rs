@@ -3,7 +3,7 @@
 
 mod front;
 
-use roadstead_base::connection::Connection;
+use roadstead_base::connection::{Connection, Transaction};
 use roadstead_base::error::Error;
 use roadstead_client::proto::ecs::{LoadBalancer, Service, UpdateServiceRequest, ecs_rpc};
 use roadstead_client::proto::elb::{CreateTargetGroupRequest, elb_rpc};
@@ -56,6 +56,23 @@ pub(super) async fn run(connection: &Connection, expose: &Expose) -> Result<(), 
         host: &host,
     };
 
+    // The later steps wait for a certificate and a rollout, so they cannot be one transaction.
+    let group = group_request(expose, &service, target.container_port());
+    front.check(expose.http_port, None).await?;
+    front
+        .check(
+            expose.https_port,
+            target.target_group_arn.as_deref().or(group.name.as_deref()),
+        )
+        .await?;
+    if target.target_group_arn.is_none() {
+        let mut transaction = Transaction::default();
+        transaction.add(&elb_rpc::CreateTargetGroup, &group);
+        transaction.dry_run(connection).await.inspect_err(|_| {
+            eprintln!("no target group was made; --target-group gives it another name");
+        })?;
+    }
+
     let certificate = certificate_for(connection, &host).await?;
     let http = front.listener(expose.http_port, None).await?;
     let https = front
@@ -66,8 +83,11 @@ pub(super) async fn run(connection: &Connection, expose: &Expose) -> Result<(), 
 
     let is_new = target.target_group_arn.is_none();
     if is_new {
-        target.target_group_arn =
-            create_group(connection, expose, &service, target.container_port()).await?;
+        let mut response = connection.call(elb_rpc::CreateTargetGroup, &group).await?;
+        target.target_group_arn = response
+            .target_groups
+            .pop()
+            .and_then(|group| group.target_group_arn);
     }
     front.forward(&https, target.target_group_arn()).await?;
     if is_new {
@@ -152,14 +172,9 @@ async fn certificate_for(connection: &Connection, host: &str) -> Result<String, 
     }
 }
 
-async fn create_group(
-    connection: &Connection,
-    expose: &Expose,
-    service: &Service,
-    port: i32,
-) -> Result<Option<String>, Error> {
+fn group_request(expose: &Expose, service: &Service, port: i32) -> CreateTargetGroupRequest {
     let name = roadstead_project::defaults::exposed_group_name(service, port);
-    let request = CreateTargetGroupRequest {
+    CreateTargetGroupRequest {
         name: expose.target_group.clone().or(Some(name)),
         matcher: expose
             .health_check_path
@@ -168,15 +183,7 @@ async fn create_group(
         health_check_path: expose.health_check_path.clone(),
         health_check_interval_seconds: Some(10),
         ..CreateTargetGroupRequest::default()
-    };
-    let created = connection.call(elb_rpc::CreateTargetGroup, &request).await;
-    let created = created.inspect_err(|_| {
-        eprintln!("no target group was made; --target-group gives it another name");
-    })?;
-    Ok(created
-        .target_groups
-        .into_iter()
-        .find_map(|group| group.target_group_arn))
+    }
 }
 
 /// Without a grace period, the new health check would replace an application that takes 20 s to start.

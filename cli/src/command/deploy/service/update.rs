@@ -1,6 +1,6 @@
 //! `ctl service update` and `ctl service rollback`: change a service, then follow the rollout.
 
-use roadstead_base::connection::Connection;
+use roadstead_base::connection::{Connection, Transaction};
 use roadstead_base::error::Error;
 use roadstead_base::output::{self, Format};
 use roadstead_client::proto::ecs::{
@@ -84,6 +84,7 @@ async fn attempt(
     let before = find(connection, &update.service).await?;
     let request = request(connection, update, &before).await?;
     let given = update.task_definition.clone();
+    let mut transaction = Transaction::default();
     let (task_definition, copied) = if update.edits.is_empty() {
         (given, None)
     } else {
@@ -91,7 +92,7 @@ async fn attempt(
         let copied = current.filter(|_| given.is_none());
         let from = given.or_else(|| copied.clone()).unwrap_or_default();
         let copy = update.edits.copy(connection, &from).await?;
-        let copy = from_flags::register(connection, copy).await?;
+        let copy = from_flags::register(&mut transaction, &copy);
         (Some(copy), copied)
     };
     let request = UpdateServiceRequest {
@@ -111,7 +112,7 @@ async fn attempt(
             before.service_name()
         ));
     }
-    send(connection, &before, request, watch).await
+    send(connection, &before, transaction, request, watch).await
 }
 
 /// Returns a plan request for the update, without registering a revision.
@@ -187,16 +188,24 @@ pub(super) async fn roll_back(connection: &Connection, rollback: Rollback) -> Re
         rollback: Some(true),
         ..UpdateServiceRequest::default()
     };
-    send(connection, &before, request, watch).await
+    send(connection, &before, Transaction::default(), request, watch).await
 }
 
 pub(crate) async fn send(
     connection: &Connection,
     before: &Service,
+    transaction: Transaction,
     request: UpdateServiceRequest,
     watch: Option<Watch>,
 ) -> Result<(), Error> {
-    let response: UpdateServiceResponse = connection.call(ecs_rpc::UpdateService, &request).await?;
+    let response = transaction
+        .commit_with(
+            connection,
+            ecs_rpc::UpdateService,
+            request.clone(),
+            |request| &mut request.task_definition,
+        )
+        .await?;
     safety::print_warnings(response.service.as_ref());
     response.service.iter().for_each(safety::announce_gap);
 

@@ -2,11 +2,13 @@
 
 pub(crate) mod size;
 
-use roadstead_base::connection::Connection;
+use roadstead_base::connection::{Connection, Transaction};
 use roadstead_base::error::Error;
 use roadstead_base::input;
+use roadstead_client::proto::console::console_rpc;
 use roadstead_client::proto::ecs::{
-    ContainerDefinition, ContainerOverride, KeyValuePair, RunTaskRequest, ecs_rpc,
+    ContainerDefinition, ContainerOverride, KeyValuePair, RegisterTaskDefinitionRequest,
+    RunTaskRequest, ecs_rpc,
 };
 use roadstead_compose::words;
 
@@ -116,21 +118,44 @@ pub(super) async fn run(connection: &Connection, mut run: Run) -> Result<(), Err
         let what = "--wait follows one task, but the file starts several; remove its `count`";
         return Err(Error::InvalidInput(what.to_owned()));
     }
+    let (mut transaction, mut edited) = (Transaction::default(), None);
     if !images.is_empty() {
-        let from = request.task_definition.as_deref();
-        request.task_definition = Some(with_images(connection, from, images, size).await?);
+        let definition =
+            with_images(connection, request.task_definition.as_deref(), images, size).await?;
+        request.task_definition = Some(
+            from_flags::register_once(connection, &mut transaction, definition.clone()).await?,
+        );
+        match connection
+            .call(console_rpc::PreviewTaskDefinition, &definition)
+            .await
+        {
+            // Without the permission for a preview, only a registered revision can be described.
+            Err(error) if error.is_denial() => {
+                drop(std::mem::take(&mut transaction).commit(connection).await?);
+            }
+            preview => edited = preview?.task_definition,
+        }
     }
     let mut container = None;
     if wait || overrides != ContainerOverride::default() || size != Size::default() {
         let named = request.task_definition.as_deref().unwrap_or_default();
-        let definition = task_definition::describe(connection, named).await?;
-        let definition = definition.task_definition.unwrap_or_default();
+        let definition = match edited {
+            Some(definition) => definition,
+            None => task_definition::describe(connection, named)
+                .await?
+                .task_definition
+                .unwrap_or_default(),
+        };
         let name = only_essential(&definition.container_definitions, overrides.name.as_deref())?;
         container = Some(name.to_owned());
         size.set(&mut request, &definition, name);
         set(&mut request, name, overrides);
     }
-    let response = connection.call(ecs_rpc::RunTask, &request).await?;
+    let response = transaction
+        .commit_with(connection, ecs_rpc::RunTask, request.clone(), |request| {
+            &mut request.task_definition
+        })
+        .await?;
     size.check(&response);
     // The file may name the cluster.
     let connection = &connection.to_cluster(request.cluster.clone());
@@ -149,7 +174,7 @@ async fn with_images(
     from: Option<&str>,
     images: Vec<String>,
     size: Size,
-) -> Result<String, Error> {
+) -> Result<RegisterTaskDefinitionRequest, Error> {
     let edits = Edits {
         images,
         ..Edits::default()
@@ -161,7 +186,7 @@ async fn with_images(
             edits.create(connection, &family, &[], size).await?
         }
     };
-    from_flags::register_once(connection, definition).await
+    Ok(definition)
 }
 
 /// Overrides the file with the flags. The file's cluster applies only if no flag, environment variable or context sets

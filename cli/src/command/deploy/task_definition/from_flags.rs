@@ -1,11 +1,11 @@
 //! Task definitions from `--image`, `--env` and related flags, for commands that are not given a file.
 
-use roadstead_base::connection::Connection;
+use roadstead_base::connection::{Connection, Transaction};
 use roadstead_base::error::Error;
 use roadstead_client::proto::console::console_rpc;
 use roadstead_client::proto::ecs::{
     ContainerDefinition, DescribeTaskDefinitionResponse, PortMapping,
-    RegisterTaskDefinitionRequest, Tag,
+    RegisterTaskDefinitionRequest, Tag, ecs_rpc,
 };
 
 use crate::command::deploy::service::revision;
@@ -190,9 +190,10 @@ async fn check_family(connection: &Connection, name: &str) -> Result<(), Error> 
 /// Returns the ARN of the family's newest revision if it equals the request, and otherwise registers a new one.
 ///
 /// # Errors
-/// As for [`register`].
+/// Fails if a revision cannot be compared.
 pub(crate) async fn register_once(
     connection: &Connection,
+    transaction: &mut Transaction,
     request: RegisterTaskDefinitionRequest,
 ) -> Result<String, Error> {
     // The preview fills in the defaults that a registered revision has. If either call fails, registering reports why.
@@ -216,20 +217,16 @@ pub(crate) async fn register_once(
             return Ok(arn);
         }
     }
-    register(connection, request).await
+    Ok(register(transaction, &request))
 }
 
-/// Registers a revision and returns its ARN.
-///
-/// # Errors
-/// Fails if the control plane rejects the definition.
-pub(crate) async fn register(
-    connection: &Connection,
-    request: RegisterTaskDefinitionRequest,
-) -> Result<String, Error> {
-    let registered = super::register(connection, request).await?.task_definition;
-    let arn = registered.and_then(|registered| registered.task_definition_arn);
-    arn.ok_or_else(|| Error::InvalidInput("the response does not name the new revision".to_owned()))
+/// Adds the registration to a transaction, and returns the name by which its later calls find the revision.
+pub(crate) fn register(
+    transaction: &mut Transaction,
+    request: &RegisterTaskDefinitionRequest,
+) -> String {
+    transaction.add(&ecs_rpc::RegisterTaskDefinition, request);
+    request.family().to_owned()
 }
 
 /// Returns the family for one-off tasks of an image: `run-alpine` for `docker.io/library/alpine:3`.

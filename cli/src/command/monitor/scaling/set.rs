@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use roadstead_base::connection::Connection;
+use roadstead_base::connection::{Connection, Transaction, json_output};
 use roadstead_base::error::Error;
 use roadstead_client::proto::ecs::Service;
 use roadstead_client::proto::elb::{DescribeTargetGroupsRequest, elb_rpc};
@@ -86,21 +86,38 @@ pub(super) async fn run(connection: &Connection, set: Set) -> Result<(), Error> 
     }
     let mut target = set.capacity.members();
     target["ResourceId"] = resource.into();
-    connection
-        .auto_scaling("RegisterScalableTarget", target)
-        .await?;
-    for (mut policy, alarm) in policies {
-        policy["ResourceId"] = resource.into();
-        let put = connection.auto_scaling("PutScalingPolicy", policy).await?;
-        if let Some(mut alarm) = alarm {
-            alarm["AlarmActions"] = json!([put["PolicyARN"]]);
-            connection.alarms("PutMetricAlarm", alarm).await?;
-        }
-    }
+    put(connection, &target, policies).await?;
     for threshold in thresholds {
         Box::pin(warn_if_unpublished(connection, &threshold.metric)).await;
     }
     describe(connection, resource).await
+}
+
+/// Writes a target and its policies, each with its alarm, in one transaction.
+async fn put(
+    connection: &Connection,
+    target: &Value,
+    mut policies: Vec<(Value, Option<Value>)>,
+) -> Result<(), Error> {
+    let mut transaction = Transaction::default();
+    transaction.add_auto_scaling("RegisterScalableTarget", target.clone());
+    for (policy, _) in &mut policies {
+        policy["ResourceId"] = target["ResourceId"].clone();
+        transaction.add_auto_scaling("PutScalingPolicy", policy.clone());
+    }
+
+    // An alarm needs its policy's ARN, which follows from the policy's name.
+    let responses = match transaction.dry_run(connection).await? {
+        Some(responses) => responses,
+        None => std::mem::take(&mut transaction).commit(connection).await?,
+    };
+    for ((_, alarm), response) in policies.into_iter().zip(&responses[1..]) {
+        if let Some(mut alarm) = alarm {
+            alarm["AlarmActions"] = json!([json_output(response)?["PolicyARN"]]);
+            transaction.add_alarms("PutMetricAlarm", &alarm);
+        }
+    }
+    transaction.commit(connection).await.map(drop)
 }
 
 fn step(name: &str, amount: i32, cooldown: Duration) -> Value {

@@ -7,6 +7,7 @@ use roadstead_client::proto::elb::{
     CreateLoadBalancerRequest, CreateRuleRequest, FixedResponseActionConfig, Listener,
     RedirectActionConfig, Rule, RuleCondition, elb_rpc,
 };
+use roadstead_project::{arn, plan};
 
 use crate::command::lookup::name;
 use crate::command::route::load_balancer;
@@ -19,6 +20,37 @@ pub(super) struct Front<'a> {
 }
 
 impl Front<'_> {
+    /// Fails if an existing listener cannot serve the host. `group` is the destination on the HTTPS port, and `None` on the HTTP port.
+    pub(super) async fn check(&self, port: u16, group: Option<&str>) -> Result<(), Error> {
+        let Some(listener) = self.find(port).await? else {
+            return Ok(());
+        };
+        let protocol = group.map_or("HTTP", |_| "HTTPS");
+        if listener.protocol() != protocol {
+            let flag = protocol.to_lowercase();
+            return Err(Error::InvalidInput(format!(
+                "the listener on port {port} does not speak {protocol}; choose another --{flag}-port"
+            )));
+        }
+
+        let rules = name::rules(self.connection, listener.listener_arn().to_owned())
+            .await?
+            .rules;
+        let Some(rule) = self.own_rule(&rules) else {
+            return check_no_default_login(&rules, self.host);
+        };
+        if group.is_some_and(|group| {
+            !plan::groups(&rule.actions).contains(arn::target_group_name(group))
+        }) {
+            return Err(Error::InvalidInput(format!(
+                "a rule routes {} elsewhere; `ctl rule delete {}` frees the name",
+                self.host,
+                rule.rule_arn()
+            )));
+        }
+        Ok(())
+    }
+
     /// Finds or creates the listener on `port` and returns its ARN. The listener uses HTTPS if `certificate` is given.
     pub(super) async fn listener(
         &self,
@@ -33,12 +65,6 @@ impl Front<'_> {
         let Some(known) = self.find(port).await? else {
             return self.create(port, protocol, certificates).await;
         };
-        if known.protocol() != protocol {
-            let flag = protocol.to_lowercase();
-            return Err(Error::InvalidInput(format!(
-                "the listener on port {port} does not speak {protocol}; choose another --{flag}-port"
-            )));
-        }
         if !certificates.is_empty() {
             let request = AddListenerCertificatesRequest {
                 listener_arn: known.listener_arn.clone(),
@@ -124,24 +150,7 @@ impl Front<'_> {
             target_group_arn: Some(group.to_owned()),
             ..action("forward")
         };
-        let leads_there = |action: &Action| {
-            let mut groups = action
-                .forward_config
-                .iter()
-                .flat_map(|config| &config.target_groups);
-            action.target_group_arn() == group
-                || groups.any(|candidate| candidate.target_group_arn() == group)
-        };
-        match self.add_rule(listener, forward).await? {
-            Some(known) if !known.actions.iter().any(leads_there) => {
-                Err(Error::InvalidInput(format!(
-                    "a rule routes {} elsewhere; `ctl rule delete {}` frees the name",
-                    self.host,
-                    known.rule_arn()
-                )))
-            }
-            Some(_) | None => Ok(()),
-        }
+        self.add_rule(listener, forward).await
     }
 
     pub(super) async fn redirect(&self, listener: &str, port: u16) -> Result<(), Error> {
@@ -155,14 +164,11 @@ impl Front<'_> {
             redirect_config: Some(to),
             ..action("redirect")
         };
-        self.add_rule(listener, redirect).await.map(drop)
+        self.add_rule(listener, redirect).await
     }
 
-    /// Appends a rule for the host, or returns the existing rule whose only condition is that host.
-    async fn add_rule(&self, listener: &str, action: Action) -> Result<Option<Rule>, Error> {
-        let rules = name::rules(self.connection, listener.to_owned())
-            .await?
-            .rules;
+    /// Finds the rule whose only condition is the host.
+    fn own_rule<'a>(&self, rules: &'a [Rule]) -> Option<&'a Rule> {
         let has_host = |condition: &RuleCondition| {
             let mut hosts = condition
                 .host_header_config
@@ -171,8 +177,16 @@ impl Front<'_> {
             hosts.any(|host| host.eq_ignore_ascii_case(self.host))
         };
         let is_own = |rule: &&Rule| matches!(rule.conditions.as_slice(), [only] if has_host(only));
-        if let Some(known) = rules.iter().find(is_own) {
-            return Ok(Some(known.clone()));
+        rules.iter().find(is_own)
+    }
+
+    /// Appends a rule for the host, unless it has one.
+    async fn add_rule(&self, listener: &str, action: Action) -> Result<(), Error> {
+        let rules = name::rules(self.connection, listener.to_owned())
+            .await?
+            .rules;
+        if self.own_rule(&rules).is_some() {
+            return Ok(());
         }
         check_no_default_login(&rules, self.host)?;
         let priorities = rules
@@ -191,7 +205,7 @@ impl Front<'_> {
             tags: Vec::new(),
         };
         self.connection.call(elb_rpc::CreateRule, &request).await?;
-        Ok(None)
+        Ok(())
     }
 }
 
