@@ -30,7 +30,7 @@ use roadstead_client::{Backoff, with_causes};
 use tokio::sync::{mpsc, watch};
 use tokio::task::JoinSet;
 use tokio::time::Instant;
-use tracing::{info, warn};
+use tracing::{Instrument as _, Span, info, info_span, warn};
 
 use self::allocation::Pool;
 use self::disk::Eviction;
@@ -78,6 +78,8 @@ pub(crate) struct Engine<R> {
     /// Whether the control plane has sent its tasks since this agent started.
     is_synchronised: bool,
     busy: BTreeSet<Action>,
+    /// The spans of the tasks that this process has launched.
+    spans: BTreeMap<TaskId, Span>,
     /// Failed actions, with the time of their next retry.
     paused: BTreeMap<Action, (Instant, Backoff)>,
     effects: JoinSet<(Action, Outcome)>,
@@ -129,6 +131,7 @@ impl<R: Runtime> Engine<R> {
             leaving: false,
             is_synchronised: false,
             busy: BTreeSet::new(),
+            spans: BTreeMap::new(),
             paused: BTreeMap::new(),
             effects: JoinSet::new(),
             told: names::PublishedNames::default(),
@@ -165,7 +168,7 @@ impl<R: Runtime> Engine<R> {
                 () = sleep_until(wake) => {}
                 Some(eviction) = evictions.recv() => self.evict(eviction),
                 Some(joined) = self.effects.join_next() => match joined {
-                    Ok((action, outcome)) => self.take_in(action, outcome),
+                    Ok((action, outcome)) => self.span(&action).in_scope(|| self.take_in(action, outcome)),
                     Err(error) => std::panic::resume_unwind(error.into_panic()),
                 },
                 changed = desired.changed() => {
@@ -214,14 +217,23 @@ impl<R: Runtime> Engine<R> {
             return false;
         };
         self.busy.insert(action.clone());
+        let effect = effect.instrument(self.span(&action));
         self.effects.spawn(async move { (action, effect.await) });
         true
+    }
+
+    fn span(&self, action: &Action) -> Span {
+        self.spans
+            .get(action.task())
+            .cloned()
+            .unwrap_or_else(Span::none)
     }
 
     /// Applies a complete desired set.
     fn accept(&mut self, desired: &[DesiredTask]) {
         let now = now();
         self.is_synchronised = true;
+        self.spans.retain(|id, _| self.tasks.contains_key(id));
         let mut gone: BTreeSet<TaskId> = self.tasks.keys().cloned().collect();
         for desired in desired {
             let id = TaskId::parse(&desired.task_id);
@@ -244,6 +256,9 @@ impl<R: Runtime> Engine<R> {
             }
             match Task::admit(desired, now) {
                 Ok(task) => {
+                    let request_id = Some(&desired.request_id).filter(|id| !id.is_empty());
+                    let span = info_span!("task", request_id = request_id.map(display), id = %task.definition.id);
+                    self.spans.insert(task.definition.id.clone(), span);
                     self.dirty.insert(task.definition.id.clone());
                     self.tasks.insert(task.definition.id.clone(), task);
                 }

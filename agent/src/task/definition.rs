@@ -157,6 +157,7 @@ impl Definition {
             known_status: _,
             // These describe the task's start and stop, and are not part of its definition.
             expected_ports: _,
+            request_id: _,
             drain: _,
             network_mode,
             cpu_units,

@@ -83,7 +83,7 @@ pub(super) async fn respond_to(
                 None => api.read().await?,
             }),
         };
-        let response = call.run(api).await?;
+        let response = crate::trace::resume(Some(&request_id), call.run(api)).await?;
         Ok(empty_fields::restore(api, operation.name, &response).unwrap_or(response))
     };
     let outcome = outcome.await;

@@ -10,9 +10,9 @@ use tracing::{debug, info};
 
 use crate::access::audit;
 use crate::access::permission::Origin;
-use crate::actions;
 use crate::api::table::{Check, Operation};
 use crate::api::{Api, RequestContext};
+use crate::{actions, id, trace};
 
 /// The front end that received a call.
 #[derive(Debug, Clone, Copy)]
@@ -35,6 +35,21 @@ pub(crate) struct JsonCall {
 impl JsonCall {
     /// Returns the response as JSON.
     pub(crate) async fn run(self, api: &Api) -> Result<String, Fault> {
+        let id = trace::request_id().unwrap_or_else(|| id::request().into());
+        let (name, is_console) = (self.operation.name, matches!(self.via, Via::Console));
+        let mut response = trace::request(&id, name, Box::pin(self.check_and_call(api))).await;
+
+        // AWS's protocols have a header for the ID.
+        if let Err(fault) = &mut response
+            && is_console
+            && fault.status.is_server_error()
+        {
+            fault.message = format!("{} (request ID {id})", fault.message);
+        }
+        response
+    }
+
+    async fn check_and_call(self, api: &Api) -> Result<String, Fault> {
         let Self {
             operation,
             input,

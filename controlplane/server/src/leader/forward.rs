@@ -74,5 +74,6 @@ pub(crate) fn passed_on<T>(message: T) -> Request<T> {
     let mut request = Request::new(message);
     let yes = MetadataValue::from_static("1");
     request.metadata_mut().insert(PASSED_ON, yes);
+    crate::trace::propagate(request.metadata_mut());
     request
 }

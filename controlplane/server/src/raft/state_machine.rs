@@ -16,7 +16,7 @@ use roadstead_core::state::encoding;
 use roadstead_core::state::trust::Trust;
 use roadstead_core::{ClusterState, Command, Event};
 use tokio::sync::watch;
-use tracing::{debug, info};
+use tracing::{Span, debug, info, info_span};
 
 use super::consistency::Consistency;
 use super::snapshot::{self, SnapshotError, StoredSnapshot};
@@ -103,6 +103,21 @@ impl StateMachine {
     }
 }
 
+/// Connects the events of a deployment with the request that started it.
+fn span_of(state: &ClusterState, event: &Event) -> Span {
+    let (Event::DeploymentStarted(service, id)
+    | Event::DeploymentCompleted(service, id)
+    | Event::DeploymentFailed(service, id)) = event
+    else {
+        return Span::none();
+    };
+    let request_id = state
+        .services
+        .get(service)
+        .and_then(|service| service.request_id_of(*id));
+    info_span!("deployment", request_id = request_id.map(display), %service, deployment = %id)
+}
+
 fn apply_proposal(
     state: &mut ClusterState,
     log: &ActionLog,
@@ -132,6 +147,7 @@ fn apply_proposal(
             actions.extend(action::of(&origin, &before, state, &events));
         }
         for event in events {
+            let _span = span_of(state, &event).entered();
             let version = state.version;
             // There can be thousands of task events per second, and the action log already records them.
             match event {

@@ -236,6 +236,9 @@ fn desired_task(
             .filter_map(|id| Some((id.name.clone(), state.volumes.get(&id)?.generation)))
             .collect(),
         file_systems: super::agent_file_systems::mounts(state, task, &definition),
+        request_id: agent_lifecycle::request_id(state, task)
+            .unwrap_or_default()
+            .to_owned(),
         expected_ports: agent_lifecycle::expected_ports(state, task),
         drain: agent_lifecycle::drain(state, task),
         // `agent_secrets` adds them.

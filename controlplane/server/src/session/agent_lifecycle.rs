@@ -11,6 +11,17 @@ use crate::clock;
 
 const MAX_FAILURE_LENGTH: usize = 300;
 
+pub(super) fn request_id<'a>(state: &'a ClusterState, task: &'a Task) -> Option<&'a str> {
+    match &task.service {
+        _ if task.last_status != LastStatus::Pending => None,
+        Some(owner) => state
+            .services
+            .get(&task.service_id()?)?
+            .request_id_of(owner.deployment),
+        None => task.settings.request_id.as_deref(),
+    }
+}
+
 pub(super) fn expected_ports(state: &ClusterState, task: &Task) -> Option<agent::ExpectedPorts> {
     if task.last_status != LastStatus::Pending {
         return None;

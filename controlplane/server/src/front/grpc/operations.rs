@@ -16,16 +16,17 @@ use tonic::metadata::MetadataValue;
 use tonic::server::Grpc;
 use tonic::transport::server::{TcpConnectInfo, TlsConnectInfo};
 use tonic::{Request, Response, Status, Streaming};
+use tracing::{debug, info};
 
 use crate::access::audit::{self, Entry};
 use crate::access::caller::Caller;
 use crate::access::permission::Origin;
-use crate::actions;
 use crate::api::table::{self, Operation, handler};
 use crate::api::{Api, RequestContext};
 use crate::error::EXCEPTION_METADATA;
 use crate::leader::forward;
 use crate::raft::MAX_MESSAGE;
+use crate::{actions, trace};
 
 const READ_TIMEOUT: Duration = Duration::from_secs(60);
 
@@ -57,8 +58,11 @@ pub(super) async fn serve(api: &Api, request: http::Request<Body>) -> http::Resp
     };
     let limit = operation.spec.large.then_some(MAX_MESSAGE);
     let mut grpc = Grpc::new(RawCodec).apply_max_message_size_config(limit, None);
-    grpc.streaming(tower::service_fn(|request| call.run(request)), request)
-        .await
+    grpc.streaming(
+        tower::service_fn(|request| call.run_in_span(request)),
+        request,
+    )
+    .await
 }
 
 /// Checks the caller's certificate, and audits denials of human callers. Returns the user whose policies apply, if any.
@@ -89,6 +93,19 @@ struct Call<'a> {
 }
 
 impl Call<'_> {
+    async fn run_in_span(
+        &self,
+        request: Request<Streaming<Bytes>>,
+    ) -> Result<Response<Messages<Bytes>>, Status> {
+        let id = trace::from_metadata(request.metadata());
+        let call = async {
+            self.run(request)
+                .await
+                .map_err(|status| trace::explain(status, &id))
+        };
+        trace::request(&id, self.operation.name, Box::pin(call)).await
+    }
+
     async fn run(
         &self,
         request: Request<Streaming<Bytes>>,
@@ -125,8 +142,18 @@ impl Call<'_> {
                 actions::by(self.caller.name(), call).await
             }
         };
+
+        let (user, outcome) = (
+            self.caller.name(),
+            response
+                .as_ref()
+                .map_or_else(Status::code, |_| tonic::Code::Ok),
+        );
         if let Some(entry) = entry {
+            info!(user, ?outcome, "request finished");
             finish(entry, response.as_ref().err());
+        } else {
+            debug!(user, ?outcome, "request finished");
         }
         response.map(Response::new)
     }
