@@ -8,7 +8,7 @@ use crate::state::document::project::{self, Project, ResourceKind};
 use crate::state::release::{Declarations, ProjectId};
 use crate::state::service::Service;
 use crate::state::task::Task;
-use crate::{ClusterState, Timestamp};
+use crate::{ClusterState, Timestamp, stopping};
 
 #[derive(Debug, PartialEq, Eq)]
 pub enum Next {
@@ -99,6 +99,16 @@ pub fn tasks<'a>(
                 Some(service) => project::owner(service) == Some(&project.name),
                 None => families.contains(task.task_definition.family.as_str()),
             }
+    })
+}
+
+/// Returns whether a task of the project is stopping, and has not used up the time that it is allowed.
+#[must_use]
+pub fn is_within_grace(state: &ClusterState, id: &ProjectId, now: Timestamp) -> bool {
+    project::services(state, &id.cluster, &id.name).any(|service| {
+        state
+            .live_tasks_of(&service.id)
+            .any(|task| stopping::is_within_grace(state, service, task, now))
     })
 }
 

@@ -32,12 +32,13 @@ pub(crate) struct Down {
 
 pub(in crate::command) async fn run(connection: &Connection, down: Down) -> Result<(), Error> {
     let (connection, name) = down.selection.require(connection)?;
-    let call = async |dry_run| {
+    let call = async |dry_run, follow| {
         let request = DeleteProjectRequest {
             cluster: connection.cluster.clone(),
             name: Some(name.clone()),
             volumes: Some(down.volumes),
             dry_run: Some(dry_run),
+            follow: Some(follow),
         };
         connection.call(projects_rpc::DeleteProject, &request).await
     };
@@ -62,7 +63,7 @@ pub(in crate::command) async fn run(connection: &Connection, down: Down) -> Resu
             "warning: this project has no record, so only its services are deleted; `ctl load-balancer list` and `ctl volume list` show what remains"
         );
     }
-    let planned = call(true).await?;
+    let planned = call(true, false).await?;
     if down.dry_run {
         return connection.show(&planned, |planned| {
             format!(
@@ -78,11 +79,14 @@ pub(in crate::command) async fn run(connection: &Connection, down: Down) -> Resu
         confirm::ask(&format!("Delete project {}", terminal::line(&name)), false)?;
     }
     let (mut total, started) = (DeleteProjectResponse::default(), Instant::now());
+    let mut follow = false;
     while !total.done() {
         if started.elapsed() > TIMEOUT {
-            return Err(Error::InvalidInput("the deletion has not finished within 10 minutes, and continues; `ctl status` says why, and `ctl down` follows it again".to_owned()));
+            return Err(Error::InvalidInput("the deletion has not finished within 10 minutes, and continues; `ctl task list` shows the tasks that it waits for, and `ctl down` follows it again".to_owned()));
         }
-        let pass = call(false).await?;
+
+        let pass = call(false, follow).await?;
+        follow = true;
         if pass.deleted.is_empty() {
             tokio::time::sleep(POLL_INTERVAL).await;
         } else if connection.format == Format::Table {

@@ -31,6 +31,12 @@ const EXPIRY_INTERVAL: Duration = Duration::from_secs(2);
 /// How long a deletion may wait for tasks before it is a problem, and how long its result waits for a client.
 const TIMEOUT: Duration = Duration::from_mins(10);
 
+const CANCELLED: &str = "The project was deployed again, so its deletion was cancelled.";
+const TAKEN_OVER: &str =
+    "Another `ctl down` has taken over the deletion, with a different choice of --volumes.";
+const ENDED: &str =
+    "Another command has ended the deletion. `ctl down --dry-run` lists the resources that remain.";
+
 /// Starts a deletion, or reports its progress.
 pub(super) async fn delete(
     api: &Api,
@@ -49,7 +55,7 @@ pub(super) async fn delete(
         // An older leader would not continue the deletion, so each call takes one step.
         Box::pin(pass.run(true)).await?
     } else {
-        report(api, id.clone(), stored, request.volumes()).await?
+        report(api, id.clone(), stored, &request).await?
     };
     Ok(DeleteProjectResponse {
         deleted: mirror::to_proto(&outcome.deleted)?,
@@ -58,44 +64,26 @@ pub(super) async fn delete(
     })
 }
 
-/// Takes the progress out of the stored removal. The newest request decides whether volumes are deleted.
+/// Takes the progress out of the stored removal. The newest command decides whether volumes are deleted.
 async fn report(
     api: &Api,
     id: ProjectId,
     stored: Option<Arc<Removal>>,
-    deletes_volumes: bool,
+    request: &DeleteProjectRequest,
 ) -> Result<Outcome, ApiError> {
-    let author = api.context.to_author(&api.newest());
-    let request_id = trace::request_id().map(|id| id.to_string());
+    let deletes_volumes = request.volumes();
+    let joined = joined_removal(stored.as_deref(), request).map_err(Rejection::client)?;
+    let kept = joined.and_then(|removal| removal.kept.clone());
 
-    // The command that started a removal gets its failure. Another command starts it again, with its own permissions.
-    let own = stored
-        .as_ref()
-        .filter(|removal| request_id.is_some() && removal.request_id == request_id);
-    if let Some(failure) = own.and_then(|removal| removal.failure.as_ref()) {
-        return Err(Rejection::client(failure).into());
-    }
-
-    let deleted = stored
-        .as_ref()
-        .map_or_else(Vec::new, |removal| removal.unreported.clone());
-    let same = stored
-        .as_deref()
-        .filter(|removal| removal.deletes_volumes == deletes_volumes && removal.failure.is_none());
-
-    // The result of an earlier command may be out of date.
-    let kept = same
-        .filter(|removal| clock::now().since(removal.updated_at) < FRESH_FOR)
-        .and_then(|removal| removal.kept.clone());
-    let after = match same {
-        _ if kept.is_some() => None,
-        Some(removal) if removal.kept.is_none() => Some(Removal {
+    let after = match joined {
+        Some(_) if kept.is_some() => None,
+        Some(removal) => Some(Removal {
             unreported: Vec::new(),
             ..removal.clone()
         }),
-        Some(_) | None => Some(Removal {
-            author,
-            request_id,
+        None => Some(Removal {
+            author: api.context.to_author(&api.newest()),
+            request_id: trace::request_id().map(|id| id.to_string()),
             failure: None,
             deletes_volumes,
             updated_at: clock::now(),
@@ -104,30 +92,56 @@ async fn report(
         }),
     };
     store(api, id, after).await?;
+
     Ok(Outcome {
-        deleted,
+        deleted: stored.map_or_else(Vec::new, |removal| removal.unreported.clone()),
         is_done: kept.is_some(),
         kept: kept.unwrap_or_default(),
     })
 }
 
+/// Returns the removal that a call reports on, or `None` if the call starts one with its caller's permissions.
+fn joined_removal<'a>(
+    stored: Option<&'a Removal>,
+    request: &DeleteProjectRequest,
+) -> Result<Option<&'a Removal>, &'a str> {
+    let Some(removal) = stored else {
+        return if request.follow() {
+            Err(ENDED)
+        } else {
+            Ok(None)
+        };
+    };
+    let is_same = removal.deletes_volumes == request.volumes();
+
+    // Clients before 0.5.0 send the same request each time, so only its time shows that they were waiting for this result.
+    let is_fresh = clock::now().since(removal.updated_at) < FRESH_FOR;
+    let follows = request
+        .follow
+        .unwrap_or(is_fresh && (is_same || removal.failure.is_some()));
+
+    match &removal.failure {
+        Some(failure) if follows => Err(failure),
+        None if follows && !is_same => Err(TAKEN_OVER),
+        None if follows || is_same && removal.kept.is_none() => Ok(Some(removal)),
+        Some(_) | None => Ok(None),
+    }
+}
+
 /// A new deployment ends the deletion, and keeps the resources that remain.
 pub(super) async fn cancel(api: &Api, id: ProjectId) -> Result<(), ApiError> {
-    let Some(removal) = api.newest().removals.get(&id).cloned() else {
-        return Ok(());
-    };
-    let failure = Some("The project was deployed again, so its deletion was cancelled.".to_owned());
-    store(
-        api,
-        id,
-        Some(Removal {
-            failure,
+    let after = match api.newest().removals.get(&id) {
+        Some(removal) if removal.kept.is_none() => Some(Removal {
+            failure: Some(CANCELLED.to_owned()),
             kept: Some(Vec::new()),
             unreported: Vec::new(),
-            ..Removal::clone(&removal)
+            updated_at: clock::now(),
+            ..Removal::clone(removal)
         }),
-    )
-    .await
+        Some(removal) if removal.failure.is_none() => None,
+        Some(_) | None => return Ok(()),
+    };
+    store(api, id, after).await
 }
 
 /// Call it in a transaction, which conflicts if the removal has changed since its start.
@@ -231,6 +245,7 @@ async fn advance(api: &Api, id: ProjectId, removal: Arc<Removal>) -> Result<(), 
             if !fault.status.is_server_error() && removal.failure != failure {
                 let after = Some(Arc::new(Removal {
                     failure,
+                    updated_at: clock::now(),
                     ..Removal::clone(&removal)
                 }));
                 api.command(
@@ -247,7 +262,11 @@ async fn advance(api: &Api, id: ProjectId, removal: Arc<Removal>) -> Result<(), 
         }
     };
 
-    if is_overdue(&removal) && !outcome.is_done && outcome.deleted.is_empty() {
+    let is_waiting = !outcome.is_done && outcome.deleted.is_empty();
+    if is_waiting
+        && is_overdue(&removal)
+        && !removal::is_within_grace(&api.newest(), &id, clock::now())
+    {
         return Err(JobError::new(
             "its tasks have not stopped; `ctl task list` shows them",
         ));

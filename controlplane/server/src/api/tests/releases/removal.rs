@@ -6,17 +6,26 @@ use roadstead_proto::console::{DeleteProjectRequest, DeleteProjectResponse, proj
 
 use super::{File, Fixture};
 
-async fn down(fixture: &Fixture, volumes: bool) -> DeleteProjectResponse {
+async fn call(
+    fixture: &Fixture,
+    volumes: bool,
+    follow: Option<bool>,
+) -> Result<DeleteProjectResponse, tonic::Status> {
     let request = DeleteProjectRequest {
         name: Some("shop".to_owned()),
         volumes: Some(volumes),
+        follow,
         ..Default::default()
     };
     fixture
         .server
         .grpc(&projects_rpc::DeleteProject.0, &request)
         .await
-        .unwrap()
+}
+
+/// The first call of a command.
+async fn down(fixture: &Fixture, volumes: bool) -> DeleteProjectResponse {
+    call(fixture, volumes, Some(false)).await.unwrap()
 }
 
 fn is_active(state: &ClusterState, name: &str) -> bool {
@@ -122,21 +131,34 @@ async fn a_release_or_a_request_without_volumes_saves_the_volumes() {
 
 #[tokio::test]
 async fn a_command_that_still_waits_does_not_delete_a_new_release() {
-    let fixture = Fixture::with(File::new("web=web:1")).await;
-    crate::trace::resume(Some("down"), down(&fixture, true)).await;
-    fixture.release(File::new("api=api:1"), "SUCCEEDED").await;
+    // A released client does not say whether it follows.
+    for (first, later) in [(Some(false), Some(true)), (None, None)] {
+        let fixture = Fixture::with(File::new("web=web:1")).await;
+        down(&fixture, true).await;
+        call(&fixture, true, first).await.unwrap();
+        fixture.submit(File::new("api=api:1")).await.unwrap();
 
-    let request = DeleteProjectRequest {
-        name: Some("shop".to_owned()),
-        volumes: Some(true),
-        ..Default::default()
-    };
-    let poll = crate::trace::resume(
-        Some("down"),
-        fixture
-            .server
-            .grpc(&projects_rpc::DeleteProject.0, &request),
-    );
-    assert!(poll.await.unwrap_err().message().contains("cancelled"));
-    assert_eq!(fixture.services(), "api=api:1");
+        let error = call(&fixture, true, later).await.unwrap_err();
+        assert!(error.message().contains("cancelled"), "{error}");
+        fixture.until(|state| is_active(state, "api")).await;
+        assert!(has_ended(&fixture.server.api.newest()));
+    }
+}
+
+#[tokio::test]
+async fn a_command_that_still_waits_does_not_delete_volumes_that_a_later_one_keeps() {
+    let fixture = Fixture::with(File::new("db=db:1").volume()).await;
+    down(&fixture, true).await;
+    down(&fixture, false).await;
+
+    let error = call(&fixture, true, Some(true)).await.unwrap_err();
+    assert!(error.message().contains("taken over"), "{error}");
+
+    fixture.until(has_ended).await;
+    assert!(call(&fixture, false, Some(true)).await.unwrap().done());
+    let error = call(&fixture, true, Some(true)).await.unwrap_err();
+    assert!(error.message().contains("has ended"), "{error}");
+
+    let state = fixture.server.api.newest();
+    assert_eq!((state.volumes.len(), state.removals.len()), (1, 0));
 }

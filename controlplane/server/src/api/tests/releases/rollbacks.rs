@@ -206,3 +206,25 @@ async fn repeated_rollbacks_go_further_back_even_to_before_the_first_release() {
         assert_eq!(fixture.services(), expected);
     }
 }
+
+#[tokio::test]
+async fn a_setting_that_the_circuit_breaker_restores_belongs_to_the_file_again() {
+    let file = |services, groups: &[&str]| {
+        let network =
+            json!({"awsvpcConfiguration": {"subnets": ["subnet-1"], "securityGroups": groups}});
+        File::new(services)
+            .set("/spec/taskDefinitions/0/networkMode", json!("awsvpc"))
+            .set("/spec/services/0/networkConfiguration", network)
+    };
+    let fixture = Fixture::with(file("web=app:1", &["sg-1"])).await;
+    fixture
+        .release(file("web=app:crash", &[]), "ROLLED_BACK")
+        .await;
+
+    let plan = fixture.submit(file("web=app:2", &[])).await.unwrap();
+    let mut fields = plan.changes.iter().flat_map(|change| &change.differences);
+    assert!(
+        fields.any(|field| field.path().ends_with("securityGroups")),
+        "{plan:?}"
+    );
+}

@@ -7,7 +7,9 @@ use roadstead_core::ClusterState;
 use roadstead_core::id::TaskId;
 use roadstead_core::release::{self, Next, rollback};
 use roadstead_core::state::document::project::{self, Project};
-use roadstead_core::state::release::{Cause, Failure, Kind, Progress, Release, Step, Verb};
+use roadstead_core::state::release::{
+    Cause, Failure, Kind, Progress, ProjectId, Release, Step, Verb,
+};
 use roadstead_core::state::service::ServiceStatus;
 use roadstead_project::arn::last_part;
 use roadstead_project::{Action, plan};
@@ -69,6 +71,14 @@ impl Runner<'_> {
             {
                 return Ok(());
             }
+
+            // The deletion is about to remove this release, whose rollback would cancel it.
+            let project = ProjectId::new(&self.release.id.cluster, &self.release.id.project);
+            let removal = state.removals.get(&project);
+            if removal.is_some_and(|removal| removal.kept.is_none() && removal.failure.is_none()) {
+                return Err(Status::aborted("the project is being deleted"));
+            }
+
             let changes = Changes::default();
             let failure =
                 match recording(changes.clone(), Box::pin(self.write(&client, &next))).await {
@@ -225,6 +235,7 @@ impl Runner<'_> {
         let plan = Plan::new(client, spec.map_err(ApiError::from)?).await?;
         if !id.project.is_empty() {
             plan.write_record(client).await?;
+            plan.write_declarations(client).await?;
         }
         info!(release = %id, %failure, "rolling back a release");
         Ok(Progress::RollBack {
