@@ -26,7 +26,7 @@ impl Value {
         }
     }
 
-    fn get<T: Clone + 'static>(&self) -> T {
+    pub(crate) fn get<T: Clone + 'static>(&self) -> T {
         self.typed
             .downcast_ref::<T>()
             .expect("a path has one type")

@@ -6,6 +6,7 @@ pub(crate) mod merge;
 mod order;
 mod prune;
 mod remarks;
+mod restrictions;
 mod revision;
 mod routing;
 pub(crate) mod scaling;
@@ -76,6 +77,7 @@ pub fn plan(project: &Spec, current: &Current) -> Vec<Change> {
     changes.extend(scaling::plan(&project.scaling, current));
     selection::apply(project, current, &mut changes);
     prune::protect_kept_services(project, current, &mut changes);
+    restrictions::protect_moved_routes(project, current, &mut changes);
     order::sort(project, current, &mut changes);
     changes
 }

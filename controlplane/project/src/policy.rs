@@ -25,6 +25,8 @@ pub struct Policy {
     pub resets_omitted_fields: bool,
     /// The front end chooses these values, so an operator's change lasts until the front end chooses another.
     pub derived_fields: &'static [&'static str],
+    /// A request that has one of these replaces all of it, whoever has set its parts.
+    pub replaced_fields: &'static [&'static str],
     /// The resources are named after the project, and belong to it even if they already exist.
     pub names_resources: bool,
     /// Its services can join a target group before a listener forwards to it.
@@ -70,6 +72,7 @@ impl Policy {
         Self {
             names_resources: true,
             deploys_before_routing: true,
+            replaced_fields: &["network_configuration"],
             always_deploys: true,
             applies_at_once: true,
             ..Self::for_rollback()

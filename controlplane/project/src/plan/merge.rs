@@ -9,6 +9,7 @@ use roadstead_core::state::release::{DeclaredFields, FieldChanges, Kind};
 use serde_json::json;
 
 use super::Change;
+use super::restrictions::{is_safeguard, restricts};
 use crate::action::Retag;
 use crate::fields::{self, Fields, Value, Values, root};
 use crate::{Action, Current, Spec, difference};
@@ -20,6 +21,15 @@ const DECLARED_WHOLE: [&str; 5] = [
     "network_configuration",
     "default_actions",
     "tags",
+];
+
+/// These decide where tasks run and who reaches them.
+const NOTED_IF_KEPT: [&str; 5] = [
+    "placement_constraints",
+    "network_configuration.awsvpc_configuration.security_groups",
+    "conditions",
+    "actions",
+    "default_actions",
 ];
 
 /// A file must not seem to set these when it cannot, even if it has always had its value.
@@ -139,7 +149,7 @@ impl<'a> Resource<'a> {
         let mut change = Change::of(self.kind, self.name, Action::Keep);
 
         let desired = match &self.project.rollback {
-            Some(_) => self.undo(declared, live, immutable, &mut fields),
+            Some(_) => self.undo(declared, live, immutable, &mut fields, &mut change.kept),
             None => self.apply(declared, live, immutable, &mut fields, &mut change.kept),
         };
         fields.changed = fields::changed(live, &desired);
@@ -207,20 +217,14 @@ impl<'a> Resource<'a> {
             let resets = policy.resets_omitted_fields
                 || self.kind == Kind::Rule
                 || whole.contains(root(path));
-            let is_own = fields.declared_before.contains(path) && !(self.retained)(path);
+            let is_replaced = resets && policy.replaced_fields.contains(&root(path));
+            let is_own =
+                is_replaced || fields.declared_before.contains(path) && !(self.retained)(path);
             if is_own && resets {
                 set(&mut desired, path, self.defaults.get(path));
             } else if is_own {
                 fields.declared.insert(path.clone(), digest(path, value));
-            } else if resets
-                && [
-                    "placement_constraints",
-                    "conditions",
-                    "actions",
-                    "default_actions",
-                ]
-                .contains(&root(path))
-            {
+            } else if resets && NOTED_IF_KEPT.iter().any(|field| path.starts_with(field)) {
                 kept.push(path.clone());
             }
         }
@@ -234,45 +238,40 @@ impl<'a> Resource<'a> {
         live: &Values,
         immutable: &[&str],
         fields: &mut FieldChanges,
+        kept: &mut Vec<String>,
     ) -> Values {
         let mut desired = live.clone();
         fields.declared = self.last_declared().cloned().unwrap_or_default();
 
-        for path in earlier.keys().chain(live.keys()) {
+        for path in BTreeSet::from_iter(earlier.keys().chain(live.keys())) {
             let Some(was_declared) = self.project.undoes(self.kind, self.name, path) else {
                 continue;
             };
-            // A step of version 0.4.0 does not say which entry of a list it changed.
-            let is_protected = !earlier.contains_key(path)
-                && is_safeguard(path)
-                && !fields.declared_before.contains(path)
-                && !self.project.record.name.is_empty();
-            if !immutable.contains(&path.as_str()) && !is_protected {
+
+            let is_foreign =
+                !fields.declared_before.contains(path) && !self.project.record.name.is_empty();
+            let is_protected = live
+                .get(path)
+                .is_some_and(|value| match self.last_declared() {
+                    // An operator has restricted access since the release.
+                    Some(_) => {
+                        is_foreign && restricts(path, value) && earlier.get(path) != Some(value)
+                    }
+                    // A step of version 0.4.0 does not say which entry of a list it changed.
+                    None => is_foreign && is_safeguard(path) && !earlier.contains_key(path),
+                });
+            if is_protected {
+                kept.push(path.clone());
+            } else if !immutable.contains(&path.as_str()) {
                 set(&mut desired, path, earlier.get(path));
             }
+
             match earlier.get(path).filter(|_| was_declared) {
                 Some(value) => fields.declared.insert(path.clone(), digest(path, value)),
                 None => fields.declared.remove(path),
             };
         }
         desired
-    }
-}
-
-/// Returns whether a field may restrict access, or tie a service to its data.
-pub(super) fn is_safeguard(path: &str) -> bool {
-    match path.split_once('.') {
-        Some(("conditions", key)) => ![
-            "host-header",
-            "path-pattern",
-            "query-string",
-            "http-request-method",
-        ]
-        .contains(&key),
-        Some(
-            ("actions" | "default_actions", "login") | ("placement_constraints", "sameInstance"),
-        ) => true,
-        _ => false,
     }
 }
 

@@ -7,7 +7,7 @@ use roadstead_core::state::release::Kind;
 use roadstead_proto::ecs::{Service, Tag};
 use roadstead_proto::elb::{Action as Target, Listener, Rule};
 
-use super::Change;
+use super::{Change, restrictions};
 use crate::Action;
 use crate::arn::target_group_name;
 use crate::current::Current;
@@ -138,36 +138,54 @@ fn services_behind<'a>(
 fn rules(project: &Spec, current: &Current) -> Vec<Change> {
     let mut deleted = Vec::new();
     for balancer in &project.load_balancers {
-        let there = current.load_balancers.get(&balancer.name);
-        for (listener, rules) in there.into_iter().flatten() {
-            let mut listeners = balancer.listeners.iter();
-            let Some(own) = listeners.find(|candidate| candidate.request.port == listener.port)
-            else {
-                continue;
-            };
-            let unnamed = |rule: &&Rule| {
-                let priority = rule
-                    .priority
-                    .as_deref()
-                    .and_then(|priority| priority.parse().ok());
-                !own.rules
-                    .iter()
-                    .any(|candidate| candidate.priority == priority)
-            };
-            deleted.extend(rules.iter().filter(unnamed).map(|rule| {
-                let port = listener.port.unwrap_or_default();
-                let priority = rule.priority.as_deref().unwrap_or_default();
-                let name = format!("{}:{port}:{priority}", balancer.name);
-                let arn = rule.rule_arn.clone().unwrap_or_default();
-                if rule.actions.iter().any(|action| action.authenticate_oidc_config.is_some()) {
-                    let why = format!("deleting it would remove a login: add the rule to the file, or run `ctl rule delete {name}`");
-                    return Change::of(Kind::Rule, &name, Action::Impossible(why));
-                }
-                Change::of(Kind::Rule, &name, Action::DeleteRule(arn))
-            }));
+        for file in &balancer.listeners {
+            let listener = format!("{}:{}", balancer.name, file.request.port());
+            let live = current
+                .listener(&listener)
+                .into_iter()
+                .flat_map(|(_, rules)| rules);
+            let removed = live.filter(|rule| {
+                let priority = rule.priority().parse().ok();
+                file.rules.iter().all(|own| own.priority != priority)
+            });
+            deleted.extend(
+                removed.filter_map(|rule| rule_deletion(project, current, &listener, rule)),
+            );
         }
     }
     deleted
+}
+
+/// Returns `None` for an operator's rule that restricts access to a generated route. The file could not have had it.
+fn rule_deletion(project: &Spec, current: &Current, listener: &str, rule: &Rule) -> Option<Change> {
+    let name = format!("{listener}:{}", rule.priority());
+    let is_restriction = project.policy.names_resources
+        && restrictions::undeclared(project, current, Kind::Rule, &name).is_some()
+        && !is_recorded(project, Kind::Rule, &name);
+
+    let action = if is_restriction {
+        let destinations = groups(&rule.actions);
+        let (service, _) = services_not_in_file(project, current)
+            .find(|(_, service)| groups_of(service).any(|group| destinations.contains(group)))?;
+        Action::Impossible(format!(
+            "it restricts access to {service}, which is not in the file: run `ctl rule delete {name}`, and add it again for the new service"
+        ))
+    } else if rule
+        .actions
+        .iter()
+        .any(|action| action.authenticate_oidc_config.is_some())
+    {
+        Action::Impossible(format!(
+            "deleting it would remove a login: add the rule to the file, or run `ctl rule delete {name}`"
+        ))
+    } else {
+        Action::DeleteRule(rule.rule_arn().to_owned())
+    };
+    Some(Change::of(Kind::Rule, &name, action))
+}
+
+fn is_recorded(project: &Spec, kind: Kind, name: &str) -> bool {
+    super::resource(kind, name).is_some_and(|resource| project.record.resources.contains(&resource))
 }
 
 /// Returns the target groups to which a listener or a rule forwards before its change, and not after it.
@@ -214,16 +232,14 @@ pub(super) fn services_not_in_file<'a>(
 }
 
 fn is_named(project: &Spec, service: &str) -> bool {
-    let mut services = project.services.iter();
-    services.any(|candidate| candidate.service_name.as_deref() == Some(service))
+    project.service(service).is_some()
 }
 
 /// Returns the deletions of the listeners and rules that an earlier run created, and that the project no longer has. A port that
 /// leads to a service outside the file stays open.
 pub(super) fn removed_routes(project: &Spec, current: &Current, planned: &[Change]) -> Vec<Change> {
     let is_removed = |kind: Kind, name: &str| {
-        crate::plan::resource(kind, name)
-            .is_some_and(|resource| project.record.resources.contains(&resource))
+        is_recorded(project, kind, name)
             && !planned
                 .iter()
                 .any(|change| (change.kind, change.name.as_str()) == (kind, name))

@@ -8,7 +8,7 @@ use roadstead_core::state::release::Kind;
 use roadstead_core::state::task_definition::host_access::host_path_owner;
 use roadstead_proto::elb;
 
-use super::prune;
+use super::{prune, restrictions};
 use crate::defaults::DAEMON;
 use crate::storage::{host_paths, shared_volumes};
 use crate::{Action, Change, Current, Spec};
@@ -30,6 +30,7 @@ pub fn remarks(project: &Spec, current: &Current, changes: &[Change]) -> Vec<Str
     remarks.extend(abandoned_volumes(project, current, changes));
     remarks.extend(abandoned_folders(project, current));
     remarks.extend(kept_settings(project, current, changes));
+    remarks.extend(restrictions::bypasses(project, current, changes));
     remarks.extend(
         current
             .scaled
@@ -180,13 +181,12 @@ fn outage(project: &Spec, current: &Current, change: &Change) -> Option<String> 
 }
 
 fn has_several_replicas(project: &Spec, name: &str) -> bool {
-    let mut services = project.services.iter();
-    let service =
-        services.find(|service| service.service_name() == name && service.desired_count() > 1);
-    let definitions = project.task_definitions.iter().filter(|definition| {
-        service.is_some_and(|service| service.task_definition == definition.family)
-    });
-    definitions
+    let service = project
+        .service(name)
+        .filter(|service| service.desired_count() > 1);
+    service
+        .and_then(|service| project.definition_of(service))
+        .into_iter()
         .flat_map(|definition| &definition.volumes)
         .flat_map(|volume| &volume.docker_volume_configuration)
         .any(|volume| roadstead_core::state::volume::policy::is_per_replica(&volume.labels))

@@ -8,7 +8,8 @@ use roadstead_proto::elb::{
 };
 
 use super::Change;
-use super::merge::{Resource, is_safeguard};
+use super::merge::Resource;
+use super::restrictions::{denies, is_safeguard};
 use crate::fields::{Fields as _, root};
 use crate::{Action, Current, Spec, live, normal, spec};
 
@@ -135,7 +136,7 @@ fn listener(project: &Spec, balancer: &str, file: &spec::Listener, current: &Cur
         return resource.create(&declared, Action::CreateListener(request.into()));
     };
 
-    if project.policy.names_resources && denies_by_default(&live) {
+    if project.policy.names_resources && denies(&live.default_actions) {
         declared.default_actions.clear();
     }
 
@@ -183,19 +184,10 @@ fn listener(project: &Spec, balancer: &str, file: &spec::Listener, current: &Cur
     }
 }
 
-/// Behind a CDN, an operator denies all requests but those that match a rule. A generated listener must not undo that.
-fn denies_by_default(listener: &CreateListenerRequest) -> bool {
-    let mut responses = listener
-        .default_actions
-        .iter()
-        .flat_map(|action| &action.fixed_response_config);
-    responses.any(|response| matches!(response.status_code(), "401" | "403"))
-}
-
 fn rule(project: &Spec, listener: &str, file: &CreateRuleRequest, current: &Current) -> Change {
     let name = &format!("{listener}:{}", file.priority());
     let resource = Resource::new(project, current, Kind::Rule, name);
-    let declared = normal::rule(file.clone());
+    let mut declared = normal::rule(file.clone());
     let Some(live) = live::rule(current, name) else {
         let request = CreateRuleRequest {
             listener_arn: Some(listener.to_owned()),
@@ -203,6 +195,10 @@ fn rule(project: &Spec, listener: &str, file: &CreateRuleRequest, current: &Curr
         };
         return resource.create(&declared, Action::CreateRule(request.into()));
     };
+
+    if project.policy.names_resources && denies(&live.actions) {
+        declared.actions.clear();
+    }
 
     let merge = Resource {
         adopted: &|path| is_adopted_in_rule(project, path),

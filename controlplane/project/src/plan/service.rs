@@ -50,12 +50,7 @@ pub(super) fn plan(project: &Spec, file: &CreateServiceRequest, current: &Curren
     let keeps_host = project.policy.resets_omitted_fields && data.any(|data| data.starts_with('/'));
     let resource = Resource {
         defaults: default_settings(project, file).values(),
-        adopted: &|path| {
-            is_adopted(path, file, service)
-                || project.policy.names_resources
-                    && file.network_configuration.is_some()
-                    && root(path) == "network_configuration"
-        },
+        adopted: &|path| is_adopted(path, file, service),
         retained: &|path| keeps_host && !names_host && path == "placement_constraints.sameInstance",
         ..resource
     };

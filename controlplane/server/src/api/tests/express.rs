@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use roadstead_core::ClusterState;
 use roadstead_core::state::document::DocumentKind;
-use roadstead_core::state::release::Status;
+use roadstead_core::state::release::{ReleaseChange, Status};
 use roadstead_core::state::service::ServiceStatus;
 use roadstead_proto::console::{projects_rpc, releases_rpc, settings_rpc};
 use serde_json::{Value, from_value, json};
@@ -474,4 +474,33 @@ async fn ctl_can_delete_the_project_but_not_deploy_to_it() {
         .await;
     }
     assert_nothing_remains(&server);
+}
+
+#[tokio::test]
+async fn an_update_removes_security_groups_that_no_release_has_recorded() {
+    let groups = |ids: &[&str]| json!({"networkConfiguration": {"securityGroups": ids}});
+    let server = with_service(groups(&["sg-1"])).await;
+    let project = server
+        .api
+        .newest()
+        .declarations
+        .keys()
+        .next()
+        .unwrap()
+        .clone();
+    let forget = ReleaseChange::ForgetDeclarations(project).at(crate::clock::now());
+    server.api.command(forget).await.unwrap();
+
+    server
+        .ok(UPDATE, web(&json!({"cpu": "512", "memory": "1024"})))
+        .await;
+    let has_group = || {
+        json!(server.api.newest().services.values().next().unwrap().spec)
+            .to_string()
+            .contains("sg-1")
+    };
+    assert!(has_group());
+
+    server.ok(UPDATE, web(&groups(&[]))).await;
+    assert!(!has_group());
 }

@@ -4,10 +4,18 @@ mod cluster;
 mod compose;
 mod owners;
 mod project_files;
+mod restrictions;
 
 use serde_json::Value;
 
+use super::server::Server;
 use cluster::Cluster;
+
+async fn deployed(server: &Server, file: &Value) -> Cluster {
+    let cluster = Cluster::new(server).await;
+    cluster.apply(file).await.unwrap();
+    cluster
+}
 
 /// Merges objects by key and lists of objects by position. Null removes a field.
 fn merged(base: &Value, patch: &Value) -> Value {

@@ -4,14 +4,8 @@ use serde_json::{Value, json};
 
 use super::compose::spec;
 use super::project_files::prepare;
-use super::{Cluster, merged};
+use super::{Cluster, deployed, merged};
 use crate::api::tests::server::Server;
-
-async fn deployed(server: &Server, file: &Value) -> Cluster {
-    let cluster = Cluster::new(server).await;
-    cluster.apply(file).await.unwrap();
-    cluster
-}
 
 fn on_host(name: &str) -> Value {
     spec(&json!({"deploy": {"placement": {"constraints": [format!("node.hostname == {name}")]}}}))
