@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use roadstead_core::id::ClusterName;
 use roadstead_core::state::document::project::{self, Project};
-use roadstead_core::state::release::{Declarations, Payload, ProjectId, ReleaseChange, Step};
+use roadstead_core::state::release::{Declarations, Kind, Payload, ProjectId, ReleaseChange, Step};
 use roadstead_core::volumes::writers;
 use roadstead_core::{ClusterState, Rejection};
 use roadstead_project::{Action, Change, Current, Spec, plan, record, steps};
@@ -12,9 +12,9 @@ use roadstead_proto::console::{PutProjectRequest, projects_rpc};
 use serde_json::json;
 use tonic::Status;
 
-use super::survey;
+use super::{execute, survey};
 use crate::api::Api;
-use crate::api::roadstead::client::{Client, invalid};
+use crate::api::roadstead::client::{Client, about, invalid};
 use crate::clock;
 use crate::convert::mirror;
 use crate::error::ApiError;
@@ -30,6 +30,24 @@ pub(super) struct Plan {
     pub(super) changes: Vec<Change>,
     /// Whether some changes are left out, because an older server could not apply them.
     pub(super) is_limited: bool,
+}
+
+/// A change that the API has rejected.
+pub(super) struct Rejected {
+    pub(super) kind: Kind,
+    pub(super) name: String,
+    pub(super) status: Status,
+}
+
+impl Rejected {
+    pub(super) fn new(kind: Kind, name: &str, status: Status) -> Box<Self> {
+        let name = name.to_owned();
+        Box::new(Self { kind, name, status })
+    }
+
+    pub(super) fn to_status(&self) -> Status {
+        about(&format!("{} {}", self.kind, self.name), &self.status)
+    }
 }
 
 /// Returns a project's record with its current groups of writers, or an empty one.
@@ -78,6 +96,19 @@ impl Plan {
             }
         }
         Ok(plan)
+    }
+
+    /// Applies the changes of these kinds, which are written together with the release.
+    pub(super) async fn apply(&self, client: &Client, kinds: &[Kind]) -> Result<(), Box<Rejected>> {
+        for change in self
+            .changes
+            .iter()
+            .filter(|change| kinds.contains(&change.kind))
+        {
+            let result = execute::action(client, &change.name, change.action.clone()).await;
+            result.map_err(|status| Rejected::new(change.kind, &change.name, status))?;
+        }
+        Ok(())
     }
 
     /// Records the resources before they exist, so that `ctl down` also finds those of a release that has not finished.

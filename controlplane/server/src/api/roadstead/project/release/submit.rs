@@ -19,11 +19,11 @@ use serde_json::json;
 use tonic::Status;
 
 use super::super::delegation;
-use super::planning::{Plan, stored_record};
+use super::planning::{Plan, Rejected, stored_record};
 use super::spec::from_file;
 use super::{describe, execute, survey};
 use crate::api::Api;
-use crate::api::roadstead::client::{Client, about, invalid, is_transient};
+use crate::api::roadstead::client::{Client, invalid, is_transient};
 use crate::clock;
 use crate::convert::{given, name};
 use crate::error::{ApiError, rejected};
@@ -45,12 +45,6 @@ struct Submission {
     remarks: Vec<String>,
     problems: Vec<String>,
     rejection: Option<Rejected>,
-}
-
-struct Rejected {
-    kind: Kind,
-    name: String,
-    status: Status,
 }
 
 pub(super) async fn plan(api: &Api, mut request: ReleaseRequest) -> Result<ReleasePlan, Status> {
@@ -88,27 +82,20 @@ pub(in crate::api) async fn start(
 
     let client = Client::new(api.clone(), &submission.cluster);
     let is_recorded = !submission.project.is_empty();
-    for change in submission
+    submission
         .plan
-        .changes
-        .iter()
-        .filter(|change| change.kind == Kind::Cluster)
-    {
-        execute::action(&client, &change.name, change.action.clone()).await?;
-    }
+        .apply(&client, &[Kind::Cluster])
+        .await
+        .map_err(|rejected| rejected.to_status())?;
     if is_recorded {
         submission.plan.write_record(&client).await?;
         submission.plan.write_declarations(&client).await?;
     }
-    for change in submission
+    submission
         .plan
-        .changes
-        .iter()
-        .filter(|change| matches!(change.kind, Kind::Secret | Kind::Files))
-    {
-        let created = execute::action(&client, &change.name, change.action.clone()).await;
-        created.map_err(|status| about(&format!("{} {}", change.kind, change.name), &status))?;
-    }
+        .apply(&client, &[Kind::Secret, Kind::Files])
+        .await
+        .map_err(|rejected| rejected.to_status())?;
 
     let mut response = submission.describe();
     let mut steps = submission.plan.stored_steps(api).await?;
@@ -292,27 +279,15 @@ impl Submission {
 
     /// Applies everything to the client's copy of the state, without waiting for any task.
     async fn rehearse(&mut self, client: &Client) -> Result<(), Box<Rejected>> {
-        let rejected = |kind, name: &str| {
-            let name = name.to_owned();
-            move |status| Box::new(Rejected { kind, name, status })
-        };
         let (plan, steps, before) = (&self.plan, self.pinned_steps(), client.api.newest());
-        for change in plan
-            .changes
-            .iter()
-            .filter(|change| change.kind == Kind::Cluster)
-        {
-            execute::action(client, &change.name, change.action.clone())
-                .await
-                .map_err(rejected(change.kind, &change.name))?;
-        }
+        plan.apply(client, &[Kind::Cluster]).await?;
         if !self.project.is_empty()
             && let Err(status) = plan.write_record(client).await
         {
             let is_running =
                 running_release(&client.api.newest(), &self.cluster, &self.project).is_some();
             if plan.spec.policy.needs_record || is_running || is_transient(&status) {
-                return Err(rejected(Kind::Project, &self.project)(status));
+                return Err(Rejected::new(Kind::Project, &self.project, status));
             }
             self.project.clear();
             let warning = "warning: the project is not recorded, so it has no release history, and `ctl down` will find only its services";
@@ -322,19 +297,11 @@ impl Submission {
                     .map(|_| format!("{warning}: {}", status.message())),
             );
         }
-        for change in plan
-            .changes
-            .iter()
-            .filter(|change| matches!(change.kind, Kind::Secret | Kind::Files))
-        {
-            execute::action(client, &change.name, change.action.clone())
-                .await
-                .map_err(rejected(change.kind, &change.name))?;
-        }
+        plan.apply(client, &[Kind::Secret, Kind::Files]).await?;
         for (step, action) in steps {
             execute::action(client, &step.name, action)
                 .await
-                .map_err(rejected(step.kind, &step.name))?;
+                .map_err(|status| Rejected::new(step.kind, &step.name, status))?;
         }
 
         let after = client.api.newest();
@@ -349,7 +316,7 @@ impl Submission {
                 service: ServiceName::new(name),
             };
             if let Some(reason) = databases::lost_majority(&before, &after, &id) {
-                return Err(rejected(Kind::Service, name)(invalid(reason)));
+                return Err(Rejected::new(Kind::Service, name, invalid(reason)));
             }
             self.remarks
                 .extend(databases::interrupted_import(&before, &after, &id));
@@ -363,7 +330,7 @@ impl Submission {
         // A service would wait forever for another writer of its data to stop.
         let leftover = writers::leftover(&after, &self.cluster, &self.project);
         leftover.map_or(Ok(()), |reason| {
-            Err(rejected(Kind::Project, &self.project)(invalid(reason)))
+            Err(Rejected::new(Kind::Project, &self.project, invalid(reason)))
         })
     }
 
@@ -371,8 +338,8 @@ impl Submission {
         if !self.problems.is_empty() {
             return Err(invalid(self.problems.join("; ")));
         }
-        if let Some(Rejected { kind, name, status }) = &self.rejection {
-            return Err(about(&format!("{kind} {name}"), status));
+        if let Some(rejected) = &self.rejection {
+            return Err(rejected.to_status());
         }
         for change in self
             .plan
