@@ -52,13 +52,18 @@ impl Orders {
         term: &Arc<LeaderTerm>,
     ) -> Job<'a> {
         let term = Arc::clone(term);
-        Job::every("certificate", TICK, move || {
+        let job = Job::every("certificate", TICK, move || {
             let orders = Self {
                 store: store.clone(),
                 sealing: Arc::clone(sealing),
             };
             Box::pin(orders.pass(Arc::clone(&term)).map(Ok))
-        })
+        });
+        // One step attempts all due orders, each with its own timeout.
+        Job {
+            stuck_after: Duration::from_hours(12),
+            ..job
+        }
     }
 
     async fn pass(self, leader_term: Arc<LeaderTerm>) {

@@ -37,6 +37,8 @@ const FIRST_PASS: Duration = Duration::from_secs(2);
 #[derive(Debug)]
 pub enum JobError {
     Failed(String),
+    /// Other subjects may fail with the same text, and are then one problem.
+    Shared(String),
     /// The failure is on the list of problems already.
     Reported,
 }
@@ -220,7 +222,7 @@ async fn take(job: &'static str, step: Step<'_>) -> (String, Result<(), JobError
     let result = trace::resume(request_id, step.work)
         .instrument(span.clone())
         .await;
-    if let Err(JobError::Failed(error)) = &result {
+    if let Err(JobError::Failed(error) | JobError::Shared(error)) = &result {
         span.in_scope(|| warn!(error, "a step failed; retrying"));
     }
     (step.subject, result)
@@ -249,26 +251,31 @@ impl Subject {
     }
 
     fn problem(&self, job: &Job<'_>, name: &str) -> Option<String> {
-        let state = match &self.failure {
-            _ if self.is_running && self.at.elapsed() > job.stuck_after => {
-                format!(
-                    "is stuck: one step has run for over {}",
-                    humantime::format_duration(job.stuck_after)
-                )
-            }
-            Some(Failure {
-                since,
-                error: JobError::Failed(error),
-                ..
-            }) if since.elapsed() >= FAILING_AFTER => {
-                format!("is failing: {}", error.trim_end_matches('.'))
-            }
-            Some(_) | None => return None,
-        };
-        Some(match name {
+        let sentence = |name: &str, state: String| match name {
             "" => format!("The {} job {state}.", job.name),
             _ => format!("The {} job for {name} {state}.", job.name),
-        })
+        };
+        if self.is_running && self.at.elapsed() > job.stuck_after {
+            let limit = humantime::format_duration(job.stuck_after);
+            return Some(sentence(
+                name,
+                format!("is stuck: one step has run for over {limit}"),
+            ));
+        }
+
+        let failure = self.failure.as_ref();
+        let (name, error) = match &failure
+            .filter(|failure| failure.since.elapsed() >= FAILING_AFTER)?
+            .error
+        {
+            JobError::Failed(error) => (name, error),
+            JobError::Shared(error) => ("", error),
+            JobError::Reported => return None,
+        };
+        Some(sentence(
+            name,
+            format!("is failing: {}", error.trim_end_matches('.')),
+        ))
     }
 }
 

@@ -2,6 +2,7 @@
 
 pub(crate) mod forward;
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use tokio::sync::watch;
@@ -19,12 +20,10 @@ pub(crate) struct LeaderTerm {
     pub(crate) presence: Presence,
     pub(crate) network: network::Sessions,
     /// The latest report of each running volume job.
-    pub(crate) volume_jobs: parking_lot::Mutex<
-        std::collections::BTreeMap<u64, roadstead_proto::agent::VolumeJobReport>,
-    >,
+    pub(crate) volume_jobs:
+        parking_lot::Mutex<BTreeMap<u64, roadstead_proto::agent::VolumeJobReport>>,
     /// By job: its subjects that are stuck or failing.
-    pub(crate) job_problems:
-        parking_lot::Mutex<std::collections::BTreeMap<&'static str, Vec<String>>>,
+    pub(crate) job_problems: parking_lot::Mutex<BTreeMap<&'static str, BTreeSet<String>>>,
     /// Cancelled when leadership moves, so that sessions close and reconnect to the new leader.
     pub(crate) ended: CancellationToken,
 }

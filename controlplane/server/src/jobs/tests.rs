@@ -70,6 +70,19 @@ async fn a_stuck_subject_is_named_and_delays_no_other() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn subjects_that_share_a_cause_are_one_problem() {
+    let job = Job::new("test", SECOND, |_| {
+        let failure = || Box::pin(ready(Err(JobError::Shared("no route".to_owned()))));
+        Vec::from(["a", "b"].map(|name| Step::new(name.to_owned(), failure())))
+    });
+
+    assert_eq!(
+        problems_after(60, job).await,
+        ["The test job is failing: no route."]
+    );
+}
+
+#[tokio::test(start_paused = true)]
 async fn the_end_of_the_term_cancels_a_step_unless_its_job_outlives_it() {
     for outlives_term in [false, true] {
         let (term, states, steps) = (LeaderTerm::new(), watch::Sender::default(), Mutex::new(0));

@@ -5,6 +5,7 @@
 
 use std::time::{Duration, UNIX_EPOCH};
 
+use roadstead_core::arn::name_id;
 use roadstead_core::state::alarm::AlarmCall;
 use roadstead_core::state::document::{alarm, sns};
 use roadstead_core::{ClusterState, Command, Timestamp};
@@ -27,10 +28,8 @@ impl Notifier {
                     continue;
                 }
 
-                let (subject, retried_for) = (
-                    format!("call {} of alarm {name}", call.id),
-                    queue.next().map_or(RETRIED_FOR, |_| SUPERSEDED_AFTER),
-                );
+                let subject = format!("action {} of alarm {name}", name_id(&call.url));
+                let retried_for = queue.next().map_or(RETRIED_FOR, |_| SUPERSEDED_AFTER);
                 steps.push(match sns::topic_name(&call.url) {
                     Some(_) => delivery(
                         subject,
@@ -56,32 +55,32 @@ impl Notifier {
         let (url, host) = (&call.url, sealed_url::origin(&call.url));
         let body = body(&self.store.newest(), &name, &call);
 
-        let outcome = if url.starts_with("arn:") {
-            format!(
-                "Failed to execute action {url}: an alarm can scale, roll back, call a URL or publish to an SNS topic"
-            )
+        let (outcome, result) = if url.starts_with("arn:") {
+            let reason = "an alarm can scale, roll back, call a URL or publish to an SNS topic";
+            (format!("Failed to execute action {url}: {reason}"), Ok(()))
         } else if let Err(cause) = sealed_url::Client::new(&self.sealing)
             .post(url, &body)
             .await
         {
             let failure = format!("Failed to call {host}: {cause}");
+            let error = JobError::Shared(format!("{failure:.500}"));
             if clock::now().since(call.transition.at) < retried_for {
-                return Err(JobError::new(failure));
+                return Err(error);
             }
-            failure
+            // The problem stays on the list until the alarm's next call succeeds.
+            (failure, Err(error))
         } else {
-            format!("Successfully called {host}")
+            (format!("Successfully called {host}"), Ok(()))
         };
 
-        Ok(self
-            .store
-            .command(Command::FinishAlarmCall {
-                name,
-                call: call.id,
-                outcome,
-                at: clock::now(),
-            })
-            .await?)
+        let finish = Command::FinishAlarmCall {
+            name,
+            call: call.id,
+            outcome,
+            at: clock::now(),
+        };
+        self.store.command(finish).await?;
+        result
     }
 }
 

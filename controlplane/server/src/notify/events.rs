@@ -157,7 +157,8 @@ impl Notifier {
         let Ok(Some(rule)) = document::find::<EventRule>(&self.store.newest(), name) else {
             return true;
         };
-        let Some(target) = rule.targets.iter().find(|target| target.id == id) else {
+        let target = rule.targets.iter().find(|target| target.id == id);
+        let Some(target) = target.filter(|_| rule.is_enabled) else {
             return true;
         };
 

@@ -120,11 +120,13 @@ impl Scaler {
         term_ended: CancellationToken,
         term_began: Instant,
     ) -> Result<(), JobError> {
-        let result = Box::pin(self.pass(&term_ended, term_began.elapsed())).await;
+        Box::pin(self.pass(&term_ended, term_began.elapsed()))
+            .await
+            .map_err(JobError::new)?;
         term_ended
             .run_until_cancelled(sleep(self.provider.poll_interval))
             .await;
-        result.map_err(JobError::new)
+        Ok(())
     }
 
     async fn pass(
