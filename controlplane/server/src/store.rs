@@ -148,7 +148,8 @@ impl Store {
     /// Like [`Self::read`], for a request that uses volumes. After a restore, it waits until the hosts have reported their copies.
     pub(crate) async fn read_with_volumes(&self) -> Result<Arc<ClusterState>, ApiError> {
         let state = self.read().await?;
-        if !state.awaits_copies() {
+        // A copy of the state never sees the reports.
+        if !state.awaits_copies() || self.is_staged() {
             return Ok(state);
         }
         let mut states = self.node.watch();

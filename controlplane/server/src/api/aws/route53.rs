@@ -23,13 +23,13 @@ operations! {
         ListHostedZones: zone::list, read(Global(Viewer));
         ListHostedZonesByName: zone::list_by_name, read(Global(Viewer));
         UpdateHostedZoneComment: zone::update_comment, write(Global(Operator)).on(&[on::hosted_zone]);
-        AssociateVPCWithHostedZone: zone::associate, write(Global(Operator)).on(&[on::hosted_zone]);
-        DisassociateVPCFromHostedZone: zone::disassociate, write(Global(Operator)).on(&[on::hosted_zone]);
+        AssociateVPCWithHostedZone: zone::associate, write(Global(Operator)).on(&[on::hosted_zone]).direct(ResultFromLog);
+        DisassociateVPCFromHostedZone: zone::disassociate, write(Global(Operator)).on(&[on::hosted_zone]).direct(ResultFromLog);
         GetDNSSEC: zone::dnssec, read(Global(Viewer)).on(&[on::hosted_zone]);
-        DeleteHostedZone: zone::delete, write(Global(Operator)).on(&[on::hosted_zone]);
+        DeleteHostedZone: zone::delete, write(Global(Operator)).on(&[on::hosted_zone]).direct(ResultFromLog);
         ListTagsForResource: zone::list_tags, read(Global(Viewer)).on(&[on::hosted_zone]);
         ChangeTagsForResource: zone::change_tags, write(Global(Operator)).on(&[on::hosted_zone]);
-        ChangeResourceRecordSets: record_set::change, write(Global(Operator)).on(&[on::hosted_zone]);
+        ChangeResourceRecordSets: record_set::change, write(Global(Operator)).on(&[on::hosted_zone]).direct(ResultFromLog);
         ListResourceRecordSets: record_set::list, read(Global(Viewer)).on(&[on::hosted_zone]);
         GetChange: get_change, read(Global(Viewer)).on(&[on::dns_change]);
     }

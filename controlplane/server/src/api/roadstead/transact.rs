@@ -2,6 +2,7 @@
 
 use parking_lot::Mutex;
 use roadstead_proto::console::{EncodedCall, TransactRequest, TransactResponse};
+use roadstead_proto::ecs::ecs_rpc;
 use tonic::Status;
 
 use super::client::{Client, error_code, invalid};
@@ -9,6 +10,7 @@ use crate::access::audit;
 use crate::actions::trail::{Changes, recording};
 use crate::api::{Api, operations, table};
 use crate::convert::name;
+use crate::error::ApiError;
 
 // Each call is checked and audited as itself.
 operations! {
@@ -19,9 +21,10 @@ operations! {
 
 const MAX_CALLS: usize = 1000;
 /// These change nothing except through their store.
-const OPERATIONS_IN_TRANSACTIONS: [&str; 9] = [
+const OPERATIONS_IN_TRANSACTIONS: [&str; 10] = [
     "Alarms",
     "ApplicationAutoScaling",
+    "CreateLoadBalancer",
     "CreateSecret",
     "CreateService",
     "CreateTargetGroup",
@@ -30,6 +33,19 @@ const OPERATIONS_IN_TRANSACTIONS: [&str; 9] = [
     "RunTask",
     "UpdateService",
 ];
+
+/// Why a transaction writes nothing.
+enum Abort {
+    Rejected(Status),
+    /// `RunTask` reports a lack of room in its response, not as an error.
+    NoTask(TransactResponse),
+}
+
+impl From<ApiError> for Abort {
+    fn from(error: ApiError) -> Self {
+        Self::Rejected(error.into())
+    }
+}
 
 async fn transact(api: &Api, request: TransactRequest) -> Result<TransactResponse, Status> {
     // The client then sends the calls one by one.
@@ -44,11 +60,7 @@ async fn transact(api: &Api, request: TransactRequest) -> Result<TransactRespons
         )));
     }
 
-    if request
-        .calls
-        .iter()
-        .any(|call| call.method().ends_with("/RunTask"))
-    {
+    if request.calls.iter().any(is_run_task) {
         api.read_with_volumes().await?;
     }
 
@@ -63,17 +75,23 @@ async fn transact(api: &Api, request: TransactRequest) -> Result<TransactRespons
             let client = Client::new(staged, &name::cluster(None));
             let response = send_all(&client, calls).await;
             *audited.lock() = client.audited.into_inner();
-            response
+            match response {
+                Ok(response) if response.results.iter().any(has_started_no_task) => {
+                    Err(Abort::NoTask(response))
+                }
+                response => response.map_err(Abort::Rejected),
+            }
         })
     });
-    let response = recording(changes.clone(), transaction).await;
+    let (outcome, response) = match recording(changes.clone(), transaction).await {
+        Ok(response) => (audit::DONE.to_owned(), Ok(response)),
+        Err(Abort::NoTask(response)) => ("NoTaskStarted".to_owned(), Ok(response)),
+        Err(Abort::Rejected(status)) => (error_code(&status), Err(status)),
+    };
     if request.dry_run() && response.is_ok() {
         return response;
     }
 
-    let outcome = response
-        .as_ref()
-        .map_or_else(error_code, |_| audit::DONE.to_owned());
     let (mut calls, mut changes) = (
         std::mem::take(&mut *audited.lock()).into_iter(),
         changes.lock(),
@@ -93,6 +111,17 @@ async fn transact(api: &Api, request: TransactRequest) -> Result<TransactRespons
     }
     tracing::info!(user = api.context.peer, outcome, "transaction finished");
     response
+}
+
+fn is_run_task(call: &EncodedCall) -> bool {
+    call.method() == ecs_rpc::RunTask.0.path
+}
+
+fn has_started_no_task(result: &EncodedCall) -> bool {
+    is_run_task(result)
+        && ecs_rpc::RunTask
+            .decode_response(result.message())
+            .is_ok_and(|response| response.tasks.is_empty())
 }
 
 async fn send_all(client: &Client, calls: &[EncodedCall]) -> Result<TransactResponse, Status> {

@@ -9,9 +9,13 @@ mod retries;
 mod rollbacks;
 
 use roadstead_core::health;
-use roadstead_proto::console::{DeleteProjectRequest, projects_rpc, releases_rpc};
+use roadstead_proto::console::{
+    DeleteProjectRequest, TransactRequest, console_rpc, projects_rpc, releases_rpc,
+};
+use roadstead_proto::ecs::ecs_rpc;
 use serde_json::json;
 
+use super::transactions::call;
 use fixture::{File, Fixture};
 
 fn project_problems(fixture: &Fixture) -> Vec<String> {
@@ -290,4 +294,29 @@ async fn the_history_is_bounded_but_keeps_what_a_rollback_needs() {
     assert_eq!(fixture.services(), "web=app:1");
     fixture.release(File::new("web=app:2"), "SUCCEEDED").await;
     assert_eq!(fixture.server.api.newest().releases.len(), 20);
+}
+
+#[tokio::test]
+async fn a_transaction_whose_task_has_no_room_registers_no_revision() {
+    let fixture = Fixture::with(File::new("web=app:1")).await;
+    let definition = json!({"family": "web", "containerDefinitions": [{"name": "app", "image": "app:2", "memory": 99_999}]});
+    let calls = vec![
+        call(&ecs_rpc::RegisterTaskDefinition, definition),
+        call(&ecs_rpc::RunTask, json!({"taskDefinition": "web"})),
+    ];
+
+    let request = TransactRequest {
+        calls,
+        dry_run: None,
+    };
+    let response = fixture
+        .server
+        .grpc(&console_rpc::Transact.0, &request)
+        .await
+        .unwrap();
+    let run = ecs_rpc::RunTask
+        .decode_response(response.results[1].message())
+        .unwrap();
+    assert_eq!(run.failures[0].reason(), "RESOURCE:MEMORY");
+    assert_eq!(fixture.server.api.newest().task_definitions.len(), 1);
 }

@@ -11,7 +11,7 @@ use serde_json::{Value, json};
 use super::server::Server;
 use crate::trace;
 
-fn call<Req: Message + serde::de::DeserializeOwned, Resp>(
+pub(super) fn call<Req: Message + serde::de::DeserializeOwned, Resp>(
     method: &Unary<Req, Resp>,
     input: Value,
 ) -> EncodedCall {
