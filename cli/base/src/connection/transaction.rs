@@ -1,7 +1,7 @@
 //! Several calls as one write, so that a rejected command changes nothing.
 
 use roadstead_client::proto::console::{EncodedCall, TransactRequest, console_rpc};
-use roadstead_client::proto::ecs::ecs_rpc;
+use roadstead_client::proto::ecs::{TaskDefinition, ecs_rpc};
 use roadstead_client::proto::rpc::{Message, Unary};
 use tonic::codegen::Bytes;
 
@@ -43,6 +43,28 @@ impl Transaction {
                 .and_then(|definition| definition.task_definition_arn);
         }
         connection.call(method, &request).await
+    }
+
+    /// Returns the revision that the transaction registers, if any. A server before version 0.5.0 registers it at once.
+    pub async fn preview_revision(
+        &mut self,
+        connection: &Connection,
+    ) -> Result<Option<TaskDefinition>, Error> {
+        if self.0.is_empty() {
+            return Ok(None);
+        }
+
+        let responses = match self.dry_run(connection).await? {
+            Some(responses) => responses,
+            None => std::mem::take(self).commit(connection).await?,
+        };
+        let response = ecs_rpc::RegisterTaskDefinition.decode_response(&responses[0])?;
+        Ok(response.task_definition)
+    }
+
+    #[must_use]
+    pub fn is_empty(&self) -> bool {
+        self.0.is_empty()
     }
 
     /// Returns one encoded response for each call. Servers before version 0.5.0 get the calls one by one.

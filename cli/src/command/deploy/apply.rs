@@ -32,6 +32,7 @@ use roadstead_client::proto::console::{Release, ReleaseRequest, ReleaseStep};
 use roadstead_compose::project::{Project, Secret};
 use roadstead_compose::source::{Files, Source};
 use serde::Serialize;
+use std::io::IsTerminal as _;
 
 use crate::command::data::secret;
 use crate::command::lookup::name;
@@ -162,7 +163,14 @@ async fn request(
 /// Fails if the control plane would reject the project. It changes nothing.
 async fn check(connection: &Connection, project: &mut Project, flags: &Flags) -> Result<(), Error> {
     let request = request(connection, project, flags).await?;
-    submit::verify(&submit::plan(connection, &request).await?, flags)
+    let plan = submit::plan(connection, &request).await?;
+    submit::verify(&plan, flags)?;
+
+    // Without a terminal, an unconfirmed deletion is certain to fail, so it must fail before any image is pushed.
+    if flags.prune && !flags.yes && !flags.dry_run && !std::io::stdin().is_terminal() {
+        submit::confirm(&plan.changes, "--prune")?;
+    }
+    Ok(())
 }
 
 /// Applies the project to one control plane, and returns the rollouts that it has followed.

@@ -129,7 +129,7 @@ pub(super) async fn run(
 }
 
 /// Asks before anything is deleted.
-fn confirm(changes: &[ReleaseStep], flag: &str) -> Result<ConfirmedDeletions, Error> {
+pub(super) fn confirm(changes: &[ReleaseStep], flag: &str) -> Result<ConfirmedDeletions, Error> {
     let deleted = changes.iter().filter(|change| change.action() == "delete");
     let resources = Vec::from_iter(deleted.map(|change| ProjectResource {
         kind: change.kind.clone(),

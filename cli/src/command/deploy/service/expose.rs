@@ -56,22 +56,12 @@ pub(super) async fn run(connection: &Connection, expose: &Expose) -> Result<(), 
         host: &host,
     };
 
-    // The later steps wait for a certificate and a rollout, so they cannot be one transaction.
     let group = group_request(expose, &service, target.container_port());
+    let new_group = target.target_group_arn.is_none().then_some(&group);
+    let destination = target.target_group_arn.as_deref().or(group.name.as_deref());
     front.check(expose.http_port, None).await?;
-    front
-        .check(
-            expose.https_port,
-            target.target_group_arn.as_deref().or(group.name.as_deref()),
-        )
-        .await?;
-    if target.target_group_arn.is_none() {
-        let mut transaction = Transaction::default();
-        transaction.add(&elb_rpc::CreateTargetGroup, &group);
-        transaction.dry_run(connection).await.inspect_err(|_| {
-            eprintln!("no target group was made; --target-group gives it another name");
-        })?;
-    }
+    front.check(expose.https_port, destination).await?;
+    check_writes(&front, expose, &service, new_group).await?;
 
     let certificate = certificate_for(connection, &host).await?;
     let http = front.listener(expose.http_port, None).await?;
@@ -80,6 +70,9 @@ pub(super) async fn run(connection: &Connection, expose: &Expose) -> Result<(), 
         .await?;
     eprintln!("waiting for the certificate of {host}");
     order::until_issued(connection, &certificate, None).await?;
+
+    // Another client may have taken the host name during the wait.
+    front.check(expose.https_port, destination).await?;
 
     let is_new = target.target_group_arn.is_none();
     if is_new {
@@ -105,6 +98,48 @@ pub(super) async fn run(connection: &Connection, expose: &Expose) -> Result<(), 
     connection.show(&json!({"url": url, "certificateArn": certificate}), |_| {
         url.clone()
     })
+}
+
+/// The command waits for a certificate and a rollout, so it cannot be one transaction. A dry run finds mistakes before the first write.
+async fn check_writes(
+    front: &Front<'_>,
+    expose: &Expose,
+    service: &Service,
+    new_group: Option<&CreateTargetGroupRequest>,
+) -> Result<(), Error> {
+    let connection = front.connection;
+    if expose.http_port == expose.https_port {
+        let message = "--http-port and --https-port must differ";
+        return Err(Error::InvalidInput(message.to_owned()));
+    }
+
+    let mut transaction = Transaction::default();
+    if let Some(group) = new_group {
+        transaction.add(&elb_rpc::CreateTargetGroup, group);
+        transaction.dry_run(connection).await.inspect_err(|_| {
+            eprintln!("no target group was made; --target-group gives it another name");
+        })?;
+
+        let update = UpdateServiceRequest {
+            cluster: connection.cluster.clone(),
+            service: service.service_name.clone(),
+            ..UpdateServiceRequest::default()
+        };
+        transaction.add(&ecs_rpc::UpdateService, &update);
+    }
+
+    for port in [expose.http_port, expose.https_port] {
+        if front.find(port).await?.is_none()
+            && let Some(request) = front.new_load_balancer().await?
+        {
+            transaction.add(&elb_rpc::CreateLoadBalancer, &request);
+            break;
+        }
+    }
+    if !transaction.is_empty() {
+        transaction.dry_run(connection).await?;
+    }
+    Ok(())
 }
 
 /// Returns the selected container and port, with their target group if they have one.

@@ -5,10 +5,9 @@ pub(crate) mod size;
 use roadstead_base::connection::{Connection, Transaction};
 use roadstead_base::error::Error;
 use roadstead_base::input;
-use roadstead_client::proto::console::console_rpc;
 use roadstead_client::proto::ecs::{
     ContainerDefinition, ContainerOverride, KeyValuePair, RegisterTaskDefinitionRequest,
-    RunTaskRequest, ecs_rpc,
+    RunTaskRequest, TaskDefinition, ecs_rpc,
 };
 use roadstead_compose::words;
 
@@ -118,34 +117,18 @@ pub(super) async fn run(connection: &Connection, mut run: Run) -> Result<(), Err
         let what = "--wait follows one task, but the file starts several; remove its `count`";
         return Err(Error::InvalidInput(what.to_owned()));
     }
-    let (mut transaction, mut edited) = (Transaction::default(), None);
+
+    let mut transaction = Transaction::default();
     if !images.is_empty() {
         let definition =
             with_images(connection, request.task_definition.as_deref(), images, size).await?;
-        request.task_definition = Some(
-            from_flags::register_once(connection, &mut transaction, definition.clone()).await?,
-        );
-        match connection
-            .call(console_rpc::PreviewTaskDefinition, &definition)
-            .await
-        {
-            // Without the permission for a preview, only a registered revision can be described.
-            Err(error) if error.is_denial() => {
-                drop(std::mem::take(&mut transaction).commit(connection).await?);
-            }
-            preview => edited = preview?.task_definition,
-        }
+        request.task_definition =
+            Some(from_flags::register_once(connection, &mut transaction, definition).await?);
     }
+
     let mut container = None;
     if wait || overrides != ContainerOverride::default() || size != Size::default() {
-        let named = request.task_definition.as_deref().unwrap_or_default();
-        let definition = match edited {
-            Some(definition) => definition,
-            None => task_definition::describe(connection, named)
-                .await?
-                .task_definition
-                .unwrap_or_default(),
-        };
+        let definition = describe(connection, &mut transaction, &mut request).await?;
         let name = only_essential(&definition.container_definitions, overrides.name.as_deref())?;
         container = Some(name.to_owned());
         size.set(&mut request, &definition, name);
@@ -168,7 +151,27 @@ pub(super) async fn run(connection: &Connection, mut run: Run) -> Result<(), Err
     })
 }
 
-/// Registers a revision that runs these images, and returns its ARN.
+/// Describes the revision that the request runs, which may exist only in the transaction.
+async fn describe(
+    connection: &Connection,
+    transaction: &mut Transaction,
+    request: &mut RunTaskRequest,
+) -> Result<TaskDefinition, Error> {
+    let Some(definition) = transaction.preview_revision(connection).await? else {
+        let response = task_definition::describe(connection, request.task_definition()).await?;
+        return Ok(response.task_definition.unwrap_or_default());
+    };
+
+    // An older server has registered it, and the family may get a newer revision at any time.
+    if transaction.is_empty() {
+        request
+            .task_definition
+            .clone_from(&definition.task_definition_arn);
+    }
+    Ok(definition)
+}
+
+/// Returns a task definition that runs these images.
 async fn with_images(
     connection: &Connection,
     from: Option<&str>,

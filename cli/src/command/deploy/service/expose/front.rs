@@ -79,7 +79,7 @@ impl Front<'_> {
 
     /// Finds a listener on `port`. On a shared port, prefers the chosen load balancer's listener, then the fallback for
     /// unknown hostnames.
-    async fn find(&self, port: u16) -> Result<Option<Listener>, Error> {
+    pub(super) async fn find(&self, port: u16) -> Result<Option<Listener>, Error> {
         let mut found = Vec::new();
         for owner in load_balancer::list(self.connection, Vec::new())
             .await?
@@ -103,6 +103,19 @@ impl Front<'_> {
             .map(|(_, listener)| listener))
     }
 
+    /// Returns the request that creates the load balancer, unless it exists.
+    pub(super) async fn new_load_balancer(
+        &self,
+    ) -> Result<Option<CreateLoadBalancerRequest>, Error> {
+        let known = load_balancer::list(self.connection, Vec::new()).await?;
+        let mut balancers = known.load_balancers.iter();
+        let exists = balancers.any(|balancer| balancer.load_balancer_name() == self.load_balancer);
+        Ok((!exists).then(|| CreateLoadBalancerRequest {
+            name: Some(self.load_balancer.to_owned()),
+            ..Default::default()
+        }))
+    }
+
     async fn create(
         &self,
         port: u16,
@@ -110,17 +123,7 @@ impl Front<'_> {
         certificates: Vec<Certificate>,
     ) -> Result<String, Error> {
         let (connection, owner) = (self.connection, self.load_balancer);
-        let known = load_balancer::list(connection, Vec::new())
-            .await?
-            .load_balancers;
-        if !known
-            .iter()
-            .any(|balancer| balancer.load_balancer_name() == owner)
-        {
-            let request = CreateLoadBalancerRequest {
-                name: Some(owner.to_owned()),
-                ..Default::default()
-            };
+        if let Some(request) = self.new_load_balancer().await? {
             connection
                 .call(elb_rpc::CreateLoadBalancer, &request)
                 .await?;
