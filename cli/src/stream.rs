@@ -4,7 +4,7 @@ pub(crate) mod archive;
 
 use std::error::Error as _;
 
-use roadstead_base::connection::Connection;
+use roadstead_base::connection::{Connection, with_request_id};
 use roadstead_base::error::Error;
 use roadstead_client::proto::stream::purpose::Purpose as Wanted;
 use roadstead_client::proto::stream::to_client::Message;
@@ -122,7 +122,9 @@ async fn begin(
             let (sender, receiver) = mpsc::channel(QUEUE);
             let sender = Sender(sender);
             sender.send(to_agent::Message::Open(open.clone())).await;
-            let opened = console.open_stream(ReceiverStream::new(receiver)).await?;
+            let opened = console
+                .open_stream(with_request_id(ReceiverStream::new(receiver)))
+                .await?;
             Ok(opened.map(|receiver| (sender, receiver)))
         })
         .await?;

@@ -29,6 +29,14 @@ pub use transaction::Transaction;
 /// Servers and agents log all calls of one command under this ID.
 static REQUEST_ID: LazyLock<String> = LazyLock::new(|| format!("{:016x}", rand::random::<u64>()));
 
+/// Adds the command's request ID. [`Connection::call`] does this by itself.
+pub fn with_request_id<T>(message: T) -> tonic::Request<T> {
+    let mut request = tonic::Request::new(message);
+    let id = MetadataValue::from_static(&REQUEST_ID);
+    request.metadata_mut().insert(rpc::REQUEST_ID, id);
+    request
+}
+
 /// Large enough for a page of 100 task definitions of 64 KiB each, or a report of tens of thousands of targets.
 pub const MAX_BYTES: usize = 64 * 1024 * 1024;
 
@@ -91,11 +99,7 @@ impl Connection {
         tracing::debug!(request_id = %*REQUEST_ID, method, "calling the control plane");
         self.retry(CallKind::from_method(method), async |channel| {
             let transport = Transport::new(channel).max_decoding_message_size(MAX_BYTES);
-            let mut request = tonic::Request::new(request.clone());
-            request
-                .metadata_mut()
-                .insert(rpc::REQUEST_ID, MetadataValue::from_static(&REQUEST_ID));
-            transport.call(path, request).await
+            transport.call(path, with_request_id(request.clone())).await
         })
         .await
     }

@@ -12,7 +12,7 @@ use std::path::{Path, PathBuf};
 use anyhow::Context as _;
 use clap::Subcommand;
 use roadstead_backup::{Key, Writer};
-use roadstead_base::connection::Connection;
+use roadstead_base::connection::{Connection, with_request_id};
 use roadstead_base::error::Error;
 use roadstead_base::input;
 use roadstead_base::output::progress::Progress;
@@ -239,7 +239,11 @@ async fn write(connection: &Connection, backup: &Backup) -> Result<(), Error> {
         );
     }
     let mut parts = connection
-        .with_channel(async |to| BackupFilesClient::new(to).create_backup(request).await)
+        .with_channel(async |to| {
+            BackupFilesClient::new(to)
+                .create_backup(with_request_id(request))
+                .await
+        })
         .await?;
     let mut progress = Progress::new("written");
     let mut warnings = Vec::new();

@@ -15,7 +15,7 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use futures_util::stream::FuturesUnordered;
 use futures_util::{FutureExt as _, StreamExt as _};
-use roadstead_base::connection::Connection;
+use roadstead_base::connection::{Connection, with_request_id};
 use roadstead_base::error::Error;
 use roadstead_base::output::{self, Format};
 use roadstead_client::proto::console::{
@@ -262,7 +262,9 @@ impl<'a> MergedLogReader<'a> {
         self.merge.ask(source, Instant::now());
         self.asked.push(Box::pin(async move {
             let opened = connection
-                .console(async |mut console| console.task_logs(request.clone()).await)
+                .console(async |mut console| {
+                    console.task_logs(with_request_id(request.clone())).await
+                })
                 .await;
             match opened {
                 Ok(log) => next(source, log).await,

@@ -1,7 +1,7 @@
 //! `ctl service deployments` lists past deployments, and `ctl service deployment` controls the current one.
 
 use clap::Subcommand;
-use roadstead_base::connection::{CALL_TIMEOUT, Connection, every_page};
+use roadstead_base::connection::{CALL_TIMEOUT, Connection, every_page, with_request_id};
 use roadstead_base::error::Error;
 use roadstead_client::proto::console::{
     PauseDeploymentRequest, ServiceView, WatchServiceRequest, console_rpc,
@@ -173,7 +173,11 @@ pub(crate) async fn view(connection: &Connection, service: &str) -> Result<Servi
         service: Some(service.to_owned()),
     };
     let mut views = connection
-        .console(async |mut console| console.watch_service(request.clone()).await)
+        .console(async |mut console| {
+            console
+                .watch_service(with_request_id(request.clone()))
+                .await
+        })
         .await
         .map_err(|error| error.about(service))?;
     match tokio::time::timeout(CALL_TIMEOUT, views.message()).await {

@@ -2,7 +2,7 @@
 
 use std::error::Error as _;
 
-use roadstead_base::connection::{Connection, is_final};
+use roadstead_base::connection::{Connection, is_final, with_request_id};
 use roadstead_base::error::Error;
 use roadstead_base::output::{self, Format};
 use roadstead_client::proto::console::{LogChunk, TaskLogsRequest};
@@ -69,7 +69,7 @@ async fn open_log(
     request: &TaskLogsRequest,
 ) -> Result<Streaming<LogChunk>, Error> {
     connection
-        .console(async |mut console| console.task_logs(request.clone()).await)
+        .console(async |mut console| console.task_logs(with_request_id(request.clone())).await)
         .await
 }
 
@@ -183,7 +183,7 @@ mod tests {
     async fn open(connection: &Connection) -> Streaming<LogChunk> {
         let request = TaskLogsRequest::default();
         connection
-            .console(async |mut console| console.task_logs(request.clone()).await)
+            .console(async |mut console| console.task_logs(with_request_id(request.clone())).await)
             .await
             .unwrap()
     }

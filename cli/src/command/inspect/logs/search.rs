@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use roadstead_base::connection::{Connection, MAX_BYTES};
+use roadstead_base::connection::{Connection, MAX_BYTES, with_request_id};
 use roadstead_base::error::Error;
 use roadstead_base::output::progress::Progress;
 use roadstead_base::output::{self, Format, grid};
@@ -18,7 +18,7 @@ pub(super) async fn run(connection: &Connection, logs: &Logs) -> Result<(), Erro
     let mut responses = connection
         .with_channel(async |channel| {
             let mut client = LogsClient::new(channel).max_decoding_message_size(MAX_BYTES);
-            client.search_logs(request.clone()).await
+            client.search_logs(with_request_id(request.clone())).await
         })
         .await?;
     let mut printer = Printer {

@@ -107,6 +107,7 @@ impl Service {
         self.deployments.push_front(Deployment {
             rolls_back: true,
             images: way_back.images,
+            request_id: self.primary().request_id.clone(),
             ..self.next_deployment(id, self.spec.desired_count, at)
         });
     }
