@@ -80,7 +80,11 @@ impl Cluster {
         Self::start_server(&binaries::ctl()).await
     }
 
-    async fn start_server(ctl: &Path) -> anyhow::Result<Self> {
+    /// Like `control_plane_alone`, with another `ctl`.
+    ///
+    /// # Errors
+    /// Fails when the server does not come up.
+    pub async fn start_server(ctl: &Path) -> anyhow::Result<Self> {
         let mut installation = Installation::new()?;
         ctl.clone_into(&mut installation.ctl);
         let mut cluster = Self {

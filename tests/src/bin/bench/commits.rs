@@ -7,11 +7,16 @@ use roadstead_tests::Client;
 use roadstead_tests::proto::ecs::CreateClusterRequest;
 use tokio::task::JoinSet;
 
+use crate::baseline::Figures;
 use crate::samples::{Samples, millis};
 
-pub(crate) async fn measure(client: &Client, seconds: u64) -> anyhow::Result<()> {
+pub(crate) async fn measure(client: &Client, seconds: u64) -> anyhow::Result<Figures> {
     println!("\n| writers | commits per second | median ms | p99 ms |\n|---|---|---|---|");
-    for writers in [1, 64] {
+    let mut figures = Figures::new();
+    for (writers, name) in [
+        (1, "commits per second, 1 writer"),
+        (64, "commits per second, 64 writers"),
+    ] {
         let until = Instant::now() + Duration::from_secs(seconds);
         let mut running = JoinSet::new();
         for writer in 0..writers {
@@ -21,14 +26,16 @@ pub(crate) async fn measure(client: &Client, seconds: u64) -> anyhow::Result<()>
         for written in running.join_all().await {
             all.extend(written?);
         }
+
+        let rate = all.len() as f64 / Duration::from_secs(seconds).as_secs_f64();
+        figures.push((name, rate));
         println!(
-            "| {writers} | {:.0} | {:.2} | {:.2} |",
-            all.len() as f64 / Duration::from_secs(seconds).as_secs_f64(),
+            "| {writers} | {rate:.0} | {:.2} | {:.2} |",
             millis(all.median()),
             millis(all.quantile(0.99)),
         );
     }
-    Ok(())
+    Ok(figures)
 }
 
 async fn write(client: Client, name: String, until: Instant) -> anyhow::Result<Vec<Duration>> {

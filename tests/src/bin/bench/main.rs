@@ -79,10 +79,10 @@ struct Args {
     /// Run only these benchmarks.
     #[arg(long, value_delimiter = ',')]
     only: Vec<Part>,
-    /// An earlier `ctl` to compare rollouts, placements, projects, memory and log intake with.
+    /// An earlier `ctl` to compare rollouts, commits, placements, projects, memory and log intake with.
     #[arg(long)]
     baseline: Option<PathBuf>,
-    /// How many times to run the benchmarks of pulls, rollouts, projects, memory and log intake.
+    /// How many times to run the benchmarks of pulls, rollouts, commits, projects, memory and log intake.
     #[arg(long, default_value_t = 3)]
     rounds: usize,
     /// The unpacked size of the image to pull.
@@ -176,9 +176,12 @@ async fn measure(args: Args) -> anyhow::Result<()> {
         losses::measure(args.losses).await?;
     }
     if wanted(Part::Commits) {
-        let cluster = Cluster::control_plane_alone().await?;
-        commits::measure(&cluster.client, args.commit_seconds).await?;
-        cluster.finish().await?;
+        compare(baseline, rounds, async |ctl| {
+            let cluster = Cluster::start_server(ctl).await?;
+            let figures = commits::measure(&cluster.client, args.commit_seconds).await?;
+            cluster.finish().await.map(|()| figures)
+        })
+        .await?;
     }
     if wanted(Part::Placements) {
         compare(baseline, 1, async |ctl| {
