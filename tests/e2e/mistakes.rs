@@ -39,7 +39,7 @@ const FILES: [(&str, &str); 6] = [
     ("typo.yaml", "service:\n  - serviceName: web\n"),
     (
         "other-port.yaml",
-        "services:\n  - {serviceName: web, taskDefinition: web}\n",
+        "services:\n  - {serviceName: web, taskDefinition: web, loadBalancers: [{targetGroup: web, containerName: web, containerPort: 81}]}\n",
     ),
 ];
 

@@ -175,6 +175,9 @@ impl Change {
             Kind::TargetGroup => format!(
                 "delete its service and the listeners and rules that forward to it, run `ctl target-group delete {name}` and apply the file again"
             ),
+            _ if field.contains("scheme") || field.contains("type") => {
+                format!("run `ctl load-balancer delete {name}` and apply the file again")
+            }
             _ => "set its security groups, subnets or address type with `aws elbv2`".to_owned(),
         };
         Action::Impossible(format!(

@@ -74,7 +74,8 @@ ec2.authorize_security_group_ingress(IpProtocol="udp", **ingress)
 eventually(datagram, "pinned ")
 
 project["loadBalancers"][0]["scheme"] = "internal"
-assert "its scheme is internet-facing" in apply(project)
+rejection = apply(project)
+assert all(part in rejection for part in ("internet-facing", "scheme of a load balancer cannot be changed", "load-balancer delete web")), rejection
 
 visibility = {"VisibilityConfig": {"SampledRequestsEnabled": False, "CloudWatchMetricsEnabled": False, "MetricName": "web"}}
 office = waf.create_ip_set(Name="office", Scope="REGIONAL", IPAddressVersion="IPV4", Addresses=["192.0.2.0/24"])["Summary"]
