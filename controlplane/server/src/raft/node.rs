@@ -320,21 +320,25 @@ impl Node {
     /// data already.
     pub(crate) fn has_format_13(&self) -> bool {
         let state = self.newest();
-        let is_known =
-            |member: &Member| member.id == self.id || self.formats.has_answered(member.id);
         !self.formats.has_before(13)
             && (state.settings.has_atomic_writes
                 || !state.authors.is_empty()
                 || state.key_rotation.is_some()
-                || self.members().iter().all(is_known))
+                || self.knows_all_formats())
     }
 
     /// Like [`Self::has_format_13`].
     pub(crate) fn has_format_14(&self) -> bool {
-        let is_known =
-            |member: &Member| member.id == self.id || self.formats.has_answered(member.id);
         !self.formats.has_before(14)
-            && (!self.newest().declarations.is_empty() || self.members().iter().all(is_known))
+            && (!self.newest().declarations.is_empty() || self.knows_all_formats())
+    }
+
+    /// Every write calls this several times, so it does not allocate.
+    fn knows_all_formats(&self) -> bool {
+        let metrics = self.raft.metrics();
+        let membership = Arc::clone(&metrics.borrow().membership_config);
+        let mut members = membership.nodes();
+        members.all(|(id, _)| *id == self.id || self.formats.has_answered(*id))
     }
 
     /// Rejects the commands if an older member would misread any of them.

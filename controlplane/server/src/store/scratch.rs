@@ -94,9 +94,9 @@ impl Store {
             [base.preconditions_for(commands), std::mem::take(commands)].concat()
         });
         let mut commands = Vec::from_iter(commands);
-        if !self.node.has_format_14() {
-            commands.retain(|command| !matches!(command, Command::RequireNextRevision(_)));
-        }
+        commands.retain(|command| {
+            !matches!(command, Command::RequireNextRevision(_)) || self.node.has_format_14()
+        });
 
         // The copy has accepted these commands, so the state has changed. The handler decides what that means for its request.
         let is_atomic = self.node.has_format_13();

@@ -29,6 +29,14 @@ use crate::raft::MAX_MESSAGE;
 use crate::{actions, trace};
 
 const READ_TIMEOUT: Duration = Duration::from_secs(60);
+/// These start a job, a deployment or a task.
+const STARTING_WORK: [&str; 5] = [
+    "SubmitRelease",
+    "DeleteProject",
+    "CreateService",
+    "UpdateService",
+    "RunTask",
+];
 
 /// Answers a call to any path that no service between the roles has.
 pub(super) async fn serve(api: &Api, request: http::Request<Body>) -> http::Response<Body> {
@@ -149,11 +157,15 @@ impl Call<'_> {
                 .as_ref()
                 .map_or_else(Status::code, |_| tonic::Code::Ok),
         );
-        if let Some(entry) = entry {
+        // The audit log has every write. The journal has those that fail, and those whose ID appears in later lines.
+        if entry.is_some() && (response.is_err() || STARTING_WORK.contains(&self.operation.name)) {
             info!(user, ?outcome, "request finished");
-            finish(entry, response.as_ref().err());
         } else {
             debug!(user, ?outcome, "request finished");
+        }
+
+        if let Some(entry) = entry {
+            finish(entry, response.as_ref().err());
         }
         response.map(Response::new)
     }
