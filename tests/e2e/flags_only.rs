@@ -53,3 +53,46 @@ async fn an_image_runs_once_and_on_a_schedule_that_is_started_by_hand() -> anyho
     prints(&format!("ctl instance drain {host}"), "DRAINING")?;
     cluster.finish().await
 }
+
+#[tokio::test]
+#[ignore = "needs root: `make test`"]
+async fn a_rejected_command_with_several_writes_changes_nothing() -> anyhow::Result<()> {
+    let cluster = Cluster::start().await?;
+    let folder = tempfile::tempdir()?;
+    let shell = |line: &str| run(&cluster, folder.path(), line);
+    shell("ctl service create web --image sample:v1 --port 8080 --desired-count 0")?;
+
+    let lists = "for kind in task-definition service target-group load-balancer certificate scaling; do ctl $kind list -o json || exit; done";
+    let before = shell(lists)?;
+    for (line, expected) in [
+        (
+            "service update web --image sample:v2 --desired-count 9999",
+            "desiredCount",
+        ),
+        (
+            "service create api --image sample:v2 --desired-count 9999",
+            "desiredCount",
+        ),
+        (
+            "task run --image sample:v2 --container absent --env A=1",
+            "absent",
+        ),
+        ("task run --image sample:v2 --memory 9999999", "memory"),
+        (
+            "service expose web --host shop.example --http-port 443",
+            "must differ",
+        ),
+        (
+            "service expose web --host shop.example --load-balancer not_a_name",
+            "name",
+        ),
+    ] {
+        let error = shell(&format!("! ctl {line} 2>&1"))?;
+        ensure!(
+            error.to_lowercase().contains(&expected.to_lowercase()),
+            "`{line}` printed:\n{error}"
+        );
+        ensure!(shell(lists)? == before, "`{line}` has changed something");
+    }
+    cluster.finish().await
+}

@@ -35,6 +35,7 @@ mod handovers;
 mod host_scaling;
 mod http_clients;
 mod invalid_commands;
+mod leader_jobs;
 mod linearizability;
 mod load_balancer_guide;
 mod load_balancer_monitoring;
