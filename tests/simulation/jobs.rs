@@ -166,7 +166,7 @@ async fn expire(log: Arc<Replica>, id: ProjectId) -> Result<(), JobError> {
         return Ok(());
     };
 
-    let commands = match removal::next(&state, &id.cluster, &record) {
+    let commands = match removal::next(&state, &id.cluster, &record, now()) {
         removal::Next::DeleteReleases => vec![
             ReleaseChange::DeleteReleases {
                 cluster: id.cluster,

@@ -1,6 +1,7 @@
 //! Decides the next step in the deletion of a project, and which previews have expired.
 
 use std::collections::BTreeSet;
+use std::time::Duration;
 
 use crate::id::ClusterName;
 use crate::state::document::DocumentKind;
@@ -9,6 +10,9 @@ use crate::state::release::{Declarations, ProjectId};
 use crate::state::service::Service;
 use crate::state::task::Task;
 use crate::{ClusterState, Timestamp, stopping};
+
+/// An election can disconnect every host for a moment. A host that stays away may never report that its tasks have stopped.
+const RECONNECT_TIMEOUT: Duration = Duration::from_mins(1);
 
 #[derive(Debug, PartialEq, Eq)]
 pub enum Next {
@@ -21,15 +25,21 @@ pub enum Next {
 }
 
 #[must_use]
-pub fn next(state: &ClusterState, cluster: &ClusterName, project: &Project) -> Next {
+pub fn next(
+    state: &ClusterState,
+    cluster: &ClusterName,
+    project: &Project,
+    now: Timestamp,
+) -> Next {
     if !state.releases_of(cluster, &project.name).is_empty() {
         return Next::DeleteReleases;
     }
 
-    // A host that is not connected may never report that its tasks have stopped.
     let tasks = tasks(state, cluster, project).filter(|task| {
         let host = state.container_instances.get(&task.container_instance);
-        host.is_some_and(|host| host.agent_connected)
+        host.is_some_and(|host| {
+            host.agent_connected || now.distance(host.connection_changed_at) < RECONNECT_TIMEOUT
+        })
     });
     let live = BTreeSet::from_iter(tasks.map(workload));
     let services = Vec::from_iter(project::services(state, cluster, &project.name));
@@ -102,14 +112,12 @@ pub fn tasks<'a>(
     })
 }
 
-/// Returns whether a task of the project is stopping, and has not used up the time that it is allowed.
+/// Returns the longest time that a live task of the project may take after its stop signal.
 #[must_use]
-pub fn is_within_grace(state: &ClusterState, id: &ProjectId, now: Timestamp) -> bool {
-    project::services(state, &id.cluster, &id.name).any(|service| {
-        state
-            .live_tasks_of(&service.id)
-            .any(|task| stopping::is_within_grace(state, service, task, now))
-    })
+pub fn stop_timeout(state: &ClusterState, cluster: &ClusterName, project: &Project) -> Duration {
+    let timeouts =
+        tasks(state, cluster, project).map(|task| stopping::stop_timeouts(state, task).sum());
+    timeouts.max().unwrap_or(Duration::ZERO)
 }
 
 /// Returns the expired previews that no user is deleting already.

@@ -85,7 +85,7 @@ fn drain_limit(state: &ClusterState, service: &Service, task: &Task) -> Duration
     })
 }
 
-fn stop_timeouts(state: &ClusterState, task: &Task) -> impl Iterator<Item = Duration> {
+pub(crate) fn stop_timeouts(state: &ClusterState, task: &Task) -> impl Iterator<Item = Duration> {
     let definition = state.task_definitions.get(&task.task_definition);
     let containers = definition
         .into_iter()

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use roadstead_core::state::document;
 use roadstead_core::state::document::host_patch::HostPatch;
-use roadstead_core::state::document::project::{self, Project};
+use roadstead_core::state::document::project::{self, Project, Resource, ResourceKind};
 use roadstead_core::state::release::{
     Baseline, Declarations, Member, ProjectId, Release, ReleaseChange, ReleaseId, Status, Step,
 };
@@ -52,6 +52,11 @@ impl User {
         let key = project::key(&cluster(), PROJECT);
         let record = Project {
             name: PROJECT.to_owned(),
+            resources: [Resource {
+                kind: ResourceKind::TaskDefinition,
+                name: "worker".to_owned(),
+            }]
+            .into(),
             expires_at_ms: Some(world.now().0 + 2000),
             ..Project::default()
         };

@@ -97,6 +97,7 @@ async fn report(
         deleted: stored.map_or_else(Vec::new, |removal| removal.unreported.clone()),
         is_done: kept.is_some(),
         kept: kept.unwrap_or_default(),
+        ..Outcome::default()
     })
 }
 
@@ -263,10 +264,7 @@ async fn advance(api: &Api, id: ProjectId, removal: Arc<Removal>) -> Result<(), 
     };
 
     let is_waiting = !outcome.is_done && outcome.deleted.is_empty();
-    if is_waiting
-        && is_overdue(&removal)
-        && !removal::is_within_grace(&api.newest(), &id, clock::now())
-    {
+    if is_waiting && clock::now().since(removal.updated_at) > TIMEOUT + outcome.stop_timeout {
         return Err(JobError::new(
             "its tasks have not stopped; `ctl task list` shows them",
         ));

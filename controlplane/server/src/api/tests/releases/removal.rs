@@ -1,8 +1,14 @@
 //! The leader deletes a project without its client.
 
-use roadstead_core::ClusterState;
+use std::sync::Arc;
+use std::time::Duration;
+
+use roadstead_core::id::ClusterName;
+use roadstead_core::state::document::{self, project::Project};
 use roadstead_core::state::service::ServiceStatus;
+use roadstead_core::{ClusterState, removal};
 use roadstead_proto::console::{DeleteProjectRequest, DeleteProjectResponse, projects_rpc};
+use serde_json::json;
 
 use super::{File, Fixture};
 
@@ -82,7 +88,7 @@ async fn one_call_deletes_a_project_and_a_service_outlives_those_that_need_it() 
 
 #[tokio::test]
 async fn services_that_need_each_other_stop_together() {
-    let mutual = |name, other| serde_json::json!({"name": name, "dependsOn": [other]});
+    let mutual = |name, other| json!({"name": name, "dependsOn": [other]});
     let fixture = Fixture::with(
         File::new("a=a:1 b=b:1")
             .add("dependencies", mutual("a", "b"))
@@ -161,4 +167,47 @@ async fn a_command_that_still_waits_does_not_delete_volumes_that_a_later_one_kee
 
     let state = fixture.server.api.newest();
     assert_eq!((state.volumes.len(), state.removals.len()), (1, 0));
+}
+
+#[tokio::test]
+async fn a_stopping_task_is_awaited_through_a_short_disconnection() {
+    let file = File::new("db=db:1 worker=worker:1")
+        .after("worker", "db")
+        .set(
+            "/spec/taskDefinitions/1/containerDefinitions/0/stopTimeout",
+            json!(3600),
+        );
+    let fixture = Fixture::with(file).await;
+    down(&fixture, true).await;
+
+    // The host reports nothing, so the worker's task keeps stopping.
+    let is_deleted = |state: &Arc<ClusterState>| {
+        state
+            .services
+            .values()
+            .any(|service| service.status == ServiceStatus::Inactive)
+    };
+    let mut states = fixture.server.api.node.watch();
+    let mut state = ClusterState::clone(&states.wait_for(is_deleted).await.unwrap());
+
+    let (cluster, now) = (ClusterName::new("default"), crate::clock::now());
+    let host = state.container_instances.keys().next().unwrap().clone();
+    let host = Arc::make_mut(state.container_instances.get_mut(&host).unwrap());
+    (host.agent_connected, host.connection_changed_at) = (false, now);
+
+    let project: Project = document::find(&state, "default:shop").unwrap().unwrap();
+    let waits_after = |seconds| {
+        let next = removal::next(
+            &state,
+            &cluster,
+            &project,
+            now.after(Duration::from_secs(seconds)),
+        );
+        matches!(next, removal::Next::StopWorkloads { needed } if needed.contains("db"))
+    };
+    assert_eq!([waits_after(10), waits_after(61)], [true, false]);
+    assert_eq!(
+        removal::stop_timeout(&state, &cluster, &project),
+        Duration::from_hours(1)
+    );
 }

@@ -1,6 +1,7 @@
 //! One step of a project's deletion: it deletes as much as [`removal::next`] allows. Run it in a transaction.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
 
 use roadstead_core::removal::{self, Next};
 use roadstead_core::state::document::project::{Project, Resource, ResourceKind as Kind};
@@ -25,6 +26,8 @@ pub(super) struct Outcome {
     /// The resources that remain, each with its reason.
     pub(super) kept: Vec<String>,
     pub(super) is_done: bool,
+    /// How long the remaining tasks may take to stop.
+    pub(super) stop_timeout: Duration,
 }
 
 pub(super) struct Pass<'a> {
@@ -160,7 +163,12 @@ impl<'a> Pass<'a> {
     }
 
     fn next(&self) -> Next {
-        removal::next(&self.api.newest(), &self.id.cluster, &self.project)
+        removal::next(
+            &self.api.newest(),
+            &self.id.cluster,
+            &self.project,
+            clock::now(),
+        )
     }
 
     async fn delete(&self, resource: &Resource, budget: &mut usize) -> Result<Deletion, ApiError> {
@@ -231,6 +239,11 @@ impl<'a> Pass<'a> {
             deleted,
             kept,
             is_done,
+            stop_timeout: removal::stop_timeout(
+                &self.api.newest(),
+                &self.id.cluster,
+                &self.project,
+            ),
         }
     }
 }
