@@ -42,6 +42,10 @@ mod front;
 mod hosts;
 mod id;
 mod issuer;
+#[cfg_attr(
+    not(feature = "simulation"),
+    expect(unreachable_pub, reason = "the simulation runs jobs of its own")
+)]
 mod jobs;
 mod launch;
 mod leader;
