@@ -25,6 +25,7 @@ use super::formats::Formats;
 use super::log_store::{LogEnd, LogError, LogStore};
 use super::network::Peers;
 use super::proposer::{CommittedProposal, ProposeResult, Proposer};
+use super::read::Reader;
 use super::snapshot::SnapshotError;
 use super::startup::Startup;
 use super::state_machine::StateMachine;
@@ -56,6 +57,7 @@ pub(crate) struct Node {
     id: MemberId,
     pub(super) raft: Raft<TypeConfig>,
     proposer: Proposer,
+    pub(super) reader: Reader,
     pub(crate) actions: ActionLog,
     pub(crate) trail: Trail,
     pub(super) elections: Elections,
@@ -111,9 +113,10 @@ impl Node {
         let raft = raft.map_err(|error| RaftError::Start(error.into()))?;
         let max_wait = config.election_timeout;
 
-        let (proposer, servers, formats, startup, elections) = {
+        let (proposer, reader, servers, formats, startup, elections) = {
             let _there = thread.handle.enter();
             let proposer = Proposer::start(raft.clone());
+            let reader = Reader::start(raft.clone());
             let servers = membership::follow(raft.metrics());
             roadstead_client::spawn(membership::finish_changes(raft.clone()));
             roadstead_client::spawn(consistency.clone().check(raft.metrics(), peers.clone()));
@@ -127,7 +130,7 @@ impl Node {
                 startup.clone(),
                 max_wait,
             );
-            (proposer, servers, formats, startup, elections)
+            (proposer, reader, servers, formats, startup, elections)
         };
 
         let node = Self {
@@ -135,6 +138,7 @@ impl Node {
             id: config.id,
             raft,
             proposer,
+            reader,
             actions,
             trail: Trail::default(),
             elections,
@@ -217,7 +221,7 @@ impl Node {
             let written = timeout(DEADLINE, async {
                 loop {
                     proposed = true;
-                    match self.propose_anywhere(commands.clone()).await {
+                    match self.propose_anywhere(&commands).await {
                         // Nothing was proposed: an election is under way.
                         Err(RaftError::NoLeader) => {
                             proposed = false;
@@ -246,14 +250,11 @@ impl Node {
         })
     }
 
-    async fn propose_anywhere(
-        &self,
-        commands: Vec<Command>,
-    ) -> Result<CommittedProposal, RaftError> {
-        match self.propose_here(commands.clone(), author()).await? {
+    async fn propose_anywhere(&self, commands: &[Command]) -> Result<CommittedProposal, RaftError> {
+        match self.propose_here(commands.to_vec(), author()).await? {
             Ok(written) => Ok(written),
             Err(leader) => {
-                let body = encode_commands(&commands).map_err(leader_error)?;
+                let body = encode_commands(commands).map_err(leader_error)?;
                 let mut request = Request::new(Payload { body });
                 request.set_timeout(DEADLINE);
                 if let Some(author) = author() {
@@ -290,14 +291,14 @@ impl Node {
     }
 
     pub(super) async fn wait_applied(&self, index: u64) -> Result<(), RaftError> {
-        let waited = self
-            .raft
-            .wait(Some(DEADLINE))
-            .applied_index_at_least(Some(index), "read")
-            .await;
-        waited
-            .map(|_| ())
-            .map_err(|_| RaftError::NoQuorum(DEADLINE))
+        // openraft's own `wait` copies and formats all metrics for each call.
+        let mut metrics = self.raft.metrics();
+        let applied =
+            metrics.wait_for(|metrics| metrics.last_applied.is_some_and(|id| id.index >= index));
+        match timeout(DEADLINE, applied).await {
+            Ok(Ok(_)) => Ok(()),
+            Ok(Err(_)) | Err(_) => Err(RaftError::NoQuorum(DEADLINE)),
+        }
     }
 
     pub(super) fn leader_client(&self, leader: &Leader) -> Result<RaftClient, RaftError> {

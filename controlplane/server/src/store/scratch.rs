@@ -89,11 +89,12 @@ impl Store {
 
     /// Writes a transaction as one command. Returns false, and writes nothing, if it conflicts with another write.
     pub(crate) async fn commit(&self, transaction: &Self) -> Result<bool, ApiError> {
-        let commands = transaction.scratch.iter().flat_map(|scratch| {
-            let Scratch { base, commands, .. } = &mut *scratch.lock();
-            [base.preconditions_for(commands), std::mem::take(commands)].concat()
-        });
-        let mut commands = Vec::from_iter(commands);
+        let mut commands = Vec::new();
+        if let Some(scratch) = &transaction.scratch {
+            let mut scratch = scratch.lock();
+            commands = scratch.base.preconditions_for(&scratch.commands);
+            commands.append(&mut scratch.commands);
+        }
         commands.retain(|command| {
             !matches!(command, Command::RequireNextRevision(_)) || self.node.has_format_14()
         });
