@@ -66,6 +66,17 @@ async fn a_service_is_exposed(world: &World) -> anyhow::Result<()> {
     world.refuses(expose, "ctl certificate register")?;
     world.refuses("register west", "--agree-to-terms")?;
     world.run("register west --agree-to-terms")?;
+
+    let taken = std::net::TcpListener::bind("127.0.0.2:0")?;
+    let on_taken_port = expose.replace("$HTTPS", &taken.local_addr()?.port().to_string());
+    let lists = "west certificate list -o json; west load-balancer list -o json";
+    let before = world.run(lists)?;
+    world.refuses(&on_taken_port, "cannot open port")?;
+    ensure!(
+        world.run(lists)? == before,
+        "a rejected command has left something"
+    );
+
     for _ in 0..2 {
         world.run(expose)?;
         ensure!(world.run("get $WEST")?.starts_with("v1 "));

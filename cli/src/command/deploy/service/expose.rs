@@ -2,6 +2,7 @@
 //! idempotent.
 
 mod front;
+mod undo;
 
 use roadstead_base::connection::{Connection, Transaction};
 use roadstead_base::error::Error;
@@ -13,6 +14,7 @@ use crate::command::deploy::task_definition;
 use crate::command::route::certificate::{self, order};
 use crate::rollout::{self, Follow};
 use front::Front;
+use undo::Created;
 
 #[derive(Debug, clap::Args)]
 pub(crate) struct Expose {
@@ -63,11 +65,30 @@ pub(super) async fn run(connection: &Connection, expose: &Expose) -> Result<(), 
     front.check(expose.https_port, destination).await?;
     check_writes(&front, expose, &service, new_group).await?;
 
-    let certificate = certificate_for(connection, &host).await?;
-    let http = front.listener(expose.http_port, None).await?;
-    let https = front
-        .listener(expose.https_port, Some(&certificate))
-        .await?;
+    let mut created = Vec::new();
+    let opened = async {
+        let certificate = certificate_for(connection, &host, &mut created).await?;
+        let http = front.listener(expose.http_port, None, &mut created).await?;
+        let https = front.listener(expose.https_port, Some(&certificate), &mut created);
+        Ok::<_, Error>((http, https.await?, certificate))
+    };
+    let (http, https, certificate) = match opened.await {
+        Ok(opened) => opened,
+        Err(error) => {
+            undo::delete(connection, &created).await;
+            return Err(error);
+        }
+    };
+    for resource in &created {
+        if let Created::Listener(arn) = resource {
+            let port = if *arn == http {
+                expose.http_port
+            } else {
+                expose.https_port
+            };
+            eprintln!("created listener {}:{port}", expose.load_balancer);
+        }
+    }
     eprintln!("waiting for the certificate of {host}");
     order::until_issued(connection, &certificate, None).await?;
 
@@ -187,7 +208,11 @@ async fn target(
 }
 
 /// Returns a valid certificate that covers the host, or else requests one.
-async fn certificate_for(connection: &Connection, host: &str) -> Result<String, Error> {
+async fn certificate_for(
+    connection: &Connection,
+    host: &str,
+    created: &mut Vec<Created>,
+) -> Result<String, Error> {
     let wildcard = host
         .split_once('.')
         .map(|(_, parent)| format!("*.{parent}"));
@@ -196,15 +221,21 @@ async fn certificate_for(connection: &Connection, host: &str) -> Result<String, 
     let mut valid = all
         .iter()
         .filter(|certificate| certificate.status() == "ISSUED");
-    match valid.find(|certificate| {
+    if let Some(known) = valid.find(|certificate| {
         certificate
             .subject_alternative_name_summaries
             .iter()
             .any(covers)
     }) {
-        Some(known) => Ok(known.certificate_arn().to_owned()),
-        None => order::request(connection, &[host.to_owned()]).await,
+        return Ok(known.certificate_arn().to_owned());
     }
+
+    // An order that is still pending comes back with the same ARN.
+    let arn = order::request(connection, &[host.to_owned()]).await?;
+    if all.iter().all(|known| known.certificate_arn() != arn) {
+        created.push(Created::Certificate(arn.clone()));
+    }
+    Ok(arn)
 }
 
 fn group_request(expose: &Expose, service: &Service, port: i32) -> CreateTargetGroupRequest {

@@ -9,6 +9,7 @@ use roadstead_client::proto::elb::{
 };
 use roadstead_project::{arn, plan};
 
+use super::undo::Created;
 use crate::command::lookup::name;
 use crate::command::route::load_balancer;
 
@@ -56,6 +57,7 @@ impl Front<'_> {
         &self,
         port: u16,
         certificate: Option<&str>,
+        created: &mut Vec<Created>,
     ) -> Result<String, Error> {
         let protocol = certificate.map_or("HTTP", |_| "HTTPS");
         let certificates = Vec::from_iter(certificate.map(|arn| Certificate {
@@ -63,7 +65,7 @@ impl Front<'_> {
             is_default: None,
         }));
         let Some(known) = self.find(port).await? else {
-            return self.create(port, protocol, certificates).await;
+            return self.create(port, protocol, certificates, created).await;
         };
         if !certificates.is_empty() {
             let request = AddListenerCertificatesRequest {
@@ -121,13 +123,19 @@ impl Front<'_> {
         port: u16,
         protocol: &str,
         certificates: Vec<Certificate>,
+        created: &mut Vec<Created>,
     ) -> Result<String, Error> {
         let (connection, owner) = (self.connection, self.load_balancer);
         if let Some(request) = self.new_load_balancer().await? {
-            connection
+            let response = connection
                 .call(elb_rpc::CreateLoadBalancer, &request)
                 .await?;
+            let balancers = response.load_balancers.into_iter();
+            created.extend(
+                balancers.filter_map(|new| new.load_balancer_arn.map(Created::LoadBalancer)),
+            );
         }
+
         let not_found = FixedResponseActionConfig {
             status_code: Some("404".to_owned()),
             ..Default::default()
@@ -144,8 +152,10 @@ impl Front<'_> {
             ..Default::default()
         };
         connection.call(elb_rpc::CreateListener, &request).await?;
-        eprintln!("created listener {owner}:{port}");
-        name::listener(connection, &format!("{owner}:{port}")).await
+
+        let arn = name::listener(connection, &format!("{owner}:{port}")).await?;
+        created.push(Created::Listener(arn.clone()));
+        Ok(arn)
     }
 
     pub(super) async fn forward(&self, listener: &str, group: &str) -> Result<(), Error> {
