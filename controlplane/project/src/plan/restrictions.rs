@@ -81,21 +81,23 @@ pub(super) fn undeclared(
     Some(path)
 }
 
-/// Rejects a new route that replaces a restricted one, as when a published port changes.
+/// Rejects an open route that replaces a restricted one, as when a release or a rollback changes a published port.
 pub(super) fn protect_moved_routes(project: &Spec, current: &Current, changes: &mut [Change]) {
-    let restricted = restricted_groups(project, current, changes);
     let abandoned = BTreeSet::from_iter(
         changes
             .iter()
             .flat_map(|change| abandoned_groups(current, change)),
     );
+    let advice = match project.rollback {
+        Some(_) => "remove that restriction, roll back",
+        None => "keep the old port, or remove that restriction, deploy",
+    };
 
-    for change in changes {
-        let moved = &new_destinations(change) & &abandoned;
-        if let Some(restriction) = moved.iter().find_map(|group| restricted.get(group)) {
-            change.action = Action::Impossible(format!(
-                "it would be open to everyone, but replaces a route that is restricted by {restriction}; keep the old port, or \
-                 remove that restriction, deploy, and add it to the new route"
+    for (index, group, restriction) in open_routes(project, current, changes) {
+        if abandoned.contains(&group) {
+            changes[index].action = Action::Impossible(format!(
+                "it would be open to everyone, but replaces a route that is restricted by {restriction}; {advice}, and add it to the \
+                 new route"
             ));
         }
     }
@@ -103,17 +105,59 @@ pub(super) fn protect_moved_routes(project: &Spec, current: &Current, changes: &
 
 /// Warns about each new route that bypasses a restricted one.
 pub(super) fn bypasses(project: &Spec, current: &Current, changes: &[Change]) -> Vec<String> {
-    let restricted = restricted_groups(project, current, changes);
-    let warning = |change: &Change| {
-        let restriction = new_destinations(change)
-            .iter()
-            .find_map(|group| restricted.get(group))?;
-        Some(format!(
-            "warning: {} {} is not restricted by {restriction}, and leads to the same service",
-            change.kind, change.name
-        ))
+    let mut routes = open_routes(project, current, changes);
+    routes.dedup_by_key(|(index, ..)| *index);
+
+    let warning = |(index, _, restriction): (usize, _, _)| {
+        let Change { kind, name, .. } = &changes[index];
+        format!(
+            "warning: {kind} {name} is not restricted by {restriction}, and leads to the same service"
+        )
     };
-    changes.iter().filter_map(warning).collect()
+    routes.into_iter().map(warning).collect()
+}
+
+/// Returns the index of each change that creates an open route, with a destination that an existing route restricts, and how.
+fn open_routes(
+    project: &Spec,
+    current: &Current,
+    changes: &[Change],
+) -> Vec<(usize, String, String)> {
+    let restricted = restricted_groups(project, current, changes);
+
+    let mut routes = Vec::new();
+    for (index, change) in changes.iter().enumerate() {
+        for group in new_destinations(change) {
+            if let Some(restriction) = restricted.get(&group)
+                && is_open(current, changes, change)
+            {
+                routes.push((index, group, restriction.clone()));
+            }
+        }
+    }
+    routes
+}
+
+/// A rule is also restricted by its listener, but not by that listener's default actions.
+fn is_open(current: &Current, changes: &[Change], route: &Change) -> bool {
+    let values = match &route.action {
+        Action::CreateListener(request) => request.values(),
+        Action::CreateRule(request) => {
+            let name = request.listener_arn();
+            let planned = changes.iter().find_map(|change| match &change.action {
+                Action::CreateListener(request) if change.name == name => Some(request.values()),
+                _ => None,
+            });
+            let live = || Some(Description::find(current, Kind::Listener, name)?.values());
+
+            let mut values = planned.or_else(live).unwrap_or_default();
+            values.retain(|path, _| !path.starts_with("default_actions"));
+            values.extend(request.values());
+            values
+        }
+        _ => return false,
+    };
+    !values.iter().any(|(path, value)| restricts(path, value))
 }
 
 /// Returns the target groups to which a new listener or rule forwards.
@@ -133,7 +177,7 @@ fn restricted_groups(
 ) -> BTreeMap<String, String> {
     let mut restricted = BTreeMap::new();
     // A project file can restrict the new route by itself.
-    if !project.policy.names_resources {
+    if !project.policy.names_resources && project.rollback.is_none() {
         return restricted;
     }
 

@@ -228,3 +228,38 @@ async fn a_setting_that_the_circuit_breaker_restores_belongs_to_the_file_again()
         "{plan:?}"
     );
 }
+
+#[tokio::test]
+async fn a_rollback_does_not_replace_a_restricted_port_with_an_open_one() {
+    for is_old_port_restricted in [false, true] {
+        let fixture = Fixture::with(File::new("web=app:1").port(80, "HTTP")).await;
+        let restrict = async || {
+            let state = fixture.server.api.newest();
+            let id = state.listeners.keys().next().unwrap();
+            let attribute = json!({"Key": "roadstead.source_ips.allowed", "Value": "192.0.2.0/24"});
+            let request =
+                json!({"ListenerArn": state.arns().listener(id), "Attributes": [attribute]});
+            let action = "elasticloadbalancing:ModifyListenerAttributes";
+            fixture.server.ok(action, request).await;
+        };
+
+        if is_old_port_restricted {
+            restrict().await;
+        }
+        let moved = File::new("web=app:1").port(81, "HTTP");
+        fixture
+            .release(moved.set("/spec/fromCompose", json!(false)), "SUCCEEDED")
+            .await;
+        restrict().await;
+
+        if is_old_port_restricted {
+            fixture.release(File::rollback(None), "SUCCEEDED").await;
+        } else {
+            let error = fixture.submit(File::rollback(None)).await.unwrap_err();
+            assert!(error.message().contains("open to everyone"), "{error}");
+        }
+        let state = fixture.server.api.newest();
+        let ports = Vec::from_iter(state.listeners.values().map(|listener| listener.port));
+        assert_eq!(ports, [if is_old_port_restricted { 80 } else { 81 }]);
+    }
+}
