@@ -8,6 +8,7 @@ mod removal;
 mod retries;
 mod rollbacks;
 
+use futures_util::future::join_all;
 use roadstead_core::health;
 use roadstead_proto::console::{
     DeleteProjectRequest, TransactRequest, console_rpc, projects_rpc, releases_rpc,
@@ -190,6 +191,19 @@ async fn a_second_release_waits_for_the_running_job_and_does_not_repeat_it() {
         (fixture.services().as_str(), fixture.tasks_of("migrate")),
         ("web=app:3", 1)
     );
+}
+
+#[tokio::test]
+async fn concurrent_first_releases_create_each_resource_once() {
+    let fixture = Fixture::start().await;
+    let submit = async |_| fixture.submit(File::new("web=app:1")).await.unwrap();
+    let plans = join_all((0..4).map(submit)).await;
+
+    let numbered = plans.iter().filter(|plan| plan.release.is_some());
+    let last = numbered.max_by_key(|plan| plan.release.as_ref().map(|release| release.number));
+    fixture.finish(last.unwrap(), "SUCCEEDED").await;
+    assert_eq!(fixture.services(), "web=app:1");
+    assert_eq!(fixture.server.api.newest().task_definitions.len(), 1);
 }
 
 #[tokio::test]
