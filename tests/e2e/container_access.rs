@@ -229,8 +229,12 @@ async fn a_terminal_is_a_terminal(cluster: &Cluster) -> anyhow::Result<()> {
         Ok(shown.contains("50 120").then_some(()))
     })
     .await?;
-    terminal.types("echo sleep''ing; sleep 86397\n")?;
-    terminal.until("sleeping", DEADLINE)?;
+    terminal.types("sleep 86397\n")?;
+    // A signal that arrives before the shell has started the command does not reach it.
+    eventually(DEADLINE, "the command", async || {
+        Ok((!processes("sleep 86397")?.is_empty()).then_some(()))
+    })
+    .await?;
     // Ctrl-C interrupts only the foreground command in the container.
     terminal.types("\u{3}")?;
     terminal.types("echo code=$?\n")?;
