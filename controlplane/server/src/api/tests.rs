@@ -25,6 +25,7 @@ mod permissions;
 mod planner;
 mod projects;
 mod provisioning;
+mod races;
 mod regions;
 mod releases;
 mod route53;
