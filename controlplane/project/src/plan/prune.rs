@@ -160,7 +160,7 @@ fn rules(project: &Spec, current: &Current) -> Vec<Change> {
 fn rule_deletion(project: &Spec, current: &Current, listener: &str, rule: &Rule) -> Option<Change> {
     let name = format!("{listener}:{}", rule.priority());
     let is_restriction = project.policy.names_resources
-        && restrictions::undeclared(project, current, Kind::Rule, &name).is_some()
+        && !restrictions::undeclared(project, current, Kind::Rule, &name).is_empty()
         && !is_recorded(project, Kind::Rule, &name);
 
     let action = if is_restriction {

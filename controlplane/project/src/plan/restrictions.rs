@@ -1,6 +1,6 @@
 //! Recognizes access restrictions, and protects those that an operator has added to a generated route.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
 use roadstead_core::state::release::Kind;
 use roadstead_proto::elb::{self, ListenerAttribute, MutualAuthenticationAttributes};
@@ -8,7 +8,7 @@ use roadstead_proto::elb::{self, ListenerAttribute, MutualAuthenticationAttribut
 use super::Change;
 use super::merge::Resource;
 use super::prune::{abandoned_groups, groups};
-use crate::fields::{Fields as _, Value};
+use crate::fields::{Fields as _, Value, Values};
 use crate::live::Description;
 use crate::{Action, Current, Spec, difference};
 
@@ -56,32 +56,31 @@ pub(super) fn denies(actions: &[elb::Action]) -> bool {
     responses.any(|response| matches!(response.status_code(), "401" | "403"))
 }
 
-/// Returns the path of a restriction that a listener or rule has, and that no file has declared.
-pub(super) fn undeclared(
-    project: &Spec,
-    current: &Current,
-    kind: Kind,
-    name: &str,
-) -> Option<String> {
+/// Returns the restrictions that a listener or rule has, and that no file has declared.
+pub(super) fn undeclared(project: &Spec, current: &Current, kind: Kind, name: &str) -> Values {
     let resource = Resource::new(project, current, kind, name);
     let listeners = project
         .load_balancers
         .iter()
         .flat_map(|balancer| &balancer.listeners);
 
-    let mut values = Description::find(current, kind, name)?.values().into_iter();
-    let (path, _) = values.find(|(path, value)| {
+    let mut values = live_values(current, kind, name);
+    values.retain(|path, value| {
         // Version 0.4.0 recorded no owner of the address that a file binds a port to.
         restricts(path, value)
             && !resource.is_own(path, value)
             && listeners
                 .clone()
                 .all(|listener| listener.request.values().get(path) != Some(value))
-    })?;
-    Some(path)
+    });
+    values
 }
 
-/// Rejects an open route that replaces a restricted one, as when a release or a rollback changes a published port.
+fn live_values(current: &Current, kind: Kind, name: &str) -> Values {
+    Description::find(current, kind, name).map_or_else(Values::new, |live| live.values())
+}
+
+/// Rejects a new route that lacks a restriction of the one that it replaces, as when a release or a rollback changes a published port.
 pub(super) fn protect_moved_routes(project: &Spec, current: &Current, changes: &mut [Change]) {
     let abandoned = BTreeSet::from_iter(
         changes
@@ -93,10 +92,12 @@ pub(super) fn protect_moved_routes(project: &Spec, current: &Current, changes: &
         None => "keep the old port, or remove that restriction, deploy",
     };
 
-    for (index, group, restriction) in open_routes(project, current, changes) {
-        if abandoned.contains(&group) {
+    let mut restrictions = restrictions(project, current, changes);
+    restrictions.retain(|restriction| abandoned.contains(&restriction.group));
+    for index in 0..changes.len() {
+        if let Some(lost) = missing(&restrictions, current, changes, &changes[index]) {
             changes[index].action = Action::Impossible(format!(
-                "it would be open to everyone, but replaces a route that is restricted by {restriction}; {advice}, and add it to the \
+                "it replaces a route that is restricted by {lost}, and would not have that restriction; {advice}, and add it to the \
                  new route"
             ));
         }
@@ -105,59 +106,56 @@ pub(super) fn protect_moved_routes(project: &Spec, current: &Current, changes: &
 
 /// Warns about each new route that bypasses a restricted one.
 pub(super) fn bypasses(project: &Spec, current: &Current, changes: &[Change]) -> Vec<String> {
-    let mut routes = open_routes(project, current, changes);
-    routes.dedup_by_key(|(index, ..)| *index);
-
-    let warning = |(index, _, restriction): (usize, _, _)| {
-        let Change { kind, name, .. } = &changes[index];
-        format!(
-            "warning: {kind} {name} is not restricted by {restriction}, and leads to the same service"
-        )
+    let restrictions = restrictions(project, current, changes);
+    let warning = |change: &Change| {
+        let restriction = missing(&restrictions, current, changes, change)?;
+        Some(format!(
+            "warning: {} {} is not restricted by {restriction}, and leads to the same service",
+            change.kind, change.name
+        ))
     };
-    routes.into_iter().map(warning).collect()
+    changes.iter().filter_map(warning).collect()
 }
 
-/// Returns the index of each change that creates an open route, with a destination that an existing route restricts, and how.
-fn open_routes(
-    project: &Spec,
+/// One undeclared restriction on an existing route to a target group.
+struct Restriction {
+    group: String,
+    path: String,
+    value: Value,
+    description: String,
+}
+
+/// Describes a restriction on a new route's destination that the new route does not have.
+fn missing(
+    restrictions: &[Restriction],
     current: &Current,
     changes: &[Change],
-) -> Vec<(usize, String, String)> {
-    let restricted = restricted_groups(project, current, changes);
-
-    let mut routes = Vec::new();
-    for (index, change) in changes.iter().enumerate() {
-        for group in new_destinations(change) {
-            if let Some(restriction) = restricted.get(&group)
-                && is_open(current, changes, change)
-            {
-                routes.push((index, group, restriction.clone()));
-            }
-        }
-    }
-    routes
-}
-
-/// A rule is also restricted by its listener, but not by that listener's default actions.
-fn is_open(current: &Current, changes: &[Change], route: &Change) -> bool {
+    route: &Change,
+) -> Option<String> {
     let values = match &route.action {
         Action::CreateListener(request) => request.values(),
+        // A rule is also restricted by its listener, but not by that listener's default actions.
         Action::CreateRule(request) => {
             let name = request.listener_arn();
             let planned = changes.iter().find_map(|change| match &change.action {
                 Action::CreateListener(request) if change.name == name => Some(request.values()),
                 _ => None,
             });
-            let live = || Some(Description::find(current, Kind::Listener, name)?.values());
 
-            let mut values = planned.or_else(live).unwrap_or_default();
+            let mut values = planned.unwrap_or_else(|| live_values(current, Kind::Listener, name));
             values.retain(|path, _| !path.starts_with("default_actions"));
             values.extend(request.values());
             values
         }
-        _ => return false,
+        _ => return None,
     };
-    !values.iter().any(|(path, value)| restricts(path, value))
+
+    let destinations = new_destinations(route);
+    let lost = restrictions.iter().find(|restriction| {
+        destinations.contains(&restriction.group)
+            && values.get(&restriction.path) != Some(&restriction.value)
+    })?;
+    Some(lost.description.clone())
 }
 
 /// Returns the target groups to which a new listener or rule forwards.
@@ -169,22 +167,24 @@ fn new_destinations(change: &Change) -> BTreeSet<String> {
     }
 }
 
-/// Returns the destinations of new routes that an existing route restricts, each with a description of that restriction.
-fn restricted_groups(
-    project: &Spec,
-    current: &Current,
-    changes: &[Change],
-) -> BTreeMap<String, String> {
-    let mut restricted = BTreeMap::new();
+/// Returns the restrictions of the existing routes to the destinations of new routes.
+fn restrictions(project: &Spec, current: &Current, changes: &[Change]) -> Vec<Restriction> {
+    let mut found = Vec::new();
     // A project file can restrict the new route by itself.
     if !project.policy.names_resources && project.rollback.is_none() {
-        return restricted;
+        return found;
     }
 
     let destinations = BTreeSet::from_iter(changes.iter().flat_map(new_destinations));
-    let describe = |kind, name: &str| {
-        let path = undeclared(project, current, kind, name)?;
-        Some(format!("{} of {kind} {name}", difference::label(&path)))
+    let mut add = |group: &str, kind, name: &str| {
+        for (path, value) in undeclared(project, current, kind, name) {
+            found.push(Restriction {
+                group: group.to_owned(),
+                description: format!("{} of {kind} {name}", difference::label(&path)),
+                path,
+                value,
+            });
+        }
     };
     for (balancer, listeners) in &current.load_balancers {
         for (listener, rules) in listeners {
@@ -195,13 +195,13 @@ fn restricted_groups(
 
             for (priority, actions) in routes.chain([(None, &listener.default_actions)]) {
                 for group in &groups(actions) & &destinations {
-                    let of_rule = priority
-                        .and_then(|priority| describe(Kind::Rule, &format!("{name}:{priority}")));
-                    let restriction = of_rule.or_else(|| describe(Kind::Listener, &name));
-                    restricted.extend(restriction.map(|text| (group, text)));
+                    if let Some(priority) = priority {
+                        add(&group, Kind::Rule, &format!("{name}:{priority}"));
+                    }
+                    add(&group, Kind::Listener, &name);
                 }
             }
         }
     }
-    restricted
+    found
 }

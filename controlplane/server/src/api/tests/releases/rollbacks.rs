@@ -230,36 +230,41 @@ async fn a_setting_that_the_circuit_breaker_restores_belongs_to_the_file_again()
 }
 
 #[tokio::test]
-async fn a_rollback_does_not_replace_a_restricted_port_with_an_open_one() {
-    for is_old_port_restricted in [false, true] {
+async fn a_rollback_moves_a_restricted_port_only_to_one_with_the_same_restriction() {
+    const OFFICE: &str = "192.0.2.0/24";
+    for old_range in [None, Some("198.51.100.0/24"), Some(OFFICE)] {
         let fixture = Fixture::with(File::new("web=app:1").port(80, "HTTP")).await;
-        let restrict = async || {
+        let restrict = async |range: &str| {
             let state = fixture.server.api.newest();
             let id = state.listeners.keys().next().unwrap();
-            let attribute = json!({"Key": "roadstead.source_ips.allowed", "Value": "192.0.2.0/24"});
+            let attribute = json!({"Key": "roadstead.source_ips.allowed", "Value": range});
             let request =
                 json!({"ListenerArn": state.arns().listener(id), "Attributes": [attribute]});
             let action = "elasticloadbalancing:ModifyListenerAttributes";
             fixture.server.ok(action, request).await;
         };
 
-        if is_old_port_restricted {
-            restrict().await;
+        if let Some(range) = old_range {
+            restrict(range).await;
         }
         let moved = File::new("web=app:1").port(81, "HTTP");
         fixture
             .release(moved.set("/spec/fromCompose", json!(false)), "SUCCEEDED")
             .await;
-        restrict().await;
+        restrict(OFFICE).await;
 
-        if is_old_port_restricted {
+        let is_same = old_range == Some(OFFICE);
+        if is_same {
             fixture.release(File::rollback(None), "SUCCEEDED").await;
         } else {
             let error = fixture.submit(File::rollback(None)).await.unwrap_err();
-            assert!(error.message().contains("open to everyone"), "{error}");
+            assert!(
+                error.message().contains("would not have that restriction"),
+                "{error}"
+            );
         }
         let state = fixture.server.api.newest();
         let ports = Vec::from_iter(state.listeners.values().map(|listener| listener.port));
-        assert_eq!(ports, [if is_old_port_restricted { 80 } else { 81 }]);
+        assert_eq!(ports, [if is_same { 80 } else { 81 }]);
     }
 }
