@@ -79,16 +79,6 @@ pub(super) async fn run(connection: &Connection, expose: &Expose) -> Result<(), 
             return Err(error);
         }
     };
-    for resource in &created {
-        if let Created::Listener(arn) = resource {
-            let port = if *arn == http {
-                expose.http_port
-            } else {
-                expose.https_port
-            };
-            eprintln!("created listener {}:{port}", expose.load_balancer);
-        }
-    }
     eprintln!("waiting for the certificate of {host}");
     order::until_issued(connection, &certificate, None).await?;
 

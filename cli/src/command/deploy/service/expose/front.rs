@@ -152,6 +152,7 @@ impl Front<'_> {
             ..Default::default()
         };
         connection.call(elb_rpc::CreateListener, &request).await?;
+        eprintln!("created listener {owner}:{port}");
 
         let arn = name::listener(connection, &format!("{owner}:{port}")).await?;
         created.push(Created::Listener(arn.clone()));

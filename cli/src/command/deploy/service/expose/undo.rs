@@ -15,10 +15,13 @@ pub(super) enum Created {
 /// Deletes the newest resource first, and names any that remain.
 pub(super) async fn delete(connection: &Connection, created: &[Created]) {
     for resource in created.iter().rev() {
-        if let Err(error) = resource.delete(connection).await {
-            let (Created::Certificate(arn) | Created::LoadBalancer(arn) | Created::Listener(arn)) =
-                resource;
-            eprintln!("warning: cannot delete {arn}, which this command created: {error}");
+        let (Created::Certificate(arn) | Created::LoadBalancer(arn) | Created::Listener(arn)) =
+            resource;
+        match resource.delete(connection).await {
+            Ok(()) => eprintln!("deleted {arn}"),
+            Err(error) => {
+                eprintln!("warning: cannot delete {arn}, which this command created: {error}");
+            }
         }
     }
 }
