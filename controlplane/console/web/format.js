@@ -45,8 +45,9 @@ export const quote = (word) => (/^[\w@%+:,./-]+$/.test(word) ? word : `'${word.r
 /** A template for command lines, which quotes each value: sh`ctl why ${name}`. */
 export const sh = (parts, ...values) => String.raw({ raw: parts }, ...values.map((value) => quote(String(value))));
 
-/** A selector of PromQL. Labels without a value are left out. */
+/** A selector of PromQL. Labels without a value are left out, and an array matches any of its names. */
 export function selector(labels) {
   const given = Object.entries(labels).filter(([, value]) => value);
-  return `{${given.map(([name, value]) => `${name}=${JSON.stringify(value)}`)}}`;
+  const matcher = (value) => (Array.isArray(value) ? `=~${JSON.stringify(value.join("|"))}` : `=${JSON.stringify(value)}`);
+  return `{${given.map(([name, value]) => name + matcher(value))}}`;
 }

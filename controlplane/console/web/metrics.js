@@ -30,6 +30,10 @@ const utilization = (of, labels) => [
   metric("Memory", bytes, 2 ** 24, gauge(of === "service" ? "service_memory_bytes" : "task_memory_bytes", labels)),
 ];
 
+/** The totals of several services. */
+export const cpu = (labels) => metric("CPU, in cores", number, 0.1, () => `${gauge("service_cpu_units", labels)()} / 1024`);
+export const memory = (labels) => utilization("service", labels)[1];
+
 export const ofService = (labels) => [
   ...traffic(labels),
   ...utilization("service", labels),

@@ -1,13 +1,14 @@
 // A metric over time. It begins at zero, and a gap in the samples is a gap in the line.
 
 import { useCall } from "../data.js";
-import { bytes, time } from "../format.js";
+import { bytes, duration, time } from "../format.js";
 import { html, useState } from "../view.js";
 import { Loaded } from "./page.js";
 
 const [WIDTH, HEIGHT] = [1000, 100];
 const POINTS = 120;
 const INTERVAL = 10;
+const LABEL_PERCENT = 8;
 
 /** A multiple of the step of whichever tier has samples so old. */
 function stepOf(seconds) {
@@ -27,13 +28,40 @@ function timeTick(at, seconds) {
   return new Date(at * 1000).toLocaleString("en-GB", format);
 }
 
-function Plot({ metric, answer: { series, start, end }, step, marks = [], cursor, nameOf }) {
-  const [pointer, setPointer] = useState();
+/** Returns the scales of a chart, and the SVG paths of a series: its line, and the area under it. */
+function geometry(metric, { series, start, end }, step) {
   const top = axisTop(Math.max(metric.least, ...series.flatMap(({ values }) => values)), metric.format);
   const x = (at) => ((at - start) / (end - start)) * WIDTH;
   const y = (value) => HEIGHT - 2 - (value / top) * (HEIGHT - 4);
+  const follows = (timestamps, index) => timestamps[index] - timestamps[index - 1] === step;
   const path = ({ timestamps, values }) =>
-    timestamps.map((at, index) => `${at - timestamps[index - 1] === step ? "L" : "M"}${x(at)} ${y(values[index])}h0.1`).join("");
+    timestamps.map((at, index) => `${follows(timestamps, index) ? "L" : "M"}${x(at)} ${y(values[index])}h0.1`).join("");
+  const area = ({ timestamps, values }) =>
+    timestamps
+      .map((at, index) => {
+        const [before, after] = [follows(timestamps, index), follows(timestamps, index + 1)];
+        return `${before ? "" : `M${x(at)} ${HEIGHT}`}L${x(at)} ${y(values[index])}${after ? "" : `V${HEIGHT}z`}`;
+      })
+      .join("");
+  return { top, x, y, path, area };
+}
+
+/** Numbers the releases, newest first. A label that would cover a newer one is left out. */
+function releaseLabels(releases, x) {
+  let limit = Infinity;
+  return releases.map(({ number, createdAt }) => {
+    const left = Math.min(100, (100 * x(createdAt)) / WIDTH);
+    if (left > limit) return null;
+    limit = left - LABEL_PERCENT;
+    return html`<span style=${{ left: `${left}%` }} title="Release ${number}, ${time(createdAt)}">#${number}</span>`;
+  });
+}
+
+function Plot({ metric, answer, step, marks = [], releases, cursor, nameOf }) {
+  const { series, start, end } = answer;
+  const [pointer, setPointer] = useState();
+  const { top, x, y, path, area } = geometry(metric, answer, step);
+  const recent = releases?.filter(({ createdAt }) => createdAt >= start) ?? [];
   const rule = (kind, at) => html`<path class=${kind} d="M${x(at)} 0V${HEIGHT}" />`;
   const at = pointer ?? cursor;
   function reading({ timestamps, values, labels }) {
@@ -47,11 +75,13 @@ function Plot({ metric, answer: { series, start, end }, step, marks = [], cursor
       ${series.length ? series.toSorted(oldFirst).map(reading) : html`<span class="muted">No samples</span>`}
       <small>${at && `at ${time(at)}`}</small>
     </p>
+    ${releases && html`<small class="releases">${releaseLabels(recent, x)}</small>`}
     <small class="scale">${[top, top / 2, 0].map((value) => html`<span>${metric.format(value)}</span>`)}</small>
     <svg role="img" aria-label="${metric.title} over time" viewBox="0 0 ${WIDTH} ${HEIGHT}" preserveAspectRatio="none"
       onPointerMove=${point} onPointerLeave=${() => setPointer()}>
       <path class="grid" d="M0 ${y(top)}H${WIDTH}M0 ${y(top / 2)}H${WIDTH}" />
-      ${marks.map((mark) => rule("mark", Math.min(mark, end)))}
+      ${series.length === 1 && html`<path class="area ${nameOf?.(series[0].labels)}" d=${area(series[0])} />`}
+      ${[...marks, ...recent.map(({ createdAt }) => createdAt)].map((mark) => rule("mark", Math.min(mark, end)))}
       ${series.map((one) => html`<path class="curve ${nameOf?.(one.labels)}" d=${path(one)} />`)}
       ${at && rule("cursor", at)}
     </svg>
@@ -59,19 +89,44 @@ function Plot({ metric, answer: { series, start, end }, step, marks = [], cursor
   `;
 }
 
-function Chart({ metric, seconds, ...rest }) {
+function useSeries(metric, seconds) {
   const step = stepOf(seconds);
   const request = { query: metric.query(`${Math.max(3 * INTERVAL, 2 * step)}s`), sinceSeconds: seconds, stepSeconds: step };
+  return [useCall("QueryMetrics", request, { every: Math.min(step / 2, 60) }), step];
+}
+
+/** A chart without axes. A user who may not read metrics gets none. */
+export function Sparkline({ metric, seconds }) {
+  const [{ data, error }, step] = useSeries(metric, seconds);
+  if (error) return null;
+  const [series] = data?.series ?? [];
+  const { path, area } = series ? geometry(metric, data, step) : {};
+  const isCurrent = series && data.end - series.timestamps.at(-1) <= step;
+  return html`
+    <figure class="sparkline">
+      <svg role="img" aria-label="${metric.title} over time" viewBox="0 0 ${WIDTH} ${HEIGHT}" preserveAspectRatio="none">
+        ${series && html`<path class="area" d=${area(series)} /><path class="curve" d=${path(series)} />`}
+      </svg>
+      <figcaption class="heading">
+        <small>${metric.title} <b>${isCurrent ? metric.format(series.values.at(-1)) : "–"}</b></small>
+        <small>Last ${duration(seconds)}</small>
+      </figcaption>
+    </figure>
+  `;
+}
+
+function Chart({ metric, seconds, ...rest }) {
+  const [result, step] = useSeries(metric, seconds);
   return html`
     <figure class="chart">
       <figcaption>${metric.title}</figcaption>
-      <${Loaded} result=${useCall("QueryMetrics", request, { every: Math.min(step / 2, 60) })}>
+      <${Loaded} result=${result}>
         ${(answer) => html`<${Plot} metric=${metric} answer=${answer} step=${step} ...${rest} />`}
       <//>
     </figure>
   `;
 }
 
-/** `marks` and `cursor` are times. `nameOf` tells "old" from "new" by the labels of a series. */
+/** `marks` and `cursor` are times, and `releases` get numbered marks. `nameOf` tells "old" from "new" by the labels of a series. */
 export const Charts = ({ metrics, ...rest }) =>
   html`<div class="charts">${metrics.map((metric) => html`<${Chart} key=${metric.title} metric=${metric} ...${rest} />`)}</div>`;
