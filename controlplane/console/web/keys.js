@@ -5,7 +5,7 @@ import { useLayoutEffect } from "./view.js";
 
 function moveInTable(step) {
   // A link in a closed `details` takes no focus.
-  const links = [...document.querySelectorAll("main tbody th a")].filter((link) => link.checkVisibility());
+  const links = [...document.querySelectorAll("main :is(tbody th, .problem b, .project h2) a")].filter((link) => link.checkVisibility());
   links[links.indexOf(document.activeElement) + step]?.focus();
 }
 

@@ -77,7 +77,7 @@ async function seeWhatIsBroken(page) {
   shell(`ctl service update web --task-definition web:2 --alternate-target-group green --canary 25%:10m --when-worse report --no-wait
     ctl service create billing --task-definition billing`);
   await title(page, "billing is down, web is degraded");
-  const first = region(page, "Health").locator("tbody").first();
+  const first = region(page, "Problems").locator(".problem").first();
   await see(first, "exit code 3");
   await see(first, "FATAL: no password for db");
   await see(page, /\d+ % of its requests failed in the last minute/);

@@ -208,8 +208,9 @@ async function monitoring(page) {
 /** @param {Page} page */
 async function servicesAndHosts(page) {
   await follow(page, "Projects");
-  await see(region(page, "shop"), "web:1");
+  await see(region(page, "Project shop"), "1 service");
   await inspect(page, "projects");
+  await follow(page, "shop");
   await follow(page, "web");
   await see(page, "sample:v1");
   await page.locator(`a[href^="http://"][href$=":${port}/"]`).waitFor();
@@ -231,7 +232,7 @@ async function people(page, open) {
   await inspect(page, "people");
 
   const viewer = await open(ctl("console --user ana").url);
-  await see(viewer, "web:1");
+  await see(viewer, "1 service");
   await visit(viewer, "manage/people");
   await see(viewer, "You do not have permission to view this.");
   await inspect(viewer, "denied");
@@ -253,7 +254,7 @@ async function people(page, open) {
 await story(async (/** @type {(url?: string) => Promise<Page>} */ open) => {
   createResources(port, webhook);
   const page = await open();
-  await see(page, "web:1");
+  await see(page, "1 service");
   let received = "";
   page.on("websocket", (socket) => socket.on("framereceived", ({ payload }) => (received += payload)));
   await page.reload();

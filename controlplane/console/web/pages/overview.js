@@ -1,27 +1,15 @@
 // The first screen: is it well, and if not, why?
 
 import { count, plural } from "../format.js";
+import { ProjectCards } from "../parts/cards.js";
 import { Field } from "../parts/field.js";
 import { Badge, HEALTHS, Name, Reason } from "../parts/health.js";
 import { Failure, Page, Table } from "../parts/page.js";
+import { KINDS, Problems, isProblem } from "../parts/problems.js";
 import { useUsage } from "../parts/usage.js";
 import { link, setQuery } from "../route.js";
 import { html, useMemo } from "../view.js";
 
-// In the order of rows with the same health.
-const KINDS = {
-  service: "Service",
-  task: "Task",
-  instance: "Host",
-  volume: "Volume",
-  loadBalancer: "Load balancer",
-  server: "Server",
-  controlPlane: "Control plane",
-  certificate: "Certificate",
-  alarm: "Alarm",
-  schedule: "Scheduled job",
-  backup: "Backup",
-};
 const KIND_ORDER = Object.keys(KINDS);
 /** Each of these rows reads a log. */
 const WITH_LOG = 5;
@@ -40,7 +28,8 @@ function verdict(rows, { stale, majority, hidden }) {
   if (stale) return "The current state is unknown";
   const told = (health) => {
     const some = rows.filter((row) => row.health === health);
-    return some.length > 0 && (some.length === 1 ? `${some[0].name} is ${health}` : `${count(some.length)} resources are ${health}`);
+    const noun = new Set(some.map((row) => row.kind)).size === 1 ? KINDS[some[0].kind].toLowerCase() : "resource";
+    return some.length > 0 && (some.length === 1 ? `${some[0].name} is ${health}` : `${plural(some.length, noun)} are ${health}`);
   };
   const broken = [told("down"), told("degraded")].filter(Boolean);
   if (broken.length) return broken.join(", ");
@@ -85,10 +74,13 @@ function Rows({ rows, overview, usage, query: { text = "", health } }) {
       html`<button key=${one} class="quiet" aria-pressed=${one === health} onClick=${toggle}>${badge}</button>`
     );
   }
-  // Problems stay at the top. The other rows are grouped by project.
-  const group = (row) => (["down", "degraded"].includes(row.health) ? "0" : row.project ? `1 ${row.project} ${row.cluster}` : "2");
-  const shown = found.filter((row) => !health || row.health === health).sort((one, other) => compare(group(one), group(other)));
-  const hasProjects = shown.some((row) => row.project);
+  // Without a filter, problems and projects have their own sections, and the table has the rest.
+  const isHome = !usage && !words.length && !health;
+  const group = (row) => (isProblem(row) ? "0" : row.project ? `1 ${row.project} ${row.cluster}` : "2");
+  const shown = found
+    .filter((row) => (isHome ? !isProblem(row) && !row.project : !health || row.health === health))
+    .sort((one, other) => compare(group(one), group(other)));
+  const hasProjects = (isHome ? rows : shown).some((row) => row.project);
   function above(row, previous) {
     if (!hasProjects || (previous && group(previous) === group(row))) return;
     const project = html`<a href=${link(["project", row.cluster, row.project])}>Project ${row.project}</a>`;
@@ -100,9 +92,12 @@ function Rows({ rows, overview, usage, query: { text = "", health } }) {
       <${Field} type="search" label="Filter" placeholder="Filter by name, kind, project or revision" value=${text} onValue=${(text) => setQuery({ text })} />
       ${HEALTHS.map(filter)}
     </div>
-    <section class="card ${usage ? "labelled resources" : ""}" aria-label="Health">
-      <${Table} rows=${shown} columns=${columns} above=${above} below=${below} empty="Nothing matches." />
-      ${overview.hidden > 0 && html`<p class="muted">Your policies hide ${plural(overview.hidden, "row")}.</p>`}
+    <section class="stack" aria-label="Health">
+      ${isHome && html`<${Problems} rows=${rows} /><${ProjectCards} overview=${overview} /><${Risks} rows=${rows} />`}
+      <div key="table" class="card ${usage ? "labelled resources" : ""}">
+        <${Table} rows=${shown} columns=${columns} above=${above} below=${below} empty=${isHome ? "No other resources." : "Nothing matches."} />
+        ${overview.hidden > 0 && html`<p class="muted">Your policies hide ${plural(overview.hidden, "row")}.</p>`}
+      </div>
     </section>
   `;
 }
@@ -113,7 +108,6 @@ export function Overview({ overview, query }) {
   return html`
     <${Page} title=${verdict(rows, overview)}>
       ${isEmpty && html`<p class="note idle">No services yet. <a href="#/create">Create your first service.</a></p>`}
-      <${Risks} rows=${rows} />
       <${Rows} rows=${rows} overview=${overview} query=${query} />
     <//>
   `;

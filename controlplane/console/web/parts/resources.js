@@ -8,7 +8,8 @@ import { Field } from "./field.js";
 import { Loaded, Table } from "./page.js";
 
 /**
- * @typedef {{key: string, kind: string, cluster: string, id: string, name: string, health: string, detail: string, reason?: string, project?: string}} Row
+ * @typedef {{key: string, kind: string, cluster: string, id: string, name: string, health: string, detail: string, reason?: string, project?: string,
+ *   failedTask?: string}} Row
  * @typedef {{clusters: string[], rows: Map<string, Row>, hidden: number}} Overview
  * @typedef {{path: string[], query: Record<string, string | undefined>, overview: Overview}} PageProperties
  */
