@@ -1,119 +1,54 @@
-// A project: its URLs, services, jobs, volumes and previews, its releases, and its variables.
+// A project: a diagram of its services with their traffic and logs, its releases, and its variables.
 
-import * as actions from "../actions.js";
 import { call } from "../connection.js";
 import { useLoad, useStore, writes } from "../data.js";
 import { caller, capital, time } from "../format.js";
-import { rowButtons } from "../parts/dialog.js";
-import { Badge, HEALTHS, Reason, findRow } from "../parts/health.js";
-import { Facts, Loaded, Page, Section, Tabs } from "../parts/page.js";
-import { badge, externalLink, list, useList, useResource } from "../parts/resources.js";
+import { Badge } from "../parts/health.js";
+import { Loaded, Page, Section, Tabs } from "../parts/page.js";
+import { Problems } from "../parts/problems.js";
+import {
+  Commit,
+  commitId,
+  environmentName,
+  productionFirst,
+  productionName,
+  projectRows,
+  siteLink,
+  useProjects,
+  worstHealth,
+} from "../parts/projects.js";
+import { list } from "../parts/resources.js";
 import { link } from "../route.js";
 import { html } from "../view.js";
-import { offHostCopy, volumeStatus } from "./manage/volumes.js";
-import { History, Progress, ReleaseBadge, isActive } from "./project/releases.js";
+import { Logs, Traffic } from "./project/activity.js";
+import { Diagram } from "./project/diagram.js";
+import { History, Progress, ReleaseBadge, isActive, purpose } from "./project/releases.js";
 import { Variables } from "./project/variables.js";
 
-/** @import {Change, Form} from "../parts/dialog.js" */
+/** @import {ListedProject} from "../parts/projects.js" */
 /** @import {Overview, PageProperties, Result} from "../parts/resources.js" */
 /** @import {Release} from "./project/releases.js" */
 /**
  * @typedef {{cluster: string, project: string}} ProjectId
  * @typedef {{name: string, kind: string, status: string, runningCount: number, desiredCount: number, taskDefinition: string, hosts?: string[], urls?: string[]}} Workload
- * @typedef {{name: string, previewOf?: string, expiresAtMs?: number, site?: {host?: string, httpsPort?: number}, resources?: {kind: string, name: string}[]}} ProjectRecord
- * @typedef {{project?: ProjectRecord, workloads: Workload[], secrets: string[], releases: Release[]}} Description
- * @typedef {{id: ProjectId, description: Description, overview: Overview}} TabProperties
+ * @typedef {{name: string, expiresAtMs?: number, protected?: boolean, resources?: {kind: string, name: string}[]}} ProjectRecord
+ * @typedef {{project?: ProjectRecord, workloads: Workload[], releases: Release[]}} Description
+ * @typedef {{id: ProjectId, description: Description, overview: Overview, projects: ListedProject[]}} TabProperties
  */
 
 const RELOAD_SECONDS = 2;
 
-/** @type {(action: object, effect: string) => Change} */
-const withEffect = (action, effect) => /** @type {Change} */ ({ ...action, effect });
-
-/** @type {(cluster: string, workload: Workload) => Record<string, Form>} */
-function serviceForms(cluster, { name: service, desiredCount }) {
-  return {
-    Restart: { change: () => withEffect(actions.redeploy({ cluster, service }), "The new tasks get the current values of secrets.") },
-    Scale: {
-      initial: { count: String(desiredCount) },
-      fields: (field) => field("count", "Tasks", { type: "number", min: 0 }),
-      change: ({ count }) =>
-        withEffect(
-          actions.scale({ cluster, service }, Number(count)),
-          "The next ctl up sets the number from your file again, unless auto scaling manages it.",
-        ),
-    },
-  };
-}
-
 /** @param {TabProperties} properties */
-function Services({ id: { cluster }, description: { workloads }, overview }) {
-  const row = (/** @type {Workload} */ { name }) => findRow(overview, "service", cluster, name);
-  const table = list({
-    result: { data: workloads.filter(({ kind }) => kind === "service") },
-    name: ({ name }) => name,
-    columns: {
-      Service: ({ name }) => html`<a href=${link(["service", cluster, name])}>${name}</a>`,
-      Health: (service) => row(service) && html`<${Badge} health=${row(service).health} />`,
-      Tasks: ({ runningCount, desiredCount }) => `${runningCount} of ${desiredCount}`,
-      Revision: ({ taskDefinition }) => taskDefinition,
-      Hosts: ({ hosts }) => hosts?.join(", "),
-      Actions: (service) => rowButtons(service.name, serviceForms(cluster, service)),
-    },
-    below: (service) => row(service)?.reason && html`<${Reason} row=${row(service)} withLog />`,
-    empty: "No services.",
-  });
-  return html`<${Section} title="Services">${table}<//>`;
-}
-
-/** @param {TabProperties} properties */
-function Jobs({ id: { cluster }, description: { workloads } }) {
-  const data = workloads.filter(({ kind }) => kind !== "service");
-  const address = (/** @type {Workload} */ { kind, name }) =>
-    kind === "schedule" ? link(["manage", "schedules", cluster, name]) : link(["logs"], { cluster, names: name });
-  const table = list({
-    result: { data },
-    name: ({ kind, name }) => `${kind} ${name}`,
-    columns: {
-      Job: (job) => html`<a href=${address(job)}>${job.name}</a>`,
-      Runs: ({ kind }) => (kind === "schedule" ? "On a schedule" : "Before a rollout"),
-      Status: ({ status }) => status,
-    },
-    empty: "",
-  });
-  return data.length > 0 && html`<${Section} title="Jobs">${table}<//>`;
-}
-
-/** @param {TabProperties} properties */
-function Volumes({ id: { cluster }, description: { project } }) {
-  const own = new Set(project?.resources?.filter(({ kind }) => kind === "volume").map(({ name }) => name));
-  /** @type {Result<import("./manage/volumes.js").Summary[]>} */
-  const { data, error } = useList("ListVolumes", { cluster }, "volumes");
-  const table = list({
-    result: { data: data?.filter(({ name }) => own.has(name)), error },
-    name: ({ name }) => name,
-    columns: {
-      Volume: ({ name }) => html`<a href=${link(["manage", "volumes", cluster, name])}>${name}</a>`,
-      Status: volumeStatus,
-      Host: ({ hostName }) => hostName,
-      "Off-host copy": ({ protection }) => offHostCopy(protection),
-    },
-    empty: "A volume is created when the first task that mounts it starts.",
-  });
-  return own.size > 0 && html`<${Section} title="Volumes">${table}<//>`;
-}
-
-/** @param {TabProperties} properties */
-function Previews({ id: { cluster, project } }) {
-  /** @type {ProjectRecord[]} */
-  const all = useResource("ListProjects", { cluster }).data?.projects ?? [];
-  const data = all.filter(({ previewOf }) => previewOf === project);
+function Previews({ id: { project }, projects, overview }) {
+  const data = projects.filter(({ previewOf }) => previewOf === project);
   const table = list({
     result: { data },
     name: ({ name }) => name,
     columns: {
-      Preview: ({ name }) => html`<a href=${link(["project", cluster, name])}>${name}</a>`,
-      URL: ({ site }) => site?.host && externalLink(`https://${site.host}${site.httpsPort ? `:${site.httpsPort}` : ""}/`),
+      Preview: ({ cluster, name }) => html`<a href=${link(["project", cluster, name])}>${name}</a>`,
+      Health: (preview) => html`<${Badge} health=${worstHealth(projectRows(overview, preview))} />`,
+      URL: ({ urls }) => urls?.[0] && siteLink(urls[0]),
+      Commit: ({ source }) => source && commitId(source),
       Expires: ({ expiresAtMs }) => (expiresAtMs ? time(expiresAtMs / 1000) : "Never"),
     },
     empty: "",
@@ -122,22 +57,37 @@ function Previews({ id: { cluster, project } }) {
 }
 
 /** @param {TabProperties} properties */
-function Status(properties) {
-  const { id, description } = properties;
-  const { project, workloads, releases } = description;
+function LastRelease({ id: { cluster, project }, description: { releases } }) {
   const [newest] = releases;
-  const urls = workloads.flatMap(({ urls }) => urls ?? []);
-  const facts = {
-    URLs: urls.length > 0 ? urls.map((url) => html`<p>${externalLink(url)}</p>`) : "None",
-    "Last release": newest && html`${newest.number}, by ${caller(newest.author)}, ${time(newest.createdAt)}`,
-    Result: newest && html`<a href=${link(["project", id.cluster, id.project, "releases"])}><${ReleaseBadge} release=${newest} /></a>`,
-    "Preview of": project?.previewOf && html`<a href=${link(["project", id.cluster, project.previewOf])}>${project.previewOf}</a>`,
-    Expires: project?.expiresAtMs && time(project.expiresAtMs / 1000),
-  };
-  return html`
-    <div class="card"><${Facts} of=${facts} /></div>
-    ${[Services, Jobs, Volumes, Previews].map((View) => html`<${View} ...${properties} />`)}
-  `;
+  return (
+    newest &&
+    !isActive(newest) &&
+    html`
+      <section class="card last-release" aria-label="Last release">
+        <b><a href=${link(["project", cluster, project, "releases"])}>Release ${newest.number}</a></b>
+        <${ReleaseBadge} release=${newest} />
+        ${purpose(newest)}
+        <${Commit} source=${newest.source} />
+        <small>${caller(newest.author)}, ${time(newest.createdAt)}</small>
+      </section>
+    `
+  );
+}
+
+/** @param {TabProperties} properties */
+const Status = (properties) => [LastRelease, Diagram, Traffic, Logs, Previews].map((View) => html`<${View} ...${properties} />`);
+
+/**
+ * Links to the same tab of the project's other environments. A preview is listed only on its own page.
+ * @param {{current: ListedProject, projects: ListedProject[], tab: string}} properties
+ */
+function Environments({ current, projects, tab }) {
+  const production = productionName(current, projects);
+  const related = projects.filter((other) => other === current || (!other.previewOf && productionName(other, projects) === production));
+  const tabs = related
+    .sort(productionFirst)
+    .map((other) => [environmentName(other), link(["project", other.cluster, other.name, tab]), other === current]);
+  return related.length > 1 && html`<div class="switch"><${Tabs} label="Environments" tabs=${tabs} /></div>`;
 }
 
 /** @type {(id: ProjectId) => Promise<Description | null>} */
@@ -157,17 +107,32 @@ export function Project({ path: [cluster, project, wanted], overview }) {
   const views = { status: Status, releases: History, variables: Variables };
   const tab = Object.hasOwn(views, wanted) ? wanted : "status";
   const tabs = Object.keys(views).map((name) => [capital(name), link(["project", cluster, project, name]), name === tab]);
-  const rows = [...overview.rows.values()].filter((row) => row.project === project && row.cluster === cluster);
-  const worst = HEALTHS.find((health) => rows.some((row) => row.health === health));
+  const rows = projectRows(overview, { cluster, name: project });
+  const projects = useProjects(overview).data ?? [];
+  const current = projects.find((other) => other.cluster === cluster && other.name === project);
+
+  /** @type {ProjectRecord | undefined} */
+  const record = result.data?.project;
+  const kind = current?.previewOf
+    ? `Preview of ${current.previewOf}`
+    : current?.environmentOf
+      ? `Environment of ${current.environmentOf}`
+      : "Project";
+  const above = `${kind} in cluster ${cluster}${record?.expiresAtMs ? `, until ${time(record.expiresAtMs / 1000)}` : ""}`;
+  const badges = html`
+    ${rows.length > 0 && html`<${Badge} health=${worstHealth(rows)} />`}
+    ${record?.protected && html`<span class="tag">Protected</span>`}
+  `;
+
   /** @param {Description} description */
   const draw = (description) => html`
     ${description.releases.filter(isActive).map((release) => html`<${Progress} id=${id} release=${release} />`)}
-    <${views[tab]} key=${tab} id=${id} description=${description} overview=${overview} />
+    <${views[tab]} key=${tab} id=${id} description=${description} overview=${overview} projects=${projects} />
   `;
   return html`
-    <${Page} title=${project} above="Project in cluster ${cluster}" badge=${worst && badge(worst, capital(worst))}
-      actions=${html`<a href=${link(["logs"], id)}>Search its logs</a>`}>
-      <${Reason} row=${findRow(overview, "controlPlane", cluster, `project ${project}`)} />
+    <${Page} title=${project} above=${above} badge=${badges}
+      actions=${current && html`<${Environments} current=${current} projects=${projects} tab=${tab} />`}>
+      <${Problems} rows=${rows} />
       <${Tabs} label="Project" tabs=${tabs} />
       <${Loaded} result=${result} missing="The cluster has no such project.">${draw}<//>
     <//>

@@ -52,7 +52,7 @@ export function LastLines({ cluster, task }) {
 }
 
 /** Follows the end. While somebody has scrolled up to read, the lines stand still. */
-function Tail({ name, log: { lines, troubles, logs, followed } }) {
+export function Tail({ name, log: { lines, troubles, logs, followed } }) {
   const box = useRef();
   const [held, setHeld] = useState();
   useLayoutEffect(() => {
@@ -76,7 +76,9 @@ function Tail({ name, log: { lines, troubles, logs, followed } }) {
   `;
 }
 
+export const useLog = (cluster, name, tail) => useLive("FollowLogs", { cluster, name, tail }, fold);
+
 export function Follow({ cluster, name }) {
-  const result = useLive("FollowLogs", { cluster, name, tail: 200 }, fold);
+  const result = useLog(cluster, name, 200);
   return html`<${Loaded} result=${result}>${(log) => html`<${Tail} name=${name} log=${log} />`}<//>`;
 }

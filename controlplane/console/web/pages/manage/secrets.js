@@ -20,7 +20,7 @@ const fields = (field, existing) => [
 ];
 
 /** @type {(existing?: Entry) => Form} */
-export const setSecret = (existing) => ({
+const setSecret = (existing) => ({
   fields: (field) => fields(field, existing),
   change({ name = existing?.Name ?? "", value }) {
     /** @type {Call} */

@@ -2,22 +2,32 @@
 
 import { useCall } from "../../data.js";
 import { caller, capital, lastPart, plural, sh, time } from "../../format.js";
-import { rowButtons } from "../../parts/dialog.js";
+import { DialogButton } from "../../parts/dialog.js";
 import { Sentences } from "../../parts/health.js";
 import { Loaded, Section } from "../../parts/page.js";
+import { Commit } from "../../parts/projects.js";
 import { badge, list, note, remark } from "../../parts/resources.js";
 import { link } from "../../route.js";
 import { html } from "../../view.js";
+import { shortImage } from "./diagram.js";
+import { Shift } from "./shift.js";
 
-/** @import {ProjectId, TabProperties} from "../project.js" */
+/** @import {Call, DrawField, Form} from "../../parts/dialog.js" */
+/** @import {Source} from "../../parts/projects.js" */
+/** @import {ProjectId, TabProperties, Workload} from "../project.js" */
 /**
  * @typedef {{path: string, from?: string, to?: string}} Difference
  * @typedef {{kind: string, name: string, action: string, status?: string, deployment?: string, tasks?: string[], differences?: Difference[]}} Step
  * @typedef {{kind: string, name: string, reason: string}} Failure
  * @typedef {{number: number, status: string, author: string, createdAt: number, restores?: number, waitingFor?: string,
- *   services: {name: string, images?: string[]}[], steps?: Step[], rollbackSteps?: Step[], failures: Failure[]}} Release
- * @typedef {{changes?: Step[], remarks?: string[], problems?: string[], rejection?: Failure}} Plan
+ *   services: {name: string, images?: string[]}[], steps?: Step[], rollbackSteps?: Step[], failures: Failure[],
+ *   crashLoop?: Failure, source?: Source, variables?: {name: string, action: string}[]}} Release
+ * @typedef {{changes?: Step[], remarks?: string[], problems?: string[], rejection?: Failure, keptSecrets?: string[],
+ *   needsSecrets?: boolean}} Plan
  */
+
+/** Each service needs two live calls, and a tab has a limited number of those. */
+const MAX_SHIFTS = 6;
 
 /** @type {Record<string, string>} */
 const TONES = {
@@ -32,8 +42,19 @@ const TONES = {
 /** @param {string} status */
 const statusBadge = (status) => badge(TONES[status] ?? "idle", capital(status.toLowerCase().replace("_", " ")));
 
-/** @param {{release: Release}} properties */
-export const ReleaseBadge = ({ release }) => statusBadge(release.status);
+/** @param {{release: Release, undoneBy?: number}} properties */
+export function ReleaseBadge({ release: { status, crashLoop }, undoneBy }) {
+  if (crashLoop) return badge("down", "Crashed after release");
+  return status === "SUCCEEDED" && undoneBy ? badge("idle", "Undone") : statusBadge(status);
+}
+
+/**
+ * The server checks each step of a release. This call stands for them when the page decides whether to show a button.
+ * @type {(id: ProjectId, workloads: Workload[]) => Call[]}
+ */
+export const releasePermission = ({ cluster, project }, workloads) => [
+  ["ecs:UpdateService", { cluster, service: workloads.find(({ kind }) => kind === "service")?.name ?? project }],
+];
 
 /** @param {Release} release */
 export const isActive = ({ status }) => ["RUNNING", "ROLLING_BACK"].includes(status);
@@ -64,80 +85,141 @@ const allSteps = (cluster, { steps, rollbackSteps }) => [
   rollbackSteps && html`<p><b>Rollback</b></p>${stepList(cluster, rollbackSteps)}`,
 ];
 
-/** @param {{id: ProjectId, release: Release}} properties */
-export const Progress = ({ id, release }) => html`
-  <${Section} title="Release ${release.number}" actions=${statusBadge(release.status)}>
-    ${release.failures.map(failureNote)}
-    ${release.waitingFor && html`<${Sentences} text="Waiting for ${release.waitingFor}." />`}
-    ${allSteps(id.cluster, release)}
-  <//>
-`;
+/**
+ * Says what a release did besides deploying its commit.
+ * @param {Release} release
+ */
+export function purpose({ restores, variables = [] }) {
+  const changes = [...Map.groupBy(variables, ({ action }) => (action === "unset" ? "Removes" : "Sets"))];
+  return html`
+    ${restores !== undefined && html`<p>Returns to ${restores ? `release ${restores}` : "the state before release 1"}</p>`}
+    ${changes.map(([verb, group]) => html`<p>${verb} <code>${group.map(({ name }) => name).join(", ")}</code></p>`)}
+  `;
+}
 
-/** @param {{request: {cluster: string}}} properties */
-function RollbackPlan({ request }) {
+/** @param {{id: ProjectId, release: Release}} properties */
+export function Progress({ id: { cluster }, release }) {
+  const steps = release.rollbackSteps?.length ? release.rollbackSteps : (release.steps ?? []);
+  const deploying = steps.filter(({ deployment }) => deployment).slice(0, MAX_SHIFTS);
+  const shift = (/** @type {Step} */ { name, deployment }) =>
+    html`<${Shift} key=${name} cluster=${cluster} service=${name} number=${lastPart(deployment)} />`;
+  return html`
+    <${Section} title="Release ${release.number}" actions=${statusBadge(release.status)}>
+      <div>${purpose(release)}<${Commit} source=${release.source} /></div>
+      ${release.failures.map(failureNote)}
+      ${deploying.length > 0 && html`<div class="columns">${deploying.map(shift)}</div>`}
+      ${release.waitingFor && html`<${Sentences} text="Waiting for ${release.waitingFor}." />`}
+      <details>
+        <summary>${steps.filter(({ status }) => status === "DONE").length} of ${plural(steps.length, "step")} done</summary>
+        ${allSteps(cluster, release)}
+      </details>
+    <//>
+  `;
+}
+
+/** @type {(id: ProjectId, number: number, restoreSecrets: boolean) => object} */
+const rollbackRequest = ({ cluster, project }, number, restoreSecrets) => ({
+  cluster,
+  rollback: { project, number, ...(restoreSecrets && { restoreSecrets }) },
+});
+
+/** @param {{id: ProjectId, release: Release, restoresSecrets: boolean, field: DrawField}} properties */
+function RollbackPlan({ id, release, restoresSecrets, field }) {
+  const keeping = useCall("PlanRelease", rollbackRequest(id, release.number, false));
+  const restoring = useCall("PlanRelease", restoresSecrets && rollbackRequest(id, release.number, true));
+  /** @type {Plan} */
+  const { keptSecrets = [], needsSecrets = false } = keeping.data ?? {};
+  const hint = needsSecrets
+    ? "The later releases changed only secrets, so this rollback must restore them. Do not restore a credential that has leaked."
+    : "Otherwise secrets keep their current values. Do not restore a credential that has leaked.";
+
   /** @param {Plan} plan */
   function draw({ changes = [], remarks = [], problems = [], rejection }) {
     const steps = changes.filter(({ action }) => action !== "keep");
+    // The checkbox replaces the remark about this flag.
+    const notes = remarks.filter((text) => !text.includes("--restore-secrets"));
     return html`
-      ${steps.length > 0 ? stepList(request.cluster, steps) : remark("The project is already in that state.")}
-      ${remarks.map((text) => html`<div class="note degraded"><${Sentences} text=${capital(text)} /></div>`)}
+      ${steps.length > 0 ? stepList(id.cluster, steps) : !keptSecrets.length && remark("The project is already in that state.")}
+      ${notes.map((text) => html`<div class="note degraded"><${Sentences} text=${capital(text)} /></div>`)}
       ${problems.map((text) => note("down", capital(text)))}
       ${rejection && failureNote(rejection)}
     `;
   }
-  return html`<div class="whole"><${Loaded} result=${useCall("PlanRelease", request)}>${draw}<//></div>`;
+
+  return html`
+    <div class="whole">
+      <${Commit} source=${release.source} />
+      ${keptSecrets.length > 0 && field("secrets", `Restore the earlier value of ${keptSecrets.join(", ")}`, { type: "checkbox", required: needsSecrets, hint })}
+      <${Loaded} result=${restoresSecrets ? restoring : keeping}>${draw}<//>
+    </div>
+  `;
 }
 
-/** @type {(id: ProjectId, release: Release) => import("../../parts/dialog.js").Form} */
-function rollback({ cluster, project }, { number, services }) {
-  const request = { cluster, rollback: { project, number } };
-  return {
-    fields: () => html`<${RollbackPlan} request=${request} />`,
-    change: () => ({
-      label: "Roll back",
-      command: sh`ctl up --rollback ${number} --project ${project} --cluster ${cluster}`,
-      needs: [["ecs:UpdateService", { cluster, service: services[0]?.name ?? project }]],
-      calls: [["SubmitRelease", request]],
-      effect: "Completed jobs, such as migrations, are not undone. The next ctl up deploys your files again.",
-    }),
-  };
-}
+/** @type {(id: ProjectId, release: Release, workloads: Workload[]) => Form} */
+const rollback = (id, release, workloads) => ({
+  fields: (field, { secrets }) => html`<${RollbackPlan} id=${id} release=${release} restoresSecrets=${Boolean(secrets)} field=${field} />`,
+  change: ({ secrets }) => ({
+    label: `Roll back to release ${release.number}`,
+    command: sh`ctl rollback ${release.number} -p ${id.project} --cluster ${id.cluster}` + (secrets ? " --restore-secrets" : ""),
+    needs: releasePermission(id, workloads),
+    calls: [["SubmitRelease", rollbackRequest(id, release.number, Boolean(secrets))]],
+    effect: "Completed jobs, such as migrations, are not undone. The next ctl up deploys your files again.",
+  }),
+});
 
 /** @param {Release} release */
 function changedImages({ services, steps = [] }) {
   const images = services.filter(({ name }) => steps.some((step) => step.name === name)).flatMap(({ images }) => images ?? []);
-  return [...new Set(images)].map(
-    (image) => html`<p><code title=${image}>${image.replace(/^[^/]+[.:][^/]+\/(.+@)sha256:(\w{12})\w+/, "$1$2")}</code></p>`,
-  );
+  return [...new Set(images)].map((image) => html`<p><code title=${image}>${shortImage(image)}</code></p>`);
+}
+
+/**
+ * Maps each undone release to the rollback that undid it. A rollback that was itself undone has no effect.
+ * @param {Release[]} releases Newest first.
+ */
+function undoneReleases(releases) {
+  /** @type {Map<number, number>} */
+  const undoneBy = new Map();
+  let [target, rollback] = [Infinity, 0];
+  for (const { number, status, restores } of releases) {
+    if (number > target) undoneBy.set(number, rollback);
+    else if (status === "SUCCEEDED" && restores !== undefined) [target, rollback] = [restores, number];
+  }
+  return undoneBy;
 }
 
 /** @param {TabProperties} properties */
-export function History({ id, description: { releases } }) {
+export function History({ id, description: { releases, workloads } }) {
   const current = releases.find(({ status }) => !["ROLLED_BACK", "SUPERSEDED"].includes(status));
+  const undoneBy = undoneReleases(releases);
+
   /** @param {Release} release */
-  const details = (release) => html`
-    ${release.failures.map(failureNote)}
-    <details>
-      <summary>${plural(release.steps?.length ?? 0, "change")}${release.restores ? `, to return to release ${release.restores}` : ""}</summary>
-      ${allSteps(id.cluster, release)}
-    </details>
+  const outcome = (release) => html`
+    <${ReleaseBadge} release=${release} undoneBy=${undoneBy.get(release.number)} />
+    ${release.status === "SUCCEEDED" && undoneBy.has(release.number) && html` <small>${release.crashLoop && "undone "}by release ${undoneBy.get(release.number)}</small>`}
+  `;
+  /** @param {Release} release */
+  const changes = (release) => html`
+    ${purpose(release)}
+    ${release.source?.commit ? html`<${Commit} source=${release.source} />` : changedImages(release)}
+    ${[...release.failures, ...(release.crashLoop ? [release.crashLoop] : [])].map(failureNote)}
+    <details><summary><small>${plural(release.steps?.length ?? 0, "step")}</small></summary>${allSteps(id.cluster, release)}</details>
   `;
   const table = list({
     result: { data: releases },
-    name: ({ number, author }) => `${number} ${author}`,
+    name: ({ number, author, source }) => [number, author, source?.commit, source?.subject].join(" "),
     columns: {
-      Release: (release) => `${release.number}${release === current && release.status === "SUCCEEDED" ? " (current)" : ""}`,
-      Status: ({ status }) => statusBadge(status),
-      Author: ({ author }) => caller(author),
-      Started: ({ createdAt }) => time(createdAt),
-      Images: changedImages,
+      Release: (release) =>
+        html`#${release.number} ${release === current && release.status === "SUCCEEDED" && html`<span class="tag">Current</span>`}`,
+      Outcome: outcome,
+      Changes: changes,
+      Started: ({ createdAt, author }) => html`${time(createdAt)} <small>${caller(author)}</small>`,
       Actions: (release) =>
         release.status === "SUCCEEDED" &&
         release !== current &&
-        rowButtons(`to release ${release.number}`, { "Roll back": rollback(id, release) }),
+        html`<div class="buttons row"><${DialogButton} subject=${id.project} form=${rollback(id, release, workloads)} /></div>`,
     },
-    below: (release) => !isActive(release) && details(release),
     empty: "No releases. The next change with ctl up creates one.",
   });
-  return html`<${Section} title="History">${table}<//>`;
+  return html`<${Section} title="History"><div class="whole history">${table}</div><//>`;
 }

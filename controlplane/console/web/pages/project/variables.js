@@ -1,119 +1,112 @@
-// A project's secret variables, and the ordinary variables of its services.
+// A project's variables with their origins. Changing one is a release.
 
-import { useCall } from "../../data.js";
-import { content } from "../../definition.js";
-import { lastPart, sh } from "../../format.js";
-import { Command } from "../../parts/action.js";
+import { sh } from "../../format.js";
 import { DialogButton, destructive, rowButtons } from "../../parts/dialog.js";
 import { Field } from "../../parts/field.js";
-import { Loaded, Section } from "../../parts/page.js";
-import { list, remark } from "../../parts/resources.js";
+import { Section } from "../../parts/page.js";
+import { list, remark, useList } from "../../parts/resources.js";
 import { html, useState } from "../../view.js";
-import { setSecret } from "../manage/secrets.js";
+import { releasePermission } from "./releases.js";
 
 /** @import {Change, Form} from "../../parts/dialog.js" */
-/** @import {TabProperties, Workload} from "../project.js" */
-/**
- * @typedef {{name: string, value: string}} Variable
- * @typedef {{name: string, environment: Variable[]}} Container
- * @typedef {{taskDefinition: {taskDefinitionArn: string, containerDefinitions: Container[]}, tags: object[]}} Revision
- * @typedef {{cluster: string, service: string, revision: Revision, container: Container}} Target
- */
+/** @import {Result} from "../../parts/resources.js" */
+/** @import {TabProperties} from "../project.js" */
+/** @typedef {{name: string, value?: string, secret?: boolean, origin: string, services?: string[]}} Variable */
 
-/**
- * Deploys a copy of the running revision. Without a value, the variable is removed.
- * @type {(target: Target, name: string, value?: string) => Change}
- */
-function deployVariable({ cluster, service, revision: { taskDefinition, tags }, container }, name, value) {
-  const environment = container.environment.filter((variable) => variable.name !== name).concat(value === undefined ? [] : { name, value });
-  const containerDefinitions = taskDefinition.containerDefinitions.map((other) =>
-    other === container ? { ...other, environment } : other,
-  );
-  const update = { cluster, service, fromTaskDefinition: taskDefinition.taskDefinitionArn };
-  const flag = value === undefined ? sh`--unset-env ${name}` : sh`--env ${`${name}=${value}`}`;
-  return {
-    label: value === undefined ? "Remove and deploy" : "Save and deploy",
-    command: `${sh`ctl service update ${service} --container ${container.name} --cluster ${cluster}`} ${flag}`,
-    needs: [
-      ["ecs:RegisterTaskDefinition", content(taskDefinition)],
-      ["ecs:UpdateService", update],
-    ],
-    calls: [
-      ["ecs:RegisterTaskDefinition", { ...content(taskDefinition), containerDefinitions, tags }],
-      ["ecs:UpdateService", (/** @type {Revision[]} */ [next]) => ({ ...update, taskDefinition: next.taskDefinition.taskDefinitionArn })],
-    ],
-    effect: "The service's tasks are replaced. The next ctl up overwrites this change, so make it in your files too.",
-  };
+/** @type {Map<string, string>} */
+const ORIGINS = new Map([
+  ["cluster", "Stored in the cluster"],
+  ["file", "Compose or project file"],
+  ["shell", "Shell of ctl up"],
+]);
+/** The server sends this in place of a value that the user may not read. */
+const HIDDEN = "***";
+const NAME = { pattern: "[A-Za-z_][A-Za-z0-9_]*", title: "Letters, digits and underscores" };
+
+/** @param {Variable} variable */
+const isFromRecipe = ({ origin }) => origin.startsWith("service ");
+
+/** @param {Variable} variable */
+const canUnset = (variable) => !["file", "shell"].includes(variable.origin) && !isFromRecipe(variable);
+
+/** @param {Variable} variable */
+function describeOrigin(variable) {
+  const { origin } = variable;
+  return ORIGINS.get(origin) ?? (isFromRecipe(variable) ? `Provided by ${origin}` : html`Env file <code>${origin}</code>`);
 }
 
-/** @type {(target: Target, existing?: Variable) => Form} */
-const edit = (target, existing) => ({
-  initial: existing,
-  fields: (field) => [!existing && field("name", "Name"), field("value", "Value", { rows: 2, required: false })],
-  change: ({ name = "", value = "" }) => deployVariable(target, name, value),
+/** @type {(properties: TabProperties, label: string, command: string, changes: object) => Change} */
+const release = ({ id: { cluster, project }, description }, label, command, changes) => ({
+  label,
+  command: `${command} ${sh`-p ${project} --cluster ${cluster}`}`,
+  needs: releasePermission({ cluster, project }, description.workloads),
+  calls: [["SubmitRelease", { cluster, variables: { project, ...changes } }]],
+  effect: `A new release of ${project} restarts the affected services with the same images. The next ctl up keeps this change.`,
 });
 
-/** @param {{cluster: string, workload: Workload, showsValues: boolean}} properties */
-function ServiceVariables({ cluster, workload: { name: service, taskDefinition }, showsValues }) {
-  const result = useCall("ecs:DescribeTaskDefinition", { taskDefinition, include: ["TAGS"] });
-  const newest = useCall("ecs:DescribeTaskDefinition", { taskDefinition: taskDefinition.split(":")[0] }, { refresh: taskDefinition }).data;
-  // A revision from the AWS API inherits its networks and uploaded files from the family's newest one.
-  const isNewest = lastPart(newest?.taskDefinition.taskDefinitionArn) === taskDefinition;
-  /** @param {Target} target */
-  function draw(target) {
-    const title =
-      target.revision.taskDefinition.containerDefinitions.length > 1 ? `${service}, container ${target.container.name}` : service;
-    const table = list({
-      result: { data: target.container.environment },
-      name: ({ name }) => name,
-      columns: {
-        Variable: ({ name }) => name,
-        Value: ({ value }) => html`<code>${showsValues ? value : "***"}</code>`,
-        Actions: (variable) =>
-          isNewest &&
-          rowButtons(variable.name, { Edit: edit(target, variable), Remove: destructive(deployVariable(target, variable.name)) }),
-      },
-      empty: "No variables.",
-    });
-    return html`
-      <${Section} key=${title} title=${title} actions=${isNewest && html`<${DialogButton} label="Add variable" subject=${title} form=${edit(target)} />`}>
-        <div class="even">${table}</div>
-        ${
-          newest &&
-          !isNewest && [
-            remark("This service runs an earlier revision than its newest one. Change its variables with ctl:"),
-            html`<${Command} text=${sh`ctl service update ${service} --cluster ${cluster} --env NAME=VALUE`} />`,
-          ]
-        }
-      <//>
-    `;
-  }
-  /** @param {Revision} revision */
-  const containers = (revision) =>
-    revision.taskDefinition.containerDefinitions.map((container) => draw({ cluster, service, revision, container }));
-  return html`<${Loaded} result=${result}>${containers}<//>`;
-}
+/** @type {(properties: TabProperties, existing?: Variable) => Form} */
+const setForm = (properties, existing) => ({
+  initial: { name: existing?.name ?? "", value: existing?.value === HIDDEN ? "" : (existing?.value ?? "") },
+  fields: (field, values) => {
+    const isSecret = Boolean(existing?.secret || values.secret);
+    return [
+      !existing && field("name", "Name", NAME),
+      field("value", "Value", { rows: 2, required: isSecret, hint: isSecret && "The console cannot show the value again." }),
+      !existing?.secret && field("secret", "Store as a secret", { type: "checkbox", required: false }),
+    ];
+  },
+  change({ name, value, secret }) {
+    const isSecret = Boolean(existing?.secret || secret);
+    const command = isSecret ? sh`ctl env set --secret ${name || "NAME"}` : sh`ctl env set ${name ? `${name}=${value}` : "NAME=VALUE"}`;
+    return release(properties, existing ? "Save and deploy" : "Add variable", command, { set: [{ name, value, secret: isSecret }] });
+  },
+});
+
+/** @type {(properties: TabProperties, variable: Variable) => Form} */
+const unsetForm = (properties, { name }) =>
+  destructive(release(properties, "Remove and deploy", sh`ctl env unset ${name}`, { unset: [name] }));
 
 /** @param {TabProperties} properties */
-export function Variables({ id: { cluster }, description: { workloads, secrets } }) {
+export function Variables(properties) {
+  const { cluster, project } = properties.id;
   const [showsValues, setShowsValues] = useState(false);
+  /** @type {Result<Variable[]>} */
+  const result = useList("ListVariables", { cluster, name: project }, "variables");
+
+  // Removing a secret that other variables contain would leave a gap in their values.
+  const referrers = (/** @type {Variable} */ { name }) =>
+    result.data?.filter((other) => other.name !== name && other.value?.includes(`\${${name}}`)) ?? [];
+  /** @param {Variable} variable */
+  function usedBy(variable) {
+    const services = new Set([variable, ...referrers(variable)].flatMap(({ services }) => services ?? []));
+    return [...services].map((name) => name.replace(`${project}-`, "")).join(", ") || "–";
+  }
+
   const table = list({
-    result: { data: secrets.filter((name) => name.split("/")[1] === "env") },
-    name: (name) => name,
+    result,
+    name: ({ name, services }) => `${name} ${services}`,
     columns: {
-      Variable: lastPart,
-      Secret: (name) => name,
-      Actions: (Name) => rowButtons(lastPart(Name), { "Set value": setSecret({ Name }) }),
+      Variable: ({ name }) => html`<code><b>${name}</b></code>`,
+      Value: ({ secret, value }) =>
+        secret ? html`<span class="tag">Secret</span>` : html`<code>${showsValues ? value : "••••••••"}</code>`,
+      Origin: describeOrigin,
+      "Used by": usedBy,
+      Actions: (variable) =>
+        rowButtons(variable.name, {
+          ...(canUnset(variable) && !referrers(variable).length && { Remove: unsetForm(properties, variable) }),
+          Edit: setForm(properties, variable),
+        }),
     },
-    empty: html`None. <code>ctl up --secret NAME</code> stores a variable as a secret.`,
+    empty: "No variables.",
   });
-  const services = workloads.filter(({ kind }) => kind === "service");
+  const controls = html`
+    <${Field} type="checkbox" label="Show values" value=${showsValues} onValue=${setShowsValues} />
+    <${DialogButton} form=${setForm(properties)} />
+  `;
   return html`
-    <p class="note idle">
-      The next <code>ctl up</code> overwrites the services' variables with those in your files. It never overwrites a secret's value.
-    </p>
-    <${Section} title="Secret variables"><div class="even">${table}</div><//>
-    <${Field} type="checkbox" label="Show the values of variables" value=${showsValues} onValue=${setShowsValues} />
-    ${services.map((workload) => html`<${ServiceVariables} key=${workload.name} cluster=${cluster} workload=${workload} showsValues=${showsValues} />`)}
+    <${Section} title="Variables" actions=${controls}>
+      <div class="whole">${table}</div>
+      ${remark("Each change is a release, which you can roll back.")}
+    <//>
   `;
 }
