@@ -14,10 +14,10 @@ use crate::reason::Reason;
 ///
 /// From 1 ms up, a tripled latency moves by at least two buckets, which distinguishes it from one that merely crosses a
 /// bound.
-pub(crate) const BOUNDS: [u64; 28] = [
+pub(crate) const BOUNDS: [u64; 31] = [
     250, 500, 700, 1_000, 1_500, 2_500, 3_500, 5_000, 7_000, 10_000, 15_000, 25_000, 35_000,
     50_000, 70_000, 100_000, 150_000, 250_000, 350_000, 500_000, 700_000, 1_000_000, 1_500_000,
-    2_500_000, 3_500_000, 5_000_000, 7_000_000, 10_000_000,
+    2_500_000, 3_500_000, 5_000_000, 7_000_000, 10_000_000, 15_000_000, 25_000_000, 60_000_000,
 ];
 const BUCKETS: usize = BOUNDS.len() + 1;
 
@@ -215,7 +215,7 @@ mod tests {
             1,
             CountedAnswer::new(ResponseOrigin::Target, ok, Duration::from_micros(251)),
         );
-        let slow = Duration::from_secs(60);
+        let slow = Duration::from_secs(61);
         traffic.answered(
             1,
             CountedAnswer::new(ResponseOrigin::Target, StatusCode::NOT_FOUND, slow),
@@ -234,7 +234,7 @@ mod tests {
         assert_eq!(sum.by_target, [0, 2, 0, 1, 0]);
         assert_eq!(sum.by_load_balancer, [0, 0, 0, 0, 1]);
         assert_eq!(sum.sent, 15);
-        assert_eq!(sum.microseconds, 60_000_501);
+        assert_eq!(sum.microseconds, 61_000_501);
         let [first, second, .., last] = sum.buckets;
         assert_eq!((first, second, last), (1, 1, 1), "a bound is in its bucket");
     }
