@@ -26,7 +26,8 @@ Options:
   --join HOST[:PORT]   join an existing control plane through this server
   --servers HOST[:PORT],...
                        all current and planned servers, saved in the settings of a new agent or lb. By default, the role
-                       knows the servers that exist when it joins, and discovers others only while it runs
+                       knows the servers that exist when it joins, and discovers others only while it runs.
+                       With this option, a new server also serves the registry and the console to other machines
   --token ROLE=FILE    read the token for ROLE (from `ctl token create`) from FILE; `-` is standard input.
                        An agent or lb needs no token if this host also runs a server
   --cluster NAME       the cluster that a new agent joins [default: default]
@@ -383,7 +384,7 @@ make_directories() {
 
 # Settings are written once, and are the operator's from then on.
 write_settings() {
-    local role=$1 part file
+    local role=$1 part file reach
     part=$(part_of "$role")
     file=$settings/$part.toml
     [ ! -e "$file" ] || return 0
@@ -396,7 +397,9 @@ write_settings() {
         fi
         [ "$role" != agent ] || printf '\n# Where others reach the ports of tasks.\naddress = "%s"\n' "$(agent_address)"
         [ "$role" != agent ] || [ -z "$cluster" ] || printf '\ncluster = "%s"\n' "$cluster"
-        [ "$role" != server ] || printf '\n# Where the AWS CLI, Terraform and the SDKs on this host reach it.\naws_bind = "127.0.0.1:7480"\n'
+        # Users of a cluster with several hosts push images from their own machines.
+        [ -n "$servers" ] && reach=0.0.0.0 || reach=127.0.0.1
+        [ "$role" != server ] || printf '\n# The registry, the console and the AWS API. Other machines need HTTPS and credentials.\naws_bind = "%s:7480"\n' "$reach"
         [ "$role" = server ] || [ -z "$servers" ] || printf '\nendpoints = [%s]\n' "$(endpoints)"
     } | put "$file" 0644
     # A host driver's URL can contain a password.

@@ -81,6 +81,20 @@ before=$(main_pid s2 controlplane)
 says "nothing to do" bootstrap s1 s2 root@s3
 [ "$(main_pid s2 controlplane)" = "$before" ] || fail "a second run restarted a server"
 
+say "The first ctl up pushes its image from this machine, over HTTPS and with credentials"
+mkdir "$work/shop"
+cp "$binaries/sample-service" "$work/shop/"
+printf 'FROM scratch\nCOPY sample-service /\nENV VERSION=pushed\nCMD ["/sample-service"]\n' >"$work/shop/Dockerfile"
+printf '[storage]\ndriver = "vfs"\ngraphroot = "%s/images"\nrunroot = "%s/builds"\n' "$work" "$work" >"$work/storage.conf"
+(
+    cd "$work/shop" || exit
+    export HOME=$work CONTAINERS_STORAGE_CONF=$work/storage.conf
+    ctl up --builder buildah --port 8080
+    says pushed curl --silent "http://$(address s2):8080/"
+    says 401 curl --silent --insecure --output /dev/null --write-out '%{http_code}' "https://$(address s2):7480/v2/shop/web/tags/list"
+    ctl down
+)
+
 say "Clusters are not mixed up"
 refuses 1 "s2: it belongs to another cluster" bootstrap --no-login s4 s2
 refuses 1 "to extend that cluster" bootstrap s1 s4
