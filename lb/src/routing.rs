@@ -20,7 +20,7 @@ use http::{HeaderMap, HeaderValue, StatusCode};
 
 use crate::balance::drawn;
 
-pub(crate) use condition::{Condition, QueryParameter};
+pub(crate) use condition::{Condition, QueryParameter, SecretDigest};
 pub(crate) use filters::{Case, Filters, Rewrite, regex};
 use path::Reading;
 pub(crate) use path::{PathPattern, Readings, percent_decoded, without_dots};
@@ -82,6 +82,7 @@ pub(crate) struct FixedResponse {
     pub(crate) status: StatusCode,
     pub(crate) content_type: Option<HeaderValue>,
     pub(crate) body: Bytes,
+    pub(crate) asks_for_password: bool,
 }
 
 /// Which rule matches depends on how a server reads the path.

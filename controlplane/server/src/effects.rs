@@ -9,18 +9,21 @@ mod delegation;
 mod traffic;
 
 use roadstead_core::automation::services_changed_by;
+use roadstead_core::id::SecretName;
 use roadstead_core::id::{ClusterName, ServiceId, TaskDefinitionId};
 use roadstead_core::policy::Context;
 use roadstead_core::state::author::{Author, Automation};
 use roadstead_core::state::document::Document as _;
 use roadstead_core::state::document::event_rule::EventRule;
 use roadstead_core::state::document::user::OperatorRole::Operator;
+use roadstead_core::state::load_balancer::Condition;
 use roadstead_core::state::service::{Service, ServiceSpec};
 use roadstead_core::state::task_definition::NewTaskDefinition;
 use roadstead_core::{ClusterState, Command};
 use serde_json::Value;
 
 use crate::access::container::{self, Overrides};
+use crate::access::grant::MinimumRole::Owner;
 use crate::access::grant::MinimumRole::{Global, InCluster};
 use crate::access::permission::{Actor, Denial, Permission};
 use crate::error::ApiError;
@@ -130,6 +133,10 @@ fn check(state: &ClusterState, caller: Actor<'_>, command: &Command) -> Result<(
                     .filter(|need| need.action == container::USE_HOST),
             )
         }
+        Command::CreateRule { rule, .. } => to_match(state, &rule.conditions),
+        Command::ModifyRule { conditions, .. } => {
+            to_match(state, conditions.as_deref().unwrap_or_default())
+        }
         Command::StartTasks { tasks, .. } => tasks
             .iter()
             .flat_map(|task| {
@@ -216,7 +223,7 @@ fn check(state: &ClusterState, caller: Actor<'_>, command: &Command) -> Result<(
             ScaleService SetSleeping EndScalingActivity PutSchedule DeleteSchedule ChangeVolumes RestoreVolume UseVolumeCopy
             DiscardVolume RemoveVolume CreateLoadBalancer ModifyLoadBalancer DeleteLoadBalancer RegisterLoadBalancerNode
             ForgetLoadBalancerNode CreateTargetGroup ModifyTargetGroup DeleteTargetGroup CreateListener ModifyListener
-            AddListenerCertificates RemoveListenerCertificates DeleteListener CreateRule ModifyRule SetRulePriorities DeleteRule
+            AddListenerCertificates RemoveListenerCertificates DeleteListener SetRulePriorities DeleteRule
             ImportCertificate DeleteCertificate CreateSecret DescribeSecret ProtectSecret PutSecretValue UpdateSecretVersionStage
             ScheduleSecretDeletion DeleteSecret PutParameter DeleteParameter PutEnvironmentFile DeleteEnvironmentFile ChangeNetwork
             ChangeRegistry CreateLogGroup PutRetentionPolicy ConfigureLogGroup DeleteLogGroup CreateAccessKey SwitchAccessKey
@@ -224,6 +231,14 @@ fn check(state: &ClusterState, caller: Actor<'_>, command: &Command) -> Result<(
         } => return Ok(()),
     };
     Ok(caller.check(state, &needs, Context::new())?)
+}
+
+/// A listener rule that matches a secret lets its owner test guesses, and receives the value from clients.
+fn to_match(state: &ClusterState, conditions: &[Condition]) -> Vec<Permission> {
+    let secrets = conditions.iter().filter_map(Condition::secret);
+    let arns = secrets.map(|secret| state.arns().secret(&SecretName::new(secret.name)));
+    arns.map(|arn| Permission::new(container::GET_SECRET, arn, Owner(Operator)))
+        .collect()
 }
 
 /// Changing a rule's schedule or event pattern needs the permissions of all its targets.

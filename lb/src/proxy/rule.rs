@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 use http::Response;
-use http::header::{CONTENT_TYPE, LOCATION};
+use http::header::{CONTENT_TYPE, HeaderValue, LOCATION, WWW_AUTHENTICATE};
 
 use super::LocalResponse;
 use super::refusal::Refusal;
@@ -30,6 +30,10 @@ pub(super) fn fixed(fixed: &FixedResponse, priority: u32) -> LocalResponse {
     if let Some(content_type) = &fixed.content_type {
         let headers = response.headers_mut();
         headers.insert(CONTENT_TYPE, content_type.clone());
+    }
+    if fixed.asks_for_password {
+        let challenge = HeaderValue::from_static("Basic realm=\"Restricted\", charset=\"UTF-8\"");
+        response.headers_mut().insert(WWW_AUTHENTICATE, challenge);
     }
     LocalResponse::Rule(priority, "fixed-response", Box::new(response))
 }

@@ -14,7 +14,7 @@ use crate::login::Login;
 use crate::protocol::Transport;
 use crate::routing::{
     Action, Case, Condition, Filters, FixedResponse, Forward, PathPattern, Pattern, QueryParameter,
-    Redirect, Rewrite, Rule, Weighted, regex, without_root,
+    Redirect, Rewrite, Rule, SecretDigest, Weighted, regex, without_root,
 };
 
 /// Reads the rules of a listener. The target groups that they name must be among `groups`.
@@ -132,7 +132,18 @@ fn read_conditions(listener: &str, rule: &lb::Rule) -> Result<Vec<Condition>, Ta
     for header in &rule.http_headers {
         let name = HeaderName::from_bytes(header.name.as_bytes());
         let name = name.map_err(|_| unfit(listener, "the name of a header", &header.name))?;
-        conditions.push(Condition::Header(name, folding(&header.patterns)));
+        conditions.push(if header.secret_digest.is_empty() {
+            Condition::Header(name, folding(&header.patterns))
+        } else {
+            let (digest, is_password) = (header.secret_digest.clone(), header.is_password);
+            Condition::SecretHeader(
+                name,
+                SecretDigest {
+                    digest,
+                    is_password,
+                },
+            )
+        });
     }
     for query in &rule.query_strings {
         let parameters = query.parameters.iter().map(|parameter| QueryParameter {
@@ -214,6 +225,7 @@ fn read_response(
         status: read_status(listener, response.status_code, answers)?,
         content_type,
         body: Bytes::from(response.body.clone()),
+        asks_for_password: response.asks_for_password,
     })
 }
 

@@ -118,6 +118,7 @@ async fn a_request_goes_by_all_that_a_rule_can_ask() {
             http_headers: vec![lb::HttpHeader {
                 name: "x-version".to_owned(),
                 patterns: vec!["2.*".to_owned()],
+                ..Default::default()
             }],
             http_request_methods: vec!["POST".to_owned()],
             query_strings: vec![lb::QueryString {
@@ -152,6 +153,61 @@ async fn a_request_goes_by_all_that_a_rule_can_ask() {
 }
 
 #[tokio::test]
+async fn a_secret_header_matches_only_its_exact_value() {
+    let web = Backend::text("web").await;
+    let mut lb = Lb::start(&[target("w", web.address)]).await;
+    let requires = |name: &str, is_password| lb::Rule {
+        http_headers: vec![lb::HttpHeader {
+            name: name.to_owned(),
+            secret_digest: ring::digest::digest(&ring::digest::SHA256, b"Op:n*")
+                .as_ref()
+                .to_vec(),
+            is_password,
+            ..Default::default()
+        }],
+        ..rule(&[], &[], &[("web", 1)])
+    };
+    let challenge = lb::Rule {
+        fixed_response: Some(lb::FixedResponse {
+            status_code: 401,
+            asks_for_password: true,
+            ..Default::default()
+        }),
+        ..rule(&[], &[], &[])
+    };
+    let revision = lb.change(|table| {
+        table.listeners[0].rules = vec![
+            requires("x-key", false),
+            requires("authorization", true),
+            challenge,
+        ];
+    });
+    lb.until(|report| report.table_revision == revision).await;
+
+    let mut connection = lb.connect().await;
+    for (header, expected) in [
+        ("X-Key: Op:n*", 200),
+        ("X-Key: op:n*", 401),
+        ("X-Key: Op:n1", 401),
+        ("X-Key: ", 401),
+        // "me:Op:n*", and then "Op:n*" without a user name.
+        ("Authorization: basic bWU6T3A6bio=", 200),
+        ("Authorization: Basic T3A6bio=", 401),
+        ("Authorization: Op:n*", 401),
+    ] {
+        connection
+            .send(&format!("GET / HTTP/1.1\r\nHost: h\r\n{header}\r\n\r\n"))
+            .await;
+        let answer = connection.answer().await;
+        assert_eq!(
+            (answer.status, answer.header("www-authenticate").is_some()),
+            (expected, expected == 401),
+            "{header}"
+        );
+    }
+}
+
+#[tokio::test]
 async fn a_rule_redirects_or_answers_without_any_target() {
     let mut lb = Lb::start(&[]).await;
     let revision = lb.change(|table| {
@@ -173,6 +229,7 @@ async fn a_rule_redirects_or_answers_without_any_target() {
                 status_code: 503,
                 content_type: "application/json".to_owned(),
                 body: "{}".to_owned(),
+                asks_for_password: false,
             }),
             ..rule(&[], &["/closed"], &[])
         };

@@ -13,6 +13,7 @@ fn named(name: &str, port: u16) -> lb::Listener {
         status_code: 200,
         content_type: String::new(),
         body: name.to_owned(),
+        asks_for_password: false,
     };
     lb::Listener {
         listener_arn: name.to_owned(),

@@ -153,9 +153,15 @@ impl ClusterState {
             let owner = &other.id.load_balancer;
             if owner == own || (!listener.attributes.shares_port && self.share_address(own, owner))
             {
+                // `ctl up` names a project's load balancer after the project.
+                let user = match self.find_project(owner.as_str()) {
+                    _ if owner == own => String::new(),
+                    Some(_) => format!(", for project {owner}"),
+                    None => format!(", in load balancer {owner}"),
+                };
                 return Err(Rejection::new(
                     Exception::DuplicateListener,
-                    format!("A listener already exists on port {port}"),
+                    format!("A listener already exists on port {port}{user}"),
                 ));
             }
             rank = rank.max(other.port_rank.saturating_add(1));

@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use crate::id::SecretName;
 use crate::state::ClusterState;
+use crate::state::load_balancer::Condition;
 use crate::state::secret::{CURRENT, Secret, SecretProtection, SecretVersion, check};
 use crate::{Event, Exception, Rejection, Timestamp};
 
@@ -58,7 +59,7 @@ impl ClusterState {
             secret.add(version, vec![CURRENT.to_owned()])?;
         }
         self.secrets.insert(name.clone(), Arc::new(secret));
-        Ok(vec![Event::SecretChanged(name)])
+        Ok(self.secret_changed(name))
     }
 
     pub(super) fn put_secret_value(
@@ -117,7 +118,7 @@ impl ClusterState {
             )));
         }
         self.secrets.remove(&name);
-        Ok(vec![Event::SecretChanged(name)])
+        Ok(self.secret_changed(name))
     }
 
     /// Schedules permanent deletion of a secret. `None` restores it.
@@ -132,7 +133,7 @@ impl ClusterState {
         }
         secret.delete_at = delete_at;
         self.secrets.insert(name.clone(), Arc::new(secret));
-        Ok(vec![Event::SecretChanged(name.clone())])
+        Ok(self.secret_changed(name.clone()))
     }
 
     pub(super) fn describe_secret(
@@ -173,6 +174,18 @@ impl ClusterState {
         })
     }
 
+    /// Load balancers get the digests of the secrets that their rules match.
+    fn secret_changed(&mut self, name: SecretName) -> Vec<Event> {
+        let rules = self.listeners.values().flat_map(|listener| &listener.rules);
+        let mut secrets = rules
+            .flat_map(|(_, rule)| &rule.conditions)
+            .filter_map(Condition::secret);
+        if secrets.any(|secret| secret.name == name.as_str()) {
+            self.routing_version = self.version;
+        }
+        vec![Event::SecretChanged(name)]
+    }
+
     fn change_secret(
         &mut self,
         name: &SecretName,
@@ -183,7 +196,7 @@ impl ClusterState {
         secret.check_not_pending_deletion()?;
         change(&mut secret)?;
         self.secrets.insert(name.clone(), Arc::new(secret));
-        Ok(vec![Event::SecretChanged(name.clone())])
+        Ok(self.secret_changed(name.clone()))
     }
 }
 

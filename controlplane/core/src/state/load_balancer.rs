@@ -21,7 +21,9 @@ use crate::id::{ListenerRef, LoadBalancerName, RuleId, TargetGroupName};
 use crate::{Exception, Rejection, Timestamp};
 pub use action::{Action, FixedResponse, Forward, Redirect};
 pub use attribute::{ListenerAttribute, ListenerAttributes};
-pub use condition::{Condition, QueryParameter, RegexSubject, check as check_conditions};
+pub use condition::{
+    Condition, HeaderSecret, QueryParameter, RegexSubject, check as check_conditions,
+};
 pub use login::{Login, MAX_SESSION_SECONDS, OnUnauthenticated};
 pub use protocol::{ListenerProtocol, Tls};
 pub use rule::Rule;

@@ -160,6 +160,7 @@ impl<L: Log> Session<L> {
                 self.sent = current;
                 if let Some(sealing) = &self.sealing {
                     self.certificates.add(&mut table, &state, sealing).await?;
+                    filters::add_secret_headers(&mut table, &state, sealing).await?;
                     filters::add_logins(&mut table, &state, sealing).await?;
                 }
                 filters::add_web_acls(&mut table, &state);

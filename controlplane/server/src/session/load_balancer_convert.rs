@@ -127,6 +127,7 @@ fn challenge_rule(challenge: &Challenge) -> lb::Rule {
             status_code: 200,
             content_type: "application/octet-stream".to_owned(),
             body: challenge.key_authorization.clone(),
+            asks_for_password: false,
         }),
         ..lb::Rule::default()
     }

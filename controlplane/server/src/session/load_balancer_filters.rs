@@ -4,9 +4,13 @@ use std::collections::BTreeMap;
 
 use prost::Message as _;
 use roadstead_core::ClusterState;
+use roadstead_core::id::SecretName;
 use roadstead_core::state::document;
 use roadstead_core::state::load_balancer::Login;
+use roadstead_core::state::load_balancer::{Condition, Rule};
+use roadstead_core::state::secret::CURRENT;
 use roadstead_proto::lb;
+use sha2::{Digest as _, Sha256};
 use tonic::Status;
 use tracing::error;
 
@@ -81,6 +85,83 @@ pub(super) async fn add_logins(
     Ok(())
 }
 
+/// Completes the header conditions that match a secret. A missing or empty secret matches no request.
+pub(super) async fn add_secret_headers(
+    table: &mut lb::Table,
+    state: &ClusterState,
+    sealing: &Sealing,
+) -> Result<(), Status> {
+    let (arns, mut conditions) = (state.arns(), BTreeMap::new());
+    for listener in state.listeners.values() {
+        for (
+            id,
+            Rule {
+                conditions: own, ..
+            },
+        ) in &listener.rules
+        {
+            if own.iter().any(|condition| condition.secret().is_some()) {
+                conditions.insert(arns.rule(&listener.id, id), own);
+            }
+        }
+    }
+
+    for listener in &mut table.listeners {
+        let mut has_password = false;
+        for rule in &mut listener.rules {
+            let own = conditions
+                .get(&rule.rule_arn)
+                .copied()
+                .into_iter()
+                .flatten();
+            let own = own.filter(|condition| matches!(condition, Condition::HttpHeader { .. }));
+            for (header, condition) in rule.http_headers.iter_mut().zip(own) {
+                if let Some(secret) = condition.secret() {
+                    header.secret_digest = secret_digest(state, sealing, secret.name).await?;
+                    header.is_password = secret.is_password;
+                    has_password |= secret.is_password;
+                }
+            }
+
+            // This rule gets the requests that an earlier one has not admitted.
+            if let Some(response) = &mut rule.fixed_response {
+                response.asks_for_password = has_password && response.status_code == 401;
+            }
+        }
+    }
+    Ok(())
+}
+
+async fn secret_digest(
+    state: &ClusterState,
+    sealing: &Sealing,
+    name: &str,
+) -> Result<Vec<u8>, Status> {
+    let secret = state.secrets.get(&SecretName::new(name));
+    let secret = secret.filter(|secret| secret.delete_at.is_none());
+    let Some((secret, version)) = secret.and_then(|secret| Some((secret, secret.staged(CURRENT)?)))
+    else {
+        error!(
+            secret = name,
+            "a rule matches no request, because its secret is missing"
+        );
+        return Ok(Vec::new());
+    };
+
+    match sealing
+        .open(&sealing::secret(&secret.name, &version.id), &version.value)
+        .await
+    {
+        Ok(value) if value.trim_ascii().is_empty() => Ok(Vec::new()),
+        Ok(value) => Ok(Sha256::digest(value.trim_ascii()).to_vec()),
+        Err(error) if error.is_final() => {
+            error!(secret = name, %error, "a rule matches no request, because its secret cannot be decrypted");
+            Ok(Vec::new())
+        }
+        Err(error) => Err(error.into()),
+    }
+}
+
 async fn open(
     login: &Login,
     listener_arn: &str,
@@ -152,6 +233,7 @@ fn unavailable(rule: &lb::Rule, reason: &str) -> lb::Rule {
             status_code: 503,
             content_type: "text/plain".to_owned(),
             body: reason.to_owned(),
+            asks_for_password: false,
         }),
         forward: Vec::new(),
         redirect: None,

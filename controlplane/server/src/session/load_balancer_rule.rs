@@ -11,9 +11,18 @@ pub(super) fn to_proto(arns: &Arns, arn: String, rule: &Rule) -> lb::Rule {
         match condition {
             Condition::HostHeader(values) => built.host_patterns.clone_from(values),
             Condition::PathPattern(values) => built.path_patterns.clone_from(values),
+            // `load_balancer_filters` adds the digest. No header contains a line break, so nothing matches without it.
+            Condition::HttpHeader { name, .. } if condition.secret().is_some() => {
+                built.http_headers.push(lb::HttpHeader {
+                    name: name.clone(),
+                    patterns: vec!["\n".to_owned()],
+                    ..Default::default()
+                });
+            }
             Condition::HttpHeader { name, values } => built.http_headers.push(lb::HttpHeader {
                 name: name.clone(),
                 patterns: values.clone(),
+                ..Default::default()
             }),
             Condition::HttpRequestMethod(values) => built.http_request_methods.clone_from(values),
             Condition::QueryString(parameters) => {
@@ -90,6 +99,7 @@ pub(super) fn default_to_proto(arns: &Arns, arn: String, action: &Action) -> lb:
                 status_code: response.status_code.into(),
                 content_type: response.content_type.clone(),
                 body: response.body.clone(),
+                asks_for_password: false,
             });
         }
     }

@@ -104,7 +104,11 @@ impl Rule {
             weight,
         });
         let headers = self.header.into_iter();
-        let headers = headers.map(|(name, patterns)| lb::HttpHeader { name, patterns });
+        let headers = headers.map(|(name, patterns)| lb::HttpHeader {
+            name,
+            patterns,
+            ..Default::default()
+        });
         let parameters: Vec<_> = self.query.iter().map(|text| parameter(text)).collect();
         lb::Rule {
             priority,
@@ -131,6 +135,7 @@ impl Rule {
                 status_code: response.status,
                 content_type: response.content_type,
                 body: response.body,
+                asks_for_password: false,
             }),
             ..lb::Rule::default()
         }

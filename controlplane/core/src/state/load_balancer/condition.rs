@@ -50,7 +50,45 @@ pub enum RegexSubject {
     Header(String),
 }
 
+/// A header's value that a secret supplies. The rule has `{{secret:NAME}}`, or `{{password:NAME}}` for HTTP Basic credentials.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct HeaderSecret<'a> {
+    pub name: &'a str,
+    pub is_password: bool,
+}
+
+impl<'a> HeaderSecret<'a> {
+    #[must_use]
+    pub fn parse(value: &'a str) -> Option<Self> {
+        let (kind, name) = value
+            .strip_prefix("{{")?
+            .strip_suffix("}}")?
+            .split_once(':')?;
+        let is_password = kind == "password";
+        (is_password || kind == "secret").then_some(Self { name, is_password })
+    }
+}
+
+impl std::fmt::Display for HeaderSecret<'_> {
+    fn fmt(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        let kind = if self.is_password {
+            "password"
+        } else {
+            "secret"
+        };
+        write!(formatter, "{{{{{kind}:{}}}}}", self.name)
+    }
+}
+
 impl Condition {
+    #[must_use]
+    pub fn secret(&self) -> Option<HeaderSecret<'_>> {
+        let Self::HttpHeader { values, .. } = self else {
+            return None;
+        };
+        values.iter().find_map(|value| HeaderSecret::parse(value))
+    }
+
     /// Returns ELB's field name for this condition.
     #[must_use]
     pub fn field(&self) -> &'static str {
@@ -132,6 +170,11 @@ impl Condition {
             return Err(Rejection::validation(format!(
                 "a {field} condition must have values of 1 to {MAX_VALUE_LENGTH} characters"
             )));
+        }
+        if texts.len() > 1 && self.secret().is_some() {
+            return Err(Rejection::validation(
+                "an http-header condition with a secret can have only that value",
+            ));
         }
         match self {
             Self::HttpHeader { name, .. }
