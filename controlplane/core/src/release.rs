@@ -13,6 +13,7 @@ pub mod databases;
 mod job;
 pub mod rollback;
 mod rollout;
+pub mod variables;
 
 use std::collections::BTreeSet;
 use std::fmt;

@@ -17,6 +17,7 @@ impl ClusterState {
         let stored = self.declarations.entry(project).or_default();
         stored.fields.extend(additions.fields);
         stored.depends_on.extend(additions.depends_on);
+        stored.configuration = additions.configuration.or(stored.configuration.take());
         Ok(Vec::new())
     }
 

@@ -5,7 +5,8 @@ use std::sync::Arc;
 use super::first;
 use crate::Command;
 use crate::state::container_instance::InstanceCondition;
-use crate::state::release::{Progress, ReleaseChange, Step};
+use crate::state::load_balancer::Condition;
+use crate::state::release::{Progress, Release, ReleaseChange, Step};
 use crate::state::settings::SettingChange;
 use crate::state::task::{NewTask, StopCode, TaskStateChange};
 use crate::state::volume::VolumeChange;
@@ -35,6 +36,8 @@ pub(super) fn unknown_before(command: &Command) -> Option<&'static str> {
             (definition.has_pre_stop(), "preStop"),
             (definition.declared_priority().is_some(), PRIORITIES),
         ]),
+        Command::CreateRule { rule, .. } => secret_condition(&rule.conditions),
+        Command::ModifyRule { conditions, .. } => secret_condition(conditions.as_deref()?),
         Command::RequireNextRevision(_) => Some("transactions that register a revision"),
         Command::CreateService {
             spec, request_id, ..
@@ -74,6 +77,10 @@ pub(super) fn unknown_before(command: &Command) -> Option<&'static str> {
                 (release.crash_loop.is_some(), CRASH_LOOPS),
                 (release.request_id.is_some(), REQUEST_IDS),
                 (has_fields(&release.steps), DECLARATIONS),
+                (
+                    has_configuration(release),
+                    "the variables and sources of releases",
+                ),
             ]),
             ReleaseChange::AdvanceRelease { progress, .. } => {
                 matches!(&**progress, Progress::RollBack { steps, .. } if has_fields(steps))
@@ -94,6 +101,21 @@ fn task_feature(task: &NewTask) -> Option<&'static str> {
         (task.settings.low_priority.is_some(), PRIORITIES),
         (task.settings.request_id.is_some(), REQUEST_IDS),
     ])
+}
+
+/// An older server would treat the name of the secret as the value to match.
+fn secret_condition(conditions: &[Condition]) -> Option<&'static str> {
+    let mut secrets = conditions.iter().filter_map(Condition::secret);
+    secrets.next().map(|_| "secrets in header conditions")
+}
+
+fn has_configuration(release: &Release) -> bool {
+    release.source.is_some()
+        || !release.variables.is_empty()
+        || release
+            .baseline
+            .iter()
+            .any(|baseline| baseline.configuration.is_some())
 }
 
 fn has_fields(steps: &[Arc<Step>]) -> bool {

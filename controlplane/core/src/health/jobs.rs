@@ -68,7 +68,7 @@ fn unfinished_release(state: &ClusterState, release: &Release) -> Option<Row> {
         .unfinished_release(&id.cluster, &id.project)
         .filter(|current| current.id == *id)?;
     let reason = format!(
-        "Release {} failed and was not undone, so the services may run different versions ({}). Run `ctl up` or `ctl up --rollback`",
+        "Release {} failed and was not undone, so the services may run different versions ({}). Run `ctl up` or `ctl rollback`",
         id.number,
         release.failures.last()?
     );

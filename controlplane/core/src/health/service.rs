@@ -268,7 +268,7 @@ fn crash_loop(state: &ClusterState, service: &Service, now: Timestamp) -> Option
         crashes::loop_after(state, service, release.finished_at?)?;
         (
             release.id.to_string(),
-            format!("ctl up --rollback --project {}", release.id.project),
+            format!("ctl rollback --project {}", release.id.project),
         )
     } else {
         crashes::loop_after(state, service, primary.updated_at)?;

@@ -3,6 +3,7 @@
 use crate::ClusterState;
 use crate::health::{Health, Kind, Row, Topic};
 use crate::state::document::notification::{Alert, HostImpact, Phase};
+use crate::state::release::Release;
 
 const MAX_LISTED: usize = 10;
 
@@ -14,7 +15,7 @@ pub(super) fn severity(row: &Row) -> Phase {
     }
 }
 
-/// Adds how the failed task ended, because the reason of a failed deployment does not say that.
+/// Adds how the failed task ended, because the reason of a failed deployment does not say that, and the project's newest commit.
 pub(super) fn with_task(state: &ClusterState, row: &Row) -> Alert {
     let mut alert = alert(row);
     let end = row
@@ -28,6 +29,12 @@ pub(super) fn with_task(state: &ClusterState, row: &Row) -> Alert {
         .filter(|end| !alert.cause.contains(end))
     {
         alert.cause = format!("{} Last failed task: {end:.500}.", alert.cause);
+    }
+
+    let project = row.cluster.as_ref().zip(row.project.as_ref());
+    let newest = project.and_then(|(cluster, name)| state.releases_of(cluster, name).pop());
+    if let Some(source) = newest.and_then(Release::describe_source) {
+        alert.cause = format!("{} {source}", alert.cause);
     }
     alert
 }

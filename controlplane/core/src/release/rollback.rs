@@ -12,6 +12,8 @@ use crate::{ClusterState, Rejection};
 
 #[derive(Debug)]
 pub struct Undo<'a> {
+    /// Oldest first.
+    pub releases: Vec<&'a Release>,
     /// Oldest first. A resource returns to its state before its first step.
     pub steps: Vec<&'a Step>,
     pub exemptions: BTreeMap<String, Exemption>,
@@ -61,7 +63,7 @@ pub fn on_request<'a>(
         Some(_) => format!("Release {number} did not succeed."),
     };
     Err(Rejection::client(format!(
-        "{problem} `ctl ps --releases` lists the releases."
+        "{problem} `ctl releases` lists the releases."
     )))
 }
 
@@ -170,6 +172,7 @@ fn undo<'a>(state: &ClusterState, releases: &[&'a Release], is_automatic: bool) 
     steps.retain(|step| !spared.contains(&(step.kind, step.name.clone())));
     let baseline = releases.first().and_then(|first| first.baseline.clone());
     Undo {
+        releases: releases.to_vec(),
         steps,
         exemptions,
         baseline: baseline.unwrap_or_default(),

@@ -1,6 +1,7 @@
 //! A project's numbered releases, as they are stored. [`crate::release`] decides how they proceed.
 
 pub(crate) mod change;
+pub mod configuration;
 mod project;
 mod step;
 
@@ -17,6 +18,7 @@ use crate::Timestamp;
 use crate::id::{ClusterName, DeploymentId, ServiceId, ServiceName, TaskId};
 use crate::state::document::project::{Site, Writers};
 pub use change::{Progress, ReleaseChange};
+use configuration::{Configuration, Source, VariableChange};
 pub use project::{Declarations, ProjectId, Removal};
 pub use step::{DeclaredFields, Difference, FieldChanges, Kind, Outcome, Payload, Step, Verb};
 
@@ -92,6 +94,11 @@ pub struct Release {
     /// The request that submitted it, for logs.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub request_id: Option<String>,
+    /// The source of the code that runs after this release.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub source: Option<Arc<Source>>,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub variables: Vec<VariableChange>,
 }
 
 /// The parts of the project's record that a rollback restores.
@@ -99,6 +106,8 @@ pub struct Release {
 pub struct Baseline {
     pub site: Option<Site>,
     pub writers: Vec<Writers>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub configuration: Option<Arc<Configuration>>,
 }
 
 /// A service of a release.
@@ -198,7 +207,33 @@ impl Release {
             exemptions: BTreeMap::new(),
             crash_loop: None,
             request_id: None,
+            source: None,
+            variables: Vec::new(),
         }
+    }
+
+    /// Says what the release has deployed, such as `Release 7 of shop deployed commit 4f1c20a on main (Fix the cart).`
+    #[must_use]
+    pub fn describe_source(&self) -> Option<String> {
+        let (
+            ReleaseId {
+                project, number, ..
+            },
+            commit,
+        ) = (&self.id, self.source.as_ref()?.git.as_ref()?);
+        let names = Vec::from_iter(
+            self.variables
+                .iter()
+                .take(10)
+                .map(|change| change.name.as_str()),
+        );
+        Some(match names[..] {
+            [] => format!("Release {number} of {project} deployed {commit}."),
+            _ => format!(
+                "Release {number} of {project} changed {} at {commit}.",
+                names.join(", ")
+            ),
+        })
     }
 
     /// Returns the steps that were applied before any rollback.
@@ -220,12 +255,17 @@ impl ReleaseId {
 }
 
 impl ClusterState {
+    /// Returns the project's newest release that was not undone.
+    #[must_use]
+    pub fn current_release(&self, cluster: &ClusterName, project: &str) -> Option<&Release> {
+        let mut releases = self.releases_of(cluster, project).into_iter();
+        releases.rfind(|release| !matches!(release.status, Status::RolledBack | Status::Superseded))
+    }
+
     /// Returns the project's release that is running, or that has failed and left its changes in place.
     #[must_use]
     pub fn unfinished_release(&self, cluster: &ClusterName, project: &str) -> Option<&Release> {
-        let mut releases = self.releases_of(cluster, project).into_iter();
-        let current = releases
-            .rfind(|release| !matches!(release.status, Status::RolledBack | Status::Superseded));
+        let current = self.current_release(cluster, project);
         current.filter(|release| release.status != Status::Succeeded && !project.is_empty())
     }
 

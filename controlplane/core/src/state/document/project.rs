@@ -19,6 +19,8 @@ pub const TAG: &str = "roadstead:project";
 pub const JOB_STARTED_BY: &str = "release";
 /// Container ports that usually serve HTTP. They decide only which port `--host` picks, and how a URL is printed.
 pub const WEB_PORTS: [u16; 6] = [80, 3000, 4000, 5000, 8000, 8080];
+/// The environment that is the project itself.
+pub const PRODUCTION: &str = "production";
 const REVISIONS_WITH_UPLOADS: usize = 10;
 
 /// Stored as `CLUSTER:NAME`. The field names equal those of the API's JSON.
@@ -33,6 +35,11 @@ pub struct Project {
     /// See [`crate::delegation`].
     #[serde(skip_serializing_if = "Option::is_none")]
     pub delegated: Option<bool>,
+    /// For an environment: the project that is its production.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub environment_of: Option<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub protected: Option<bool>,
     pub expires_at_ms: Option<i64>,
     pub site: Option<Site>,
     /// Services are found by their tag, and uploaded files by their prefix.
@@ -252,6 +259,11 @@ impl Project {
     #[must_use]
     pub fn is_delegated(&self) -> bool {
         self.delegated == Some(true)
+    }
+
+    #[must_use]
+    pub fn is_protected(&self) -> bool {
+        self.protected == Some(true)
     }
 
     pub fn names(&self, kind: ResourceKind) -> impl Iterator<Item = &str> {

@@ -1,10 +1,12 @@
 //! The state of a project that outlasts its releases: the fields that its file declares, and its deletion.
 
 use std::collections::BTreeSet;
+use std::sync::Arc;
 
 use imbl::OrdMap;
 use serde::{Deserialize, Serialize};
 
+use super::configuration::Configuration;
 use super::{DeclaredFields, Kind};
 use crate::Timestamp;
 use crate::id::ClusterName;
@@ -26,6 +28,13 @@ impl ProjectId {
         }
     }
 
+    /// The inverse of [`Self::key`].
+    #[must_use]
+    pub fn from_key(key: &str) -> Option<Self> {
+        let (cluster, name) = key.split_once(':')?;
+        Some(Self::new(&ClusterName::new(cluster), name))
+    }
+
     /// Returns the name of the project's record.
     #[must_use]
     pub fn key(&self) -> String {
@@ -40,6 +49,9 @@ pub struct Declarations {
     pub fields: OrdMap<(Kind, String), DeclaredFields>,
     /// By service or job: the services and jobs that it needs.
     pub depends_on: OrdMap<String, BTreeSet<String>>,
+    /// A new one replaces it as a whole.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub configuration: Option<Arc<Configuration>>,
 }
 
 /// The deletion of a project. [`crate::removal`] decides how it proceeds.

@@ -53,6 +53,20 @@ impl World {
         declarations
             .depends_on
             .insert("web".to_owned(), parse(json!(["db"])));
+        let git = json!({"id": "4f1c20a", "subject": "Open", "time": 1, "branch": "main", "repository": "git.example/wiki", "compared_to": ["9d41c7e", "Descendant"]});
+        let source = json!({"git": git, "promoted_from": "release 2 of wiki-staging", "env_files": [".env"], "checkout": "00ff", "unset": ["DEBUG"]});
+        declarations.configuration = parse(json!({
+            "variables": {"LEVEL": {"Plain": "info"}, "KEY": {"Secret": "v2"}},
+            "retired_secrets": {"OLD_KEY": "v1"},
+            "inputs": {"HOST": {"template": "wiki", "origin": "EnvFile"}},
+            "provided": {"DATABASE_URL": {"template": "db://${KEY}", "origin": {"Service": "db"}}},
+            "env_files": {"": [["HOST", "wiki"]]},
+            "containers": {"web/web": {"receives": "All", "templates": {"URL": "https://${HOST}/"}}},
+            "mentioned": ["HOST", "URL"],
+            "file_variables": ["TAG"],
+            "login_secrets": {"wiki:443:40000": "KEY:v2"},
+            "source": source,
+        }));
         self.must(&ReleaseChange::ForgetDeclarations(project.clone()).at(at));
         self.must(
             &ReleaseChange::Declare {
@@ -82,6 +96,10 @@ impl World {
             .into(),
         ];
         release.request_id = Some("7f3a".to_owned());
+        release.source = parse(source);
+        release.variables = parse(
+            json!([{"name": "KEY", "is_unset": false, "secret": {"before": "v1", "after": "v2"}}]),
+        );
         self.must(
             &ReleaseChange::StartRelease {
                 release: release.clone().into(),
