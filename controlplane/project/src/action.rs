@@ -13,7 +13,9 @@ use roadstead_proto::elb::{
     CreateListenerRequest, CreateLoadBalancerRequest, CreateRuleRequest, CreateTargetGroupRequest,
     ModifyListenerRequest, ModifyRuleRequest, ModifyTargetGroupRequest,
 };
-use roadstead_proto::secretsmanager::CreateSecretRequest;
+use roadstead_proto::secretsmanager::{
+    CreateSecretRequest, PutSecretValueRequest, UpdateSecretVersionStageRequest,
+};
 use roadstead_proto::{acm, elb};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value as Json, json};
@@ -51,6 +53,10 @@ pub enum Action {
     SwitchProtocol(Box<SwitchProtocolRequest>, Box<ModifyTargetGroupRequest>),
     #[serde(skip)]
     CreateSecret(Box<CreateSecretRequest>),
+    #[serde(skip)]
+    PutSecret(Box<PutSecretValueRequest>),
+    #[serde(skip)]
+    RestoreSecret(Box<UpdateSecretVersionStageRequest>),
     RequestCertificate(Box<RequestCertificateRequest>),
     RunJob(Box<Job>),
     CreateSchedule(Box<PutScheduleRequest>),
@@ -166,6 +172,8 @@ impl Action {
             | Self::SwitchProtocol(..)
             | Self::ModifySchedule(_)
             | Self::ModifyLoadBalancer
+            | Self::PutSecret(_)
+            | Self::RestoreSecret(_)
             | Self::WithTags(..)
             | Self::UpdateService(_) => Verb::Change,
             Self::DeleteListener(_)
@@ -180,7 +188,15 @@ impl Action {
     /// Returns whether it is written together with the release, and not as one of its steps.
     #[must_use]
     pub fn is_prerequisite(&self) -> bool {
-        matches!(self, Self::CreateCluster | Self::CreateSecret(_))
+        *self == Self::CreateCluster || self.writes_secret()
+    }
+
+    #[must_use]
+    pub fn writes_secret(&self) -> bool {
+        matches!(
+            self,
+            Self::CreateSecret(_) | Self::PutSecret(_) | Self::RestoreSecret(_)
+        )
     }
 
     /// Returns whether it may contain a login's client secret, or the URL of a hook or an alarm.

@@ -118,7 +118,13 @@ fn named(values: &[Json]) -> Option<Map<String, Json>> {
 /// Appends `name` to `path`. ELB fields are capitalized in JSON but not in project files, so the first letter is
 /// lowercased, except in user-defined names.
 fn joined(path: &str, name: &str) -> String {
-    let given = ["environment", "secrets", "dockerLabels"];
+    let given = [
+        "environment",
+        "secrets",
+        "secretTemplates",
+        "dockerLabels",
+        "options",
+    ];
     let given = given.iter().any(|list| path.ends_with(list));
     let mut letters = name.chars();
     let small = match letters.next() {

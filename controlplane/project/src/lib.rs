@@ -15,6 +15,8 @@
 //! action  site  live                    the API calls of a plan; the listeners of a host name; live resources as requests
 //! spec  current                         the desired state; the current state
 //! policy                                the rules that each front end chooses
+//! source                                doubts about the files of a release
+//! variables                             the environment of containers
 //! fields  normal  defaults              the class of each field; one spelling for values; the defaults of services
 //! scaling  storage  difference  arn     sections of a project file, and utilities
 //! ```
@@ -33,9 +35,11 @@ pub mod record;
 pub mod rollback;
 pub mod scaling;
 pub mod site;
+pub mod source;
 pub mod spec;
 pub mod steps;
 pub mod storage;
+pub mod variables;
 
 pub use action::Action;
 pub use current::{Current, Revision};

@@ -15,8 +15,12 @@ mod service;
 
 use std::collections::BTreeSet;
 
-use roadstead_core::state::document::project::{Resource, ResourceKind, files_prefix};
+use roadstead_core::state::document::project::{
+    Resource, ResourceKind, files_prefix, variables_prefix,
+};
 use roadstead_core::state::release::{Difference, FieldChanges, Kind};
+use roadstead_core::state::secret::CURRENT;
+use roadstead_proto::secretsmanager::UpdateSecretVersionStageRequest;
 
 use crate::action::Retag;
 use crate::{Action, Current, Spec};
@@ -105,11 +109,36 @@ fn prerequisites(project: &Spec, current: &Current) -> Vec<Change> {
             Action::CreateSecret(Box::new(request.clone())),
         ));
     }
-    if let Some(request) = &project.new_certificate {
+    for request in &project.secret_values {
+        let action = Action::PutSecret(Box::new(request.clone()));
+        changes.push(Change::of(Kind::Secret, request.secret_id(), action));
+    }
+    if project.rollback.is_some() {
+        changes.extend(restored_secrets(project));
+    }
+    for request in &project.new_certificates {
         let action = Action::RequestCertificate(Box::new(request.clone()));
         changes.push(Change::of(Kind::Certificate, request.domain_name(), action));
     }
     changes
+}
+
+fn restored_secrets(project: &Spec) -> impl Iterator<Item = Change> {
+    project.variable_changes.iter().filter_map(|change| {
+        let versions = change.secret.clone()?;
+        let name = format!("{}{}", variables_prefix(&project.record.name), change.name);
+        let request = UpdateSecretVersionStageRequest {
+            secret_id: Some(name.clone()),
+            version_stage: Some(CURRENT.to_owned()),
+            remove_from_version_id: Some(versions.before?),
+            move_to_version_id: Some(versions.after?),
+        };
+        Some(Change::of(
+            Kind::Secret,
+            &name,
+            Action::RestoreSecret(request.into()),
+        ))
+    })
 }
 
 /// Returns the reasons why a plan cannot be applied.

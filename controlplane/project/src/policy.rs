@@ -79,6 +79,15 @@ impl Policy {
         }
     }
 
+    /// A change of variables names only each service's revision.
+    #[must_use]
+    pub fn for_variables() -> Self {
+        Self {
+            deploys_before_routing: true,
+            ..Self::for_rollback()
+        }
+    }
+
     pub(crate) fn for_rollback() -> Self {
         Self {
             needs_record: true,

@@ -84,10 +84,14 @@ pub fn planned(project: &Spec, changes: &[Change]) -> (Project, Vec<Resource>) {
     )
 }
 
-/// Returns the new declarations that no step will record: the dependencies, and the fields of unchanged resources.
+/// Returns the new declarations that no step will record: the configuration, the dependencies, and the fields of unchanged resources.
 #[must_use]
 pub fn declarations(project: &Spec, current: &Current, changes: &[Change]) -> Declarations {
     let (stored, mut additions) = (&current.declarations, Declarations::default());
+    additions.configuration = project
+        .configuration
+        .clone()
+        .filter(|configuration| stored.configuration.as_ref() != Some(configuration));
 
     for change in changes {
         let resource = (change.kind, change.name.clone());

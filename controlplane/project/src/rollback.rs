@@ -7,6 +7,7 @@ use std::collections::BTreeMap;
 
 use roadstead_core::Rejection;
 use roadstead_core::release::rollback::Undo;
+use roadstead_core::release::variables;
 use roadstead_core::state::document::project::Project;
 use roadstead_core::state::release::{FieldChanges, Kind, Step, Verb};
 use serde_json::json;
@@ -75,12 +76,20 @@ pub(crate) fn restorable(current: &Current, change: &Change) -> Option<FieldChan
 }
 
 /// Returns the specification that undoes these steps. `record` is the project's current one.
-pub fn spec(undo: &Undo<'_>, record: Project) -> Result<Spec, Rejection> {
+pub fn spec(
+    undo: &Undo<'_>,
+    variables: Option<variables::Undo>,
+    record: Project,
+) -> Result<Spec, Rejection> {
     let mut spec = Spec {
         record,
         policy: Policy::for_rollback(),
         ..Spec::default()
     };
+    if let Some(variables) = variables {
+        spec.configuration = Some(variables.configuration.into());
+        spec.variable_changes = variables.changes;
+    }
     spec.record.site.clone_from(&undo.baseline.site);
     spec.record.writers = undo.baseline.writers.iter().cloned().collect();
 

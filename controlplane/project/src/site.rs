@@ -9,7 +9,7 @@ use roadstead_proto::elb::{
 use crate::spec::Listener;
 
 /// Leaves room for the user's own rules before it.
-const RULE_PRIORITY: i32 = 40_000;
+pub const RULE_PRIORITY: i32 = 40_000;
 
 /// Returns a certificate that covers the host, and prefers one that is issued.
 #[must_use]

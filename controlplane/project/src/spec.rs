@@ -5,9 +5,11 @@
 pub(crate) mod writers;
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 
 use roadstead_core::Rejection;
 use roadstead_core::state::document::project::Project;
+use roadstead_core::state::release::configuration::{Configuration, VariableChange};
 use roadstead_core::state::release::{FieldChanges, Kind};
 use roadstead_proto::acm::RequestCertificateRequest;
 use roadstead_proto::console::{self as wire, PutScheduleRequest};
@@ -16,7 +18,7 @@ use roadstead_proto::elb::{
     CreateListenerRequest, CreateLoadBalancerRequest, CreateRuleRequest, CreateTargetGroupRequest,
     ListenerAttribute,
 };
-use roadstead_proto::secretsmanager::CreateSecretRequest;
+use roadstead_proto::secretsmanager::{CreateSecretRequest, PutSecretValueRequest};
 use serde::{Deserialize, Serialize};
 
 use crate::{Policy, scaling};
@@ -48,8 +50,13 @@ pub struct Spec {
     pub waits_for: BTreeMap<String, BTreeSet<String>>,
     pub scaling: Vec<scaling::Put>,
     pub new_secrets: Vec<CreateSecretRequest>,
-    /// Listeners name it by its domain until it exists.
-    pub new_certificate: Option<RequestCertificateRequest>,
+    /// New values for secrets that exist.
+    pub secret_values: Vec<PutSecretValueRequest>,
+    /// Listeners name them by their domains until they exist.
+    pub new_certificates: Vec<RequestCertificateRequest>,
+    /// `None` leaves the stored one as it is.
+    pub configuration: Option<Arc<Configuration>>,
+    pub variable_changes: Vec<VariableChange>,
     pub external_volumes: BTreeSet<String>,
     /// In a rollback, the other fields have only the resources that return to an earlier state.
     pub rollback: Option<Rollback>,
@@ -172,7 +179,14 @@ impl Spec {
             jobs: spec.jobs.into_iter().map(job).collect(),
             schedules: spec.schedules,
             new_secrets: spec.new_secrets,
-            new_certificate: spec.new_certificate,
+            secret_values: Vec::new(),
+            new_certificates: spec
+                .new_certificate
+                .into_iter()
+                .chain(spec.other_certificates)
+                .collect(),
+            configuration: None,
+            variable_changes: Vec::new(),
             external_volumes: spec.external_volumes.into_iter().collect(),
             only: spec.only.into_iter().collect(),
             rollback: None,
@@ -197,6 +211,7 @@ impl Spec {
             self.schedules.len(),
             self.scaling.len(),
             self.new_secrets.len(),
+            self.new_certificates.len(),
         ];
         if counts.iter().sum::<usize>() > MAX_RESOURCES || self.depends_on.len() > MAX_DEPENDENTS {
             return Err(Rejection::invalid(format!(

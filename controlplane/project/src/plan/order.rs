@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use roadstead_core::state::release::Kind;
 use roadstead_proto::ecs::{CreateServiceRequest, DeploymentConfiguration};
 
-use super::prune::{abandoned_groups, groups_of};
+use super::prune::{abandoned_groups, groups_of, registered_groups};
 use crate::spec::writers::successors;
 use crate::{Action, Change, Current, Spec};
 
@@ -38,7 +38,9 @@ pub(super) fn sort(project: &Spec, current: &Current, changes: &mut [Change]) {
         let groups = service
             .into_iter()
             .flat_map(|service| &service.load_balancers);
-        let groups = groups.map(|target| (Kind::TargetGroup, target.target_group_arn()));
+        let groups = groups
+            .flat_map(registered_groups)
+            .map(|group| (Kind::TargetGroup, group));
         let own = [
             (Kind::Service, name),
             (Kind::Job, name),

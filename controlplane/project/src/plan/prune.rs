@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use roadstead_core::state::document::project::TAG;
 use roadstead_core::state::release::Kind;
-use roadstead_proto::ecs::{Service, Tag};
+use roadstead_proto::ecs::{LoadBalancer as Registration, Service, Tag};
 use roadstead_proto::elb::{Action as Target, Listener, Rule};
 
 use super::{Change, restrictions};
@@ -282,8 +282,18 @@ fn has(balancer: &LoadBalancer, listener: &Listener) -> bool {
 }
 
 pub(super) fn groups_of(service: &Service) -> impl Iterator<Item = &str> {
-    let arns = service.load_balancers.iter();
-    arns.filter_map(|balancer| balancer.target_group_arn.as_deref().map(target_group_name))
+    service.load_balancers.iter().flat_map(registered_groups)
+}
+
+/// Returns the names of a registration's target group and of its alternate.
+pub(super) fn registered_groups(target: &Registration) -> impl Iterator<Item = &str> {
+    let alternates = target.advanced_configuration.iter();
+    let alternates = alternates.flat_map(|advanced| &advanced.alternate_target_group_arn);
+    target
+        .target_group_arn
+        .iter()
+        .chain(alternates)
+        .map(|arn| target_group_name(arn))
 }
 
 /// Returns the names of the target groups to which these actions forward.

@@ -196,7 +196,9 @@ fn rule(project: &Spec, listener: &str, file: &CreateRuleRequest, current: &Curr
         return resource.create(&declared, Action::CreateRule(request.into()));
     };
 
-    if project.policy.names_resources && denies(&live.actions) {
+    let route = live.values().remove("actions.route");
+    let is_own_route = route.is_some_and(|route| resource.is_own("actions.route", &route));
+    if project.policy.names_resources && denies(&live.actions) && !is_own_route {
         declared.actions.clear();
     }
 

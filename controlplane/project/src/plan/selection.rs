@@ -4,8 +4,7 @@ use std::collections::BTreeSet;
 
 use roadstead_core::state::release::Kind;
 
-use super::prune::{abandoned_groups, groups, groups_of};
-use crate::arn::target_group_name;
+use super::prune::{abandoned_groups, groups, groups_of, registered_groups};
 use crate::{Action, Change, Current, Spec};
 
 /// Drops the changes that concern only other workloads. Those that concern none, such as a certificate, stay.
@@ -19,12 +18,7 @@ pub(super) fn apply(project: &Spec, current: &Current, changes: &mut Vec<Change>
         own_groups.extend(current.services.get(*name).into_iter().flat_map(groups_of));
         if let Some(service) = project.service(name) {
             families.insert(service.task_definition());
-            own_groups.extend(
-                service
-                    .load_balancers
-                    .iter()
-                    .map(|target| target_group_name(target.target_group_arn())),
-            );
+            own_groups.extend(service.load_balancers.iter().flat_map(registered_groups));
         }
     }
     let mut missing_listeners = Vec::new();
