@@ -3,10 +3,12 @@
 mod access;
 mod data;
 mod delegation;
+mod environments;
 mod fixture;
 mod removal;
 mod retries;
 mod rollbacks;
+mod variables;
 
 use futures_util::future::join_all;
 use roadstead_core::health;

@@ -16,7 +16,7 @@ use crate::store::document;
 const DENIED: Result<(), &str> = Err("not authorized");
 const SECRETS: &str = "/spec/taskDefinitions/0/containerDefinitions/0/secrets";
 
-async fn operator(fixture: &Fixture, cluster: &str) -> Principal {
+pub(super) async fn operator(fixture: &Fixture, cluster: &str) -> Principal {
     let server = &fixture.server;
     server
         .ok("ecs:CreateCluster", json!({"clusterName": cluster}))
@@ -46,13 +46,13 @@ fn first_release() -> File {
     )
 }
 
-async fn release(fixture: &Fixture, user: &Principal, file: File, expected: &str) {
+pub(super) async fn release(fixture: &Fixture, user: &Principal, file: File, expected: &str) {
     fixture
         .finish(&fixture.submit_as(user, file).await.unwrap(), expected)
         .await;
 }
 
-async fn rejects(fixture: &Fixture, user: &Principal, file: File, expected: &str) {
+pub(super) async fn rejects(fixture: &Fixture, user: &Principal, file: File, expected: &str) {
     let error = fixture.submit_as(user, file).await.expect_err(expected);
     assert!(error.message().contains(expected), "{expected}: {error}");
 }

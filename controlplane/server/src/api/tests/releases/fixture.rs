@@ -126,6 +126,28 @@ impl File {
         Self(json!({"rollback": {"project": "shop", "number": number}}))
     }
 
+    /// Each change is `NAME=VALUE`, `secret:NAME=VALUE`, or `NAME` to unset it.
+    pub(super) fn variables(project: &str, changes: &str) -> Self {
+        let (mut set, mut unset) = (Vec::new(), Vec::new());
+        for change in changes.split_whitespace() {
+            match change.trim_start_matches("secret:").split_once('=') {
+                Some((name, value)) => set.push(
+                    json!({"name": name, "value": value, "secret": change.starts_with("secret:")}),
+                ),
+                None => unset.push(change),
+            }
+        }
+        Self(json!({"variables": {"project": project, "set": set, "unset": unset}}))
+    }
+
+    /// Adds what a client of version 0.5.0 sends.
+    pub(super) fn source(self, source: &Value) -> Self {
+        self.set(
+            "/spec/configuration",
+            json!(json!({"source": source}).to_string()),
+        )
+    }
+
     pub(super) fn request(self) -> ReleaseRequest {
         serde_json::from_value(self.0).unwrap()
     }

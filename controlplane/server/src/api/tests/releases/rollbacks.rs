@@ -139,7 +139,7 @@ async fn without_rollback_the_project_has_a_problem_until_the_user_returns() {
         Vec::from_iter(running.map(|service| service.task_definition().to_owned())),
         ["web:1", "worker:2"]
     );
-    assert!(project_problems(&fixture)[0].contains("ctl up --rollback"));
+    assert!(project_problems(&fixture)[0].contains("ctl rollback"));
 
     fixture.release(File::rollback(None), "SUCCEEDED").await;
     assert_eq!(
