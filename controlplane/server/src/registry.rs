@@ -13,7 +13,7 @@ mod agents;
 mod blobs;
 mod cache;
 mod checks;
-mod images;
+pub(crate) mod images;
 pub(crate) mod lifecycle;
 pub(crate) mod manifest;
 mod peers;

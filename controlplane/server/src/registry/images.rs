@@ -141,7 +141,7 @@ impl Registry {
 }
 
 /// Returns a repository that clients may write to.
-pub(super) fn for_push(state: &ClusterState, name: &str) -> Result<Repository, Rejection> {
+pub(crate) fn for_push(state: &ClusterState, name: &str) -> Result<Repository, Rejection> {
     match state.registry.settings.cache_rule(name) {
         Some((rule, _)) => {
             let message = format!(

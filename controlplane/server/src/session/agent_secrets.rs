@@ -9,8 +9,10 @@ use std::time::Duration;
 
 use roadstead_core::ClusterState;
 use roadstead_core::id::TaskId;
+use roadstead_core::release::variables;
 use roadstead_core::state::environment_file::object;
 use roadstead_core::state::secret::Source;
+use roadstead_core::state::task::Task;
 use roadstead_core::state::task_definition::extensions::expand_templates;
 use roadstead_proto::agent::{ContainerSecrets, DesiredTask, DesiredTasks, RegistryCredentials};
 use roadstead_proto::ecs::ContainerDefinition;
@@ -105,7 +107,11 @@ async fn of_task(
     sources: &SecretSources,
 ) -> Result<Vec<ContainerSecrets>, Failure> {
     let sealing = &*sources.sealing;
-    if let Some(starting) = state.tasks.get(&TaskId::new(&task.task_id)) {
+    let starting = state
+        .tasks
+        .get(&TaskId::new(&task.task_id))
+        .map(AsRef::as_ref);
+    if let Some(starting) = starting {
         check_execution_role(state, starting).map_err(|denial| Failure::Missing(denial.message))?;
     }
     let from_aws = sources.aws.values(state, &TaskId::new(&task.task_id))?;
@@ -121,7 +127,7 @@ async fn of_task(
         let registry_credentials = match pull {
             Some(secret) => Some(credentials(
                 secret,
-                &value(secret, from_aws, state, sealing).await?,
+                &value(secret, starting, from_aws, state, sealing).await?,
             )?),
             None => None,
         };
@@ -134,7 +140,7 @@ async fn of_task(
         for secret in &container.secrets {
             let name = secret.name.clone().unwrap_or_default();
             let value_from = secret.value_from.as_deref().unwrap_or_default();
-            let value = value(value_from, from_aws, state, sealing).await?;
+            let value = value(value_from, starting, from_aws, state, sealing).await?;
             // A name that starts with a slash is a file path, never a variable.
             if name.starts_with('/') {
                 secrets.files.insert(name, value);
@@ -180,6 +186,7 @@ fn variable(value_from: &str, value: Vec<u8>) -> Result<String, Failure> {
 
 async fn value(
     value_from: &str,
+    task: Option<&Task>,
     from_aws: Option<&aws::Values>,
     state: &ClusterState,
     sealing: &Sealing,
@@ -208,6 +215,10 @@ async fn value(
             version,
             json_key,
         } => {
+            // A reference with an ARN can choose its own version.
+            let task = task.filter(|_| value_from == secret.name.as_str());
+            let earlier = task.and_then(|task| variables::earlier_version(state, task, secret));
+            let version = earlier.unwrap_or(version);
             let sealed_as = sealing::secret(&secret.name, &version.id);
             let value = sealing.open(&sealed_as, &version.value).await?;
             (value, format!("secret {}", secret.name), json_key)

@@ -1,8 +1,11 @@
 //! Projects, for `ctl up`, `ctl ps` and `ctl down`.
 
 mod call;
+mod configuration;
 mod delegation;
+mod deployed;
 mod dry_run;
+mod environment;
 mod inventory;
 mod protocol;
 pub(crate) mod release;
@@ -13,6 +16,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use roadstead_core::delegation::{in_tags, repositories, retag};
 use roadstead_core::id::{ClusterName, VolumeId};
+use roadstead_core::release::variables;
 use roadstead_core::state::document::DocumentKind;
 use roadstead_core::state::document::project::{self, Project, Resource, ResourceKind};
 use roadstead_core::state::release::ProjectId;
@@ -34,10 +38,12 @@ operations! {
     [grpc(console::projects_rpc), console] {
         GetProject: get, read(InCluster(Viewer)).on(&[on::clusters]);
         ListProjects: list, read(InCluster(Viewer)).on(&[on::clusters]);
+        ListVariables: configuration::list_variables, same_as("roadstead:GetProject");
     }
     [grpc(console::projects_rpc)] {
         PutProject: put, write(InCluster(Operator)).on(&[on::clusters]);
         DeleteProject: removal::delete, write(InCluster(Operator)).on(&[on::clusters]);
+        GetConfiguration: configuration::get, read(Anyone);
         ListUsableHosts: container_instance::list_usable, same_as("ecs:ListContainerInstances");
         CheckChanges: dry_run::check, read(InAnyCluster(Viewer));
         SwitchProtocol: protocol::switch, write(Owner(Operator)).owned_by(on::owner::switched_group);
@@ -59,6 +65,7 @@ async fn put(
     let (state, key) = (api.read().await?, project::key(&cluster, &update.name));
     let stored = document::find(&state, &key)?;
     delegation::check_host_folder(&cluster, &update)?;
+    environment::settle(api, &state, stored.as_ref(), &mut update)?;
     let changes_delegation =
         delegation::settle(api, &state, &cluster, stored.as_ref(), &mut update)?;
     let state = document::change(api, &key, |state, stored: Option<Project>| {
@@ -174,6 +181,11 @@ fn check_preview(
             "A project and a preview cannot both be named {name}. Choose another name."
         )));
     }
+    if exists && stored.is_none() && update.environment_of.is_some() {
+        return Err(Rejection::invalid(format!(
+            "A project and an environment cannot both be named {name}. Choose another name."
+        )));
+    }
     if update.preview_of.is_none() {
         return update.expires_at_ms.map_or(Ok(()), |_| {
             Err(Rejection::invalid("Only a preview can expire."))
@@ -231,7 +243,11 @@ async fn get(
         services.filter_map(|service| state.task_definitions.get(&service.spec.task_definition));
     let containers = definitions.flat_map(|definition| &definition.content.containers);
     let used = BTreeSet::from_iter(containers.flat_map(ContainerDefinition::secret_references));
+    let variables = variables::secrets(&state, &ProjectId::new(&cluster, name));
     let secrets = state.secrets.keys().filter(|secret| {
+        if let Some(variable) = secret.as_str().strip_prefix(&prefixes[0]) {
+            return variables.contains_key(variable);
+        }
         used.contains(secret.as_str())
             || prefixes
                 .iter()
@@ -270,6 +286,8 @@ async fn list(
         |Project {
              name,
              preview_of,
+             environment_of,
+             protected,
              expires_at_ms,
              site,
              ..
@@ -279,6 +297,8 @@ async fn list(
                 Project {
                     name,
                     preview_of,
+                    environment_of,
+                    protected,
                     expires_at_ms,
                     site,
                     ..Project::default()
@@ -286,9 +306,10 @@ async fn list(
             )
         },
     );
+    let projects = Vec::from_iter(BTreeMap::from_iter(summaries).into_values());
+    let traffic = super::problems::traffic(api).await;
     Ok(wire::ListProjectsResponse {
-        projects: mirror::to_proto(&Vec::from_iter(
-            BTreeMap::from_iter(summaries).into_values(),
-        ))?,
+        summaries: status::summaries(&state, &cluster, &projects, &traffic),
+        projects: mirror::to_proto(&projects)?,
     })
 }

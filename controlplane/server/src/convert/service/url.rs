@@ -80,7 +80,9 @@ fn url(
                 let mut prefixes = paths.iter().map(|path| path.trim_end_matches('*'));
                 path = prefixes.find(is_literal)?;
             }
+            // The URL is right for a client that may use it.
             Condition::SourceIp(_) => {}
+            Condition::HttpHeader { .. } if condition.secret().is_some() => {}
             Condition::HttpHeader { .. }
             | Condition::HttpRequestMethod(_)
             | Condition::Regex { .. }

@@ -87,7 +87,8 @@ fn task_view(
     task: &Task,
     now: Timestamp,
 ) -> console::TaskView {
-    let healthy = fitness(state, service, task, now) == Fitness::Healthy;
+    let fitness = fitness(state, service, task, now);
+    let healthy = fitness == Fitness::Healthy;
     let target = if service.spec.load_balancers.is_empty() {
         None
     } else if task.draining_until.is_some() {
@@ -100,7 +101,12 @@ fn task_view(
         .values()
         .any(|health| matches!(health, TargetHealth::Unhealthy { .. }))
     {
-        Some("unhealthy")
+        // Within its grace period, a task that fails its checks is only slow to start.
+        Some(if fitness == Fitness::Pending {
+            "initial"
+        } else {
+            "unhealthy"
+        })
     } else if healthy {
         Some("healthy")
     } else {

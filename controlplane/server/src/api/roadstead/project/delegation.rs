@@ -59,16 +59,28 @@ pub(super) fn settle(
     let changes = project.is_delegated() != was_delegated
         && project.delegated != current(api, state, cluster, &project.name, stored);
     if changes {
-        let needs = [Permission::new(
-            "roadstead:DelegateProject",
-            state.arns().cluster(cluster),
-            Global(Operator),
-        )];
-        api.context
-            .actor(&api.context.to_author(state))
-            .check(state, &needs, Context::new())?;
+        require_global_operator(api, state, cluster, "roadstead:DelegateProject")?;
     }
     Ok(changes)
+}
+
+/// A policy can grant the action. Of the built-in roles, only global ones have it.
+pub(super) fn require_global_operator(
+    api: &Api,
+    state: &ClusterState,
+    cluster: &ClusterName,
+    action: &'static str,
+) -> Result<(), ApiError> {
+    let needs = [Permission::new(
+        action,
+        state.arns().cluster(cluster),
+        Global(Operator),
+    )];
+    let author = api.context.to_author(state);
+    Ok(api
+        .context
+        .actor(&author)
+        .check(state, &needs, Context::new())?)
 }
 
 /// An admin who deploys the project later mounts this folder, so it must not be another project's.

@@ -5,11 +5,15 @@
 
 mod describe;
 mod execute;
+mod files;
+mod intent;
 mod planning;
+mod promotion;
 pub(crate) mod runner;
 mod spec;
 pub(in crate::api) mod submit;
 mod survey;
+mod variable_changes;
 
 use roadstead_core::state::release::ReleaseId;
 use roadstead_core::{Exception, Rejection};
@@ -20,6 +24,8 @@ use crate::api::Api;
 use crate::api::table::operations;
 use crate::convert::{given, name};
 use crate::error::ApiError;
+pub(super) use describe::source as describe_source;
+pub(super) use planning::stored_record;
 
 // Policies that were written for `ctl apply` have no action for releases, so each read and change is checked as the call that it is.
 operations! {

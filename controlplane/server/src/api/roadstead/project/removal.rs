@@ -14,6 +14,7 @@ use roadstead_proto::console::{DeleteProjectRequest, DeleteProjectResponse};
 use roadstead_wire::Fault;
 use tracing::info;
 
+use super::release::stored_record;
 use crate::access::audit;
 use crate::actions::trail::recording;
 use crate::api::{Api, table};
@@ -46,6 +47,13 @@ pub(super) async fn delete(
         &name::cluster(request.cluster.as_deref()),
         given(request.name.as_deref(), "name")?,
     );
+    if stored_record(&api.newest(), &id.cluster, &id.name)?.is_protected() {
+        let message = format!(
+            "{} is protected. To delete it, first deploy it with `ctl up --protect=false`.",
+            id.name
+        );
+        return Err(Rejection::client(message).into());
+    }
     let pass = Pass::new(api, &id, request.volumes())?;
     let stored = api.newest().removals.get(&id).cloned();
 

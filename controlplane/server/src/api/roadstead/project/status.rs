@@ -8,11 +8,12 @@ use roadstead_core::health::{self, Health, RECENT, Traffic, running_tasks};
 use roadstead_core::id::{ClusterName, ServiceId};
 use roadstead_core::network::names;
 use roadstead_core::state::document::project::{self, Project, ResourceKind};
+use roadstead_core::state::release::ProjectId;
 use roadstead_core::state::schedule::outcome::{RunStatus, run_reports};
 use roadstead_core::state::schedule::{Schedule, ScheduleId};
 use roadstead_core::state::service::{RolloutState, Service, ServiceStatus};
 use roadstead_core::state::task::Task;
-use roadstead_proto::console::ProjectWorkload;
+use roadstead_proto::console::{ProjectSummary, ProjectWorkload};
 
 use crate::convert::count;
 use crate::convert::service::url::urls;
@@ -51,6 +52,67 @@ pub(super) fn workloads(
         );
     }
     rows
+}
+
+/// Returns the rows of `ctl ps --all`, in the order of `projects`.
+pub(super) fn summaries(
+    state: &ClusterState,
+    cluster: &ClusterName,
+    projects: &[Project],
+    traffic: &BTreeMap<ServiceId, Traffic>,
+) -> Vec<ProjectSummary> {
+    let mut by_project = BTreeMap::<_, Vec<_>>::new();
+    let active = state.services.values().filter(|service| {
+        service.id.cluster == *cluster && service.status == ServiceStatus::Active
+    });
+    for service in active {
+        if let Some(name) = project::owner(service) {
+            by_project.entry(name).or_default().push(service_row(
+                state,
+                service,
+                traffic.get(&service.id).copied().unwrap_or_default(),
+            ));
+        }
+    }
+
+    let summary = |project: &Project| {
+        let rows = by_project.remove(project.name.as_str()).unwrap_or_default();
+        let release = state.current_release(cluster, &project.name);
+        let is_active = release.is_some_and(|release| release.status.is_active());
+        let has_failed = !is_active && state.unfinished_release(cluster, &project.name).is_some();
+        let health = if rows.iter().any(|row| row.outage.is_some()) {
+            "down"
+        } else if has_failed || rows.iter().any(|row| row.problem.is_some()) {
+            "degraded"
+        } else if is_active || rows.iter().any(|row| row.status().starts_with("deploying")) {
+            "deploying"
+        } else if rows.iter().all(|row| row.status() == "stopped") {
+            "stopped"
+        } else {
+            "healthy"
+        };
+
+        let mut urls = Vec::from_iter(rows.iter().flat_map(|row| row.urls.iter().cloned()));
+        urls.sort_by_key(|url| {
+            (
+                !url.starts_with("https"),
+                !url.starts_with("http"),
+                url.len(),
+            )
+        });
+        let configuration = state.configuration(&ProjectId::new(cluster, &project.name));
+        ProjectSummary {
+            name: Some(project.name.clone()),
+            health: Some(health.to_owned()),
+            services: rows.into_iter().filter_map(|row| row.name).collect(),
+            urls,
+            release: release.map(|release| release.id.number),
+            source: configuration.and_then(|configuration| {
+                super::release::describe_source(configuration.source.as_ref()?)
+            }),
+        }
+    };
+    projects.iter().map(summary).collect()
 }
 
 fn row(kind: &str, name: &str, status: &str) -> ProjectWorkload {

@@ -6,6 +6,7 @@ use roadstead_core::ClusterState;
 use roadstead_core::id::TaskDefinitionId;
 use roadstead_core::release::{self, Next};
 use roadstead_core::state::document::project;
+use roadstead_core::state::release::configuration::{Source, VariableChange};
 use roadstead_core::state::release::{Cause, Difference, Failure, Kind, Release, Status, Step};
 use roadstead_core::state::service::ServiceStatus;
 use roadstead_core::state::task::LastStatus;
@@ -94,6 +95,29 @@ pub(super) fn release(state: &ClusterState, release: &Release) -> wire::Release 
         },
         current: Vec::new(),
         crash_loop: release.crash_loop.as_deref().map(failure),
+        source: release.source.as_deref().and_then(source),
+        variables: release.variables.iter().map(variable).collect(),
+    }
+}
+
+pub(in crate::api::roadstead::project) fn source(source: &Source) -> Option<wire::ReleaseSource> {
+    let commit = source.git.as_ref();
+    let described = wire::ReleaseSource {
+        repository: commit.and_then(|commit| commit.repository.clone()),
+        commit: commit.map(|commit| commit.id.clone()),
+        branch: commit.and_then(|commit| commit.branch.clone()),
+        subject: commit.map(|commit| commit.subject.clone()),
+        clean: commit.map(|commit| commit.is_clean),
+        promoted_from: source.promoted_from.clone(),
+    };
+    Some(described).filter(|described| *described != wire::ReleaseSource::default())
+}
+
+pub(super) fn variable(change: &VariableChange) -> wire::VariableChange {
+    wire::VariableChange {
+        name: Some(change.name.clone()),
+        action: Some(if change.is_unset { "unset" } else { "set" }.to_owned()),
+        secret: Some(change.secret.is_some()),
     }
 }
 

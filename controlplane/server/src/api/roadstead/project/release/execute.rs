@@ -41,7 +41,7 @@ pub(super) async fn action(
     }
     // A secret would create the sealing key, and a job may fit on a host only later.
     let only_authorizes =
-        client.api.is_dry_run() && matches!(action, Action::CreateSecret(_) | Action::RunJob(_));
+        client.api.is_dry_run() && (action.writes_secret() || matches!(action, Action::RunJob(_)));
     resolve_names(&client.api.newest(), &mut action);
     let mut response = Bytes::new();
     for (path, request) in calls(client, name, action) {
@@ -83,6 +83,10 @@ fn calls(client: &Client, name: &str, action: Action) -> Vec<Call> {
             },
         ),
         Action::CreateSecret(request) => call(&secrets_manager_rpc::CreateSecret, &request),
+        Action::PutSecret(request) => call(&secrets_manager_rpc::PutSecretValue, &request),
+        Action::RestoreSecret(request) => {
+            call(&secrets_manager_rpc::UpdateSecretVersionStage, &request)
+        }
         Action::RequestCertificate(request) => call(&acm_rpc::RequestCertificate, &request),
         Action::Register(request) => call(&ecs_rpc::RegisterTaskDefinition, &request),
         Action::CreateTargetGroup(request) => call(&elb_rpc::CreateTargetGroup, &request),
@@ -201,9 +205,12 @@ fn resolve_names(state: &ClusterState, action: &mut Action) {
         }
     };
     let register = |targets: &mut [ecs::LoadBalancer]| {
-        targets
-            .iter_mut()
-            .for_each(|target| group(&mut target.target_group_arn));
+        for target in targets {
+            group(&mut target.target_group_arn);
+            if let Some(advanced) = &mut target.advanced_configuration {
+                group(&mut advanced.alternate_target_group_arn);
+            }
+        }
     };
     match action {
         Action::CreateListener(request) => {

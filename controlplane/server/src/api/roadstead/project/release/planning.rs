@@ -51,7 +51,7 @@ impl Rejected {
 }
 
 /// Returns a project's record with its current groups of writers, or an empty one.
-pub(super) fn stored_record(
+pub(in crate::api::roadstead::project) fn stored_record(
     state: &ClusterState,
     cluster: &ClusterName,
     name: &str,

@@ -5,7 +5,7 @@ use std::ops::Range;
 
 use roadstead_core::ClusterState;
 use roadstead_core::id::TaskId;
-use roadstead_core::release::{self, Next, rollback};
+use roadstead_core::release::{self, Next, rollback, variables};
 use roadstead_core::state::document::project::{self, Project};
 use roadstead_core::state::release::{
     Cause, Failure, Kind, Progress, ProjectId, Release, Step, Verb,
@@ -230,12 +230,17 @@ impl Runner<'_> {
         let (state, id) = (client.api.newest(), &self.release.id);
         self.check_author(client)?;
         let undo = rollback::after_failure(&state, self.release);
+        // The old tasks have never stopped using the earlier secrets, so no credential returns.
+        let variables = variables::undo(&state, &undo.releases, true);
         let spec = stored_record(&state, &id.cluster, &id.project)
-            .and_then(|record| roadstead_project::rollback::spec(&undo, record));
+            .and_then(|record| roadstead_project::rollback::spec(&undo, variables, record));
         let plan = Plan::new(client, spec.map_err(ApiError::from)?).await?;
         if !id.project.is_empty() {
             plan.write_record(client).await?;
             plan.write_declarations(client).await?;
+            plan.apply(client, &[Kind::Secret])
+                .await
+                .map_err(|rejected| rejected.to_status())?;
         }
         info!(release = %id, %failure, "rolling back a release");
         Ok(Progress::RollBack {

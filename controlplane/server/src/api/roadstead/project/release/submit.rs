@@ -1,14 +1,14 @@
 //! Plans a release, tries it on a copy of the state, and starts it.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
 use roadstead_core::id::{ClusterName, ServiceId, ServiceName, TaskDefinitionId};
-use roadstead_core::release::{databases, rollback};
-use roadstead_core::state::document::project::{self, express};
+use roadstead_core::release::databases;
+use roadstead_core::state::document::project;
 use roadstead_core::state::release::{
-    Baseline, Exemption, Kind, Member, Progress, Release, ReleaseChange, ReleaseId, Step, Verb,
+    Baseline, Kind, Member, Progress, ProjectId, Release, ReleaseChange, ReleaseId,
+    Status as ReleaseStatus, Step, Verb,
 };
 use roadstead_core::volumes::writers;
 use roadstead_core::{ClusterState, Command, Rejection};
@@ -19,13 +19,13 @@ use serde_json::json;
 use tonic::Status;
 
 use super::super::delegation;
+use super::intent::{self, Intent};
 use super::planning::{Plan, Rejected, stored_record};
-use super::spec::from_file;
-use super::{describe, execute, survey};
+use super::{describe, execute, promotion, survey};
 use crate::api::Api;
 use crate::api::roadstead::client::{Client, invalid, is_transient};
 use crate::clock;
-use crate::convert::{given, name};
+use crate::convert::name;
 use crate::error::{ApiError, rejected};
 use crate::launch::resolve;
 use crate::store::document;
@@ -38,8 +38,7 @@ const DURING_UPGRADE: &str =
 struct Submission {
     cluster: ClusterName,
     plan: Plan,
-    /// The release that a rollback returns to, and the services that it leaves as they are.
-    rollback: Option<(u32, BTreeMap<String, Exemption>)>,
+    intent: Intent,
     /// Empty if the release is not recorded in a project.
     project: String,
     remarks: Vec<String>,
@@ -96,17 +95,16 @@ pub(in crate::api) async fn start(
         .apply(&client, &[Kind::Secret, Kind::Files])
         .await
         .map_err(|rejected| rejected.to_status())?;
+    promotion::copy_images(api, &submission.intent.image_copies).await?;
 
     let mut response = submission.describe();
     let mut steps = submission.plan.stored_steps(api).await?;
     let newest = state
         .releases_of(&submission.cluster, &submission.project)
         .pop();
-    if steps.is_empty()
-        && state
-            .unfinished_release(&submission.cluster, &submission.project)
-            .is_none()
-    {
+    let unfinished = state.unfinished_release(&submission.cluster, &submission.project);
+    let has_work = !steps.is_empty() || unfinished.is_some() || submission.intent.needs_release;
+    if !has_work || submission.intent.only_stores {
         return Ok(response);
     }
     let mut immediate = Vec::new();
@@ -157,46 +155,15 @@ impl Submission {
                  Check `ctl status`, and finish `ctl upgrade` first.",
             )));
         }
-        let client = Client::new(api.dry_run().await?, &cluster);
-        let state = client.api.newest();
-        let mut rollback = None;
-        let spec = match (request.spec.take(), &request.rollback) {
-            (Some(spec), None) => from_file(&state, &cluster, spec, request.skip_waits()),
-            (None, Some(wanted)) => {
-                api.require(
-                    "roadstead:GetProject",
-                    &json!({"cluster": cluster.as_str()}),
-                )?;
-                given(wanted.project.as_deref(), "project").and_then(|project| {
-                    let (number, undo) = rollback::on_request(
-                        &state,
-                        &state.releases_of(&cluster, project),
-                        wanted.number,
-                    )?;
-                    rollback = Some((number, undo.exemptions.clone()));
-                    roadstead_project::rollback::spec(
-                        &undo,
-                        stored_record(&state, &cluster, project)?,
-                    )
-                })
-            }
-            _ => Err(Rejection::invalid("Set either spec or rollback.")),
-        };
         if request.client_token().len() > MAX_TOKEN_BYTES || request.progress_timeout_ms() < 0 {
             return Err(invalid(
                 "clientToken can have at most 64 bytes, and progressTimeoutMs cannot be negative.",
             ));
         }
-        let mut spec = spec.map_err(ApiError::from)?;
-        spec.policy = policy.unwrap_or(spec.policy);
-        if policy.is_none()
-            && rollback.is_none()
-            && project::services(&state, &cluster, &spec.record.name).any(express::is_express)
-        {
-            return Err(invalid(
-                "This project is an Express service. Change it with UpdateExpressGatewayService, or choose another name with --project.",
-            ));
-        }
+
+        let client = Client::new(api.dry_run().await?, &cluster);
+        let state = client.api.newest();
+        let (mut spec, mut intent) = Box::pin(intent::read(&client, request, policy)).await?;
         let stored = document::find(&state, &project::key(&cluster, &spec.record.name))
             .map_err(ApiError::from)?;
         let delegated =
@@ -205,11 +172,15 @@ impl Submission {
         let plan = Plan::new(&client, spec).await?;
         let mut submission = Self {
             remarks: Vec::from_iter(plan.is_limited.then(|| DURING_UPGRADE.to_owned())),
-            problems: plan::problems(&plan.changes),
+            problems: [
+                std::mem::take(&mut intent.problems),
+                plan::problems(&plan.changes),
+            ]
+            .concat(),
             project: plan.spec.record.name.clone(),
             rejection: None,
             cluster,
-            rollback,
+            intent,
             plan,
         };
         submission.remarks.extend(delegation::remark(
@@ -239,15 +210,7 @@ impl Submission {
         submission
             .remarks
             .splice(..0, plan::remarks(spec, current, changes));
-        for (service, exemption) in submission
-            .rollback
-            .iter()
-            .flat_map(|(_, exemptions)| exemptions)
-        {
-            submission
-                .remarks
-                .push(format!("note: {service} is not rolled back: {exemption}"));
-        }
+        submission.remarks.append(&mut submission.intent.remarks);
         let running = running_release(&state, &submission.cluster, &submission.project);
         submission.remarks.extend(
             running
@@ -378,7 +341,17 @@ impl Submission {
             problems: self.problems.clone(),
             rejection: rejection.as_ref().map(describe::failure),
             release: None,
-            restores: self.rollback.as_ref().map(|(number, _)| *number),
+            restores: self.intent.rollback.as_ref().map(|(number, _)| *number),
+            concerns: self.intent.concerns.clone(),
+            variables: self
+                .plan
+                .spec
+                .variable_changes
+                .iter()
+                .map(describe::variable)
+                .collect(),
+            kept_secrets: self.intent.kept_secrets.clone(),
+            needs_secrets: self.intent.needs_secrets.then_some(true),
         }
     }
 
@@ -391,17 +364,31 @@ impl Submission {
     ) -> Result<Release, Rejection> {
         let Plan { spec, current, .. } = &self.plan;
         let record = stored_record(state, &self.cluster, &self.project)?;
+        let earlier = state
+            .configuration(&ProjectId::new(&self.cluster, &self.project))
+            .cloned();
+        let is_recorded = !self.project.is_empty();
+        // A project with only schedules has no completed deployment, but has variables to return to.
+        let mut history = state.releases_of(&self.cluster, &self.project).into_iter();
+        let has_worked = !current.completed.is_empty()
+            || earlier.is_some()
+                && history.any(|release| release.status == ReleaseStatus::Succeeded);
         let id = ReleaseId {
             cluster: self.cluster,
             project: self.project,
             number,
         };
         let mut release = Release::new(id, api.context.to_author(state), clock::now());
-        release.baseline = (!current.completed.is_empty()).then(|| Baseline {
+        release.baseline = has_worked.then(|| Baseline {
             site: record.site,
             writers: record.known_writers.into_iter().collect(),
+            configuration: earlier,
         });
-        if let Some((number, exemptions)) = self.rollback {
+        if let Some(configuration) = spec.configuration.as_ref().filter(|_| is_recorded) {
+            release.source = configuration.source.clone().map(Arc::new);
+            release.variables.clone_from(&spec.variable_changes);
+        }
+        if let Some((number, exemptions)) = self.intent.rollback {
             (release.restores, release.exemptions) = (Some(number), exemptions);
         }
         for service in spec

@@ -5,7 +5,8 @@ use std::time::Duration;
 
 use roadstead_core::removal::{self, Next};
 use roadstead_core::state::document::project::{Project, Resource, ResourceKind as Kind};
-use roadstead_core::state::release::{ProjectId, ReleaseChange};
+use roadstead_core::state::release::configuration::Configuration;
+use roadstead_core::state::release::{Declarations, ProjectId, ReleaseChange};
 use roadstead_core::volumes::secrets;
 use roadstead_wire::Fault;
 
@@ -211,8 +212,23 @@ impl<'a> Pass<'a> {
     async fn record_remainder(&self) -> Result<(), ApiError> {
         // Bind-mounted data stays on its hosts, so the next `ctl up` must choose the same hosts and folder.
         let has_host_data = !self.project.hosts.is_empty() || self.project.host_folder.is_some();
-        let remainder =
-            (!self.kept.is_empty() || self.keeps_data && has_host_data).then(|| Project {
+        let variables = self
+            .api
+            .newest()
+            .configuration(self.id)
+            .filter(|_| self.keeps_data)
+            .map(|stored| Configuration {
+                source: None,
+                containers: BTreeMap::new(),
+                ..Configuration::clone(stored)
+            });
+        let has_variables = variables
+            .as_ref()
+            .is_some_and(|kept| !kept.variables.is_empty());
+        let remainder = (!self.kept.is_empty()
+            || self.keeps_data && has_host_data
+            || has_variables)
+            .then(|| Project {
                 resources: BTreeSet::from_iter(self.kept.keys().cloned()),
                 completed_jobs: BTreeMap::new(),
                 site: None,
@@ -225,6 +241,19 @@ impl<'a> Pass<'a> {
             self.api
                 .command(ReleaseChange::ForgetDeclarations(self.id.clone()).at(clock::now()))
                 .await?;
+        }
+
+        // The data may need the values that it was created with.
+        if let Some(variables) = variables.filter(|_| remainder.is_some()) {
+            let declarations = Declarations {
+                configuration: Some(variables.into()),
+                ..Declarations::default()
+            };
+            let change = ReleaseChange::Declare {
+                project: self.id.clone(),
+                declarations,
+            };
+            self.api.command(change.at(clock::now())).await?;
         }
         Ok(())
     }
