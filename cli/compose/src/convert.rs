@@ -8,6 +8,7 @@ mod archive;
 mod build;
 mod container;
 mod deploy;
+mod environments;
 mod fields;
 mod files;
 mod gpu;
@@ -16,6 +17,7 @@ pub mod image_volumes;
 mod network;
 mod order;
 pub mod ports;
+mod routes;
 pub mod secret_variables;
 mod storage;
 mod workload;
@@ -34,6 +36,9 @@ use super::project::Project;
 use crate::load;
 
 const MAX_SERVICES: usize = 200;
+/// The JSON Schema of the `x-roadstead` keys, for editors.
+pub const SCHEMA: &str = include_str!("x-roadstead.schema.json");
+const TOP_LEVEL_KEYS: [&str; 3] = ["isolated", "generate", "environments"];
 
 /// Inputs to the conversion other than the Compose file.
 #[derive(Debug, Default)]
@@ -51,11 +56,31 @@ pub struct Context {
     pub boundary: load::Boundary,
     pub is_up: bool,
     pub is_preview: bool,
+    /// `None` in production.
+    pub environment_name: Option<String>,
     pub builds_images: bool,
     /// The names of the stored secrets that the project can use.
     pub secrets: BTreeSet<String>,
+    /// The secret variables that have a use outside the containers' `environment`.
+    pub used_secrets: BTreeSet<String>,
     pub salt: String,
     pub environment: std::collections::BTreeMap<String, String>,
+}
+
+impl Context {
+    /// Returns whether the project is a preview or an environment, which shares no data, network or port with production.
+    fn is_copy(&self) -> bool {
+        self.is_preview || self.environment_name.is_some()
+    }
+
+    /// Names such a project in a message.
+    fn kind_of_copy(&self) -> &'static str {
+        if self.is_preview {
+            "a preview"
+        } else {
+            "an environment"
+        }
+    }
 }
 
 /// The state that all services of a file share.
@@ -95,7 +120,8 @@ pub fn convert(document: &Value, context: &Context) -> Result<(Project, Notes), 
             "move it from the included file to the project's main file",
         );
     }
-    extension.reject_rest(&["isolated", "generate"]);
+    project.environment = environments::read(&scope, extension.child("environments"));
+    extension.reject_rest(&TOP_LEVEL_KEYS);
     drop(top);
 
     let mut workloads = Vec::new();
@@ -105,8 +131,8 @@ pub fn convert(document: &Value, context: &Context) -> Result<(Project, Notes), 
         secret_variables::convert(&scope, &mut fields, &mut workload);
         build::convert(&scope, &mut fields, &mut workload, &mut project);
         container::convert(&mut fields, &mut workload);
-        if scope.context.is_preview {
-            // A preview has low priority, so its author needs no permission for production's.
+        if scope.context.is_copy() {
+            // A copy must not displace production, and its author needs no permission for production's priority.
             workload
                 .container
                 .docker_labels
@@ -183,14 +209,14 @@ impl<'a> Scope<'a> {
         format!("{}-{}", self.context.prefix, slug(name))
     }
 
-    /// Returns the name of a volume, network, secret or config. A preview shares none of them with other projects.
+    /// Returns the name of a volume, network, secret or config. A preview or an environment shares none of them with other projects.
     fn resource_name(&self, section: &str, name: &str) -> String {
         let entry = &self.document[section][name];
         let global = entry["name"]
             .as_str()
             .or((entry["external"] == true).then_some(name));
         global
-            .filter(|_| !self.context.is_preview)
+            .filter(|_| !self.context.is_copy())
             .map_or_else(|| format!("{}_{name}", self.context.prefix), str::to_owned)
     }
 
@@ -214,7 +240,7 @@ fn items(value: &Value) -> &[Value] {
 }
 
 /// FNV-1a. Stored names and addresses depend on it, so it must not change.
-fn stable_hash(text: &str) -> u32 {
+pub fn stable_hash(text: &str) -> u32 {
     text.bytes().fold(0x811c_9dc5, |sum, byte| {
         (sum ^ u32::from(byte)).wrapping_mul(0x0100_0193)
     })

@@ -2,14 +2,16 @@
 //!
 //! | step | modules |
 //! |---|---|
-//! | find the files and the variables | `sources`, `environment`, `boundary` |
+//! | find the files and the variables | `sources`, `environment`, `environments`, `boundary` |
 //! | validate and interpolate each file, and expand its short syntax | `normalize`, `schema`, `variables`, `scalar`, `syntax`, `ports`, `words`, `paths` |
 //! | resolve `include` and `extends`, and merge the files | `project`, `merge` |
 //! | apply profiles, env files and defaults | `services` |
 //! | add the files in `roadstead.d`, and connect the application to them | `recipes`, `providers` |
+//! | record how the services use the variables | `recording` |
 
 mod boundary;
 mod environment;
+mod environments;
 mod merge;
 mod normalize;
 mod paths;
@@ -17,6 +19,7 @@ mod ports;
 mod project;
 mod providers;
 pub(crate) mod recipes;
+mod recording;
 #[cfg(feature = "fixture")]
 pub mod samples;
 mod scalar;
@@ -32,6 +35,7 @@ use std::collections::BTreeMap;
 use std::path::PathBuf;
 
 pub use boundary::Boundary;
+pub use environments::environment_name;
 use roadstead_base::error::Error;
 use roadstead_base::input::{InputError, Problem};
 pub use sources::{Sources, find, is_compose};
@@ -52,6 +56,9 @@ pub struct Options {
     pub env_files: Vec<String>,
     pub profiles: Vec<String>,
     pub project_name: Option<String>,
+    /// With an environment, its own `.env.NAME` and `compose.NAME.yaml` replace the files for development.
+    pub environment_name: Option<String>,
+    pub is_preview: bool,
     pub working_dir: PathBuf,
     /// The variables of the process.
     pub environment: BTreeMap<String, String>,

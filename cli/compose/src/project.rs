@@ -4,17 +4,19 @@
 //! name, because most have no ARN yet.
 
 pub mod record;
+pub mod route;
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use roadstead_client::proto::acm::RequestCertificateRequest;
 use roadstead_client::proto::console::{
-    JobSpec, ProjectSite, ProjectSpec, PutScheduleRequest, WorkloadDependencies,
+    ImageCopy, JobSpec, ProjectSite, ProjectSpec, PutScheduleRequest, WorkloadDependencies,
 };
 use roadstead_client::proto::ecs::{
     ContainerDefinition, CreateServiceRequest, RegisterTaskDefinitionRequest,
 };
 use roadstead_client::proto::elb::CreateTargetGroupRequest;
+use roadstead_core::state::release::configuration::Configuration;
 pub use roadstead_project::spec::{Job, Listener, LoadBalancer};
 
 #[derive(Debug, Default, Clone, PartialEq)]
@@ -51,9 +53,16 @@ pub struct Project {
     pub uses_host_folder: bool,
     /// By container name, for a Compose project.
     pub container_storage: BTreeMap<String, ContainerStorage>,
+    pub routes: Vec<route::Route>,
+    pub environment: route::Environment,
+    /// The main host name, once the routes have become listeners.
     pub site: Option<ProjectSite>,
-    /// Listeners name it by its domain until it exists.
-    pub new_certificate: Option<RequestCertificateRequest>,
+    /// Listeners name them by their domains until they exist. The main host name's is first.
+    pub new_certificates: Vec<RequestCertificateRequest>,
+    /// Where a project file is, unless it was piped.
+    pub folder: Option<std::path::PathBuf>,
+    pub configuration: Option<Configuration>,
+    pub image_copies: Vec<ImageCopy>,
     pub record: record::Record,
 }
 
@@ -104,7 +113,13 @@ impl Project {
                 .iter()
                 .map(|(name, value)| crate::secret::create_request(name.clone(), value.0.clone()))
                 .collect(),
-            new_certificate: self.new_certificate.clone(),
+            new_certificate: self.new_certificates.first().cloned(),
+            other_certificates: self.new_certificates.iter().skip(1).cloned().collect(),
+            configuration: self
+                .configuration
+                .as_ref()
+                .map(|configuration| serde_json::json!(configuration).to_string()),
+            image_copies: self.image_copies.clone(),
             external_volumes: self.external_volumes.iter().cloned().collect(),
         }
     }

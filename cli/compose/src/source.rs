@@ -22,12 +22,17 @@ pub struct Files {
     /// Project name [default: the file's `name`, or the folder's name].
     #[arg(short = 'p', long, visible_alias = "project-name", value_name = "NAME")]
     pub project: Option<String>,
+    /// Environment of the project, such as staging [default: production, which is the project itself].
+    #[arg(id = "environment_name", long = "environment", value_name = "NAME", value_parser = load::environment_name)]
+    pub environment: Option<String>,
     /// File with variables for a Compose file, instead of `.env`.
     #[arg(long, value_name = "FILE")]
     env_file: Vec<String>,
     /// Also use the Compose services in this profile.
     #[arg(long, value_name = "NAME")]
     profile: Vec<String>,
+    #[arg(skip)]
+    pub is_preview: bool,
 }
 
 #[derive(Debug)]
@@ -62,6 +67,8 @@ impl Files {
             env_files: self.env_file.clone(),
             profiles: self.profile.clone(),
             project_name: self.project.clone(),
+            environment_name: self.environment.clone(),
+            is_preview: self.is_preview,
             working_dir: std::env::current_dir().map_err(|error| {
                 Error::InvalidInput(format!("cannot find the current folder: {error}"))
             })?,
@@ -132,6 +139,7 @@ impl Files {
             return Err(recipes_need_compose());
         }
         project.boundary = Boundary::new(&folder, false);
+        project.folder = Path::new(file).is_file().then(|| folder.clone());
         for build in &mut project.builds {
             build.context = folder.join(&build.context).to_string_lossy().into_owned();
             build.repository = format!(
@@ -166,7 +174,8 @@ impl Source {
     pub fn cluster(&self) -> Option<String> {
         match self {
             Self::Project(project) => project.cluster.clone(),
-            Self::Compose(_) | Self::Dockerfile(_) => None,
+            Self::Compose(sources) => sources.cluster.clone(),
+            Self::Dockerfile(_) => None,
         }
     }
 }

@@ -1,4 +1,4 @@
-//! Turns variables into secrets: those of `--secret` and `generate`, and in a preview those that are secrets in its project.
+//! Turns variables into secrets: those of `--secret` and `generate`, and those that are secrets in another environment.
 
 pub mod in_use;
 
@@ -6,22 +6,31 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use ring::rand::SystemRandom;
 use roadstead_base::error::Error;
-use roadstead_core::state::document::project::variables_prefix;
+use roadstead_core::state::document::project::{PRODUCTION, variables_prefix};
+use roadstead_core::state::release::configuration::Configuration;
 use roadstead_core::state::task_definition::extensions::TEMPLATE_SECRET;
 
 use super::project::SecretValue;
 use crate::convert::{Context, secret_variables};
 use crate::load::{Model, Sources};
 
+#[derive(Debug)]
+pub struct Loaded {
+    pub model: Model,
+    /// Its containers have the names of their services.
+    pub configuration: Configuration,
+    pub secrets: BTreeMap<String, SecretValue>,
+}
+
 /// Loads the files with placeholders for the secret variables, and returns the secrets to create. A stored value is never replaced
-/// with a local one, and a preview never gets the stored value of its project.
+/// with a local one, and no environment or preview gets the stored value of another.
 pub fn load(
     sources: &Sources,
     context: &mut Context,
     requested: &[String],
     inherited: &[&str],
-) -> Result<(Model, BTreeMap<String, SecretValue>), Error> {
-    let (mut secrets, mut unset) = (BTreeMap::new(), Vec::new());
+) -> Result<Loaded, Error> {
+    let (mut secrets, mut unset, mut missing) = (BTreeMap::new(), Vec::new(), Vec::new());
     let variables = requested
         .iter()
         .chain(&sources.generated)
@@ -32,7 +41,7 @@ pub fn load(
         if context.secrets.contains(&name) {
             if is_requested {
                 eprintln!(
-                    "note: {variable} is already stored; change it with `ctl secret set {name} --redeploy`"
+                    "note: {variable} is already stored; change it with `ctl env set --secret {variable}`"
                 );
             }
             continue;
@@ -55,21 +64,25 @@ pub fn load(
             continue;
         }
         // The local value may be the key of production's backups.
-        if !is_requested && sources.is_read_by_recipe(variable) {
+        if !is_requested && context.is_preview && sources.is_read_by_recipe(variable) {
             unset.push((variable.to_owned(), String::new()));
             continue;
         }
         let subject = if is_requested {
             format!("--secret {variable}")
-        } else {
+        } else if context.is_preview {
             format!("{variable} is a secret in the project")
+        } else {
+            format!("{variable} is a secret in another environment")
         };
         match local_values(sources, context, variable)?.as_slice() {
             [value] if !value.contains(TEMPLATE_SECRET) => {
-                if !is_requested {
+                if !is_requested && context.is_preview {
                     eprintln!(
                         "warning: {subject}, so your local value becomes the secret {name}; the preview's code can read it"
                     );
+                } else if !is_requested {
+                    eprintln!("note: {subject}, so its value becomes the secret {name}");
                 }
                 secrets.insert(name, SecretValue(value.as_bytes().to_vec()));
             }
@@ -78,9 +91,11 @@ pub fn load(
                     "{subject}: the variable is not set in your environment, in .env or in a service"
                 )));
             }
+            [] if !context.is_preview => missing.push(variable),
             [] => {
                 eprintln!(
-                    "warning: {subject}, and is empty in the preview; set it with `ctl secret set {name}`, and deploy the preview again"
+                    "warning: {subject}, and is empty in the preview; set it with `ctl env set --secret {variable} -p {}`, and deploy the preview again",
+                    context.prefix
                 );
                 unset.push((variable.to_owned(), String::new()));
             }
@@ -94,14 +109,45 @@ pub fn load(
     context.secrets.extend(secrets.keys().cloned());
     let mut overrides = overrides(context);
     // The `.env` of an included project could otherwise put a value into a task definition.
-    overrides.extend(unset);
-    Ok((sources.load(&overrides, &context.boundary)?, secrets))
+    overrides.extend(unset.clone());
+    let (model, mut configuration) = sources.record(&overrides, &context.boundary)?;
+
+    // The preview's stored copy of an env file must not have the values that it was denied.
+    for lines in configuration.env_files.values_mut() {
+        lines.retain(|(name, _)| unset.iter().all(|(other, _)| other != name));
+    }
+
+    // Production was deployed without them before, so it only gets the usual warning.
+    missing.retain(|name| {
+        configuration
+            .source
+            .iter()
+            .any(|source| source.unset.contains(*name))
+    });
+    if let Some(environment) = context
+        .environment_name
+        .as_ref()
+        .filter(|_| !missing.is_empty())
+    {
+        return Err(Error::InvalidInput(format!(
+            "each environment has its own secrets, and {environment} has no value for {}\nhint: run `ctl env set --secret {} --environment {environment}`",
+            missing.join(", "),
+            missing[0]
+        )));
+    }
+    Ok(Loaded {
+        model,
+        configuration,
+        secrets,
+    })
 }
 
 fn overrides(context: &Context) -> BTreeMap<String, String> {
     let mut variables = secret_variables::placeholders(context);
     let preview = if context.is_preview { "true" } else { "" };
     variables.insert("ROADSTEAD_PREVIEW".to_owned(), preview.to_owned());
+    let environment = context.environment_name.as_deref().unwrap_or(PRODUCTION);
+    variables.insert("ROADSTEAD_ENVIRONMENT".to_owned(), environment.to_owned());
     variables
 }
 

@@ -124,7 +124,11 @@ fn source(scope: &Scope<'_>, section: &str, name: &str) -> Source {
                 .cloned()
                 .ok_or(format!("the variable {variable} is not set")),
         },
-        (.., Some(content)) if secret_variables::used_in(&content).next().is_some() => {
+        (.., Some(content))
+            if roadstead_project::variables::container::secrets_in(&content)
+                .next()
+                .is_some() =>
+        {
             Err("its content cannot use a secret variable".to_owned())
         }
         (.., Some(content)) => Ok(content),

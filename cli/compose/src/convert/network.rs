@@ -41,7 +41,7 @@ impl<'a> Networks<'a> {
         }
         Self {
             addresses,
-            is_isolated: is_isolated || scope.context.is_preview,
+            is_isolated: is_isolated || scope.context.is_copy(),
         }
     }
 
@@ -84,8 +84,14 @@ impl<'a> Networks<'a> {
         let mode = fields.text("network_mode");
         workload.definition.network_mode = Some("awsvpc".to_owned());
         match mode.as_deref() {
-            Some("host") if scope.context.is_preview => {
-                fields.reject("network_mode", "a preview cannot use the host's network");
+            Some("host") if scope.context.is_copy() => {
+                fields.reject(
+                    "network_mode",
+                    format!(
+                        "{} cannot use the host's network",
+                        scope.context.kind_of_copy()
+                    ),
+                );
             }
             Some("host")
                 if !scope.context.is_local

@@ -79,8 +79,24 @@ pub(super) fn convert(
     let (mut balanced, direct): (Vec<_>, Vec<_>) = ports
         .into_iter()
         .partition(|port| may_balance && port.fits_listener());
-    for port in direct.iter().filter(|_| !scope.context.is_preview) {
-        publish_on_host(scope, fields, port, workload);
+    let route = project
+        .routes
+        .iter()
+        .find(|route| route.service == workload.name);
+    for port in direct {
+        let Some(published) = project.environment.ports.published(port.published) else {
+            continue;
+        };
+        let is_public = !port.is_udp && port.address.is_none_or(|address| !address.is_loopback());
+        if is_public
+            && route.is_some_and(|route| {
+                route.access.restricts()
+                    && route.port.is_none_or(|own| own == i32::from(port.target))
+            })
+        {
+            fields.reject("ports", "a port on the host would bypass the restrictions in x-roadstead; bind it to 127.0.0.1, or set `x-roadstead.port` to another port");
+        }
+        publish_on_host(scope, fields, &Port { published, ..port }, workload);
     }
     for port in &mut balanced {
         port.application = port.application.or(workload
@@ -324,17 +340,32 @@ fn protocol(is_http: bool) -> String {
     if is_http { "HTTP" } else { "TCP" }.to_owned()
 }
 
-/// Removes every target group except one, with its port mapping. Hosts, and so tasks in `host` mode, can connect to a mapped port.
-pub fn keep_only(project: &mut Project, group: &str) {
-    project.target_groups.retain(|other| other.name() == group);
+/// Removes the target groups that no listener leads to, with their port mappings. Hosts, and so tasks in `host` mode, can connect to a
+/// mapped port.
+pub fn remove_unrouted(project: &mut Project) {
+    let listeners = project
+        .load_balancers
+        .iter()
+        .flat_map(|balancer| &balancer.listeners);
+    let actions = listeners.flat_map(|listener| {
+        let rules = listener.rules.iter().flat_map(|rule| &rule.actions);
+        listener.request.default_actions.iter().chain(rules)
+    });
+    let mut groups = roadstead_project::plan::groups(actions);
+    project
+        .load_balancers
+        .retain(|balancer| !balancer.listeners.is_empty());
+
     for service in &mut project.services {
-        service
-            .load_balancers
-            .retain(|target| target.target_group_arn() == group);
-        let port = service
-            .load_balancers
-            .first()
-            .map(|target| target.container_port);
+        let targets = &mut service.load_balancers;
+        targets.retain(|target| groups.contains(target.target_group_arn()));
+        let alternates = targets
+            .iter()
+            .flat_map(|target| &target.advanced_configuration);
+        groups
+            .extend(alternates.filter_map(|advanced| advanced.alternate_target_group_arn.clone()));
+
+        let is_routed = |port: i32| targets.iter().any(|target| target.container_port() == port);
         let definitions = project
             .task_definitions
             .iter_mut()
@@ -343,13 +374,20 @@ pub fn keep_only(project: &mut Project, group: &str) {
             for container in &mut definition.container_definitions {
                 container
                     .port_mappings
-                    .retain(|mapping| Some(mapping.container_port) == port);
+                    .retain(|mapping| is_routed(mapping.container_port()));
             }
             if let Some(extensions) = &mut definition.roadstead {
-                extensions.optional_ports.clear();
+                extensions
+                    .optional_ports
+                    .retain(|port| is_routed(port.cast_signed()));
                 // Only a request through a load balancer can wake a service.
-                extensions.idle_timeout_seconds.take_if(|_| port.is_none());
+                extensions
+                    .idle_timeout_seconds
+                    .take_if(|_| targets.is_empty());
             }
         }
     }
+    project
+        .target_groups
+        .retain(|group| groups.contains(group.name()));
 }

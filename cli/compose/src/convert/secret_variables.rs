@@ -8,7 +8,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use roadstead_base::input::Problem;
 use roadstead_client::proto::ecs::{KeyValuePair, Secret};
 use roadstead_core::state::document::project::variables_prefix;
-use roadstead_core::state::task_definition::extensions::TEMPLATE_SECRET;
+pub(super) use roadstead_project::variables::container::placeholder;
+use roadstead_project::variables::container::{self, secrets_in};
 
 use super::fields::Fields;
 use super::workload::Workload;
@@ -25,10 +26,6 @@ pub fn placeholders(context: &Context) -> BTreeMap<String, String> {
         .collect()
 }
 
-fn placeholder(variable: &str) -> String {
-    format!("{{{{{TEMPLATE_SECRET}{variable}}}}}")
-}
-
 pub(super) fn stored_name(context: &Context, variable: &str) -> Option<String> {
     context
         .secrets
@@ -36,52 +33,26 @@ pub(super) fn stored_name(context: &Context, variable: &str) -> Option<String> {
         .cloned()
 }
 
-/// Returns the variables whose placeholders a text contains.
-pub(super) fn used_in(text: &str) -> impl Iterator<Item = &str> {
-    text.split("{{").skip(1).filter_map(|part| {
-        Some(
-            part.trim_start_matches('{')
-                .strip_prefix(TEMPLATE_SECRET)?
-                .split_once("}}")?
-                .0,
-        )
-    })
-}
-
 pub(super) fn convert(scope: &Scope<'_>, fields: &mut Fields<'_>, workload: &mut Workload) {
-    let mut secrets = BTreeMap::new();
+    let is_stored = |variable: &str| stored_name(scope.context, variable).is_some();
+    let (mut values, mut texts) = (BTreeMap::new(), Vec::new());
     for (name, value) in fields.pairs("environment") {
-        let used = Vec::from_iter(
-            used_in(&value)
-                .filter_map(|variable| Some((variable, stored_name(scope.context, variable)?))),
-        );
-        match (used.as_slice(), stored_name(scope.context, &name)) {
-            ([], None) => workload.container.environment.push(KeyValuePair {
+        if secrets_in(&value).any(is_stored) {
+            values.insert(name, Some(value));
+        } else if is_stored(&name) {
+            values.insert(name.clone(), Some(placeholder(&name)));
+        } else {
+            texts.push(KeyValuePair {
                 name: Some(name),
                 value: Some(value),
-            }),
-            ([], Some(stored)) => secrets.extend([(name, stored)]),
-            ([(variable, stored)], _) if value == placeholder(variable) => {
-                secrets.extend([(name, stored.clone())]);
-            }
-            _ => {
-                secrets
-                    .extend(used.into_iter().map(|(variable, stored)| {
-                        (format!("{TEMPLATE_SECRET}{variable}"), stored)
-                    }));
-                workload.extensions().secret_templates.insert(name, value);
-            }
+            });
         }
     }
-    workload
-        .container
-        .secrets
-        .extend(secrets.into_iter().map(|(name, stored)| Secret {
-            name: Some(name),
-            value_from: Some(stored),
-        }));
+    workload.container.environment = texts;
+    container::write(&scope.context.prefix, &mut workload.container, &values);
+
     for (key, value) in fields.remaining() {
-        if let Some(variable) = used_in(&value.to_string()).next() {
+        if let Some(variable) = secrets_in(&value.to_string()).next() {
             fields.reject(key, format!("{variable} is a stored secret, which only `environment` can use; set it there, and let a shell read it as $${variable}"));
         }
     }
@@ -99,7 +70,12 @@ pub(super) fn report_unused(scope: &Scope<'_>, project: &Project) {
         .context
         .secrets
         .iter()
-        .filter(|secret| secret.starts_with(&prefix) && !used.contains(secret.as_str()))
+        .filter(|secret| !used.contains(secret.as_str()))
+        .filter(|secret| {
+            secret
+                .strip_prefix(&prefix)
+                .is_some_and(|name| !scope.context.used_secrets.contains(name))
+        })
     {
         let problem = Problem::new(
             format!("secret {secret}"),

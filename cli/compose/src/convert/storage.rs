@@ -173,8 +173,14 @@ fn named_volume(
         labels: declaration.pairs("labels"),
         ..shared()
     };
-    if scope.context.is_preview && (is_external || !configuration.driver_opts.is_empty()) {
-        declaration.remark("", "a preview gets an empty volume of its own instead");
+    if scope.context.is_copy() && (is_external || !configuration.driver_opts.is_empty()) {
+        declaration.remark(
+            "",
+            format!(
+                "{} gets an empty volume of its own instead",
+                scope.context.kind_of_copy()
+            ),
+        );
         configuration = shared();
     } else if is_external {
         project.external_volumes.insert(name.clone());

@@ -264,3 +264,72 @@ fn fuzz_env_files() {
     assert!(convert(b"A=1\n").is_some());
     roadstead_fuzz::run(&[seed, "\u{feff}A=1\n"], |text| drop(convert(text)));
 }
+
+#[test]
+fn the_schema_lists_every_extension_key() {
+    let schema: Value = SCHEMA.parse().unwrap();
+    for (pointer, keys) in [
+        ("project", TOP_LEVEL_KEYS.to_vec()),
+        (
+            "service",
+            [&routes::KEYS[..], &workload::EXTENSION_KEYS].concat(),
+        ),
+        ("service/properties/login", routes::LOGIN_KEYS.to_vec()),
+    ] {
+        let listed = schema
+            .pointer(&format!("/definitions/{pointer}/properties"))
+            .unwrap();
+        assert_eq!(
+            BTreeSet::from_iter(entries(listed).map(|(key, _)| key.as_str())),
+            BTreeSet::from_iter(keys)
+        );
+    }
+}
+
+#[test]
+fn a_restriction_that_would_be_open_or_readable_is_rejected() {
+    for (keys, expected) in [
+        ("allow: '${UNSET}'", "allow: it is empty"),
+        ("allow: []", "allow: it is empty"),
+        ("password: hunter2", "must be a secret variable"),
+        ("password: '${PASSWORD}'", "must be a secret variable"),
+        ("password: ''", "must be a secret variable"),
+        ("require_header: {name: X-Key}", "must be a secret variable"),
+        ("require_header: X-Key", "require_header"),
+        (
+            "login: {issuer: 'https://id.example'}",
+            "token_endpoint: is missing",
+        ),
+        ("rate_limit: 0", "requests per second"),
+        ("path: '/a/*/b'", "without wildcards"),
+        ("canary: 10%", "such as 10%:5m"),
+    ] {
+        let problems =
+            convert(&web(&format!("x-roadstead: {{host: a.test, {keys}}}"))).expect_err(keys);
+        assert!(
+            lines(&problems).contains(expected),
+            "{keys}: {}",
+            lines(&problems)
+        );
+    }
+}
+
+#[test]
+fn an_environment_shares_no_data_or_network_with_production() {
+    let file = web("volumes: [a:/a, b:/b], networks: [n]")
+        + "volumes: {a: {external: true}, b: {name: live, driver_opts: {type: nfs, device: ':/live'}}}\nnetworks: {n: {name: live}}";
+    let (project, _) = convert_with(&file, |context| {
+        (context.prefix, context.project) = ("shop-staging".to_owned(), "shop-staging".to_owned());
+        context.environment_name = Some("staging".to_owned());
+    })
+    .unwrap();
+
+    let definition = json!(project.task_definitions[0]);
+    assert!(items(&definition["volumes"]).iter().all(|volume| {
+        volume["name"]
+            .as_str()
+            .unwrap()
+            .starts_with("shop-staging_")
+    }));
+    assert!(!definition.to_string().contains("live"), "{definition}");
+}

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use roadstead_client::proto::console::{ProjectSite, PutScheduleRequest};
+use roadstead_client::proto::console::PutScheduleRequest;
 use roadstead_client::proto::ecs::{
     ContainerDefinition, ContainerDependency, ContainerExtensions, CreateServiceRequest,
     LinuxParameters, RegisterTaskDefinitionRequest, RunTaskRequest, TaskExtensions,
@@ -10,7 +10,7 @@ use roadstead_client::proto::ecs::{
 use serde_json::Value;
 
 use super::fields::Fields;
-use super::{Scope, deploy, order};
+use super::{Scope, deploy, order, routes};
 use crate::project::{Job, Project};
 use crate::{crontab, words};
 
@@ -18,9 +18,7 @@ use crate::{crontab, words};
 const MEMORY_RESERVATION: i32 = 64;
 /// For a job with `restart: on-failure` and no limit.
 const DEFAULT_JOB_RESTARTS: u32 = 5;
-const EXTENSION_KEYS: [&str; 12] = [
-    "host",
-    "port",
+pub(super) const EXTENSION_KEYS: [&str; 10] = [
     "release",
     "schedule",
     "timezone",
@@ -88,22 +86,9 @@ impl Workload {
         workload.extensions().primary_check = check_command(&mut extension, "primary_check");
         workload.extensions().warning_check = check_command(&mut extension, "warning_check");
         workload.uses_host_docker = extension.flag("host_docker") == Some(true);
-        let site = ProjectSite {
-            host: extension.text("host"),
-            container_port: extension.count("port"),
-            ..ProjectSite::default()
-        };
-        if site != ProjectSite::default()
-            && project
-                .site
-                .replace(ProjectSite {
-                    service: Some(name.to_owned()),
-                    ..site
-                })
-                .is_some()
-        {
-            extension.reject("", "only one service can have `host` or `port`; use `ctl service expose` for the others");
-        }
+        project
+            .routes
+            .extend(routes::read(scope, name, &mut extension));
         if extension.one_of("release", &["true", "false"]) == Some("true")
             || order::is_awaited_job(scope, name)
         {
@@ -134,7 +119,7 @@ impl Workload {
             None if timezone.is_some() => extension.reject("timezone", "it needs a `schedule`"),
             None => {}
         }
-        extension.reject_rest(&EXTENSION_KEYS);
+        extension.reject_rest(&[&routes::KEYS[..], &EXTENSION_KEYS].concat());
         workload
     }
 

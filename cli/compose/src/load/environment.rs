@@ -1,13 +1,17 @@
 //! Parses env files: `.env`, `--env-file`, `env_file` and `label_file`.
 
-use std::path::Path;
+use std::collections::BTreeMap;
+use std::path::{Path, PathBuf};
 
 use roadstead_base::error::Error;
 use roadstead_base::input::{self, Problem};
+use roadstead_project::variables::template::{INHERITED, escape};
 
 use super::state::State;
 use super::variables::{interpolate, lookup};
 use super::{Variables, invalid};
+
+pub(super) const DEFAULT_NAME: &str = ".env";
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Format {
@@ -19,8 +23,55 @@ pub(super) enum Format {
 #[derive(Debug, Clone)]
 pub(super) struct EnvFile {
     name: String,
-    text: String,
-    format: Format,
+    entries: Entries,
+    /// In bytes.
+    size: usize,
+    /// Of the lines that have no entry.
+    problems: Vec<Problem>,
+    /// The line of each entry, unless the entries were stored.
+    lines: Vec<usize>,
+}
+
+/// The names and the templates of an env file, in their order.
+pub(super) type Entries = Vec<(String, String)>;
+
+/// Finds the files that services name in `env_file`.
+#[derive(Debug, Default)]
+pub(super) struct ServiceEnvFiles {
+    pub(super) folder: PathBuf,
+    /// The file that an environment has in place of `.env`.
+    pub(super) replacement: Option<String>,
+    /// By path in the folder: the files of the last release.
+    pub(super) stored: BTreeMap<String, Entries>,
+    /// Whether the cluster has variables that can take the place of `.env`.
+    pub(super) has_stored_variables: bool,
+}
+
+impl ServiceEnvFiles {
+    /// Returns a file's path in the folder, and the file or its stored copy.
+    pub(super) fn find(
+        &self,
+        path: &Path,
+        format: Format,
+    ) -> Result<(Option<String>, Option<EnvFile>), Error> {
+        let key = path
+            .strip_prefix(&self.folder)
+            .ok()
+            .map(|relative| relative.to_string_lossy().into_owned());
+        let is_default = key.as_deref() == Some(DEFAULT_NAME);
+        let replacement = self.replacement.as_ref().filter(|_| is_default);
+        let path = replacement.map_or_else(|| path.to_owned(), |name| self.folder.join(name));
+        if !matches!(path.try_exists(), Ok(false)) {
+            return Ok((key, Some(EnvFile::read(&path, format)?)));
+        }
+
+        let may_be_empty = replacement.is_some() || is_default && self.has_stored_variables;
+        let entries = key.as_ref().and_then(|key| self.stored.get(key)).cloned();
+        let file = entries
+            .or(may_be_empty.then(Vec::new))
+            .map(|entries| EnvFile::stored(&path, entries));
+        Ok((key, file))
+    }
 }
 
 /// Adds the variables of `files` that are not yet set. Later files override earlier ones.
@@ -40,8 +91,8 @@ pub(super) fn add_defaults(
 }
 
 /// Reads the `.env` of a folder, if it has one. A folder of that name is usually a Python environment.
-pub(super) fn default_files(folder: &Path) -> Result<Vec<EnvFile>, Error> {
-    let path = folder.join(".env");
+pub(super) fn default_files(folder: &Path, name: &str) -> Result<Vec<EnvFile>, Error> {
+    let path = folder.join(name);
     if !path.exists() || path.is_dir() {
         return Ok(Vec::new());
     }
@@ -56,11 +107,53 @@ impl EnvFile {
         if !text.trim_end().contains('\n') {
             text = text.replace('\r', "\n");
         }
-        Ok(Self { name, text, format })
+
+        let mut file = Self {
+            size: text.len(),
+            ..Self::stored(path, Vec::new())
+        };
+        let (mut parser, mut line) = (
+            Parser {
+                rest: &text,
+                format,
+            },
+            1,
+        );
+        while !parser.rest.is_empty() {
+            let start = parser.rest;
+            match parser.statement() {
+                Ok(None) => {}
+                Ok(Some(entry)) => {
+                    file.entries.push(entry);
+                    file.lines.push(line);
+                }
+                Err(message) => file
+                    .problems
+                    .push(Problem::new(format!("line {line}"), message)),
+            }
+            line += start[..start.len() - parser.rest.len()]
+                .matches('\n')
+                .count();
+        }
+        Ok(file)
+    }
+
+    pub(super) fn stored(path: &Path, entries: Entries) -> Self {
+        Self {
+            name: path.to_string_lossy().into_owned(),
+            entries,
+            size: 0,
+            problems: Vec::new(),
+            lines: Vec::new(),
+        }
     }
 
     pub(super) fn path(&self) -> &Path {
         Path::new(&self.name)
+    }
+
+    pub(super) fn entries(&self) -> &Entries {
+        &self.entries
     }
 
     /// Adds the file's variables to `output`. References are looked up in `scopes`, then in `output`.
@@ -74,26 +167,35 @@ impl EnvFile {
             .boundary
             .check(self.path())
             .map_err(Error::InvalidInput)?;
-        let mut problems = Vec::new();
-        if let Err(message) = state.charge(self.text.len()) {
+        let mut problems = self.problems.clone();
+        if let Err(message) = state.charge(self.size) {
             problems.push(Problem::new("", message));
         }
-        let mut parser = Parser {
-            rest: &self.text,
-            format: self.format,
-        };
-        let mut line = 1;
-        while !parser.rest.is_empty() && !state.is_exhausted() {
-            let start = parser.rest;
-            let mut visible = scopes.to_vec();
-            visible.push(&*output);
-            match parser.statement(&visible, state) {
-                Ok(variable) => output.extend(variable),
-                Err(message) => problems.push(Problem::new(format!("line {line}"), message)),
+
+        for (index, (name, template)) in self.entries.iter().enumerate() {
+            if state.is_exhausted() {
+                break;
             }
-            line += start[..start.len() - parser.rest.len()]
-                .matches('\n')
-                .count();
+            let visible = [scopes, &[&*output]].concat();
+            let value = if template == INHERITED {
+                let value = lookup(&visible, name).cloned();
+                state
+                    .charge(value.as_ref().map_or(0, String::len))
+                    .map(|()| value)
+            } else {
+                interpolate(template, &visible, state).map(Some)
+            };
+
+            match value {
+                Ok(value) => output.extend(value.map(|value| (name.clone(), value))),
+                Err(message) => {
+                    let place = self
+                        .lines
+                        .get(index)
+                        .map_or_else(|| name.clone(), |line| format!("line {line}"));
+                    problems.push(Problem::new(place, message));
+                }
+            }
         }
         if problems.is_empty() {
             Ok(())
@@ -115,12 +217,8 @@ impl<'a> Parser<'a> {
         line.strip_suffix('\r').unwrap_or(line)
     }
 
-    /// Consumes one assignment, comment or empty line, even if it is invalid.
-    fn statement(
-        &mut self,
-        scopes: &[&Variables],
-        state: &mut State,
-    ) -> Result<Option<(String, String)>, String> {
+    /// Consumes one assignment, comment or empty line, even if it is invalid. Returns a name and its template.
+    fn statement(&mut self) -> Result<Option<(String, String)>, String> {
         let is_raw = self.format == Format::Raw;
         let end = self
             .rest
@@ -144,30 +242,34 @@ impl<'a> Parser<'a> {
         }
         let Some(rest) = assignment else {
             self.line();
-            let value = lookup(scopes, name);
-            state.charge(value.map_or(0, String::len))?;
-            return Ok(value.map(|value| (name.to_owned(), value.clone())));
+            return Ok(Some((name.to_owned(), INHERITED.to_owned())));
         };
         self.rest = rest;
-        let value = if is_raw {
-            self.line().to_owned()
+        let template = if is_raw {
+            escape(self.line())
         } else {
-            self.value(scopes, state)?
+            self.template()?
         };
-        Ok(Some((name.to_owned(), value)))
+        // A single dollar sign is text.
+        let template = if template == INHERITED {
+            escape(&template)
+        } else {
+            template
+        };
+        Ok(Some((name.to_owned(), template)))
     }
 
-    fn value(&mut self, scopes: &[&Variables], state: &mut State) -> Result<String, String> {
+    fn template(&mut self) -> Result<String, String> {
         self.rest = self.rest.trim_start_matches([' ', '\t']);
         if self.rest.starts_with('\'') {
-            return Ok(self.quoted('\'')?.replace("\\'", "'"));
+            return Ok(escape(&self.quoted('\'')?.replace("\\'", "'")));
         }
         if self.rest.starts_with('"') {
-            return interpolate(&unescape(self.quoted('"')?), scopes, state);
+            return Ok(unescape(self.quoted('"')?));
         }
         let line = self.line();
         let value = line.split_once(" #").map_or(line, |(value, _)| value);
-        interpolate(value.trim_end(), scopes, state)
+        Ok(value.trim_end().to_owned())
     }
 
     fn quoted(&mut self, quote: char) -> Result<&'a str, String> {

@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use roadstead_base::input::{Problem, Value as Yaml};
+use roadstead_project::variables::template::INHERITED;
 use roadstead_wire::yaml::compose::{MergeTag, untag};
 use serde_json::{Value, json};
 
@@ -25,6 +26,7 @@ pub(super) fn document(
         state,
         problems: Vec::new(),
         depth: 0,
+        keeps_templates: false,
     };
     match reader.read(untag(yaml).1, schema::PROJECT, "") {
         Some(document) if reader.problems.is_empty() => Ok(document),
@@ -37,6 +39,7 @@ struct Reader<'a> {
     state: &'a mut State,
     problems: Vec<Problem>,
     depth: usize,
+    keeps_templates: bool,
 }
 
 impl Reader<'_> {
@@ -49,11 +52,36 @@ impl Reader<'_> {
         let result = self
             .state
             .charge(path.len())
-            .and_then(|()| self.convert(yaml, shape, path));
+            .and_then(|()| self.record(yaml, shape, path));
         self.depth -= 1;
         result
             .map_err(|message| self.problems.push(Problem::new(path, message)))
             .ok()
+    }
+
+    /// Like [`Self::convert`]. While recording, it keeps the templates of variables, and sets apart the fields that may hold credentials.
+    fn record(&mut self, yaml: &Yaml, shape: Shape, path: &str) -> Result<Value, String> {
+        let Some(recording) = &mut self.state.recording else {
+            return self.convert(yaml, shape, path);
+        };
+        let key = path.rsplit('.').next().unwrap_or_default();
+        let (has_templates, is_private) = match (self.depth, key) {
+            (2, "secrets" | "configs") | (4, "build") => (false, true),
+            (4, "environment") | (5, "provides") => (path.starts_with("services."), false),
+            _ => (false, false),
+        };
+
+        let public = is_private.then(|| std::mem::take(&mut recording.referenced));
+        let outer = self.keeps_templates;
+        self.keeps_templates |= has_templates;
+        let result = self.convert(yaml, shape, path);
+        self.keeps_templates = outer;
+
+        if let Some((public, recording)) = public.zip(self.state.recording.as_mut()) {
+            let private = std::mem::replace(&mut recording.referenced, public);
+            recording.private.extend(private);
+        }
+        result
     }
 
     fn convert(&mut self, yaml: &Yaml, shape: Shape, path: &str) -> Result<Value, String> {
@@ -153,6 +181,9 @@ impl Reader<'_> {
 
     fn text(&mut self, yaml: &Yaml) -> Result<String, String> {
         let text = yaml.text().ok_or_else(|| expected("a string", yaml))?;
+        if self.keeps_templates {
+            return Ok(text.to_owned());
+        }
         variables::interpolate(text, &[self.scope.variables], self.state)
     }
 
@@ -262,6 +293,12 @@ impl Reader<'_> {
     }
 
     fn bare_key(&mut self, key: &str, shape: Shape, path: &str) -> Result<Value, String> {
+        if self.keeps_templates {
+            return Ok(json!(INHERITED));
+        }
+        if let (Shape::Inherited, Some(recording)) = (shape, &mut self.state.recording) {
+            recording.referenced.insert(key.to_owned());
+        }
         if let (Shape::Inherited, Some(value)) = (shape, self.scope.variables.get(key)) {
             self.state.charge(value.len())?;
             return Ok(json!(value));

@@ -158,7 +158,14 @@ impl Loader {
             env_files.push(EnvFile::read(Path::new(path), Format::Dotenv)?);
         }
         if env_files.is_empty() {
-            env_files = environment::default_files(folder)?;
+            env_files = environment::default_files(
+                folder,
+                self.state
+                    .env_files
+                    .replacement
+                    .as_deref()
+                    .unwrap_or(environment::DEFAULT_NAME),
+            )?;
         }
         let mut variables = scope.variables.clone();
         environment::add_defaults(&mut variables, &env_files, &mut self.state)?;

@@ -34,6 +34,14 @@ pub(super) fn connect(
             None => {}
             Some(Value::Object(variables)) => {
                 join(service, name);
+                for (variable, value) in &variables {
+                    let text = value
+                        .as_str()
+                        .map_or_else(|| value.to_string(), str::to_owned);
+                    state
+                        .provided
+                        .insert(variable.clone(), (name.clone(), text));
+                }
                 providers.insert(name.clone(), variables);
             }
             Some(_) => reject(

@@ -7,7 +7,7 @@ use roadstead_base::error::Error;
 use roadstead_base::input::Problem;
 use serde_json::{Value, json};
 
-use super::environment::{EnvFile, Format};
+use super::environment::{DEFAULT_NAME, Format};
 use super::merge::strings;
 use super::project::section;
 use super::state::State;
@@ -38,7 +38,7 @@ pub(super) fn complete(
     for (name, service) in &mut services {
         let mut found = check(name, service);
         for keys in [("env_file", "environment"), ("label_file", "labels")] {
-            found.extend(fold_files(service, keys, variables, state)?);
+            found.extend(fold_files(name, service, keys, variables, state)?);
         }
         add_defaults(service);
         add_implied_dependencies(service);
@@ -109,6 +109,7 @@ fn has_networks(service: &Value) -> bool {
 
 /// Replaces a list of env files with their values. The service's own values win, even those that are unset.
 fn fold_files(
+    name: &str,
     service: &mut Value,
     (files_key, values_key): (&str, &str),
     variables: &Variables,
@@ -133,14 +134,25 @@ fn fold_files(
         } else {
             Format::Dotenv
         };
-        if !matches!(Path::new(path).try_exists(), Ok(false)) {
-            EnvFile::read(Path::new(path), format)?.parse(
-                &[variables, &own],
-                &mut values,
-                state,
-            )?;
-        } else if file["required"].as_bool() != Some(false) {
-            problems.push(Problem::new(files_key, format!("{path} does not exist")));
+        match (
+            state.env_files.find(Path::new(path), format)?,
+            &mut state.recording,
+        ) {
+            ((_, None), _) if file["required"].as_bool() != Some(false) => {
+                problems.push(Problem::new(files_key, format!("{path} does not exist")));
+            }
+            ((key, found), Some(recording)) if values_key == "environment" => {
+                recording
+                    .receivers
+                    .extend((key.as_deref() == Some(DEFAULT_NAME)).then(|| name.to_owned()));
+                let entries = found
+                    .map(|found| found.entries().clone())
+                    .filter(|entries| !entries.is_empty());
+                values.extend(entries.iter().flatten().cloned());
+                recording.env_files.extend(key.zip(entries));
+            }
+            ((_, Some(found)), _) => found.parse(&[variables, &own], &mut values, state)?,
+            ((_, None), _) => {}
         }
     }
     for (name, value) in values {

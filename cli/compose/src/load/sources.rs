@@ -1,18 +1,22 @@
 //! Finds a project's Compose files, variables and name.
 
+mod passes;
+
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
 use roadstead_base::error::Error;
 use roadstead_base::input::{InputError, Problem, Value as Yaml};
+use roadstead_core::state::document::project::PRODUCTION;
+use roadstead_core::state::release::configuration::Configuration;
 use roadstead_wire::yaml::compose::untag;
 
 use super::environment::{self, EnvFile, Format};
-use super::paths::{self, Scope};
-use super::project::{self, File, Loader};
+use super::paths;
+use super::project::{self, File};
 use super::recipes::{self, Recipe};
 use super::state::State;
-use super::{Boundary, Model, Options, Variables, invalid, merge, providers, services, variables};
+use super::{Boundary, Options, Variables, environments, invalid, variables};
 
 /// In order of preference.
 const DEFAULT_FILES: [&str; 4] = [
@@ -42,6 +46,14 @@ pub struct Sources {
     pub environment: Variables,
     /// The secret variables that get a random value.
     pub generated: BTreeSet<String>,
+    /// The cluster that the files choose for the environment.
+    pub cluster: Option<String>,
+    /// What the last release has stored in the cluster.
+    stored: Configuration,
+    /// The stored variables, with placeholders for secrets.
+    stored_values: Variables,
+    /// Whether `-p` has named the project.
+    is_named: bool,
     options: Options,
     /// Canonical, unlike the one in `options`.
     working_dir: PathBuf,
@@ -49,6 +61,8 @@ pub struct Sources {
     recipes: Vec<Recipe>,
     /// Earlier groups override later ones.
     env_files: Vec<Vec<EnvFile>>,
+    /// Empty unless the checkout has no env file.
+    stored_env_file: Vec<EnvFile>,
     warnings: Vec<String>,
 }
 
@@ -68,6 +82,40 @@ pub fn is_compose(text: &str) -> bool {
 /// # Errors
 /// Fails if a Compose file or an env file cannot be read or parsed.
 pub fn find(options: &Options) -> Result<Option<Sources>, Error> {
+    let Some(base) = read(&Options {
+        environment_name: None,
+        ..options.clone()
+    })?
+    else {
+        return Ok(None);
+    };
+    let mut declared = environments::declared(&base.parsed)?;
+    let name = options.environment_name.as_deref().unwrap_or(PRODUCTION);
+    if name == PRODUCTION && declared.is_empty() {
+        return Ok(Some(base));
+    }
+    if name != PRODUCTION && !declared.is_empty() && !declared.contains_key(name) {
+        let names = Vec::from_iter(declared.keys().map(String::as_str)).join(", ");
+        return Err(Error::InvalidInput(format!(
+            "x-roadstead.environments has no environment {name}; it has {names}"
+        )));
+    }
+
+    // All environments share the name, even if `.env` has chosen it.
+    let own = read(&Options {
+        environment_name: Some(name.to_owned()),
+        project_name: Some(base.name.clone().unwrap_or_else(|| base.folder_name())),
+        ..options.clone()
+    })?;
+    Ok(own.map(|own| Sources {
+        name: base.name,
+        cluster: declared.remove(name).flatten(),
+        is_named: base.is_named,
+        ..own
+    }))
+}
+
+fn read(options: &Options) -> Result<Option<Sources>, Error> {
     let working_dir = canonical(&Path::new(".").join(&options.working_dir))?;
     let mut state = State {
         allow_missing: true,
@@ -81,7 +129,7 @@ pub fn find(options: &Options) -> Result<Option<Sources>, Error> {
         let group = read_env_files(options, &working_dir, &working_dir)?;
         environment::add_defaults(&mut environment, &group, &mut state)?;
         env_files.push(group);
-        files = default_files(&working_dir, &environment, &mut warnings);
+        files = default_files(options, &working_dir, &environment, &mut warnings);
     }
     let mut parsed = Vec::new();
     for name in &files {
@@ -122,11 +170,16 @@ pub fn find(options: &Options) -> Result<Option<Sources>, Error> {
         files,
         environment,
         generated,
+        cluster: None,
+        stored: Configuration::default(),
+        stored_values: Variables::new(),
+        is_named: options.project_name.is_some(),
         options: options.clone(),
         working_dir,
         parsed,
         recipes,
         env_files,
+        stored_env_file: Vec::new(),
         warnings,
     }))
 }
@@ -162,62 +215,35 @@ impl Sources {
         Ok(boundary)
     }
 
-    /// Loads the project. `overrides` win over all other variables, also where an env file refers to them.
-    ///
-    /// # Errors
-    /// Returns the problems of the first invalid file, or those of the merged project.
-    pub fn load(&self, overrides: &Variables, boundary: &Boundary) -> Result<Model, Error> {
-        let mut loader = Loader::default();
-        loader.state.boundary.clone_from(boundary);
-        let mut variables = self.options.environment.clone();
-        variables.insert(PROJECT_NAME.to_owned(), self.normalized_name());
-        variables.extend(
-            self.generated
-                .iter()
-                .map(|name| (name.clone(), "GENERATED".to_owned())),
-        );
-        variables.extend(overrides.clone());
-        for group in &self.env_files {
-            environment::add_defaults(&mut variables, group, &mut loader.state)?;
-        }
-        let scope = Scope {
-            folder: &self.folder,
-            variables: &variables,
-        };
-        let mut document = loader.project(&self.parsed, scope)?;
-        let own = BTreeSet::from_iter(
-            project::section(&mut document, "services").map(|(name, _)| name.clone()),
-        );
-        for recipe in &self.recipes {
-            recipes::add(&mut document, recipe, &mut loader, scope)?;
-        }
-        merge::deduplicate(&mut document, &[]);
-        let profiles = flag_or_variable(&self.options.profiles, variables.get("COMPOSE_PROFILES"));
-        let mut problems =
-            services::complete(&mut document, &profiles, &variables, &mut loader.state)?;
-        problems.extend(providers::connect(&mut document, &own, &mut loader.state));
-        if !problems.is_empty() {
-            return Err(invalid(&self.files.join(" + "), problems));
-        }
-        let mut warnings = self.warnings.clone();
-        warnings.extend(loader.state.into_warnings());
-        Ok(Model { document, warnings })
-    }
-
     pub fn is_read_by_recipe(&self, variable: &str) -> bool {
         self.recipes
             .iter()
             .any(|recipe| recipe.reads_variable(variable))
     }
 
-    /// Returns the value that Compose gives to `COMPOSE_PROJECT_NAME`.
-    fn normalized_name(&self) -> String {
-        let folder = self
-            .folder
+    fn folder_name(&self) -> String {
+        self.folder
             .file_name()
             .unwrap_or_default()
-            .to_string_lossy();
-        let mut name = self.name.as_deref().unwrap_or(&folder).to_lowercase();
+            .to_string_lossy()
+            .into_owned()
+    }
+
+    /// Returns the value that Compose gives to `COMPOSE_PROJECT_NAME`.
+    fn normalized_name(&self) -> String {
+        let mut name = self
+            .name
+            .clone()
+            .unwrap_or_else(|| self.folder_name())
+            .to_lowercase();
+        if let Some(environment) = self
+            .options
+            .environment_name
+            .as_ref()
+            .filter(|own| *own != PRODUCTION)
+        {
+            name = format!("{name}-{environment}");
+        }
         name.retain(|next| next.is_ascii_alphanumeric() || "_-".contains(next));
         name.trim_start_matches(['_', '-']).to_owned()
     }
@@ -251,11 +277,8 @@ fn read_env_files(
         &options.env_files,
         options.environment.get("COMPOSE_ENV_FILES"),
     );
-    let disable = options.environment.get("COMPOSE_DISABLE_ENV_FILE");
-    let is_disabled =
-        disable.is_some_and(|value| value == "1" || value.eq_ignore_ascii_case("true"));
-    if names.is_empty() && !is_disabled {
-        return environment::default_files(folder);
+    if names.is_empty() && !disables_env_file(options) {
+        return environment::default_files(folder, &default_env_file(options));
     }
     names
         .into_iter()
@@ -263,7 +286,26 @@ fn read_env_files(
         .collect()
 }
 
+fn disables_env_file(options: &Options) -> bool {
+    let value = options.environment.get("COMPOSE_DISABLE_ENV_FILE");
+    value.is_some_and(|value| value == "1" || value.eq_ignore_ascii_case("true"))
+}
+
+/// Returns the name in an environment's own files. Production's files lead to its data, so its previews have others.
+fn file_label(options: &Options) -> Option<&str> {
+    match options.environment_name.as_deref()? {
+        PRODUCTION if options.is_preview => Some("preview"),
+        name => Some(name),
+    }
+}
+
+fn default_env_file(options: &Options) -> String {
+    let suffix = file_label(options).map(|name| format!(".{name}"));
+    environment::DEFAULT_NAME.to_owned() + &suffix.unwrap_or_default()
+}
+
 fn default_files(
+    options: &Options,
     folder: &Path,
     environment: &Variables,
     warnings: &mut Vec<String>,
@@ -278,13 +320,15 @@ fn default_files(
             .collect();
     }
     let mut files = Vec::new();
+    let own = file_label(options).unwrap_or("override");
     for names in [DEFAULT_FILES, OVERRIDE_FILES] {
-        let mut existing = names.into_iter().filter(|name| folder.join(name).is_file());
+        let names = names.into_iter().map(|name| name.replace("override", own));
+        let mut existing = names.filter(|name| folder.join(name).is_file());
         let Some(first) = existing.next() else {
             break;
         };
         warnings.extend(existing.map(|other| format!("using {first} and ignoring {other}")));
-        files.push(first.to_owned());
+        files.push(first);
     }
     files
 }

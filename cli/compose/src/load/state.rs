@@ -1,8 +1,10 @@
 //! The size limit, the boundary and the warnings that all files of a project share.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use super::Boundary;
+use super::environment::ServiceEnvFiles;
+use super::recording::Recording;
 
 /// Variables, port ranges, `extends` and `include` can all multiply the size of a small file.
 const MAX_BYTES: usize = 32 << 20;
@@ -19,6 +21,11 @@ pub(super) struct State {
     pub(super) changed_numbers: BTreeSet<String>,
     pub(super) inactive_services: BTreeSet<String>,
     pub(super) warnings: BTreeSet<String>,
+    /// By variable: the service that provides it, and its value.
+    pub(super) provided: BTreeMap<String, (String, String)>,
+    pub(super) env_files: ServiceEnvFiles,
+    /// Set in the pass in which `environment` keeps its templates.
+    pub(super) recording: Option<Recording>,
 }
 
 impl State {

@@ -1,3 +1,4 @@
+mod environments;
 mod reference;
 
 use std::fs;

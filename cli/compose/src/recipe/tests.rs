@@ -63,8 +63,9 @@ fn load(folder: &TempDir, stored: &[&str], requested: &[String]) -> Result<Loade
             .collect(),
         ..Context::default()
     };
-    let (model, secrets) = variables::load(&sources, &mut context, requested, &[])
-        .map_err(|error| error.to_string())?;
+    let variables::Loaded { model, secrets, .. } =
+        variables::load(&sources, &mut context, requested, &[])
+            .map_err(|error| error.to_string())?;
     let (project, notes) = convert::convert(&model.document, &context)
         .map_err(|problems| fixture::lines(&problems))?;
     assert_eq!(
@@ -230,7 +231,7 @@ fn a_preview_does_not_get_the_local_key_of_the_backups() {
         is_preview: true,
         ..Context::default()
     };
-    let (model, secrets) =
+    let variables::Loaded { model, secrets, .. } =
         variables::load(&sources, &mut context, &[], &["BACKUP_SECRET_KEY"]).unwrap();
     assert!(secrets.values().all(|secret| secret.0 != b"hunter2"));
     assert!(!model.document.to_string().contains("hunter2"));

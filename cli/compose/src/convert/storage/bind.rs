@@ -17,7 +17,7 @@ use crate::project::Project;
 /// Returns whether a mount only puts the source code over its copy in the image, as development setups do.
 pub(super) fn is_in_image(scope: &Scope<'_>, service: &str, source: &str, target: &str) -> bool {
     let builder = build::builder_of(scope, service)
-        .filter(|_| !scope.context.is_local || scope.context.is_preview);
+        .filter(|_| !scope.context.is_local || scope.context.is_copy());
     let Some(build) = builder
         .map(|builder| &scope.document["services"][builder]["build"])
         .filter(|build| build["context"] == source)
@@ -43,7 +43,7 @@ pub(super) fn convert(
     workload: &mut Workload,
     project: &mut Project,
 ) {
-    let context = scope.context;
+    let (context, copy) = (scope.context, scope.context.kind_of_copy());
     check_options(&mut mount);
     if source.ends_with("docker.sock") && !workload.uses_host_docker {
         report_docker_socket(scope, &mount);
@@ -57,15 +57,15 @@ pub(super) fn convert(
     let relative = source
         .strip_prefix(&context.folder)
         .ok()
-        .filter(|_| !context.is_local || context.is_preview);
+        .filter(|_| !context.is_local || context.is_copy());
     let is_live = context.boundary.is_live(source);
     if is_live && !source.is_dir() {
-        return mount.fields.leave_out("", "a preview does not get a file that the project can write to; if it is configuration, deploy the project with `:ro`");
+        return mount.fields.leave_out("", format!("{copy} does not get a file that the project can write to; if it is configuration, deploy the project with `:ro`"));
     }
-    if context.is_preview && relative.is_none() && holds_data && !is_written {
+    if context.is_copy() && relative.is_none() && holds_data && !is_written {
         return mount.fields.leave_out(
             "",
-            "a preview does not mount a path outside the project's folder",
+            format!("{copy} does not mount a path outside the project's folder"),
         );
     }
     let host_path = relative.map_or_else(
@@ -114,8 +114,8 @@ pub(super) fn convert(
         }
         Some(Err(problem)) => mount.fields.leave_out("", format!("not uploaded, because {problem}; put it in the image, or at {host_path} on the host")),
         Some(Ok(None)) if !is_written => mount.fields.remark("", format!("{} is missing or empty, so {host_path} on the host is mounted", source.display())),
-        None if context.is_preview && (is_live || is_written) => {
-            mount.fields.remark("", "a preview gets an empty volume instead of the project's files");
+        None if context.is_copy() && (is_live || is_written) => {
+            mount.fields.remark("", format!("{copy} gets an empty volume instead of the project's files"));
         }
         None if relative.is_none() && !context.is_local && holds_data => {
             mount.fields.remark("", "a path outside the project's folder is not uploaded: it refers to the host that runs the task");
@@ -134,7 +134,9 @@ pub(super) fn convert(
         name: Some(path_name(&host_path)),
         ..Volume::default()
     };
-    if context.is_preview && (is_written || is_live || relative.is_some()) {
+    // An environment has its own folder on the hosts, but a path outside it is production's.
+    let is_production_data = (is_live || is_written) && relative.is_none();
+    if context.is_copy() && is_production_data || context.is_preview && relative.is_some() {
         volume.name = Some(format!(
             "{}_{}",
             context.prefix,
