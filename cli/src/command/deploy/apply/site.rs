@@ -1,17 +1,38 @@
-//! Serves one of a project's ports over HTTPS under a host name.
+//! Serves a project over HTTPS under its host names.
+//!
+//! `hosts` decides which service gets each host name and path, `targets` prepares the services, and `listeners` writes the rules. A
+//! preview then gets the `restrictions` of its project.
+
+mod hosts;
+mod listeners;
+mod restrictions;
+mod targets;
+
+use std::collections::BTreeMap;
 
 use roadstead_base::connection::Connection;
 use roadstead_base::error::Error;
 use roadstead_client::proto::acm::{DescribeAccountRequest, RequestCertificateRequest, acme_rpc};
 use roadstead_client::proto::console::ProjectSite;
-use roadstead_client::proto::elb::{Action, RedirectActionConfig};
 use roadstead_compose::convert::ports;
-use roadstead_compose::project::{Listener, Project};
-use roadstead_core::state::document::project::{WEB_PORTS, slug};
-use roadstead_project::site::{covering_certificate, listener};
+use roadstead_compose::project::Project;
+use roadstead_compose::project::route::Ports;
+use roadstead_project::site::covering_certificate;
+
+pub(super) use restrictions::PASSWORD_VARIABLE;
 
 use super::prepare::Settings;
+use super::target::Target;
 use crate::command::route::certificate;
+use hosts::Naming;
+
+/// The flags of earlier runs.
+#[derive(Debug, Default)]
+pub(super) struct Remembered {
+    pub(super) own: ProjectSite,
+    /// For an environment: those of production.
+    pub(super) production: ProjectSite,
+}
 
 /// Takes each field from the first site that has it.
 pub(super) fn merge<const N: usize>(sites: [&ProjectSite; N]) -> ProjectSite {
@@ -57,55 +78,131 @@ pub(super) fn url(site: &ProjectSite) -> Option<String> {
 pub(super) async fn add(
     connection: &Connection,
     project: &mut Project,
+    target: Option<&Target>,
     settings: &Settings,
-    remembered: &ProjectSite,
+    remembered: &Remembered,
 ) -> Result<(), Error> {
-    let in_file = project.site.take().unwrap_or_default();
-    let mut site = merge([&settings.site, &in_file, remembered]);
-    let mut flags = merge([&settings.site, remembered]);
+    let in_file = hosts::main_site(&project.routes).map_err(Error::InvalidInput)?;
+    let mut flags = merge([&settings.site, &remembered.own]);
     if settings.forgets_host && in_file.host.is_some() {
         return Err(Error::InvalidInput(
             "--no-host: the file sets `x-roadstead.host`; remove it there".to_owned(),
         ));
     }
+
+    let environment = target.and_then(|target| target.environment.as_deref());
+    let [chosen, earlier] = [
+        project.environment.host.clone(),
+        remembered.own.host.clone(),
+    ]
+    .map(|host| ProjectSite {
+        host,
+        ..Default::default()
+    });
+    let mut site = merge([
+        &settings.site,
+        &in_file,
+        &remembered.own,
+        &remembered.production,
+    ]);
+    let naming = Naming {
+        in_file: in_file.host.clone(),
+        main: match environment {
+            // The file and production's flags have production's name.
+            Some(name) => merge([&settings.site, &chosen, &earlier])
+                .host
+                .or(site.host.as_ref().map(|host| format!("{name}.{host}"))),
+            None => merge([&settings.site, &chosen, &site]).host,
+        },
+        environment,
+        preview: settings.preview.as_deref(),
+    };
+    site.host = naming.main_host();
+
     if let Some(preview) = &settings.preview {
         let missing = || {
             Error::InvalidInput(format!(
                 "a preview needs a host name; pass --host DOMAIN to serve it at {preview}.DOMAIN"
             ))
         };
-        site.host = Some(format!("{preview}.{}", site.host.ok_or_else(missing)?));
-        flags.host.clone_from(&site.host);
+        flags.host = Some(site.host.clone().ok_or_else(missing)?);
     }
     project.record.project.site = Some(flags).filter(|flags| *flags != ProjectSite::default());
-    let Some(host) = &site.host else {
-        let unused = ProjectSite {
-            container_port: settings
-                .site
-                .container_port
-                .filter(|port| in_file.container_port != Some(*port)),
-            ..settings.site.clone()
-        };
-        if unused != ProjectSite::default() {
-            return Err(Error::InvalidInput(
-                "--service, --port, --http-port and --https-port need --host".to_owned(),
-            ));
-        }
-        return Ok(());
+    let unused = ProjectSite {
+        container_port: settings
+            .site
+            .container_port
+            .filter(|port| in_file.container_port != Some(*port)),
+        ..settings.site.clone()
     };
-    let certificate = find_certificate(connection, host).await?;
-    if certificate.is_none() {
-        project.new_certificate = Some(certificate_request(connection, host).await?);
+    if site.host.is_none() && unused != ProjectSite::default() {
+        return Err(Error::InvalidInput(
+            "--service, --port, --http-port and --https-port need --host".to_owned(),
+        ));
     }
-    route(
-        project,
-        &site,
-        certificate.as_ref().unwrap_or(host),
-        settings.preview.is_some(),
-    )
-    .map_err(Error::InvalidInput)?;
-    project.site = Some(site);
+
+    let mut hosts = hosts::assign(project, &site, &naming).map_err(Error::InvalidInput)?;
+    if let Some(target) = target.filter(|target| target.preview.is_some()) {
+        Box::pin(restrictions::inherit(
+            target,
+            project,
+            &mut hosts,
+            settings.has_password,
+        ))
+        .await?;
+    }
+    let certificates = certificates(connection, project, &hosts).await?;
+    listeners::add(project, &site, &hosts, &certificates).map_err(Error::InvalidInput)?;
+
+    if project.environment.ports != Ports::All {
+        ports::remove_unrouted(project);
+    }
+    if environment.is_some() && project.load_balancers.is_empty() {
+        eprintln!(
+            "note: an environment has no host name or port of production; give it its own with --host, or in x-roadstead.environments"
+        );
+    }
+    project.site = Some(site).filter(|site| site.host.is_some());
     Ok(())
+}
+
+/// Returns each host name's certificate. One that the release must request has its domain in place of an ARN.
+async fn certificates(
+    connection: &Connection,
+    project: &mut Project,
+    hosts: &[hosts::Host],
+) -> Result<BTreeMap<String, String>, Error> {
+    if hosts.is_empty() {
+        return Ok(BTreeMap::new());
+    }
+    let existing = certificate::list(connection).await?;
+    let found = hosts.iter().map(|host| {
+        (
+            host.name.clone(),
+            covering_certificate(existing.clone(), &host.name),
+        )
+    });
+    let found = Vec::from_iter(found);
+
+    let missing = Vec::from_iter(
+        found
+            .iter()
+            .filter(|(_, arn)| arn.is_none())
+            .map(|(host, _)| host.as_str()),
+    );
+    if !missing.is_empty() {
+        let validation_method = validation_method(connection, &missing.join(", ")).await?;
+        project.new_certificates =
+            Vec::from_iter(missing.iter().map(|host| RequestCertificateRequest {
+                domain_name: Some((*host).to_owned()),
+                validation_method: validation_method.clone(),
+                ..Default::default()
+            }));
+    }
+    Ok(found
+        .into_iter()
+        .map(|(host, arn)| (host.clone(), arn.unwrap_or(host)))
+        .collect())
 }
 
 pub(super) async fn find_certificate(
@@ -118,224 +215,48 @@ pub(super) async fn find_certificate(
     ))
 }
 
-async fn certificate_request(
-    connection: &Connection,
-    host: &str,
-) -> Result<RequestCertificateRequest, Error> {
-    let mut request = RequestCertificateRequest {
-        domain_name: Some(host.to_owned()),
-        ..Default::default()
-    };
+async fn validation_method(connection: &Connection, hosts: &str) -> Result<Option<String>, Error> {
     match connection
         .call(acme_rpc::DescribeAccount, &DescribeAccountRequest {})
         .await
     {
-        Err(error) if error.is_denial() => {}
+        Err(error) if error.is_denial() => Ok(None),
         Err(Error::Rejected { .. }) => {
             eprintln!(
-                "warning: browsers will not trust the certificate for {host}, because the cluster has no ACME account; `ctl certificate register` replaces it with a public one"
+                "warning: browsers will not trust the certificate for {hosts}, because the cluster has no ACME account; `ctl certificate register` replaces it with a public one"
             );
             // The cluster's private authority issues such a request.
-            request.validation_method = Some("DNS".to_owned());
+            Ok(Some("DNS".to_owned()))
         }
-        account => drop(account?),
+        account => account.map(|_| None),
     }
-    Ok(request)
 }
 
-/// Adds an HTTPS listener for the host, and an HTTP listener that redirects to it.
+/// Routes a project without a control plane.
+#[cfg(test)]
 pub(super) fn route(
     project: &mut Project,
     site: &ProjectSite,
     certificate: &str,
     is_preview: bool,
 ) -> Result<(), String> {
-    let (service, port) = choose_target(project, site)?;
-    let group = register(project, service, port)?;
-    if project.is_compose {
-        ports::set_drain_times(project);
-    }
-    if is_preview {
-        ports::keep_only(project, &group);
-    }
-    let (http_port, https_port) = (site.http_port.unwrap_or(80), site.https_port.unwrap_or(443));
-    let name = ports::short_name(&slug(project.record.project.name()));
-    let forward = [ports::forward(&group)];
-    let listeners = &mut project.load_balancer(&name).listeners;
-    // A preview cannot have the published ports of its project.
-    listeners.retain(|listener| {
-        !(is_preview
-            || listener.request.port() == http_port
-                && listener.request.default_actions == forward
-                && listener.request.attributes.is_empty()
-                && listener.rules.is_empty())
-    });
-    for Listener { request, .. } in &mut *listeners {
-        if [http_port, https_port].contains(&request.port()) {
-            return Err(format!(
-                "--host needs port {}, which the file publishes; remove it from the file, or pass --http-port and --https-port",
-                request.port()
-            ));
-        }
-        if request.default_actions == forward && request.protocol() == "TCP" {
-            request.protocol = Some("HTTP".to_owned());
-        }
-    }
-    let to_https = RedirectActionConfig {
-        protocol: Some("HTTPS".to_owned()),
-        port: Some(https_port.to_string()),
-        status_code: Some("HTTP_301".to_owned()),
-        ..Default::default()
+    let in_file = hosts::main_site(&project.routes)?;
+    let site = merge([site, &in_file]);
+    let naming = Naming {
+        in_file: in_file.host,
+        main: site.host.clone(),
+        environment: None,
+        preview: None,
     };
-    listeners.push(listener(
-        site.host(),
-        http_port,
-        None,
-        Action {
-            r#type: Some("redirect".to_owned()),
-            redirect_config: Some(to_https),
-            ..Action::default()
-        },
-    ));
-    listeners.push(listener(
-        site.host(),
-        https_port,
-        Some(certificate),
-        ports::forward(&group),
-    ));
-    Ok(())
-}
 
-/// Returns the index of the service, and its container port.
-fn choose_target(project: &Project, site: &ProjectSite) -> Result<(usize, i32), String> {
-    let prefix = slug(project.record.project.name());
-    let is_meant = |name: &str| {
-        site.service
-            .as_ref()
-            .is_none_or(|meant| name == meant || name == format!("{prefix}-{}", slug(meant)))
-    };
-    let services = Vec::from_iter(
-        project
-            .services
-            .iter()
-            .enumerate()
-            .filter(|(_, service)| is_meant(service.service_name())),
-    );
-    match (services.as_slice(), site.container_port) {
-        ([], _) => {
-            return Err(format!(
-                "the project has no service {}; choose one with --service",
-                site.service()
-            ));
-        }
-        ([(index, _)], Some(port)) => return Ok((*index, port)),
-        _ => {}
-    }
-    // A port that the file keeps private is exposed only if the user names its service.
-    let is_restricted = |group: &str| {
-        let mut listeners = project
-            .load_balancers
-            .iter()
-            .flat_map(|balancer| &balancer.listeners)
-            .map(|listener| &listener.request);
-        site.service.is_none()
-            && listeners.any(|request| {
-                request.default_actions == [ports::forward(group)] && !request.attributes.is_empty()
-            })
-    };
-    let published = services.iter().flat_map(|(index, service)| {
-        service
-            .load_balancers
-            .iter()
-            .map(move |target| (*index, target))
-    });
-    let mut candidates = Vec::from_iter(
-        published
-            .filter(|(_, target)| !is_restricted(target.target_group_arn()))
-            .map(|(index, target)| (index, target.container_port())),
-    );
-    let describe = |(index, port): &(usize, i32)| {
-        format!(" {}:{port}", project.services[*index].service_name())
-    };
-    let listed = if candidates.is_empty() {
-        " none".to_owned()
-    } else {
-        candidates.iter().map(describe).collect()
-    };
-    match site.container_port {
-        Some(meant) => candidates.retain(|(_, port)| *port == meant),
-        None if candidates.len() > 1 => {
-            candidates.retain(|(_, port)| WEB_PORTS.map(i32::from).contains(port));
-        }
-        None => {}
-    }
-    match candidates[..] {
-        [only] => Ok(only),
-        _ => Err(format!(
-            "choose what {} serves with --service and --port; public ports:{listed}",
-            site.host()
-        )),
-    }
-}
-
-/// Returns the HTTP target group of a port, and adds or converts it if necessary.
-fn register(project: &mut Project, service: usize, port: i32) -> Result<String, String> {
-    let service = &mut project.services[service];
-    let mut definition = project
-        .task_definitions
-        .iter_mut()
-        .find(|definition| definition.family == service.task_definition);
-    if let Some(extensions) = definition
-        .as_mut()
-        .and_then(|definition| definition.roadstead.as_mut())
-    {
-        extensions
-            .optional_ports
-            .retain(|optional| *optional != port.unsigned_abs());
-        extensions
-            .exit_policy
-            .take_if(|policy| policy.completion_window_seconds.is_some());
-    }
-    if let Some(target) = service
-        .load_balancers
+    let hosts = hosts::assign(project, &site, &naming)?;
+    let certificates = hosts
         .iter()
-        .find(|target| target.container_port() == port)
-    {
-        let name = target.target_group_arn();
-        for group in project
-            .target_groups
-            .iter_mut()
-            .filter(|group| project.is_compose && group.name() == name && group.protocol() == "TCP")
-        {
-            *group = ports::target_group(name, Some("http"), port);
-        }
-        return Ok(name.to_owned());
+        .map(|host| (host.name.clone(), certificate.to_owned()))
+        .collect();
+    listeners::add(project, &site, &hosts, &certificates)?;
+    if is_preview {
+        ports::remove_unrouted(project);
     }
-    let containers = definition
-        .into_iter()
-        .flat_map(|definition| &mut definition.container_definitions);
-    let has_port = |mappings: &[roadstead_client::proto::ecs::PortMapping]| {
-        mappings
-            .iter()
-            .any(|mapping| mapping.container_port() == port)
-    };
-    let container = containers.min_by_key(|container| !has_port(&container.port_mappings));
-    let container = container.ok_or_else(|| {
-        format!(
-            "service {} needs a target group for port {port}",
-            service.service_name()
-        )
-    })?;
-    if !has_port(&container.port_mappings) {
-        container.port_mappings.push(ports::mapping(port));
-    }
-    let name = ports::short_name(&format!("{}-{port}", slug(service.service_name())));
-    project
-        .target_groups
-        .push(ports::target_group(&name, Some("http"), port));
-    service
-        .load_balancers
-        .push(ports::registration(&name, container.name(), port));
-    service.health_check_grace_period_seconds.get_or_insert(300);
-    Ok(name)
+    Ok(())
 }

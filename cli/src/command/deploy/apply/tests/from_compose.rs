@@ -149,3 +149,50 @@ fn a_host_name_does_not_pick_a_loopback_port() {
     site.service = Some("web".to_owned());
     site::route(&mut project, &site, "certificate", false).unwrap();
 }
+
+#[test]
+fn nothing_bypasses_the_restriction_of_a_route() {
+    let route = |fields: &str, keys: &str, service: Option<&str>| {
+        let file = web(&format!(
+            "{fields}, x-roadstead: {{host: shop.example, port: 80, {keys}}}"
+        )) + "  api: {image: a, ports: ['81:81']}";
+        let (mut project, _) = convert(&file).unwrap();
+        let site = ProjectSite {
+            service: service.map(str::to_owned),
+            ..Default::default()
+        };
+
+        site::route(&mut project, &site, "certificate", false)?;
+        let listeners = project
+            .load_balancers
+            .iter()
+            .flat_map(|balancer| &balancer.listeners);
+        Ok::<_, String>(Vec::from_iter(
+            listeners.map(|listener| listener.request.port()),
+        ))
+    };
+    let allow = "allow: 192.0.2.0/24";
+
+    assert!(
+        route("ports: ['8080:80']", "", None)
+            .unwrap()
+            .contains(&8080)
+    );
+    assert!(
+        !route("ports: ['8080:80']", allow, None)
+            .unwrap()
+            .contains(&8080)
+    );
+    assert!(
+        route("network_mode: host", allow, None)
+            .unwrap_err()
+            .contains("bypass")
+    );
+
+    route("init: true", "", Some("api")).unwrap();
+    assert!(
+        route("init: true", allow, Some("api"))
+            .unwrap_err()
+            .contains("restricted route")
+    );
+}

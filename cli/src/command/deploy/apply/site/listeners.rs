@@ -1,0 +1,317 @@
+//! Writes the listeners and rules of a project's host names, and decides which published ports remain.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use roadstead_client::proto::console::ProjectSite;
+use roadstead_client::proto::elb::{
+    Action, CreateRuleRequest, FixedResponseActionConfig, HttpHeaderConditionConfig,
+    ListenerAttribute, RedirectActionConfig, RuleCondition, SourceIpConditionConfig,
+};
+use roadstead_compose::convert::{ports, stable_hash};
+use roadstead_compose::project::{Listener, Project};
+use roadstead_core::state::document::project::slug;
+use roadstead_core::state::load_balancer::HeaderSecret;
+use roadstead_project::site::{RULE_PRIORITY, listener};
+
+use super::hosts::{Host, PathRoute};
+
+/// The priorities of all paths with the same number of segments. Each path takes two.
+const PRIORITIES_PER_SEGMENT: i32 = 1000;
+
+/// Returns the name of a host name's load balancer. `in_file` is `None` for the main one.
+pub(super) fn load_balancer_name(project: &str, in_file: Option<&str>) -> String {
+    let suffix = in_file.map(|host| {
+        let label = host
+            .split('.')
+            .find(|label| *label != "*")
+            .unwrap_or_default();
+        format!("-{}-{:08x}", slug(label), stable_hash(host))
+    });
+    ports::short_name(&(slug(project) + &suffix.unwrap_or_default()))
+}
+
+/// Adds an HTTPS listener for each host name, and an HTTP listener that redirects to it.
+pub(super) fn add(
+    project: &mut Project,
+    site: &ProjectSite,
+    hosts: &[Host],
+    certificates: &BTreeMap<String, String>,
+) -> Result<(), String> {
+    let (http_port, https_port) = (site.http_port.unwrap_or(80), site.https_port.unwrap_or(443));
+    select_published_ports(project, hosts, http_port);
+
+    for host in hosts {
+        let name = load_balancer_name(project.record.project.name(), host.in_file.as_deref());
+        let listeners = &mut project.load_balancer(&name).listeners;
+        if let Some(taken) = listeners
+            .iter()
+            .map(|listener| listener.request.port())
+            .find(|port| [http_port, https_port].contains(port))
+        {
+            return Err(format!(
+                "--host needs port {taken}, which the file publishes; remove it from the file, or pass --http-port and --https-port"
+            ));
+        }
+
+        let redirect = Action {
+            r#type: Some("redirect".to_owned()),
+            redirect_config: Some(RedirectActionConfig {
+                protocol: Some("HTTPS".to_owned()),
+                host: host.redirect.clone(),
+                port: Some(https_port.to_string()),
+                status_code: Some("HTTP_301".to_owned()),
+                ..Default::default()
+            }),
+            ..Action::default()
+        };
+        listeners.push(listener(&host.name, http_port, None, redirect.clone()));
+
+        let mut https = listener(
+            &host.name,
+            https_port,
+            Some(&certificates[&host.name]),
+            redirect,
+        );
+        if host.redirect.is_none() {
+            add_routes(&mut https, host)?;
+        }
+        listeners.push(https);
+    }
+    Ok(())
+}
+
+/// Removes the ports that the environment does not have, that a host name takes over, or that would bypass a route's restrictions.
+fn select_published_ports(project: &mut Project, hosts: &[Host], http_port: i32) {
+    let own = &project.environment.ports;
+    for balancer in &mut project.load_balancers {
+        balancer.listeners.retain_mut(|Listener { request, rules, .. }| {
+            let Some(port) = u16::try_from(request.port()).map_or(request.port, |port| own.published(port).map(i32::from)) else {
+                return false;
+            };
+            request.port = Some(port);
+
+            let is_open = request.attributes.is_empty() && rules.is_empty();
+            let routes = hosts.iter().flat_map(|host| host.paths.iter().map(move |route| (host, route)));
+            let routes = Vec::from_iter(routes.filter(|(_, route)| is_open && request.default_actions == [ports::forward(&route.group)]));
+            let is_restricted = |(host, route): &(&Host, &PathRoute)| route.access.restricts() || host.paths.iter().any(limits_whole_host);
+
+            if routes.iter().any(is_restricted) && port != http_port {
+                eprintln!("note: port {port} is not published, because it would bypass the restrictions in x-roadstead");
+                return false;
+            }
+            routes.is_empty() || port != http_port
+        });
+    }
+}
+
+fn limits_whole_host(route: &PathRoute) -> bool {
+    route.prefix.is_empty() && !route.access.allowed.is_empty()
+}
+
+/// Replaces the listener's only rule, whose condition is the host name.
+fn add_routes(https: &mut Listener, host: &Host) -> Result<(), String> {
+    let host_condition = std::mem::take(&mut https.rules).remove(0).conditions;
+    https.request.attributes = attributes(host)?;
+    https
+        .request
+        .mutual_authentication
+        .clone_from(&host.client_certificates);
+
+    let mut taken = BTreeSet::new();
+    for route in &host.paths {
+        let priority = priority(&route.prefix, &mut taken);
+        let path = (!route.prefix.is_empty()).then(|| RuleCondition {
+            field: Some("path-pattern".to_owned()),
+            values: vec![route.prefix.clone(), format!("{}/*", route.prefix)],
+            ..Default::default()
+        });
+        let destination = Vec::from_iter(host_condition.iter().cloned().chain(path));
+        let requirements = requirements(route);
+
+        let mut actions = vec![ports::forward(&route.group)];
+        if let Some(login) = route.access.login.clone() {
+            let login = Action {
+                r#type: Some("authenticate-oidc".to_owned()),
+                authenticate_oidc_config: Some(login),
+                ..Action::default()
+            };
+            actions = vec![
+                Action {
+                    order: Some(1),
+                    ..login
+                },
+                Action {
+                    order: Some(2),
+                    ..actions.remove(0)
+                },
+            ];
+        }
+        let rule = |priority, conditions, actions| CreateRuleRequest {
+            priority: Some(priority),
+            conditions,
+            actions,
+            ..Default::default()
+        };
+        https.rules.push(rule(
+            priority,
+            [&destination[..], &requirements].concat(),
+            actions,
+        ));
+
+        // Otherwise the other requests would reach the service of a shorter path.
+        if !requirements.is_empty() {
+            https.rules.push(rule(
+                priority + 1,
+                destination,
+                vec![denial(route.access.password.is_some())],
+            ));
+        }
+    }
+
+    let is_free = |denial: &&CreateRuleRequest| {
+        https
+            .rules
+            .iter()
+            .all(|rule| rule.priority != denial.priority)
+    };
+    let denials = host
+        .denials
+        .iter()
+        .filter(is_free)
+        .map(|denial| CreateRuleRequest {
+            conditions: [&host_condition[..], &denial.conditions].concat(),
+            ..denial.clone()
+        });
+    https.rules.extend(Vec::from_iter(denials));
+    Ok(())
+}
+
+/// A longer path comes first. The priority is a rule's identity, so it depends only on the path, and not on the other routes.
+fn priority(prefix: &str, taken: &mut BTreeSet<i32>) -> i32 {
+    let segments = i32::try_from(prefix.matches('/').count()).expect("a path has few segments");
+    let slots = PRIORITIES_PER_SEGMENT / 2;
+    let mut slot = if segments == 0 {
+        0
+    } else {
+        (stable_hash(prefix) % slots.unsigned_abs()).cast_signed()
+    };
+
+    let priority = |slot| RULE_PRIORITY - segments * PRIORITIES_PER_SEGMENT + 2 * slot;
+    for _ in 0..slots {
+        if taken.insert(priority(slot)) {
+            break;
+        }
+        slot = (slot + 1) % slots;
+    }
+    priority(slot)
+}
+
+/// Returns the conditions that a client must meet.
+fn requirements(route: &PathRoute) -> Vec<RuleCondition> {
+    let header = |name: &str, secret: &str, is_password| RuleCondition {
+        field: Some("http-header".to_owned()),
+        http_header_config: Some(HttpHeaderConditionConfig {
+            http_header_name: Some(name.to_owned()),
+            values: vec![
+                HeaderSecret {
+                    name: secret,
+                    is_password,
+                }
+                .to_string(),
+            ],
+            regex_values: Vec::new(),
+        }),
+        ..Default::default()
+    };
+
+    let (access, mut conditions) = (&route.access, route.conditions.clone());
+    let has_ranges = conditions
+        .iter()
+        .any(|condition| condition.source_ip_config.is_some());
+    if !access.allowed.is_empty() && !limits_whole_host(route) && !has_ranges {
+        conditions.push(RuleCondition {
+            field: Some("source-ip".to_owned()),
+            source_ip_config: Some(SourceIpConditionConfig {
+                values: access.allowed.clone(),
+            }),
+            ..Default::default()
+        });
+    }
+    conditions.extend(
+        access
+            .header
+            .iter()
+            .map(|(name, secret)| header(name, secret, false)),
+    );
+    conditions.extend(
+        access
+            .password
+            .iter()
+            .map(|secret| header("Authorization", secret, true)),
+    );
+    conditions
+}
+
+fn denial(asks_for_password: bool) -> Action {
+    Action {
+        r#type: Some("fixed-response".to_owned()),
+        fixed_response_config: Some(FixedResponseActionConfig {
+            status_code: Some(if asks_for_password { "401" } else { "403" }.to_owned()),
+            ..Default::default()
+        }),
+        ..Action::default()
+    }
+}
+
+/// Returns the limits that apply to all paths of a host name. Inherited ones win over those in the file.
+fn attributes(host: &Host) -> Result<Vec<ListenerAttribute>, String> {
+    let mut values = BTreeMap::new();
+    for route in &host.paths {
+        let access = &route.access;
+        let allowed = if limits_whole_host(route) {
+            access.allowed.join(",")
+        } else {
+            String::new()
+        };
+        let own = [
+            ("allow", "roadstead.source_ips.allowed", allowed),
+            (
+                "trusted_proxies",
+                "roadstead.trusted_proxies",
+                access.trusted_proxies.join(","),
+            ),
+            (
+                "rate_limit",
+                "roadstead.rate_limit.requests_per_second",
+                access
+                    .rate_limit
+                    .map(|rate| rate.to_string())
+                    .unwrap_or_default(),
+            ),
+        ];
+
+        for (name, key, value) in own.into_iter().filter(|(.., value)| !value.is_empty()) {
+            if values
+                .insert(key, value.clone())
+                .is_some_and(|other| other != value)
+            {
+                return Err(format!(
+                    "`{name}` applies to all of {}, but its services have different values",
+                    host.name
+                ));
+            }
+        }
+    }
+
+    values.extend(
+        host.attributes
+            .iter()
+            .map(|attribute| (attribute.key(), attribute.value().to_owned())),
+    );
+    Ok(Vec::from_iter(values.into_iter().map(|(key, value)| {
+        ListenerAttribute {
+            key: Some(key.to_owned()),
+            value: Some(value),
+        }
+    })))
+}
