@@ -91,13 +91,20 @@ impl Wait {
 pub(crate) struct Watch {
     progress_timeout: Duration,
     verbose: bool,
+    /// A quick and successful rollout leaves only one line.
+    is_brief: bool,
 }
 
 impl Watch {
     pub(crate) const DEFAULT: Self = Self {
         progress_timeout: Duration::from_mins(10),
         verbose: false,
+        is_brief: false,
     };
+
+    pub(crate) fn brief(self, is_brief: bool) -> Self {
+        Self { is_brief, ..self }
+    }
 
     /// For a deployment whose timeout the control plane enforces.
     pub(crate) fn without_timeout(self) -> Self {
@@ -112,6 +119,7 @@ impl Watch {
         Ok(Self {
             progress_timeout,
             verbose,
+            is_brief: false,
         })
     }
 }
@@ -213,7 +221,7 @@ pub(crate) async fn watch_until(
         Format::Table if std::io::stdout().is_terminal() => {
             Display::Live(Box::new(live::Screen::new(options.verbose)))
         }
-        Format::Table => Display::Lines(lines::Lines::new(options.verbose)),
+        Format::Table => Display::Lines(lines::Lines::new(options.verbose).brief(options.is_brief)),
     };
     let mut receipt = Receipt::nothing(rollout, None);
     let watch = watch::until_the_end(
@@ -227,6 +235,13 @@ pub(crate) async fn watch_until(
         outcome = watch => outcome,
         () = stop => Ok(()),
     };
+    if let Some(line) = receipt
+        .line(rollout)
+        .filter(|_| options.is_brief && connection.format == Format::Table)
+    {
+        let written = display.erase().and_then(|()| output::write_line(&line));
+        return (receipt, outcome.and(written));
+    }
     if connection.format == Format::Table && receipt.is_known() {
         let written = output::write_line(&receipt.text(rollout));
         return (receipt, outcome.and(written));
@@ -235,7 +250,7 @@ pub(crate) async fn watch_until(
 }
 
 /// Returns the newest deployment, which is listed first.
-fn primary(service: &Service) -> Rollout {
+pub(crate) fn primary(service: &Service) -> Rollout {
     let primary = service.deployments.first().cloned().unwrap_or_default();
     Rollout {
         service: service.service_name.clone().unwrap_or_default(),

@@ -300,7 +300,7 @@ fn a_terminal_shows_bars_tallies_and_the_newest_events() {
           web:1  ████████████░░░░░░░░░░░░  2 running, 0 pending of 4
 
           tasks    1 PENDING, 2 RUNNING, 1 STOPPING
-          targets  1 draining, 2 healthy, 1 initial
+          targets  1 draining, 2 healthy, 1 starting
 
           (service web) has started 2 tasks: (task b) (task c).
           (service web) has stopped 2 running tasks.

@@ -11,10 +11,14 @@ use super::progress;
 use crate::views;
 use crate::views::deployment::verdict;
 
+const QUIET_TIME: Duration = Duration::from_secs(20);
+
 /// Prints each step once.
 #[derive(Debug, Default)]
 pub(crate) struct Lines {
     verbose: bool,
+    /// Nothing is printed before this time, unless a task fails.
+    quiet_time: Duration,
     /// Event IDs and lines that are already printed.
     printed: BTreeSet<String>,
     /// The share of new tasks that were healthy at the last report, in quarters.
@@ -31,6 +35,15 @@ impl Lines {
         }
     }
 
+    pub(crate) fn brief(self, is_brief: bool) -> Self {
+        let quiet_time = if is_brief { QUIET_TIME } else { Duration::ZERO };
+        Self { quiet_time, ..self }
+    }
+
+    pub(crate) fn is_empty(&self) -> bool {
+        self.printed.is_empty()
+    }
+
     /// Returns the lines that this view adds, oldest first.
     pub(crate) fn after(
         &mut self,
@@ -42,6 +55,10 @@ impl Lines {
         let Some(ours) = progress::find(&service, deployment) else {
             return Vec::new();
         };
+        if elapsed < self.quiet_time && views::deployment::newest_failure(ours).is_none() {
+            return Vec::new();
+        }
+
         let mut lines = Vec::from_iter(self.printed.is_empty().then(|| {
             format!(
                 "deploying {} to {} ({})",

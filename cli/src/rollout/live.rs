@@ -53,12 +53,17 @@ impl Screen {
             text.push_str(&format!("\n  {note}\n"));
         }
         let text = paragraphs(&text);
-        let back = match self.lines {
-            0 => String::new(),
-            lines => format!("\x1b[{lines}F"),
-        };
+        let erase = self.erase();
         self.lines = text.lines().count();
-        format!("\x1b[?7l{back}\x1b[J{text}\x1b[?7h")
+        format!("\x1b[?7l{erase}{text}\x1b[?7h")
+    }
+
+    /// Returns the escape sequences that remove the frame.
+    pub(crate) fn erase(&mut self) -> String {
+        match std::mem::take(&mut self.lines) {
+            0 => "\x1b[J".to_owned(),
+            lines => format!("\x1b[{lines}F\x1b[J"),
+        }
     }
 }
 

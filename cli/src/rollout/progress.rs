@@ -209,7 +209,13 @@ pub(crate) fn target_health(view: &ServiceView) -> BTreeMap<&str, usize> {
         .tasks
         .iter()
         .filter_map(|task| task.target_health.as_deref());
-    count(states)
+    count(states.map(|state| {
+        if state == "initial" {
+            "starting"
+        } else {
+            state
+        }
+    }))
 }
 
 /// Counts tasks by state. A task that was asked to stop counts as STOPPING.

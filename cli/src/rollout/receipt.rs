@@ -112,6 +112,24 @@ impl Receipt {
         }
     }
 
+    /// Formats the receipt as one line, unless it has something that needs attention.
+    pub(crate) fn line(&self, rollout: &Rollout) -> Option<String> {
+        let is_clean = [self.failed, self.cut, self.server_errors] == [0; 3]
+            && self.warnings.is_empty()
+            && !self.is_worse();
+        let seconds = Duration::from_millis(self.duration_ms.unsigned_abs()).as_secs_f64();
+        let requests = match self.served {
+            0 => String::new(),
+            served => format!("; served {served}, failed 0"),
+        };
+        (is_clean && self.rollout_state.as_deref() == Some("COMPLETED")).then(|| {
+            format!(
+                "{} is at {} after {seconds:.1} s{requests}",
+                rollout.service, rollout.task_definition
+            )
+        })
+    }
+
     /// Formats the receipt as text.
     pub(crate) fn text(&self, rollout: &Rollout) -> String {
         let mut text = self.result(rollout);

@@ -218,7 +218,7 @@ impl WatchState<'_> {
                     },
                     _ = frame.tick() => {
                         let elapsed = self.began.elapsed();
-                        self.display.tick(rollout, elapsed)?;
+                        self.display.tick(rollout, &view, elapsed)?;
                         if self.standstill.lasts(self.stall_timeout, elapsed) {
                             return Err(stands_still(rollout, &service, self.stall_timeout));
                         }
@@ -270,11 +270,26 @@ impl Display {
         }
     }
 
-    fn tick(&mut self, rollout: &Rollout, elapsed: Duration) -> Result<(), Error> {
+    fn tick(
+        &mut self,
+        rollout: &Rollout,
+        view: &ServiceView,
+        elapsed: Duration,
+    ) -> Result<(), Error> {
         match self {
             Self::Live(screen) => draw(screen, rollout, elapsed),
+            // The quiet time can end without a new view.
+            Self::Lines(lines) if lines.is_empty() => self.view(rollout, view, elapsed),
             Self::Lines(_) | Self::Silent => Ok(()),
         }
+    }
+
+    /// Removes the last frame from a terminal.
+    pub(super) fn erase(&mut self) -> Result<(), Error> {
+        if let Self::Live(screen) = self {
+            std::io::stdout().write_all(screen.erase().as_bytes())?;
+        }
+        Ok(())
     }
 
     fn note(&mut self, rollout: &Rollout, note: &str, elapsed: Duration) -> Result<(), Error> {

@@ -7,6 +7,7 @@ mod arguments;
 mod builder;
 mod context;
 mod ignore;
+mod quiet;
 
 use std::collections::BTreeSet;
 
@@ -18,6 +19,7 @@ use roadstead_client::proto::console::{
 };
 use roadstead_compose::convert::image_volumes::{self, DeclaredVolumes};
 use roadstead_compose::project::Project;
+use roadstead_compose::project::record::Record;
 use roadstead_core::state::document::project::WEB_PORTS;
 
 pub(super) use self::builder::Builder;
@@ -29,6 +31,7 @@ pub(super) struct Built {
     builder: Builder,
     images: Vec<builder::Image>,
     platform: &'static str,
+    is_verbose: bool,
 }
 
 impl Built {
@@ -53,6 +56,7 @@ pub(super) async fn all(
     connection: &Connection,
     project: &Project,
     builder: Option<Builder>,
+    is_verbose: bool,
 ) -> Result<Built, Error> {
     let builder = builder.map_or_else(Builder::detect, Ok)?;
     let mut ignore_files = Vec::new();
@@ -63,16 +67,13 @@ pub(super) async fn all(
         })?);
     }
     let platform = foreign_platform(connection).await?;
-    let images = Result::<Vec<_>, _>::from_iter(
-        project
-            .builds
-            .iter()
-            .zip(&ignore_files)
-            .map(|(build, ignore_file)| builder.build(build, platform, ignore_file.as_deref())),
-    )?;
+    let images = Result::<Vec<_>, _>::from_iter(project.builds.iter().zip(&ignore_files).map(
+        |(build, ignore_file)| builder.build(build, platform, ignore_file.as_deref(), is_verbose),
+    ))?;
     Ok(Built {
         builder,
         images,
+        is_verbose,
         platform: platform.unwrap_or(platform_of(std::env::consts::ARCH)),
     })
 }
@@ -85,6 +86,7 @@ pub(super) async fn push(
         builder,
         images,
         platform,
+        is_verbose,
     }: &Built,
     is_dry_run: bool,
 ) -> Result<(), Error> {
@@ -97,13 +99,7 @@ pub(super) async fn push(
     if project.is_compose {
         keep_volumes(project, images);
     }
-    let repositories = connection
-        .call(
-            image_registry_rpc::ListRepositories,
-            &ListRepositoriesRequest {},
-        )
-        .await?
-        .repositories;
+    let repositories = repositories(connection).await?;
     for (build, builder::Image { id, .. }) in project.builds.iter().zip(images) {
         let repository = &build.repository;
         let tag = roadstead_compose::recipe::image_tag(build, platform)
@@ -113,26 +109,19 @@ pub(super) async fn push(
             .unwrap_or_else(|| format!("{:.16}", id.trim_start_matches("sha256:")));
         let name = format!("{}/{repository}", login.address());
         let mut digest = None;
-        if repositories.iter().any(|known| known.name() == repository) {
+        if repositories.contains(repository) {
             digest = find_digest(connection, repository, &tag).await?;
         } else if !is_dry_run {
-            project.record.add("repository", repository);
-            // A project file's own cluster may not exist yet.
-            if project.cluster.is_none() || project.record.project.delegated() {
-                record::save_repositories(&project.record, connection).await?;
-            }
-            let request = PutRepositoryRequest {
-                name: Some(repository.clone()),
-                create: Some(true),
-                cluster: record::delegate(&project.record, connection),
-                ..Default::default()
-            };
-            connection
-                .call(image_registry_rpc::PutRepository, &request)
-                .await?;
+            create_repository(
+                connection,
+                &mut project.record,
+                project.cluster.is_none(),
+                repository,
+            )
+            .await?;
         }
         if digest.is_none() && !is_dry_run {
-            builder.push(id, &format!("{name}:{tag}"), &login)?;
+            builder.push(id, &format!("{name}:{tag}"), &login, *is_verbose)?;
             let missing = || {
                 Error::InvalidInput(format!(
                     "the image was pushed to {name}, but that is not this cluster's registry"
@@ -157,6 +146,47 @@ pub(super) async fn push(
         }
     }
     Ok(())
+}
+
+async fn repositories(connection: &Connection) -> Result<BTreeSet<String>, Error> {
+    let response = connection
+        .call(
+            image_registry_rpc::ListRepositories,
+            &ListRepositoriesRequest {},
+        )
+        .await?;
+    Ok(response
+        .repositories
+        .into_iter()
+        .filter_map(|repository| repository.name)
+        .collect())
+}
+
+/// Does nothing if it exists. A project file's own cluster may not exist yet.
+pub(super) async fn create_repository(
+    connection: &Connection,
+    record: &mut Record,
+    has_cluster: bool,
+    name: &str,
+) -> Result<(), Error> {
+    if repositories(connection).await?.contains(name) {
+        return Ok(());
+    }
+    record.add("repository", name);
+    if has_cluster || record.project.delegated() {
+        record::save_repositories(record, connection).await?;
+    }
+
+    let request = PutRepositoryRequest {
+        name: Some(name.to_owned()),
+        create: Some(true),
+        cluster: record::delegate(record, connection),
+        ..Default::default()
+    };
+    connection
+        .call(image_registry_rpc::PutRepository, &request)
+        .await
+        .map(drop)
 }
 
 fn keep_volumes(project: &mut Project, images: &[builder::Image]) {

@@ -8,6 +8,7 @@ use roadstead_base::connection::Connection;
 use roadstead_base::error::Error;
 use roadstead_base::output::{self, Format, terminal};
 use roadstead_client::proto::console::{GetReleaseRequest, Release, ReleaseStep, releases_rpc};
+use roadstead_client::proto::ecs::Service;
 use serde::Serialize;
 use tokio::time::sleep;
 
@@ -54,21 +55,28 @@ impl Follower<'_> {
 
     /// Follows the unfinished deployments of the services that the plan leaves as they are.
     pub(super) async fn unchanged(&mut self, changes: &[ReleaseStep]) -> Result<(), Error> {
-        for change in changes.iter().filter(|change| change.deployment.is_some()) {
-            if let Some(watch) = self.watch {
-                let (receipt, outcome) = rollout::watch_until(
-                    self.connection,
-                    &to_rollout(change),
-                    watch,
-                    Box::pin(pending()),
-                )
-                .await;
-                self.rollouts.push(Followed {
-                    service: change.name().to_owned(),
-                    receipt,
-                });
-                outcome?;
-            }
+        let unfinished = changes.iter().filter(|change| change.deployment.is_some());
+        self.watch_all(unfinished.map(to_rollout).collect()).await
+    }
+
+    /// Follows the newest deployment of each service.
+    pub(super) async fn deployments(&mut self, services: &[Service]) -> Result<(), Error> {
+        self.watch_all(services.iter().map(rollout::primary).collect())
+            .await
+    }
+
+    async fn watch_all(&mut self, rollouts: Vec<Rollout>) -> Result<(), Error> {
+        let Some(watch) = self.watch else {
+            return Ok(());
+        };
+        for rollout in rollouts {
+            let (receipt, outcome) =
+                rollout::watch_until(self.connection, &rollout, watch, Box::pin(pending())).await;
+            self.rollouts.push(Followed {
+                service: rollout.service,
+                receipt,
+            });
+            outcome?;
         }
         Ok(())
     }

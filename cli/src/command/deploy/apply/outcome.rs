@@ -27,7 +27,7 @@ pub(super) fn title(release: &Release) -> String {
 pub(super) fn continues(release: &Release) -> String {
     let next = match release.project() {
         "" => "see `ctl status`",
-        _ => "`ctl ps --releases` shows it, and `ctl up --rollback` undoes it",
+        _ => "`ctl releases` shows it, and `ctl rollback` undoes it",
     };
     format!("{} continues in the cluster; {next}", title(release))
 }
@@ -35,7 +35,7 @@ pub(super) fn continues(release: &Release) -> String {
 pub(super) async fn judge(connection: &Connection, release: &Release) -> Result<(), Error> {
     if release.status() == "SUPERSEDED" {
         let message = format!(
-            "{} did not finish, because release {} has taken over\nhint: `ctl ps --releases` shows both",
+            "{} did not finish, because release {} has taken over\nhint: `ctl releases` shows both",
             title(release),
             release.number() + 1
         );
@@ -85,6 +85,12 @@ fn summary(release: &Release) -> String {
         )
     }));
     lines.extend(release.current.iter().map(service_line));
+    let variables = release
+        .variables
+        .iter()
+        .filter(|_| !release.rollback_steps.is_empty() || release.status() == "ROLLED_BACK");
+    lines
+        .extend(variables.map(|change| format!("  {} has its earlier value again", change.name())));
     for step in &release.steps {
         match (step.kind(), step.status()) {
             ("job", "DONE") => lines.push(format!(

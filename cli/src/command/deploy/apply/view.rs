@@ -4,9 +4,12 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use roadstead_base::input::Problem;
 use roadstead_base::output::terminal;
-use roadstead_client::proto::console::{Release, ReleaseStep};
+use roadstead_client::proto::console::{
+    Release, ReleasePlan, ReleaseRequest, ReleaseSource, ReleaseStep, VariableChange,
+};
 use roadstead_compose::project::Project;
 use roadstead_core::state::release::Difference;
+use roadstead_core::state::task_definition::extensions::TEMPLATE_SECRET;
 use serde::Serialize;
 
 const MAX_LISTED_PATHS: usize = 8;
@@ -88,7 +91,151 @@ pub(super) fn summary(release: &Release) -> String {
     let rollback = release
         .restores
         .map(|number| format!("return to {}", restored(number)));
-    Vec::from_iter(rollback.into_iter().chain(actions)).join("; ")
+    let promotion = release
+        .source
+        .as_ref()
+        .and_then(|source| source.promoted_from.as_ref());
+    let promotion = promotion.filter(|_| rollback.is_none() && release.variables.is_empty());
+    let causes = rollback
+        .into_iter()
+        .chain(promotion.map(|title| format!("promote {title}")));
+    Vec::from_iter(causes.chain(variables(&release.variables)).chain(actions)).join("; ")
+}
+
+/// Such as `4f1c20a main: Fix the cart`, with a plus sign after the ID if the checkout had uncommitted changes.
+pub(super) fn commit(source: Option<&ReleaseSource>) -> String {
+    let Some(source) = source.filter(|source| source.commit.is_some()) else {
+        return String::new();
+    };
+    let changes = if source.clean() { "" } else { "+" };
+    let branch = source
+        .branch
+        .as_ref()
+        .map(|branch| format!(" {branch:.24}"))
+        .unwrap_or_default();
+    format!(
+        "{:.7}{changes}{branch}: {:.40}",
+        source.commit(),
+        source.subject()
+    )
+}
+
+/// Returns a phrase for each kind of change, such as `set LEVEL, API_KEY (secret)`.
+fn variables(changes: &[VariableChange]) -> impl Iterator<Item = String> {
+    ["set", "unset"].into_iter().filter_map(|action| {
+        let own = changes.iter().filter(|change| change.action() == action);
+        let names = own.map(|change| {
+            format!(
+                "{}{}",
+                change.name(),
+                if change.secret() { " (secret)" } else { "" }
+            )
+        });
+        Some(format!("{action} {}", some_of(Vec::from_iter(names))?))
+    })
+}
+
+/// Joins the first names. Returns `None` if there are none.
+fn some_of(mut names: Vec<String>) -> Option<String> {
+    if names.len() > MAX_LISTED_PATHS {
+        let more = names.split_off(MAX_LISTED_PATHS - 1).len();
+        names.push(format!("{more} more"));
+    }
+    Some(names.join(", ")).filter(|text| !text.is_empty())
+}
+
+pub(super) fn plan(plan: &ReleasePlan, request: &ReleaseRequest, is_brief: bool) -> String {
+    let mut lines = Vec::from_iter(variables(&plan.variables));
+    let has_changes = plan.changes.iter().any(|change| change.action() != "keep");
+    match (has_changes, is_brief && plan.problems.is_empty()) {
+        (true, true) => lines.extend(brief(&plan.changes)),
+        (false, _) if !lines.is_empty() || !plan.problems.is_empty() && request.spec.is_none() => {}
+        (false, _) if request.variables.is_some() => {
+            lines.push("no changes: the variables have these values already".to_owned());
+        }
+        _ => lines.push(text(&plan.changes)),
+    }
+    lines.join("\n")
+}
+
+/// Returns one line for all workloads with the same change. A change to an existing route keeps its details, because it can affect
+/// who has access.
+fn brief(changes: &[ReleaseStep]) -> Vec<String> {
+    let revisions = changes
+        .iter()
+        .filter(|change| change.kind() == "task definition");
+    let revisions =
+        BTreeMap::from_iter(revisions.map(|change| (change.name(), &change.differences)));
+    let (mut groups, mut details) = (Vec::<((&str, String), Vec<String>)>::new(), Vec::new());
+
+    for change in changes.iter().filter(|change| change.action() != "keep") {
+        let (kind, name) = (change.kind(), change.name());
+        let (key, name) = match (kind, change.action()) {
+            ("task definition" | "files", _)
+            | ("secret", "change")
+            | ("target group" | "load balancer" | "rule", "create") => continue,
+            ("service" | "schedule", "change") => {
+                let fields = change
+                    .differences
+                    .iter()
+                    .chain(revisions.get(name).copied().into_iter().flatten());
+                let labels = BTreeSet::from_iter(fields.filter_map(label));
+                (
+                    (
+                        "change",
+                        some_of(labels.into_iter().collect()).unwrap_or_default(),
+                    ),
+                    name.to_owned(),
+                )
+            }
+            ("service" | "schedule" | "job", action) => ((action, String::new()), name.to_owned()),
+            (_, "change") => {
+                details.push(change.clone());
+                continue;
+            }
+            (_, action) => ((action, String::new()), format!("{kind} {name}")),
+        };
+        match groups.iter_mut().find(|(own, _)| *own == key) {
+            Some((_, names)) => names.push(name),
+            None => groups.push((key, vec![name])),
+        }
+    }
+
+    let lines = groups
+        .into_iter()
+        .map(|((action, fields), names)| match fields.as_str() {
+            "" => format!("{action} {}", names.join(", ")),
+            _ => format!("{action} {}: {fields}", names.join(", ")),
+        });
+    lines
+        .chain((!details.is_empty()).then(|| text(&details)))
+        .collect()
+}
+
+/// Names a changed field of a workload as its file does.
+fn label(field: &roadstead_client::proto::console::FieldDifference) -> Option<String> {
+    let path = field.path().trim_start_matches("taskDefinition.");
+    let variable = [".environment.", ".secrets.", ".secretTemplates."]
+        .iter()
+        .find_map(|list| path.split_once(list));
+    Some(
+        match (variable, path.splitn(3, '.').collect::<Vec<_>>().as_slice()) {
+            (Some((_, name)), _) if name.starts_with(TEMPLATE_SECRET) => return None,
+            (Some((_, name)), _) => name.trim_end_matches(".valueFrom").to_owned(),
+            (None, ["taskDefinition" | "revision"] | ["runTask", "taskDefinition"]) => return None,
+            (None, _) if path.ends_with("secret-versions") => "secrets".to_owned(),
+            (None, ["containerDefinitions", _, field]) => field
+                .trim_start_matches("roadstead.")
+                .split('.')
+                .next()?
+                .to_owned(),
+            (None, _) => format!(
+                "{path} {} → {}",
+                field.from.as_deref().unwrap_or("nothing"),
+                field.to.as_deref().unwrap_or("nothing")
+            ),
+        },
+    )
 }
 
 /// Returns one line per changed resource, with its changed fields below it, followed by a summary.

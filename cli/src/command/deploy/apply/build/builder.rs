@@ -1,4 +1,4 @@
-//! Runs docker, podman or buildah. Their output goes to standard error.
+//! Runs docker, podman or buildah. Their output goes to standard error, on request or after a failure.
 
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
@@ -69,10 +69,13 @@ impl Builder {
         command
     }
 
-    fn run(self, command: &mut Command) -> Result<()> {
-        let status = command
-            .status()
-            .with_context(|| format!("cannot run {}", self.program()))?;
+    fn run(self, command: &mut Command, is_verbose: bool) -> Result<()> {
+        let status = if is_verbose {
+            command.status()
+        } else {
+            super::quiet::run(command)
+        };
+        let status = status.with_context(|| format!("cannot run {}", self.program()))?;
         ensure!(status.success(), "{} failed ({status})", self.program());
         Ok(())
     }
@@ -98,6 +101,7 @@ impl Builder {
         build: &Build,
         default_platform: Option<&str>,
         ignore_file: Option<&str>,
+        is_verbose: bool,
     ) -> Result<Image> {
         eprintln!("building {} with {}", build.repository, self.program());
         let scratch = private_directory()?;
@@ -157,10 +161,11 @@ impl Builder {
             record::random_hex()?
         );
         command.args((self == Self::Docker).then(|| format!("--tag={own_tag}")));
-        self.run(command.arg("--iidfile").arg(&id_file).arg(&build.context))
-            .with_context(|| {
-                format!("cannot build {}, so nothing was changed", build.repository)
-            })?;
+        self.run(
+            command.arg("--iidfile").arg(&id_file).arg(&build.context),
+            is_verbose,
+        )
+        .with_context(|| format!("cannot build {}, so nothing was changed", build.repository))?;
         if self != Self::Docker {
             return self.inspect(
                 fs::read_to_string(id_file)
@@ -256,15 +261,21 @@ impl Builder {
         })
     }
 
-    pub(super) fn push(self, id: &str, name: &str, login: &RegistryLogin) -> Result<(), Error> {
+    pub(super) fn push(
+        self,
+        id: &str,
+        name: &str,
+        login: &RegistryLogin,
+        is_verbose: bool,
+    ) -> Result<(), Error> {
         eprintln!("pushing {name}");
         let pushed = match self {
             Self::Docker => {
                 login::with_tool("docker", login)?;
-                self.run(self.command("tag").args([id, name]))
-                    .and_then(|()| self.run(self.command("push").arg(name)))
+                self.run(self.command("tag").args([id, name]), is_verbose)
+                    .and_then(|()| self.run(self.command("push").arg(name), is_verbose))
             }
-            Self::Podman | Self::Buildah => self.push_with_own_login(id, name, login),
+            Self::Podman | Self::Buildah => self.push_with_own_login(id, name, login, is_verbose),
         };
         let hint = "this machine must reach that address; for a remote cluster, set `aws_bind = \"0.0.0.0:7480\"` on the servers";
         pushed.map_err(|error| {
@@ -276,7 +287,13 @@ impl Builder {
     }
 
     /// Leaves the user's logins and certificates alone.
-    fn push_with_own_login(self, id: &str, name: &str, login: &RegistryLogin) -> Result<()> {
+    fn push_with_own_login(
+        self,
+        id: &str,
+        name: &str,
+        login: &RegistryLogin,
+        is_verbose: bool,
+    ) -> Result<()> {
         let scratch = private_directory()?;
         let (credentials, auth) = (
             scratch.path().join("auth.json"),
@@ -297,6 +314,7 @@ impl Builder {
             command
                 .arg(id.trim_start_matches("sha256:"))
                 .arg(format!("docker://{name}")),
+            is_verbose,
         )
     }
 }
