@@ -1,5 +1,6 @@
 //! `ctl secret`
 
+mod mistakes;
 mod redeploy;
 
 use clap::Subcommand;
@@ -8,12 +9,14 @@ use roadstead_base::error::Error;
 use roadstead_base::{input, output};
 use roadstead_client::proto::ecs::{Service, UpdateServiceRequest};
 use roadstead_client::proto::secretsmanager::{
-    CreateSecretRequest, DeleteSecretRequest, DescribeSecretRequest, GetSecretValueRequest,
-    ListSecretsRequest, ListSecretsResponse, PutSecretValueRequest, PutSecretValueResponse,
-    RestoreSecretRequest, UpdateSecretVersionStageRequest, secrets_manager_rpc,
+    CreateSecretRequest, DeleteSecretRequest, DescribeSecretRequest, DescribeSecretResponse,
+    GetSecretValueRequest, ListSecretsRequest, ListSecretsResponse, PutSecretValueRequest,
+    PutSecretValueResponse, RestoreSecretRequest, UpdateSecretVersionStageRequest,
+    secrets_manager_rpc,
 };
 use roadstead_compose::secret::{create_request, text_or_binary};
 
+use crate::command::deploy::apply::variables;
 use crate::views;
 
 const CURRENT: &str = "AWSCURRENT";
@@ -42,7 +45,7 @@ Examples:
         /// Description of the secret; ignored if the secret already exists.
         #[arg(long, value_name = "TEXT")]
         description: Option<String>,
-        /// Redeploy the cluster's services that use the secret, and wait for them.
+        /// Redeploy the cluster's services that use the secret, and wait for them. For a project's variable, this is a release.
         #[arg(long)]
         redeploy: bool,
     },
@@ -68,10 +71,13 @@ Examples:
         secret: String,
     },
     /// Make a secret's previous version current again.
-    #[command(after_help = "Examples:\n  ctl secret rollback prod/db")]
+    #[command(after_help = "Examples:\n  ctl secret rollback prod/db --redeploy")]
     Rollback {
         /// Name or ARN of the secret.
         secret: String,
+        /// Redeploy the cluster's services that use the secret, and wait for them.
+        #[arg(long)]
+        redeploy: bool,
     },
     /// Delete a secret and all its versions immediately.
     ///
@@ -97,19 +103,28 @@ pub(crate) async fn run(command: Command, connection: &Connection) -> Result<(),
             description,
             redeploy,
         } => {
+            Box::pin(mistakes::check_name(connection, &name)).await?;
             let value = input::read_value(&name, file.as_deref())?;
             let updates = if redeploy {
                 Box::pin(redeploy::updates(connection, &name)).await?
             } else {
                 Vec::new()
             };
-            let (response, services) = set(connection, name, value, description, &updates).await?;
+            let is_release = description.is_none()
+                && Box::pin(variables::release_secret(
+                    connection, &name, &value, &updates,
+                ))
+                .await?;
+            let (response, services) = match is_release {
+                true => (current_version(connection, name).await?, Vec::new()),
+                false => set(connection, name, value, description, &updates).await?,
+            };
             connection.show(&response, |response| {
                 let name = response.name.as_deref().unwrap_or_default();
                 let version = response.version_id.as_deref().unwrap_or_default();
                 format!("secret {name} has a new value, version {version}")
             })?;
-            if redeploy {
+            if redeploy && !is_release {
                 Box::pin(redeploy::follow(connection, response.name(), &services)).await?;
             }
             Ok(())
@@ -151,15 +166,11 @@ pub(crate) async fn run(command: Command, connection: &Connection) -> Result<(),
             connection.show(&all, |all| views::secret::secrets(&all.secret_list))
         }
         Command::Describe { secret } => {
-            let request = DescribeSecretRequest {
-                secret_id: Some(secret),
-            };
-            let response = connection
-                .call(secrets_manager_rpc::DescribeSecret, &request)
-                .await?;
-            connection.show(&response, views::secret::secret)
+            connection.show(&describe(connection, &secret).await?, views::secret::secret)
         }
-        Command::Rollback { secret } => rollback(connection, secret).await,
+        Command::Rollback { secret, redeploy } => {
+            Box::pin(rollback(connection, secret, redeploy)).await
+        }
         Command::Delete { secret } => {
             let request = DeleteSecretRequest {
                 secret_id: Some(secret),
@@ -191,13 +202,7 @@ pub(crate) async fn run(command: Command, connection: &Connection) -> Result<(),
 
 /// Returns whether there is a secret of that name.
 pub(crate) async fn exists(connection: &Connection, name: &str) -> Result<bool, Error> {
-    let request = DescribeSecretRequest {
-        secret_id: Some(name.to_owned()),
-    };
-    let described = connection
-        .call(secrets_manager_rpc::DescribeSecret, &request)
-        .await;
-    match described {
+    match describe(connection, name).await {
         Ok(_) => Ok(true),
         Err(Error::Rejected { exception, .. }) if exception == "ResourceNotFoundException" => {
             Ok(false)
@@ -252,22 +257,46 @@ async fn set(
     Ok((response, services))
 }
 
-async fn rollback(connection: &Connection, secret: String) -> Result<(), Error> {
-    let describe = DescribeSecretRequest {
-        secret_id: Some(secret.clone()),
+async fn describe(connection: &Connection, secret: &str) -> Result<DescribeSecretResponse, Error> {
+    let request = DescribeSecretRequest {
+        secret_id: Some(secret.to_owned()),
     };
-    let described = connection
-        .call(secrets_manager_rpc::DescribeSecret, &describe)
-        .await?;
-    let at = |stage: &str| {
-        let mut versions = described.version_ids_to_stages.iter();
-        let found = versions.find(|(_, of)| of.stages.iter().any(|label| label == stage));
-        found.map(|(id, _)| id.clone())
-    };
+    connection
+        .call(secrets_manager_rpc::DescribeSecret, &request)
+        .await
+}
+
+fn version_at(secret: &DescribeSecretResponse, stage: &str) -> Option<String> {
+    let mut versions = secret.version_ids_to_stages.iter();
+    let found = versions.find(|(_, own)| own.stages.iter().any(|label| label == stage));
+    found.map(|(id, _)| id.clone())
+}
+
+async fn current_version(
+    connection: &Connection,
+    name: String,
+) -> Result<PutSecretValueResponse, Error> {
+    let secret = describe(connection, &name).await?;
+    Ok(PutSecretValueResponse {
+        version_id: version_at(&secret, CURRENT),
+        version_stages: vec![CURRENT.to_owned()],
+        arn: secret.arn,
+        name: secret.name,
+    })
+}
+
+async fn rollback(connection: &Connection, secret: String, redeploys: bool) -> Result<(), Error> {
+    let described = describe(connection, &secret).await?;
+    let at = |stage| version_at(&described, stage);
     let Some(previous) = at(PREVIOUS) else {
         return Err(Error::InvalidInput(format!(
             "secret {secret} has no previous version"
         )));
+    };
+
+    let updates = match Box::pin(redeploy::updates(connection, &secret)).await {
+        updates if redeploys => updates?,
+        updates => mistakes::offer_redeployment(updates.unwrap_or_default())?,
     };
     let request = UpdateSecretVersionStageRequest {
         secret_id: Some(secret),
@@ -275,11 +304,19 @@ async fn rollback(connection: &Connection, secret: String) -> Result<(), Error> 
         remove_from_version_id: at(CURRENT),
         move_to_version_id: Some(previous.clone()),
     };
-    let response = connection
-        .call(secrets_manager_rpc::UpdateSecretVersionStage, &request)
-        .await?;
+    let (response, services) = redeploy::write(
+        connection,
+        secrets_manager_rpc::UpdateSecretVersionStage,
+        &request,
+        &updates,
+    )
+    .await?;
     connection.show(&response, |response| {
         let name = response.name.as_deref().unwrap_or_default();
         format!("rolled back secret {name} to version {previous}")
-    })
+    })?;
+    if !redeploys && services.is_empty() {
+        return Ok(());
+    }
+    Box::pin(redeploy::follow(connection, response.name(), &services)).await
 }

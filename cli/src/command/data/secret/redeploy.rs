@@ -75,7 +75,7 @@ pub(super) async fn follow(
         Box::pin(rollout::follow_first(connection, service, Watch::DEFAULT))
             .await
             .inspect_err(|_| {
-                eprintln!("`ctl secret rollback {name}` restores the previous value");
+                eprintln!("`ctl secret rollback {name} --redeploy` restores the previous value");
             })?;
     }
     Ok(())
