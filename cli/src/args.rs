@@ -225,6 +225,10 @@ pub(crate) enum Image {
 
 /// Parses the command line. Exits on a usage error or a request for help.
 pub(crate) fn parse(line: &[OsString]) -> Cli {
+    if line.len() == 1 {
+        eprintln!("{}", groups::daily(&tree()));
+        std::process::exit(2);
+    }
     let matches = tree().try_get_matches_from(line);
     let read = matches.and_then(|matches| Cli::from_arg_matches(&matches));
     read.unwrap_or_else(|error| mistake::end(error, line))
@@ -235,7 +239,7 @@ fn tree() -> clap::Command {
     let tree = Cli::command();
     #[cfg(feature = "roles")]
     let tree = tree.mut_subcommand("agent", |agent| agent.mut_args(|flag| flag.hide(true)));
-    groups::with_headings(with_negative_numbers(tree))
+    groups::with_headings(with_negative_numbers(workloads::with_selection(tree, &[])))
 }
 
 /// Returns the commands that completions, man pages and the reference describe.

@@ -43,6 +43,7 @@ pub(crate) fn run(
     }
     let context = roadstead_base::context::find(globals, environment)?;
     let mut connection = Connection::new(context, globals.output);
+    connection.has_cluster_flag = globals.cluster.is_some();
     if let Command::Operator(_) | Command::Token(_) = &command {
         connection.cluster.clone_from(&globals.cluster);
     }
@@ -53,7 +54,7 @@ pub(crate) fn run(
     );
     runtime::block_on(async {
         Box::pin(join::renew(&connection, environment, retires)).await;
-        let expanded = Box::pin(short_name::expand(&connection, &command)).await;
+        let expanded = Box::pin(short_name::expand(&connection, &command)).await?;
         let (connection, command) = expanded.unwrap_or((connection, command));
         match dispatch(command, &connection, globals).await {
             Err(error) => Err(Box::pin(suggestion::add(error, &connection)).await),

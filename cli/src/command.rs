@@ -49,12 +49,47 @@ Examples:
   ctl up
   ctl up worker
   ctl up --host shop.example --secret DB_PASSWORD
-  ctl up --preview pr-7 --expires 3d
-  ctl up --rollback")]
+  ctl up --environment staging
+  ctl up --preview pr-7 --expires 3d")]
     Up(apply::up::Up),
     /// Show a project's services, jobs and URLs.
-    #[command(after_help = "Examples:\n  ctl ps\n  ctl ps --releases\n  ctl ps --all")]
+    #[command(after_help = "Examples:\n  ctl ps\n  ctl ps --environment staging\n  ctl ps --all")]
     Ps(apply::inspect::Ps),
+    /// List or change a project's variables and secrets.
+    #[command(
+        after_help = "Examples:\n  ctl env\n  ctl env set LOG_LEVEL=debug --environment staging\n  ctl env set --secret STRIPE_KEY"
+    )]
+    Env(apply::variables::Env),
+    /// List a project's releases, with their commits and outcomes.
+    #[command(after_help = "Examples:\n  ctl releases\n  ctl releases --environment staging")]
+    Releases(apply::target::Selection),
+    /// Return a project to an earlier release.
+    ///
+    /// Restores its images, settings and variables. It runs no job, and leaves data as it is.
+    #[command(
+        after_help = "Examples:\n  ctl rollback\n  ctl rollback 12 --environment staging\n  ctl rollback --restore-secrets"
+    )]
+    Rollback(apply::rollback::Rollback),
+    /// Deploy another environment's images to production, without a build.
+    ///
+    /// The files come from this checkout, which must have the commit of those images. Variables, secrets and data are not copied.
+    #[command(
+        after_help = "Examples:\n  ctl promote staging\n  ctl promote testing --environment staging"
+    )]
+    Promote(apply::promote::Promote),
+    /// Run a command once in a new task of a service.
+    ///
+    /// Streams the task's log, and exits with its exit code. For an interactive shell, use `ctl exec -it`.
+    #[command(
+        after_help = "Examples:\n  ctl run web rake db:seed\n  ctl run --environment staging report"
+    )]
+    Run(apply::services::Run),
+    /// Replace the tasks of a project's services.
+    #[command(after_help = "Examples:\n  ctl restart\n  ctl restart worker --environment staging")]
+    Restart(apply::services::Restart),
+    /// Change the number of tasks of a project's services.
+    #[command(after_help = "Examples:\n  ctl scale web=3 worker=0")]
+    Scale(apply::services::Scale),
     /// Delete a project, and keep its volumes.
     #[command(
         after_help = "Examples:\n  ctl down\n  ctl down --preview pr-7\n  ctl down --project shop --volumes --yes"
@@ -282,6 +317,15 @@ pub(crate) async fn dispatch(
         Command::Apply(apply) => Box::pin(apply::run(connection, apply)).await,
         Command::Up(up) => Box::pin(apply::up::run(connection, up)).await,
         Command::Ps(ps) => Box::pin(apply::inspect::ps(connection, ps)).await,
+        Command::Env(env) => Box::pin(apply::variables::run(connection, env)).await,
+        Command::Releases(selection) => {
+            Box::pin(apply::inspect::list_releases(connection, selection)).await
+        }
+        Command::Rollback(rollback) => Box::pin(apply::rollback::run(connection, rollback)).await,
+        Command::Promote(promote) => Box::pin(apply::promote::run(connection, promote)).await,
+        Command::Run(run) => Box::pin(apply::services::run(connection, run)).await,
+        Command::Restart(restart) => Box::pin(apply::services::restart(connection, restart)).await,
+        Command::Scale(scale) => Box::pin(apply::services::scale(connection, scale)).await,
         Command::Down(down) => Box::pin(apply::down::run(connection, down)).await,
         Command::Compose(command) => apply::compose::run(&command),
         Command::Console(console) => Box::pin(console::run(connection, console)).await,

@@ -35,7 +35,10 @@ const FILES: [(&str, &str); 6] = [
         "no-memory.yaml",
         "family: web\ncontainerDefinitions: [{name: web, image: 'web:1'}]\n",
     ),
-    ("build.yaml", "services:\n  web:\n    build: .\n"),
+    (
+        "build.yaml",
+        "name: shop\nservices:\n  web:\n    build: .\n",
+    ),
     ("typo.yaml", "service:\n  - serviceName: web\n"),
     (
         "other-port.yaml",

@@ -48,6 +48,8 @@ pub const CALL_TIMEOUT: Duration = Duration::from_secs(15);
 pub struct Connection {
     pub control_plane: ControlPlane,
     pub cluster: Option<String>,
+    /// Whether `--cluster` has chosen it, and not a variable or the context.
+    pub has_cluster_flag: bool,
     pub format: Format,
     /// The host of the first endpoint, unless that is a local socket.
     pub host: Option<String>,
@@ -55,12 +57,7 @@ pub struct Connection {
 
 impl Connection {
     pub fn in_cluster(&self, cluster: String) -> Self {
-        Self {
-            control_plane: self.control_plane.clone(),
-            cluster: Some(cluster),
-            format: self.format,
-            host: self.host.clone(),
-        }
+        self.to_cluster(Some(cluster))
     }
 
     /// Creates a lazy connection to the control plane of `context`.
@@ -70,6 +67,7 @@ impl Connection {
             host: first.and_then(|endpoint| endpoint.host().map(str::to_owned)),
             control_plane: ControlPlane::with_credentials(context.endpoints, context.credentials),
             cluster: context.cluster,
+            has_cluster_flag: false,
             format,
         }
     }
@@ -79,6 +77,7 @@ impl Connection {
         Self {
             control_plane: self.control_plane.clone(),
             cluster,
+            has_cluster_flag: self.has_cluster_flag,
             format: self.format,
             host: self.host.clone(),
         }
@@ -229,6 +228,7 @@ mod tests {
         let socket = directory.path().join("socket");
         let _listener = tokio::net::UnixListener::bind(&socket).unwrap();
         let connection = Connection {
+            has_cluster_flag: false,
             control_plane: ControlPlane::new(vec![roadstead_client::Endpoint::Unix(socket)]),
             cluster: None,
             format: Format::Table,

@@ -9,6 +9,13 @@ pub(super) const GROUPS: [(&str, &[&str]); 8] = [
         &[
             "up",
             "ps",
+            "env",
+            "releases",
+            "rollback",
+            "promote",
+            "run",
+            "restart",
+            "scale",
             "down",
             "apply",
             "compose",
@@ -87,6 +94,28 @@ pub(super) const GROUPS: [(&str, &[&str]); 8] = [
         &["context", "join", "login", "aws", "completions"],
     ),
 ];
+
+const DAILY: [&str; 12] = [
+    "up", "ps", "logs", "env", "releases", "rollback", "promote", "run", "exec", "restart",
+    "scale", "down",
+];
+
+/// Returns the help of a bare `ctl`.
+pub(super) fn daily(root: &clap::Command) -> String {
+    let mut text =
+        String::from("Usage: ctl COMMAND [--environment NAME]\n\nIn a project's folder:\n");
+    for name in DAILY {
+        let about = root
+            .find_subcommand(name)
+            .and_then(clap::Command::get_about);
+        let _infallible = writeln!(
+            text,
+            "  {name:<10}{}",
+            about.expect("every daily command has a description")
+        );
+    }
+    text + "\nRun `ctl --help` for all commands, and `ctl COMMAND --help` for details and examples."
+}
 
 /// Replaces the flat list of commands in the help. clap has headings only for flags.
 pub(super) fn with_headings(root: clap::Command) -> clap::Command {

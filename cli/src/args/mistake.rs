@@ -10,20 +10,23 @@ use clap::{Arg, Command};
 use roadstead_base::spelling;
 
 /// Commands of Docker, Compose and Kubernetes, and their equivalents. They apply at the top level, and below `service` and `task`.
-const FOREIGN_COMMANDS: [(&[&str], &str); 12] = [
+const FOREIGN_COMMANDS: [(&[&str], &str); 17] = [
     (
         &["ps", "pods", "containers"],
         "run `ctl task list` or `ctl service list`",
     ),
     (
         &["scale"],
-        "run `ctl service update NAME --desired-count COUNT`",
+        "run `ctl scale NAME=COUNT` in a project, or `ctl service update NAME --desired-count COUNT`",
     ),
     (
         &["restart", "redeploy"],
-        "run `ctl service update NAME --force-new-deployment`",
+        "run `ctl restart NAME` in a project, or `ctl service update NAME --force-new-deployment`",
     ),
-    (&["rollback", "undo"], "run `ctl service rollback NAME`"),
+    (
+        &["rollback", "undo"],
+        "run `ctl rollback` in a project, or `ctl service rollback NAME`",
+    ),
     (
         &["rollout"],
         "run `ctl service deployments NAME` or `ctl service rollback NAME`",
@@ -43,7 +46,84 @@ const FOREIGN_COMMANDS: [(&[&str], &str); 12] = [
         "run `ctl instance list`",
     ),
     (&["ssh", "shell"], "run `ctl exec NAME`"),
+    (
+        &["stop", "pause"],
+        "run `ctl scale NAME=0` to stop a service, or `ctl down` to delete the project and keep its data",
+    ),
+    (
+        &[
+            "project",
+            "projects",
+            "app",
+            "apps",
+            "environment",
+            "environments",
+        ],
+        "run `ctl ps --all`",
+    ),
+    (&["history"], "run `ctl releases`"),
+    (&["vars", "variables"], "run `ctl env`"),
+    (&["open"], "run `ctl ps`, which prints the URLs"),
     (&["version"], "run `ctl --version`"),
+];
+
+/// A command, a word that it rejects, and the next step. `*` is any word that is no flag.
+const MISTAKES: [(&str, &[&str], &str); 11] = [
+    (
+        "ctl rollback",
+        &["[RELEASE]"],
+        "it takes a number from `ctl releases`; `ctl service rollback NAME` rolls back one service",
+    ),
+    (
+        "ctl down",
+        &["*"],
+        "`ctl down` deletes the whole project; `ctl scale NAME=0` stops one service, and `ctl up --prune` deletes one that the file no longer has",
+    ),
+    (
+        "ctl up",
+        &["--host <DOMAIN>"],
+        "list several host names in the Compose file, as in `x-roadstead: {host: [shop.example, www.shop.example]}`",
+    ),
+    (
+        "ctl up",
+        &["--env", "-e"],
+        "--environment selects an environment, and `ctl env set NAME=VALUE` stores a variable",
+    ),
+    (
+        "ctl compose",
+        &["remove", "rm", "delete"],
+        "delete the recipe's folder in roadstead.d, and run `ctl up --prune`; its volumes are kept",
+    ),
+    (
+        "ctl volume",
+        &["recover", "undelete"],
+        "`ctl volume copies` lists the deleted volumes, and `ctl volume use` recovers one",
+    ),
+    (
+        "ctl service",
+        &["scale"],
+        "run `ctl service update NAME --desired-count COUNT`, or `ctl scale NAME=COUNT` in a project",
+    ),
+    (
+        "ctl service",
+        &["restart"],
+        "run `ctl service update NAME --force-new-deployment`, or `ctl restart NAME` in a project",
+    ),
+    (
+        "ctl service update",
+        &["--wait"],
+        "this command waits by default; --no-wait turns that off",
+    ),
+    (
+        "ctl env",
+        &["get", "show", "ls"],
+        "`ctl env` lists the variables, and `ctl secret get PROJECT/env/NAME` prints a secret",
+    ),
+    (
+        "ctl env",
+        &["rm", "remove", "delete"],
+        "did you mean `ctl env unset`?",
+    ),
 ];
 
 /// Other words for a subcommand or flag. The first equivalent that the command has is suggested.
@@ -76,7 +156,10 @@ const SYNONYMS: [(&[&str], &[&str]); 17] = [
     (&["--namespace", "-n"], &["--cluster"]),
     (&["--lines", "--last"], &["--tail"]),
     (&["--detach", "-d"], &["--no-wait"]),
-    (&["--environment", "--set-env"], &["--env"]),
+    (
+        &["--environment", "--set-env", "--env"],
+        &["--env", "--environment"],
+    ),
     (&["--cron", "--schedule"], &["--when"]),
     (
         &["--publish", "-p", "--port"],
@@ -119,7 +202,21 @@ fn explain(mut error: clap::Error, line: &[OsString]) -> String {
         Some(ContextValue::String(typed)) => typed.as_str(),
         _ => "",
     };
+    let word = [
+        typed(ContextKind::InvalidSubcommand),
+        typed(ContextKind::InvalidArg),
+    ]
+    .concat();
+    let is_meant = |own: &&str| {
+        *own == word
+            || *own == "*" && error.kind() == ErrorKind::UnknownArgument && !word.starts_with('-')
+    };
+    let known = MISTAKES
+        .iter()
+        .find(|(own, words, _)| *own == path && words.iter().any(is_meant));
+
     let hint = match error.kind() {
+        _ if known.is_some() => known.map(|(.., hint)| (*hint).to_owned()),
         ErrorKind::InvalidSubcommand => for_command(
             &root,
             &path,

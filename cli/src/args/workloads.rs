@@ -6,12 +6,21 @@ use std::ffi::OsString;
 
 use clap::FromArgMatches as _;
 
+use roadstead_compose::load::environment_name;
+
 use super::{Cli, tree};
+use crate::command::deploy::apply::target::{Selection, preview_label};
+
+const PROJECT: &str = "selected_project";
+const ENVIRONMENT: &str = "selected_environment";
+const PREVIEW: &str = "selected_preview";
 
 /// Returns whether an argument names a service or a schedule that exists. `path` has the command and its subcommands.
 fn is_workload(path: &[&str], argument: &str) -> bool {
     match (path, argument) {
-        (["up", ..], _) | (["schedule", "create"], "name") => false,
+        (["up" | "import", ..] | ["service", "create"], _) | (["schedule", "create"], "name") => {
+            false
+        }
         (_, "service" | "services")
         | (["exec" | "port-forward"], "target")
         | (["cp"], "source" | "destination")
@@ -29,15 +38,52 @@ fn name_in(value: &str, is_path: bool) -> Option<&str> {
     }
 }
 
-pub(crate) fn named_in(line: &[OsString]) -> Vec<String> {
-    let Ok(matches) = tree().try_get_matches_from(line) else {
-        return Vec::new();
+/// Adds the flags that select a project to each command that names a service or a schedule.
+pub(super) fn with_selection(command: clap::Command, path: &[&str]) -> clap::Command {
+    let names_workload = command
+        .get_arguments()
+        .any(|argument| is_workload(path, argument.get_id().as_str()));
+    if !names_workload {
+        return command.mut_subcommands(|inner| {
+            let name = inner.get_name().to_owned();
+            with_selection(inner, &[path, &[&name]].concat())
+        });
+    }
+
+    let flag = |id: &'static str, long: &'static str, help: &'static str| {
+        clap::Arg::new(id)
+            .long(long)
+            .value_name("NAME")
+            .help(help)
+            .help_heading("Project")
     };
+    let short = command
+        .get_arguments()
+        .all(|argument| argument.get_short() != Some('p'))
+        .then_some('p');
+    command.args([
+        flag(
+            PROJECT,
+            "project",
+            "Project that has the service [default: the one in this folder]",
+        )
+        .short(short),
+        flag(ENVIRONMENT, "environment", "Environment of the project")
+            .value_parser(environment_name),
+        flag(PREVIEW, "preview", "Preview of the project").value_parser(preview_label),
+    ])
+}
+
+/// Returns the selected project and the names in the line, unless the command finds its project by itself.
+pub(crate) fn selected_in(line: &[OsString]) -> Option<(Selection, Vec<String>)> {
+    let matches = tree().try_get_matches_from(line).ok()?;
     let (mut path, mut matches) = (Vec::new(), &matches);
     while let Some((name, inner)) = matches.subcommand() {
         path.push(name);
         matches = inner;
     }
+    let [project, environment, preview] = [PROJECT, ENVIRONMENT, PREVIEW]
+        .map(|id| matches.try_get_one::<String>(id).ok().flatten().cloned());
     let arguments = matches
         .ids()
         .map(clap::Id::as_str)
@@ -45,10 +91,14 @@ pub(crate) fn named_in(line: &[OsString]) -> Vec<String> {
     let values = arguments
         .filter_map(|id| matches.try_get_many::<String>(id).ok()?)
         .flatten();
-    values
-        .filter_map(|value| name_in(value, path == ["cp"]))
-        .map(str::to_owned)
-        .collect()
+    let names = Vec::from_iter(
+        values
+            .filter_map(|value| name_in(value, path == ["cp"]))
+            .map(str::to_owned),
+    );
+
+    let selection = Selection::new(project, environment, preview);
+    (selection.is_explicit() || !names.is_empty()).then_some((selection, names))
 }
 
 /// Parses the line as if it had these other names.
@@ -87,6 +137,10 @@ fn renaming(
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    fn named_in(line: &[OsString]) -> Vec<String> {
+        selected_in(line).map_or_else(Vec::new, |(_, names)| names)
+    }
 
     #[test]
     fn only_the_names_of_existing_workloads_are_replaced() {

@@ -1,7 +1,7 @@
-//! `ctl apply`, and the commands that act on a whole project: `up`, `ps`, `down` and `compose`.
+//! `ctl apply`, and the commands that act on a whole project: `up`, `promote`, `rollback`, `env`, `ps`, `down` and others.
 //!
 //! ```text
-//! source → prepare (document or compose, site, images, colocation) → build → submit → follow → outcome
+//! source → target → prepare (configuration, document or compose, site, images, colocation) → build → submit → follow → outcome
 //! ```
 //!
 //! The control plane plans and runs the release.
@@ -9,20 +9,27 @@
 mod build;
 mod colocation;
 pub(crate) mod compose;
+mod configuration;
 mod deployed;
 pub(crate) mod down;
 mod follow;
+mod git;
 mod images;
 pub(crate) mod inspect;
 mod outcome;
 mod prepare;
 mod preview;
+pub(crate) mod promote;
 mod record;
 pub(crate) mod regions;
+pub(crate) mod rollback;
+pub(crate) mod services;
 mod site;
 mod submit;
 mod subset;
+pub(crate) mod target;
 pub(crate) mod up;
+pub(crate) mod variables;
 mod view;
 
 use roadstead_base::connection::Connection;
@@ -38,10 +45,11 @@ use crate::command::data::secret;
 use crate::command::lookup::name;
 use crate::rollout::Follow;
 use follow::{Followed, Follower};
+pub(crate) use submit::ask;
 use view::View;
 
 /// The flags that `ctl apply` and `ctl up` share.
-#[derive(Debug, clap::Args)]
+#[derive(Debug, Default, Clone, clap::Args)]
 struct Flags {
     /// Check and show the changes, without applying them. With --verbose, also show the resulting definitions.
     #[arg(long)]
@@ -52,9 +60,15 @@ struct Flags {
     /// deleted.
     #[arg(long, alias = "remove-orphans")]
     prune: bool,
-    /// Do not ask for confirmation before deleting.
+    /// Do not ask for confirmation.
     #[arg(short, long)]
     yes: bool,
+    /// Deploy to an environment or a protected project even from an older commit, another repository or another env file.
+    #[arg(long)]
+    force: bool,
+    /// The user has seen the plan's concerns, and has gone on.
+    #[arg(skip)]
+    has_seen_concerns: bool,
     #[command(flatten)]
     follow: Follow,
 }
@@ -86,6 +100,14 @@ pub(crate) struct Apply {
 impl Apply {
     pub(crate) fn has_regions(&self) -> bool {
         !self.regions.is_empty()
+    }
+
+    fn settings(&self) -> prepare::Settings {
+        prepare::Settings {
+            project: self.files.project.clone(),
+            environment: self.files.environment.clone(),
+            ..Default::default()
+        }
     }
 
     fn source(&self) -> Result<Source, Error> {
@@ -125,6 +147,7 @@ impl Flags {
                     .unwrap_or(i64::MAX),
             ),
             skip_waits: Some(self.follow.watch()?.is_none()),
+            force: Some(self.force),
             ..Default::default()
         })
     }
@@ -134,7 +157,7 @@ pub(crate) async fn run(connection: &Connection, apply: Apply) -> Result<(), Err
     let (connection, project) = Box::pin(prepare::project(
         connection,
         &apply.source()?,
-        &Default::default(),
+        &apply.settings(),
     ))
     .await?;
     Box::pin(apply_in(&connection, None, &apply.flags, project))
@@ -152,6 +175,12 @@ async fn request(
             "--prune requires a project name; add `name: PROJECT` at the top of the file, or pass `--project PROJECT`".to_owned(),
         ));
     }
+    if !project.is_up && !flags.prune && project.routes.iter().any(|route| route.access.restricts())
+    {
+        return Err(Error::InvalidInput(
+            "the file restricts access, and `ctl apply` would keep earlier routes that bypass that; pass --prune, or use `ctl up`".to_owned(),
+        ));
+    }
     resolve_certificates(connection, project).await?;
     expect_secrets(connection, project).await?;
     Ok(ReleaseRequest {
@@ -161,10 +190,16 @@ async fn request(
 }
 
 /// Fails if the control plane would reject the project. It changes nothing.
-async fn check(connection: &Connection, project: &mut Project, flags: &Flags) -> Result<(), Error> {
+async fn check(
+    connection: &Connection,
+    project: &mut Project,
+    flags: &mut Flags,
+) -> Result<(), Error> {
     let request = request(connection, project, flags).await?;
     let plan = submit::plan(connection, &request).await?;
     submit::verify(&plan, flags)?;
+    submit::raise_concerns(&plan, flags)?;
+    flags.has_seen_concerns = true;
 
     // Without a terminal, an unconfirmed deletion is certain to fail, so it must fail before any image is pushed.
     if flags.prune && !flags.yes && !flags.dry_run && !std::io::stdin().is_terminal() {
@@ -184,6 +219,22 @@ async fn apply_in(
     Box::pin(release(connection, region, flags, &project, request)).await
 }
 
+/// Submits a release that needs no files.
+async fn release_deployed(
+    target: &target::Target,
+    flags: &Flags,
+    request: ReleaseRequest,
+) -> Result<(), Error> {
+    let mut project = Project {
+        is_up: true,
+        ..Project::default()
+    };
+    project.record.project.name = Some(target.name.clone());
+    Box::pin(release(&target.connection, None, flags, &project, request))
+        .await
+        .map(drop)
+}
+
 async fn release(
     connection: &Connection,
     region: Option<&str>,
@@ -195,16 +246,26 @@ async fn release(
     if connection.format == Format::Table && flags.follow.verbose {
         definitions.iter().try_for_each(output::write_json)?;
     }
-    let (changes, mut release) = Box::pin(submit::run(connection, request, flags)).await?;
+    let is_brief = project.is_up && !flags.follow.verbose && !flags.dry_run;
+    let only_stores = request.variables.is_some();
+    let (changes, mut release) =
+        Box::pin(submit::run(connection, request, flags, is_brief)).await?;
     let mut follower = Follower {
         connection,
-        watch: flags.follow.watch()?,
+        watch: flags.follow.watch()?.map(|watch| watch.brief(is_brief)),
         rollouts: Vec::new(),
     };
-    let outcome = if flags.dry_run {
+    let outcome = if flags.dry_run || only_stores && release.is_none() {
         Ok(Vec::new())
     } else {
-        Box::pin(follow(&mut follower, project, &changes, release.as_mut())).await
+        Box::pin(follow(
+            &mut follower,
+            project,
+            &changes,
+            release.as_mut(),
+            flags,
+        ))
+        .await
     };
     if connection.format == Format::Json {
         output::write_json(&Report {
@@ -224,16 +285,17 @@ async fn follow(
     follower: &mut Follower<'_>,
     project: &Project,
     changes: &[ReleaseStep],
-    release: Option<&mut Release>,
+    mut release: Option<&mut Release>,
+    flags: &Flags,
 ) -> Result<Vec<String>, Error> {
-    if let Some(release) = release {
+    if let Some(release) = &mut release {
         follower.release(release).await?;
     }
     follower.unchanged(changes).await?;
     if !project.is_up {
         return Ok(Vec::new());
     }
-    up::conclude(follower.connection, project, follower.watch.is_some()).await
+    up::conclude(follower.connection, project, release.as_deref(), flags).await
 }
 
 /// Rejects a project that refers to missing secrets, because its tasks could not start.
@@ -254,17 +316,15 @@ async fn expect_secrets(connection: &Connection, project: &Project) -> Result<()
 
 /// Resolves the names of previously imported certificates to ARNs.
 async fn resolve_certificates(connection: &Connection, project: &mut Project) -> Result<(), Error> {
-    let requested = project
-        .new_certificate
-        .as_ref()
-        .and_then(|request| request.domain_name.as_ref());
+    let requested = &project.new_certificates;
     let listeners = project.load_balancers.iter_mut();
     for listener in listeners.flat_map(|balancer| &mut balancer.listeners) {
         for certificate in &mut listener.request.certificates {
-            if let Some(named) = certificate
-                .certificate_arn
-                .take_if(|name| Some(&*name) != requested)
-            {
+            if let Some(named) = certificate.certificate_arn.take_if(|name| {
+                requested
+                    .iter()
+                    .all(|request| request.domain_name() != name)
+            }) {
                 certificate.certificate_arn = Some(name::certificate(connection, &named).await?);
             }
         }

@@ -22,6 +22,7 @@ use roadstead_client::proto::console::{
     ListLogStreamsRequest, ListLogStreamsResponse, LogChunk, LogStream, TaskLogsRequest,
     console_rpc,
 };
+use roadstead_core::state::document::project::slug;
 use roadstead_logs::Matcher;
 use serde::Serialize;
 use tokio::task::yield_now;
@@ -31,6 +32,7 @@ use tonic::Streaming;
 pub(crate) use self::args::Logs;
 use self::merge::Merge;
 use self::printed::Printed;
+use crate::command::deploy::apply::target::Selection;
 
 /// How often `--follow` checks for new tasks and disconnected streams.
 const DISCOVERY_INTERVAL: Duration = Duration::from_secs(2);
@@ -100,29 +102,44 @@ type PendingLogRead<'a> = Pin<Box<dyn Future<Output = LogReadResult> + 'a>>;
 /// # Errors
 /// Fails if a name matches nothing or a log cannot be read.
 pub(crate) async fn run(connection: &Connection, mut logs: Logs) -> Result<(), Error> {
-    let folder =
-        || crate::command::deploy::apply::inspect::Selection::default().resolve(connection);
-    if logs.names.is_empty() && logs.project.is_none() {
+    let selection = Selection::new(
+        logs.project.clone(),
+        logs.environment.take(),
+        logs.preview.take(),
+    );
+    if logs.names.is_empty() {
         let failure = Some(
             "name a service, pass --project, or run this command in a project's folder".to_owned(),
         );
-        let (connection, project) = folder()?.ok_or(Error::Ended { code: 2, failure })?;
-        logs.project = Some(project);
-        return Box::pin(print(&connection, logs)).await;
+        let target = selection
+            .resolve(connection)
+            .await?
+            .ok_or(Error::Ended { code: 2, failure })?;
+        logs.project = Some(target.name);
+        return Box::pin(print(&target.connection, logs)).await;
     }
-    let outcome = Box::pin(print(connection, logs.clone())).await;
-    if let Err(Error::UnknownName { .. }) = outcome
-        && let Ok(Some((connection, project))) = folder()
+
+    // With only --project, names that exist as they are typed add to the project's logs.
+    if selection.files.environment.is_none() && selection.preview.is_none() {
+        let outcome = Box::pin(print(connection, logs.clone())).await;
+        if !matches!(outcome, Err(Error::UnknownName { .. }))
+            || !matches!(selection.resolve(connection).await, Ok(Some(_)))
+        {
+            return outcome;
+        }
+    }
+
+    let target = selection.require(connection).await?;
+    let prefix = format!("{}-", slug(&target.name));
+    for name in logs
+        .names
+        .iter_mut()
+        .filter(|name| !name.starts_with(&prefix))
     {
-        use roadstead_core::state::document::project::slug;
-        logs.names = logs
-            .names
-            .iter()
-            .map(|name| format!("{}-{}", slug(&project), slug(name)))
-            .collect();
-        return Box::pin(print(&connection, logs)).await;
+        *name = format!("{prefix}{}", slug(name));
     }
-    outcome
+    logs.project = None;
+    Box::pin(print(&target.connection, logs)).await
 }
 
 async fn print(connection: &Connection, logs: Logs) -> Result<(), Error> {

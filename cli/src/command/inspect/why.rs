@@ -10,6 +10,7 @@ use roadstead_client::proto::console::{
 };
 use tracing::warn;
 
+use crate::command::deploy::apply::target::Selection;
 use crate::views;
 
 /// The maximum number of actions per response.
@@ -53,12 +54,37 @@ pub(crate) struct Events {
 pub(crate) async fn why(connection: &Connection, why: Why) -> Result<(), Error> {
     let request = ExplainRequest {
         cluster: connection.cluster.clone(),
-        name: Some(why.name),
+        name: Some(why.name.clone()),
         max_results: Some(why.tail),
     };
-    let response = connection.call(actions_rpc::Explain, &request).await?;
+    let response = match connection.call(actions_rpc::Explain, &request).await {
+        Err(error @ Error::Rejected { .. }) => {
+            return Err(for_project(connection, why.name).await.unwrap_or(error));
+        }
+        response => response?,
+    };
     warn_of(&response.unreachable_servers);
     connection.show(&response, views::action::explanation)
+}
+
+/// Names the service to ask about, if `name` is a project.
+async fn for_project(connection: &Connection, name: String) -> Option<Error> {
+    let target = Selection::new(Some(name), None, None)
+        .require(connection)
+        .await
+        .ok()?;
+    let workloads = target.describe().await.ok()?.workloads;
+    let services = workloads
+        .iter()
+        .filter(|workload| workload.kind() == "service");
+    let service = services
+        .min_by_key(|service| service.problem.is_none())?
+        .name();
+
+    Some(Error::InvalidInput(format!(
+        "{0} is a project\nhint: run `ctl ps -p {0}` for its health, or `ctl why {service}` for one service",
+        target.name
+    )))
 }
 
 pub(crate) async fn events(connection: &Connection, events: Events) -> Result<(), Error> {

@@ -7,7 +7,9 @@ use roadstead_base::error::{self, Error};
 use roadstead_base::spelling;
 use roadstead_client::proto::ecs::{ListClustersRequest, ecs_rpc};
 use roadstead_core::Cause;
+use roadstead_core::state::document::project::slug;
 
+use crate::command::deploy::apply::target::Selection;
 use crate::command::deploy::{service, task_definition};
 use crate::command::route::{load_balancer, target_group};
 use crate::views::arn::last_part;
@@ -42,7 +44,17 @@ pub(crate) async fn add(error: Error, connection: &Connection) -> Error {
             };
         }
     }
-    match spelling::closest(typed, names.iter().map(String::as_str)) {
+    // A project's services and families start with its name.
+    let full = Selection::default()
+        .resolve(connection)
+        .await
+        .ok()
+        .flatten()
+        .map(|target| format!("{}-{typed}", slug(&target.name)));
+    let in_project = full
+        .as_deref()
+        .filter(|full| names.iter().any(|name| name == full));
+    match in_project.or_else(|| spelling::closest(typed, names.iter().map(String::as_str))) {
         Some(meant) => Error::Misspelt {
             meant: meant.to_owned(),
             error: Box::new(error),

@@ -3,6 +3,7 @@
 use clap::builder::{PossibleValuesParser, TypedValueParser as _};
 use roadstead_base::error::Error;
 use roadstead_base::output::{self, terminal};
+use roadstead_compose::convert::SCHEMA;
 use roadstead_compose::recipe::{self, Recipe};
 
 use super::{Files, Source};
@@ -31,12 +32,16 @@ Examples:
     },
     /// Print the Compose files as JSON, merged and with their variables filled in.
     Config(Files),
+    /// Print the JSON Schema of the `x-roadstead` keys, for an editor.
+    #[command(after_help = "Examples:\n  ctl compose schema >roadstead.schema.json")]
+    Schema,
 }
 
 pub(crate) fn run(command: &Command) -> Result<(), Error> {
     match command {
         Command::Add { recipes, replicas } => add(recipes, *replicas),
         Command::Config(files) => config(files),
+        Command::Schema => output::write_line(SCHEMA.trim_end()),
     }
 }
 

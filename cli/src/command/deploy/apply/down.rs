@@ -9,8 +9,8 @@ use roadstead_base::error::Error;
 use roadstead_base::output::{self, Format, terminal};
 use roadstead_client::proto::console::{DeleteProjectRequest, DeleteProjectResponse, projects_rpc};
 
-use super::inspect::Selection;
 use super::record;
+use super::target::Selection;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(250);
 const TIMEOUT: Duration = Duration::from_mins(10);
@@ -31,7 +31,13 @@ pub(crate) struct Down {
 }
 
 pub(in crate::command) async fn run(connection: &Connection, down: Down) -> Result<(), Error> {
-    let (connection, name) = down.selection.require(connection)?;
+    let target = down.selection.require(connection).await?;
+    let (connection, name) = (&target.connection, &target.name);
+    target.announce(if down.dry_run {
+        "checking the deletion of"
+    } else {
+        "deleting"
+    });
     let call = async |dry_run, follow| {
         let request = DeleteProjectRequest {
             cluster: connection.cluster.clone(),
@@ -42,22 +48,16 @@ pub(in crate::command) async fn run(connection: &Connection, down: Down) -> Resu
         };
         connection.call(projects_rpc::DeleteProject, &request).await
     };
-    let found = record::get(&connection, &name).await;
-    let found = if down.selection.is_preview() {
-        found
-    } else {
-        record::unless_unavailable(found)
-    }?;
+    let found = match target.describe().await {
+        found if *name == target.production => record::unless_unavailable(found)?,
+        Err(Error::InvalidInput(reason)) => {
+            return Err(Error::InvalidInput(format!(
+                "nothing was deleted: {reason}"
+            )));
+        }
+        found => found?,
+    };
     let is_unrecorded = found.project.is_none() && !found.workloads.is_empty();
-    if down.selection.is_preview()
-        && found
-            .project
-            .map_or(is_unrecorded, |project| project.preview_of.is_none())
-    {
-        return Err(Error::InvalidInput(format!(
-            "{name} is a project, not a preview, so nothing was deleted"
-        )));
-    }
     if is_unrecorded {
         eprintln!(
             "warning: this project has no record, so only its services are deleted; `ctl load-balancer list` and `ctl volume list` show what remains"
@@ -76,7 +76,7 @@ pub(in crate::command) async fn run(connection: &Connection, down: Down) -> Resu
     if !planned.deleted.is_empty() && !down.yes && (down.volumes || std::io::stdin().is_terminal())
     {
         eprint!("{}", deletions("delete", &planned));
-        confirm::ask(&format!("Delete project {}", terminal::line(&name)), false)?;
+        confirm::ask(&format!("Delete project {}", terminal::line(name)), false)?;
     }
     let (mut total, started) = (DeleteProjectResponse::default(), Instant::now());
     let mut follow = false;
@@ -102,8 +102,18 @@ pub(in crate::command) async fn run(connection: &Connection, down: Down) -> Resu
     } else {
         "is down"
     };
+    if target.preview.is_none()
+        && total
+            .deleted
+            .iter()
+            .any(|resource| resource.kind() == "volume")
+    {
+        eprintln!(
+            "note: for 7 days, `ctl volume copies` lists the deleted volumes, and `ctl volume use` recovers one"
+        );
+    }
     connection.show(&total, |total| {
-        format!("{}project {} {state}", kept(total), terminal::line(&name))
+        format!("{}project {} {state}", kept(total), terminal::line(name))
     })
 }
 

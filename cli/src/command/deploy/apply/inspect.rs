@@ -1,119 +1,83 @@
-//! `ctl ps`.
+//! `ctl ps` and `ctl releases`.
 
 use roadstead_base::connection::Connection;
 use roadstead_base::error::Error;
 use roadstead_base::output::grid::{grid, time};
 use roadstead_base::output::terminal;
 use roadstead_client::proto::console::{
-    GetProjectResponse, ListProjectsRequest, ListReleasesRequest, Project, Release, projects_rpc,
-    releases_rpc,
+    GetProjectResponse, ListProjectsRequest, ListProjectsResponse, ListReleasesRequest, Project,
+    Release, projects_rpc, releases_rpc,
 };
 
-use super::prepare::preview_name;
-use super::{Files, record, site, submit, view};
-
-/// Names a deployed project.
-#[derive(Debug, Default, clap::Args)]
-pub(crate) struct Selection {
-    #[command(flatten)]
-    pub(super) files: Files,
-    /// Use this preview of the project.
-    #[arg(long, value_name = "NAME", value_parser = super::up::preview_label)]
-    pub(super) preview: Option<String>,
-}
-
-impl Selection {
-    pub(super) fn is_preview(&self) -> bool {
-        self.preview.is_some()
-    }
-
-    pub(super) fn require(&self, connection: &Connection) -> Result<(Connection, String), Error> {
-        let missing = || {
-            Error::InvalidInput(
-                "this folder has no project; name one from `ctl ps` with --project".to_owned(),
-            )
-        };
-        self.resolve(connection)?.ok_or_else(missing)
-    }
-
-    /// Returns the connection to the project's cluster and the project's name, unless the folder has no project.
-    pub(crate) fn resolve(
-        &self,
-        connection: &Connection,
-    ) -> Result<Option<(Connection, String)>, Error> {
-        let (cluster, name) = match self
-            .files
-            .project
-            .clone()
-            .filter(|_| self.files.files.is_empty())
-        {
-            Some(name) => (None, name),
-            None => match self.files.find()? {
-                Some(source) => (source.cluster(), source.require_name()?),
-                None => return Ok(None),
-            },
-        };
-        let name = self
-            .preview
-            .as_ref()
-            .map(|preview| preview_name(&name, preview))
-            .unwrap_or(name);
-        Ok(Some((
-            connection.to_cluster(connection.cluster.clone().or(cluster)),
-            name,
-        )))
-    }
-}
+use super::target::Selection;
+use super::{site, submit, view};
 
 #[derive(Debug, clap::Args)]
 pub(crate) struct Ps {
     #[command(flatten)]
     selection: Selection,
     /// List the cluster's projects and previews. This is the default outside a project's folder.
-    #[arg(short, long, conflicts_with_all = ["files", "project", "preview"])]
+    #[arg(short, long, conflicts_with_all = ["files", "project", "environment_name", "preview"])]
     all: bool,
-    /// List the project's releases, with their authors, images and changes.
+    /// List the project's releases, as `ctl releases` does.
     #[arg(long, conflicts_with = "all")]
     releases: bool,
 }
 
+pub(in crate::command) async fn list_releases(
+    connection: &Connection,
+    selection: Selection,
+) -> Result<(), Error> {
+    let target = selection.require(connection).await?;
+    let request = ListReleasesRequest {
+        cluster: target.connection.cluster.clone(),
+        project: Some(target.name.clone()),
+    };
+    let response = connection
+        .call(releases_rpc::ListReleases, &request)
+        .await
+        .map_err(submit::needs_upgrade)?;
+
+    let is_missing = response.releases.is_empty() && target.describe().await?.workloads.is_empty();
+    let missing = if is_missing {
+        Some(target.not_running().await)
+    } else {
+        None
+    };
+    connection.show(&response, |response| {
+        missing.map_or_else(|| releases(&response.releases), |text| cell(&text))
+    })
+}
+
 pub(in crate::command) async fn ps(connection: &Connection, ps: Ps) -> Result<(), Error> {
     if ps.releases {
-        let (connection, name) = ps.selection.require(connection)?;
-        let request = ListReleasesRequest {
-            cluster: connection.cluster.clone(),
-            project: Some(name),
-        };
-        let response = connection
-            .call(releases_rpc::ListReleases, &request)
-            .await
-            .map_err(submit::needs_upgrade)?;
-        return connection.show(&response, |response| releases(&response.releases));
+        return list_releases(connection, ps.selection).await;
     }
-    let selected = if ps.all {
-        None
-    } else {
-        ps.selection.resolve(connection)?
+    let selected = match (ps.all, ps.selection.is_explicit()) {
+        (true, _) => None,
+        (false, true) => Some(ps.selection.require(connection).await?),
+        (false, false) => ps.selection.resolve(connection).await?,
     };
-    let Some((connection, name)) = selected else {
+    let Some(target) = selected else {
         let request = ListProjectsRequest {
             cluster: connection.cluster.clone(),
         };
         let response = connection
             .call(projects_rpc::ListProjects, &request)
             .await?;
-        return connection.show(&response, |response| projects(&response.projects));
+        return connection.show(&response, projects);
     };
-    let mut status = record::get(&connection, &name).await?;
+    let mut status = target.describe().await?;
     if let Some(project) = &mut status.project {
         project.salt = None;
     }
-    connection.show(&status, |status| match status.workloads.is_empty() {
-        true => format!(
-            "project {} is not running; `ctl up` starts it",
-            terminal::line(&name)
-        ),
-        false => table(status),
+    let missing = if status.workloads.is_empty() {
+        Some(target.not_running().await)
+    } else {
+        None
+    };
+    connection.show(&status, |status| {
+        missing.map_or_else(|| table(status), |text| cell(&text))
     })
 }
 
@@ -160,6 +124,8 @@ fn releases(releases: &[Release]) -> String {
             .services
             .iter()
             .filter(|service| release.steps.iter().any(|step| step.name == service.name));
+        let commit =
+            Some(view::commit(release.source.as_ref())).filter(|commit| !commit.is_empty());
         let afterwards = if release.crash_loop.is_some() {
             ", then crashed"
         } else {
@@ -170,14 +136,23 @@ fn releases(releases: &[Release]) -> String {
             &(release.status().to_lowercase().replace('_', " ") + afterwards),
             release.author(),
             &time(release.created_at),
-            &view::images(changed.flat_map(|service| &service.images)),
+            &commit.unwrap_or_else(|| view::images(changed.flat_map(|service| &service.images))),
             &view::summary(release),
         ]
         .map(cell)
     });
+    let has_commits = releases
+        .iter()
+        .flat_map(|release| &release.source)
+        .any(|source| source.commit.is_some());
     let mut lines = vec![grid(
         [
-            "RELEASE", "STATUS", "AUTHOR", "STARTED", "IMAGES", "CHANGES",
+            "RELEASE",
+            "STATUS",
+            "AUTHOR",
+            "STARTED",
+            if has_commits { "COMMIT" } else { "IMAGES" },
+            "CHANGES",
         ],
         rows,
     )];
@@ -205,20 +180,49 @@ fn releases(releases: &[Release]) -> String {
     lines.join("\n")
 }
 
-fn projects(projects: &[Project]) -> String {
-    if projects.is_empty() {
+fn projects(response: &ListProjectsResponse) -> String {
+    if response.projects.is_empty() {
         return "no projects; `ctl up` deploys one, and `ctl service list` shows all services"
             .to_owned();
     }
-    let rows = projects.iter().map(|project| {
-        let url = project
-            .site
-            .as_ref()
-            .and_then(site::url)
-            .unwrap_or_default();
-        [project.name(), project.preview_of(), &expiry(project), &url].map(cell)
-    });
-    grid(["PROJECT", "PREVIEW OF", "EXPIRES", "URL"], rows)
+    let rows = response
+        .projects
+        .iter()
+        .enumerate()
+        .map(|(index, project)| {
+            let summary = response.summaries.get(index).cloned().unwrap_or_default();
+            let url = project
+                .site
+                .as_ref()
+                .and_then(site::url)
+                .or(summary.urls.first().cloned());
+            let commit = summary
+                .source
+                .as_ref()
+                .map(|source| format!("{:.7}", source.commit()));
+            [
+                project.name(),
+                project.preview_of(),
+                &expiry(project),
+                &url.unwrap_or_default(),
+                summary.health(),
+                &commit.unwrap_or_default(),
+                project.environment_of(),
+            ]
+            .map(cell)
+        });
+    grid(
+        [
+            "PROJECT",
+            "PREVIEW OF",
+            "EXPIRES",
+            "URL",
+            "HEALTH",
+            "COMMIT",
+            "ENVIRONMENT OF",
+        ],
+        rows,
+    )
 }
 
 fn expiry(project: &Project) -> String {
@@ -230,6 +234,6 @@ fn expiry(project: &Project) -> String {
     )
 }
 
-fn cell(text: &str) -> String {
+pub(super) fn cell(text: &str) -> String {
     terminal::line(if text.is_empty() { "-" } else { text }).into_owned()
 }

@@ -12,11 +12,18 @@ use roadstead_compose::load::Sources;
 use roadstead_compose::project::Project;
 use roadstead_compose::project::record::Record;
 use roadstead_compose::source::Source;
-use roadstead_compose::variables;
+use roadstead_compose::variables::{self, Loaded};
+use roadstead_core::arn::short_name;
 use roadstead_core::delegation;
 use roadstead_core::state::document::project::{slug, variables_prefix};
+use roadstead_core::state::load_balancer::HeaderSecret;
+use roadstead_core::state::release::configuration::Configuration;
 use roadstead_core::state::task_definition::host_access::HOST_FOLDER;
 
+use super::configuration::{self, Stored};
+use super::promote::{self, Promotion};
+use super::site::Remembered;
+use super::target::{Selection, Target};
 use super::{colocation, deployed, images, preview, record, site, view};
 use crate::command::data::secret;
 
@@ -37,10 +44,25 @@ pub(super) struct Settings {
     pub(super) delegates: Option<bool>,
     /// Variables to store as secrets.
     pub(super) secrets: Vec<String>,
+    /// The flag `--project`.
+    pub(super) project: Option<String>,
+    pub(super) environment: Option<String>,
+    pub(super) protects: Option<bool>,
+    /// Whether a preview must have a password.
+    pub(super) has_password: bool,
+    pub(super) promotion: Option<Promotion>,
+    /// Whether an earlier pass has printed the target.
+    pub(super) is_announced: bool,
 }
 
-pub(super) fn preview_name(project: &str, preview: &str) -> String {
-    format!("{}-{preview}", slug(project))
+/// A named project, and what the control plane has for it.
+struct Deployed {
+    target: Target,
+    record: Record,
+    stored: Stored,
+    remembered: Remembered,
+    /// The secret variables of the project that a preview copies, and of all environments.
+    inherited: Vec<String>,
 }
 
 /// Returns the connection to the project's cluster too.
@@ -49,100 +71,89 @@ pub(super) async fn project(
     source: &Source,
     settings: &Settings,
 ) -> Result<(Connection, Project), Error> {
-    // The file chooses the cluster only if no flag, variable or context does.
-    let connection = connection.to_cluster(connection.cluster.clone().or(source.cluster()));
-    let needs_name = settings.is_up || !matches!(source, Source::Project(_));
+    let needs_name =
+        settings.is_up || settings.environment.is_some() || !matches!(source, Source::Project(_));
     let name = if needs_name {
         Some(source.require_name()?)
     } else {
         source.name()
     };
-    let mut record = record::fetch(&connection, name.clone()).await?;
-    record::check_kind(record.stored(), None)?;
-    // `record::fetch` hides a denial. Without its record, a project would get local values in place of its secret variables.
-    if settings.is_up
-        && record.stored().is_none()
-        && let Err(error) = record::get(&connection, record.project.name()).await
-        && error.is_denial()
-    {
-        return Err(error);
-    }
+    let mut deployed = match name {
+        Some(name) => Some(Box::pin(Deployed::fetch(connection, name, source, settings)).await?),
+        None => None,
+    };
+    let connection = match &deployed {
+        Some(deployed) => connection.to_cluster(deployed.target.connection.cluster.clone()),
+        // The file chooses the cluster only if no flag, variable or context does.
+        None => connection.to_cluster(connection.cluster.clone().or(source.cluster())),
+    };
 
-    let mut remembered = record.project.site.clone().unwrap_or_default();
-    // The record of the project that a preview copies.
-    let mut original = None;
-    if let Some((name, preview)) = name.zip(settings.preview.as_ref()) {
-        let own = record::fetch(&connection, Some(preview_name(&name, preview))).await?;
-        original = Some(std::mem::replace(&mut record, own));
-        record::check_kind(record.stored(), Some(&name))?;
-        remembered =
-            site::without_preview(record.project.site.clone(), preview).unwrap_or(remembered);
-        let earlier = std::mem::replace(
-            &mut record.project.preview_source,
-            settings.preview_source.clone(),
-        );
-        if let Some(earlier) =
-            earlier.filter(|earlier| Some(earlier) != settings.preview_source.as_ref())
-        {
-            eprintln!(
-                "warning: this replaces the preview of {earlier:?} and uses its volumes, because both names become {preview}"
-            );
+    let mut project = match (source, &mut deployed) {
+        (Source::Compose(sources), Some(deployed)) => {
+            Box::pin(deployed.convert(Sources::clone(sources), settings)).await?
         }
-        record.project.preview_of = Some(name);
-        record.project.expires_at_ms = settings.expires_at_ms.or(record.project.expires_at_ms);
-    }
-    remembered.host.take_if(|_| settings.forgets_host);
-    record.project.delegated = settings.delegates.or(record.project.delegated);
-
-    let original = original.as_ref();
-    let mut project = match source {
-        Source::Compose(sources) => {
-            Box::pin(from_compose(
-                &connection,
-                sources,
-                &mut record,
-                original,
-                settings,
-            ))
-            .await?
-        }
-        Source::Dockerfile(dockerfile) => {
-            let site = site::merge([&settings.site, &remembered]);
-            let secrets = record
-                .variables()
-                .chain(original.into_iter().flat_map(Record::variables))
-                .map(str::to_owned)
-                .chain(settings.secrets.iter().cloned());
+        (Source::Dockerfile(dockerfile), Some(deployed)) => {
+            let site = site::merge([
+                &settings.site,
+                &deployed.remembered.own,
+                &deployed.remembered.production,
+            ]);
+            let secrets = deployed.record.variables().map(str::to_owned);
+            let secrets =
+                secrets.chain(deployed.inherited.iter().chain(&settings.secrets).cloned());
             let sources = dockerfile.to_compose(
                 site.container_port.or(settings.image_port),
                 site.host.is_some(),
-                Vec::from_iter(BTreeSet::from_iter(secrets)),
+                Vec::from_iter(BTreeSet::from_iter(
+                    secrets.filter(|name| name != site::PASSWORD_VARIABLE),
+                )),
             )?;
-            Box::pin(from_compose(
-                &connection,
-                &sources,
-                &mut record,
-                original,
-                settings,
-            ))
-            .await?
+            Box::pin(deployed.convert(sources, settings)).await?
         }
-        Source::Project(_) if settings.preview.is_some() || !settings.secrets.is_empty() => {
-            return Err(Error::InvalidInput("--preview and --secret need a Compose file or a Dockerfile, because a project file names its resources itself".to_owned()));
+        (Source::Project(project), deployed) => {
+            from_project_file(project, deployed.as_ref(), settings)?
         }
-        Source::Project(project) if !project.builds.is_empty() && !settings.builds_images => {
-            return Err(Error::InvalidInput(
-                "the file has `builds`; deploy it with `ctl up`".to_owned(),
-            ));
-        }
-        Source::Project(project) => Project::clone(project),
+        (_, None) => unreachable!("these sources require a name"),
+    };
+
+    let (target, record, stored, remembered) = match deployed {
+        Some(Deployed {
+            target,
+            record,
+            stored,
+            remembered,
+            ..
+        }) => (Some(target), record, stored, remembered),
+        None => Default::default(),
     };
     project
         .cluster
         .take_if(|cluster| connection.cluster.as_ref() != Some(cluster));
     project.name.clone_from(&record.project.name);
     (project.is_up, project.record) = (settings.is_up, record);
-    Box::pin(site::add(&connection, &mut project, settings, &remembered)).await?;
+    Box::pin(site::add(
+        &connection,
+        &mut project,
+        target.as_ref(),
+        settings,
+        &remembered,
+    ))
+    .await?;
+    if !stored.is_available && needs_current_servers(&project) {
+        return Err(Error::InvalidInput(
+            "environments, --protect, and passwords or secrets in routes need servers of version 0.5.0, and the permission roadstead:GetProject".to_owned(),
+        ));
+    }
+
+    if let Some(promotion) = &settings.promotion {
+        let source = project
+            .configuration
+            .get_or_insert_default()
+            .source
+            .get_or_insert_default();
+        promotion.adopt_commit(source)?;
+        promotion.replace_images(&mut project)?;
+    }
     if project.is_compose {
         Box::pin(images::keep_volumes(&connection, &mut project)).await?;
         Box::pin(colocation::pin(
@@ -152,104 +163,302 @@ pub(super) async fn project(
         ))
         .await?;
     }
+    promote::use_copies(&mut project);
     Ok((connection, project))
 }
 
-async fn from_compose(
-    connection: &Connection,
-    sources: &Sources,
-    record: &mut Record,
-    original: Option<&Record>,
+/// An older server would ignore these settings, or treat the name of a secret as its value.
+fn needs_current_servers(project: &Project) -> bool {
+    let listeners = project
+        .load_balancers
+        .iter()
+        .flat_map(|balancer| &balancer.listeners);
+    let conditions = listeners
+        .flat_map(|listener| &listener.rules)
+        .flat_map(|rule| &rule.conditions);
+    let mut values = conditions
+        .flat_map(|condition| &condition.http_header_config)
+        .flat_map(|header| &header.values);
+
+    let record = &project.record.project;
+    record.environment_of.is_some()
+        || record.protected()
+        || project
+            .routes
+            .iter()
+            .any(|route| route.access.login.is_some())
+        || values.any(|value| HeaderSecret::parse(value).is_some())
+}
+
+fn from_project_file(
+    project: &Project,
+    deployed: Option<&Deployed>,
     settings: &Settings,
 ) -> Result<Project, Error> {
-    let hosts = record::unless_unavailable(colocation::hosts(connection, None).await)?;
-    let own_name = nix::unistd::gethostname().unwrap_or_default();
-    let (prefix, delegate) = (
-        slug(record.project.name()),
-        record::delegate(record, connection),
-    );
-    let host_folder = match (&record.project.host_folder, &delegate) {
-        (Some(stored), _) => PathBuf::from(stored),
-        (None, Some(cluster)) => delegation::host_folder(cluster, &prefix).into(),
-        (None, None) => sources.folder.clone(),
-    };
-    if host_folder != sources.folder && !host_folder.starts_with(HOST_FOLDER) {
-        eprintln!(
-            "note: writable bind mounts stay below {host_folder:?} on the hosts, where the first deployment put them"
+    let is_copy =
+        deployed.is_some_and(|deployed| deployed.target.name != deployed.target.production);
+    if is_copy || !settings.secrets.is_empty() {
+        return Err(Error::InvalidInput(
+            "--environment, --preview and --secret need a Compose file or a Dockerfile, because a project file names its resources itself".to_owned(),
+        ));
+    }
+    if !project.builds.is_empty() && !settings.builds_images {
+        return Err(Error::InvalidInput(
+            "the file has `builds`; deploy it with `ctl up`".to_owned(),
+        ));
+    }
+
+    let source = deployed.map(|deployed| deployed.stored.source(project.folder.as_deref()));
+    Ok(Project {
+        configuration: source.map(|source| Configuration {
+            source: Some(source),
+            ..Configuration::default()
+        }),
+        ..project.clone()
+    })
+}
+
+impl Deployed {
+    async fn fetch(
+        connection: &Connection,
+        name: String,
+        source: &Source,
+        settings: &Settings,
+    ) -> Result<Self, Error> {
+        let selection = Selection::new(
+            settings.project.clone(),
+            settings.environment.clone(),
+            settings.preview.clone(),
         );
-    }
-    let is_local = matches!(hosts.as_slice(), [only] if own_name == only.ec2_instance_id())
-        && connection.host.is_none()
-        && host_folder == sources.folder;
-    let mut context = Context {
-        prefix,
-        project: slug(original.unwrap_or(record).project.name()),
-        folder: sources.folder.clone(),
-        host_folder,
-        is_local,
-        is_delegated: delegate.is_some(),
-        boundary: sources
-            .boundary(settings.preview.is_some())
-            .map_err(Error::InvalidInput)?,
-        is_up: settings.is_up,
-        is_preview: settings.preview.is_some(),
-        builds_images: settings.builds_images,
-        secrets: record.secrets.clone(),
-        salt: record.project.salt().to_owned(),
-        environment: sources.environment.clone(),
-    };
-    let live = match original {
-        Some(project) => {
-            let name = project.project.name();
-            Box::pin(preview::live_files(connection, name, &sources.folder)).await?
+        let target = selection.locate(connection, name, Some(source)).await?;
+        if !settings.is_announced {
+            let promotion = settings.promotion.as_ref();
+            target.announce(&promotion.map_or_else(
+                || "deploying".to_owned(),
+                |promotion| format!("promoting {} to", promotion.title),
+            ));
         }
-        None => preview::LiveFiles::default(),
-    };
-    context.boundary.add_live(&live.paths);
-    let inherited = Vec::from_iter(original.into_iter().flat_map(Record::variables));
-    let (model, new_secrets) =
-        variables::load(sources, &mut context, &settings.secrets, &inherited)?;
-    if live.includes_own_mounts {
-        preview::protect_data_folders(&model.document, &mut context);
-    }
-    if original.is_none() && !new_secrets.is_empty() && !settings.secrets.is_empty() {
-        preview::warn_about_plain_copies(connection, record.project.name()).await?;
-    }
-    for name in convert::secret_names(&model.document, &context) {
-        let exists = match secret::exists(connection, &name).await {
-            // The record lists the stored secrets that concern a delegated project.
-            Err(error) if error.is_denial() && context.is_delegated => false,
-            exists => exists?,
+
+        let connection = &target.connection;
+        let mut record = record::fetch(connection, Some(target.name.clone())).await?;
+        target.check_kind(record.stored())?;
+        // `record::fetch` hides a denial. Without its record, a project would get local values in place of its secret variables.
+        if settings.is_up
+            && record.stored().is_none()
+            && let Err(error) = record::get(connection, &target.name).await
+            && error.is_denial()
+        {
+            return Err(error);
+        }
+
+        let stored = configuration::fetch(&target).await?;
+        let mut inherited = stored.secret_variables.clone();
+        let mut remembered = Remembered {
+            own: record.project.site.clone().unwrap_or_default(),
+            ..Remembered::default()
         };
-        if exists {
-            context.secrets.insert(name);
+        if target.environment.is_some() {
+            remembered.production = other_record(&target, &target.production)
+                .await?
+                .project
+                .site
+                .unwrap_or_default();
+            record.project.environment_of =
+                target.preview.is_none().then(|| target.production.clone());
         }
+        if let Some(preview) = &target.preview {
+            let base = other_record(&target, &target.base).await?;
+            if let Some(project) = base.stored().and_then(|stored| stored.preview_of.as_ref()) {
+                return Err(Error::InvalidInput(format!(
+                    "{} is a preview of {project}; choose another name",
+                    target.base
+                )));
+            }
+            inherited.extend(base.variables().map(str::to_owned));
+            remembered.own = site::without_preview(record.project.site.clone(), preview)
+                .or(base.project.site)
+                .unwrap_or_default();
+            mark_as_preview(&mut record, &target, settings);
+        }
+
+        remembered.own.host.take_if(|_| settings.forgets_host);
+        remembered
+            .production
+            .host
+            .take_if(|_| settings.forgets_host);
+        record.project.delegated = settings.delegates.or(record.project.delegated);
+        record.project.protected = settings.protects.or(record.project.protected);
+        Ok(Self {
+            target,
+            record,
+            stored,
+            remembered,
+            inherited,
+        })
     }
-    for warning in &model.warnings {
+
+    async fn context(&self, sources: &Sources, settings: &Settings) -> Result<Context, Error> {
+        let Self { target, record, .. } = self;
+        let connection = &target.connection;
+        let hosts = record::unless_unavailable(colocation::hosts(connection, None).await)?;
+        let own_name = nix::unistd::gethostname().unwrap_or_default();
+        let (prefix, delegate) = (slug(&target.name), record::delegate(record, connection));
+
+        // The folder itself has production's data.
+        let has_own_folder = delegate.is_some() || record.project.environment_of.is_some();
+        let host_folder = match &record.project.host_folder {
+            Some(stored) => PathBuf::from(stored),
+            None if has_own_folder => delegation::host_folder(
+                connection.cluster.as_deref().map_or("default", short_name),
+                &prefix,
+            )
+            .into(),
+            None => sources.folder.clone(),
+        };
+        if host_folder != sources.folder && !host_folder.starts_with(HOST_FOLDER) {
+            eprintln!(
+                "note: writable bind mounts stay below {host_folder:?} on the hosts, where the first deployment put them"
+            );
+        }
+
+        Ok(Context {
+            prefix,
+            project: slug(&target.production),
+            folder: sources.folder.clone(),
+            is_local: matches!(hosts.as_slice(), [only] if own_name == only.ec2_instance_id())
+                && connection.host.is_none()
+                && host_folder == sources.folder,
+            host_folder,
+            is_delegated: delegate.is_some(),
+            boundary: sources
+                .boundary(target.preview.is_some())
+                .map_err(Error::InvalidInput)?,
+            is_up: settings.is_up,
+            is_preview: target.preview.is_some(),
+            environment_name: target.environment.clone(),
+            builds_images: settings.builds_images,
+            secrets: record.secrets.clone(),
+            used_secrets: self
+                .stored
+                .used_secrets()
+                .chain([site::PASSWORD_VARIABLE.to_owned()])
+                .collect(),
+            salt: record.project.salt().to_owned(),
+            environment: sources.environment.clone(),
+        })
+    }
+
+    async fn convert(
+        &mut self,
+        mut sources: Sources,
+        settings: &Settings,
+    ) -> Result<Project, Error> {
+        self.stored.add_to(&mut sources, &self.record)?;
+        let mut context = self.context(&sources, settings).await?;
+        let (target, sources) = (&self.target, &sources);
+        let connection = &target.connection;
+
+        let live = match target.name == target.production {
+            true => preview::LiveFiles::default(),
+            false => {
+                Box::pin(preview::live_files(
+                    connection,
+                    &target.production,
+                    &sources.folder,
+                ))
+                .await?
+            }
+        };
+        context.boundary.add_live(&live.paths);
+        let inherited = Vec::from_iter(self.inherited.iter().map(String::as_str));
+        let Loaded {
+            model,
+            configuration,
+            secrets,
+        } = variables::load(sources, &mut context, &settings.secrets, &inherited)?;
+        context
+            .used_secrets
+            .extend(configuration.file_variables.iter().cloned());
+        if live.includes_own_mounts {
+            preview::protect_data_folders(&model.document, &mut context);
+        }
+        if target.preview.is_none() && !secrets.is_empty() && !settings.secrets.is_empty() {
+            preview::warn_about_plain_copies(connection, &target.name).await?;
+        }
+
+        for name in convert::secret_names(&model.document, &context) {
+            let exists = match secret::exists(connection, &name).await {
+                // The record lists the stored secrets that concern a delegated project.
+                Err(error) if error.is_denial() && context.is_delegated => false,
+                exists => exists?,
+            };
+            if exists {
+                context.secrets.insert(name);
+            }
+        }
+        for warning in &model.warnings {
+            eprintln!(
+                "warning: {}",
+                roadstead_base::output::terminal::line(warning)
+            );
+        }
+
+        let converted = convert::convert(&model.document, &context);
+        let (mut project, notes) = converted.map_err(|problems| InputError::Request {
+            file: sources.files.join(", "),
+            problems,
+        })?;
+        view::print_notes(&notes);
+        project.new_secrets.extend(secrets);
+        project.configuration =
+            Some(
+                self.stored
+                    .complete(configuration, sources, target, &project),
+            );
+        Box::pin(keep_values_in_use(
+            connection,
+            sources,
+            &self.record,
+            settings,
+            &mut project,
+        ))
+        .await?;
+
+        if project.uses_host_folder {
+            self.record.project.host_folder =
+                Some(context.host_folder.to_string_lossy().into_owned());
+        }
+        Ok(project)
+    }
+}
+
+/// Returns the record of production or of another environment, which may be in another cluster.
+async fn other_record(target: &Target, name: &str) -> Result<Record, Error> {
+    let cluster = target
+        .configuration_of(name)
+        .await?
+        .cluster
+        .or(target.connection.cluster.clone());
+    record::fetch(
+        &target.connection.to_cluster(cluster),
+        Some(name.to_owned()),
+    )
+    .await
+}
+
+fn mark_as_preview(record: &mut Record, target: &Target, settings: &Settings) {
+    let record = &mut record.project;
+    let earlier = std::mem::replace(&mut record.preview_source, settings.preview_source.clone());
+    if let Some((earlier, label)) = earlier
+        .filter(|earlier| Some(earlier) != settings.preview_source.as_ref())
+        .zip(target.preview.as_ref())
+    {
         eprintln!(
-            "warning: {}",
-            roadstead_base::output::terminal::line(warning)
+            "warning: this replaces the preview of {earlier:?} and uses its volumes, because both names become {label}"
         );
     }
-    let converted = convert::convert(&model.document, &context);
-    let (mut project, notes) = converted.map_err(|problems| InputError::Request {
-        file: sources.files.join(", "),
-        problems,
-    })?;
-    view::print_notes(&notes);
-    project.new_secrets.extend(new_secrets);
-    Box::pin(keep_values_in_use(
-        connection,
-        sources,
-        record,
-        settings,
-        &mut project,
-    ))
-    .await?;
-    if project.uses_host_folder {
-        record.project.host_folder = Some(context.host_folder.to_string_lossy().into_owned());
-    }
-    Ok(project)
+    record.preview_of = Some(target.base.clone());
+    record.expires_at_ms = settings.expires_at_ms.or(record.expires_at_ms);
 }
 
 /// Keeps the deployed values of the variables that this run would generate.
@@ -277,11 +486,11 @@ async fn keep_values_in_use(
         let secret = secret(variable);
         if variables::in_use::adopt(project, &secret, &deployed)? {
             eprintln!(
-                "note: {variable} keeps its deployed value as the secret {secret}; change it with `ctl secret set {secret} --redeploy`"
+                "note: {variable} keeps its deployed value as the secret {secret}; change it with `ctl env set --secret {variable}`"
             );
         } else if has_data && sources.environment.contains_key(variable) {
             eprintln!(
-                "warning: {variable} is generated, and your local value is ignored; if the project's data needs that value, run `ctl secret set {secret} --redeploy`"
+                "warning: {variable} is generated, and your local value is ignored; if the project's data needs that value, run `ctl env set --secret {variable}`"
             );
         }
     }

@@ -44,24 +44,6 @@ pub(super) fn unless_unavailable<T: Default>(result: Result<T, Error>) -> Result
     })
 }
 
-/// The preview `api` of the project `shop` has the same name as a project `shop-api`.
-pub(super) fn check_kind(
-    stored: Option<&console::Project>,
-    preview_of: Option<&str>,
-) -> Result<(), Error> {
-    let Some(other) = stored.filter(|stored| stored.preview_of.as_deref() != preview_of) else {
-        return Ok(());
-    };
-    let kind = other.preview_of.as_ref().map_or_else(
-        || "a project, not a preview".to_owned(),
-        |project| format!("a preview of {project}"),
-    );
-    Err(Error::InvalidInput(format!(
-        "{} is {kind}; choose another name",
-        other.name()
-    )))
-}
-
 pub(super) fn random_hex() -> Result<String, Error> {
     let random = ring::rand::generate(&ring::rand::SystemRandom::new())
         .map_err(|_| Error::InvalidInput("cannot get random bytes".to_owned()))?;

@@ -60,8 +60,8 @@ async fn fits(
     apply: &Apply,
 ) -> Result<(Connection, Project), Error> {
     let (connection, mut project) =
-        Box::pin(prepare::project(connection, source, &Default::default())).await?;
-    Box::pin(check(&connection, &mut project, &apply.flags)).await?;
+        Box::pin(prepare::project(connection, source, &apply.settings())).await?;
+    Box::pin(check(&connection, &mut project, &mut apply.flags.clone())).await?;
     Ok((connection, project))
 }
 

@@ -23,10 +23,17 @@ pub(super) async fn plan(
         .map_err(needs_upgrade)
 }
 
+pub(super) async fn send(
+    connection: &Connection,
+    request: &ReleaseRequest,
+) -> Result<ReleasePlan, Error> {
+    connection.call(releases_rpc::SubmitRelease, request).await
+}
+
 pub(super) fn needs_upgrade(error: Error) -> Error {
     match error {
         Error::Rejected { exception, .. } if exception == "Unimplemented" => Error::InvalidInput(
-            "nothing was changed, because the servers are older than this `ctl` and do not run releases\n\
+            "nothing was changed, because the servers are older than this `ctl` and cannot do this\n\
              hint: upgrade them first with `ctl upgrade`, or use the `ctl` of their version"
                 .to_owned(),
         ),
@@ -54,6 +61,36 @@ pub(super) fn verify(plan: &ReleasePlan, flags: &Flags) -> Result<(), Error> {
         }
     }
     Ok(())
+}
+
+/// Asks on a terminal. A script only gets warnings, because earlier versions deployed such files.
+pub(super) fn raise_concerns(plan: &ReleasePlan, flags: &Flags) -> Result<(), Error> {
+    if plan.concerns.is_empty() || flags.has_seen_concerns {
+        return Ok(());
+    }
+    for concern in &plan.concerns {
+        eprintln!("warning: {}", terminal::line(concern));
+    }
+
+    if !(flags.yes || flags.force || flags.dry_run) && ask("Deploy anyway?")? == Some(false) {
+        return Err(Error::InvalidInput("nothing was changed".to_owned()));
+    }
+    Ok(())
+}
+
+/// Returns `None` without a terminal.
+pub(crate) fn ask(question: &str) -> Result<Option<bool>, Error> {
+    if !io::stdin().is_terminal() {
+        return Ok(None);
+    }
+    eprint!("{question} [y/N] ");
+    io::stderr().flush()?;
+
+    let mut answer = String::new();
+    io::stdin().read_line(&mut answer)?;
+    Ok(Some(
+        ["y", "yes"].contains(&answer.trim().to_lowercase().as_str()),
+    ))
 }
 
 pub(super) fn rejection(failure: &ReleaseFailure) -> Error {
@@ -87,17 +124,19 @@ pub(super) async fn run(
     connection: &Connection,
     mut request: ReleaseRequest,
     flags: &Flags,
+    is_brief: bool,
 ) -> Result<(Vec<ReleaseStep>, Option<Release>), Error> {
     let planned = plan(connection, &request).await?;
     if let Some(number) = planned.restores {
         eprintln!("returning to {}", view::restored(number));
     }
     if connection.format == Format::Table {
-        output::write_line(&view::text(&planned.changes))?;
+        output::write_line(&view::plan(&planned, &request, is_brief))?;
     }
     verify(&planned, flags)?;
     let print = |remark: &String| eprintln!("{}", terminal::line(remark));
     planned.remarks.iter().for_each(print);
+    raise_concerns(&planned, flags)?;
     if flags.dry_run {
         return Ok((planned.changes, None));
     }
@@ -111,9 +150,7 @@ pub(super) async fn run(
         )?);
     }
     request.client_token = Some(record::random_hex()?);
-    let submitted = connection
-        .call(releases_rpc::SubmitRelease, &request)
-        .await?;
+    let submitted = send(connection, &request).await?;
     submitted
         .remarks
         .iter()
@@ -144,17 +181,11 @@ pub(super) fn confirm(changes: &[ReleaseStep], flag: &str) -> Result<ConfirmedDe
     if resources.is_empty() {
         return Ok(ConfirmedDeletions { resources });
     }
-    if !io::stdin().is_terminal() {
-        return Err(Error::InvalidInput(format!(
+    match ask(&format!("Delete {names}?"))? {
+        Some(true) => Ok(ConfirmedDeletions { resources }),
+        Some(false) => Err(Error::InvalidInput("nothing was changed".to_owned())),
+        None => Err(Error::InvalidInput(format!(
             "nothing was changed: {flag} would delete {names}; pass --yes to confirm"
-        )));
+        ))),
     }
-    eprint!("Delete {names}? [y/N] ");
-    io::stderr().flush()?;
-    let mut answer = String::new();
-    io::stdin().read_line(&mut answer)?;
-    if ["y", "yes"].contains(&answer.trim().to_lowercase().as_str()) {
-        return Ok(ConfirmedDeletions { resources });
-    }
-    Err(Error::InvalidInput("nothing was changed".to_owned()))
 }

@@ -5,19 +5,21 @@ use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 use roadstead_base::connection::Connection;
 use roadstead_base::error::Error;
 use roadstead_base::output::{self, Format};
-use roadstead_client::proto::console::{ProjectSite, ReleaseRequest, ReleaseRollback};
+use roadstead_client::proto::acm::RequestCertificateRequest;
+use roadstead_client::proto::console::{ProjectSite, Release};
 use roadstead_compose::project::Project;
 use roadstead_core::state::document::project::slug;
 
 use super::build::{self, Builder};
 use super::prepare::{self, Settings};
-use super::{Files, Flags, Source, apply_in, check, inspect, record, release, site, subset};
+use super::rollback::{self, Rollback};
+use super::target::{Selection, preview_label};
+use super::{Files, Flags, Source, apply_in, check, inspect, outcome, record, site, subset};
 use crate::command::route::certificate::order;
 
 const MAX_LIFETIME: Duration = Duration::from_hours(366 * 24);
 const MAIN_SERVICES: [&str; 6] = ["web", "app", "frontend", "site", "proxy", "nginx"];
 const READY_TIMEOUT: Duration = Duration::from_secs(30);
-const RECOVERY_TIMEOUT: Duration = Duration::from_secs(10);
 const POLL_INTERVAL: Duration = Duration::from_millis(250);
 
 #[derive(Debug, clap::Args)]
@@ -54,6 +56,12 @@ pub(crate) struct Up {
     /// Delete the preview and its volumes after this time, such as 3d.
     #[arg(long, value_name = "DURATION", requires = "preview", value_parser = expiry_time)]
     expires: Option<i64>,
+    /// Generate a password for the preview. Later runs remember it.
+    #[arg(long, requires = "preview", conflicts_with = "rollback")]
+    password: bool,
+    /// Reject `ctl down`, and releases with uncommitted changes, an older commit or another repository. Later runs remember it.
+    #[arg(long, value_name = "BOOL", num_args = 0..=1, require_equals = true, default_missing_value = "true", conflicts_with_all = ["rollback", "preview"])]
+    protect: Option<bool>,
     /// Create `external` volumes that are missing, instead of failing.
     #[arg(long)]
     create_external_volumes: bool,
@@ -67,7 +75,10 @@ pub(crate) struct Up {
     /// Pull each service's `image` instead of building it. With --dry-run, only skip the builds.
     #[arg(long, conflicts_with = "builder")]
     no_build: bool,
-    /// Return to the previous release, or to this one, instead of deploying the files. `ctl ps --releases` lists them.
+    /// Build without the builder's cache.
+    #[arg(long, conflicts_with_all = ["no_build", "rollback"])]
+    no_cache: bool,
+    /// Return to the previous release, or to this one, as `ctl rollback` does.
     #[arg(long, value_name = "RELEASE", conflicts_with_all = [
         "host", "service", "port", "http_port", "https_port", "no_host", "secret", "expires", "create_external_volumes", "builder", "prune",
     ])]
@@ -80,13 +91,6 @@ pub(crate) struct Up {
     build: bool,
     #[command(flatten)]
     flags: Flags,
-}
-
-/// Turns a name such as `feature/Login` into a DNS label.
-pub(super) fn preview_label(text: &str) -> Result<String, &'static str> {
-    Some(slug(text))
-        .filter(|label| (1..=40).contains(&label.len()))
-        .ok_or("expected 1 to 40 letters, digits or hyphens")
 }
 
 /// Returns milliseconds since the epoch.
@@ -105,9 +109,20 @@ fn expiry_time(text: &str) -> Result<i64, &'static str> {
     time.ok_or("expected a duration of up to a year, such as 12h or 3d")
 }
 
-pub(in crate::command) async fn run(connection: &Connection, up: Up) -> Result<(), Error> {
-    if let Some(number) = up.rollback {
-        return Box::pin(roll_back(connection, up, number)).await;
+pub(in crate::command) async fn run(connection: &Connection, mut up: Up) -> Result<(), Error> {
+    if let Some(release) = up.rollback {
+        let selection = Selection {
+            files: up.files,
+            preview: up.preview.as_deref().map(slug),
+        };
+        let rollback = Rollback {
+            release,
+            restore_secrets: false,
+            skips_secrets: true,
+            selection,
+            flags: up.flags,
+        };
+        return Box::pin(rollback::run(connection, rollback)).await;
     }
     let [container_port, http_port, https_port] =
         [up.port, up.http_port, up.https_port].map(|port| port.map(i32::from));
@@ -116,7 +131,6 @@ pub(in crate::command) async fn run(connection: &Connection, up: Up) -> Result<(
         builds_images: !up.no_build || up.flags.dry_run,
         preview: up.preview.as_deref().map(slug),
         preview_source: up.preview,
-        image_port: None,
         expires_at_ms: up.expires,
         site: ProjectSite {
             host: up.host,
@@ -129,7 +143,13 @@ pub(in crate::command) async fn run(connection: &Connection, up: Up) -> Result<(
         creates_external_volumes: up.create_external_volumes,
         delegates: up.delegate,
         secrets: up.secret,
+        project: up.files.project.clone(),
+        environment: up.files.environment.clone(),
+        protects: up.protect,
+        has_password: up.password,
+        ..Settings::default()
     };
+    up.files.is_preview = settings.preview.is_some();
     let source = up.files.require()?;
     let prepare = async |settings: &Settings| {
         let (connection, mut project) =
@@ -148,9 +168,18 @@ pub(in crate::command) async fn run(connection: &Connection, up: Up) -> Result<(
         let needs_port = matches!(source, Source::Dockerfile(_)) && !has_port;
         if !needs_port {
             // A mistake in the file should not cost a build.
-            Box::pin(check(&connection, &mut project, &up.flags)).await?;
+            Box::pin(check(&connection, &mut project, &mut up.flags)).await?;
         }
-        let built = Box::pin(build::all(&connection, &project, up.builder)).await?;
+        for build in project.builds.iter_mut().filter(|_| up.no_cache) {
+            build.flags.push("--no-cache".to_owned());
+        }
+        let built = Box::pin(build::all(
+            &connection,
+            &project,
+            up.builder,
+            up.flags.follow.verbose,
+        ))
+        .await?;
         if needs_port {
             let assumed = project
                 .containers()
@@ -158,9 +187,10 @@ pub(in crate::command) async fn run(connection: &Connection, up: Up) -> Result<(
                 .find_map(|mapping| mapping.container_port);
             settings.image_port = Some(built.port(assumed)?);
             if settings.image_port != assumed {
+                settings.is_announced = true;
                 (_, project) = prepare(&settings).await?;
             }
-            Box::pin(check(&connection, &mut project, &up.flags)).await?;
+            Box::pin(check(&connection, &mut project, &mut up.flags)).await?;
         }
         Box::pin(build::push(
             &connection,
@@ -175,68 +205,36 @@ pub(in crate::command) async fn run(connection: &Connection, up: Up) -> Result<(
         .map(drop)
 }
 
-async fn roll_back(connection: &Connection, up: Up, number: Option<u32>) -> Result<(), Error> {
-    let selection = inspect::Selection {
-        files: up.files,
-        preview: up.preview.as_deref().map(slug),
-    };
-    let (connection, name) = selection.require(connection)?;
-    let mut project = Project {
-        is_up: true,
-        ..Project::default()
-    };
-    project.record.project.name = Some(name.clone());
-    let request = ReleaseRequest {
-        rollback: Some(ReleaseRollback {
-            project: Some(name.clone()),
-            number,
-        }),
-        ..up.flags.request(&connection)?
-    };
-    Box::pin(release(&connection, None, &up.flags, &project, request)).await?;
-
-    if up.flags.dry_run || up.flags.follow.watch()?.is_none() {
-        return Ok(());
-    }
-    expect_no_outage(&connection, &name).await
-}
-
-/// A rollback leaves some services as they are, so it can complete without ending the outage.
-async fn expect_no_outage(connection: &Connection, project: &str) -> Result<(), Error> {
-    let started = Instant::now();
-    loop {
-        let workloads = record::get(connection, project).await?.workloads;
-        let Some(down) = workloads.iter().find(|workload| workload.outage.is_some()) else {
-            return Ok(());
-        };
-
-        if started.elapsed() > RECOVERY_TIMEOUT {
-            let (name, reason) = (down.name(), down.outage());
-            let message = format!(
-                "{name} is still down after the rollback: {reason}\nhint: run `ctl why {name}`, or deploy a file that worked"
-            );
-            return Err(Error::Ended {
-                code: 4,
-                failure: Some(message),
-            });
-        }
-        tokio::time::sleep(POLL_INTERVAL).await;
-    }
-}
-
 /// Waits for the certificate, prints the project's state, and returns its URLs with the most useful one first.
 pub(super) async fn conclude(
     connection: &Connection,
     project: &Project,
-    waits: bool,
+    release: Option<&Release>,
+    flags: &Flags,
 ) -> Result<Vec<String>, Error> {
-    if let Some(site) = project.site.as_ref().filter(|_| waits)
-        && let Some(certificate) = site::find_certificate(connection, site.host()).await?
+    let waits = flags.follow.watch()?.is_some();
+    let requested = Vec::from_iter(
+        project
+            .new_certificates
+            .iter()
+            .map(RequestCertificateRequest::domain_name),
+    );
+    let main_host = project
+        .site
+        .as_ref()
+        .map(ProjectSite::host)
+        .filter(|host| !requested.contains(host));
+    for host in main_host
+        .into_iter()
+        .chain(requested.iter().copied())
+        .filter(|_| waits)
     {
-        if project.new_certificate.is_some() {
-            eprintln!("waiting for the certificate of {}", site.host());
+        if let Some(certificate) = site::find_certificate(connection, host).await? {
+            if requested.contains(&host) {
+                eprintln!("waiting for the certificate of {host}");
+            }
+            order::until_issued(connection, &certificate, None).await?;
         }
-        order::until_issued(connection, &certificate, None).await?;
     }
     if waits {
         wait_for_tasks(connection, project.record.project.name()).await?;
@@ -272,16 +270,31 @@ pub(super) async fn conclude(
     urls.sort_by_key(|url| (!is_main(url), !url.starts_with("http"), has_port(url)));
     urls.splice(..0, main);
     if connection.format == Format::Table {
-        output::write_line(&format!("\n{}", inspect::table(&status)))?;
-        urls.iter()
-            .take(1)
-            .try_for_each(|url| output::write_line(&format!("\n{url}")))?;
+        // After a routine change, the table would only say that everything runs.
+        let is_routine = release
+            .is_some_and(|release| release.steps.iter().all(|step| step.action() != "create"));
+        let is_settled = status.workloads.iter().all(|workload| {
+            workload.problem.is_none()
+                && (workload.kind() != "service"
+                    || ["running", "running, rolled back"].contains(&workload.status()))
+        });
+        if flags.follow.verbose || !is_routine || !is_settled {
+            output::write_line(&format!("\n{}\n", inspect::table(&status)))?;
+        }
+        let result = release.map(|release| match release.status() {
+            "SUCCEEDED" => format!("{} succeeded", outcome::title(release)),
+            _ => outcome::continues(release),
+        });
+        result
+            .iter()
+            .chain(urls.first())
+            .try_for_each(|line| output::write_line(line))?;
     }
     Ok(urls)
 }
 
 /// Waits for the services that lack tasks but have no deployment to follow, such as after a higher count.
-async fn wait_for_tasks(connection: &Connection, project: &str) -> Result<(), Error> {
+pub(super) async fn wait_for_tasks(connection: &Connection, project: &str) -> Result<(), Error> {
     let (started, mut announced) = (Instant::now(), false);
     loop {
         let workloads = record::get(connection, project).await?.workloads;

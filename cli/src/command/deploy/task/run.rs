@@ -5,6 +5,7 @@ pub(crate) mod size;
 use roadstead_base::connection::{Connection, Transaction};
 use roadstead_base::error::Error;
 use roadstead_base::input;
+use roadstead_client::proto::console::ProjectWorkload;
 use roadstead_client::proto::ecs::{
     ContainerDefinition, ContainerOverride, KeyValuePair, RegisterTaskDefinitionRequest,
     RunTaskRequest, TaskDefinition, ecs_rpc,
@@ -91,7 +92,32 @@ pub(crate) struct Run {
     placement: Placement,
 }
 
-pub(super) async fn run(connection: &Connection, mut run: Run) -> Result<(), Error> {
+impl Run {
+    /// Returns the flags with which `ctl run` waits for one task of a project's service, job or schedule.
+    pub(crate) fn of_workload(
+        workload: &ProjectWorkload,
+        container: Option<String>,
+        environment: Vec<String>,
+        words: Vec<String>,
+    ) -> Self {
+        let is_service = workload.kind() == "service";
+        Self {
+            service: workload.name.clone().filter(|_| is_service),
+            task_definition: workload
+                .task_definition
+                .clone()
+                .or(workload.name.clone())
+                .filter(|_| !is_service),
+            container,
+            environment,
+            words,
+            wait: true,
+            ..Self::default()
+        }
+    }
+}
+
+pub(crate) async fn run(connection: &Connection, mut run: Run) -> Result<(), Error> {
     let file = match &run.file {
         Some(file) => input::read(file)?,
         None => RunTaskRequest::default(),

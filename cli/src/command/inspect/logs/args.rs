@@ -19,9 +19,15 @@ pub(crate) struct Logs {
     /// In a project's folder, the default is the whole project, and a service can have its name from the Compose file.
     #[arg(value_name = "SERVICE|GROUP|FAMILY|TASK")]
     pub(super) names: Vec<String>,
-    /// Include all services of a project that `ctl apply` deployed.
-    #[arg(long, value_name = "NAME")]
+    /// Show all services of this project, or look for the named ones in it.
+    #[arg(short, long, value_name = "NAME")]
     pub(super) project: Option<String>,
+    /// Environment of the project.
+    #[arg(long, value_name = "NAME", value_parser = roadstead_compose::load::environment_name)]
+    pub(super) environment: Option<String>,
+    /// Preview of the project.
+    #[arg(long, value_name = "NAME", value_parser = crate::command::deploy::apply::target::preview_label)]
+    pub(super) preview: Option<String>,
     /// Stream new lines, including those of new tasks.
     #[arg(short, long, conflicts_with_all = ["until", "context", "limit", "histogram", "query"])]
     pub(super) follow: bool,

@@ -66,8 +66,9 @@ impl Machine {
             ..Context::default()
         };
         context.boundary.add_live(&self.live);
-        let (model, secrets) = variables::load(&sources, &mut context, &[], &self.inherited)
-            .map_err(|error| error.to_string())?;
+        let variables::Loaded { model, secrets, .. } =
+            variables::load(&sources, &mut context, &[], &self.inherited)
+                .map_err(|error| error.to_string())?;
         if self.is_preview {
             protect_data_folders(&model.document, &mut context);
         }

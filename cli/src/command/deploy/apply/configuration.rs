@@ -1,0 +1,176 @@
+//! Exchanges a project's variables and its source with the control plane.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::Path;
+
+use roadstead_base::error::Error;
+use roadstead_client::proto::console::GetConfigurationResponse;
+use roadstead_compose::load::Sources;
+use roadstead_compose::project::Project;
+use roadstead_compose::project::record::Record;
+use roadstead_core::arn::name_id;
+use roadstead_core::state::document::project::slug;
+use roadstead_core::state::release::configuration::{Configuration, Source, Variable};
+use roadstead_project::variables::{Variables, key};
+
+use super::git;
+use super::record::is_unavailable;
+use super::target::Target;
+
+/// What the control plane has for a project besides its record.
+#[derive(Debug, Default)]
+pub(super) struct Stored {
+    pub(super) configuration: Configuration,
+    /// The variables that are secret in any environment.
+    pub(super) secret_variables: Vec<String>,
+    /// False with servers before 0.5.0, which would ignore the settings that need it.
+    pub(super) is_available: bool,
+}
+
+pub(super) fn parse(response: &GetConfigurationResponse) -> Result<Configuration, Error> {
+    let text = response.configuration.as_deref();
+    Ok(text
+        .map(serde_json::from_str)
+        .transpose()?
+        .unwrap_or_default())
+}
+
+pub(super) async fn fetch(target: &Target) -> Result<Stored, Error> {
+    let response = match target.require_configuration(&target.name).await {
+        Err(error) if is_unavailable(&error) => return Ok(Stored::default()),
+        response => response?,
+    };
+    let mut configuration = parse(&response)?;
+
+    // Production's plain values may lead to its data, so only the preview of another environment starts with a copy.
+    if response.configuration.is_none() && target.preview.is_some() && target.environment.is_some()
+    {
+        configuration = parse(&target.configuration_of(&target.base).await?)?;
+        configuration
+            .variables
+            .retain(|_, variable| matches!(variable, Variable::Plain(_)));
+        configuration.source = None;
+    }
+    Ok(Stored {
+        configuration,
+        secret_variables: response.secret_variables,
+        is_available: true,
+    })
+}
+
+impl Stored {
+    pub(super) fn add_to(&self, sources: &mut Sources, record: &Record) -> Result<(), Error> {
+        let secrets = BTreeSet::from_iter(record.variables().map(str::to_owned));
+        let variables = Variables {
+            project: record.project.name(),
+            configuration: &self.configuration,
+            secrets: &secrets,
+        };
+
+        let mut values = BTreeMap::new();
+        for name in self
+            .configuration
+            .variables
+            .keys()
+            .filter(|name| !secrets.contains(*name))
+        {
+            let value = variables.value(name).map_err(Error::InvalidInput)?;
+            values.extend(value.map(|value| (name.clone(), value)));
+        }
+        sources.add_stored(self.configuration.clone(), values)
+    }
+
+    /// Returns the secret variables that the control plane passes on without a mention in the files.
+    pub(super) fn used_secrets(&self) -> impl Iterator<Item = String> {
+        self.configuration
+            .variables
+            .iter()
+            .flat_map(|(name, variable)| match variable {
+                Variable::Secret(_) => vec![name.clone()],
+                Variable::Plain(text) => Vec::from_iter(
+                    roadstead_project::variables::template::references(text).map(str::to_owned),
+                ),
+            })
+    }
+
+    pub(super) fn source(&self, folder: Option<&Path>) -> Source {
+        let deployed = self
+            .configuration
+            .source
+            .as_ref()
+            .and_then(|source| source.git.as_ref());
+        Source {
+            git: folder
+                .and_then(|folder| git::commit(folder, deployed.map(|commit| commit.id.as_str()))),
+            ..Source::default()
+        }
+    }
+
+    /// Completes what the loader has recorded, and names its containers as the control plane does.
+    pub(super) fn complete(
+        &self,
+        mut recorded: Configuration,
+        sources: &Sources,
+        target: &Target,
+        project: &Project,
+    ) -> Configuration {
+        let services = std::mem::take(&mut recorded.containers).into_iter();
+        let services = BTreeMap::from_iter(
+            services.map(|(name, container)| (name.replace('.', "-"), container)),
+        );
+        for definition in &project.task_definitions {
+            for container in &definition.container_definitions {
+                let own = services.get(container.name()).cloned().unwrap_or_default();
+                recorded
+                    .containers
+                    .insert(key(definition.family(), container.name()), own);
+            }
+        }
+
+        let folder = &sources.folder;
+        let is_other = |name: &&String| {
+            [&target.name, &target.base]
+                .iter()
+                .all(|own| slug(own) != slug(name))
+        };
+        let mut source = Source {
+            other_project: sources.project_variable().filter(is_other).cloned(),
+            unset: recorded.source.take().unwrap_or_default().unset,
+            ..self.source(Some(folder))
+        };
+
+        let names = sources
+            .env_file_paths()
+            .filter_map(|path| Some(path.file_name()?.to_string_lossy().into_owned()));
+        source.env_files = names.collect();
+        let service_files = recorded
+            .env_files
+            .keys()
+            .map(|name| folder.join(name))
+            .filter(|path| path.is_file());
+        let mut files = sources
+            .env_file_paths()
+            .map(Path::to_owned)
+            .chain(service_files);
+        if files.any(|file| !git::tracks(folder, &file)) {
+            let host = nix::unistd::gethostname().unwrap_or_default();
+            source.checkout = Some(name_id(&format!("{}:{}", host.display(), folder.display())));
+        }
+
+        // The stored values have taken the place of the files.
+        if let Some(earlier) = self
+            .configuration
+            .source
+            .as_ref()
+            .filter(|_| source.env_files.is_empty())
+        {
+            source.env_files.clone_from(&earlier.env_files);
+            source.checkout = source.checkout.or(earlier.checkout.clone());
+        }
+        Configuration {
+            variables: self.configuration.variables.clone(),
+            source: Some(source),
+            ..recorded
+        }
+    }
+}
