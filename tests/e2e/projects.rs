@@ -32,6 +32,24 @@ async fn a_project_is_built_released_previewed_and_deleted() -> anyhow::Result<(
 }
 
 #[tokio::test]
+#[ignore = "builds large images: `make test-long`"]
+async fn a_team_follows_the_guide_to_staging_and_production() -> anyhow::Result<()> {
+    run("team", 2, &["django", "postgres"]).await
+}
+
+#[tokio::test]
+#[ignore = "needs root: `make test`"]
+async fn environments_keep_their_own_variables_and_sources() -> anyhow::Result<()> {
+    run("environments", 1, &[]).await
+}
+
+#[tokio::test]
+#[ignore = "needs root: `make test`"]
+async fn the_routes_and_restrictions_of_a_file_take_effect() -> anyhow::Result<()> {
+    run("routing", 1, &[]).await
+}
+
+#[tokio::test]
 #[ignore = "needs root: `make test`"]
 async fn compose_settings_take_effect_across_hosts() -> anyhow::Result<()> {
     run("semantics", 2, &[]).await

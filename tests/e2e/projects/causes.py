@@ -19,7 +19,7 @@ project("pulled", {"compose.yaml": f"services: {{app: {{image: '{image}'}}}}"})
 assert "cannot read the image" not in ctl("up --dry-run")
 
 project("shop", {"compose.yaml": COMPOSE, "Dockerfile": "FROM localhost/base\n"})
-output = ctl("up local --progress-timeout 15s", code=4)
+output = ctl("up local --progress-timeout 15s --verbose", code=4)
 contains(output, "waiting for container local: nothing accepts connections on port 8000; the container listens on 127.0.0.1:8000")
 contains(output[output.index("error:") :].splitlines()[0], "no progress within 15s", "127.0.0.1:8000")
 assert [workload["name"] for workload in query("ps")["workloads"]] == ["shop-local"]

@@ -44,7 +44,7 @@ def statuses():
 
 def interrupted():
     edit("compose.yaml", "VERSION: v1", "VERSION: v2")
-    with subprocess.Popen(["ctl", "up"], stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True) as client:
+    with subprocess.Popen(["ctl", "up", "--verbose"], stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True) as client:
         next(line for line in client.stdout if "ecs-svc/" in line)
         client.send_signal(signal.SIGINT)
         contains(client.stdout.read(), "release 2 of shop continues")

@@ -50,7 +50,7 @@ wait_for_agreement("web", "ealth check")
 contains(ctl("task list --service shop-web"), "UNHEALTHY")
 assert workloads()["shop-web"]["status"] != "running"
 
-wait_for_agreement("worker", "ctl up --rollback --project shop")
+wait_for_agreement("worker", "ctl rollback --project shop")
 eventually(lambda: "succeeded, then crashed" in ctl("ps --releases"))
 assert workloads()["shop-worker"]["status"] != "running"
 ctl("down")
