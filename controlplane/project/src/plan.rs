@@ -42,6 +42,8 @@ pub struct Change {
     pub(crate) fields: Option<FieldChanges>,
     /// The paths of settings that stay, although the file does not have them.
     kept: Vec<String>,
+    /// It removes a restriction from a route, and adds none.
+    opens: bool,
     /// It waits until all deployments have completed.
     pub is_final: bool,
 }
@@ -171,6 +173,7 @@ impl Change {
             tags: None,
             fields: None,
             kept: Vec::new(),
+            opens: false,
             is_final: false,
         }
     }

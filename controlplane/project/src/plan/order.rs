@@ -5,7 +5,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use roadstead_core::state::release::Kind;
 use roadstead_proto::ecs::{CreateServiceRequest, DeploymentConfiguration};
 
-use super::prune::{abandoned_groups, groups_of, registered_groups};
+use super::prune::{abandoned_groups, groups, groups_of, registered_groups};
+use super::restrictions::{groups_behind, preceding_rule};
 use crate::spec::writers::successors;
 use crate::{Action, Change, Current, Spec};
 
@@ -27,6 +28,7 @@ enum Stage {
 /// The deletions of services must come before the other changes to services and routes.
 pub(super) fn sort(project: &Spec, current: &Current, changes: &mut [Change]) {
     mark_final(project, current, changes);
+    defer_openings(current, changes);
     let (mut order, mut seen) = (Vec::new(), BTreeSet::new());
     for job in &project.jobs {
         visit(project, job.run.task_definition(), &mut seen, &mut order);
@@ -109,6 +111,32 @@ fn mark_final(project: &Spec, current: &Current, changes: &mut [Change]) {
         change.is_final |= abandoned_groups(current, change)
             .iter()
             .any(|group| deferred_groups.contains(group.as_str()));
+    }
+}
+
+/// Keeps a restriction until the tasks that it has protected are replaced.
+fn defer_openings(current: &Current, changes: &mut [Change]) {
+    let (mut rules, mut protected) = (BTreeSet::new(), BTreeSet::new());
+    for change in changes.iter_mut().filter(|change| change.opens) {
+        let behind = groups_behind(current, change);
+        if !behind.is_empty() && abandoned_groups(current, change).is_empty() {
+            change.is_final = true;
+            rules.insert(change.name.clone());
+            protected.extend(behind);
+        }
+    }
+
+    for change in changes {
+        change.is_final |= match &change.action {
+            Action::DeleteRule(_) => {
+                groups_behind(current, change).is_empty()
+                    && preceding_rule(change).is_some_and(|rule| rules.contains(&rule))
+            }
+            Action::CreateListener(request) => {
+                !request.share_port() && !groups(&request.default_actions).is_disjoint(&protected)
+            }
+            _ => false,
+        };
     }
 }
 

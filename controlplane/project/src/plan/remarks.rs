@@ -30,6 +30,15 @@ pub fn remarks(project: &Spec, current: &Current, changes: &[Change]) -> Vec<Str
     remarks.extend(abandoned_volumes(project, current, changes));
     remarks.extend(abandoned_folders(project, current));
     remarks.extend(kept_settings(project, current, changes));
+    for change in changes.iter().filter(|change| change.opens) {
+        let targets = Vec::from_iter(restrictions::groups_behind(current, change)).join(", ");
+        remarks.extend((!targets.is_empty()).then(|| {
+            format!(
+                "warning: {} {} will admit more clients to {targets}",
+                change.kind, change.name
+            )
+        }));
+    }
     remarks.extend(restrictions::bypasses(project, current, changes));
     remarks.extend(
         current

@@ -48,6 +48,43 @@ pub(super) fn restricts(path: &str, value: &Value) -> bool {
     }
 }
 
+/// Returns whether a route loses a restriction, and gains or changes none.
+pub(super) fn opens(before: &Values, after: &Values) -> bool {
+    let [before, after] = [before, after]
+        .map(|values| Vec::from_iter(values.iter().filter(|(path, value)| restricts(path, value))));
+    after.len() < before.len() && after.iter().all(|restriction| before.contains(restriction))
+}
+
+/// Returns the target groups that a listener with its rules, or a rule, leads to now.
+pub(super) fn groups_behind(current: &Current, change: &Change) -> BTreeSet<String> {
+    match (change.kind, current.listener(&change.name)) {
+        (Kind::Listener, Some((listener, rules))) => groups(
+            listener
+                .default_actions
+                .iter()
+                .chain(rules.iter().flat_map(|rule| &rule.actions)),
+        ),
+        _ => groups(
+            current
+                .rule(&change.name)
+                .into_iter()
+                .flat_map(|rule| &rule.actions),
+        ),
+    }
+}
+
+/// A restricted rule of a Compose project is followed by one that rejects the other clients. Returns the first for the second.
+pub(super) fn preceding_rule(change: &Change) -> Option<String> {
+    let (listener, priority) = change
+        .name
+        .rsplit_once(':')
+        .filter(|_| change.kind == Kind::Rule)?;
+    Some(format!(
+        "{listener}:{}",
+        priority.parse::<u32>().ok()?.checked_sub(1)?
+    ))
+}
+
 /// Behind a CDN, an operator denies all requests but those that match a rule of their own.
 pub(super) fn denies(actions: &[elb::Action]) -> bool {
     let mut responses = actions

@@ -9,12 +9,16 @@ use roadstead_proto::elb::{
 
 use super::Change;
 use super::merge::Resource;
-use super::restrictions::{denies, is_safeguard};
+use super::restrictions::{denies, is_safeguard, opens};
 use crate::fields::{Fields as _, root};
 use crate::{Action, Current, Spec, live, normal, spec};
 
 /// Allows the same connections as a listener without a security policy.
 const DEFAULT_SSL_POLICY: &str = "ELBSecurityPolicy-TLS13-1-2-2021-06";
+const DEFAULT_STICKINESS: [(&str, &str); 2] = [
+    ("stickiness.enabled", "false"),
+    ("stickiness.lb_cookie.duration_seconds", "86400"),
+];
 
 pub(super) fn plan(project: &Spec, current: &Current) -> Vec<Change> {
     let mut changes = Vec::from_iter(
@@ -78,8 +82,14 @@ fn target_group(project: &Spec, file: &CreateTargetGroupRequest, current: &Curre
         http_code: Some("200".to_owned()),
         grpc_code: None,
     });
+    let attributes = DEFAULT_STICKINESS.map(|(key, value)| elb::TargetGroupAttribute {
+        key: Some(key.to_owned()),
+        value: Some(value.to_owned()),
+    });
     let defaults = CreateTargetGroupRequest {
         matcher,
+        attributes: attributes.into(),
+        health_check_path: (file.health_check_protocol() != "TCP").then(|| "/".to_owned()),
         ..Default::default()
     }
     .values();
@@ -145,7 +155,8 @@ fn listener(project: &Spec, balancer: &str, file: &spec::Listener, current: &Cur
         ..Default::default()
     };
     for attribute in &mut cleared.attributes {
-        attribute.value = Some(String::new());
+        let is_number = attribute.key().starts_with("roadstead.rate_limit.");
+        attribute.value = Some(if is_number { "0" } else { "" }.to_owned());
     }
     let resource = Resource {
         defaults: cleared.values(),
@@ -180,6 +191,7 @@ fn listener(project: &Spec, balancer: &str, file: &spec::Listener, current: &Cur
     };
     Change {
         undescribed: new_secret(&modify.default_actions),
+        opens: opens(&merge.live.values(), &merge.desired.values()),
         ..merge.update(Action::ModifyListener(modify.into()))
     }
 }
@@ -222,6 +234,7 @@ fn rule(project: &Spec, listener: &str, file: &CreateRuleRequest, current: &Curr
     };
     Change {
         undescribed: new_secret(&modify.actions),
+        opens: opens(&merge.live.values(), &merge.desired.values()),
         ..merge.update(Action::ModifyRule(modify.into()))
     }
 }

@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use roadstead_core::state::release::Kind;
 
 use super::prune::{abandoned_groups, groups, groups_of, registered_groups};
+use super::restrictions::{groups_behind, preceding_rule};
 use crate::{Action, Change, Current, Spec};
 
 /// Drops the changes that concern only other workloads. Those that concern none, such as a certificate, stay.
@@ -21,6 +22,14 @@ pub(super) fn apply(project: &Spec, current: &Current, changes: &mut Vec<Change>
             own_groups.extend(service.load_balancers.iter().flat_map(registered_groups));
         }
     }
+    let is_selected = |group: &String| own_groups.contains(group.as_str());
+    let affected_groups =
+        |change: &Change| &destinations(&change.action) | &abandoned_groups(current, change);
+    let rules = changes.iter().filter(|change| {
+        change.kind == Kind::Rule && !affected_groups(change).iter().all(is_selected)
+    });
+    let other_rules = BTreeSet::from_iter(rules.map(|change| change.name.clone()));
+
     let mut missing_listeners = Vec::new();
     changes.retain(|change| match change.kind {
         Kind::Project
@@ -32,15 +41,20 @@ pub(super) fn apply(project: &Spec, current: &Current, changes: &mut Vec<Change>
         Kind::TaskDefinition => families.contains(change.name.as_str()),
         Kind::TargetGroup => own_groups.contains(change.name.as_str()),
         Kind::Listener | Kind::Rule => {
-            let mut affected = &destinations(&change.action) | &abandoned_groups(current, change);
+            let mut affected = affected_groups(change);
+            let mut is_own = !affected.is_empty()
+                || preceding_rule(change).is_none_or(|rule| !other_rules.contains(&rule));
             if let (Action::ModifyListener(_), Some((listener, _))) =
                 (&change.action, current.listener(&change.name))
             {
                 affected.extend(groups(&listener.default_actions));
+
+                // A shared listener gets a new restriction with any of its services, and loses one only with all of them.
+                let behind = groups_behind(current, change);
+                is_own = behind.iter().all(is_selected)
+                    || !change.opens && behind.iter().any(is_selected);
             }
-            let is_own = affected
-                .iter()
-                .all(|group| own_groups.contains(group.as_str()));
+            is_own &= affected.iter().all(is_selected);
             if !is_own && matches!(change.action, Action::CreateListener(_)) {
                 missing_listeners.push(format!("{}:", change.name));
             }
