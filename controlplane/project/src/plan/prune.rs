@@ -159,9 +159,13 @@ fn rules(project: &Spec, current: &Current) -> Vec<Change> {
 /// Returns `None` for an operator's rule that restricts access to a generated route. The file could not have had it.
 fn rule_deletion(project: &Spec, current: &Current, listener: &str, rule: &Rule) -> Option<Change> {
     let name = format!("{listener}:{}", rule.priority());
-    let is_restriction = project.policy.names_resources
-        && !restrictions::undeclared(project, current, Kind::Rule, &name).is_empty()
-        && !is_recorded(project, Kind::Rule, &name);
+    let is_declared = restrictions::undeclared(project, current, Kind::Rule, &name).is_empty();
+    let is_restriction =
+        project.policy.names_resources && !is_declared && !is_recorded(project, Kind::Rule, &name);
+    let has_login = rule
+        .actions
+        .iter()
+        .any(|action| action.authenticate_oidc_config.is_some());
 
     let action = if is_restriction {
         let destinations = groups(&rule.actions);
@@ -170,11 +174,7 @@ fn rule_deletion(project: &Spec, current: &Current, listener: &str, rule: &Rule)
         Action::Impossible(format!(
             "it restricts access to {service}, which is not in the file: run `ctl rule delete {name}`, and add it again for the new service"
         ))
-    } else if rule
-        .actions
-        .iter()
-        .any(|action| action.authenticate_oidc_config.is_some())
-    {
+    } else if has_login && !(project.policy.names_resources && is_declared) {
         Action::Impossible(format!(
             "deleting it would remove a login: add the rule to the file, or run `ctl rule delete {name}`"
         ))

@@ -50,6 +50,8 @@ pub(crate) struct RequestContext {
     pub(crate) empty_fields: Option<String>,
     /// The leader makes the call for the author of an automation.
     pub(crate) is_deferred: bool,
+    /// The call is a step of a project's release, whose planner keeps the restrictions that the file does not own.
+    pub(crate) is_planned: bool,
 }
 
 impl RequestContext {
@@ -63,6 +65,7 @@ impl RequestContext {
             peer,
             empty_fields: None,
             is_deferred: false,
+            is_planned: false,
         }
     }
 

@@ -64,6 +64,7 @@ pub(super) async fn respond_to(
         };
         let context = RequestContext {
             is_deferred: false,
+            is_planned: false,
             caller,
             dialect: Dialect::Aws,
             origin: Some(from),

@@ -34,6 +34,12 @@ impl Client {
         }
     }
 
+    /// For the steps of a release. `project` is empty if the release is not recorded in one.
+    pub(super) fn for_release(mut api: Api, cluster: &ClusterName, project: &str) -> Self {
+        api.context.is_planned = !project.is_empty();
+        Self::new(api, cluster)
+    }
+
     /// Returns the `cluster` field of a request.
     pub(super) fn cluster(&self) -> Option<String> {
         Some(self.cluster.to_string())

@@ -130,6 +130,7 @@ impl Server {
             input: json::parse(&input.to_string()).unwrap(),
             context: RequestContext {
                 is_deferred: false,
+                is_planned: false,
                 peer: caller.name().to_owned(),
                 caller,
                 dialect: Dialect::Aws,

@@ -95,6 +95,7 @@ impl Tab {
         };
         let context = RequestContext {
             is_deferred: false,
+            is_planned: false,
             empty_fields: None,
             origin: Some(self.from),
             caller,

@@ -30,7 +30,7 @@ pub(super) async fn read(
     check_vpc(&api.newest(), balancer, &then)?;
     let requested = match logins.as_slice() {
         // `ctl rule update --target-group` replaces all actions, and its user does not expect to open the site.
-        [] if current.is_some() && !api.context.dialect.is_aws() => {
+        [] if current.is_some() && !api.context.dialect.is_aws() && !api.context.is_planned => {
             return Err(login::invalid("this change would remove the login. Make it with the AWS API, or delete the rule or listener first").into());
         }
         [] => return Ok(then),

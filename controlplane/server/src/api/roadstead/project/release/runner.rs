@@ -62,7 +62,11 @@ impl Runner<'_> {
     /// Writes the effects and the progress in one transaction. If that fails, the next pass decides again.
     async fn act(&self, mut next: Next) -> Result<(), Status> {
         loop {
-            let client = Client::new(self.api.transaction().await?, &self.release.id.cluster);
+            let client = Client::for_release(
+                self.api.transaction().await?,
+                &self.release.id.cluster,
+                &self.release.id.project,
+            );
             let state = client.api.newest();
             if state
                 .releases
@@ -216,7 +220,7 @@ impl Runner<'_> {
             }
             // The handler waits until the load balancers have opened the port, so it cannot run in the transaction.
             Action::CreateListener(_) => {
-                let direct = Client::new(self.api.clone(), &id.cluster);
+                let direct = Client::for_release(self.api.clone(), &id.cluster, &id.project);
                 let response = execute::action(&direct, &step.name, action).await;
                 client.audited.lock().append(&mut direct.audited.lock());
                 return response.map(Some);

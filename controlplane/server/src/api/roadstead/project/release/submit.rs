@@ -79,7 +79,7 @@ pub(in crate::api) async fn start(
     let submission = Box::pin(Submission::prepare(api, &mut request, policy)).await?;
     submission.check(request.confirmed.as_ref())?;
 
-    let client = Client::new(api.clone(), &submission.cluster);
+    let client = Client::for_release(api.clone(), &submission.cluster, &submission.project);
     let is_recorded = !submission.project.is_empty();
     submission
         .plan
@@ -161,9 +161,10 @@ impl Submission {
             ));
         }
 
-        let client = Client::new(api.dry_run().await?, &cluster);
+        let mut client = Client::new(api.dry_run().await?, &cluster);
         let state = client.api.newest();
         let (mut spec, mut intent) = Box::pin(intent::read(&client, request, policy)).await?;
+        client.api.context.is_planned = !spec.record.name.is_empty();
         let stored = document::find(&state, &project::key(&cluster, &spec.record.name))
             .map_err(ApiError::from)?;
         let delegated =
