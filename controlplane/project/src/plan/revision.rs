@@ -64,6 +64,14 @@ pub(super) fn resolve(reference: &str, current: &Current) -> String {
     revision.map_or_else(|| reference.to_owned(), Revision::name)
 }
 
+/// After a rollback, the file is registered again. A service that runs an identical revision has no reason to restart.
+pub(super) fn is_running(family: &str, running: &str, current: &Current) -> bool {
+    let revisions = current.deployed.get(family).zip(current.next.get(family));
+    revisions.is_some_and(|(deployed, next)| {
+        deployed.name() == running && content(deployed) == content(next)
+    })
+}
+
 /// Returns a revision's content in the form in which two revisions are compared.
 fn content(revision: &Revision) -> Json {
     let mut content = json!(revision.task_definition);

@@ -34,7 +34,13 @@ pub(super) fn plan(project: &Spec, file: &CreateServiceRequest, current: &Curren
         return Change::of(Kind::Service, name, Action::Impossible(reason.to_owned()));
     }
 
-    declared.task_definition = Some(revision::resolve(file.task_definition(), current));
+    let is_current = revision::is_running(file.task_definition(), live.task_definition(), current);
+    let reference = if is_current {
+        live.task_definition()
+    } else {
+        file.task_definition()
+    };
+    declared.task_definition = Some(revision::resolve(reference, current));
     if live.scheduling_strategy() == DAEMON || current.scaled.contains(name) {
         declared.desired_count = live.desired_count;
     }
@@ -69,7 +75,7 @@ pub(super) fn plan(project: &Spec, file: &CreateServiceRequest, current: &Curren
     let mut request = update(&merge, project.rollback.is_some());
     if project.rollback.is_none() {
         // The revision's number is certain only after its registration, so `Action::pin` adds it.
-        request.task_definition.clone_from(&file.task_definition);
+        request.task_definition = Some(reference.to_owned());
     }
 
     // A failed deployment starts no more tasks, so a repeated release must replace it.
