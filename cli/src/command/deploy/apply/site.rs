@@ -1,8 +1,9 @@
 //! Serves a project over HTTPS under its host names.
 //!
 //! `hosts` decides which service gets each host name and path, `targets` prepares the services, and `listeners` writes the rules. A
-//! preview then gets the `restrictions` of its project.
+//! preview then gets the `restrictions` of its project's `entrances`.
 
+mod entrances;
 mod hosts;
 mod listeners;
 mod restrictions;
@@ -22,6 +23,7 @@ use roadstead_project::site::covering_certificate;
 pub(super) use restrictions::PASSWORD_VARIABLE;
 
 use super::prepare::Settings;
+use super::record::unless_unavailable;
 use super::target::Target;
 use crate::command::route::certificate;
 use hosts::Naming;
@@ -152,7 +154,13 @@ pub(super) async fn add(
         .await?;
     }
     let certificates = certificates(connection, project, &hosts).await?;
-    listeners::add(project, &site, &hosts, &certificates).map_err(Error::InvalidInput)?;
+    let mut deployed = Vec::new();
+    if hosts.len() > 1 || !hosts.is_empty() && project.record.names("load balancer").count() > 1 {
+        let main = listeners::main_load_balancer(project.record.project.name());
+        deployed = unless_unavailable(entrances::all(connection, &project.record, &main).await)?;
+    }
+    listeners::add(project, &site, &hosts, &certificates, &deployed)
+        .map_err(Error::InvalidInput)?;
 
     if project.environment.ports != Ports::All {
         ports::remove_unrouted(project);
@@ -254,7 +262,7 @@ pub(super) fn route(
         .iter()
         .map(|host| (host.name.clone(), certificate.to_owned()))
         .collect();
-    listeners::add(project, &site, &hosts, &certificates)?;
+    listeners::add(project, &site, &hosts, &certificates, &[])?;
     if is_preview {
         ports::remove_unrouted(project);
     }

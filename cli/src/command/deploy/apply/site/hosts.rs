@@ -53,8 +53,6 @@ impl Naming<'_> {
 #[derive(Debug, Default)]
 pub(super) struct Host {
     pub(super) name: String,
-    /// The name in the file, which stays the same in all environments.
-    pub(super) in_file: Option<String>,
     pub(super) paths: Vec<PathRoute>,
     /// The host name to which it redirects instead.
     pub(super) redirect: Option<String>,
@@ -83,7 +81,10 @@ pub(super) fn main_site(routes: &[Route]) -> Result<ProjectSite, String> {
     let first = named.min_by_key(|route| {
         (
             !has_root(route),
-            route.hosts[0].matches('.').count(),
+            route.hosts[0]
+                .trim_start_matches("www.")
+                .matches('.')
+                .count(),
             &route.service,
         )
     });
@@ -266,7 +267,6 @@ fn index(hosts: &mut Vec<Host>, naming: &Naming<'_>, in_file: &str) -> usize {
         .unwrap_or_else(|| {
             hosts.push(Host {
                 name,
-                in_file: Some(in_file.to_owned()),
                 ..Host::default()
             });
             hosts.len() - 1

@@ -13,21 +13,49 @@ use roadstead_core::state::document::project::slug;
 use roadstead_core::state::load_balancer::HeaderSecret;
 use roadstead_project::site::{RULE_PRIORITY, listener};
 
+use super::entrances::Entrance;
 use super::hosts::{Host, PathRoute};
 
 /// The priorities of all paths with the same number of segments. Each path takes two.
 const PRIORITIES_PER_SEGMENT: i32 = 1000;
 
-/// Returns the name of a host name's load balancer. `in_file` is `None` for the main one.
-pub(super) fn load_balancer_name(project: &str, in_file: Option<&str>) -> String {
-    let suffix = in_file.map(|host| {
+pub(super) fn main_load_balancer(project: &str) -> String {
+    ports::short_name(&slug(project))
+}
+
+/// A host name keeps the load balancer that serves it, because two cannot claim it at once, and moving it would lose requests.
+fn load_balancers(project: &str, hosts: &[Host], deployed: &[Entrance]) -> Vec<String> {
+    let current = |host: &Host| {
+        Some(
+            deployed
+                .iter()
+                .find(|entrance| entrance.serves(&host.name))?
+                .load_balancer
+                .clone(),
+        )
+    };
+    let main = Some(main_load_balancer(project))
+        .filter(|main| hosts.iter().filter_map(current).all(|taken| taken != *main));
+
+    let own = |host: &Host| {
         let label = host
+            .name
             .split('.')
             .find(|label| *label != "*")
             .unwrap_or_default();
-        format!("-{}-{:08x}", slug(label), stable_hash(host))
+        ports::short_name(&format!(
+            "{}-{}-{:08x}",
+            slug(project),
+            slug(label),
+            stable_hash(&host.name)
+        ))
+    };
+    let names = hosts.iter().enumerate().map(|(index, host)| {
+        current(host)
+            .or(main.clone().filter(|_| index == 0))
+            .unwrap_or_else(|| own(host))
     });
-    ports::short_name(&(slug(project) + &suffix.unwrap_or_default()))
+    names.collect()
 }
 
 /// Adds an HTTPS listener for each host name, and an HTTP listener that redirects to it.
@@ -36,12 +64,16 @@ pub(super) fn add(
     site: &ProjectSite,
     hosts: &[Host],
     certificates: &BTreeMap<String, String>,
+    deployed: &[Entrance],
 ) -> Result<(), String> {
     let (http_port, https_port) = (site.http_port.unwrap_or(80), site.https_port.unwrap_or(443));
     select_published_ports(project, hosts, http_port);
 
-    for host in hosts {
-        let name = load_balancer_name(project.record.project.name(), host.in_file.as_deref());
+    for (host, name) in hosts.iter().zip(load_balancers(
+        project.record.project.name(),
+        hosts,
+        deployed,
+    )) {
         let listeners = &mut project.load_balancer(&name).listeners;
         if let Some(taken) = listeners
             .iter()

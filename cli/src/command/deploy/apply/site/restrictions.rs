@@ -3,21 +3,20 @@
 //! They come from the project's listeners, because the preview's file may have dropped them. Address ranges, plain headers and client
 //! certificates are copied. A password of the preview's own takes the place of anything that needs one of the project's credentials.
 
-use roadstead_base::connection::Connection;
+use std::collections::BTreeSet;
+
 use roadstead_base::error::Error;
-use roadstead_client::proto::elb::{
-    self, CreateRuleRequest, Listener, Rule, RuleCondition, elb_rpc,
-};
+use roadstead_client::proto::elb::{CreateRuleRequest, Rule, RuleCondition};
 use roadstead_compose::project::{Project, SecretValue};
 use roadstead_core::state::document::project::variables_prefix;
 use roadstead_core::state::load_balancer::HeaderSecret;
 use roadstead_project::plan::groups;
 
-use super::super::record::{self, is_unavailable, unless_unavailable};
+use super::super::record::{self, is_unavailable};
 use super::super::target::Target;
+use super::entrances::{self, Entrance};
 use super::hosts::Host;
-use super::listeners::load_balancer_name;
-use crate::command::route::load_balancer;
+use super::listeners::main_load_balancer;
 
 pub(in crate::command::deploy::apply) const PASSWORD_VARIABLE: &str = "ROADSTEAD_PASSWORD";
 const SOURCE_RANGES: &str = "roadstead.source_ips.";
@@ -27,36 +26,28 @@ const INHERITED_ATTRIBUTES: [&str; 3] = [
     "roadstead.rate_limit.",
 ];
 
-/// The listener that serves one of the project's host names.
-struct Original {
-    is_internal: bool,
-    listener: Listener,
-    /// In the order in which they apply.
-    rules: Vec<Rule>,
-}
+fn is_restricted(
+    Entrance {
+        listener,
+        rules,
+        is_internal,
+        ..
+    }: &Entrance,
+) -> bool {
+    let has_ranges = listener.attributes.iter().any(|attribute| {
+        attribute.key().starts_with(SOURCE_RANGES) && !attribute.value().is_empty()
+    });
+    let needs_certificate = listener
+        .mutual_authentication
+        .iter()
+        .any(|settings| settings.mode() == "verify");
 
-impl Original {
-    fn is_restricted(&self) -> bool {
-        let Self {
-            listener,
-            rules,
-            is_internal,
-        } = self;
-        let has_ranges = listener.attributes.iter().any(|attribute| {
-            attribute.key().starts_with(SOURCE_RANGES) && !attribute.value().is_empty()
-        });
-        let needs_certificate = listener
-            .mutual_authentication
+    *is_internal
+        || has_ranges
+        || needs_certificate
+        || rules
             .iter()
-            .any(|settings| settings.mode() == "verify");
-
-        *is_internal
-            || has_ranges
-            || needs_certificate
-            || rules
-                .iter()
-                .any(|rule| has_credential(rule) || rule.conditions.iter().any(tests_client))
-    }
+            .any(|rule| has_credential(rule) || rule.conditions.iter().any(tests_client))
 }
 
 pub(super) async fn inherit(
@@ -68,23 +59,33 @@ pub(super) async fn inherit(
     let secret = format!("{}{PASSWORD_VARIABLE}", variables_prefix(&target.name));
     let mut needs_password = has_password;
 
-    for host in hosts.iter_mut() {
-        // A host name that the project does not have yet is restricted like its main one.
-        let mut original = Ok(None);
-        for name in [host.in_file.as_deref(), None] {
-            if matches!(original, Ok(None)) {
-                original = fetch(&target.connection, load_balancer_name(&target.base, name)).await;
-            }
-        }
-        match original {
-            Ok(original) => original.iter().for_each(|original| copy(original, host)),
-            Err(error) if is_unavailable(&error) => eprintln!(
+    let base = record::fetch(&target.connection, Some(target.base.clone())).await?;
+    let main = main_load_balancer(&target.base);
+    let originals = match entrances::all(&target.connection, &base, &main).await {
+        Err(error) if is_unavailable(&error) => {
+            eprintln!(
                 "warning: the preview does not get the access restrictions of {}: {error}",
                 target.base
-            ),
-            Err(error) => return Err(error),
+            );
+            Vec::new()
         }
+        originals => originals?,
+    };
 
+    // A host name that the project does not have yet is restricted like its main one.
+    let counterpart = |host: &Host| {
+        let (_, name) = host.name.split_once('.')?;
+        originals.iter().position(|original| original.serves(name))
+    };
+    let default = hosts.first().and_then(counterpart).or(originals
+        .iter()
+        .position(|original| original.load_balancer == main));
+    let mut unmatched = BTreeSet::from_iter(0..originals.len());
+    for host in hosts.iter_mut() {
+        if let Some(index) = counterpart(host).or(default) {
+            unmatched.remove(&index);
+            copy(&originals[index], host);
+        }
         needs_password |= host
             .paths
             .iter()
@@ -92,19 +93,9 @@ pub(super) async fn inherit(
     }
 
     // The branch may have moved a restricted service to another host name.
-    let matched = Vec::from_iter(
-        hosts
-            .iter()
-            .map(|host| load_balancer_name(&target.base, host.in_file.as_deref())),
-    );
-    let base = record::fetch(&target.connection, Some(target.base.clone())).await?;
-    for name in base
-        .names("load balancer")
-        .filter(|name| matched.iter().all(|other| other != name))
-    {
-        let original = unless_unavailable(fetch(&target.connection, name.to_owned()).await)?;
-        needs_password |= original.is_some_and(|original| original.is_restricted());
-    }
+    needs_password |= unmatched
+        .into_iter()
+        .any(|index| is_restricted(&originals[index]));
 
     // A stored password protects every path, so that one run with --password is enough.
     let is_stored = project.record.secrets.contains(&secret);
@@ -125,61 +116,7 @@ pub(super) async fn inherit(
     Ok(())
 }
 
-async fn fetch(connection: &Connection, name: String) -> Result<Option<Original>, Error> {
-    let balancer = match load_balancer::list(connection, vec![name]).await {
-        Err(Error::Rejected { exception, .. }) if exception == "LoadBalancerNotFound" => None,
-        response => response?.load_balancers.pop(),
-    };
-    let Some(balancer) = balancer else {
-        return Ok(None);
-    };
-
-    let request = elb::DescribeListenersRequest {
-        load_balancer_arn: balancer.load_balancer_arn.clone(),
-        ..Default::default()
-    };
-    let listeners = connection
-        .call(elb_rpc::DescribeListeners, &request)
-        .await?
-        .listeners;
-    let is_web = |listener: &Listener| ["HTTPS", "HTTP"].contains(&listener.protocol());
-    // Without a host name, the project's published port has its restrictions.
-    let is_loopback = |listener: &Listener| {
-        listener
-            .attributes
-            .iter()
-            .any(|attribute| attribute.value() == "127.0.0.0/8,::1/128")
-    };
-    let candidates = listeners
-        .into_iter()
-        .filter(|listener| !is_loopback(listener));
-    let Some(listener) = candidates.min_by_key(|listener| {
-        (
-            listener.protocol() != "HTTPS",
-            !is_web(listener),
-            listener.port(),
-        )
-    }) else {
-        return Ok(None);
-    };
-
-    let request = elb::DescribeRulesRequest {
-        listener_arn: listener.listener_arn.clone(),
-        ..Default::default()
-    };
-    let mut rules = connection
-        .call(elb_rpc::DescribeRules, &request)
-        .await?
-        .rules;
-    rules.sort_by_key(|rule| rule.priority().parse().unwrap_or(i32::MAX));
-    Ok(Some(Original {
-        is_internal: balancer.scheme() == "internal" || !balancer.security_groups.is_empty(),
-        listener,
-        rules,
-    }))
-}
-
-fn copy(original: &Original, host: &mut Host) {
+fn copy(original: &Entrance, host: &mut Host) {
     let is_inherited = |key: &str| {
         INHERITED_ATTRIBUTES
             .iter()
