@@ -51,9 +51,9 @@ fn trim_piped(value: &mut Vec<u8>) -> Option<&'static str> {
         return None;
     }
     drop_line_end(value);
-    value
-        .contains(&b'\n')
-        .then_some("removed the value's trailing newline; to keep it, use `--file -`")
+    value.contains(&b'\n').then_some(
+        "removed the value's trailing newline; `ctl secret set NAME --file -` would keep it",
+    )
 }
 
 fn typed(name: &str) -> io::Result<Vec<u8>> {
@@ -147,6 +147,6 @@ mod tests {
         assert_eq!(trim_piped(&mut b"hunter2\n".to_vec()), None);
         assert_eq!(trim_piped(&mut b"two\nlines".to_vec()), None);
         let warning = trim_piped(&mut b"two\nlines\n".to_vec()).unwrap();
-        assert!(warning.contains("`--file -`"));
+        assert!(warning.contains("--file -`"));
     }
 }

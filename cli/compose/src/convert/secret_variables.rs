@@ -79,7 +79,7 @@ pub(super) fn report_unused(scope: &Scope<'_>, project: &Project) {
     {
         let problem = Problem::new(
             format!("secret {secret}"),
-            "no service uses this variable; list its name in a service's `environment`",
+            "no service uses this variable; list its name in a service's `environment`, or remove it with `ctl env unset`",
         );
         scope.notes.borrow_mut().left_out.push(problem);
     }

@@ -146,7 +146,11 @@ pub(super) async fn run(
     if !flags.yes && (flags.prune || request.rollback.is_some()) {
         request.confirmed = Some(confirm(
             &planned.changes,
-            if flags.prune { "--prune" } else { "--rollback" },
+            if flags.prune {
+                "--prune"
+            } else {
+                "the rollback"
+            },
         )?);
     }
     request.client_token = Some(record::random_hex()?);

@@ -32,7 +32,7 @@ pub(super) fn select(project: &mut Project, names: &[String]) -> Result<(), Erro
         let full = format!("{}-{}", slug(project.record.project.name()), slug(name));
         let unknown = || {
             Error::InvalidInput(format!(
-                "the project has no service {name}; it has {}",
+                "the project has no service {name}; --environment selects an environment, and the services are {}",
                 Vec::from_iter(all.iter().copied()).join(", ")
             ))
         };

@@ -93,6 +93,11 @@ pub(in crate::command) async fn run(connection: &Connection, env: Env) -> Result
             .await
         }
         Command::Unset { names, options } => {
+            if let Some((name, _)) = names.iter().find_map(|name| name.split_once('=')) {
+                return Err(Error::InvalidInput(format!(
+                    "omit the value, as in `ctl env unset {name}`"
+                )));
+            }
             target.announce("changing variables of");
             Box::pin(change(
                 &target,
@@ -126,7 +131,13 @@ fn values(arguments: Vec<String>, is_secret: bool) -> Result<Vec<VariableValue>,
                             .to_owned(),
                     )
                 };
-                (argument, text.map_err(|_| binary())?)
+                let text = text.map_err(|_| binary())?;
+                if text.is_empty() {
+                    return Err(Error::InvalidInput(format!(
+                        "standard input has no value; write {argument}=VALUE, or {argument}= for an empty one"
+                    )));
+                }
+                (argument, text)
             }
         };
         Ok(VariableValue {

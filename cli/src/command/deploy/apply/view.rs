@@ -148,7 +148,10 @@ pub(super) fn plan(plan: &ReleasePlan, request: &ReleaseRequest, is_brief: bool)
     let mut lines = Vec::from_iter(variables(&plan.variables));
     let has_changes = plan.changes.iter().any(|change| change.action() != "keep");
     match (has_changes, is_brief && plan.problems.is_empty()) {
-        (true, true) => lines.extend(brief(&plan.changes)),
+        (true, true) => {
+            lines.extend(brief(&plan.changes));
+            lines.extend(lines.is_empty().then(|| "no service changes".to_owned()));
+        }
         (false, _) if !lines.is_empty() || !plan.problems.is_empty() && request.spec.is_none() => {}
         (false, _) if request.variables.is_some() => {
             lines.push("no changes: the variables have these values already".to_owned());

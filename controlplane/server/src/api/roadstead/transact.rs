@@ -21,7 +21,7 @@ operations! {
 
 const MAX_CALLS: usize = 1000;
 /// These change nothing except through their store.
-const OPERATIONS_IN_TRANSACTIONS: [&str; 10] = [
+const OPERATIONS_IN_TRANSACTIONS: [&str; 11] = [
     "Alarms",
     "ApplicationAutoScaling",
     "CreateLoadBalancer",
@@ -31,6 +31,7 @@ const OPERATIONS_IN_TRANSACTIONS: [&str; 10] = [
     "PutSecretValue",
     "RegisterTaskDefinition",
     "RunTask",
+    "UpdateSecretVersionStage",
     "UpdateService",
 ];
 

@@ -51,6 +51,14 @@ pub(super) async fn configure(
         let old = stored.cloned().unwrap_or_default();
         let mut new = merge(text, stored.map(AsRef::as_ref))?;
         revive_secrets(spec, &mut new);
+        if text.is_none()
+            && old
+                .variables
+                .values()
+                .any(|variable| matches!(variable, Variable::Plain(_)))
+        {
+            intent.remarks.push("warning: this `ctl` is older than 0.5.0, and resolves ${NAME} in the files without the variables in the cluster".to_owned());
+        }
 
         if record.preview_of.is_none()
             && deployed::services(&state, &id.cluster, &id.name)
@@ -269,11 +277,22 @@ async fn concerns(
             else {
                 continue;
             };
+            let others = spec
+                .task_definitions
+                .iter()
+                .filter(|other| other.family == definition.family);
+            let planned = others
+                .flat_map(|other| &other.container_definitions)
+                .find(|other| other.name == own.name);
+            let planned = planned
+                .map(|other| container::read(&record.name, other))
+                .unwrap_or_default();
+
             let mut values = container::read(&record.name, own);
             values.retain(|name, value| {
                 let needs_file = match wanted.templates.get(name) {
                     Some(template) => {
-                        references(template).any(|name| checkout.unset.contains(name))
+                        references(template).any(is_unknown) && planned.get(name) != Some(value)
                     }
                     None => wanted.receives == Receives::All,
                 };

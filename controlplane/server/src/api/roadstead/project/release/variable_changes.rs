@@ -54,6 +54,12 @@ pub(super) async fn spec(
         .map_err(ApiError::from)?;
     record.environment_of = changes.environment_of.clone().or(record.environment_of);
     let id = ProjectId::new(cluster, &record.name);
+    if state.find_project(&id.name).is_none() {
+        intent.remarks.push(format!(
+            "note: {0} is new; if you have mistyped its name, run `ctl down -p {0} --volumes`",
+            id.name
+        ));
+    }
     check_releases(&state, &id, intent)?;
 
     let (workloads, mut definitions): (Vec<_>, Vec<_>) = deployed::definitions(client, &record)
@@ -224,15 +230,18 @@ fn check_unused(variables: &Variables<'_>, unset: &VariableChange) -> Result<(),
         references(template).any(|other| other == name) && !has_default(template)
     });
 
-    match Vec::from_iter(BTreeSet::from_iter(users.map(|(own, _)| own.as_str())))
-        .join(", ")
-        .as_str()
-    {
-        "" => Ok(()),
-        users => Err(invalid(format!(
-            "Nothing was changed, because ${{{name}}} is still used in {users}. Remove it there, or give it a default, and deploy that first."
-        ))),
+    let mut users = BTreeSet::from_iter(users.map(|(own, _)| own.as_str()));
+    users.extend(
+        (unset.secret.is_some() && configuration.file_variables.contains(name))
+            .then_some("the Compose file"),
+    );
+    if users.is_empty() {
+        return Ok(());
     }
+    Err(invalid(format!(
+        "Nothing was changed, because ${{{name}}} is still used in {}. Remove it there, or give it a default, and deploy that first.",
+        Vec::from_iter(users).join(", ")
+    )))
 }
 
 /// Only the files can supply the steps that an earlier release has not applied.
@@ -434,7 +443,7 @@ fn remarks(spec: &Spec, configuration: &Configuration, is_deployed: bool) -> Vec
         )];
     }
     if configuration.source.is_none() {
-        let note = "note: a variable inside a longer value changes only with the next `ctl up`, which records where each one is used";
+        let note = "warning: the files' references to a variable, such as ${NAME}, keep the old value until a current `ctl up` has recorded them";
         return vec![note.to_owned()];
     }
 
