@@ -109,6 +109,7 @@ fn more_seeds_with_jobs() {
 }
 
 #[test]
+#[ignore = "takes a minute: `make test-long`"]
 fn seeds_026_to_050() {
     runs(26..=50);
 }
