@@ -79,6 +79,14 @@ def variables():
 
     ctl("rollback")
     assert version() == "live-blue"
+    assert "change shop-web" not in ctl("up")
+
+    step("a secret's rollback can redeploy its services")
+    password = ctl("secret get shop/env/QUEUE_PASSWORD")
+    ctl("secret set shop/env/QUEUE_PASSWORD", stdin="mistake")
+    contains(ctl("secret rollback shop/env/QUEUE_PASSWORD --redeploy"), "redeploying service shop-web")
+    assert ctl("secret get shop/env/QUEUE_PASSWORD") == password
+    contains(ctl("env set COLOUR", code=1), "COLOUR=VALUE")
 
 
 def environment():

@@ -68,7 +68,7 @@ def rename_and_return():
     contains(ctl("up", code=1), "nothing was changed", "pass --prune")
     ctl("up --prune --yes")
     assert versions() == ["v4", "v4"]
-    contains(ctl("up --rollback", code=1), "--rollback would delete service shop-site")
+    contains(ctl("up --rollback", code=1), "the rollback would delete service shop-site")
     contains(ctl("up --rollback --yes"), "returning to release 2")
     assert versions() == ["v2", "v2"]
 

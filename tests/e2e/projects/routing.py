@@ -95,8 +95,34 @@ def login_and_limit():
     eventually(lambda: get("shop.example/", "-H 'X-Forwarded-For: 192.0.2.1'", CDN) == "429")
     assert {get("shop.example/", f"-H 'X-Forwarded-For: 192.0.2.{number}'", CDN) for number in range(2, 9)} == {"200"}
 
-    ctl("rollback")
+    ctl("rollback --yes")
     assert get("admin.shop.example/", "-u me:open-sesame") == "200"
+
+
+def opening():
+    step("a restriction stays until the version that it protects has stopped")
+    contains(ctl("env unset ADMIN_PASSWORD", code=1), "still used")
+    project("shop", {"compose.yaml": re.sub(r" +(allow|password): .*\n", "", FILE)})
+    edit("compose.override.yaml", "VERSION: admin", "VERSION: public")
+    ctl("up api")
+    assert [get("admin.shop.example/", client=client) for client in (OFFICE, VISITOR)] == ["401", "000"]
+
+    with requests(lambda: body("admin.shop.example/").split(" ")[0]) as versions:
+        contains(ctl("up"), "will admit more clients to shop-admin-8080")
+        eventually(lambda: get("admin.shop.example/", client=VISITOR) == "200")
+    assert set(versions) == {"", "public"}, versions
+
+
+def swap():
+    step("the main host name and its redirect trade places, and back")
+    edit("compose.yaml", "host: [shop.example, shop.test]", "host: [www.shop.example, shop.test]")
+    edit("compose.yaml", "redirect_from: www.shop.example", "redirect_from: shop.example")
+    with requests(lambda: get("shop.test/")) as codes:
+        ctl("up")
+        eventually(lambda: [get(f"{host}/") for host in ("shop.example", "www.shop.example")] == ["301", "200"])
+        ctl("rollback --yes")
+        eventually(lambda: [get(f"{host}/") for host in ("shop.example", "www.shop.example")] == ["200", "301"])
+    assert set(codes) == {"200"}
 
 
 def canary():
@@ -111,8 +137,22 @@ def canary():
     assert set(versions) == {"web", "new"} and versions[-1] == "web", versions
 
 
+def removal():
+    step("removing every key undoes it")
+    plain = "name: shop\nservices: {web: {build: ., x-roadstead: {host: shop.example, port: 8080}}, api: {build: .}, admin: {build: .}}"
+    project("shop", {"compose.yaml": FILE, "compose.override.yaml": QUICK})
+    ctl("up")
+    project("shop", {"compose.yaml": plain})
+    ctl("up")
+
+    eventually(lambda: "AWSALB" not in body("shop.example/", "--include") and get("shop.example/api") == "404")
+    assert query("target-group describe shop-web-8080")["TargetGroups"][0]["HealthCheckPath"] == "/"
+    assert not re.search(f"{CDN}|admin|www", ctl("listener list -o json") + ctl("ps -o json").replace("shop-admin", ""))
+    contains(ctl("up"), "no changes")
+
+
 base_image()
 FILE = COMPOSE.replace("203.0.113.0/24", OFFICE).replace("198.51.100.0/24", CDN)
 project("shop", {"compose.yaml": FILE, "compose.override.yaml": QUICK, "Dockerfile": "FROM localhost/base\n"})
-for scenario in (routes, rotation, preview, login_and_limit, canary):
+for scenario in (routes, rotation, preview, login_and_limit, opening, swap, canary, removal):
     scenario()
