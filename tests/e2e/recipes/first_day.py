@@ -48,7 +48,7 @@ with diagnosis():
     step("a machine without the build cache does not restart the database")
     replicas = tasks()
     run("buildah rmi localhost/shop/postgres localhost/shop-postgres")
-    output = ctl("up --builder buildah")
+    output = ctl("up --builder buildah --verbose")
     assert "Using cache" not in output.split("building shop/web")[0] and "secret" not in output, output
     assert tasks() == replicas
 
