@@ -22,7 +22,7 @@ def behind_a_load_balancer():
     broken = "environment: {VERSION: edge-bad}\n    extra_hosts: ['api:127.0.0.1']"
     edit("compose.yaml", "environment: {VERSION: edge-good}", broken)
     with requests(lambda: get("/via/api:9000/")) as responses:
-        contains(ctl("up", code=5), "errors", "was rolled back")
+        contains(ctl("up", code=5), "the new revision failed", "was rolled back")
     assert set(responses) == {"api-good"}, responses
     assert get("/") == "edge-good"
     edit("compose.yaml", broken, "environment: {VERSION: edge-good}")
@@ -31,7 +31,7 @@ def behind_a_load_balancer():
 def behind_a_virtual_address():
     edit("compose.yaml", "api-good", "api-bad, FAIL_EVERY: 1")
     with requests(lambda: get("/via/api:9000/")) as responses:
-        contains(ctl("up", code=5), "errors", "was rolled back")
+        contains(ctl("up", code=5), "the new revision failed", "was rolled back")
     assert responses[-1] == "api-good"
     edit("compose.yaml", "api-bad, FAIL_EVERY: 1", "api-good")
 

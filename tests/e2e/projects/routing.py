@@ -147,7 +147,9 @@ def removal():
 
     eventually(lambda: "AWSALB" not in body("shop.example/", "--include") and get("shop.example/api") == "404")
     assert query("target-group describe shop-web-8080")["TargetGroups"][0]["HealthCheckPath"] == "/"
-    assert not re.search(f"{CDN}|admin|www", ctl("listener list -o json") + ctl("ps -o json").replace("shop-admin", ""))
+    listeners = ctl("listener list")
+    assert len(listeners.splitlines()) == 3 and CDN not in listeners, listeners
+    assert [url for workload in workloads().values() for url in workload.get("urls", [])] == ["https://shop.example/"]
     contains(ctl("up"), "no changes")
 
 
