@@ -344,6 +344,8 @@ async fn routes(
             rules.retain(|rule| !rule.is_default());
             listeners.push((listener, rules));
         }
+        // They come in the order of their random IDs.
+        listeners.sort_by_key(|(listener, _)| listener.port);
         current.load_balancers.insert(name.to_string(), listeners);
         let sharing = state
             .listeners_of(name)
