@@ -92,14 +92,7 @@ pub(super) fn summaries(
             "healthy"
         };
 
-        let mut urls = Vec::from_iter(rows.iter().flat_map(|row| row.urls.iter().cloned()));
-        urls.sort_by_key(|url| {
-            (
-                !url.starts_with("https"),
-                !url.starts_with("http"),
-                url.len(),
-            )
-        });
+        let urls = main_url_first(&rows);
         let configuration = state.configuration(&ProjectId::new(cluster, &project.name));
         ProjectSummary {
             name: Some(project.name.clone()),
@@ -113,6 +106,20 @@ pub(super) fn summaries(
         }
     };
     projects.iter().map(summary).collect()
+}
+
+/// Prefers HTTPS, then a service's first host name to its aliases, and then the shortest URL.
+fn main_url_first(rows: &[ProjectWorkload]) -> Vec<String> {
+    let scheme_rank = |url: &str| (!url.starts_with("https"), !url.starts_with("http"));
+    let mut ranked = Vec::new();
+    for row in rows {
+        let mut urls = row.urls.clone();
+        urls.sort_by_key(|url| scheme_rank(url));
+        ranked.extend(urls.into_iter().enumerate());
+    }
+
+    ranked.sort_by_key(|(position, url)| (scheme_rank(url), *position, url.len()));
+    ranked.into_iter().map(|(_, url)| url).collect()
 }
 
 fn row(kind: &str, name: &str, status: &str) -> ProjectWorkload {
