@@ -12,7 +12,8 @@ use crate::command::route::load_balancer;
 #[derive(Debug)]
 pub(super) struct Entrance {
     pub(super) load_balancer: String,
-    pub(super) is_internal: bool,
+    /// The load balancer is internal, or has security groups or a web ACL.
+    pub(super) is_filtered: bool,
     pub(super) listener: Listener,
     /// In the order in which they apply.
     pub(super) rules: Vec<Rule>,
@@ -101,7 +102,9 @@ async fn fetch(connection: &Connection, name: &str) -> Result<Option<Entrance>, 
     rules.sort_by_key(|rule| rule.priority().parse().unwrap_or(i32::MAX));
     Ok(Some(Entrance {
         load_balancer: name.to_owned(),
-        is_internal: balancer.scheme() == "internal" || !balancer.security_groups.is_empty(),
+        is_filtered: balancer.scheme() == "internal"
+            || !balancer.security_groups.is_empty()
+            || balancer.web_acl_id.is_some(),
         listener,
         rules,
     }))

@@ -1,7 +1,7 @@
 //! Gives a preview the access restrictions of its project.
 //!
 //! They come from the project's listeners, because the preview's file may have dropped them. Address ranges, plain headers and client
-//! certificates are copied. A password of the preview's own takes the place of anything that needs one of the project's credentials.
+//! certificates are copied. A password of the preview's own takes the place of the project's credentials and its load balancer's filters.
 
 use std::collections::BTreeSet;
 
@@ -30,7 +30,7 @@ fn is_restricted(
     Entrance {
         listener,
         rules,
-        is_internal,
+        is_filtered,
         ..
     }: &Entrance,
 ) -> bool {
@@ -42,7 +42,7 @@ fn is_restricted(
         .iter()
         .any(|settings| settings.mode() == "verify");
 
-    *is_internal
+    *is_filtered
         || has_ranges
         || needs_certificate
         || rules
@@ -137,7 +137,7 @@ fn copy(original: &Entrance, host: &mut Host) {
         .rules
         .iter()
         .partition(|rule| !groups(&rule.actions).is_empty());
-    let mut needs_password = original.is_internal || forwarding.iter().copied().any(has_credential);
+    let mut needs_password = original.is_filtered || forwarding.iter().copied().any(has_credential);
 
     // Each route gets the conditions of the project's rule with the longest path that covers it.
     let mut copied = Vec::new();
