@@ -4,7 +4,6 @@ import re
 import shlex
 from pathlib import Path
 
-import boto3
 from harness import (
     HOSTS,
     ROOT,
@@ -18,6 +17,7 @@ from harness import (
     run,
     running,
 )
+from web_acl import block_with_web_acl
 
 CDN, ORIGIN = HOSTS[0]["address"], f"http://{HOSTS[1]['address']}:8443"
 NGINX = f"""
@@ -51,22 +51,12 @@ def follow(block):
     return run(f"env RANGES={CDN} sh -c {shlex.quote(block.replace(':443', ':8443'))}")
 
 
-def block_with_web_acl(balancer):
-    key = query("access-key create")["AccessKey"]
-    waf = boto3.client("wafv2", "us-east-1", endpoint_url="http://127.0.0.1:7480", aws_access_key_id=key["AccessKeyId"], aws_secret_access_key=key["SecretAccessKey"])
-    quiet = {"VisibilityConfig": {"SampledRequestsEnabled": False, "CloudWatchMetricsEnabled": False, "MetricName": "shop"}}
-    addresses = waf.create_ip_set(Name="bad", Scope="REGIONAL", IPAddressVersion="IPV4", Addresses=[f"{BLOCKED}/32"])["Summary"]["ARN"]
-    rule = {"Name": "bad", "Priority": 1, "Action": {"Block": {}}, "Statement": {"IPSetReferenceStatement": {"ARN": addresses}}, **quiet}
-    acl = waf.create_web_acl(Name="shop", Scope="REGIONAL", DefaultAction={"Allow": {}}, Rules=[rule], **quiet)["Summary"]["ARN"]
-    waf.associate_web_acl(WebACLArn=acl, ResourceArn=balancer)
-
-
 balancer = query("load-balancer create shop")["LoadBalancers"][0]["LoadBalancerArn"]
 ctl("target-group create db --tcp")
 contains(ctl(f"listener create --load-balancer shop --port 5432 --tcp --target-group db --trusted-proxies {CDN}", code=1), "HTTP or HTTPS")
 ctl("listener create --load-balancer shop --port 8443 --fixed-response 200")
 ctl(f"rule create --listener shop:8443 --priority 1 --source-ip {OFFICE}/32 --fixed-response 202")
-block_with_web_acl(balancer)
+block_with_web_acl(balancer, BLOCKED)
 Path("nginx.conf").write_text(NGINX)
 with load_balancer(1), running(f"nginx -e stderr -c {ROOT}/nginx.conf"):
     eventually(lambda: through_cdn(BLOCKED) == "200")

@@ -16,6 +16,7 @@ from harness import (
     run,
     workloads,
 )
+from web_acl import block_with_web_acl
 
 PAGE = (Path(__file__).parents[3] / "docs/guides/routing.md").read_text()
 COMPOSE, LOGIN = re.findall(r"```yaml\n(.*?)```", PAGE, re.DOTALL)[:2]
@@ -39,6 +40,7 @@ def routes():
     ctl("env set --secret ADMIN_PASSWORD=open-sesame")
     run("env PARTNER_KEY=key-1 ctl up --secret PARTNER_KEY")
     assert [workloads()[f"shop-{name}"]["urls"][0] for name in SERVICES] == ["https://shop.example/", "https://shop.example/api", "https://admin.shop.example/"]
+    contains(ctl("ps --all"), " https://shop.example/ ")
 
     assert [body(f"{host}/").split()[0] for host in ("shop.example", "shop.test")] == ["web", "web"]
     assert get("www.shop.example/cart?a=1", output="%{redirect_url}") == "https://shop.example/cart?a=1"
@@ -153,8 +155,28 @@ def removal():
     contains(ctl("up"), "no changes")
 
 
+def operator_changes():
+    step("a preview of a project behind a web ACL gets a password")
+    assert "has a password" not in ctl("up --preview pr-3 --dry-run")
+    balancers = {balancer["LoadBalancerName"]: balancer for balancer in query("load-balancer list")["LoadBalancers"]}
+    block_with_web_acl(balancers["shop"]["LoadBalancerArn"], VISITOR)
+    contains(ctl("up --preview pr-3 --dry-run"), "has a password")
+
+    step("renaming a service names the operator's rules that lose it")
+    ctl("load-balancer create public")
+    ctl("target-group create other")
+    ctl("listener create --load-balancer public --port 8000 --target-group other")
+    ctl("rule create --listener public:8000 --priority 1 --host www.shop.example --target-group shop-web-8080")
+    assert "will answer" not in ctl("up --prune --dry-run")
+    edit("compose.yaml", "{web:", "{site:")
+    edit("compose.override.yaml", "  web:", "  site:")
+    output = ctl("up --prune --dry-run")
+    contains(output, "rule public:8000:1 will answer 503", "`ctl rule delete public:8000:1`")
+    assert output.count("will answer") == 1, output
+
+
 base_image()
 FILE = COMPOSE.replace("203.0.113.0/24", OFFICE).replace("198.51.100.0/24", CDN)
 project("shop", {"compose.yaml": FILE, "compose.override.yaml": QUICK, "Dockerfile": "FROM localhost/base\n"})
-for scenario in (routes, rotation, preview, login_and_limit, opening, swap, canary, removal):
+for scenario in (routes, rotation, preview, login_and_limit, opening, swap, canary, removal, operator_changes):
     scenario()
