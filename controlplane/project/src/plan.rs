@@ -2,6 +2,7 @@
 
 mod confirm;
 mod jobs;
+mod lost_routes;
 pub(crate) mod merge;
 mod order;
 mod prune;

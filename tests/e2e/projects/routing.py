@@ -155,28 +155,41 @@ def removal():
     contains(ctl("up"), "no changes")
 
 
-def operator_changes():
+def rename():
+    step("renaming a service names the operator's rules that it breaks")
+    ctl("service expose shop-web --host www.shop.example")
+    ctl("load-balancer create public")
+    ctl("target-group create other")
+    ctl("listener create --load-balancer public --port 8000 --target-group other")
+    ctl("rule create --listener public:8000 --priority 1 --host old.example --target-group shop-web-8080")
+    assert "will answer" not in ctl("up --prune --dry-run")
+
+    edit("compose.yaml", "{web:", "{site:")
+    edit("compose.override.yaml", "  web:", "  site:")
+    output = ctl("up --prune --dry-run")
+    contains(output, "rule public:8000:1 will answer 503", "`ctl rule delete public:8000:1`", "serves www.shop.example, and is deleted")
+    assert output.count("warning: rule") == 2, output
+
+    step("the advice restores the host name")
+    ctl("rule delete public:8000:1")
+    ctl("up --prune --yes")
+    edit("compose.yaml", "host: shop.example", "host: [shop.example, www.shop.example]")
+    ctl("up")
+    eventually(lambda: [get(f"{host}/") for host in ("shop.example", "www.shop.example")] == ["200", "200"])
+
+
+def web_acl():
     step("a preview of a project behind a web ACL gets a password")
     assert "has a password" not in ctl("up --preview pr-3 --dry-run")
     balancers = {balancer["LoadBalancerName"]: balancer for balancer in query("load-balancer list")["LoadBalancers"]}
     block_with_web_acl(balancers["shop"]["LoadBalancerArn"], VISITOR)
-    contains(ctl("up --preview pr-3 --dry-run"), "has a password")
-
-    step("renaming a service names the operator's rules that lose it")
-    ctl("load-balancer create public")
-    ctl("target-group create other")
-    ctl("listener create --load-balancer public --port 8000 --target-group other")
-    ctl("rule create --listener public:8000 --priority 1 --host www.shop.example --target-group shop-web-8080")
-    assert "will answer" not in ctl("up --prune --dry-run")
-    edit("compose.yaml", "{web:", "{site:")
-    edit("compose.override.yaml", "  web:", "  site:")
-    output = ctl("up --prune --dry-run")
-    contains(output, "rule public:8000:1 will answer 503", "`ctl rule delete public:8000:1`")
-    assert output.count("will answer") == 1, output
+    ctl("up --preview pr-3")
+    own = f"-u me:{ctl('secret get shop-pr-3/env/ROADSTEAD_PASSWORD').strip()}"
+    assert [get("pr-3.shop.example/", flags) for flags in ("", own)] == ["401", "200"]
 
 
 base_image()
 FILE = COMPOSE.replace("203.0.113.0/24", OFFICE).replace("198.51.100.0/24", CDN)
 project("shop", {"compose.yaml": FILE, "compose.override.yaml": QUICK, "Dockerfile": "FROM localhost/base\n"})
-for scenario in (routes, rotation, preview, login_and_limit, opening, swap, canary, removal, operator_changes):
+for scenario in (routes, rotation, preview, login_and_limit, opening, swap, canary, removal, rename, web_acl):
     scenario()

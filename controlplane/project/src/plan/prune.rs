@@ -184,7 +184,7 @@ fn rule_deletion(project: &Spec, current: &Current, listener: &str, rule: &Rule)
     Some(Change::of(Kind::Rule, &name, action))
 }
 
-fn is_recorded(project: &Spec, kind: Kind, name: &str) -> bool {
+pub(super) fn is_recorded(project: &Spec, kind: Kind, name: &str) -> bool {
     super::resource(kind, name).is_some_and(|resource| project.record.resources.contains(&resource))
 }
 

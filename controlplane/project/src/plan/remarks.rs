@@ -8,7 +8,7 @@ use roadstead_core::state::release::Kind;
 use roadstead_core::state::task_definition::host_access::host_path_owner;
 use roadstead_proto::elb;
 
-use super::{prune, restrictions};
+use super::{lost_routes, prune, restrictions};
 use crate::defaults::DAEMON;
 use crate::storage::{host_paths, shared_volumes};
 use crate::{Action, Change, Current, Spec};
@@ -27,7 +27,7 @@ pub fn remarks(project: &Spec, current: &Current, changes: &[Change]) -> Vec<Str
             .iter()
             .filter_map(|change| lost_default(current, change)),
     );
-    remarks.extend(dead_routes(project, current, changes));
+    remarks.extend(lost_routes::warnings(project, current, changes));
     remarks.extend(abandoned_volumes(project, current, changes));
     remarks.extend(abandoned_folders(project, current));
     remarks.extend(kept_settings(project, current, changes));
@@ -91,64 +91,6 @@ fn leftovers(project: &Spec, current: &Current, changes: &[Change]) -> Vec<Strin
             format!("{kind} {name} is not in the file and was kept; use `--prune` to delete it")
         })
         .collect()
-}
-
-/// Warns about an operator's rule, such as one from `ctl service expose`, whose last service is deleted or renamed.
-fn dead_routes(project: &Spec, current: &Current, changes: &[Change]) -> Vec<String> {
-    let change_of = |kind: Kind, name: &str| {
-        let mut changes = changes.iter();
-        changes.find(|change| change.kind == kind && change.name == name)
-    };
-    let is_deleted = |name: &str| {
-        change_of(Kind::Service, name).is_some_and(|change| change.action == Action::DeleteService)
-    };
-
-    let (deleted, kept): (Vec<_>, Vec<_>) = current
-        .services
-        .iter()
-        .partition(|(name, _)| is_deleted(name));
-    let registrations = project
-        .services
-        .iter()
-        .flat_map(|service| &service.load_balancers);
-    let mut served = BTreeSet::from_iter(registrations.flat_map(prune::registered_groups));
-    served.extend(
-        kept.iter()
-            .flat_map(|(_, service)| prune::groups_of(service)),
-    );
-
-    let mut remarks = Vec::new();
-    for (balancer, listeners) in &current.load_balancers {
-        for (listener, rules) in listeners {
-            let listener = format!("{balancer}:{}", listener.port());
-            if change_of(Kind::Listener, &listener)
-                .is_some_and(|change| matches!(change.action, Action::DeleteListener(_)))
-            {
-                continue;
-            }
-
-            for rule in rules {
-                let name = format!("{listener}:{}", rule.priority());
-                let groups = prune::groups(&rule.actions);
-                if change_of(Kind::Rule, &name).is_some()
-                    || groups.iter().any(|group| served.contains(group.as_str()))
-                {
-                    continue;
-                }
-
-                let last = deleted.iter().find(|(_, service)| {
-                    prune::groups_of(service).any(|group| groups.contains(group))
-                });
-                remarks.extend(last.map(|(service, _)| {
-                    format!(
-                        "warning: rule {name} will answer 503, because it forwards only to {service}; run `ctl rule delete {name}`, \
-                         and add the route to the file"
-                    )
-                }));
-            }
-        }
-    }
-    remarks
 }
 
 /// A file can lose a volume without mentioning it: an image's volume is named after its service, and needs a single replica.
