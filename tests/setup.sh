@@ -303,7 +303,13 @@ for_mode() {
             need_command rg ripgrep "the peer for log searches"
             need_command zstd zstd "the peer for the size of logs"
             need_command iperf3 iperf3 "measures the links between hosts"
-            need_command dockerd docker.io "Swarm's overlay, to compare them with"
+            need_command dockerd docker.io "Swarm and its overlay, to compare with"
+            need_program nomad nomad=1.11.3 "the second orchestrator to compare with"
+            need_program kube-apiserver kubernetes-server=1.34.3 "the control plane of the third"
+            need_program kubelet kubernetes-node=1.34.3 "runs its pods"
+            need_command etcd etcd-server "stores its state"
+            need_package containernetworking-plugins "connects its pods"
+            need_program traefik traefik=3.7.1 "the load balancer of all three"
             need_program weed seaweedfs=4.18 "stores the PostgreSQL recipe's backups"
             need_browser
             ;;
@@ -374,6 +380,7 @@ install_packages() {
         fi
     done
     [[ " ${packages[*]} " != *" docker.io "* ]] || systemctl --quiet disable docker.socket
+    [[ " ${packages[*]} " != *" etcd-server "* ]] || systemctl --quiet disable etcd
     [[ " ${packages[*]} " != *" podman "* ]] || systemctl --quiet disable podman.{service,socket} podman-restart podman-auto-update.{service,timer}
 }
 
