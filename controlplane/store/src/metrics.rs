@@ -15,6 +15,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::ControlFlow;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::{fs, io};
 
 use parking_lot::{Mutex, RwLock};
@@ -74,6 +75,8 @@ pub struct MetricStore {
     file: Mutex<Option<Arc<File>>>,
     /// The points since the last `settle`.
     recent: RwLock<BTreeMap<Series, Chunk>>,
+    /// Repeating points are not continued beyond this time.
+    newest: AtomicU64,
     /// Serializes writers. Readers do not take this lock.
     turn: Mutex<()>,
 }
@@ -89,6 +92,7 @@ impl MetricStore {
             has_room,
             file: Mutex::default(),
             recent: RwLock::default(),
+            newest: AtomicU64::default(),
             turn: Mutex::default(),
         }
     }
@@ -228,9 +232,10 @@ impl MetricStore {
         let mut recent = self.recent.write();
         for (series, chunk) in chunks {
             let known = recent.entry(series).or_default();
-            chunk::decode(&chunk)?
-                .iter()
-                .try_for_each(|point| known.insert(point))?;
+            for point in chunk::decode(&chunk)? {
+                known.insert(&point)?;
+                self.newest.fetch_max(point.time(), Relaxed);
+            }
         }
         Ok(())
     }

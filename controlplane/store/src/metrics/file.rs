@@ -190,7 +190,11 @@ impl Change {
         for some in points.chunk_by(|point, next| point.at / tier.window == next.at / tier.window) {
             let changed = self.merge_chunk(Window::around(tier, some[0].at), series, some)?;
             if let (Some(whole), Some(coarser)) = (changed, tier.coarser()) {
-                self.merge(coarser, series, &coarser.roll_up(&whole))?;
+                self.merge(
+                    coarser,
+                    series,
+                    &coarser.roll_up(&tier.expand(&whole, 0, None)),
+                )?;
             }
         }
         Ok(())

@@ -6,7 +6,7 @@ const DAY: u64 = 24 * HOUR;
 /// The samples of one series in one step of a tier. The samples of a counter are its increases.
 #[derive(Debug, Clone, Copy, Default, PartialEq)]
 pub struct Point {
-    /// The time of the last sample, in seconds since the epoch.
+    /// The time of the last sample, in seconds since the epoch. See also [`Self::repeating`].
     pub at: u64,
     /// Zero for the point at which a counter begins.
     pub count: f64,
@@ -29,6 +29,26 @@ impl Point {
             maximum: value,
             value,
         }
+    }
+
+    /// Marks a sample of zero as repeating in every step, until the series' next point or the end of the hour.
+    ///
+    /// The mark is a time one second after the step's start, so older versions read it as an ordinary point.
+    #[must_use]
+    pub fn repeating(self) -> Self {
+        Self {
+            at: self.at + 1,
+            ..self
+        }
+    }
+
+    pub(super) fn repeats(&self) -> bool {
+        self.at % Tier::SECONDS.step == 1 && self.minimum == 0.0
+    }
+
+    /// Returns `at` without the mark.
+    pub(super) fn time(&self) -> u64 {
+        self.at - u64::from(self.repeats())
     }
 
     /// Accumulates the samples of a later point.
@@ -122,6 +142,41 @@ impl Tier {
 
     pub(super) fn finer(self) -> Option<Self> {
         Self::ALL.into_iter().rfind(|tier| *tier < self)
+    }
+
+    /// Writes out the repetitions of points. Those of the last point are known only up to `until`, and without that it stays marked.
+    pub(super) fn expand(self, points: &[Point], from: u64, until: Option<u64>) -> Vec<Point> {
+        let round = Self::SECONDS.step;
+        let mut expanded = Vec::with_capacity(points.len());
+        for (index, point) in points.iter().enumerate() {
+            let next_step = points
+                .get(index + 1)
+                .map(|next| next.at - next.at % self.step);
+            let Some(end) = next_step.or(until).filter(|_| point.repeats()) else {
+                expanded.push(*point);
+                continue;
+            };
+            let first = point.time();
+            let end = end.clamp(first + 1, first - first % HOUR + HOUR);
+            let last_in = |start: u64| (end.min(start + self.step) - 1) / round * round;
+
+            let own_start = first - first % self.step;
+            let at = last_in(own_start);
+            expanded.push(Point {
+                at,
+                count: point.count + ((at - first) / round) as f64,
+                ..*point
+            });
+
+            let later = (own_start + self.step).max(from) / self.step..end.div_ceil(self.step);
+            expanded.extend(later.map(|number| number * self.step).map(|start| Point {
+                at: last_in(start),
+                count: ((last_in(start) - start) / round + 1) as f64,
+                value: point.value,
+                ..Point::default()
+            }));
+        }
+        expanded
     }
 
     /// Aggregates points of a finer tier to this tier's step.

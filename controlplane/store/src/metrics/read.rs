@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::ops::{ControlFlow, Range};
+use std::sync::atomic::Ordering::Relaxed;
 
 use super::{MetricStore, MetricsError, Point, Series, Tier, chunk};
 
@@ -37,9 +38,14 @@ impl<'a> Selection<'a> {
         }
     }
 
+    /// Also returns the last earlier point of the same hour, which decides whether a repetition reaches into the range.
     fn points(&self, chunk: &[u8]) -> Result<Vec<Point>, MetricsError> {
-        let mut points = chunk::decode(chunk)?;
-        points.retain(|point| self.range.contains(&point.at));
+        let (mut points, Range { start, end }) = (chunk::decode(chunk)?, self.range.clone());
+        let earlier = points.partition_point(|point| point.time() < start);
+        points.drain(..earlier.saturating_sub(1));
+
+        let hour = start - start % Tier::HOURS.step;
+        points.retain(|point| (hour..end).contains(&point.time()));
         Ok(points)
     }
 }
@@ -58,7 +64,10 @@ impl MetricStore {
     pub fn read(&self, selection: &Selection<'_>) -> Result<PointsBySeries, MetricsError> {
         let (tier, mut found, mut count) = (selection.tier, PointsBySeries::new(), 0);
         let mut keep = |series: Series, points: Vec<Point>| {
-            count += points.len();
+            count += points
+                .iter()
+                .filter(|point| selection.range.contains(&point.at))
+                .count();
             if count > MAX_POINTS {
                 return Err(MetricsError::TooManyPoints(MAX_POINTS));
             }
@@ -78,9 +87,20 @@ impl MetricStore {
             keep(series, tier.roll_up(&whole.unwrap_or(points)))
         })?;
         self.each_filed(selection, keep)?;
+
+        let (Range { start, end }, mut count) = (selection.range.clone(), 0);
+        let until = self.newest().map_or(end, |newest| end.min(newest + 1));
         for points in found.values_mut() {
             tier.merge(points, &[]);
+            *points = tier.expand(points, start, Some(until));
+            points.retain(|point| selection.range.contains(&point.at));
+
+            count += points.len();
+            if count > MAX_POINTS {
+                return Err(MetricsError::TooManyPoints(MAX_POINTS));
+            }
         }
+        found.retain(|_, points| !points.is_empty());
         Ok(found)
     }
 
@@ -90,8 +110,13 @@ impl MetricStore {
     /// Fails when the file cannot be read, or there are more than 250,000.
     pub fn series(&self, selection: &Selection<'_>) -> Result<BTreeSet<Series>, MetricsError> {
         let mut found = BTreeSet::new();
-        let mut keep = |series, _| {
-            found.insert(series);
+        let mut keep = |series, points: Vec<Point>| {
+            if points
+                .iter()
+                .any(|point| point.repeats() || selection.range.contains(&point.at))
+            {
+                found.insert(series);
+            }
             if found.len() > MAX_SERIES {
                 return Err(MetricsError::TooManySeries(MAX_SERIES));
             }
@@ -100,6 +125,11 @@ impl MetricStore {
         self.each_recent(selection, &mut keep)?;
         self.each_filed(selection, &mut keep)?;
         Ok(found)
+    }
+
+    /// Returns the time of the newest point that was recorded since the store was opened.
+    fn newest(&self) -> Option<u64> {
+        Some(self.newest.load(Relaxed)).filter(|newest| *newest > 0)
     }
 
     fn each_recent(
