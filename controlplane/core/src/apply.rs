@@ -51,6 +51,7 @@ impl ClusterState {
         // Increment first, so that changes can record their version. This is undone if nothing changes.
         self.version += 1;
         let outcome = self.dispatch(command);
+        self.settle_indexes();
         if !matches!(&outcome, Ok(events) if !events.is_empty()) {
             self.version -= 1;
         }

@@ -51,7 +51,7 @@ use crate::state::task_definition::TaskDefinition;
 use crate::{ClusterState, Command, Rejection, Timestamp};
 pub use incumbent::source_activation;
 pub(crate) use incumbent::{incumbent, incumbent_of_next};
-pub use monitor::{BalancerReports, monitor};
+pub use monitor::{BalancerReports, monitor, monitored};
 use pass::Pass;
 pub use queue::Queue;
 pub(crate) use queue::have_same_needs;

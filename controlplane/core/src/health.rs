@@ -20,7 +20,8 @@ use serde::Serialize;
 
 use crate::id::{ClusterName, ContainerInstanceId, ServiceId, TaskId};
 use crate::state::author::Automation;
-use crate::state::document::DocumentId;
+use crate::state::document::{DocumentId, project};
+use crate::state::service::Service;
 use crate::{ClusterState, Timestamp};
 pub use cause::Cause;
 pub use instance::without_room;
@@ -234,8 +235,29 @@ pub struct Traffic {
 /// Evaluates all resources. A service's row covers its tasks.
 #[must_use]
 pub fn rows(state: &ClusterState, observed: &HealthObservations, now: Timestamp) -> Rows {
-    let mut failures = BTreeMap::new();
-    let mut rows = control_plane::rows(state, observed, now);
+    let mut rows = dormant_rows(state, now);
+    rows.append(&mut live_rows(state, observed, now));
+    rows
+}
+
+/// Evaluates the certificates and the dormant services. Without a command, their rows change only slowly.
+fn dormant_rows(state: &ClusterState, now: Timestamp) -> Rows {
+    let certificates = state.certificates.values();
+    let mut rows =
+        Vec::from_iter(certificates.map(|entry| control_plane::certificate(state, entry, now)));
+
+    let services = state
+        .services
+        .values()
+        .filter(|service| state.is_dormant(service));
+    rows.extend(
+        services.filter_map(|service| service_row(state, service, Traffic::default(), now)),
+    );
+    by_key(rows)
+}
+
+fn live_rows(state: &ClusterState, observed: &HealthObservations, now: Timestamp) -> Rows {
+    let mut rows = control_plane::rows(state, observed);
     rows.extend(jobs::rows(state));
     rows.extend(observed.unreadable.iter().map(unreadable::row));
     rows.extend(
@@ -245,50 +267,84 @@ pub fn rows(state: &ClusterState, observed: &HealthObservations, now: Timestamp)
             .map(|(automation, reason)| jobs::refused(automation, reason)),
     );
     rows.extend(volume::rows(state, now));
-    for one in state.tasks.values() {
-        let failed_at = task::failed_at(one);
-        if one.service.is_none() {
-            // A scheduled task's failure is reported on its schedule.
-            let is_scheduled = || {
-                one.schedule_id()
-                    .is_some_and(|id| state.schedules.contains_key(&id))
-            };
-            if !one.stopped()
-                || !is_scheduled() && failed_at.is_some_and(|at| now.since(at) < RECENT)
-            {
-                rows.push(task(state, one, now));
-            }
-        } else if let Some(at) = failed_at
-            && let Some(service) = one.service_id()
-        {
-            let newest = failures.entry(service).or_insert((at, &one.id));
-            *newest = (at, &one.id).max(*newest);
+
+    for one in state.tasks.values().filter(|one| one.service.is_none()) {
+        // A scheduled task's failure is reported on its schedule.
+        let is_scheduled = || {
+            one.schedule_id()
+                .is_some_and(|id| state.schedules.contains_key(&id))
+        };
+        let failed_recently = task::failed_at(one).is_some_and(|at| now.since(at) < RECENT);
+        if !one.stopped() || !is_scheduled() && failed_recently {
+            rows.push(task(state, one, now));
         }
     }
-    rows.extend(state.services.values().filter_map(|service| {
-        let traffic = observed
-            .traffic
-            .get(&service.id)
-            .copied()
-            .unwrap_or_default();
-        let mut row = service::row(state, service, traffic, now)?;
-        let failure = failures.get(&service.id).filter(|(at, _)| {
-            row.health == Health::Down || row.health == Health::Degraded && now.since(*at) < RECENT
-        });
-        row.failed_task = failure.map(|(_, task)| (*task).clone());
-        let mut tags = service.spec.settings.tags.iter();
-        row.project = tags
-            .find(|(key, _)| key == crate::state::document::project::TAG)
-            .map(|(_, name)| name.clone());
-        Some(row)
+
+    rows.extend(state.live_services().into_iter().filter_map(|service| {
+        let traffic = observed.traffic.get(&service.id).copied();
+        service_row(state, service, traffic.unwrap_or_default(), now)
     }));
-    rows.extend(
-        state
-            .container_instances
-            .values()
-            .filter_map(|host| instance::row(state, host, observed, now)),
-    );
+    let hosts = state.container_instances.values();
+    rows.extend(hosts.filter_map(|host| instance::row(state, host, observed, now)));
+    by_key(rows)
+}
+
+/// Returns a service's row, with its project and the task whose log may explain a problem.
+fn service_row(
+    state: &ClusterState,
+    service: &Service,
+    traffic: Traffic,
+    now: Timestamp,
+) -> Option<Row> {
+    let mut row = service::row(state, service, traffic, now)?;
+    row.project = project::owner(service).map(str::to_owned);
+
+    if row.health <= Health::Degraded {
+        let tasks = state
+            .live_tasks_of(&service.id)
+            .chain(state.stopped_tasks_of(&service.id));
+        let newest = tasks
+            .filter_map(|one| Some((task::failed_at(one)?, &one.id)))
+            .max();
+        let newest = newest.filter(|(at, _)| row.health == Health::Down || now.since(*at) < RECENT);
+        row.failed_task = newest.map(|(_, id)| id.clone());
+    }
+    Some(row)
+}
+
+fn by_key(rows: Vec<Row>) -> Rows {
     rows.into_iter().map(|row| (row.key(), row)).collect()
+}
+
+/// Lists the problems again and again, without evaluating the unchanged certificates and dormant services each time.
+#[derive(Debug, Default)]
+pub struct ProblemWatch {
+    /// The version and the time at which `dormant` was evaluated.
+    evaluated: Option<(u64, Timestamp)>,
+    dormant: Vec<Row>,
+}
+
+impl ProblemWatch {
+    const MAX_AGE: Duration = Duration::from_mins(1);
+
+    /// Returns what [`problems`] returns for all [`rows`].
+    pub fn problems(
+        &mut self,
+        state: &ClusterState,
+        observed: &HealthObservations,
+        now: Timestamp,
+    ) -> Vec<Row> {
+        let is_current =
+            |(version, at)| version == state.version && now.distance(at) < Self::MAX_AGE;
+        if !self.evaluated.is_some_and(is_current) {
+            self.dormant = problems(dormant_rows(state, now));
+            self.evaluated = Some((state.version, now));
+        }
+
+        let mut rows = live_rows(state, observed, now);
+        rows.append(&mut by_key(self.dormant.clone()));
+        problems(rows)
+    }
 }
 
 /// Returns the rows that are down or degraded, the worst first.

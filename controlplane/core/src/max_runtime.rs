@@ -1,29 +1,23 @@
 //! Stops tasks that have run longer than their task definition allows.
 
-use std::collections::BTreeMap;
-
+use crate::state::keys::RevisionKey;
 use crate::state::task::{DesiredStatus, StopCode, Task};
 use crate::wording::EXCEEDED;
 use crate::{ClusterState, Command, Timestamp};
 
 #[must_use]
 pub fn stop_overdue(state: &ClusterState, now: Timestamp) -> Vec<Command> {
-    let definitions = state.task_definitions.iter();
-    let limits = BTreeMap::from_iter(definitions.filter_map(|(id, definition)| {
-        Some((
-            id,
-            definition
-                .content
-                .extensions
-                .as_ref()?
-                .max_runtime_seconds?,
-        ))
-    }));
-    if limits.is_empty() {
+    if !state.task_definitions.has(RevisionKey::HasMaxRuntime) {
         return Vec::new();
     }
+
     let stop = |task: &Task| {
-        let seconds = *limits.get(&task.task_definition)?;
+        let definition = state.task_definitions.get(&task.task_definition)?;
+        let seconds = definition
+            .content
+            .extensions
+            .as_ref()?
+            .max_runtime_seconds?;
         let is_overdue = task.desired_status == DesiredStatus::Running
             && now.since(task.running_since?).as_secs() >= seconds.into();
         is_overdue.then(|| Command::StopTasks {

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use crate::id::ClusterName;
-use crate::state::document::DocumentKind;
+use crate::state::document::DueTimes;
 use crate::state::document::project::{self, Project, ResourceKind};
 use crate::state::release::{Declarations, ProjectId};
 use crate::state::service::Service;
@@ -121,13 +121,16 @@ pub fn stop_timeout(state: &ClusterState, cluster: &ClusterName, project: &Proje
 }
 
 /// Returns the expired previews that no user is deleting already.
-pub fn expired_previews(state: &ClusterState, now: Timestamp) -> impl Iterator<Item = ProjectId> {
-    state
-        .documents_of(DocumentKind::Project)
-        .filter_map(move |(key, text)| {
-            let expires_at = serde_json::from_str::<Project>(text).ok()?.expires_at_ms?;
-            let (cluster, name) = key.split_once(':')?;
-            let id = ProjectId::new(&ClusterName::new(cluster), name);
-            (expires_at <= now.0 && !state.removals.contains_key(&id)).then_some(id)
-        })
+pub fn expired_previews(
+    state: &ClusterState,
+    times: &mut DueTimes,
+    now: Timestamp,
+) -> Vec<ProjectId> {
+    let expired = times.due(state, now, |project: Project| {
+        project.expires_at_ms.map(Timestamp)
+    });
+    let expired = expired.iter().filter_map(|key| ProjectId::from_key(key));
+    expired
+        .filter(|id| !state.removals.contains_key(id))
+        .collect()
 }

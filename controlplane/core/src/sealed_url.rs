@@ -3,6 +3,7 @@
 //! It is stored as `sealed:FINGERPRINT:CIPHERTEXT:ORIGIN`, in the same text field as a clear URL. A clear URL was stored by version 0.3.0
 //! or earlier, or while such a server was a member. Clients cannot submit the sealed form, because it is not an HTTP URL.
 
+use imbl::OrdMap;
 use std::fmt;
 use std::sync::Arc;
 
@@ -52,7 +53,7 @@ impl fmt::Display for SealedUrl {
 impl ClusterState {
     /// Visits every sealed URL, for a rotation of the sealing key.
     pub fn replace_sealed_urls(&mut self, replace: &mut Replace<'_>) {
-        for (id, mut stored) in self.services.clone() {
+        for (id, mut stored) in OrdMap::clone(&self.services) {
             let service = Arc::make_mut(&mut stored);
             replace_in_spec(&mut service.spec, replace);
             for deployment in &mut service.deployments {

@@ -1,7 +1,7 @@
 //! The control plane's replicated state: the stored types, the commands, and queries. Only `apply` changes it.
 //!
-//! The maps are persistent (`imbl`), so a clone is a cheap, consistent snapshot. Indices and totals are maintained by
-//! the functions that change their source data, and are rebuilt after loading.
+//! The maps are persistent (`imbl`), so a clone is a cheap, consistent snapshot. Indexes and totals are not stored. A [`Table`]
+//! maintains its own, and the functions that change tasks maintain theirs.
 
 pub mod access_key;
 pub mod alarm;
@@ -17,6 +17,7 @@ pub mod environment_file;
 pub mod event;
 mod host_pool;
 pub mod join;
+pub mod keys;
 pub mod limits;
 pub mod load_balancer;
 pub mod log_group;
@@ -36,6 +37,7 @@ pub mod sealed;
 pub mod secret;
 pub mod service;
 pub mod settings;
+pub mod table;
 pub mod tagged;
 pub mod target_group;
 pub mod task;
@@ -54,9 +56,8 @@ use self::author::Automation;
 use crate::Timestamp;
 use crate::arn::Arns;
 use crate::id::{
-    AccessKeyId, CertificateId, ClusterName, ContainerInstanceId, Family, JoinTokenId, ListenerRef,
-    LoadBalancerName, NodeId, ParameterName, RoleName, SecretName, ServiceId, TargetGroupName,
-    TaskDefinitionId, TaskId, VolumeId,
+    AccessKeyId, ClusterName, ContainerInstanceId, Family, JoinTokenId, NodeId, ParameterName,
+    RoleName, ServiceId, TargetGroupName, TaskId, VolumeId,
 };
 use access_key::AccessKey;
 use alarm::AlarmStatus;
@@ -80,6 +81,7 @@ use secret::Secret;
 use service::Service;
 use service::scaling::ScalingActivities;
 use settings::Settings;
+use table::Table;
 use target_group::TargetGroup;
 use task::{Task, TaskIndex};
 use task_definition::TaskDefinition;
@@ -95,19 +97,22 @@ pub struct ClusterState {
     pub version: u64,
     /// The version at which a listener, rule, target group or target last changed.
     pub routing_version: u64,
+    /// The last `routing_version` that was caused by something other than a service or a task. It is zero after loading.
+    #[serde(skip)]
+    pub routes_version: Unstored,
     pub clusters: OrdMap<ClusterName, Arc<Cluster>>,
     /// The highest revision assigned in each family. Revisions are never reused.
     pub families: OrdMap<Family, u32>,
-    pub task_definitions: OrdMap<TaskDefinitionId, Arc<TaskDefinition>>,
-    pub services: OrdMap<ServiceId, Arc<Service>>,
+    pub task_definitions: Table<TaskDefinition>,
+    pub services: Table<Service>,
     pub tasks: OrdMap<TaskId, Arc<Task>>,
     pub container_instances: OrdMap<ContainerInstanceId, Arc<ContainerInstance>>,
-    pub load_balancers: OrdMap<LoadBalancerName, Arc<LoadBalancer>>,
+    pub load_balancers: Table<LoadBalancer>,
     pub target_groups: OrdMap<TargetGroupName, Arc<TargetGroup>>,
-    pub listeners: OrdMap<ListenerRef, Arc<Listener>>,
+    pub listeners: Table<Listener>,
     pub load_balancer_nodes: OrdMap<NodeId, Arc<LoadBalancerNode>>,
     #[serde(default)]
-    pub certificates: OrdMap<CertificateId, Arc<Certificate>>,
+    pub certificates: Table<Certificate>,
     /// Fingerprint of the key that seals secrets. The key itself is on the servers' disks, never in the state.
     #[serde(default)]
     pub sealing_key: Option<String>,
@@ -129,7 +134,7 @@ pub struct ClusterState {
     #[serde(default)]
     pub storage: Arc<volume::Storage>,
     #[serde(default)]
-    pub secrets: OrdMap<SecretName, Arc<Secret>>,
+    pub secrets: Table<Secret>,
     #[serde(default)]
     pub parameters: OrdMap<ParameterName, Arc<Parameter>>,
     /// Keyed by S3 name: `BUCKET/KEY`.
@@ -161,13 +166,23 @@ pub struct ClusterState {
     #[serde(default)]
     pub authors: OrdMap<Automation, Arc<author::Author>>,
     #[serde(default)]
-    pub releases: OrdMap<release::ReleaseId, Arc<release::Release>>,
+    pub releases: Table<release::Release>,
     #[serde(default, skip_serializing_if = "OrdMap::is_empty")]
     pub declarations: OrdMap<release::ProjectId, release::Declarations>,
     #[serde(default, skip_serializing_if = "OrdMap::is_empty")]
     pub removals: OrdMap<release::ProjectId, Arc<release::Removal>>,
     #[serde(skip)]
     pub(crate) task_index: TaskIndex,
+}
+
+/// A number that exists only in memory, and therefore never makes two states differ.
+#[derive(Debug, Clone, Copy, Default)]
+pub struct Unstored(pub u64);
+
+impl PartialEq for Unstored {
+    fn eq(&self, _: &Self) -> bool {
+        true
+    }
 }
 
 /// The control plane's identity, set once at creation.

@@ -3,15 +3,17 @@
 //! A task is a target from RUNNING until it is asked to stop, and then it drains. Targets are not stored, so they
 //! cannot be left behind.
 
-use std::collections::BTreeMap;
+use std::collections::BTreeSet;
 use std::sync::Arc;
+
+use imbl::ordmap::DiffItem;
 
 use crate::Timestamp;
 use crate::id::{DeploymentId, TargetGroupName, TaskId};
 use crate::resources::Protocol;
 use crate::state::ClusterState;
 use crate::state::document::project::express;
-use crate::state::service::{Service, ServiceStatus};
+use crate::state::service::Service;
 use crate::state::target_group::TargetGroup;
 use crate::state::task::{DesiredStatus, LastStatus, Task};
 
@@ -58,49 +60,61 @@ pub struct GroupTargets {
 /// Returns every target group with its targets, by name.
 #[must_use]
 pub fn groups(state: &ClusterState) -> Vec<GroupTargets> {
-    let mut found: BTreeMap<&TargetGroupName, GroupTargets> = state
-        .target_groups
-        .iter()
-        .map(|(name, group)| {
-            let group = Arc::clone(group);
-            (
-                name,
-                GroupTargets {
-                    group,
-                    deployment: None,
-                    targets: Vec::new(),
-                    paused_until: None,
-                    holds_requests: false,
-                    keeps_connections: false,
-                },
-            )
-        })
-        .collect();
-    let serving = state
-        .services
-        .values()
-        .filter(|service| service.status != ServiceStatus::Inactive);
-    for service in serving {
-        for group in service.spec.target_groups() {
-            let Some(entry) = found.get_mut(group) else {
-                continue;
-            };
-            entry.deployment = Some(service.primary().id);
-            entry.holds_requests |= state.idle_timeout(service).is_some();
-            entry.holds_requests |= service.spec.has_safe_defaults() && service.is_restarting();
-            let spec = &entry.group.spec;
-            entry.keeps_connections = signals_early(state, service, group)
-                || !(spec.protocol.is_http()
-                    || spec.protocol.has_udp()
-                    || spec
-                        .declared
-                        .attributes
-                        .contains_key(CONNECTION_TERMINATION));
-            entry.paused_until = entry.paused_until.max(service.paused_until);
-            entry.targets.extend(targets_of(state, service, group));
-        }
+    let groups = state.target_groups.values();
+    groups.map(|group| of_group(state, group)).collect()
+}
+
+/// Returns the target groups whose services or tasks differ between two states.
+#[must_use]
+pub fn changed_groups<'a>(
+    before: &'a ClusterState,
+    after: &'a ClusterState,
+) -> BTreeSet<&'a TargetGroupName> {
+    let changed = after.services.changes_since(&before.services);
+    let mut services = Vec::from_iter(changed.flat_map(|(old, new)| old.into_iter().chain(new)));
+
+    if !after.target_groups.is_empty() {
+        services.extend(before.tasks.diff(&after.tasks).filter_map(|item| {
+            let (DiffItem::Add(_, task)
+            | DiffItem::Update { new: (_, task), .. }
+            | DiffItem::Remove(_, task)) = item;
+            after.service_of(task)
+        }));
     }
-    found.into_values().collect()
+    services
+        .into_iter()
+        .flat_map(|service| service.spec.target_groups())
+        .collect()
+}
+
+/// Returns one target group with its targets.
+#[must_use]
+pub fn of_group(state: &ClusterState, group: &Arc<TargetGroup>) -> GroupTargets {
+    let (name, spec) = (&group.name, &group.spec);
+    let mut entry = GroupTargets {
+        group: Arc::clone(group),
+        deployment: None,
+        targets: Vec::new(),
+        paused_until: None,
+        holds_requests: false,
+        keeps_connections: false,
+    };
+
+    for service in state.services_of_group(name) {
+        entry.deployment = Some(service.primary().id);
+        entry.holds_requests |= state.idle_timeout(service).is_some();
+        entry.holds_requests |= service.spec.has_safe_defaults() && service.is_restarting();
+        entry.keeps_connections = signals_early(state, service, name)
+            || !(spec.protocol.is_http()
+                || spec.protocol.has_udp()
+                || spec
+                    .declared
+                    .attributes
+                    .contains_key(CONNECTION_TERMINATION));
+        entry.paused_until = entry.paused_until.max(service.paused_until);
+        entry.targets.extend(targets_of(state, service, name));
+    }
+    entry
 }
 
 /// Returns the targets that `service` has in `group`.

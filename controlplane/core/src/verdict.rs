@@ -57,8 +57,7 @@ pub struct Reports {
 pub fn judge(state: &ClusterState, reports: &Reports, now: Timestamp) -> Vec<Command> {
     let mut commands = Vec::new();
     for service in state
-        .services
-        .values()
+        .services_with_tasks()
         .filter(|service| !service.spec.load_balancers.is_empty())
     {
         for task in state.live_tasks_of(&service.id) {

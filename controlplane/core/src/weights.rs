@@ -8,6 +8,7 @@ use std::sync::Arc;
 
 use crate::ClusterState;
 use crate::id::{ListenerRef, RuleId, TargetGroupName};
+use crate::state::keys::ServiceKey;
 use crate::state::load_balancer::{Forward, Listener};
 use crate::state::service::{
     ALL_TRAFFIC, Activity, RolloutState, Service, ServiceLoadBalancer, ServiceStatus,
@@ -74,7 +75,7 @@ impl<'a> Weights<'a> {
         let mut pairs = BTreeMap::new();
         for service in state
             .services
-            .values()
+            .find(ServiceKey::Paired)
             .filter(|service| service.status != ServiceStatus::Inactive)
         {
             for balancer in service
@@ -92,6 +93,15 @@ impl<'a> Weights<'a> {
             }
         }
         Self(pairs)
+    }
+
+    /// Returns everything on which the weights depend, apart from the listeners.
+    #[must_use]
+    pub fn inputs(&self) -> Vec<(ServiceLoadBalancer, bool, Shares)> {
+        let pairs = self.0.values();
+        pairs
+            .map(|pair| (pair.balancer.clone(), pair.alternate, pair.shares))
+            .collect()
     }
 
     /// Returns a listener with the effective weights sent to load balancers.

@@ -98,7 +98,7 @@ impl ClusterState {
         };
         self.container_instances
             .insert(id.clone(), Arc::new(instance));
-        self.routing_version = self.version;
+        self.note_routes_changed();
         Ok(vec![Event::ContainerInstanceRegistered(id)])
     }
 
@@ -115,7 +115,7 @@ impl ClusterState {
         instance.agent_connected = connected;
         instance.connection_changed_at = at;
         // Update routing: targets are checked more closely while their agent is disconnected.
-        self.routing_version = self.version;
+        self.note_routes_changed();
         Ok(vec![Event::ContainerInstanceChanged(id.clone())])
     }
 

@@ -48,7 +48,10 @@ impl ClusterState {
         if now.is_none() && id.kind == DocumentKind::Project {
             self.enforce_project_limit(&after)?;
         }
-        if now.is_none() && self.documents_of(id.kind).count() >= MAX_DOCUMENTS_PER_KIND {
+        if now.is_none()
+            && self.documents.len() >= MAX_DOCUMENTS_PER_KIND
+            && self.documents_of(id.kind).count() >= MAX_DOCUMENTS_PER_KIND
+        {
             return Err(Rejection::new(
                 Exception::LimitExceeded,
                 format!(
@@ -83,7 +86,7 @@ impl ClusterState {
         ]
         .contains(&id.kind)
         {
-            self.routing_version = self.version;
+            self.note_routes_changed();
         }
         if [
             DocumentKind::SecurityGroup,

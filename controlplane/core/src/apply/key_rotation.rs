@@ -93,7 +93,7 @@ impl ClusterState {
             rotation.remaining = remaining;
         }
         // The key of a listener's login cookies is derived from the key of its client secret.
-        state.routing_version = state.version;
+        state.note_routes_changed();
         *self = state;
         Ok(vec![Event::SecretsReencrypted])
     }

@@ -8,6 +8,8 @@ use std::sync::Arc;
 use crate::apply::target_group::check_name;
 use crate::id::{ListenerRef, LoadBalancerName};
 use crate::state::ClusterState;
+use crate::state::Unstored;
+use crate::state::keys::LoadBalancerKey;
 use crate::state::load_balancer::action::Action;
 use crate::state::load_balancer::attribute::{ListenerAttribute, ListenerAttributes};
 use crate::state::load_balancer::protocol::ListenerProtocol;
@@ -71,18 +73,19 @@ impl ClusterState {
         self.check_shared_ports(&after, name)?;
         self.load_balancers = after.load_balancers;
         if changes_routing {
-            self.routing_version = self.version;
+            self.note_routes_changed();
         }
         Ok(vec![Event::LoadBalancerChanged(name.clone())])
     }
 
     /// Records that the rules or the members of a security group have changed. Routing tables list the clients that groups admit.
     pub(super) fn security_groups_changed(&mut self) {
-        let mut balancers = self.load_balancers.values();
-        if balancers.any(|balancer| balancer.settings.enforces_security_groups)
+        if self
+            .load_balancers
+            .has(LoadBalancerKey::EnforcesSecurityGroups)
             || crate::network::vpc::has_subnets(self)
         {
-            self.routing_version = self.version;
+            self.note_routes_changed();
         }
     }
 
@@ -99,15 +102,9 @@ impl ClusterState {
                 ),
             ));
         }
-        let leaves = |listener: &Listener| listener.id.load_balancer == *name;
-        let all = self.listeners.values().map(AsRef::as_ref);
-        let (leaving, staying): (Vec<&Listener>, Vec<&Listener>) =
-            all.partition(|listener| leaves(listener));
-        self.check_traffic_remains(&staying, force)?;
-        let listeners: Vec<_> = leaving
-            .into_iter()
-            .map(|listener| listener.id.clone())
-            .collect();
+        let leaving = Vec::from_iter(self.listeners_of(name));
+        self.check_traffic_remains(&leaving, None, force)?;
+        let listeners = Vec::from_iter(leaving.into_iter().map(|listener| listener.id.clone()));
         for listener in listeners {
             self.listeners.remove(&listener);
         }
@@ -148,24 +145,31 @@ impl ClusterState {
             return Err(Rejection::validation("port must be 1 to 65535"));
         }
         let own = &listener.id.load_balancer;
-        let mut rank = 0;
-        for other in self.listeners.values().filter(|other| other.port == port) {
-            let owner = &other.id.load_balancer;
-            if owner == own || (!listener.attributes.shares_port && self.share_address(own, owner))
-            {
-                // `ctl up` names a project's load balancer after the project.
-                let user = match self.find_project(owner.as_str()) {
-                    _ if owner == own => String::new(),
-                    Some(_) => format!(", for project {owner}"),
-                    None => format!(", in load balancer {owner}"),
-                };
-                return Err(Rejection::new(
-                    Exception::DuplicateListener,
-                    format!("A listener already exists on port {port}{user}"),
-                ));
-            }
-            rank = rank.max(other.port_rank.saturating_add(1));
+        let is_in_the_way = |other: &&Listener| self.share_address(own, &other.id.load_balancer);
+        let duplicate = self
+            .listeners_of(own)
+            .find(|other| other.port == port)
+            .or_else(|| {
+                let others = self.listeners_on(port);
+                others
+                    .take_while(|_| !listener.attributes.shares_port)
+                    .find(is_in_the_way)
+            });
+        if let Some(owner) = duplicate.map(|other| &other.id.load_balancer) {
+            // `ctl up` names a project's load balancer after the project.
+            let user = match self.find_project(owner.as_str()) {
+                _ if owner == own => String::new(),
+                Some(_) => format!(", for project {owner}"),
+                None => format!(", in load balancer {owner}"),
+            };
+            return Err(Rejection::new(
+                Exception::DuplicateListener,
+                format!("A listener already exists on port {port}{user}"),
+            ));
         }
+
+        let newest = self.listeners_on(port).next_back();
+        let rank = newest.map_or(0, |newest| newest.port_rank.saturating_add(1));
         (listener.port, listener.port_rank) = (port, rank);
         listener
             .protocol
@@ -187,8 +191,7 @@ impl ClusterState {
         id: &ListenerRef,
         force: bool,
     ) -> Result<Vec<Event>, Rejection> {
-        self.listener(id)?;
-        self.check_traffic_remains(&self.listeners_but(id), force)?;
+        self.check_traffic_remains(&[self.listener(id)?], None, force)?;
         self.listeners.remove(id);
         Ok(self.routing_changed())
     }
@@ -237,18 +240,8 @@ impl ClusterState {
     ) -> Result<Vec<Event>, Rejection> {
         changed.sort_rules()?;
         self.check_listener_compatibility(&changed)?;
-        let mut remaining = self.listeners_but(&changed.id);
-        remaining.push(&changed);
-        self.check_traffic_remains(&remaining, force)?;
+        self.check_traffic_remains(&[self.listener(&changed.id)?], Some(&changed), force)?;
         self.store_listener(changed)
-    }
-
-    fn listeners_but(&self, leaving: &ListenerRef) -> Vec<&Listener> {
-        self.listeners
-            .values()
-            .map(AsRef::as_ref)
-            .filter(|listener| listener.id != *leaving)
-            .collect()
     }
 
     fn check_action(&self, action: &Action) -> Result<(), Rejection> {
@@ -264,36 +257,43 @@ impl ClusterState {
     }
 
     /// Rejects a change that would leave a service's target group without a listener, silently cutting off its traffic.
-    fn check_traffic_remains(&self, remaining: &[&Listener], force: bool) -> Result<(), Rejection> {
+    fn check_traffic_remains(
+        &self,
+        leaving: &[&Listener],
+        replacement: Option<&Listener>,
+        force: bool,
+    ) -> Result<(), Rejection> {
         if force {
             return Ok(());
         }
-        let active = self
-            .services
-            .values()
-            .filter(|service| service.status == ServiceStatus::Active);
-        for service in active {
-            for group in service.spec.target_groups() {
-                // A group that is already unreachable loses nothing.
-                let mut today = self.listeners.values();
-                if !remaining.iter().any(|listener| listener.forwards_to(group))
-                    && today.any(|listener| listener.forwards_to(group))
-                {
-                    return Err(Rejection::new(
-                        Exception::ResourceInUse,
-                        format!(
-                            "service {} has no other route for requests to target group '{group}'; delete the service, or forward to '{group}' from elsewhere first",
-                            service.id
-                        ),
-                    ));
-                }
+
+        let stays = |listener: &Listener| leaving.iter().all(|other| other.id != listener.id);
+        for group in leaving.iter().flat_map(|listener| listener.target_groups()) {
+            let is_reached = replacement.is_some_and(|listener| listener.forwards_to(group))
+                || self.listeners_to(group).any(stays);
+            let mut services = self.services_of_group(group).filter(|_| !is_reached);
+            if let Some(service) = services.find(|service| service.status == ServiceStatus::Active)
+            {
+                return Err(Rejection::new(
+                    Exception::ResourceInUse,
+                    format!(
+                        "service {} has no other route for requests to target group '{group}'; delete the service, or forward to '{group}' from elsewhere first",
+                        service.id
+                    ),
+                ));
             }
         }
         Ok(())
     }
 
-    pub(super) fn routing_changed(&mut self) -> Vec<Event> {
+    /// Records a change after which load balancers need a whole table. A change of services or tasks sets only `routing_version`.
+    pub(super) fn note_routes_changed(&mut self) {
         self.routing_version = self.version;
+        self.routes_version = Unstored(self.version);
+    }
+
+    pub(super) fn routing_changed(&mut self) -> Vec<Event> {
+        self.note_routes_changed();
         vec![Event::RoutingChanged]
     }
 }

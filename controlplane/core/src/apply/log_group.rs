@@ -1,9 +1,8 @@
 //! Creates, configures and deletes log groups.
 
-use std::collections::BTreeSet;
-
 use crate::state::ClusterState;
 use crate::state::document::{DocumentId, DocumentKind};
+use crate::state::keys::RevisionKey;
 use crate::state::log_group::{LogGroup, LogGroupChange, unknown};
 use crate::state::task_definition::tag;
 use crate::{Event, Exception, Rejection, Timestamp};
@@ -56,7 +55,10 @@ impl ClusterState {
             .log_groups
             .values()
             .filter(|group| !group.says_nothing());
-        if said.count() < MAX_GROUPS || self.log_groups.contains_key(group) {
+        if self.log_groups.len() < MAX_GROUPS
+            || said.count() < MAX_GROUPS
+            || self.log_groups.contains_key(group)
+        {
             return Ok(());
         }
         let message = format!("There are {MAX_GROUPS} log groups already; delete some.");
@@ -112,22 +114,29 @@ impl ClusterState {
         group: String,
         at: Timestamp,
     ) -> Result<Vec<Event>, Rejection> {
-        let stored = self.named_log_groups().remove(&group).ok_or_else(unknown)?;
+        if !self.has_named_log_group(&group) {
+            return Err(unknown());
+        }
+        let stored = self
+            .log_groups
+            .get(&group)
+            .filter(|stored| !stored.says_nothing());
         if stored.is_some_and(|stored| stored.deletion_protection) {
             return Err(Rejection::validation(format!(
                 "Log group {group} has deletion protection. Turn it off with PutLogGroupDeletionProtection first."
             )));
         }
         // Without its tombstone, such a group would appear again. Commands from before format 13 must replay as they ran.
-        let definitions = self.task_definitions.values();
-        let implied: BTreeSet<_> = definitions
-            .filter(|_| self.settings.has_atomic_writes)
-            .flat_map(|definition| definition.log_groups_to_create())
-            .collect();
+        let is_implied = |name: &String| {
+            self.settings.has_atomic_writes
+                && self
+                    .task_definitions
+                    .has(RevisionKey::CreatesLogGroup(name.clone()))
+        };
         // Prune old tombstones, which every holder of the logs should have seen by now.
         let over = self.log_groups.iter().filter(|(name, group)| {
             group.says_nothing()
-                && !implied.contains(name.as_str())
+                && !is_implied(name)
                 && group
                     .deleted_at
                     .is_some_and(|deleted_at| deleted_at.0 + TOMBSTONE_RETENTION_MS < at.0)

@@ -56,7 +56,7 @@ impl ClusterState {
         }
         self.assign_subnets();
         // Load balancers reach a task at its address or by a host port, as the links allow.
-        self.routing_version = self.version;
+        self.note_routes_changed();
         Ok(vec![Event::NetworkChanged])
     }
 }

@@ -44,7 +44,7 @@ impl ClusterState {
                     .is_some()
                     || HostPatch::is_running(self)
                 {
-                    self.routing_version = self.version;
+                    self.note_routes_changed();
                 }
                 Ok(vec![Event::LoadBalancerNodeForgotten(id.clone())])
             }

@@ -22,7 +22,7 @@ impl ClusterState {
             // The version has already been incremented for this command.
             self.begin_copy_check(backup_version.saturating_sub(1));
         }
-        self.routing_version = self.version;
+        self.note_routes_changed();
         for id in Vec::from_iter(self.container_instances.keys().cloned()) {
             if let Some(instance) = self.container_instances.get_mut(&id) {
                 Arc::make_mut(instance).desired_version = self.version;

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use crate::id::SecretName;
 use crate::state::ClusterState;
-use crate::state::load_balancer::Condition;
+use crate::state::keys::ListenerKey;
 use crate::state::secret::{CURRENT, Secret, SecretProtection, SecretVersion, check};
 use crate::{Event, Exception, Rejection, Timestamp};
 
@@ -176,12 +176,8 @@ impl ClusterState {
 
     /// Load balancers get the digests of the secrets that their rules match.
     fn secret_changed(&mut self, name: SecretName) -> Vec<Event> {
-        let rules = self.listeners.values().flat_map(|listener| &listener.rules);
-        let mut secrets = rules
-            .flat_map(|(_, rule)| &rule.conditions)
-            .filter_map(Condition::secret);
-        if secrets.any(|secret| secret.name == name.as_str()) {
-            self.routing_version = self.version;
+        if self.listeners.has(ListenerKey::Secret(name.to_string())) {
+            self.note_routes_changed();
         }
         vec![Event::SecretChanged(name)]
     }

@@ -28,7 +28,7 @@ impl ClusterState {
                     self.check_shared_ports(&changed, name)?;
                 }
                 self.settings = changed.settings;
-                self.routing_version = self.version;
+                self.note_routes_changed();
             }
             SettingChange::ConsoleUrl(url) => self.settings.console_url = url,
             SettingChange::EfsExport(export) => {
@@ -41,7 +41,7 @@ impl ClusterState {
             SettingChange::EnforceLimits => {
                 self.settings.enforces_limits = true;
                 self.assign_subnets();
-                self.routing_version = self.version;
+                self.note_routes_changed();
             }
             SettingChange::RestartSources => self.settings.restarts_sources = true,
             SettingChange::StrictPermissions(on) => self.settings.strict_permissions = on,

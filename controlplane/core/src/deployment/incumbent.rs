@@ -12,6 +12,7 @@ use crate::Command;
 use crate::fitness::Fitness;
 use crate::id::TaskId;
 use crate::state::ClusterState;
+use crate::state::keys::ServiceKey;
 use crate::state::service::{Deployment, RolloutState, Service, ServiceStatus};
 use crate::state::settings::SettingChange;
 use crate::state::task::{DesiredStatus, LastStatus};
@@ -83,8 +84,12 @@ pub fn source_activation(state: &ClusterState) -> Option<Command> {
         });
         has_source && service.status == ServiceStatus::Active && incumbent(state, service).is_none()
     };
-    (!state.settings.restarts_sources && state.services.values().any(|service| is_needed(service)))
-        .then_some(Command::ChangeSetting(SettingChange::RestartSources))
+    (!state.settings.restarts_sources
+        && state
+            .services
+            .find(ServiceKey::Unsettled)
+            .any(|service| is_needed(service)))
+    .then_some(Command::ChangeSetting(SettingChange::RestartSources))
 }
 
 impl<'a> Pass<'a> {

@@ -1,9 +1,12 @@
 //! Monitors deployments using alarms and load balancer reports: fails them, reports regressions, confirms traffic
 //! weights and records receipts.
 
+use std::collections::BTreeMap;
+
 use super::trial::Outcome;
 use super::{PassInputs, crashes, steps, waits};
 use crate::id::DeploymentId;
+use crate::state::keys::{ReleaseKey, ServiceKey};
 use crate::state::service::comparison::Comparison;
 use crate::state::service::{
     Activity, Deployment, DeploymentChange, Failure, Service, TrafficAnalysis,
@@ -16,6 +19,15 @@ pub trait BalancerReports: PassInputs {
     fn compare(&self, deployment: &Deployment, analysis: TrafficAnalysis) -> Option<Comparison>;
     /// Returns whether every load balancer has applied this routing table version or a newer one.
     fn is_routed(&self, routing_version: u64) -> bool;
+}
+
+/// Returns the services for which [`monitor`] can return a command.
+#[must_use]
+pub fn monitored(state: &ClusterState, now: Timestamp) -> Vec<&Service> {
+    let unsettled = state.services.find(ServiceKey::Unsettled);
+    let services = unsettled.chain(state.services_awaiting_receipts(now));
+    let by_id = BTreeMap::from_iter(services.map(|service| (&service.id, service.as_ref())));
+    by_id.into_values().collect()
 }
 
 /// Returns the commands that monitoring requires for the deployments of `service`.
@@ -115,10 +127,7 @@ fn change(
 
 /// A release judges the crashes of its own deployments, because it knows their dependencies.
 fn keeps_crashing(state: &ClusterState, service: &Service, deployment: &Deployment) -> bool {
-    let active = state
-        .releases
-        .values()
-        .filter(|release| release.status.is_active());
+    let active = state.releases.find(ReleaseKey::Active);
     let has_threshold = service
         .spec
         .deployment_configuration

@@ -7,6 +7,7 @@ use crate::id::{ContainerInstanceId, DeploymentId, ServiceId};
 use crate::scheduler::capacity::can_wait;
 use crate::scheduler::{Demand, Scratch};
 use crate::state::document::DocumentKind;
+use crate::state::keys::ServiceKey;
 use crate::state::service::{Deployment, Service, ServiceStatus};
 use crate::state::task::{MAX_PROVISIONING, NewTask, Task};
 use crate::{ClusterState, Command, Timestamp};
@@ -35,7 +36,7 @@ pub fn reconcile(
         .collect();
     let mut commands = Vec::new();
     let on_silent_hosts = services_on_silent_hosts(state);
-    for service in state.services.values() {
+    for service in state.services.find(ServiceKey::WantsTasks) {
         let is_replicated =
             service.status == ServiceStatus::Active && !service.spec.settings.is_daemon();
         let is_complete =

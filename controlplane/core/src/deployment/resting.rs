@@ -1,7 +1,7 @@
 //! Tracks resting services, which passes can skip because they have not changed and are not waiting for anything.
 //!
-//! A sweep still visits each service every ten seconds. It finds new capacity for rebalancing, and guards against
-//! missed wake-ups. Each service has its own offset in the sweep, so no single pass visits them all.
+//! A sweep still visits each service that has or wants tasks every ten seconds. It finds new capacity for rebalancing, and guards against
+//! missed wake-ups. Each service has its own offset in the sweep, so no single pass visits them all. Other services cost nothing.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
@@ -13,6 +13,7 @@ use imbl::ordmap::DiffItem;
 use super::Rest;
 use crate::id::ServiceId;
 use crate::state::container_instance::ContainerInstance;
+use crate::state::keys::ServiceKey;
 use crate::state::service::Service;
 use crate::{ClusterState, Timestamp};
 
@@ -23,12 +24,14 @@ const SWEEP_MILLISECONDS: i64 = 10_000;
 pub struct Resting {
     seen: ClusterState,
     swept: Timestamp,
-    services: BTreeMap<ServiceId, Sleeper>,
+    awake: BTreeSet<ServiceId>,
+    /// The resting services that wake without a change.
+    sleepers: BTreeMap<ServiceId, Sleeper>,
 }
 
 #[derive(Debug)]
 struct Sleeper {
-    /// When to wake the service. `None` waits for a change.
+    /// When to wake the service. `None` waits for a change or a sweep.
     until: Option<Timestamp>,
     /// The service's offset in each sweep, in milliseconds.
     moment: i64,
@@ -49,43 +52,44 @@ impl Rest {
 impl Resting {
     /// Starts a pass by waking services that have changed or reached their wake-up time.
     pub fn wake(&mut self, state: &ClusterState, now: Timestamp) {
-        for service in &changed_services(&self.seen, state) {
-            self.services.remove(service);
+        for service in changed_services(&self.seen, state) {
+            self.sleepers.remove(&service);
+            self.awake.insert(service);
         }
-        self.services
-            .retain(|_, sleeper| sleeper.until.is_none_or(|until| now < until));
+        self.wake_if(|sleeper| sleeper.until.is_some_and(|until| until <= now));
+        self.awake.retain(|id| state.services.contains_key(id));
         self.seen = state.clone();
     }
 
     /// Wakes services whose sweep offset has passed since the last call.
     pub fn sweep(&mut self, now: Timestamp) {
         let since = std::mem::replace(&mut self.swept, now);
-        let ahead = |sleeper: &Sleeper| (sleeper.moment - since.0).rem_euclid(SWEEP_MILLISECONDS);
-        self.services
-            .retain(|_, sleeper| ahead(sleeper) >= now.0 - since.0);
+        self.wake_if(|sleeper| {
+            (sleeper.moment - since.0).rem_euclid(SWEEP_MILLISECONDS) < now.0 - since.0
+        });
+    }
+
+    fn wake_if(&mut self, is_due: impl Fn(&Sleeper) -> bool) {
+        let due = self.sleepers.extract_if(.., |_, sleeper| is_due(sleeper));
+        self.awake.extend(due.map(|(id, _)| id));
     }
 
     pub fn wake_all(&mut self) {
-        self.services.clear();
+        self.sleepers.clear();
+        self.awake.extend(self.seen.services.keys().cloned());
     }
 
-    /// Returns the services to reconcile, in the order of their [`turn`].
+    /// Returns the services to reconcile, in the order of their [`turn`]. `state` is the one passed to [`Self::wake`].
     #[must_use]
     pub fn awake<'a>(&self, state: &'a ClusterState) -> Vec<&'a Arc<Service>> {
-        // Both maps have the same order.
-        let mut resting = self.services.keys().peekable();
-        let awake = state.services.iter().filter(|(id, _)| {
-            while resting.next_if(|resting_id| resting_id < id).is_some() {}
-            resting.next_if_eq(id).is_none()
-        });
-        let mut awake: Vec<_> = awake.map(|(_, service)| service).collect();
+        let mut awake = Vec::from_iter(self.awake.iter().filter_map(|id| state.services.get(id)));
         awake.sort_by_cached_key(|service| turn(state, service));
         awake
     }
 
     /// Returns the earliest wake-up time.
     pub(crate) fn next_end(&self) -> Option<Timestamp> {
-        self.services
+        self.sleepers
             .values()
             .filter_map(|sleeper| sleeper.until)
             .min()
@@ -94,7 +98,7 @@ impl Resting {
     /// Returns whether this pass can skip the service.
     #[must_use]
     pub fn contains(&self, service: &ServiceId) -> bool {
-        self.services.contains_key(service)
+        self.seen.services.contains_key(service) && !self.awake.contains(service)
     }
 
     /// Records how long a reconciled service can be skipped.
@@ -104,9 +108,18 @@ impl Resting {
             Rest::Until(until) => Some(until),
             Rest::UntilChange => None,
         };
-        let moment = moment(service);
-        self.services
-            .insert(service.clone(), Sleeper { until, moment });
+        self.awake.remove(service);
+
+        let is_dormant = self
+            .seen
+            .services
+            .get(service)
+            .is_some_and(|service| self.seen.is_dormant(service));
+        if until.is_some() || !is_dormant {
+            let moment = moment(service);
+            self.sleepers
+                .insert(service.clone(), Sleeper { until, moment });
+        }
     }
 }
 
@@ -152,9 +165,10 @@ fn changed_services(before: &ClusterState, after: &ClusterState) -> BTreeSet<Ser
         );
     }
     for cluster in clusters {
-        let all = after.services.values();
-        let daemons = all
-            .filter(|service| service.spec.settings.is_daemon() && service.id.cluster == *cluster);
+        let daemons = after
+            .services
+            .find(ServiceKey::Daemon)
+            .filter(|service| service.id.cluster == *cluster);
         services.extend(daemons.map(|daemon| daemon.id.clone()));
     }
     for item in before.services.diff(&after.services) {

@@ -2,6 +2,7 @@
 
 use crate::fitness::passes_checks;
 use crate::id::TargetGroupName;
+use crate::state::keys::ServiceKey;
 use crate::state::service::{ALL_TRAFFIC, RolloutState, Service};
 use crate::stopping::DRAIN_CAPABILITY;
 use crate::{ClusterState, weights};
@@ -31,7 +32,7 @@ pub(crate) fn is_split(state: &ClusterState, service: &Service) -> bool {
 pub fn splits(state: &ClusterState) -> impl Iterator<Item = (&TargetGroupName, Split<'_>)> {
     let changing = state
         .services
-        .values()
+        .find(ServiceKey::Unsettled)
         .filter(|service| is_split(state, service));
     changing.flat_map(move |service| {
         service

@@ -15,11 +15,7 @@ use crate::{ClusterState, Timestamp};
 /// two weeks.
 const EXPIRY_WARNING_DAYS: u64 = 14;
 
-pub(super) fn rows(
-    state: &ClusterState,
-    observed: &HealthObservations,
-    now: Timestamp,
-) -> Vec<Row> {
+pub(super) fn rows(state: &ClusterState, observed: &HealthObservations) -> Vec<Row> {
     let problems = observed
         .problems
         .iter()
@@ -36,12 +32,6 @@ pub(super) fn rows(
     });
     servers(observed)
         .chain(load_balancers(state, observed))
-        .chain(
-            state
-                .certificates
-                .values()
-                .map(|entry| certificate(state, entry, now)),
-        )
         .chain(observed.alarms.iter().map(|name| alarm(state, name)))
         .chain(problems)
         .chain(
@@ -124,7 +114,7 @@ fn load_balancers(
     })
 }
 
-fn certificate(state: &ClusterState, certificate: &Certificate, now: Timestamp) -> Row {
+pub(super) fn certificate(state: &ClusterState, certificate: &Certificate, now: Timestamp) -> Row {
     let days = certificate.not_after.since(now).as_secs() / 86_400;
     let row = Row {
         name: certificate

@@ -6,6 +6,7 @@ use crate::state::author::Automation;
 use crate::state::document::host_patch::HostPatch;
 use crate::state::document::notification::Channel;
 use crate::state::document::{backup_schedule, readable};
+use crate::state::keys::ReleaseKey;
 use crate::state::release::{Release, Status};
 use crate::state::schedule::outcome::{Outcome, RunReport, outcome, run_reports};
 use crate::state::schedule::{Schedule, ScheduleId};
@@ -53,7 +54,7 @@ pub(super) fn rows(state: &ClusterState) -> impl Iterator<Item = Row> {
         .chain(
             state
                 .releases
-                .values()
+                .find(ReleaseKey::Failed)
                 .filter_map(|release| unfinished_release(state, release)),
         )
 }

@@ -7,6 +7,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use imbl::OrdMap;
+use imbl::ordmap::DiffItem;
 
 use super::{Health, Kind, Row};
 use crate::ClusterState;
@@ -122,20 +123,18 @@ pub struct Scanner {
 impl Scanner {
     /// Returns the unreadable documents of a state.
     pub fn scan(&mut self, state: &ClusterState) -> Vec<DocumentId> {
-        if !self.checked.ptr_eq(&state.documents) {
-            let unreadable =
-                state
-                    .documents
-                    .iter()
-                    .filter(|(id, text)| match self.checked.get(*id) {
-                        Some(checked) if Arc::ptr_eq(checked, text) => {
-                            self.unreadable.contains(*id)
-                        }
-                        Some(_) | None => !is_readable(id.kind, text),
-                    });
-            self.unreadable = unreadable.map(|(id, _)| id.clone()).collect();
-            self.checked = state.documents.clone();
+        for item in self.checked.diff(&state.documents) {
+            match item {
+                DiffItem::Add(id, text)
+                | DiffItem::Update {
+                    new: (id, text), ..
+                } if !is_readable(id.kind, text) => self.unreadable.insert(id.clone()),
+                DiffItem::Add(id, _)
+                | DiffItem::Update { new: (id, _), .. }
+                | DiffItem::Remove(id, _) => self.unreadable.remove(id),
+            };
         }
+        self.checked = state.documents.clone();
         self.unreadable.iter().cloned().collect()
     }
 }

@@ -93,8 +93,7 @@ pub fn cover_all_clients(state: &ClusterState) -> bool {
 
     // A host's own connections are not forwarded.
     let mut definitions = state
-        .services
-        .values()
+        .services_with_tasks()
         .filter_map(|service| state.task_definitions.get(&service.spec.task_definition));
     definitions.all(|definition| definition.content.network_mode != NetworkMode::Host)
         && state

@@ -4,7 +4,10 @@ use super::Member;
 use crate::ClusterState;
 use crate::id::ContainerInstanceId;
 use crate::state::container_instance::{ContainerInstance, InstanceStatus};
+use crate::state::keys::CertifiedName;
+use crate::state::load_balancer::Listener;
 use crate::state::network::{Link, Mode};
+use std::collections::BTreeSet;
 
 /// Returns the problems that concern any of the hosts that `wanted` selects.
 pub fn of_hosts(
@@ -125,6 +128,7 @@ impl ClusterState {
     pub fn shared_port_problems(&self) -> Vec<String> {
         let mut problems = crate::network::zones::ambiguous_names(self);
         let aliases = crate::network::zones::names_pointing_to_balancers(self);
+        let aliased = BTreeSet::from_iter(aliases.values());
         for (name, balancer) in &self.load_balancers {
             problems.extend(self.port_conflicts(name));
             let hidden = self
@@ -134,20 +138,10 @@ impl ClusterState {
                 continue;
             };
             let claims = self.claims(balancer);
-            let older = self
-                .sharing_port_with(listener)
-                .filter(|other| other.port_rank < listener.port_rank);
-            let older =
-                older.filter_map(|listener| self.load_balancers.get(&listener.id.load_balancer));
-            let older = Vec::from_iter(older.map(|balancer| self.claims(balancer)));
-            let is_taken = |name: &String| {
-                older.iter().any(|claims| {
-                    claims.hosts.contains(name) || claims.certificates.contains_key(name)
-                })
-            };
+            let is_taken = |certified: &String| self.is_claimed_before(listener, certified);
             if claims.hosts.len() == 1
+                && !aliased.contains(name)
                 && claims.certificates.keys().all(is_taken)
-                && !aliases.values().any(|target| target == name)
             {
                 problems.insert(format!(
                     "Load balancer {name} shares port {} with an older one and has no public host name of its own, so clients outside the cluster \
@@ -157,5 +151,23 @@ impl ClusterState {
             }
         }
         problems.into_iter().collect()
+    }
+
+    /// Returns whether the load balancer of an older listener on the same port claims a name.
+    fn is_claimed_before(&self, listener: &Listener, name: &String) -> bool {
+        let certificates = self.certificates.find(CertifiedName(name.clone()));
+        let certified = certificates.flat_map(|certificate| self.listeners_with(&certificate.id));
+        let candidates = certified
+            .map(|other| &other.id.load_balancer)
+            .chain(self.possible_owners(name));
+
+        let is_older = |other: &Listener| {
+            other.port_rank < listener.port_rank && self.share_port(listener, other)
+        };
+        candidates
+            .filter(|balancer| self.listeners_of(balancer).any(is_older))
+            .filter_map(|balancer| self.load_balancers.get(balancer))
+            .map(|balancer| self.claims(balancer))
+            .any(|claims| claims.hosts.contains(name) || claims.certificates.contains_key(name))
     }
 }

@@ -204,8 +204,8 @@ pub fn ambiguous_names(state: &ClusterState) -> BTreeSet<String> {
         );
         let listener = state.listeners_of(intended).find(|listener| {
             state
-                .sharing_port_with(listener)
-                .any(|other| other.id.load_balancer == *actual)
+                .listeners_of(actual)
+                .any(|other| state.share_port(listener, other))
         })?;
         Some(format!(
             "The name {} points to load balancers {intended} and {actual}, which share port {}, so all its requests reach {actual}. \

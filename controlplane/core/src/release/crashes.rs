@@ -3,6 +3,7 @@
 use super::rollout::Rollout;
 use crate::deployment::crashes::{self, Crash, MAX_OBSERVATION, WATCH_TIME};
 use crate::fitness::passes_checks;
+use crate::state::keys::ReleaseKey;
 use crate::state::release::{Cause, Failure, Kind, Release, ReleaseChange, Status};
 use crate::state::service::Service;
 use crate::{ClusterState, Command, Timestamp, wording};
@@ -96,14 +97,14 @@ fn failure(name: &str, last: Crash<'_>) -> Failure {
 /// Returns the commands that record crash loops in the history of the releases that have caused them.
 #[must_use]
 pub fn mark_crash_loops(state: &ClusterState, now: Timestamp) -> Vec<Command> {
+    let [first, last] =
+        [now.before(2 * WATCH_TIME), Timestamp(i64::MAX)].map(ReleaseKey::SucceededAt);
     let succeeded = state
         .releases
-        .values()
-        .filter(|release| release.status == Status::Succeeded && release.crash_loop.is_none());
+        .find_between(first, last)
+        .filter(|release| release.crash_loop.is_none());
     Vec::from_iter(succeeded.filter_map(|release| {
-        let finished = release
-            .finished_at
-            .filter(|at| now.since(*at) <= 2 * WATCH_TIME)?;
+        let finished = release.finished_at?;
         let failure = release.services.keys().find_map(|name| {
             let last =
                 crashes::loop_after(state, deployed_service(state, release, name)?, finished)?;

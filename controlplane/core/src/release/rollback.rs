@@ -216,11 +216,7 @@ fn routes(state: &ClusterState, service: &Service) -> Vec<(Kind, String)> {
         .map(|balancer| &balancer.target_group)
     {
         routes.push((Kind::TargetGroup, group.to_string()));
-        for listener in state
-            .listeners
-            .values()
-            .filter(|listener| listener.forwards_to(group))
-        {
+        for listener in state.listeners_to(group) {
             let name = format!("{}:{}", listener.id.load_balancer, listener.port);
             let rules = listener.rules.iter().map(|(_, rule)| rule);
             let own = rules.filter(|rule| {

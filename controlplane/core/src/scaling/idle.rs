@@ -2,7 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use crate::id::ServiceId;
+use crate::id::{ServiceId, TargetGroupName};
+use crate::state::keys::ServiceKey;
 use crate::state::service::Service;
 use crate::{ClusterState, Command, Timestamp};
 
@@ -22,17 +23,24 @@ pub struct Activity {
 pub struct IdleTimers(BTreeMap<ServiceId, (u64, Timestamp)>);
 
 impl IdleTimers {
+    /// `queues` are the target groups in which requests wait.
     pub fn decide(
         &mut self,
         state: &ClusterState,
         now: Timestamp,
+        queues: &[TargetGroupName],
         activity: impl Fn(&Service) -> Activity,
     ) -> Vec<Command> {
         let previous = std::mem::take(&mut self.0);
         let mut commands = Vec::new();
-        for service in state
-            .services
-            .values()
+        let awaited = queues
+            .iter()
+            .flat_map(|group| state.services_of_group(group));
+        let services = state.services.find(ServiceKey::WantsTasks).chain(awaited);
+        let services = BTreeMap::from_iter(services.map(|service| (&service.id, service)));
+
+        for service in services
+            .into_values()
             .filter(|service| !service.spec.load_balancers.is_empty())
         {
             let Some(timeout) = state.idle_timeout(service) else {

@@ -6,6 +6,7 @@ use super::capacity;
 use crate::id::{ContainerInstanceId, ServiceId};
 use crate::state::ClusterState;
 use crate::state::container_instance::ContainerInstance;
+use crate::state::keys::ServiceKey;
 use crate::state::placement::Constraint;
 use crate::state::placement::query::groups_on;
 use crate::state::service::{Service, ServiceSpec, ServiceStatus};
@@ -106,7 +107,7 @@ pub(super) fn awaiting(state: &ClusterState) -> BTreeSet<&ContainerInstanceId> {
     let mut awaiting = BTreeSet::new();
     let critical = state
         .services
-        .values()
+        .find(ServiceKey::Daemon)
         .filter(|service| service.is_critical());
     for reach in critical.filter_map(|service| DaemonScope::for_service(state, service)) {
         let tasks = state

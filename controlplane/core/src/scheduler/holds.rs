@@ -10,6 +10,7 @@ use super::{Kind, Scratch};
 use crate::id::{ContainerInstanceId, ServiceId, TaskId};
 use crate::resources::Resources;
 use crate::state::container_instance::{ContainerInstance, InstanceStatus};
+use crate::state::keys::ServiceKey;
 use crate::state::priority::Priority;
 use crate::state::service::{Deployment, RolloutState, Service, ServiceStatus};
 use crate::state::task::{DesiredStatus, StopCode, Task};
@@ -76,7 +77,7 @@ fn find(state: &ClusterState) -> Holds<'_> {
     let mut claims = moves(state);
     for service in state
         .services
-        .values()
+        .find(ServiceKey::Unsettled)
         .filter(|service| !service.steady && stops_first(state, service))
     {
         claims.extend(vacancies(state, service));

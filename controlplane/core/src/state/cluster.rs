@@ -6,7 +6,8 @@ use serde::{Deserialize, Serialize};
 
 use super::ClusterState;
 use super::container_instance::InstanceStatus;
-use super::service::{CapacityProvider, ServiceStatus};
+use super::keys::ServiceKey;
+use super::service::CapacityProvider;
 use super::task::LastStatus;
 use crate::id::ClusterName;
 use crate::{Exception, Rejection};
@@ -94,13 +95,7 @@ impl ClusterState {
             .iter()
             .filter(|task| task.cluster == *cluster)
             .count();
-        counts.active_services = self
-            .services
-            .values()
-            .filter(|service| {
-                service.id.cluster == *cluster && service.status == ServiceStatus::Active
-            })
-            .count();
+        counts.active_services = self.services.total(&ServiceKey::ActiveIn(cluster.clone()));
         counts
     }
 }

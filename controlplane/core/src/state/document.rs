@@ -13,6 +13,7 @@ pub mod code_deploy;
 pub mod compute;
 pub mod console_session;
 pub mod drill;
+mod due;
 pub mod ec2_join;
 pub mod event_rule;
 pub mod file_system;
@@ -44,6 +45,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::advice::RUN_DOCTOR;
 use crate::{ClusterState, Command, Rejection};
+pub use due::DueTimes;
 pub use kind::{DocumentId, DocumentKind};
 
 /// A tag in the form that every AWS service except ECS uses.

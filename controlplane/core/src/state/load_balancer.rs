@@ -17,6 +17,7 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 
 use super::ClusterState;
+use super::keys::ListenerKey;
 use crate::id::{ListenerRef, LoadBalancerName, RuleId, TargetGroupName};
 use crate::{Exception, Rejection, Timestamp};
 pub use action::{Action, FixedResponse, Forward, Redirect};
@@ -83,10 +84,31 @@ impl ClusterState {
     /// Returns whether a listener sends requests to the group, or does so whenever a deployment shifts them there.
     #[must_use]
     pub fn target_group_in_use(&self, group: &TargetGroupName) -> bool {
-        self.listeners
-            .values()
-            .any(|listener| listener.forwards_to(group))
-            || self.is_paired(group)
+        self.listeners_to(group).next().is_some() || self.is_paired(group)
+    }
+
+    /// Returns the listeners that forward to a target group, by ID.
+    pub fn listeners_to(
+        &self,
+        group: &TargetGroupName,
+    ) -> impl Iterator<Item = &Listener> + use<'_> {
+        let listeners = self.listeners.find(ListenerKey::TargetGroup(group.clone()));
+        listeners.map(AsRef::as_ref)
+    }
+
+    /// Returns the listeners of all load balancers on a port, oldest first.
+    pub fn listeners_on(&self, port: u16) -> impl DoubleEndedIterator<Item = &Listener> {
+        let [first, last] = [0, u32::MAX].map(|rank| ListenerKey::Port(port, rank));
+        self.listeners.find_between(first, last).map(AsRef::as_ref)
+    }
+
+    /// Returns one listener for each combination of port and protocol that is in use.
+    pub fn distinct_listeners(&self) -> impl Iterator<Item = &Listener> {
+        let keys = self
+            .listeners
+            .keys_from(ListenerKey::Protocol(0, "", false));
+        keys.filter_map(|key| self.listeners.find(key).next())
+            .map(AsRef::as_ref)
     }
 
     /// Returns the load balancer.
@@ -120,9 +142,14 @@ impl Listener {
     /// Returns whether it sends any request to the group.
     #[must_use]
     pub fn forwards_to(&self, group: &TargetGroupName) -> bool {
+        self.target_groups().any(|own| own == group)
+    }
+
+    /// Returns the target group of each forward action, with repetitions.
+    pub fn target_groups(&self) -> impl Iterator<Item = &TargetGroupName> {
         let rules = self.rules.iter().map(|(_, rule)| &rule.action);
-        let mut forwards = rules.chain([&self.default]).flat_map(Action::forwards);
-        forwards.any(|forward| forward.target_group == *group)
+        let forwards = rules.chain([&self.default]).flat_map(Action::forwards);
+        forwards.map(|forward| &forward.target_group)
     }
 }
 

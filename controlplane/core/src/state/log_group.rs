@@ -6,6 +6,7 @@ use serde::{Deserialize, Serialize};
 
 use super::ClusterState;
 use super::command::Command;
+use super::keys::RevisionKey;
 use super::task::Task;
 use super::task_definition::{ContainerDefinition, TaskDefinition};
 use crate::id::{Family, TaskDefinitionId};
@@ -41,30 +42,75 @@ pub enum LogGroupChange {
 }
 
 impl ClusterState {
-    /// Returns [`Self::named_log_groups`], and the groups that `awslogs-create-group` has created.
+    /// Returns the [named](Self::has_named_log_group) groups, and the groups that `awslogs-create-group` has created.
     ///
     /// Those follow from the stored definitions and tasks. The leader records them before it forgets either.
     #[must_use]
     pub fn visible_log_groups(&self) -> BTreeMap<String, Option<LogGroup>> {
-        let mut groups = self.named_log_groups();
-        let definitions = self.task_definitions.values();
-        let registrations =
-            definitions.map(|definition| (&definition.id, definition.registered_at));
-        // A task matters only if it creates a deleted group again.
-        let has_deleted = self
-            .log_groups
-            .values()
-            .any(|group| group.deleted_at.is_some());
-        let tasks = self.tasks.values().take_while(|_| has_deleted);
-        for (id, at) in
-            registrations.chain(tasks.map(|task| (&task.task_definition, task.created_at)))
+        self.visible_log_groups_from("").collect()
+    }
+
+    /// Returns the same groups in order, from the name `first` on.
+    pub fn visible_log_groups_from(
+        &self,
+        first: &str,
+    ) -> impl Iterator<Item = (String, Option<LogGroup>)> {
+        let next = |name: &String| self.first_log_group_name(format!("{name}\0"));
+        let names = std::iter::successors(self.first_log_group_name(first.to_owned()), next);
+        names.filter_map(|name| self.visible_log_group(&name).map(|group| (name, group)))
+    }
+
+    /// Returns the first name from `first` on that is stored, or that a definition mentions.
+    fn first_log_group_name(&self, first: String) -> Option<String> {
+        let next_key = |key| self.task_definitions.keys_from(key).next();
+        let mut names = Vec::new();
+        if let Some(RevisionKey::WritesLogs(name)) =
+            next_key(RevisionKey::WritesLogs(first.clone()))
         {
-            for name in self.log_groups_created_by(id, at) {
-                let group = groups.entry(name.to_owned()).or_default();
-                group.get_or_insert_default().created_at.get_or_insert(at);
-            }
+            names.push(name);
         }
-        groups
+        if let Some(RevisionKey::CreatesLogGroup(name)) =
+            next_key(RevisionKey::CreatesLogGroup(first.clone()))
+        {
+            names.push(name);
+        }
+        names.extend(
+            self.log_groups
+                .range(first..)
+                .next()
+                .map(|(name, _)| name.clone()),
+        );
+        names.into_iter().min()
+    }
+
+    /// Returns one of the [`Self::visible_log_groups`].
+    #[expect(clippy::option_option, reason = "a group can exist without a record")]
+    fn visible_log_group(&self, name: &str) -> Option<Option<LogGroup>> {
+        let stored = self.log_groups.get(name);
+        let deleted_at = stored.and_then(|group| group.deleted_at);
+        let definitions = self
+            .task_definitions
+            .find(RevisionKey::CreatesLogGroup(name.to_owned()));
+        let registrations = definitions.map(|definition| definition.registered_at);
+
+        // A task matters only if it creates a deleted group again.
+        let tasks = self.tasks.values().take_while(|_| deleted_at.is_some());
+        let runs = tasks.filter(|task| {
+            self.log_groups_created_by(&task.task_definition, task.created_at)
+                .contains(&name)
+        });
+        let mut creations = registrations.chain(runs.map(|task| task.created_at));
+
+        let mut group = stored.filter(|group| !group.says_nothing()).cloned();
+        if let Some(at) = creations.find(|at| deleted_at < Some(*at)) {
+            group.get_or_insert_default().created_at.get_or_insert(at);
+        }
+        (group.is_some() || self.has_named_log_group(name)).then_some(group)
+    }
+
+    #[must_use]
+    pub fn has_visible_log_group(&self, name: &str) -> bool {
+        self.visible_log_group(name).is_some()
     }
 
     /// Returns the groups that a definition created when it was registered or run at this time, except those deleted since.
@@ -90,26 +136,15 @@ impl ClusterState {
             })
     }
 
-    /// Returns the groups that active task definitions write to, and those explicitly created or configured.
+    /// Returns whether an active task definition writes to the group, or it was explicitly created or configured.
     #[must_use]
-    pub fn named_log_groups(&self) -> BTreeMap<String, Option<LogGroup>> {
-        let definitions = self
-            .task_definitions
-            .values()
-            .filter(|definition| definition.active());
-        let written = definitions.flat_map(|definition| {
-            let family = &definition.id.family;
-            let containers = definition.content.containers.iter();
-            containers.map(|container| container.log_group(family).to_owned())
-        });
-        let mut groups: BTreeMap<_, _> = written.map(|name| (name, None)).collect();
-        for (name, group) in &self.log_groups {
-            if group.says_nothing() {
-                continue;
-            }
-            groups.insert(name.clone(), Some(group.clone()));
-        }
-        groups
+    pub fn has_named_log_group(&self, name: &str) -> bool {
+        self.log_groups
+            .get(name)
+            .is_some_and(|group| !group.says_nothing())
+            || self
+                .task_definitions
+                .has(RevisionKey::WritesLogs(name.to_owned()))
     }
 }
 

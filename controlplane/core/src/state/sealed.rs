@@ -8,6 +8,7 @@ use std::fmt;
 use serde::{Deserialize, Serialize};
 
 use super::ClusterState;
+use super::keys::SecretKey;
 use crate::{Exception, Rejection};
 
 /// Matches Secrets Manager's limit.
@@ -65,12 +66,10 @@ impl ClusterState {
     }
 
     fn sealed_bytes(&self) -> usize {
-        let secrets = self.secrets.values().flat_map(|secret| &secret.versions);
-        let secrets = secrets.map(|version| &version.value);
         let parameters = self.parameters.values().map(|parameter| &parameter.value);
         let files = self.environment_files.values().map(|file| &file.content);
         let keys = self.access_keys.values().map(|key| &key.secret);
-        let all = secrets.chain(parameters).chain(files).chain(keys);
-        all.map(|value| value.bytes.len()).sum()
+        let all = parameters.chain(files).chain(keys);
+        self.secrets.total(&SecretKey::Bytes) + all.map(|value| value.bytes.len()).sum::<usize>()
     }
 }

@@ -211,5 +211,20 @@ pub(crate) fn check(
     )))
 }
 
+impl Secret {
+    /// Returns whether it holds a part of a project's uploaded files.
+    #[must_use]
+    pub fn is_upload(&self) -> bool {
+        super::document::project::uploader(self.name.as_str()).is_some()
+    }
+
+    /// Returns the stored bytes of all its versions.
+    #[must_use]
+    pub fn size(&self) -> usize {
+        let values = self.versions.iter().map(|version| &version.value);
+        values.map(|value| value.bytes.len()).sum()
+    }
+}
+
 #[cfg(test)]
 mod tests;

@@ -7,6 +7,7 @@ use super::group::Group;
 use crate::id::{ContainerInstanceId, VolumeId};
 use crate::scheduler::{Demand, Scratch};
 use crate::state::container_instance::{ContainerInstance, InstanceStatus};
+use crate::state::service::Service;
 use crate::state::volume::{CAPABILITY, Store};
 use crate::{ClusterState, Rejection};
 
@@ -173,7 +174,13 @@ fn obstacle(
         .filter_map(|user| user.service)
         .filter(|service| service.pinned_to.is_some())
     {
-        Arc::make_mut(&mut moved.services[&service.id]).pinned_to = None;
+        let unpinned = Service {
+            pinned_to: None,
+            ..Service::clone(service)
+        };
+        moved
+            .services
+            .insert(service.id.clone(), Arc::new(unpinned));
     }
     let mut scratch = Scratch::new(&moved);
     group.users.iter().find_map(|user| {

@@ -9,6 +9,7 @@ use crate::ClusterState;
 use crate::id::{ClusterName, ContainerInstanceId};
 use crate::state::document;
 use crate::state::document::project::{self, Project, Writers};
+use crate::state::keys::ServiceKey;
 use crate::state::service::{Service, ServiceStatus};
 use crate::state::task::{DesiredStatus, Task};
 use crate::state::task_definition::TaskDefinition;
@@ -34,9 +35,10 @@ fn groups(project: &Project) -> Vec<&Writers> {
 pub fn known(state: &ClusterState, cluster: &ClusterName, project: &Project) -> BTreeSet<Writers> {
     let mut actual = BTreeMap::<&str, BTreeSet<String>>::new();
     // A deleted service is inactive before its tasks have stopped.
-    let services = state.services.values().filter(|service| {
-        service.id.cluster == *cluster && project::owner(service) == Some(&project.name)
-    });
+    let services = state
+        .services
+        .find(ServiceKey::Project(project.name.clone()))
+        .filter(|service| service.id.cluster == *cluster);
     for service in services {
         let deployments = service.deployments.iter();
         let deployed = deployments.filter(|_| service.status == ServiceStatus::Active);

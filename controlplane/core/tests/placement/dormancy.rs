@@ -152,7 +152,12 @@ fn a_service_sleeps_only_when_every_load_balancer_reports_no_request() {
         (1, Activity { waiting: 1, ..idle }, None),
     ] {
         for _ in 0..seconds {
-            for command in timers.decide(&fleet.state, fleet.now, |_| activity) {
+            for command in timers.decide(
+                &fleet.state,
+                fleet.now,
+                &Vec::from_iter(fleet.state.target_groups.keys().cloned()),
+                |_| activity,
+            ) {
                 fleet.apply(command);
             }
             fleet.run_healthy_for(1);

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use roadstead_core::deployment::{Resting, Turns};
+use roadstead_core::deployment::Turns;
 use roadstead_core::state::service::Scheduling;
 
 use crate::fleet::Fleet;
@@ -11,7 +11,7 @@ use crate::fleet::Fleet;
 fn looks(fleet: &Fleet, passes: usize) -> BTreeMap<String, usize> {
     let (mut turns, mut looks) = (Turns::default(), BTreeMap::new());
     for _ in 0..passes {
-        let chosen = turns.choose(&fleet.state, Resting::default().awake(&fleet.state));
+        let chosen = turns.choose(&fleet.state, Vec::from_iter(fleet.state.services.values()));
         let tasks: u32 = chosen
             .iter()
             .map(|service| service.spec.desired_count)

@@ -43,6 +43,7 @@ impl ClusterState {
             Arc::make_mut(service).paused_until = until;
         }
         self.tell(id, &message, at);
-        Ok(self.routing_changed())
+        self.routing_version = self.version;
+        Ok(vec![Event::RoutingChanged])
     }
 }

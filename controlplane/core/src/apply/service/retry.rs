@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use crate::ClusterState;
+use crate::state::keys::ServiceKey;
 use crate::state::registry::Reference;
 use crate::state::service::Service;
 use crate::state::task::{LastStatus, Task};
@@ -43,7 +44,7 @@ impl ClusterState {
         };
         let waiting = self
             .services
-            .values()
+            .find(ServiceKey::Unsettled)
             .filter(|service| service.retry_at.is_some() && uses_image(service));
         for id in Vec::from_iter(waiting.map(|service| service.id.clone())) {
             self.with_service(&id, Service::forgive);

@@ -350,8 +350,9 @@ impl ClusterState {
             users.filter_map(|user| Some(user.service?.id.clone())),
         ) {
             self.tell(&id, message, at);
-            let service = Arc::make_mut(&mut self.services[&id]);
-            service.pinned_to = service.pinned_to.take().map(|_| host.clone());
+            if let Some(service) = self.services.get_mut(&id).map(Arc::make_mut) {
+                service.pinned_to = service.pinned_to.take().map(|_| host.clone());
+            }
         }
     }
 }

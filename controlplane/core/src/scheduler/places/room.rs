@@ -251,8 +251,7 @@ fn yielding_to(state: &ClusterState, priority: Priority, now: Timestamp) -> Task
     }
 
     let services = state
-        .services
-        .values()
+        .services_with_tasks()
         .filter(|service| state.service_priority(service) < priority);
     let tasks = services
         .flat_map(|service| state.live_tasks_of(&service.id))

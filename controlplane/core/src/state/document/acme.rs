@@ -144,9 +144,18 @@ impl Order {
     /// A certificate from the cluster's authority is replaced as soon as there is an ACME account or a new authority.
     #[must_use]
     pub fn is_due(&self, state: &ClusterState, now: Timestamp) -> bool {
-        self.due <= now
-            || (self.failures == 0
-                && self.cluster_authority() != self.next_cluster_authority(state))
+        self.due_at(state) <= now
+    }
+
+    #[must_use]
+    pub fn due_at(&self, state: &ClusterState) -> Timestamp {
+        let has_new_issuer =
+            self.failures == 0 && self.cluster_authority() != self.next_cluster_authority(state);
+        if has_new_issuer {
+            Timestamp(i64::MIN)
+        } else {
+            self.due
+        }
     }
 
     /// Returns a name that is in no public zone of this control plane, and so cannot be validated by DNS.

@@ -88,6 +88,7 @@ impl ClusterState {
         let name = String::new();
         let all = self.documents.range(DocumentId { kind, name }..);
         all.take_while(move |(id, _)| id.kind == kind)
+            .inspect(|_| crate::state::table::count_rows(1))
             .map(|(id, text)| (id.name.as_str(), text.as_ref()))
     }
 

@@ -10,6 +10,7 @@ use serde::{Deserialize, Serialize};
 use super::Document;
 use crate::id::{ClusterName, ContainerInstanceId};
 use crate::state::document::DocumentKind;
+use crate::state::keys::ServiceKey;
 use crate::state::service::{Service, ServiceStatus};
 use crate::{ClusterState, Command, Timestamp};
 
@@ -247,12 +248,12 @@ pub fn services<'a>(
     cluster: &'a ClusterName,
     project: &'a str,
 ) -> impl Iterator<Item = &'a Service> {
-    let services = state.services.values().map(AsRef::as_ref);
-    services.filter(move |service: &&Service| {
-        service.id.cluster == *cluster
-            && service.status != ServiceStatus::Inactive
-            && owner(service) == Some(project)
-    })
+    let services = state.services.find(ServiceKey::Project(project.to_owned()));
+    services
+        .map(AsRef::as_ref)
+        .filter(move |service: &&Service| {
+            service.id.cluster == *cluster && service.status != ServiceStatus::Inactive
+        })
 }
 
 impl Project {

@@ -18,9 +18,8 @@ impl ClusterState {
         needed: &Resources,
     ) -> Option<u16> {
         let listens = |(transport, port): &&(Protocol, u16)| {
-            self.listeners.values().any(|listener| {
-                listener.port == *port && listener.protocol.transports().contains(transport)
-            })
+            self.listeners_on(*port)
+                .any(|listener| listener.protocol.transports().contains(transport))
         };
         let (_, port) = needed.ports.iter().find(listens)?;
         self.has_load_balancer(instance).then_some(*port)

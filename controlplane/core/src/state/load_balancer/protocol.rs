@@ -6,6 +6,7 @@ use super::Listener;
 use crate::id::CertificateId;
 use crate::resources::Protocol;
 use crate::state::ClusterState;
+use crate::state::keys::ListenerKey;
 use crate::state::target_group::TargetProtocol;
 
 /// A listener's TLS settings.
@@ -88,7 +89,9 @@ impl ClusterState {
         &'a self,
         certificate: &'a CertificateId,
     ) -> impl Iterator<Item = &'a Listener> {
-        let listeners = self.listeners.values().map(AsRef::as_ref);
-        listeners.filter(move |listener| listener.protocol.certificates().contains(certificate))
+        let listeners = self
+            .listeners
+            .find(ListenerKey::Certificate(certificate.clone()));
+        listeners.map(AsRef::as_ref)
     }
 }

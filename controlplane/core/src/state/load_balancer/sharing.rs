@@ -7,8 +7,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::{Condition, Listener, LoadBalancer};
 use crate::Rejection;
 use crate::advice::SET_ADDRESS;
-use crate::id::{CertificateId, LoadBalancerName};
+use crate::id::{CertificateId, ListenerId, ListenerRef, LoadBalancerName};
 use crate::state::ClusterState;
+use crate::state::keys::{CertifiedName, ListenerKey, LoadBalancerKey};
 
 /// The host names that select a load balancer, in lower case. They may contain wildcards.
 #[derive(Debug, Default)]
@@ -84,28 +85,35 @@ impl ClusterState {
         &'a self,
         name: &'a LoadBalancerName,
     ) -> impl Iterator<Item = &'a Listener> {
-        let all = self.listeners.values().map(AsRef::as_ref);
-        all.filter(move |listener: &&Listener| listener.id.load_balancer == *name)
+        let first = ListenerRef {
+            load_balancer: name.clone(),
+            listener: ListenerId::new(""),
+        };
+        let all = self.listeners.range(first..);
+        all.take_while(move |(id, _)| id.load_balancer == *name)
+            .map(|(_, listener)| listener.as_ref())
     }
 
-    /// Returns the other listeners that the same connections reach.
+    /// Returns the other listeners that the same connections reach, oldest first.
     pub fn sharing_port_with<'a>(
         &'a self,
         listener: &'a Listener,
     ) -> impl Iterator<Item = &'a Listener> {
-        let all = self.listeners.values().map(AsRef::as_ref);
-        all.filter(move |other: &&Listener| {
-            other.port == listener.port
-                && other.id != listener.id
-                && self.share_address(&other.id.load_balancer, &listener.id.load_balancer)
-        })
+        self.listeners_on(listener.port)
+            .filter(move |other| self.share_port(listener, other))
+    }
+
+    pub(crate) fn share_port(&self, one: &Listener, other: &Listener) -> bool {
+        other.port == one.port
+            && other.id != one.id
+            && self.share_address(&other.id.load_balancer, &one.id.load_balancer)
     }
 
     /// Returns whether a listener gets the requests whose host name selects no load balancer.
     #[must_use]
     pub fn is_default_on_port(&self, listener: &Listener) -> bool {
-        let mut others = self.sharing_port_with(listener);
-        others.all(|other| other.port_rank > listener.port_rank)
+        let oldest = self.sharing_port_with(listener).next();
+        oldest.is_none_or(|other| other.port_rank > listener.port_rank)
     }
 
     /// Returns whether one address reaches both load balancers.
@@ -167,10 +175,12 @@ impl ClusterState {
 
     /// Describes everything that keeps a load balancer from sharing its ports cleanly.
     pub(crate) fn port_conflicts(&self, name: &LoadBalancerName) -> BTreeSet<String> {
-        let (mut conflicts, mut neighbours) = (BTreeSet::new(), BTreeSet::new());
+        let mut conflicts = BTreeSet::new();
         for listener in self.listeners_of(name) {
-            for other in self.sharing_port_with(listener) {
-                neighbours.insert(&other.id.load_balancer);
+            for other in self
+                .possibly_incompatible(listener)
+                .filter(|other| self.share_port(listener, other))
+            {
                 conflicts.extend(self.incompatibility(listener, other).map(|reason| {
                     format!(
                         "Load balancers '{name}' and '{}' cannot share port {}: {reason}. Use another port, or give one of them its \
@@ -180,15 +190,24 @@ impl ClusterState {
                 }));
             }
         }
-        let balancer = self
-            .load_balancers
-            .get(name)
-            .filter(|_| !neighbours.is_empty());
-        let Some(claims) = balancer.map(|balancer| self.claims(balancer)) else {
+
+        let Some(balancer) = self.load_balancers.get(name) else {
             return conflicts;
         };
-        for other in neighbours
+        let claims = self.claims(balancer);
+        let is_neighbour = |other: &&LoadBalancerName| {
+            let mut own = self.listeners_of(name);
+            own.any(|own| {
+                self.listeners_of(other)
+                    .any(|theirs| self.share_port(own, theirs))
+            })
+        };
+        let rivals = self
+            .possible_rivals(&claims)
             .into_iter()
+            .filter(|other| *other != name);
+        for other in rivals
+            .filter(is_neighbour)
             .filter_map(|name| self.load_balancers.get(name))
         {
             let [first, second] = [name.min(&other.name), name.max(&other.name)];
@@ -200,6 +219,60 @@ impl ClusterState {
             }));
         }
         conflicts
+    }
+
+    /// Leaves out the listeners that cannot be incompatible. On ports 80 and 443, those are usually all.
+    fn possibly_incompatible(&self, listener: &Listener) -> impl Iterator<Item = &Listener> {
+        let (port, proxy_protocol) = (listener.port, listener.attributes.proxy_protocol);
+        let own = ListenerKey::Protocol(port, listener.protocol.name(), proxy_protocol);
+        let suits_its_kind = listener.protocol.is_http()
+            && !(proxy_protocol && self.load_balancers.has(LoadBalancerKey::Internal));
+
+        let kinds = self
+            .listeners
+            .keys_from(ListenerKey::Protocol(port, "", false));
+        kinds
+            .take_while(
+                move |kind| matches!(kind, ListenerKey::Protocol(other, ..) if *other == port),
+            )
+            .filter(move |kind| *kind != own || !suits_its_kind)
+            .flat_map(|kind| self.listeners.find(kind).map(AsRef::as_ref))
+    }
+
+    /// Returns every load balancer whose claims can conflict with these.
+    fn possible_rivals(&self, claims: &Claims<'_>) -> BTreeSet<&LoadBalancerName> {
+        let mut rivals = BTreeSet::from_iter(
+            claims
+                .hosts
+                .iter()
+                .flat_map(|host| self.possible_owners(host)),
+        );
+
+        for (name, own) in claims
+            .certificates
+            .iter()
+            .filter(|(name, _)| !name.contains('*'))
+        {
+            let certificates = self.certificates.find(CertifiedName(name.clone()));
+            let others = certificates.filter(|certificate| !own.contains(&certificate.id));
+            let listeners = others.flat_map(|certificate| self.listeners_with(&certificate.id));
+            rivals.extend(listeners.map(|listener| &listener.id.load_balancer));
+        }
+        rivals
+    }
+
+    /// Returns every load balancer that can have this name in its [`Claims::hosts`].
+    pub(crate) fn possible_owners(
+        &self,
+        host: &str,
+    ) -> impl Iterator<Item = &LoadBalancerName> + use<'_> {
+        let label = host.split_once('.').map_or(host, |(label, _)| label);
+        let named = self
+            .load_balancers
+            .find(LoadBalancerKey::Label(label.to_owned()));
+        let with_rule = self.listeners.find(ListenerKey::Host(host.to_owned()));
+        let with_rule = with_rule.map(|listener| &listener.id.load_balancer);
+        named.map(|balancer| &balancer.name).chain(with_rule)
     }
 
     fn incompatibility(&self, one: &Listener, other: &Listener) -> Option<String> {

@@ -5,6 +5,7 @@ use std::fmt;
 
 use super::{Digest, Reference};
 use crate::id::{ServiceId, TaskDefinitionId, TaskId};
+use crate::state::keys::{RevisionKey, short_repository};
 use crate::state::registry::Contents;
 use crate::state::service::{Deployment, ServiceStatus};
 use crate::state::task::DesiredStatus;
@@ -190,16 +191,11 @@ impl Users {
 }
 
 fn named<'a>(state: &'a ClusterState, repository: &str) -> ImageReferences<'a> {
-    // A cheap filter that skips most definitions: every matching image name contains this.
-    let last_part = repository.rsplit('/').next().unwrap_or_default();
+    let candidates = RevisionKey::Image(short_repository(repository).to_owned());
     let mut named = ImageReferences::new();
-    for (id, definition) in &state.task_definitions {
-        for container in definition
-            .content
-            .containers
-            .iter()
-            .filter(|container| container.image.contains(last_part))
-        {
+    for definition in state.task_definitions.find(candidates) {
+        let id = &definition.id;
+        for container in &definition.content.containers {
             let image = state.registry.settings.served_image(&container.image);
             if let Some(image) = image.filter(|image| image.repository == repository) {
                 named

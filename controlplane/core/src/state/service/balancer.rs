@@ -1,12 +1,16 @@
 //! A service's load balancer attachment: one target group, or a pair between which deployments shift traffic.
 
+use std::sync::Arc;
+
 use serde::{Deserialize, Serialize};
 
+use super::Service;
 use super::rollout::require;
 use super::{ServiceSpec, ServiceStatus};
 use crate::Rejection;
 use crate::id::{ListenerRef, RuleId, ServiceId, TargetGroupName};
 use crate::state::ClusterState;
+use crate::state::keys::ServiceKey;
 use crate::state::load_balancer::Action;
 
 /// A container port to register in a target group.
@@ -68,23 +72,27 @@ impl ServiceLoadBalancer {
 impl ClusterState {
     /// Returns whether a service shifts requests between this target group and another one.
     pub(crate) fn is_paired(&self, group: &TargetGroupName) -> bool {
-        self.balancers().any(|(_, balancer)| {
-            balancer.advanced.is_some() && balancer.target_groups().any(|own| own == group)
-        })
+        self.balancers_with(group)
+            .any(|(_, balancer)| balancer.advanced.is_some())
     }
 
-    pub(in crate::state) fn balancers(
+    /// Returns the services that use a target group and are not deleted, by ID.
+    pub fn services_of_group(
         &self,
+        group: &TargetGroupName,
+    ) -> impl Iterator<Item = &Arc<Service>> + use<'_> {
+        let services = self.services.find(ServiceKey::TargetGroup(group.clone()));
+        services.filter(|service| service.status != ServiceStatus::Inactive)
+    }
+
+    fn balancers_with(
+        &self,
+        group: &TargetGroupName,
     ) -> impl Iterator<Item = (&ServiceId, &ServiceLoadBalancer)> {
-        let services = self
-            .services
-            .values()
-            .filter(|service| service.status != ServiceStatus::Inactive);
-        services.flat_map(|service| {
-            service
-                .spec
-                .load_balancers
-                .iter()
+        self.services_of_group(group).flat_map(move |service| {
+            let balancers = service.spec.load_balancers.iter();
+            balancers
+                .filter(move |balancer| balancer.target_groups().any(|own| own == group))
                 .map(|balancer| (&service.id, balancer))
         })
     }
@@ -126,9 +134,14 @@ impl ClusterState {
             self.check_takes_tasks(group)?;
         }
         let is_own = |group: &TargetGroupName| balancer.target_groups().any(|own| own == group);
-        for (other, theirs) in self.balancers().filter(|(other, _)| *other != id) {
-            let shifts = balancer.advanced.is_some() || theirs.advanced.is_some();
-            if let Some(group) = theirs.target_groups().find(|group| shifts && is_own(group)) {
+        for group in balancer.target_groups() {
+            let shifts = |theirs: &ServiceLoadBalancer| {
+                balancer.advanced.is_some() || theirs.advanced.is_some()
+            };
+            if let Some((other, _)) = self
+                .balancers_with(group)
+                .find(|(other, theirs)| *other != id && shifts(theirs))
+            {
                 return Err(Rejection::invalid(format!(
                     "Service {other} also uses target group {group}. A service with an alternate target group cannot share either group."
                 )));

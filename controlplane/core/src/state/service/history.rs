@@ -6,7 +6,9 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 
 use super::{Deployment, RolloutState, Service, ServiceSpec};
+use crate::ClusterState;
 use crate::Timestamp;
+use crate::state::keys::ServiceKey;
 
 /// As in ECS.
 const HISTORY_RETENTION: Duration = Duration::from_hours(90 * 24);
@@ -91,5 +93,17 @@ impl Service {
 impl PastDeployment {
     fn has_expired(&self, now: Timestamp) -> bool {
         now.since(self.deployment.updated_at) > HISTORY_RETENTION
+    }
+}
+
+impl ClusterState {
+    /// Returns the services whose newest past deployment is recent enough to get a receipt.
+    pub(crate) fn services_awaiting_receipts(
+        &self,
+        now: Timestamp,
+    ) -> impl Iterator<Item = &Arc<Service>> {
+        let [first, last] =
+            [now.before(RECEIPT_WITHIN), Timestamp(i64::MAX)].map(ServiceKey::DeploymentEnded);
+        self.services.find_between(first, last)
     }
 }

@@ -30,10 +30,9 @@ impl ClusterState {
     #[must_use]
     pub fn needed_images(&self, cluster: &ClusterName) -> BTreeSet<String> {
         let mut images = BTreeSet::new();
-        let definitions = self.task_definitions.values();
-        let newest = definitions.filter(|definition| {
-            let newest = self.families.get(&definition.id.family);
-            definition.active() && newest == Some(&definition.id.revision.get())
+        let newest = self.families.iter().filter_map(|(family, revision)| {
+            let newest = self.revisions(family).next_back()?;
+            (newest.active() && newest.id.revision.get() == *revision).then_some(newest)
         });
         for definition in newest {
             let containers = definition.content.containers.iter();

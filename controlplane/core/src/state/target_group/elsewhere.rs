@@ -64,10 +64,7 @@ impl ClusterState {
                 "may have at most {MAX_ADDRESSES} remote addresses"
             ));
         }
-        let mut used = self
-            .balancers()
-            .flat_map(|(_, balancer)| balancer.target_groups());
-        if !remote.is_empty() && used.any(|group| group == name) {
+        if !remote.is_empty() && self.services_of_group(name).next().is_some() {
             return refuse("belongs to a service; give the remote addresses a group of their own");
         }
         let Some(failover) = failover else {

@@ -7,6 +7,7 @@ use imbl::OrdSet;
 use super::Task;
 use crate::id::{ClusterName, ContainerInstanceId, ServiceId, TaskId};
 use crate::state::ClusterState;
+use crate::state::service::Service;
 
 #[derive(Debug, Clone, Default, PartialEq)]
 pub(crate) struct TaskIndex {
@@ -70,6 +71,16 @@ impl ClusterState {
         self.found(under(&self.task_index.live_by_service, service.clone()))
     }
 
+    /// Returns the services that have a task which is placed and has not stopped, by ID.
+    pub fn services_with_tasks(&self) -> impl Iterator<Item = &Arc<Service>> {
+        let index = &self.task_index.live_by_service;
+        let next = move |(service, _): &&(ServiceId, TaskId)| {
+            let after_its_tasks = (service.clone(), TaskId::new("\u{10ffff}"));
+            index.range(after_its_tasks..).next()
+        };
+        std::iter::successors(index.get_min(), next).filter_map(|(id, _)| self.services.get(id))
+    }
+
     /// Returns the stopped tasks of `service` that have not expired yet.
     pub fn stopped_tasks_of(&self, service: &ServiceId) -> impl Iterator<Item = &Arc<Task>> {
         self.found(under(&self.task_index.stopped_by_service, service.clone()))
@@ -86,7 +97,7 @@ impl ClusterState {
     }
 
     /// Returns all standalone tasks that have not stopped.
-    pub(crate) fn live_standalone_tasks(&self) -> impl Iterator<Item = &Arc<Task>> {
+    pub fn live_standalone_tasks(&self) -> impl Iterator<Item = &Arc<Task>> {
         self.found(self.task_index.live_by_group.iter().map(|(_, task)| task))
     }
 

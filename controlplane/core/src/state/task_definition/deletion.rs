@@ -4,31 +4,22 @@ use std::collections::BTreeSet;
 
 use crate::id::TaskDefinitionId;
 use crate::state::ClusterState;
+use crate::state::keys::{RevisionKey, ServiceKey};
 
 impl ClusterState {
     /// Returns the deleted revisions that no task and no service refers to.
     #[must_use]
     pub fn unused_task_definitions(&self) -> Vec<TaskDefinitionId> {
-        let all = self.task_definitions.values();
-        let mut deleted: BTreeSet<_> = all
-            .filter(|definition| definition.deleted_at.is_some())
+        let deleted = self.task_definitions.find(RevisionKey::Deleted);
+        let mut deleted: BTreeSet<_> = deleted
             .map(|definition| &definition.id)
+            .filter(|id| !self.services.has(ServiceKey::Revision((*id).clone())))
             .collect();
         if deleted.is_empty() {
             return Vec::new();
         }
         for task in self.tasks.values() {
             deleted.remove(&task.task_definition);
-        }
-        for service in self.services.values() {
-            deleted.remove(&service.spec.task_definition);
-            for deployment in &service.deployments {
-                deleted.remove(&deployment.task_definition);
-            }
-            // Keep rollback targets.
-            for completed in &service.completed {
-                deleted.remove(completed);
-            }
         }
         deleted.into_iter().cloned().collect()
     }
