@@ -13,26 +13,31 @@
 
 mod end;
 mod sockets;
+mod tables;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::TcpListener;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use parking_lot::Mutex;
 use roadstead_client::with_causes;
+use roadstead_proto::counters::Counters;
 use roadstead_proto::lb::{NodeReport, Table};
 use tokio::sync::{Notify, mpsc, watch};
 use tokio::time::{MissedTickBehavior, interval, sleep_until};
 use tokio_util::sync::CancellationToken;
 use tracing::{info, warn};
 
+use crate::counts::MAX_RETIRED;
 use crate::handover::{Phase, Readiness, Supervised, TargetName, share};
 use crate::health::UNPROBED;
 use crate::registry::Registry;
-use crate::session::Identity;
+use crate::session::{Identity, Reports};
 use crate::shared::{OpenListener, Shared};
-use crate::table::disk::{AppliedTable, Disk};
-use crate::table::{Draft, Listener, TableError};
+use crate::table::disk::Disk;
+use crate::table::received::ReceivedTable;
+use crate::table::{Listener, TableError};
 use crate::tls::Keyring;
 use crate::traffic::BOUNDS;
 use crate::udp::UdpPorts;
@@ -67,13 +72,18 @@ pub(crate) struct Control {
     /// Sockets inherited from earlier processes, by port. Kept until the first table is applied.
     inherited: BTreeMap<u16, Vec<Arc<TcpListener>>>,
     /// The newest table. `revision` shows whether it is fully applied.
-    table: Option<Arc<Table>>,
+    table: Option<ReceivedTable>,
+    /// A newer table that was not applied.
+    refused: Option<ReceivedTable>,
     /// The last revision applied on every worker.
     revision: u64,
     identity: Identity,
     network_namespace: String,
     host_addresses: Vec<String>,
     reports: watch::Sender<NodeReport>,
+    counters: Arc<Mutex<Counters>>,
+    /// Only a complete report lets the session and the leader forget retired deployments.
+    changes_until_complete_report: usize,
     disk: Disk,
     phase: watch::Receiver<Phase>,
     /// The targets to which the predecessor still has requests in flight.
@@ -105,6 +115,9 @@ impl Control {
             udp_ports: UdpPorts::default(),
             inherited: by_port(supervised.inherited, &shared),
             table: None,
+            refused: None,
+            counters: Arc::default(),
+            changes_until_complete_report: 0,
             revision: 0,
             identity,
             network_namespace: roadstead_client::network_namespace(),
@@ -138,7 +151,7 @@ impl Control {
                 Some(table) = tables.recv(), if follows_tables => self.receive(table).await,
                 () = changed.notified() => {}
                 Ok(()) = self.disk.saved.changed() => {}
-                Ok(()) = self.phase.changed() => {}
+                Ok(()) = self.phase.changed() => self.save_whole(),
                 Ok(()) = self.held.changed() => {}
                 _ = tick.tick() => {
                     self.shared.table.load().forget_idle(Instant::now());
@@ -170,8 +183,15 @@ impl Control {
         self.report();
     }
 
+    pub(crate) fn subscribe(&self) -> Reports {
+        Reports {
+            newest: self.reports.subscribe(),
+            counters: Arc::clone(&self.counters),
+        }
+    }
+
     /// Reports the current state.
-    pub(crate) fn report(&self) {
+    pub(crate) fn report(&mut self) {
         let phase = *self.phase.borrow();
         let saved = *self.disk.saved.borrow();
         let held = self.held.borrow();
@@ -183,16 +203,11 @@ impl Control {
             Some(_) | None => false,
         };
         let table = self.shared.table.load();
-        let groups = table.groups.iter();
-        let report = NodeReport {
+        let mut report = NodeReport {
             node_id: self.identity.node_id.clone(),
             incarnation: self.identity.incarnation.clone(),
             table_revision: self.revision,
             targets: self.registry.report(Instant::now(), saved, drains),
-            counts: self.registry.counts(),
-            deployments: self.registry.deployments(),
-            listeners: table.listeners.iter().map(Listener::report).collect(),
-            target_groups: groups.map(|group| group.report()).collect(),
             bucket_bounds: BOUNDS.to_vec(),
             addresses: self.shared.zones.load().report(),
             trouble: self.shared.trouble.lock().to_string(),
@@ -204,7 +219,19 @@ impl Control {
             enforces_tls_policies: true,
             availability_zone: self.shared.config.zone.clone(),
             uptime_milliseconds: u64::try_from(self.born.elapsed().as_millis()).unwrap_or(u64::MAX),
+            takes_changes: true,
+            ..NodeReport::default()
         };
+
+        if self.changes_until_complete_report == 0 {
+            self.changes_until_complete_report = MAX_RETIRED;
+            self.registry.add_all_counters(&mut report, &table);
+        } else {
+            self.registry
+                .add_active_counters(&mut report, &table, Instant::now());
+        }
+        self.counters.lock().update(&report);
+
         let probed = || {
             report
                 .targets
@@ -229,80 +256,9 @@ impl Control {
         sockets.map(Arc::clone).collect()
     }
 
-    async fn receive(&mut self, table: Table) {
-        if let Some(current) = &self.table
-            && current.control_plane_id == table.control_plane_id
-        {
-            if table.revision < current.revision {
-                let (received, current) = (table.revision, current.revision);
-                warn!(received, current, "an older routing table is refused");
-                return;
-            }
-            // After an upgrade, the same revision may have more content, because the old process dropped unknown
-            // fields.
-            if table.revision == current.revision && table == **current {
-                return;
-            }
-        }
-        let revision = table.revision;
-        let applied = self.apply(table).await;
-        let refused = match &applied {
-            Err(ApplyError::Table(error)) => {
-                let why = with_causes(error);
-                Some(format!("routing table {revision} cannot be applied: {why}"))
-            }
-            Ok(()) | Err(ApplyError::Worker(_)) => None,
-        };
-        self.shared.trouble.lock().refused = refused;
-        match applied {
-            Ok(()) => info!(revision, "routing table in force"),
-            Err(error) => {
-                warn!(
-                    revision,
-                    error = &error as &dyn std::error::Error,
-                    "routing table not in force"
-                );
-            }
-        }
-    }
-
-    /// Applies a routing table.
-    ///
-    /// # Errors
-    /// An invalid table changes nothing. If a listener fails to open, the rest of the table is applied and `catch_up`
-    /// retries the listener.
-    pub(crate) async fn apply(&mut self, table: Table) -> Result<(), ApplyError> {
-        let number = self.disk.newest.borrow().number + 1;
-        let draft = Draft::read(&table, &mut self.keyring)?;
-        if self.shared.config.dns.is_some() {
-            let zones = self.shared.zones.load().next(&table)?;
-            self.shared.zones.store(Arc::new(zones));
-        }
-        self.shared.set_withdrawn(table.is_withdrawn);
-        let update = self.registry.update(draft, number);
-        let before = self.shared.table.swap(Arc::new(update.table));
-        for target in update.leaving {
-            target.drain();
-        }
-        // No requests wait for a new group yet, so those of the old table are enough.
-        for group in &before.groups {
-            group.room.call_all();
-        }
-        let groups = table.target_groups.iter();
-        let deployments: BTreeSet<&str> = groups.map(|group| group.deployment.as_str()).collect();
-        self.registry.retire_counts(&deployments);
-        let table = Arc::new(table);
-        self.table = Some(Arc::clone(&table));
-        self.disk
-            .newest
-            .send_replace(AppliedTable { number, table });
-        self.enforce().await?;
-        Ok(())
-    }
-
     /// Retries the current table if it is not fully applied.
     async fn catch_up(&mut self) {
-        let wanted = self.table.as_ref().map(|table| table.revision);
+        let wanted = self.table.as_ref().map(ReceivedTable::revision);
         if !self.phase.borrow().follows_tables() || wanted.is_none_or(|it| it == self.revision) {
             return;
         }
@@ -325,7 +281,7 @@ impl Control {
         let table = self.shared.table.load_full();
         // The first listener of each port opens its sockets.
         let mut listeners: BTreeMap<u16, &Listener> = BTreeMap::new();
-        for listener in &table.listeners {
+        for listener in table.listeners.iter() {
             listeners.entry(listener.port).or_insert(listener);
         }
         let is_another = |port: &u16, open: &mut Open| {
@@ -374,7 +330,7 @@ impl Control {
         if let Some(error) = failure {
             return Err(error);
         }
-        self.revision = self.table.as_ref().map_or(0, |table| table.revision);
+        self.revision = self.table.as_ref().map_or(0, ReceivedTable::revision);
         Ok(())
     }
 

@@ -79,10 +79,18 @@ impl Ledger {
 
     /// Retires the deployments that are not `in_use`. Beyond `MAX_RETIRED`, those that were retired first are forgotten.
     pub(crate) fn retire_all_but(&mut self, in_use: impl Fn(&str) -> bool) {
-        for deployment in self.deployments.keys() {
-            if !in_use(deployment) && !self.retired.contains(deployment) {
-                self.retired.push_back(deployment.clone());
-            }
+        let unused = self
+            .deployments
+            .keys()
+            .filter(|deployment| !in_use(deployment));
+        for deployment in Vec::from_iter(unused.cloned()) {
+            self.retire(deployment);
+        }
+    }
+
+    pub(crate) fn retire(&mut self, deployment: String) {
+        if !self.retired.contains(&deployment) {
+            self.retired.push_back(deployment);
         }
         while self.retired.len() > MAX_RETIRED {
             if let Some(forgotten) = self.retired.pop_front() {
@@ -93,17 +101,22 @@ impl Ledger {
 
     /// Returns the sums, deployment by deployment.
     pub(crate) fn report(&self) -> Vec<DeploymentCounts> {
-        let entries = self.deployments.iter();
-        entries
-            .map(|(deployment, counts)| DeploymentCounts {
-                deployment: deployment.clone(),
-                served: counts.sum(|shard| &shard.served),
-                retried: counts.sum(|shard| &shard.retried),
-                failed: counts.sum(|shard| &shard.failed),
-                cut: counts.sum(|shard| &shard.cut),
-                trial: counts.trial.report(),
-            })
+        self.deployments
+            .keys()
+            .filter_map(|deployment| self.report_one(deployment))
             .collect()
+    }
+
+    pub(crate) fn report_one(&self, deployment: &str) -> Option<DeploymentCounts> {
+        let counts = self.deployments.get(deployment)?;
+        Some(DeploymentCounts {
+            deployment: deployment.to_owned(),
+            served: counts.sum(|shard| &shard.served),
+            retried: counts.sum(|shard| &shard.retried),
+            failed: counts.sum(|shard| &shard.failed),
+            cut: counts.sum(|shard| &shard.cut),
+            trial: counts.trial.report(),
+        })
     }
 }
 

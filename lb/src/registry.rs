@@ -1,16 +1,18 @@
 //! State that outlives a routing table: targets, probers, drain deadlines, round-robin positions and counters.
 //!
-//! Tables are replaced as a whole, but a target present in both keeps its requests, health and connections. Only the
+//! A target that is in the old and the new table keeps its requests, health and connections. Only the
 //! control loop uses the registry. Workers see the `RoutingTable` that `update` returns.
 
+mod activity;
 mod deployments;
 mod entry;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 use std::time::Instant;
 
-use roadstead_proto::lb::{self, DeploymentCounts, TargetReport};
+use roadstead_proto::lb::TargetReport;
 use tokio::sync::Notify;
 use tokio_util::task::AbortOnDropHandle;
 
@@ -26,10 +28,11 @@ use crate::table::{
     TargetDraft, TargetGroup, instant_of, mark,
 };
 use crate::target::{GroupContext, Start, Target};
-use crate::traffic::Traffic;
+use crate::traffic::{Subject, Traffic};
 use crate::waiting::WaitQueue;
 use crate::web_acl::RateCounts;
-use deployments::Deployments;
+use activity::Activity;
+use deployments::{Deployments, keys_of};
 use entry::{CUT_GRACE, Entry, has_same_endpoint};
 
 /// All targets of the newest table.
@@ -42,11 +45,14 @@ pub(crate) struct Registry {
     changed: Arc<Notify>,
     targets: BTreeMap<TargetName, Entry>,
     groups: BTreeMap<String, RetainedGroup>,
+    /// The groups that have a failover group.
+    failing_over: Vec<String>,
     /// By port and ARN.
     listeners: BTreeMap<(u16, String), RetainedListener>,
     rate_counts: RateCounts,
     ledger: Ledger,
     deployments: Deployments,
+    activity: Activity,
 }
 
 /// The parts of a target group that outlive a table.
@@ -55,6 +61,8 @@ struct RetainedGroup {
     rounds: Arc<Rounds>,
     room: Arc<WaitQueue>,
     traffic: Arc<Traffic>,
+    /// The primary deployment of its service; empty without one.
+    deployment: String,
 }
 
 /// The parts of a listener that outlive a table.
@@ -86,10 +94,12 @@ impl Registry {
             changed,
             targets: BTreeMap::new(),
             groups: BTreeMap::new(),
+            failing_over: Vec::new(),
             listeners: BTreeMap::new(),
             rate_counts: RateCounts::default(),
             ledger: Ledger::new(workers),
             deployments: Deployments::default(),
+            activity: Activity::default(),
         }
     }
 
@@ -106,34 +116,75 @@ impl Registry {
                 self.take_group(group, number, &mut before, &mut leaving),
             );
         }
-        // Targets removed from the table get no new requests, but may finish their current ones.
-        for entry in before.into_values() {
-            if entry.draining_since.is_some() {
-                entry.target.release();
-            }
-            leaving.push(entry.target);
-        }
+        remove_targets(before, &mut leaving);
         self.groups.retain(|arn, _| groups.contains_key(arn));
-        self.deployments.retire(number);
-        let ports = &draft.listeners;
-        self.listeners.retain(|(port, arn), _| {
-            let mut drafts = ports.get(port).into_iter().flatten();
-            drafts.any(|draft| draft.arn == *arn)
-        });
+        let failing_over = groups.values().filter(|group| group.failover.is_some());
+        self.failing_over = failing_over.map(|group| group.arn.clone()).collect();
+        self.deployments.retire(None, number);
+        let in_use =
+            BTreeSet::from_iter(self.groups.values().map(|group| group.deployment.as_str()));
+        self.ledger
+            .retire_all_but(|deployment| in_use.contains(deployment));
+
+        let mut table = RoutingTable {
+            revision: draft.revision,
+            udp_listeners: draft.udp_listeners.into(),
+            groups: groups.into_values().collect(),
+            ..RoutingTable::default()
+        };
+        let mut earlier = std::mem::take(&mut self.listeners);
         let mut listeners = Vec::new();
         for (port, drafts) in draft.listeners {
             let claims = Vec::from_iter(drafts.iter().map(|draft| &draft.claims));
             let shared_port = SharedPort::new(&claims).map(Arc::new);
             for draft in drafts {
-                listeners.push(self.take_listener(port, draft, shared_port.clone(), &groups));
+                self.listeners
+                    .extend(earlier.remove_entry(&(port, draft.arn.clone())));
+                let listener = self.take_listener(port, draft, shared_port.clone(), &table);
+                listener.identity.position.store(listeners.len(), Relaxed);
+                listeners.push(listener);
             }
         }
-        let table = RoutingTable {
-            revision: draft.revision,
-            udp_listeners: draft.udp_listeners,
-            listeners,
-            groups: groups.values().cloned().collect(),
-        };
+        table.meters = listeners
+            .iter()
+            .flat_map(Listener::meters)
+            .cloned()
+            .collect();
+        table.listeners = listeners.into();
+        Update { table, leaving }
+    }
+
+    /// Builds a table that differs from `table` only in these groups. Each of them must be in `table`.
+    pub(crate) fn update_groups(
+        &mut self,
+        mut table: RoutingTable,
+        drafts: Vec<GroupDraft>,
+        number: u64,
+    ) -> Update {
+        let mut leaving = Vec::new();
+        for draft in drafts {
+            let (arn, Some(position)) = (draft.arn.clone(), table.position_of_group(&draft.arn))
+            else {
+                continue;
+            };
+            let earlier = self.groups.get(&arn).map(|kept| kept.deployment.clone());
+            if let Some(earlier) =
+                earlier.filter(|earlier| !earlier.is_empty() && *earlier != draft.deployment)
+            {
+                self.ledger.retire(earlier);
+            }
+
+            let mut before = self
+                .targets
+                .extract_if(keys_of(Some(&arn)), |_, _| true)
+                .collect();
+            table.groups[position] = self.take_group(draft, number, &mut before, &mut leaving);
+            remove_targets(before, &mut leaving);
+            self.deployments.retire(Some(&arn), number);
+            self.activity
+                .recent
+                .insert(Subject::Group(arn), Instant::now());
+        }
         Update { table, leaving }
     }
 
@@ -155,8 +206,14 @@ impl Registry {
         let kept = kept.or_insert_with(|| RetainedGroup {
             rounds: Arc::new(Rounds::new(workers)),
             room: Arc::new(WaitQueue::new(Arc::clone(&self.changed))),
-            traffic: Arc::new(Traffic::new(workers)),
+            traffic: Arc::new(Traffic::listed(
+                workers,
+                Subject::Group(group.arn.clone()),
+                &self.activity.list,
+            )),
+            deployment: String::new(),
         });
+        kept.deployment.clone_from(&group.deployment);
         let (rounds, room) = (Arc::clone(&kept.rounds), Arc::clone(&kept.room));
         let traffic = Arc::clone(&kept.traffic);
         let group_context = GroupContext {
@@ -232,14 +289,19 @@ impl Registry {
         port: u16,
         draft: ListenerDraft,
         shared_port: Option<Arc<SharedPort>>,
-        groups: &BTreeMap<String, Arc<TargetGroup>>,
+        table: &RoutingTable,
     ) -> Listener {
         let workers = self.workers;
         let kept = self.listeners.entry((port, draft.arn.clone()));
         let kept = kept.or_insert_with(|| RetainedListener {
             identity: Arc::new(ListenerIdentity {
+                traffic: Traffic::listed(
+                    workers,
+                    Subject::Listener(port, draft.arn.clone()),
+                    &self.activity.list,
+                ),
                 arn: draft.arn,
-                traffic: Traffic::new(workers),
+                position: AtomicUsize::default(),
             }),
             meter: None,
         });
@@ -260,7 +322,7 @@ impl Registry {
             verifies_clients: draft.verifies_clients,
             restrictions: draft.restrictions,
             shared_port,
-            rules: rules.map(|rule| bind(rule, groups)).collect(),
+            rules: rules.map(|rule| bind(rule, table)).collect(),
         }
     }
 
@@ -333,10 +395,15 @@ impl Registry {
         entry
     }
 
-    /// Forgets old counts. `deployments` are those of the newest table.
-    pub(crate) fn retire_counts(&mut self, deployments: &BTreeSet<&str>) {
-        self.ledger
-            .retire_all_but(|deployment| deployments.contains(deployment));
+    /// Wakes the requests that wait in these groups, or in a group that fails over.
+    pub(crate) fn call_waiters(&self, changed: &BTreeSet<String>) {
+        for group in changed
+            .iter()
+            .chain(&self.failing_over)
+            .filter_map(|arn| self.groups.get(arn))
+        {
+            group.room.call_all();
+        }
     }
 
     /// Aborts the requests of every target past its drain deadline. Returns whether there were any.
@@ -400,15 +467,15 @@ impl Registry {
             .map(|(name, entry)| entry.report(name, now, saved, drains(name)))
             .collect()
     }
+}
 
-    /// Returns the counts of every deployment.
-    pub(crate) fn counts(&self) -> Vec<DeploymentCounts> {
-        self.ledger.report()
-    }
-
-    /// Returns the response statistics of each deployment's targets.
-    pub(crate) fn deployments(&self) -> Vec<lb::Traffic> {
-        self.deployments.report()
+/// Removed targets get no new requests, but may finish their current ones.
+fn remove_targets(removed: BTreeMap<TargetName, Entry>, leaving: &mut Vec<Arc<Target>>) {
+    for entry in removed.into_values() {
+        if entry.draining_since.is_some() {
+            entry.target.release();
+        }
+        leaving.push(entry.target);
     }
 }
 
@@ -425,11 +492,11 @@ fn has_full_weight_target(before: &BTreeMap<TargetName, Entry>, group: &GroupDra
     })
 }
 
-fn bind(rule: Rule<String>, groups: &BTreeMap<String, Arc<TargetGroup>>) -> Rule<Arc<TargetGroup>> {
+fn bind(rule: Rule<String>, table: &RoutingTable) -> Rule<usize> {
     let action = match rule.action {
         Action::Forward(forward) => {
             let bound = forward.groups.into_iter().filter_map(|choice| {
-                let group = Arc::clone(groups.get(&choice.group)?);
+                let group = table.position_of_group(&choice.group)?;
                 let weight = choice.weight;
                 Some(Weighted { weight, group })
             });

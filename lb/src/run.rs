@@ -79,7 +79,8 @@ pub async fn run(config: Config, source: Source, stop: CancellationToken) -> Res
 
 /// Like `run`, but also publishes every status report to `reports`, even without a control plane.
 ///
-/// A nonzero `table_revision` in a report means that every listener of that table is bound.
+/// A nonzero `table_revision` in a report means that every listener of that table is bound. A report may have only the
+/// counters that can have changed.
 ///
 /// # Errors
 /// See `run`.
@@ -150,7 +151,6 @@ pub async fn run_supervised(
         .map_err(LbError::Start)?;
     let newest = watch::Sender::<AppliedTable>::default();
     let (sender, tables) = mpsc::channel(1);
-    let session_reports = reports.subscribe();
     let to_save = newest.subscribe();
     // A table file is already persistent, so every table counts as saved.
     let (saver, saved) = match source {
@@ -172,6 +172,7 @@ pub async fn run_supervised(
                 return Err(LbError::NothingToServe);
             }
             control.report();
+            let session_reports = control.subscribe();
             let stop = stop.clone();
             tokio::spawn(async move {
                 if in_turn(phase, &stop).await {

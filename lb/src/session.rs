@@ -1,17 +1,22 @@
 //! The control plane session, which receives routing tables and sends reports.
 //!
-//! Every message is self-contained, so messages lost with a connection do not matter. Reports pass through a watch
-//! channel, so only the newest pending one is sent.
+//! A session begins with a complete message in each direction, so messages lost with a connection do not matter. Reports pass through
+//! a watch channel, so only the newest pending one is sent, with all counters that have changed since the one before.
 
 mod identity;
 
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use roadstead_client::{Backoff, ConnectError, ControlPlane};
+use roadstead_proto::counters::Counters;
 use roadstead_proto::lb::load_balancer_session_client::LoadBalancerSessionClient;
 use roadstead_proto::lb::{NodeReport, Table};
 use tokio::sync::{mpsc, watch};
 use tokio::time::{sleep, timeout};
+use tokio_stream::StreamExt as _;
 use tokio_stream::wrappers::WatchStream;
 use tokio_util::sync::CancellationToken;
 use tonic::Status;
@@ -40,10 +45,17 @@ enum SessionError {
     Closed,
 }
 
+/// What the control loop gives the session to send.
+#[derive(Debug)]
+pub(crate) struct Reports {
+    pub(crate) newest: watch::Receiver<NodeReport>,
+    pub(crate) counters: Arc<Mutex<Counters>>,
+}
+
 /// Keeps a session open until `stop`.
 pub(crate) async fn keep(
     control_plane: ControlPlane,
-    reports: watch::Receiver<NodeReport>,
+    reports: Reports,
     tables: mpsc::Sender<Table>,
     stop: CancellationToken,
 ) {
@@ -72,7 +84,7 @@ pub(crate) async fn keep(
 
 async fn converse(
     control_plane: &ControlPlane,
-    reports: &watch::Receiver<NodeReport>,
+    reports: &Reports,
     tables: &mpsc::Sender<Table>,
     backoff: &mut Backoff,
 ) -> SessionError {
@@ -80,7 +92,18 @@ async fn converse(
         let channel = control_plane.connect().await?;
         let mut client =
             LoadBalancerSessionClient::new(channel).max_decoding_message_size(MAX_BYTES);
-        let session = client.session(WatchStream::new(reports.clone()));
+        let takes_changes = Arc::new(AtomicBool::new(false));
+        let (counters, may_omit) = (
+            Arc::clone(&reports.counters),
+            Arc::downgrade(&takes_changes),
+        );
+        let outgoing = WatchStream::new(reports.newest.clone()).map_while(move |mut report| {
+            // The stream of an ended session must not take changes from the next one.
+            let needs_all = !may_omit.upgrade()?.load(Relaxed);
+            counters.lock().take_changes(&mut report, needs_all);
+            Some(report)
+        });
+        let session = client.session(outgoing);
         let response = timeout(OPEN_DEADLINE, session)
             .await
             .map_err(|_elapsed| SessionError::Slow)?;
@@ -88,8 +111,11 @@ async fn converse(
         while let Some(mut table) = stream.message().await? {
             backoff.reset();
             info!(revision = table.revision, "routing table received");
-            // Remove the server list, which does not affect routing and must not affect table equality.
-            control_plane.learn_servers(&std::mem::take(&mut table.servers));
+            // These do not affect routing, and must not affect table equality.
+            if table.base_revision == 0 {
+                control_plane.learn_servers(&std::mem::take(&mut table.servers));
+                takes_changes.store(std::mem::take(&mut table.takes_changes), Relaxed);
+            }
             if tables.send(table).await.is_err() {
                 break; // The control loop has ended, and we are about to be stopped.
             }

@@ -8,11 +8,12 @@ mod error;
 pub(crate) mod file;
 mod group;
 mod listener;
+pub(crate) mod received;
 mod rule;
 mod shared_port;
 mod udp_listener;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::sync::atomic::AtomicUsize;
 use std::sync::atomic::Ordering::Relaxed;
@@ -24,7 +25,7 @@ use sha2::{Digest, Sha256};
 use crate::addresses::Meter;
 use crate::balance::Algorithm;
 use crate::counts::Counts;
-use crate::routing::Rule;
+use crate::routing::{Forward, Rule};
 use crate::target::Target;
 use crate::tls::Keyring;
 use crate::traffic::Traffic;
@@ -37,13 +38,35 @@ pub(crate) use shared_port::SharedPort;
 pub(crate) use udp_listener::UdpListener;
 
 /// One immutable version of everything that decides where a request goes.
-#[derive(Debug, Default)]
+#[derive(Debug, Default, Clone)]
 pub(crate) struct RoutingTable {
     pub(crate) revision: u64,
     /// By port. Listeners that share a port are in the order of the control plane.
-    pub(crate) listeners: Vec<Listener>,
-    pub(crate) udp_listeners: Vec<UdpListener>,
+    pub(crate) listeners: Arc<[Listener]>,
+    pub(crate) udp_listeners: Arc<[UdpListener]>,
+    /// The rate limits of all listeners and web ACLs.
+    pub(crate) meters: Arc<[Arc<Meter>]>,
+    /// By ARN. Rules refer to them by position, so a table with other targets shares its listeners with the one before.
     pub(crate) groups: Vec<Arc<TargetGroup>>,
+}
+
+/// A rule's forward action, with the groups of one table.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Shares<'t> {
+    pub(crate) forward: &'t Forward<usize>,
+    pub(crate) table: &'t RoutingTable,
+}
+
+impl<'t> Shares<'t> {
+    /// Returns each group with its weight.
+    pub(crate) fn groups(self) -> impl Iterator<Item = (&'t Arc<TargetGroup>, u32)> + Clone {
+        let choices = self.forward.groups.iter();
+        choices.map(|choice| (&self.table.groups[choice.group], choice.weight))
+    }
+
+    pub(crate) fn choose(self, draw: u32) -> Option<&'t Arc<TargetGroup>> {
+        Some(&self.table.groups[*self.forward.choose(draw)?])
+    }
 }
 
 #[derive(Debug)]
@@ -59,7 +82,7 @@ pub(crate) struct Listener {
     pub(crate) meter: Option<Arc<Meter>>,
     pub(crate) web_acl: Option<WebAcl>,
     pub(crate) identity: Arc<ListenerIdentity>,
-    pub(crate) rules: Vec<Rule<Arc<TargetGroup>>>,
+    pub(crate) rules: Vec<Rule<usize>>,
     /// Whether clients need a certificate.
     pub(crate) verifies_clients: bool,
     pub(crate) restrictions: Option<Box<Restrictions>>,
@@ -71,6 +94,8 @@ pub(crate) struct Listener {
 #[derive(Debug)]
 pub(crate) struct ListenerIdentity {
     pub(crate) arn: String,
+    /// Its position in the newest table. It only saves a search.
+    pub(crate) position: AtomicUsize,
     pub(crate) traffic: Traffic,
 }
 
@@ -129,15 +154,34 @@ pub(crate) enum Stickiness {
 impl RoutingTable {
     /// Returns the first listener on `port`.
     pub(crate) fn listener(&self, port: u16) -> Option<&Listener> {
-        let mut listeners = self.listeners.iter();
-        listeners.find(|listener| listener.port == port)
+        let start = self
+            .listeners
+            .partition_point(|listener| listener.port < port);
+        self.listeners
+            .get(start)
+            .filter(|listener| listener.port == port)
     }
 
     /// Returns a listener's current version, unless it was deleted or has left `port`.
     pub(crate) fn find(&self, port: u16, identity: &Arc<ListenerIdentity>) -> Option<&Listener> {
-        let mut listeners = self.listeners.iter();
-        listeners
-            .find(|listener| listener.port == port && Arc::ptr_eq(&listener.identity, identity))
+        let is_it = |listener: &&Listener| {
+            listener.port == port && Arc::ptr_eq(&listener.identity, identity)
+        };
+        let expected = self
+            .listeners
+            .get(identity.position.load(Relaxed))
+            .filter(is_it);
+        expected.or_else(|| self.listeners_on(port).iter().find(is_it))
+    }
+
+    pub(crate) fn position_of_group(&self, arn: &str) -> Option<usize> {
+        self.groups
+            .binary_search_by(|group| group.arn.as_str().cmp(arn))
+            .ok()
+    }
+
+    pub(crate) fn group(&self, arn: &str) -> Option<&Arc<TargetGroup>> {
+        Some(&self.groups[self.position_of_group(arn)?])
     }
 
     /// Returns the listeners on `port`, at the positions that its [`SharedPort`] uses.
@@ -153,25 +197,15 @@ impl RoutingTable {
 
     /// Forgets clients that have not made a request for a while.
     pub(crate) fn forget_idle(&self, now: Instant) {
-        let meters = self
-            .listeners
-            .iter()
-            .filter_map(|listener| listener.meter.as_ref());
-        let web_acls = self
-            .listeners
-            .iter()
-            .filter_map(|listener| listener.web_acl.as_ref());
-        meters
-            .chain(web_acls.flat_map(WebAcl::meters))
-            .for_each(|meter| meter.forget_idle(now));
+        self.meters.iter().for_each(|meter| meter.forget_idle(now));
     }
 }
 
 impl Listener {
-    /// Returns its counts since the start of the process.
-    pub(crate) fn report(&self) -> lb::Traffic {
-        let ListenerIdentity { arn, traffic } = &*self.identity;
-        traffic.report(arn, &self.port.to_string())
+    pub(crate) fn meters(&self) -> impl Iterator<Item = &Arc<Meter>> {
+        self.meter
+            .iter()
+            .chain(self.web_acl.iter().flat_map(WebAcl::meters))
     }
 }
 
@@ -243,11 +277,7 @@ pub(crate) struct Draft {
 impl Draft {
     /// Validates a table and loads its certificates into the keyring.
     pub(crate) fn read(table: &lb::Table, keyring: &mut Keyring) -> Result<Self, TableError> {
-        let groups: Vec<GroupDraft> = table
-            .target_groups
-            .iter()
-            .map(group::read)
-            .collect::<Result<_, _>>()?;
+        let groups = Self::read_groups(table)?;
         let mut transports = BTreeMap::new();
         for group in &groups {
             let before = transports.insert(group.arn.as_str(), group.transport);
@@ -259,6 +289,7 @@ impl Draft {
         keyring.take(table)?;
         let mut listeners = BTreeMap::<u16, Vec<ListenerDraft>>::new();
         let (mut udp_listeners, ip_sets) = (Vec::new(), IpSets::new(&table.ip_sets));
+        let (mut names, mut uniform_ports) = (BTreeSet::new(), BTreeMap::new());
         for listener in &table.listeners {
             if listener.protocol == "UDP" {
                 udp_listeners.push(UdpListener::read(listener, &transports)?);
@@ -266,7 +297,14 @@ impl Draft {
             }
             let (port, draft) = listener::read(listener, &transports, &ip_sets, keyring)?;
             let earlier = listeners.entry(port).or_default();
-            if !earlier.iter().all(|other| draft.can_join(other)) {
+            // Comparing each of thousands of sites with all others would be slow.
+            let is_uniform = uniform_ports.entry(port).or_insert(true);
+            *is_uniform &= earlier
+                .first()
+                .is_none_or(|first| draft.can_share_with(first));
+            if !names.insert((port, &listener.listener_arn))
+                || !(*is_uniform || earlier.iter().all(|other| draft.can_join(other)))
+            {
                 return Err(TableError::PortTwice { port });
             }
             earlier.push(draft);
@@ -278,6 +316,10 @@ impl Draft {
             listeners,
             groups,
         })
+    }
+
+    pub(crate) fn read_groups(table: &lb::Table) -> Result<Vec<GroupDraft>, TableError> {
+        table.target_groups.iter().map(group::read).collect()
     }
 }
 

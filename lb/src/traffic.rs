@@ -2,9 +2,12 @@
 //!
 //! Each worker writes only to its own shard. Readers sum the shards.
 
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::time::Duration;
 
 use http::StatusCode;
+use parking_lot::Mutex;
 use roadstead_proto::lb;
 
 use crate::counter::Counter;
@@ -57,7 +60,20 @@ impl CountedAnswer {
 #[derive(Debug)]
 pub(crate) struct Traffic {
     shards: Box<[Shard]>,
+    /// While it is false, the next change adds the subject to its list.
+    is_listed: AtomicBool,
+    list: Option<(Subject, ActivityList)>,
 }
+
+/// A listener by its port and ARN, or a target group by its ARN.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Subject {
+    Listener(u16, String),
+    Group(String),
+}
+
+/// The subjects whose counters have changed, so that a report need not read all others.
+pub(crate) type ActivityList = Arc<Mutex<Vec<Subject>>>;
 
 #[derive(Debug, Default)]
 #[repr(align(64))]
@@ -101,7 +117,38 @@ impl Traffic {
     pub(crate) fn new(workers: usize) -> Self {
         Self {
             shards: (0..workers).map(|_| Shard::default()).collect(),
+            is_listed: AtomicBool::new(true),
+            list: None,
         }
+    }
+
+    pub(crate) fn listed(workers: usize, subject: Subject, list: &ActivityList) -> Self {
+        Self {
+            is_listed: AtomicBool::new(false),
+            list: Some((subject, Arc::clone(list))),
+            ..Self::new(workers)
+        }
+    }
+
+    #[inline]
+    pub(crate) fn note_activity(&self) {
+        if !self.is_listed.load(Relaxed) {
+            self.add_to_list();
+        }
+    }
+
+    #[cold]
+    fn add_to_list(&self) {
+        if let Some((subject, list)) = &self.list
+            && !self.is_listed.swap(true, Relaxed)
+        {
+            list.lock().push(subject.clone());
+        }
+    }
+
+    /// Makes the next change list the subject again. A change at this very moment may not, so read the counters once more later.
+    pub(crate) fn unlist(&self) {
+        self.is_listed.store(false, Relaxed);
     }
 
     pub(crate) fn workers(&self) -> usize {
@@ -110,6 +157,7 @@ impl Traffic {
 
     /// Counts a response.
     pub(crate) fn answered(&self, worker: usize, answer: CountedAnswer) {
+        self.note_activity();
         let shard = &self.shards[worker];
         match answer.by {
             ResponseOrigin::LoadBalancer => shard.by_load_balancer[answer.class].add(1),
@@ -123,19 +171,23 @@ impl Traffic {
 
     /// Counts a 502, 503 or 504 that the load balancer sent because no target answered.
     pub(crate) fn gateway_error(&self, worker: usize) {
+        self.note_activity();
         let [.., server_errors] = &self.shards[worker].by_load_balancer;
         server_errors.add(1);
     }
 
     pub(crate) fn failed(&self, worker: usize) {
+        self.note_activity();
         self.shards[worker].failed.add(1);
     }
 
     pub(crate) fn retried(&self, worker: usize) {
+        self.note_activity();
         self.shards[worker].retried.add(1);
     }
 
     pub(crate) fn sent(&self, worker: usize, bytes: u64) {
+        self.note_activity();
         self.shards[worker].sent.add(bytes);
     }
 

@@ -17,9 +17,11 @@
 
 mod blob;
 pub mod container_log;
+pub mod counters;
 mod desired_tasks;
 mod document;
 mod json;
+mod network_view;
 pub mod pull_failure;
 mod role_report;
 pub mod rpc;

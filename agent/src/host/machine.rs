@@ -53,6 +53,7 @@ pub(crate) fn register(config: &Config, container_instance_id: &str) -> Register
         // Each session fills in the latest value.
         network: None,
         known_tasks: None,
+        takes_fixed_names: true,
         gpu_ids: Vec::new(),
     }
 }

@@ -5,6 +5,7 @@
 
 mod answers;
 mod clock;
+mod counters;
 mod queue;
 mod trials;
 
@@ -13,9 +14,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use parking_lot::Mutex;
-use roadstead_core::id::{ContainerInstanceId, DeploymentId, NodeId};
+use roadstead_core::id::{ContainerInstanceId, NodeId};
 use roadstead_core::state::service::comparison::Comparison;
-use roadstead_core::state::service::{Counts, Deployment, TrafficAnalysis};
+use roadstead_core::state::service::{Deployment, TrafficAnalysis};
 use roadstead_core::verdict::{NodeView, TargetView};
 use roadstead_proto::agent::AgentInstruction;
 use roadstead_proto::lb::NodeReport;
@@ -25,6 +26,7 @@ use tokio_util::sync::CancellationToken;
 
 use answers::Windows;
 use clock::Clock;
+use counters::NodeCounters;
 use queue::Queue;
 
 /// Grace period for finding a new leader. If the old one loses power, an agent only notices after its keepalive times
@@ -104,11 +106,9 @@ pub(crate) struct NodeSession {
 struct Node {
     heard: Duration,
     view: Arc<NodeView>,
-    /// The unprocessed report.
+    /// The last report, without its counters.
     report: Arc<NodeReport>,
-    /// Counted by earlier incarnations of the node.
-    before: BTreeMap<DeploymentId, Counts>,
-    counts: BTreeMap<DeploymentId, Counts>,
+    counters: NodeCounters,
 }
 
 impl Presence {
@@ -271,39 +271,32 @@ impl Presence {
         }
     }
 
-    /// Records a full report from a load balancer.
-    pub(crate) fn node_reported(
-        &self,
-        id: NodeId,
-        report: NodeReport,
-        view: NodeView,
-        counts: BTreeMap<DeploymentId, Counts>,
-    ) {
-        let mut inner = self.inner.lock();
-        let mut before = BTreeMap::new();
-        let known = inner.nodes.remove(&id);
-        let last = known.as_ref().map(|known| &*known.report);
-        inner.windows.add(last, &report, crate::clock::now());
-        inner.trials.add_node(&report);
-        if let Some(known) = known {
-            before = known.before;
-            if known.report.incarnation != report.incarnation {
-                for (deployment, counted) in known.counts {
-                    add(before.entry(deployment).or_default(), counted);
+    /// Records a report from a load balancer.
+    pub(crate) fn node_reported(&self, id: NodeId, mut report: NodeReport, view: NodeView) {
+        let inner = &mut *self.inner.lock();
+        let mut counters = inner
+            .nodes
+            .remove(&id)
+            .map_or_else(NodeCounters::default, |known| {
+                if known.report.incarnation == report.incarnation {
+                    known.counters
+                } else {
+                    known.counters.restarted()
                 }
-            }
-        }
-        let heard = inner.clock.now();
-        inner.nodes.insert(
-            id,
-            Node {
-                heard,
-                view: Arc::new(view),
-                report: Arc::new(report),
-                before,
-                counts,
-            },
-        );
+            });
+        inner
+            .windows
+            .add(&counters.all, &report, crate::clock::now());
+        inner.trials.add_node(&report);
+        counters.take_from(&mut report);
+
+        let node = Node {
+            heard: inner.clock.now(),
+            view: Arc::new(view),
+            report: Arc::new(report),
+            counters,
+        };
+        inner.nodes.insert(id, node);
         for watcher in &inner.watchers {
             watcher.send_replace(());
         }
@@ -326,12 +319,13 @@ impl Presence {
             .collect()
     }
 
-    /// Returns the latest unprocessed report of each connected load balancer.
+    /// Returns the latest report of each connected load balancer, without its counters.
     pub(crate) fn reports(&self) -> Vec<Arc<NodeReport>> {
         let inner = self.inner.lock();
-        let connected = inner.node_sessions.keys();
-        let nodes = connected.filter_map(|id| inner.nodes.get(id));
-        nodes.map(|node| Arc::clone(&node.report)).collect()
+        inner
+            .connected_nodes()
+            .map(|node| Arc::clone(&node.report))
+            .collect()
     }
 
     /// Compares a deployment's responses with those of its source.
@@ -341,22 +335,6 @@ impl Presence {
         analysis: TrafficAnalysis,
     ) -> Option<Comparison> {
         self.inner.lock().windows.compare(deployment, analysis)
-    }
-
-    /// Returns a deployment's request counts, summed over all load balancers.
-    pub(crate) fn counts(&self, deployment: DeploymentId) -> Counts {
-        let inner = self.inner.lock();
-        let counted = inner
-            .nodes
-            .values()
-            .flat_map(|node| [&node.before, &node.counts]);
-        counted.filter_map(|counts| counts.get(&deployment)).fold(
-            Counts::default(),
-            |mut sum, counts| {
-                add(&mut sum, *counts);
-                sum
-            },
-        )
     }
 }
 
@@ -368,14 +346,6 @@ impl Inner {
             Arc::make_mut(&mut node.view).retain(|_, view| matches!(view, TargetView::Serving(_)));
         }
     }
-}
-
-fn add(sum: &mut Counts, more: Counts) {
-    sum.served += more.served;
-    sum.retried += more.retried;
-    sum.failed += more.failed;
-    sum.cut += more.cut;
-    sum.server_errors += more.server_errors;
 }
 
 #[cfg(test)]

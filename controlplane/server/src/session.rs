@@ -9,6 +9,7 @@ mod agent_secrets;
 pub(crate) mod agent_volumes;
 mod load_balancer;
 mod load_balancer_certificates;
+mod load_balancer_changes;
 mod load_balancer_convert;
 mod load_balancer_filters;
 mod load_balancer_rollouts;

@@ -13,8 +13,7 @@ use super::tried::RetryState;
 use crate::balance::drawn;
 use crate::client::Client;
 use crate::probe;
-use crate::routing::Forward;
-use crate::table::{RoutingTable, TargetGroup};
+use crate::table::{RoutingTable, Shares, TargetGroup};
 use crate::upstream::X_ROADSTEAD_STAY;
 
 /// Returns whether a request must stay in this region. Health checks must, because they test this region.
@@ -33,19 +32,10 @@ pub(super) fn note_rate_limit(client: &Client, headers: &HeaderMap, now: Instant
 }
 
 /// Chooses among the groups of this region.
-pub(super) fn own_group(
-    forward: &Forward<Arc<TargetGroup>>,
-    draw: u32,
-) -> Option<&Arc<TargetGroup>> {
-    let own = forward
-        .groups
-        .iter()
-        .filter(|weighted| !weighted.group.remote);
+pub(super) fn own_group(shares: Shares<'_>, draw: u32) -> Option<&Arc<TargetGroup>> {
+    let own = shares.groups().filter(|(group, _)| !group.remote);
     // Rotate the number, because its current value just selected a remote group.
-    drawn(
-        draw.rotate_left(8),
-        own.map(|weighted| (&weighted.group, weighted.weight)),
-    )
+    drawn(draw.rotate_left(8), own)
 }
 
 /// Returns the failover group to use instead of `group`, if any. A paused group queues its requests instead.
@@ -64,6 +54,6 @@ pub(super) fn failover<'a>(
     if serves(group) || group.waiting.paused_until > Some(now) {
         return None;
     }
-    let other = table.groups.iter().find(|other| other.arn == *arn)?;
+    let other = table.group(arn)?;
     ((tried.may_leave || !other.remote) && serves(other)).then_some(other)
 }

@@ -13,6 +13,7 @@ use super::{LocalResponse, elsewhere, filter, rule, select};
 use crate::balance::{self, Standing, Targets};
 use crate::client::Responder;
 use crate::routing::{self, Action, Filters, RequestAttributes};
+use crate::table::Shares;
 use crate::table::TargetGroup;
 use crate::target::{Target, Ticket};
 
@@ -179,8 +180,11 @@ impl<'a> Search<'a> {
                     .ok_or(Refusal::NoTarget)?;
                 return Ok(Decision::Filter(rule.priority, filters));
             }
-            let forward = match &rule.action {
-                Action::Forward(forward) => forward,
+            let shares = match &rule.action {
+                Action::Forward(forward) => Shares {
+                    forward,
+                    table: &table,
+                },
                 Action::Redirect(redirect) => {
                     return Err(rule::redirect(redirect, asked, client, rule.priority));
                 }
@@ -193,12 +197,12 @@ impl<'a> Search<'a> {
                     && !target.is_draining()
                     && !tried.excludes(target)
             };
-            let mut group = stickiness::group(asked.headers, forward)
-                .or_else(|| stickiness::group_of_target(asked.headers, forward, is_available))
+            let mut group = stickiness::group(asked.headers, shares)
+                .or_else(|| stickiness::group_of_target(asked.headers, shares, is_available))
                 .or_else(|| {
-                    let drawn = forward.choose(self.draw)?;
+                    let drawn = shares.choose(self.draw)?;
                     Some(drawn.rollout.as_ref().map_or(drawn, |rollout| {
-                        versions::steer_group(forward, drawn, rollout, asked)
+                        versions::steer_group(shares, drawn, rollout, asked)
                     }))
                 })
                 .ok_or(Refusal::NoTarget)?;
@@ -206,7 +210,7 @@ impl<'a> Search<'a> {
                 let stays = elsewhere::must_stay(asked.headers);
                 tried.may_leave = !stays;
                 if stays && group.remote {
-                    group = elsewhere::own_group(forward, self.draw).ok_or(Refusal::NoTarget)?;
+                    group = elsewhere::own_group(shares, self.draw).ok_or(Refusal::NoTarget)?;
                 }
                 group = elsewhere::failover(&table, group, tried, now).unwrap_or(group);
             }
@@ -228,7 +232,7 @@ impl<'a> Search<'a> {
             let draw = self.draw.rotate_left(16);
             let (chosen, visit) = if group.rollout.is_some() {
                 Visit::begin(
-                    forward,
+                    shares,
                     group,
                     &seen,
                     asked,
@@ -258,7 +262,7 @@ impl<'a> Search<'a> {
                         Ticket::begin(target, group.counts.as_ref(), client.worker)
                     {
                         self.visit = visit;
-                        let sticky = Sticky::to(forward, group, target);
+                        let sticky = Sticky::to(shares, group, target);
                         return Ok(Decision::Go(Picked { ticket, sticky }));
                     }
                 }

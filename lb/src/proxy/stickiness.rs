@@ -7,16 +7,13 @@ use http::header::{COOKIE, SET_COOKIE};
 use http::{HeaderMap, HeaderValue};
 use roadstead_http1::Headers;
 
-use crate::routing::Forward;
-use crate::table::{Stickiness, TargetGroup};
+use crate::table::{Shares, Stickiness, TargetGroup};
 use crate::target::Target;
 
 const GROUP: &str = "AWSALBTG";
 const TARGET: &str = "AWSALB";
 /// Used together with a cookie of the application.
 const APPLICATION: &str = "AWSALBAPP-0";
-
-type Shares = Forward<Arc<TargetGroup>>;
 
 /// The group and target to record in stickiness cookies.
 #[derive(Debug)]
@@ -27,26 +24,27 @@ pub(super) struct Sticky {
 }
 
 /// Returns the group named by the client's cookie, if it still receives traffic.
-pub(super) fn group<'a>(headers: &HeaderMap, forward: &'a Shares) -> Option<&'a Arc<TargetGroup>> {
-    forward.stickiness?;
+pub(super) fn group<'a>(headers: &HeaderMap, shares: Shares<'a>) -> Option<&'a Arc<TargetGroup>> {
+    shares.forward.stickiness?;
     let mark = cookie(headers, GROUP)?;
-    let mut groups = forward.groups.iter().filter(|choice| choice.weight > 0);
-    let found = groups.find(|choice| choice.group.mark == mark);
-    found.map(|choice| &choice.group)
+    let found = shares
+        .groups()
+        .find(|(group, weight)| *weight > 0 && group.mark == mark);
+    found.map(|(group, _)| group)
 }
 
 /// Returns the group of the client's target, if the rule has several groups, the group has a weight and the target `is_available`.
 /// A deployment splits a rule between two groups without turning on the rule's own stickiness.
 pub(super) fn group_of_target<'a>(
     headers: &HeaderMap,
-    forward: &'a Shares,
+    shares: Shares<'a>,
     is_available: impl Fn(&Arc<Target>) -> bool,
 ) -> Option<&'a Arc<TargetGroup>> {
-    if forward.groups.len() < 2 {
+    if shares.forward.groups.len() < 2 {
         return None;
     }
-    let choices = forward.groups.iter().filter(|choice| choice.weight > 0);
-    choices.map(|choice| &choice.group).find(|group| {
+    let choices = shares.groups().filter(|(_, weight)| *weight > 0);
+    choices.map(|(group, _)| group).find(|group| {
         target(headers, group).is_some_and(|index| is_available(&group.targets[index]))
     })
 }
@@ -67,7 +65,7 @@ pub(super) fn target(headers: &HeaderMap, group: &TargetGroup) -> Option<usize> 
 impl Sticky {
     /// Returns the stickiness to record, or `None` if stickiness is disabled.
     pub(super) fn to(
-        forward: &Shares,
+        Shares { forward, .. }: Shares<'_>,
         group: &Arc<TargetGroup>,
         target: &Arc<Target>,
     ) -> Option<Self> {

@@ -87,6 +87,7 @@ impl Turn {
                 let entered = group.room.enter(waiting.max);
                 let (waiter, before) = entered.ok_or(Refusal::Overload)?;
                 self.waiter = Some(waiter);
+                group.traffic.note_activity();
                 if before == 0 && group.targets.iter().all(|target| target.is_draining()) {
                     group.room.report_now();
                 }

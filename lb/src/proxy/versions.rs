@@ -18,25 +18,22 @@ use super::refusal::Refusal;
 use super::tried::RetryState;
 use crate::balance::{self, Standing, Targets};
 use crate::counts::trial::Route;
-use crate::routing::{Forward, RequestAttributes};
-use crate::table::{Rollout, TargetGroup};
+use crate::routing::RequestAttributes;
+use crate::table::{Rollout, Shares, TargetGroup};
 use crate::target::Ticket;
 
 /// One client can outweigh all others. It is balanced as usual while its version has this many more requests for each target, on top of
 /// twice the other version's.
 const MAX_IMBALANCE: u64 = 8;
 
-type Shares = Forward<Arc<TargetGroup>>;
 /// The result of one attempt. `None` means that the request is retried.
 type Attempt = Result<Option<TargetAnswer>, Refusal>;
 
 /// Returns the group that has the other version, if that is another one and the rule leads to it.
-fn other_group<'a>(forward: &'a Shares, rollout: &Rollout) -> Option<(&'a Arc<TargetGroup>, u32)> {
-    let choice = forward
-        .groups
-        .iter()
-        .find(|choice| choice.group.arn == rollout.settings.other_group_arn)?;
-    Some((&choice.group, choice.weight))
+fn other_group<'a>(shares: Shares<'a>, rollout: &Rollout) -> Option<(&'a Arc<TargetGroup>, u32)> {
+    shares
+        .groups()
+        .find(|(group, _)| group.arn == rollout.settings.other_group_arn)
 }
 
 /// Returns whether the client should get the new version, or `None` if either will do.
@@ -48,12 +45,12 @@ fn wants_new(rollout: &Rollout, request: &RequestAttributes<'_>) -> Option<bool>
 /// Corrects a random choice between the two groups of a canary or linear deployment.
 #[cold]
 pub(super) fn steer_group<'a>(
-    forward: &'a Shares,
+    shares: Shares<'a>,
     drawn: &'a Arc<TargetGroup>,
     rollout: &Rollout,
     request: &RequestAttributes<'_>,
 ) -> &'a Arc<TargetGroup> {
-    match (other_group(forward, rollout), wants_new(rollout, request)) {
+    match (other_group(shares, rollout), wants_new(rollout, request)) {
         (Some((other, 1..)), Some(is_new)) if !rollout.is_new.contains(&is_new) => other,
         _ => drawn,
     }
@@ -109,7 +106,7 @@ impl Visit {
     /// Chooses a target. `sticky` is the one that the client's cookie names, and `turn` and `draw` are those of [`balance::pick`].
     #[cold]
     pub(super) fn begin(
-        forward: &Shares,
+        shares: Shares<'_>,
         group: &Arc<TargetGroup>,
         all: &impl Targets,
         request: &RequestAttributes<'_>,
@@ -155,7 +152,7 @@ impl Visit {
         let is_new = rollout.is_new[index];
         let visit = Self {
             group: Arc::clone(group),
-            other: Arc::clone(other_group(forward, rollout).map_or(group, |(other, _)| other)),
+            other: Arc::clone(other_group(shares, rollout).map_or(group, |(other, _)| other)),
             is_new,
             is_control: !is_new
                 && (is_diverted || (wants_new == Some(true) && pick(true).is_none())),

@@ -1,9 +1,12 @@
 //! Persists the last known good table, which is served when starting without the control plane.
 //!
+//! A rollout rewrites only a second file, with the target groups that have changed since. Older versions do not read it, so a process
+//! saves the table whole before it stops or hands over.
+//!
 //! The table contains private keys, so `durable` makes it readable only by its owner.
 
 use std::path::{Path, PathBuf};
-use std::sync::Arc;
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 use std::{fs, io};
 
@@ -13,7 +16,10 @@ use roadstead_proto::lb::Table;
 use tokio::sync::watch;
 use tracing::warn;
 
+use super::received::ReceivedTable;
+
 const NAME: &str = "table.pb";
+const CHANGES: &str = "table-changes.pb";
 /// The time between two attempts to save the table.
 const RETRY: Duration = Duration::from_secs(1);
 
@@ -36,7 +42,18 @@ pub(crate) enum DiskError {
 
 /// Returns the table that was saved last; `None` if none was.
 pub(crate) fn load(data_dir: &Path) -> Result<Option<Table>, DiskError> {
-    let path = data_dir.join(NAME);
+    let Some(mut table) = read(data_dir.join(NAME))?.map(ReceivedTable::new) else {
+        return Ok(None);
+    };
+    // After a crash, the changes may belong to an earlier table.
+    if let Some(changes) = read(data_dir.join(CHANGES))?.filter(|changes| table.is_base_of(changes))
+    {
+        table.add(changes);
+    }
+    Ok(Some(table.into_whole()))
+}
+
+fn read(path: PathBuf) -> Result<Option<Table>, DiskError> {
     let bytes = match fs::read(&path) {
         Ok(bytes) => bytes,
         Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
@@ -53,7 +70,7 @@ pub(crate) fn load(data_dir: &Path) -> Result<Option<Table>, DiskError> {
 #[derive(Debug, Clone, Default)]
 pub(crate) struct AppliedTable {
     pub(crate) number: u64,
-    pub(crate) table: Arc<Table>,
+    pub(crate) table: ReceivedTable,
 }
 
 /// The control loop's channels to the task that saves tables.
@@ -73,13 +90,14 @@ pub(crate) async fn keep_saved(
     mut newest: watch::Receiver<AppliedTable>,
     saved: watch::Sender<u64>,
 ) {
+    let mut on_disk = Weak::new();
     while newest.changed().await.is_ok() {
         let AppliedTable { number, table } = newest.borrow_and_update().clone();
-        let path = data_dir.join(NAME);
-        let replaced =
-            tokio::task::spawn_blocking(move || durable::replace(&path, &table.encode_to_vec()));
-        match replaced.await {
+        let (whole, directory) = (Arc::downgrade(&table.whole), data_dir.clone());
+        let has_whole = on_disk.ptr_eq(&whole);
+        match tokio::task::spawn_blocking(move || save(&directory, &table, has_whole)).await {
             Ok(Ok(())) => {
+                on_disk = whole;
                 saved.send_replace(number);
             }
             Ok(Err(error)) => {
@@ -96,8 +114,22 @@ pub(crate) async fn keep_saved(
     }
 }
 
+fn save(data_dir: &Path, table: &ReceivedTable, has_whole: bool) -> io::Result<()> {
+    if !has_whole {
+        durable::replace(&data_dir.join(NAME), &table.whole.encode_to_vec())?;
+    }
+    let path = data_dir.join(CHANGES);
+    match &table.changes {
+        Some(changes) => durable::replace(&path, &changes.encode_to_vec()),
+        None if path.exists() => fs::remove_file(path),
+        None => Ok(()),
+    }
+}
+
 #[cfg(test)]
 mod tests {
+    use roadstead_proto::lb::TargetGroup;
+
     use super::*;
 
     #[test]
@@ -123,11 +155,54 @@ mod tests {
         tokio::spawn(keep_saved(directory.path().to_owned(), to_save, saver));
         newest.send_replace(AppliedTable {
             number: 1,
-            table: Arc::new(Table::default()),
+            table: ReceivedTable::default(),
         });
         saved.wait_for(|number| *number == 1).await.unwrap();
         let file = fs::metadata(directory.path().join(NAME)).unwrap();
         assert_eq!(file.permissions().mode() & 0o777, 0o600);
+    }
+
+    #[test]
+    fn changes_are_loaded_only_with_their_own_table() {
+        let table =
+            |revision, base_revision, groups: std::ops::Range<u32>, deployment: &str| Table {
+                revision,
+                base_revision,
+                target_groups: Vec::from_iter(groups.map(|number| TargetGroup {
+                    target_group_arn: number.to_string(),
+                    deployment: deployment.to_owned(),
+                    ..TargetGroup::default()
+                })),
+                ..Table::default()
+            };
+        let directory = tempfile::tempdir().unwrap();
+        let loaded = || {
+            let table = load(directory.path()).unwrap().unwrap();
+            let groups = table.target_groups.iter().take(3);
+            (
+                table.revision,
+                String::from_iter(groups.map(|group| group.deployment.as_str())),
+            )
+        };
+
+        let mut received = ReceivedTable::new(table(5, 0, 0..20, "a"));
+        received.add(table(6, 5, 0..2, "b"));
+        save(directory.path(), &received, false).unwrap();
+        received.add(table(7, 6, 1..2, "c"));
+        save(directory.path(), &received, true).unwrap();
+        assert_eq!(
+            read(directory.path().join(NAME)).unwrap().unwrap().revision,
+            5
+        );
+        assert_eq!(loaded(), (7, "bca".to_owned()));
+
+        // As an older version would, or a process that crashed before it removed the changes.
+        durable::replace(
+            &directory.path().join(NAME),
+            &table(9, 0, 0..20, "d").encode_to_vec(),
+        )
+        .unwrap();
+        assert_eq!(loaded(), (9, "ddd".to_owned()));
     }
 
     #[test]

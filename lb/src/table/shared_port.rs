@@ -1,7 +1,7 @@
 //! Selects one of the listeners that share a port, by the connection's local address and the requested host name.
 
 use std::cmp::Reverse;
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 use std::net::IpAddr;
 
 use roadstead_proto::lb;
@@ -44,6 +44,8 @@ impl Claims {
 #[derive(Debug)]
 pub(crate) struct SharedPort {
     addresses: Vec<Vec<IpAddr>>,
+    /// The addresses that any of them has.
+    taken: HashSet<IpAddr>,
     /// By name in lower case, in order of precedence.
     exact: HashMap<String, Vec<usize>>,
     /// In order of precedence: the longest first.
@@ -74,6 +76,11 @@ impl SharedPort {
         let patterns = patterns.into_iter();
         Some(Self {
             addresses: claims.iter().map(|claim| claim.addresses.clone()).collect(),
+            taken: claims
+                .iter()
+                .flat_map(|claim| &claim.addresses)
+                .copied()
+                .collect(),
             exact,
             patterns: patterns
                 .map(|(pattern, position)| (Pattern::folding(pattern), position))
@@ -82,22 +89,18 @@ impl SharedPort {
     }
 
     pub(crate) fn has_addresses(&self) -> bool {
-        self.addresses.iter().any(|own| !own.is_empty())
+        !self.taken.is_empty()
     }
 
     /// Returns the listeners that a connection to `local` can reach. The first one gets the names that none of them claims.
     pub(crate) fn reachable(&self, local: Option<IpAddr>) -> impl Iterator<Item = usize> + Clone {
-        let is_taken = |address: &IpAddr| {
-            self.addresses
-                .iter()
-                .flatten()
-                .any(|candidate| candidate == address)
-        };
-        let taken = local.filter(is_taken);
-        (0..self.addresses.len()).filter(move |position| {
-            let own = &self.addresses[*position];
-            taken.map_or(own.is_empty(), |address| own.contains(&address))
-        })
+        (0..self.addresses.len()).filter(move |position| self.reaches(local, *position))
+    }
+
+    fn reaches(&self, local: Option<IpAddr>, position: usize) -> bool {
+        let own = &self.addresses[position];
+        let taken = local.filter(|address| self.taken.contains(address));
+        taken.map_or(own.is_empty(), |address| own.contains(&address))
     }
 
     /// Returns the reachable listener that claims `host`.
@@ -111,8 +114,7 @@ impl SharedPort {
         let matching = patterns.filter(|(pattern, _)| pattern.matches(host.as_bytes()));
         let exact = exact.into_iter().flatten().copied();
         let mut claimants = exact.chain(matching.map(|(_, position)| *position));
-        let reachable = self.reachable(local);
-        claimants.find(|position| reachable.clone().any(|candidate| candidate == *position))
+        claimants.find(|position| self.reaches(local, *position))
     }
 }
 

@@ -136,11 +136,7 @@ fn admitting_listener(table: &RoutingTable, endpoints: Endpoints) -> Option<&Udp
 }
 
 fn find_group<'t>(table: &'t RoutingTable, arn: &str) -> Option<&'t TargetGroup> {
-    table
-        .groups
-        .iter()
-        .find(|group| group.arn == arn)
-        .map(AsRef::as_ref)
+    table.group(arn).map(AsRef::as_ref)
 }
 
 fn is_ready(target: &Target) -> bool {

@@ -158,7 +158,31 @@ impl Process {
         }
     }
 
-    fn receive(&mut self, table: Table) {
+    fn receive(&mut self, mut table: Table) {
+        if table.base_revision != 0 {
+            let mut whole = self
+                .table
+                .clone()
+                .expect("a session begins with a whole table");
+            // The process has refused the base as too old.
+            if whole.revision != table.base_revision {
+                assert!(whole.revision > table.base_revision, "changes skip a table");
+                return;
+            }
+            for group in &mut whole.target_groups {
+                let mut changed = table.target_groups.iter();
+                if let Some(new) =
+                    changed.find(|new| new.target_group_arn == group.target_group_arn)
+                {
+                    group.clone_from(new);
+                }
+            }
+            table = Table {
+                revision: table.revision,
+                ..whole
+            };
+        }
+
         let known = self.table.as_ref().map_or(0, |current| current.revision);
         if self.table.is_some() && table.revision <= known {
             return;
@@ -338,6 +362,8 @@ impl Process {
             targets: targets.collect(),
             counts: self.counts.values().cloned().collect(),
             incarnation: self.incarnation.clone(),
+            // The second one stands for an older load balancer.
+            takes_changes: self.number != 1,
             ..NodeReport::default()
         });
     }

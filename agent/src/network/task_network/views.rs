@@ -1,10 +1,12 @@
 //! State shared by the session, the task network loop and launches: the desired view, the applied view and the report.
 
+use std::collections::BTreeMap;
 use std::net::Ipv4Addr;
 use std::sync::Arc;
 use std::time::Duration;
 
-use roadstead_client::proto::agent::{NetworkReport, NetworkView};
+use parking_lot::Mutex;
+use roadstead_client::proto::agent::{NetworkReport, NetworkView, Records};
 use tokio::sync::watch;
 use tokio::time::timeout;
 
@@ -17,6 +19,8 @@ const DEADLINE: Duration = Duration::from_secs(30);
 #[derive(Debug, Default)]
 pub(crate) struct Views {
     wanted: watch::Sender<Option<Arc<NetworkView>>>,
+    /// The last ones that a view had.
+    fixed_names: Mutex<BTreeMap<String, Records>>,
     attempted: watch::Sender<bool>,
     in_force: watch::Sender<Option<AppliedView>>,
     report: watch::Sender<NetworkReport>,
@@ -37,6 +41,12 @@ impl Views {
         {
             view.peers.clone_from(&previous.peers);
         }
+
+        let mut fixed_names = self.fixed_names.lock();
+        if !std::mem::take(&mut view.keeps_fixed_names) {
+            *fixed_names = std::mem::take(&mut view.fixed_names);
+        }
+        view.add_names(fixed_names.clone());
         self.wanted.send_replace(Some(Arc::new(view)));
     }
 

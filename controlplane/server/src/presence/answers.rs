@@ -9,6 +9,7 @@ use roadstead_core::deployment::analysis::{self, ResponseStats, Window};
 use roadstead_core::id::DeploymentId;
 use roadstead_core::state::service::comparison::Comparison;
 use roadstead_core::state::service::{Deployment, TrafficAnalysis};
+use roadstead_proto::counters::Counters;
 use roadstead_proto::lb::{NodeReport, Traffic};
 
 /// A deployment is forgotten when no load balancer has reported it for this long.
@@ -22,24 +23,18 @@ pub(super) struct Windows(BTreeMap<String, (Timestamp, Window)>);
 
 impl Windows {
     /// Adds a load balancer's counts since its previous report.
-    pub(super) fn add(&mut self, last: Option<&NodeReport>, report: &NodeReport, now: Timestamp) {
-        let last = last.filter(|last| last.incarnation == report.incarnation);
-        let known = last.iter().flat_map(|last| &last.deployments);
-        let known: BTreeMap<_, _> = known
-            .map(|traffic| ((&traffic.arn, &traffic.name), traffic))
-            .collect();
+    pub(super) fn add(&mut self, known: &Counters, report: &NodeReport, now: Timestamp) {
         let nothing = Traffic::default();
         for traffic in &report.deployments {
-            let before = known
-                .get(&(&traffic.arn, &traffic.name))
-                .copied()
-                .unwrap_or(&nothing);
+            let before = known.deployments.get(traffic).unwrap_or(&nothing);
             let (reported, window) = self.0.entry(traffic.name.clone()).or_default();
             *reported = now;
             window.add(&growth(before, traffic, &report.bucket_bounds), now);
         }
-        self.0
-            .retain(|_, (reported, _)| now.since(*reported) < WINDOW_RETENTION);
+        if !report.has_only_changes {
+            self.0
+                .retain(|_, (reported, _)| now.since(*reported) < WINDOW_RETENTION);
+        }
     }
 
     pub(super) fn compare(

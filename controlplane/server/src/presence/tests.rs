@@ -1,6 +1,7 @@
 use futures_util::future::join_all;
-use roadstead_core::id::{TargetGroupName, TaskId};
+use roadstead_core::id::{DeploymentId, TargetGroupName, TaskId};
 use roadstead_core::state::task::TargetHealth;
+use roadstead_proto::lb::DeploymentCounts;
 use tokio::time::{Instant, sleep, timeout};
 
 use super::*;
@@ -10,18 +11,17 @@ fn counts_outlive_the_restart_of_a_load_balancer() {
     let presence = Presence::new();
     let deployment = DeploymentId(7);
     let report = |incarnation: &str, served| {
-        let counts = BTreeMap::from([(
-            deployment,
-            Counts {
-                served,
-                ..Counts::default()
-            },
-        )]);
+        let counts = DeploymentCounts {
+            deployment: deployment.to_string(),
+            served,
+            ..DeploymentCounts::default()
+        };
         let report = NodeReport {
             incarnation: incarnation.to_owned(),
+            counts: vec![counts],
             ..NodeReport::default()
         };
-        presence.node_reported(NodeId::new("lb"), report, NodeView::new(), counts);
+        presence.node_reported(NodeId::new("lb"), report, NodeView::new());
     };
     report("first", 10);
     report("first", 15);
@@ -40,7 +40,7 @@ fn what_a_load_balancer_has_let_go_of_holds_for_as_long_as_its_session() {
             (task("new"), TargetView::Serving(TargetHealth::Healthy)),
         ]);
         let report = NodeReport::default();
-        presence.node_reported(id.clone(), report, view, BTreeMap::new());
+        presence.node_reported(id.clone(), report, view);
     };
     let known = || presence.views()[&id].keys().cloned().collect::<Vec<_>>();
     let first = presence.node_joined(&id);

@@ -160,6 +160,7 @@ impl<L: Log> Agents<L> {
                 .is_some();
             !std::mem::take(&mut register.gpu_ids).is_empty() || has_snapshots
         };
+        let sent_view = crate::network::SentView::new(&register);
         let known = register.known_tasks.take();
         let reserve = register.memory_reserve_mib;
         let mut instance = agent_convert::registration(register)?;
@@ -190,7 +191,7 @@ impl<L: Log> Agents<L> {
             sent: None,
             known: known.map(|known| known.task_ids.iter().map(TaskId::new).collect()),
             views: leader_term.network.join(&id),
-            sent_peers: None,
+            sent_view,
             withholds_features,
         };
         leader_term.network.note_report(&id, report.as_ref());

@@ -3,9 +3,9 @@
 use std::pin::Pin;
 use std::sync::Arc;
 
-use roadstead_core::Command;
 use roadstead_core::id::NodeId;
 use roadstead_core::state::join::Role;
+use roadstead_core::{ClusterState, Command};
 use roadstead_proto::lb::load_balancer_session_server::LoadBalancerSession;
 use roadstead_proto::lb::{NodeReport, Table};
 use tokio::sync::mpsc;
@@ -17,11 +17,13 @@ use tracing::{info, warn};
 
 use super::agent_convert::bounded;
 use super::load_balancer_certificates::Certificates;
+use super::load_balancer_changes::SentTable;
 use super::{
     load_balancer_convert as convert, load_balancer_filters as filters,
     load_balancer_rollouts as rollouts, load_balancer_sharing as sharing,
 };
 use crate::access::caller;
+use crate::blocking::blocking;
 use crate::leader::{LeaderTerm, LeaderTerms};
 use crate::raft::Node;
 use crate::raft::log::{Endpoints, Log};
@@ -30,6 +32,7 @@ use crate::{clock, error, network};
 
 /// Capacity of each load balancer's table queue.
 const QUEUE: usize = 4;
+const MANY_ROUTES: usize = 100;
 
 /// Serves the sessions of load balancers.
 #[derive(Debug)]
@@ -142,30 +145,28 @@ impl<L: Log> Session<L> {
         S: Stream<Item = Result<NodeReport, Status>> + Unpin,
     {
         let (mut newest, mut servers) = (self.log.watch(), self.log.servers());
-        let shares_ports = first.shares_ports;
+        let (shares_ports, takes_changes) = (first.shares_ports, first.takes_changes);
+        let mut sent_table = None::<SentTable>;
         self.receive(first).await?;
         loop {
             let state = Arc::clone(&newest.borrow_and_update());
             let named = Arc::clone(&servers.borrow_and_update());
+            sent_table.iter_mut().for_each(|sent| sent.observe(&state));
+
             let current = Some((state.routing_version, Arc::clone(&named)));
             if self.sent != current {
-                let mut table = convert::table(&state, named.to_vec());
-                convert::add_documents(&mut table, &state)
-                    .map_err(|rejection| error::rejected(&rejection))?;
-                rollouts::add(&mut table, &state);
-                sharing::add(&mut table, &state);
-                if !shares_ports {
-                    sharing::remove_for_older_node(&mut table);
-                }
                 self.sent = current;
-                if let Some(sealing) = &self.sealing {
-                    self.certificates.add(&mut table, &state, sealing).await?;
-                    filters::add_secret_headers(&mut table, &state, sealing).await?;
-                    filters::add_logins(&mut table, &state, sealing).await?;
-                }
-                filters::add_web_acls(&mut table, &state);
-                filters::add_fallback_rules(&mut table);
-                network::table::adapt(&mut table, &state, &self.id);
+                let changes = sent_table
+                    .as_mut()
+                    .and_then(|sent| sent.take_changes(&self.id, &named));
+                let table = if let Some(changes) = changes {
+                    changes
+                } else {
+                    let table =
+                        Box::pin(self.whole_table(&state, named.to_vec(), shares_ports)).await?;
+                    sent_table = takes_changes.then(|| SentTable::new(&table, &state));
+                    table
+                };
                 let sent = self.tables.send(table).await;
                 sent.map_err(|_| Status::cancelled("the load balancer has hung up"))?;
             }
@@ -180,6 +181,42 @@ impl<L: Log> Session<L> {
                 changed = servers.changed() => changed.map_err(|_| Status::unavailable("the server stops"))?,
             }
         }
+    }
+
+    async fn whole_table(
+        &mut self,
+        state: &Arc<ClusterState>,
+        servers: Vec<String>,
+        shares_ports: bool,
+    ) -> Result<Table, Status> {
+        let own = Arc::clone(state);
+        let mut table = aside_if_large(state, move || {
+            let mut table = convert::table(&own, servers);
+            convert::add_documents(&mut table, &own)?;
+            rollouts::add(&mut table, &own);
+            sharing::add(&mut table, &own);
+            if !shares_ports {
+                sharing::remove_for_older_node(&mut table);
+            }
+            Ok(table)
+        })
+        .await
+        .map_err(|rejection| error::rejected(&rejection))?;
+
+        if let Some(sealing) = &self.sealing {
+            self.certificates.add(&mut table, state, sealing).await?;
+            filters::add_secret_headers(&mut table, state, sealing).await?;
+            filters::add_logins(&mut table, state, sealing).await?;
+        }
+
+        let (own, node) = (Arc::clone(state), self.id.clone());
+        let finish = move || {
+            filters::add_web_acls(&mut table, &own);
+            filters::add_fallback_rules(&mut table);
+            network::table::adapt(&mut table, &own, &node);
+            table
+        };
+        Ok(aside_if_large(state, finish).await)
     }
 
     async fn receive(&mut self, report: NodeReport) -> Result<(), Status> {
@@ -204,14 +241,26 @@ impl<L: Log> Session<L> {
                 .map_err(|rejection| error::rejected(&rejection))?;
         }
         let moved = network::report::node_report_command(&self.log.newest(), &self.id, &report);
-        let (view, counts) = convert::report(&report)?;
+        let view = convert::report(&report)?;
         self.leader_term
             .presence
-            .node_reported(self.id.clone(), report, view, counts);
+            .node_reported(self.id.clone(), report, view);
         if let Some(command) = moved {
             // Rejected if the node was just removed. Its next report restores both the node and its location.
             drop(self.log.write(command).await?);
         }
         Ok(())
+    }
+}
+
+/// Runs work on a large table on another thread, so that requests and heartbeats do not wait for it.
+async fn aside_if_large<T: Send + 'static>(
+    state: &ClusterState,
+    work: impl FnOnce() -> T + Send + 'static,
+) -> T {
+    if state.listeners.len() + state.target_groups.len() > MANY_ROUTES {
+        blocking(work).await
+    } else {
+        work()
     }
 }

@@ -1,15 +1,14 @@
 //! Conversions between core types and load balancer protocol messages.
 
-use std::collections::BTreeMap;
+use std::collections::BTreeSet;
 
 use base64::prelude::{BASE64_URL_SAFE_NO_PAD, Engine as _};
 use roadstead_core::arn::{self, Arns};
-use roadstead_core::id::{DeploymentId, NodeId, TargetGroupName, TaskId};
+use roadstead_core::id::{NodeId, TargetGroupName, TaskId};
 use roadstead_core::network::zones;
 use roadstead_core::state::document::acme::{Challenge, Method, Order};
 use roadstead_core::state::document::zone::Zone;
 use roadstead_core::state::load_balancer::{Listener, ListenerProtocol};
-use roadstead_core::state::service::Counts;
 use roadstead_core::state::target_group::{Stickiness, TargetHealthCheck};
 use roadstead_core::state::task::TargetHealth;
 use roadstead_core::targets::{self, GroupTargets};
@@ -58,6 +57,23 @@ pub(super) fn table(state: &ClusterState, servers: Vec<String>) -> lb::Table {
             .collect(),
         servers,
         region: state.identity.region.clone(),
+        takes_changes: true,
+        ..lb::Table::default()
+    }
+}
+
+/// Builds a table of only these target groups.
+pub(super) fn groups(state: &ClusterState, names: &BTreeSet<TargetGroupName>) -> lb::Table {
+    let arns = state.arns();
+    let groups = names
+        .iter()
+        .filter_map(|name| state.target_groups.get(name));
+    lb::Table {
+        revision: state.routing_version,
+        control_plane_id: state.identity.control_plane_id.clone(),
+        target_groups: groups
+            .map(|group| target_group(&arns, targets::of_group(state, group)))
+            .collect(),
         ..lb::Table::default()
     }
 }
@@ -318,10 +334,8 @@ pub(super) fn node_id(report: &lb::NodeReport) -> Result<NodeId, Status> {
     Ok(NodeId::new(id))
 }
 
-/// Converts a node's target states and request counts.
-pub(super) fn report(
-    report: &lb::NodeReport,
-) -> Result<(NodeView, BTreeMap<DeploymentId, Counts>), Status> {
+/// Converts a node's target states.
+pub(super) fn report(report: &lb::NodeReport) -> Result<NodeView, Status> {
     let mut view = NodeView::new();
     for target in &report.targets {
         let group = target_group_name(&target.target_group_arn)?;
@@ -330,28 +344,7 @@ pub(super) fn report(
             target_view(target)?,
         );
     }
-    let mut server_errors = BTreeMap::<&str, u64>::new();
-    for traffic in &report.deployments {
-        if let [.., errors] = traffic.by_target[..] {
-            *server_errors.entry(&traffic.name).or_default() += errors;
-        }
-    }
-    let counted = report.counts.iter().filter_map(|reported| {
-        // Requests to a target group that no service uses belong to no deployment.
-        let deployment = reported.deployment.strip_prefix("ecs-svc/")?.parse().ok()?;
-        let counts = Counts {
-            served: reported.served,
-            retried: reported.retried,
-            failed: reported.failed,
-            cut: reported.cut,
-            server_errors: server_errors
-                .get(reported.deployment.as_str())
-                .copied()
-                .unwrap_or(0),
-        };
-        Some((DeploymentId(deployment), counts))
-    });
-    Ok((view, counted.collect()))
+    Ok(view)
 }
 
 fn target_view(target: &lb::TargetReport) -> Result<TargetView, Status> {

@@ -18,7 +18,7 @@ use crate::convert::web_acl::CompiledAcl;
 use crate::sealing::{self, Sealing, SealingError};
 
 pub(super) fn add_web_acls(table: &mut lb::Table, state: &ClusterState) {
-    let arns = state.arns();
+    let (arns, mut by_listener) = (state.arns(), BTreeMap::new());
     for (name, balancer) in &state.load_balancers {
         let Some(id) = &balancer.settings.web_acl else {
             continue;
@@ -32,18 +32,12 @@ pub(super) fn add_web_acls(table: &mut lb::Table, state: &ClusterState) {
             CompiledAcl::blocking_everything()
         });
         table.ip_sets.extend(compiled.ip_sets);
-        let own = Vec::from_iter(
-            state
-                .listeners_of(name)
-                .map(|listener| arns.listener(&listener.id)),
-        );
-        for listener in table
-            .listeners
-            .iter_mut()
-            .filter(|listener| own.contains(&listener.listener_arn))
-        {
-            listener.web_acl = Some(compiled.acl.clone());
-        }
+        let own = state.listeners_of(name);
+        by_listener.extend(own.map(|listener| (arns.listener(&listener.id), compiled.acl.clone())));
+    }
+
+    for listener in &mut table.listeners {
+        listener.web_acl = by_listener.get(&listener.listener_arn).cloned();
     }
 }
 

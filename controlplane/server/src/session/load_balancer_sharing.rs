@@ -13,6 +13,11 @@ pub(super) fn add(table: &mut lb::Table, state: &ClusterState) {
         .map(|listener| (arns.listener(&listener.id), listener))
         .collect();
     let aliases = zones::names_pointing_to_balancers(state);
+    let mut aliases_of = BTreeMap::<_, Vec<_>>::new();
+    for (alias, target) in &aliases {
+        aliases_of.entry(target).or_default().push(alias);
+    }
+
     for entry in &mut table.listeners {
         let Some((listener, balancer)) = listeners.get(&entry.listener_arn).and_then(|listener| {
             Some((
@@ -33,13 +38,15 @@ pub(super) fn add(table: &mut lb::Table, state: &ClusterState) {
         }
         let mut claims = state.claims(balancer);
         // A DNS record takes precedence over another load balancer's rules for the same name.
-        for (alias, target) in &aliases {
-            if *target == balancer.name {
-                claims.hosts.insert(alias.clone());
-            } else {
-                claims.hosts.remove(alias);
-            }
-        }
+        claims.hosts.retain(|host| !aliases.contains_key(host));
+        claims.hosts.extend(
+            aliases_of
+                .get(&balancer.name)
+                .into_iter()
+                .flatten()
+                .copied()
+                .cloned(),
+        );
         entry.host_names = claims.hosts.into_iter().collect();
         entry.certificate_names = claims.certificates.into_keys().collect();
     }

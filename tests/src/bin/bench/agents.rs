@@ -268,6 +268,7 @@ fn register(agent: usize, tasks: u32) -> Register {
     Register {
         network: None,
         known_tasks: None,
+        takes_fixed_names: true,
         volume_copies: Vec::new(),
         cluster: "default".to_owned(),
         container_instance_id: scattered_id(agent),

@@ -38,8 +38,7 @@ pub(super) struct Session<L> {
     /// The tasks of the agent's last set. `None` if the agent needs every definition in every set.
     pub(super) known: Option<HashSet<TaskId>>,
     pub(super) views: ViewReceiver,
-    /// The digest of the peers in the last view. `None` before the first view.
-    pub(super) sent_peers: Option<u64>,
+    pub(super) sent_view: network::SentView,
     /// Whether the host was registered without its GPUs and volume snapshots, which an older server does not know.
     pub(super) withholds_features: bool,
 }
@@ -92,7 +91,7 @@ impl<L: Log> Session<L> {
             Arc::clone(&state.registry.settings),
         ));
         // A container that started before the first view would not know the resolver.
-        if self.sent == current || (self.sent_peers.is_none() && state.member(&self.id).is_some()) {
+        if self.sent == current || (!self.sent_view.exists() && state.member(&self.id).is_some()) {
             return Ok(self.sent == current);
         }
         let mut desired =
@@ -121,8 +120,7 @@ impl<L: Log> Session<L> {
             view.as_ref().filter(|_| view.has_changed()).cloned()
         };
         let Some(view) = view else { return Ok(()) };
-        let known_peers = self.sent_peers.replace(view.peer_digest);
-        let view = view.into_message(&self.id, known_peers.filter(|_| self.known.is_some()));
+        let view = view.into_message(&self.id, &mut self.sent_view);
         self.send(Instruction::Network(view)).await
     }
 
