@@ -10,6 +10,7 @@ use std::time::Duration;
 
 use futures_util::{FutureExt as _, StreamExt as _, stream};
 use rcgen::{CertificateParams, DistinguishedName, KeyPair};
+use roadstead_core::state::document::DueTimes;
 use roadstead_core::state::document::acme::{Account, Challenge, Method, Order, PrivateAuthority};
 use roadstead_core::state::join::Authority;
 use roadstead_core::{ClusterState, Command, Timestamp};
@@ -20,7 +21,7 @@ use tonic::Status;
 use tracing::{info, warn};
 
 use crate::error::ApiError;
-use crate::jobs::Job;
+use crate::jobs::{Job, Step};
 use crate::leader::LeaderTerm;
 use crate::sealing::{self, Sealing};
 use crate::store::{Store, document};
@@ -52,12 +53,28 @@ impl Orders {
         term: &Arc<LeaderTerm>,
     ) -> Job<'a> {
         let term = Arc::clone(term);
-        let job = Job::every("certificate", TICK, move || {
+        let mut due_times = (None, DueTimes::default());
+        let job = Job::new("certificate", TICK, move |state| {
+            // These decide whether a certificate from the cluster's own authority is due.
+            let issuer = Some((
+                document::is_stored::<Account>(state, Account::NAME),
+                state.trust.number(),
+            ));
+            if due_times.0 != issuer {
+                due_times = (issuer, DueTimes::default());
+            }
+            let due = due_times.1.due(state, clock::now(), |order: Order| {
+                Some(order.due_at(state))
+            });
+
             let orders = Self {
                 store: store.clone(),
                 sealing: Arc::clone(sealing),
             };
-            Box::pin(orders.pass(Arc::clone(&term)).map(Ok))
+            vec![Step::new(
+                String::new(),
+                Box::pin(orders.pass(due, Arc::clone(&term)).map(Ok)),
+            )]
         });
         // One step attempts all due orders, each with its own timeout.
         Job {
@@ -66,10 +83,12 @@ impl Orders {
         }
     }
 
-    async fn pass(self, leader_term: Arc<LeaderTerm>) {
+    async fn pass(self, due: Vec<String>, leader_term: Arc<LeaderTerm>) {
         let state = self.store.newest();
-        let mut orders = document::readable::<Order>(&state);
-        orders.retain(|order| order.is_due(&state, clock::now()));
+        let orders = due
+            .iter()
+            .filter_map(|name| document::find::<Order>(&state, name).ok()?);
+        let orders = Vec::from_iter(orders.filter(|order| order.is_due(&state, clock::now())));
         stream::iter(orders)
             .for_each_concurrent(MAX_CONCURRENT_ORDERS, |order| {
                 self.attempt(order, &leader_term)
@@ -345,7 +364,7 @@ impl Orders {
 
 fn method(state: &ClusterState, order: &Order) -> Result<Method, String> {
     let unhosted = order.unhosted_domain(state);
-    let listeners = state.listeners.values();
+    let listeners = state.distinct_listeners();
     let listeners: Vec<_> = listeners
         .map(|listener| (listener.protocol.name(), listener.port))
         .collect();

@@ -15,7 +15,6 @@ mod webhook_url;
 use std::ops::Deref;
 use std::sync::Arc;
 
-use roadstead_core::health::unreadable::Scanner;
 use roadstead_core::id::AccessKeyId;
 use roadstead_core::state::access_key::AccessKey;
 use roadstead_core::state::author::Author;
@@ -60,7 +59,7 @@ pub(crate) struct Services {
     pub(crate) streams: StreamRelay,
     pub(crate) outbox: Arc<Outbox>,
     pub(crate) resumption: Resumption,
-    pub(crate) unreadable: parking_lot::Mutex<Scanner>,
+    pub(crate) reports: roadstead::problems::Reports,
     /// Has one permit, for the transaction that retries after a conflict.
     pub(crate) retry_turn: tokio::sync::Semaphore,
     pub(crate) stop: CancellationToken,

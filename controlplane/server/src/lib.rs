@@ -19,7 +19,7 @@
 //! raft                                        the replicated log
 //! actions  config  pki  presence  issuer      the action log; settings; certificates; heartbeats; OpenID Connect tokens
 //! certificate  webhook  own_socket  disk      imported certificates; outgoing HTTP; a client of this server; free space
-//! trace                                       request IDs and their spans
+//! trace  memo                                 request IDs and their spans; reports that are remembered
 //! clock  id                                   the time of day; random ids
 //! seeded  blocking                            time and randomness for the simulation; work on other threads
 //! ```
@@ -49,6 +49,7 @@ mod issuer;
 mod jobs;
 mod launch;
 mod leader;
+mod memo;
 mod metrics;
 mod network;
 mod notify;

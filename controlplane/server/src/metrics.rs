@@ -141,7 +141,10 @@ impl Metrics {
         mut sampler: Sampler,
         at: u64,
     ) -> Sampler {
-        let (state, reports) = (self.node.newest(), leader_term.presence.reports());
+        let state = self.node.newest();
+        let reports = leader_term
+            .presence
+            .take_unsampled_reports(&|process| sampler.needs_all_counters(process, at));
         let connected = state
             .container_instances
             .values()
@@ -156,7 +159,7 @@ impl Metrics {
         let hosts = answers.filter_map(std::future::ready).collect().await;
         let sampled = self.write(move |_| {
             (
-                Batch::from_points(&sampler.sample(at, &state, hosts, reports)),
+                Batch::from_points(&sampler.sample(at, &state, hosts, &reports)),
                 sampler,
             )
         });

@@ -23,8 +23,9 @@ use roadstead_core::id::{ClusterName, ServiceId};
 use roadstead_core::network::problems;
 use roadstead_core::state::service::Service;
 
+pub(crate) use names::has_other_fixed_names;
 use security_groups::SecurityGroups;
-pub(crate) use sessions::{IssuedView, Sessions, ViewReceiver, ViewSender};
+pub(crate) use sessions::{IssuedView, SentView, Sessions, ViewReceiver, ViewSender};
 pub(crate) use view::{Views, cidr};
 
 /// Limits the list, because a partitioned host produces one problem per peer.

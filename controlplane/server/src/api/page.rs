@@ -46,11 +46,45 @@ impl<'a> PaginationParams<'a> {
             descending: false,
         }
     }
+
+    /// Returns the key of the previous page's last item.
+    pub(super) fn after(&self) -> Result<Option<&'a str>, Rejection> {
+        let invalid =
+            || Rejection::invalid("Invalid token in nextToken: list again from the beginning.");
+        self.token
+            .map(|token| token.strip_prefix(PREFIX).ok_or_else(invalid))
+            .transpose()
+    }
+
+    /// Returns how many matching items decide a page: the previous page's last one, the page, and one more.
+    pub(super) fn max_items_read(&self) -> usize {
+        let size = self.most.and_then(|most| usize::try_from(most).ok());
+        size.unwrap_or(self.default).saturating_add(2)
+    }
+
+    fn order(&self, one: &str, other: &str) -> Ordering {
+        if self.descending {
+            other.cmp(one)
+        } else {
+            one.cmp(other)
+        }
+    }
 }
 
-/// Returns the requested page of `items`.
+/// Returns the requested page of `items`, which it sorts. Use [`sorted_page`] for a list that grows with the cluster.
 pub(super) fn page<T: Into<Item>>(
     items: impl IntoIterator<Item = T>,
+    wanted: &PaginationParams<'_>,
+) -> Result<Page, Rejection> {
+    let mut items: Vec<Item> = items.into_iter().map(Into::into).collect();
+    items.sort_by(|one, other| wanted.order(&one.key, &other.key));
+    sorted_page(&mut items.into_iter(), wanted)
+}
+
+/// Returns the requested page, and reads only one item beyond it. `items` are in the requested order, and should begin near
+/// [`PaginationParams::after`].
+pub(super) fn sorted_page(
+    items: &mut dyn Iterator<Item = Item>,
     wanted: &PaginationParams<'_>,
 ) -> Result<Page, Rejection> {
     let size = match wanted.most {
@@ -60,29 +94,22 @@ pub(super) fn page<T: Into<Item>>(
             .filter(|most| (1..=100).contains(most))
             .ok_or_else(|| Rejection::invalid("maxResults must be 1 to 100."))?,
     };
-    let order = |one: &str, other: &str| -> Ordering {
-        let ascending = one.cmp(other);
-        if wanted.descending {
-            ascending.reverse()
-        } else {
-            ascending
-        }
-    };
-    let mut items: Vec<Item> = items.into_iter().map(Into::into).collect();
-    if let Some(token) = wanted.token {
-        let last = token.strip_prefix(PREFIX).ok_or_else(|| {
-            Rejection::invalid("Invalid token in nextToken: list again from the beginning.")
-        })?;
-        items.retain(|item| order(&item.key, last) == Ordering::Greater);
-    }
-    items.sort_by(|one, other| order(&one.key, &other.key));
-    let more = items.len() > size;
-    items.truncate(size);
+    let after = wanted.after()?;
+
+    let is_listed = |item: &Item| after.is_some_and(|last| wanted.order(&item.key, last).is_le());
+    let mut items = items.skip_while(is_listed);
+    let page = Vec::from_iter(items.by_ref().take(size));
     let next = items
-        .last()
-        .filter(|_| more)
+        .next()
+        .and(page.last())
         .map(|last| format!("{PREFIX}{}", last.key));
-    Ok((items.into_iter().map(|item| item.text).collect(), next))
+    Ok((page.into_iter().map(|item| item.text).collect(), next))
+}
+
+/// Returns the name at the end of the previous page's last ARN. It is empty for the first page.
+pub(super) fn last_name<'a>(wanted: &PaginationParams<'a>) -> Result<&'a str, Rejection> {
+    let last = wanted.after()?.unwrap_or_default();
+    Ok(last.rsplit_once('/').map_or(last, |(_, name)| name))
 }
 
 #[cfg(test)]

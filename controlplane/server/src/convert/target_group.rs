@@ -221,9 +221,7 @@ pub(crate) fn to_proto(state: &ClusterState, group: &TargetGroup) -> elb::Target
         grpc_code,
     };
     let mut balancers: Vec<_> = state
-        .listeners
-        .values()
-        .filter(|listener| listener.forwards_to(&group.name))
+        .listeners_to(&group.name)
         .map(|listener| &listener.id.load_balancer)
         .collect();
     balancers.dedup();

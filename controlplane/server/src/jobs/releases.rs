@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use roadstead_core::ClusterState;
 use roadstead_core::release::{self, Next, Stalls};
+use roadstead_core::state::keys::ReleaseKey;
 use roadstead_core::state::release::Release;
 use tokio::time::Instant;
 
@@ -49,8 +50,7 @@ pub(crate) fn job<'a>(
             seen = state.releases.clone();
             // After `ctl down`, a new release can have the same number.
             let keys = seen
-                .values()
-                .filter(|release| release.status.is_active())
+                .find(ReleaseKey::Active)
                 .map(|release| (release.id.clone(), release.created_at));
             active = keys
                 .map(|key| {

@@ -6,8 +6,10 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use roadstead_core::ClusterState;
 use roadstead_core::id::{ClusterName, TaskDefinitionId};
+use roadstead_core::id::{ServiceId, ServiceName};
 use roadstead_core::network::Member;
 use roadstead_core::network::names::{has_primary_check, named_tasks};
+use roadstead_core::state::keys::{RevisionKey, ServiceKey};
 use roadstead_core::state::service::{Service, ServiceStatus};
 use roadstead_core::state::task::{DesiredStatus, Task};
 use roadstead_core::state::task_definition::NewTaskDefinition;
@@ -27,22 +29,27 @@ pub(super) struct NamedNetworks<'a>(BTreeMap<(&'a ClusterName, &'a str), Vec<End
 
 impl<'a> NamedNetworks<'a> {
     pub(super) fn from_state(state: &'a ClusterState) -> Self {
-        let mut networks = BTreeMap::<_, Vec<_>>::new();
-        for service in state
-            .services
-            .values()
-            .filter(|service| service.status != ServiceStatus::Inactive)
-        {
-            for membership in memberships(state, &service.spec.task_definition) {
-                let targets = targets(state, service, &membership.name);
+        // Only the networks that have a task are ever looked up.
+        let of_services = state
+            .services_with_tasks()
+            .flat_map(|service| state.live_tasks_of(&service.id));
+        let tasks = of_services.chain(state.live_standalone_tasks());
+        let revisions =
+            BTreeSet::from_iter(tasks.map(|task| (&task.cluster, &task.task_definition)));
+
+        let mut networks = BTreeMap::new();
+        for (cluster, revision) in revisions {
+            for network in memberships(state, revision) {
                 networks
-                    .entry((&service.id.cluster, membership.name.as_str()))
-                    .or_default()
-                    .push(Endpoint {
-                        membership,
-                        targets,
-                        follows_primary: has_primary_check(state, service),
-                        peers: peers(state, service, membership),
+                    .entry((cluster, network.name.as_str()))
+                    .or_insert_with(|| {
+                        let members = members(state, cluster, &network.name).into_iter();
+                        Vec::from_iter(members.map(|(service, membership)| Endpoint {
+                            membership,
+                            targets: targets(state, service, &membership.name),
+                            follows_primary: has_primary_check(state, service),
+                            peers: peers(state, service, membership),
+                        }))
                     });
             }
         }
@@ -107,6 +114,37 @@ impl<'a> NamedNetworks<'a> {
         }
         (scopes, addresses)
     }
+}
+
+/// Returns the services in a network, by ID.
+fn members<'a>(
+    state: &'a ClusterState,
+    cluster: &ClusterName,
+    network: &str,
+) -> Vec<(&'a Service, &'a NetworkMembership)> {
+    let mut members = Vec::new();
+    for revision in state
+        .task_definitions
+        .find(RevisionKey::Network(network.to_owned()))
+    {
+        let services = state
+            .services
+            .find(ServiceKey::Revision(revision.id.clone()));
+        for service in services.filter(|service| {
+            service.id.cluster == *cluster
+                && service.status != ServiceStatus::Inactive
+                && service.spec.task_definition == revision.id
+        }) {
+            let own = revision
+                .content
+                .networks()
+                .iter()
+                .filter(|own| own.name == network);
+            members.extend(own.map(|membership| (service.as_ref(), membership)));
+        }
+    }
+    members.sort_by_key(|(service, _)| &service.id);
+    members
 }
 
 /// Replicas see each other whatever their health, because they may need each other to become healthy.
@@ -208,22 +246,25 @@ fn targets(state: &ClusterState, service: &Service, network: &str) -> Vec<u32> {
 /// Returns the names in a task's networks that are also the names of services in its cluster.
 pub(crate) fn names_for(state: &ClusterState, task: &Task) -> Vec<String> {
     let own = memberships(state, &task.task_definition);
-    let services = || {
-        state.services.values().filter(|service| {
-            service.id.cluster == task.cluster && service.status != ServiceStatus::Inactive
-        })
-    };
-    let shared = services()
-        .flat_map(|service| memberships(state, &service.spec.task_definition))
-        .filter(|other| own.iter().any(|own| own.name == other.name));
+    let shared = own
+        .iter()
+        .flat_map(|own| members(state, &task.cluster, &own.name));
     let aliases = BTreeSet::from_iter(
         shared
-            .flat_map(|membership| &membership.aliases)
+            .flat_map(|(_, membership)| &membership.aliases)
             .map(String::as_str),
     );
-    services()
-        .map(|service| service.id.service.as_str())
-        .filter(|name| aliases.contains(name))
+
+    let is_service = |name: &&str| {
+        let service = state.services.get(&ServiceId {
+            cluster: task.cluster.clone(),
+            service: ServiceName::new(name),
+        });
+        service.is_some_and(|service| service.status != ServiceStatus::Inactive)
+    };
+    aliases
+        .into_iter()
+        .filter(is_service)
         .map(str::to_owned)
         .collect()
 }

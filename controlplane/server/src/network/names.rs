@@ -2,11 +2,13 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::{IpAddr, Ipv4Addr};
+use std::sync::Arc;
 
-use roadstead_core::id::ClusterName;
+use roadstead_core::id::{ClusterName, ServiceId, ServiceName};
 use roadstead_core::network::Member;
 use roadstead_core::network::names::{TTL, address, named_tasks, registered_port};
 use roadstead_core::state::document::cloud_map::{self, DnsName};
+use roadstead_core::state::keys::ServiceKey;
 use roadstead_core::state::load_balancer::{LOAD_BALANCER_ZONE, of_load_balancer};
 use roadstead_core::state::service::{Service, ServiceStatus};
 use roadstead_core::state::task::Task;
@@ -18,7 +20,7 @@ use tracing::warn;
 /// `prod.internal`.
 const OWN_ZONES: [&str; 2] = ["default.internal", LOAD_BALANCER_ZONE];
 
-/// Returns the names that are the same on every host.
+/// Returns the names that are the same on every host, without those of [`fixed`].
 pub(super) fn of(state: &ClusterState) -> Names {
     let mut names = Names {
         zones: OWN_ZONES.map(str::to_owned).into(),
@@ -27,14 +29,20 @@ pub(super) fn of(state: &ClusterState) -> Names {
         ..Names::default()
     };
     let mut scopes = BTreeMap::new();
-    for service in state
-        .services
-        .values()
+    let services = state
+        .services_with_tasks()
+        .chain(state.services.find(ServiceKey::Registered));
+    let services = BTreeMap::from_iter(services.map(|service| (&service.id, service)));
+    for service in services
+        .into_values()
         .filter(|service| service.status != ServiceStatus::Inactive)
     {
         let tasks: Vec<&Task> = named_tasks(state, service).collect();
-        let name = format!("{}.{}", service.id.service, zone(&service.id.cluster));
-        add(&mut names.records, &name, addresses(state, &tasks));
+        add(
+            &mut names.records,
+            &service_name(&service.id),
+            addresses(state, &tasks),
+        );
         add_aliases(&mut scopes, state, service, &tasks);
     }
     add_replicas(&mut names, state);
@@ -48,8 +56,17 @@ pub(super) fn of(state: &ClusterState) -> Names {
     names
 }
 
-pub(super) fn for_host(mut names: Names, state: &ClusterState, host: &Member) -> Names {
-    names.search_domain = zone(&host.instance.cluster);
+/// Returns the records that depend on no task. They change rarely, so an agent keeps them between views.
+pub(super) fn fixed(state: &ClusterState, host: &Member) -> BTreeMap<String, Records> {
+    let mut records = BTreeMap::new();
+    for service in state
+        .services
+        .values()
+        .filter(|service| service.status != ServiceStatus::Inactive)
+    {
+        add(&mut records, &service_name(&service.id), []);
+    }
+
     for (name, balancer) in &state.load_balancers {
         let own = &balancer.settings.addresses;
         let mut addresses = Vec::from_iter(own.iter().filter_map(|address| match address {
@@ -62,10 +79,25 @@ pub(super) fn for_host(mut names: Names, state: &ClusterState, host: &Member) ->
             .public_name(balancer)
             .filter(|name| name.ends_with(".localhost"));
         for name in local.into_iter().chain([of_load_balancer(name)]) {
-            add(&mut names.records, &name, addresses.iter().copied());
+            add(&mut records, &name, addresses.iter().copied());
         }
     }
-    names
+    records
+}
+
+/// Returns whether [`fixed`] can differ between two states, for a host that keeps its subnet.
+pub(crate) fn has_other_fixed_names(before: &ClusterState, after: &ClusterState) -> bool {
+    let has_name = |service: Option<&Arc<Service>>| {
+        service.is_some_and(|service| service.status != ServiceStatus::Inactive)
+    };
+    let mut services = after.services.changes_since(&before.services);
+    services.any(|(old, new)| has_name(old) != has_name(new))
+        || !before.load_balancers.ptr_eq(&after.load_balancers)
+        || before.settings.load_balancer_domain != after.settings.load_balancer_domain
+}
+
+fn service_name(id: &ServiceId) -> String {
+    format!("{}.{}", id.service, zone(&id.cluster))
 }
 
 pub(super) fn zone(cluster: &ClusterName) -> String {
@@ -74,20 +106,29 @@ pub(super) fn zone(cluster: &ClusterName) -> String {
 
 /// A replica's name resolves whatever its health, because replicas need each other to become healthy.
 fn add_replicas(names: &mut Names, state: &ClusterState) {
-    let is_numbered = |service: &&std::sync::Arc<Service>| {
+    let is_numbered = |service: &&Arc<Service>| {
         state
             .task_definitions
             .get(&service.spec.task_definition)
             .is_some_and(|definition| definition.content.has_replica_volumes())
     };
     for task in state
-        .services
-        .values()
+        .services_with_tasks()
         .filter(is_numbered)
         .flat_map(|service| state.live_tasks_of(&service.id))
     {
         // A service with the same name takes precedence.
-        if let Some(name) = replica_host(task).filter(|name| !names.records.contains_key(name)) {
+        let namesake = task.replica_name().and_then(|name| {
+            state.services.get(&ServiceId {
+                cluster: task.cluster.clone(),
+                service: ServiceName::new(name),
+            })
+        });
+        let is_free = |name: &String| {
+            !names.records.contains_key(name)
+                && namesake.is_none_or(|service| service.status == ServiceStatus::Inactive)
+        };
+        if let Some(name) = replica_host(task).filter(is_free) {
             add(&mut names.records, &name, address(state, task));
         }
     }
@@ -106,7 +147,7 @@ fn addresses(state: &ClusterState, tasks: &[&Task]) -> BTreeSet<Ipv4Addr> {
 
 fn add_cloud_map(names: &mut Names, state: &ClusterState) -> Result<(), Rejection> {
     names.zones.extend(cloud_map::zones(state)?);
-    for service in state.services.values() {
+    for service in state.services.find(ServiceKey::Registered) {
         for registry in &service.spec.settings.registries {
             let Some(DnsName {
                 name,

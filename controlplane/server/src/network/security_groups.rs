@@ -20,6 +20,7 @@ use roadstead_core::resources::Protocol;
 use roadstead_core::state::container_instance::InstanceStatus;
 use roadstead_core::state::document::project::express::is_express;
 use roadstead_core::state::document::vpc::derived_id;
+use roadstead_core::state::keys::LoadBalancerKey;
 use roadstead_core::state::service::{Service, ServiceLoadBalancer, ServiceStatus};
 use roadstead_core::state::task_definition::NetworkMode;
 use roadstead_proto::agent::security_group_rule::Peer;
@@ -82,7 +83,7 @@ impl SecurityGroups {
             groups.join(default_vpc, &[], address);
             for settings in state
                 .load_balancers
-                .values()
+                .find(LoadBalancerKey::InVpc)
                 .map(|balancer| &balancer.settings)
             {
                 groups.join(

@@ -8,33 +8,73 @@ use roadstead_core::id::ContainerInstanceId;
 use roadstead_core::network::forwards;
 use roadstead_core::network::links::Report;
 use roadstead_core::network::names::TTL;
+use roadstead_core::state::network::Subnet;
 use roadstead_core::{ClusterState, Timestamp};
-use roadstead_proto::agent::{NetworkReport, NetworkView};
+use roadstead_proto::agent::{NetworkReport, NetworkView, Register};
 use tokio::sync::watch;
 
 use super::report;
 use crate::clock;
 
-/// A view whose peers are listed only when it is sent.
+/// A view whose peers and fixed names are listed only when it is sent.
 #[derive(Debug, Clone)]
 pub(crate) struct IssuedView {
     pub(crate) view: NetworkView,
     pub(crate) peer_digest: u64,
+    /// Changes whenever the fixed names do.
+    pub(crate) names_version: u64,
     pub(crate) state: Arc<ClusterState>,
 }
 
-impl IssuedView {
-    /// `known_peers` is the digest of the peers that the agent can take from its previous view.
-    pub(crate) fn into_message(
-        mut self,
-        host: &ContainerInstanceId,
-        known_peers: Option<u64>,
-    ) -> NetworkView {
-        self.view.keeps_peers = known_peers == Some(self.peer_digest);
-        if !self.view.keeps_peers {
-            self.view.peers = super::view::peers(&self.state, host);
+/// What an agent can take from the previous view of its session.
+#[derive(Debug)]
+pub(crate) struct SentView {
+    keeps_peers: bool,
+    takes_fixed_names: bool,
+    peer_digest: Option<u64>,
+    names: Option<(u64, Subnet)>,
+}
+
+impl SentView {
+    pub(crate) fn new(register: &Register) -> Self {
+        Self {
+            keeps_peers: register.known_tasks.is_some(),
+            takes_fixed_names: register.takes_fixed_names,
+            peer_digest: None,
+            names: None,
         }
-        self.view
+    }
+
+    pub(crate) fn exists(&self) -> bool {
+        self.peer_digest.is_some()
+    }
+}
+
+impl IssuedView {
+    pub(crate) fn into_message(
+        self,
+        host: &ContainerInstanceId,
+        sent: &mut SentView,
+    ) -> NetworkView {
+        let (mut view, state) = (self.view, &self.state);
+        let known_peers = sent.peer_digest.replace(self.peer_digest);
+        view.keeps_peers = sent.keeps_peers && known_peers == Some(self.peer_digest);
+        if !view.keeps_peers {
+            view.peers = super::view::peers(state, host);
+        }
+
+        let Some(member) = state.member(host) else {
+            return view;
+        };
+        let names = (self.names_version, member.subnet);
+        if !sent.takes_fixed_names {
+            view.add_names(super::names::fixed(state, &member));
+        } else if sent.names.replace(names) == Some(names) {
+            view.keeps_fixed_names = true;
+        } else {
+            view.fixed_names = super::names::fixed(state, &member);
+        }
+        view
     }
 }
 
@@ -53,11 +93,10 @@ impl ViewSender {
     /// Stores a view, and returns whether it differs from the previous one. If so, call [`Self::wake_session`].
     pub(crate) fn issue(&self, mut new: IssuedView, now: Timestamp) -> bool {
         new.view.issued_at = self.issued_at().unwrap_or_default();
-        let differs = self
-            .0
-            .borrow()
-            .as_ref()
-            .is_none_or(|last| (last.peer_digest, &last.view) != (new.peer_digest, &new.view));
+        let differs = self.0.borrow().as_ref().is_none_or(|last| {
+            (last.peer_digest, last.names_version, &last.view)
+                != (new.peer_digest, new.names_version, &new.view)
+        });
         if differs {
             new.view.issued_at = now.0;
         }

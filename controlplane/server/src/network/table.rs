@@ -8,7 +8,7 @@ use roadstead_core::id::{NodeId, TaskId};
 use roadstead_core::network::withdrawal::Withdrawal;
 use roadstead_core::network::{Member, nodes};
 use roadstead_core::resources::Protocol;
-use roadstead_core::state::load_balancer::Action;
+use roadstead_core::state::keys::LoadBalancerKey;
 use roadstead_proto::lb::{Table, Target};
 
 use super::security_groups::SecurityGroups;
@@ -25,9 +25,19 @@ const PRIVATE: [&str; 7] = [
 ];
 
 pub(crate) fn adapt(table: &mut Table, state: &ClusterState, node: &NodeId) {
+    adapt_targets(table, state, node);
+    keep_internal(table, state);
+    SecurityGroups::restrict_listeners(table, state, host_of(state, node).as_ref());
+}
+
+fn host_of<'a>(state: &'a ClusterState, node: &NodeId) -> Option<Member<'a>> {
+    nodes::host_of(state, state.load_balancer_nodes.get(node)?)
+}
+
+/// The part of [`adapt`] that does not concern listeners.
+pub(crate) fn adapt_targets(table: &mut Table, state: &ClusterState, node: &NodeId) {
     table.is_withdrawn = Withdrawal::current(state).contains(node);
-    let node = state.load_balancer_nodes.get(node);
-    let host = node.and_then(|node| nodes::host_of(state, node));
+    let host = host_of(state, node);
     for target in table
         .target_groups
         .iter_mut()
@@ -40,8 +50,6 @@ pub(crate) fn adapt(table: &mut Table, state: &ClusterState, node: &NodeId) {
             target.health_check_port = port.into();
         }
     }
-    keep_internal(table, state);
-    SecurityGroups::restrict_listeners(table, state, host.as_ref());
 }
 
 fn published_health_check_port(state: &ClusterState, target: &Target) -> Option<u16> {
@@ -77,18 +85,17 @@ fn own_address(state: &ClusterState, from: &Member, target: &Target) -> Option<(
 /// Restricts internal load balancers' listeners to private addresses, unless they specify their sources, and keeps
 /// their requests within the zone.
 fn keep_internal(table: &mut Table, state: &ClusterState) {
+    if !state.load_balancers.has(LoadBalancerKey::Internal) {
+        return;
+    }
+
     let arns = state.arns();
     let (mut internal, mut internal_groups, mut other_groups) =
         (BTreeSet::new(), BTreeSet::new(), BTreeSet::new());
     for listener in state.listeners.values() {
-        let actions = listener
-            .rules
-            .iter()
-            .map(|(_, rule)| &rule.action)
-            .chain([&listener.default]);
-        let groups = actions
-            .flat_map(Action::forwards)
-            .map(|group| arns.target_group(&group.target_group));
+        let groups = listener
+            .target_groups()
+            .map(|group| arns.target_group(group));
         if state
             .load_balancers
             .get(&listener.id.load_balancer)

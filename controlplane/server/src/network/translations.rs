@@ -50,7 +50,7 @@ impl<'a> Translations<'a> {
         let state = self.state;
         let mut all = Vec::new();
         if let Some(node) = self.nodes.nearest(host) {
-            for listener in state.listeners.values() {
+            for listener in state.distinct_listeners() {
                 let (from, to) = (
                     (host.subnet.listeners(), listener.port),
                     (node, listener.port),

@@ -55,7 +55,7 @@ impl<'a> Views<'a> {
         self.peer_digests[&host.instance.id].finish()
     }
 
-    /// Returns a view without its [`peers`], because the lists of all hosts together grow with the square of their number.
+    /// Returns a view without its [`peers`] and fixed names, which are long and rarely change.
     pub(crate) fn for_host(&self, host: &Member) -> NetworkView {
         let state = self.state;
         let settings = state.network.settings;
@@ -64,7 +64,10 @@ impl<'a> Views<'a> {
             .iter()
             .filter(|other| other.subnet != host.subnet && other.shares_host_with(host));
         let (tasks, security_groups) = self.groups.for_host(state, host);
-        let mut names = names::for_host(self.names.clone(), state, host);
+        let mut names = Names {
+            search_domain: names::zone(&host.instance.cluster),
+            ..self.names.clone()
+        };
         let (scopes, virtual_addresses) = self.networks.for_host(state, host);
         names.aliases.extend(scopes);
         NetworkView {
@@ -73,6 +76,8 @@ impl<'a> Views<'a> {
             own: Some(addresses(host.subnet)),
             peers: Vec::new(),
             keeps_peers: false,
+            fixed_names: BTreeMap::new(),
+            keeps_fixed_names: false,
             neighbouring_subnets: beside.map(|other| cidr(other.subnet.0)).collect(),
             tunnel: transport(tunnel).into(),
             tunnel_port: port.into(),
@@ -100,8 +105,7 @@ fn forwards(state: &ClusterState) -> Vec<agent::Forward> {
     let numbers =
         |addresses: Vec<std::net::Ipv4Addr>| addresses.into_iter().map(u32::from).collect();
     let all = state
-        .services
-        .values()
+        .services_with_tasks()
         .filter_map(|service| forwards::of_service(state, service));
     Vec::from_iter(all.map(|forward| agent::Forward {
         addresses: numbers(forward.addresses),
@@ -112,7 +116,7 @@ fn forwards(state: &ClusterState) -> Vec<agent::Forward> {
 
 fn observed(state: &ClusterState) -> BTreeMap<&ContainerInstanceId, Vec<agent::ObservedTraffic>> {
     let mut by_host = BTreeMap::<_, Vec<_>>::new();
-    for service in state.services.values() {
+    for service in state.services_with_tasks() {
         for task in waits::observed_tasks(state, service)
             .into_iter()
             .filter(|task| task.assigned_address.is_some())

@@ -5,12 +5,13 @@ use std::time::Duration;
 
 use futures_util::TryFutureExt as _;
 use parking_lot::Mutex;
+use roadstead_core::ClusterState;
+use roadstead_core::health::{self, ProblemWatch};
 use roadstead_core::notify::rate::{self, Batch, Limit};
 use roadstead_core::notify::{self, Tracker};
 use roadstead_core::state::document::DocumentKind;
 use roadstead_core::state::document::notification::{Alert, Channel, ChannelKind, Incident, Phase};
 use roadstead_core::state::schedule::outcome;
-use roadstead_core::{ClusterState, health};
 use roadstead_logs::Matcher;
 use roadstead_logs::search::{Direction, PageRequest};
 use roadstead_logs::store::Selector;
@@ -46,7 +47,7 @@ impl Notifier {
     async fn track_incidents(
         &self,
         observe: &Observe<'_>,
-        tracker: Arc<Mutex<Tracker>>,
+        tracker: Arc<Mutex<(ProblemWatch, Tracker)>>,
     ) -> Result<(), ApiError> {
         let kinds = [DocumentKind::NotificationChannel, DocumentKind::Incident];
         if kinds
@@ -58,10 +59,9 @@ impl Notifier {
 
         let (observed, state, now) = (observe().await, self.store.newest(), clock::now());
         let commands = blocking(move || {
-            let problems = health::problems(health::rows(&state, &observed, now));
-            tracker
-                .lock()
-                .decide(&state, problems, &observed.servers, now)
+            let (watch, tracker) = &mut *tracker.lock();
+            let problems = watch.problems(&state, &observed, now);
+            tracker.decide(&state, problems, &observed.servers, now)
         })
         .await;
 

@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use roadstead_core::id::DeploymentId;
 use roadstead_core::state::author::Automation;
+use roadstead_core::state::keys::ServiceKey;
 use roadstead_core::state::service::{ALL_TRAFFIC, DeploymentChange, Hook, HookStatus, Service};
 use roadstead_core::{ClusterState, Command, weights};
 use serde::Deserialize;
@@ -56,7 +57,7 @@ impl Calls {
     ) -> Vec<Command> {
         let mut before = std::mem::take(&mut self.0);
         let mut commands = Vec::new();
-        for service in state.services.values() {
+        for service in state.services.find(ServiceKey::Unsettled) {
             let Some(deployment) = service.deployment_in_progress() else {
                 continue;
             };

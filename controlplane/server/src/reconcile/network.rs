@@ -12,7 +12,7 @@ use super::{TICK, targets};
 use crate::blocking::blocking;
 use crate::clock;
 use crate::leader::LeaderTerm;
-use crate::network::{IssuedView, ViewSender, Views};
+use crate::network::{IssuedView, ViewSender, Views, has_other_fixed_names};
 use crate::raft::log::Log;
 
 /// Coalesces bursts of changes.
@@ -44,11 +44,15 @@ pub(super) fn decide(
 pub(super) async fn issue_views<L: Log>(log: Arc<L>, leader_term: Arc<LeaderTerm>) {
     let mut newest = log.watch();
     let mut issued = None;
+    let (mut earlier, mut names_version) = (log.newest(), 0);
     let passes = async {
         loop {
             // Read the state last, so that no view predates its agent's registration or its own timestamp.
             let (began, now, agents) = (Instant::now(), clock::now(), leader_term.network.agents());
             let state = Arc::clone(&newest.borrow_and_update());
+            names_version += u64::from(has_other_fixed_names(&earlier, &state));
+            earlier = Arc::clone(&state);
+
             let silent = targets::silent_nodes(&state, &leader_term);
             let current = Some((state.version, silent.clone()));
             let is_due = agents.iter().any(|(id, view)| {
@@ -63,6 +67,7 @@ pub(super) async fn issue_views<L: Log>(log: Arc<L>, leader_term: Arc<LeaderTerm
                         let view = IssuedView {
                             view: views.for_host(&host),
                             peer_digest: views.peer_digest(&host),
+                            names_version,
                             state: Arc::clone(&state),
                         };
                         agent.issue(view, now).then_some(agent)

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use roadstead_core::id::{ContainerInstanceId, TaskId};
 use roadstead_core::state::container_instance::InstanceStatus;
-use roadstead_core::state::service::ServiceStatus;
+use roadstead_core::state::keys::{SecretKey, ServiceKey};
 use roadstead_core::{ClusterState, Command, Timestamp};
 use tokio::time::Instant;
 
@@ -49,10 +49,8 @@ impl Reaper {
 
 /// Destroys the secrets, keys and volumes whose recovery period is over.
 fn destroy_expired(state: &ClusterState, now: Timestamp) -> Vec<Command> {
-    let deleted = state.secrets.values().filter(|secret| {
-        let delete_at = secret.delete_at;
-        delete_at.is_some_and(|at| at <= now)
-    });
+    let [first, last] = [Timestamp(i64::MIN), now].map(SecretKey::DeleteAt);
+    let deleted = state.secrets.find_between(first, last);
     let mut commands: Vec<_> = deleted
         .map(|secret| Command::DeleteSecret {
             name: secret.name.clone(),
@@ -88,8 +86,7 @@ fn forget(
     let is_over = |at: Timestamp| now.since(at) > retention;
     let services: Vec<_> = state
         .services
-        .values()
-        .filter(|service| service.status == ServiceStatus::Inactive)
+        .find(ServiceKey::Inactive)
         .filter(|service| is_over(service.primary().updated_at))
         .map(|service| service.id.clone())
         .collect();

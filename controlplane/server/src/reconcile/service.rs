@@ -62,7 +62,7 @@ impl Passes {
 /// Checks every deployment against its alarms and the load balancers' reports.
 pub(super) fn monitor(state: &ClusterState, leader_term: &LeaderTerm) -> Vec<Command> {
     let now = clock::now();
-    let services = state.services.values();
+    let services = deployment::monitored(state, now).into_iter();
     services
         .flat_map(|service| deployment::monitor(state, service, now, &mut Edge::new(leader_term)))
         .collect()

@@ -12,6 +12,7 @@ use roadstead_core::state::container_instance::ContainerInstance;
 use roadstead_core::state::document;
 use roadstead_core::state::document::repository::Repository;
 use roadstead_core::state::join::Role;
+use roadstead_core::state::keys::{ReleaseKey, ServiceKey};
 use roadstead_core::state::registry::{Blob, Digest, ImageName, Location, is_at_ecr};
 use roadstead_core::state::service::{DeploymentChange, PrefetchChange};
 use roadstead_core::{ClusterState, Command, Exception, Rejection};
@@ -37,22 +38,25 @@ pub(crate) struct AgentRegistryService(pub(crate) Arc<Registry>);
 /// Returns the registry settings and prefetches for a host's agent.
 pub(crate) fn desired_images(state: &ClusterState, host: &ContainerInstanceId) -> DesiredImages {
     let settings = &state.registry.settings;
-    let prefetches = state.services.values().filter_map(|service| {
-        let deployment = service.deployment_in_progress().filter(|deployment| {
-            deployment
-                .prefetching_hosts()
-                .any(|candidate| candidate == host)
-        })?;
-        let images = prefetch::images(state, deployment).into_iter().collect();
-        Some(Prefetch {
-            service: service.id.service.to_string(),
-            deployment: deployment.id.0,
-            images,
-        })
-    });
+    let prefetches = state
+        .services
+        .find(ServiceKey::Unsettled)
+        .filter_map(|service| {
+            let deployment = service.deployment_in_progress().filter(|deployment| {
+                deployment
+                    .prefetching_hosts()
+                    .any(|candidate| candidate == host)
+            })?;
+            let images = prefetch::images(state, deployment).into_iter().collect();
+            Some(Prefetch {
+                service: service.id.service.to_string(),
+                deployment: deployment.id.0,
+                images,
+            })
+        });
     let upcoming = state
         .releases
-        .values()
+        .find(ReleaseKey::Active)
         .flat_map(|release| prefetch::during_job(state, release));
     let mut upcoming = Vec::from_iter(
         upcoming
@@ -267,7 +271,7 @@ impl ImageSources for AgentRegistryService {
         };
         // The report does not name a cluster, and several clusters may share the host.
         let state = self.0.node.newest();
-        let mut services = state.services.values();
+        let mut services = state.services.find(ServiceKey::Unsettled);
         let Some(service) = services.find(|candidate| {
             candidate.id.service.as_str() == service
                 && candidate.primary().id == DeploymentId(deployment)

@@ -57,7 +57,7 @@ pub(crate) fn start(
         outbox: Arc::default(),
         resumption: Resumption::default(),
         retry_turn: tokio::sync::Semaphore::new(1),
-        unreadable: parking_lot::Mutex::default(),
+        reports: problems::Reports::default(),
         stop: stop.clone(),
         metrics,
         leader_terms,

@@ -134,7 +134,7 @@ struct LogGroupRequest {
 
 async fn delete(api: &Api, request: LogGroupRequest) -> Result<Nothing, ApiError> {
     let (group, at) = (named(request.log_group_name.as_deref())?, clock::now());
-    if !api.read().await?.named_log_groups().contains_key(&group) {
+    if !api.read().await?.has_named_log_group(&group) {
         return write_to(api, group.clone(), Command::DeleteLogGroup { group, at }).await;
     }
     api.write(Command::DeleteLogGroup { group, at }).await?;
@@ -199,16 +199,17 @@ async fn describe(api: &Api, request: DescribeLogGroupsRequest) -> Result<Value,
             .into_iter()
             .map(|id| of_arn(Some(&id)).unwrap_or(id)),
     );
-    let groups = state.visible_log_groups().into_iter();
+    let prefix = request.log_group_name_prefix.as_deref().unwrap_or_default();
+    let groups = state
+        .visible_log_groups_from(prefix.max(request.next_token.as_deref().unwrap_or_default()));
+    let groups = groups.take_while(|(name, _)| name.starts_with(prefix));
     let groups = groups.map(|(name, group)| (name, group.unwrap_or_default()));
     let mut groups = groups.filter(|(name, group)| {
         let deleted_at = state.log_groups.get(name).and_then(|old| old.deleted_at);
-        let starts = |prefix: &String| name.starts_with(prefix);
         let has = |pattern: &String| name.contains(pattern);
         let has_class = |wanted: &String| wanted == class(group);
         (deleted_at.is_none() || group.created_at.is_some())
             && (names.is_empty() || names.contains(name))
-            && request.log_group_name_prefix.as_ref().is_none_or(starts)
             && request.log_group_name_pattern.as_ref().is_none_or(has)
             && request.log_group_class.as_ref().is_none_or(has_class)
             && request.next_token.as_ref() < Some(name)
@@ -393,7 +394,7 @@ fn existing(state: &ClusterState, group: String) -> Result<String, Rejection> {
         .log_groups
         .get(&group)
         .is_some_and(|group| group.created_at.is_some());
-    if is_created || state.visible_log_groups().contains_key(&group) {
+    if is_created || state.has_visible_log_group(&group) {
         Ok(group)
     } else {
         Err(unknown())

@@ -1,6 +1,7 @@
 //! Lists the automations that their authors may not run, and gives automations another author.
 
 use std::collections::BTreeSet;
+use std::sync::Arc;
 
 use roadstead_core::state::author::{Author, Automation};
 use roadstead_core::state::document::user;
@@ -11,7 +12,6 @@ use roadstead_proto::console as wire;
 use super::project::removal;
 use crate::access::permission;
 use crate::api::{Api, operations};
-use crate::blocking::blocking;
 use crate::effects;
 use crate::error::ApiError;
 
@@ -30,33 +30,28 @@ fn authorize(api: &Api, state: &ClusterState, automation: &Automation) -> Result
 
 /// Returns the enabled automations that would be refused if they acted now, each with the reason.
 pub(super) async fn refused(api: &Api) -> Vec<(Automation, String)> {
-    let (api, state) = (api.clone(), api.newest());
-    // `enableExecuteCommand` applies to full access too.
-    let can_be_refused = |automation: &Automation, author: &Author| {
-        !author.has_full_access() || matches!(automation, Automation::SnapshotCommand(..))
-    };
-    if !state
-        .authors
-        .iter()
-        .any(|(automation, author)| can_be_refused(automation, author))
-    {
-        return Vec::new();
-    }
-    blocking(move || {
-        let refusal = |automation: Automation| {
-            let author = state.authors.get(&automation)?;
-            let is_checked = can_be_refused(&automation, author) && automation.is_enabled(&state);
+    let own = api.clone();
+    let report = move |state: &ClusterState| {
+        let refusal = |(automation, author): (&Automation, &Arc<Author>)| {
+            // `enableExecuteCommand` applies to full access too.
+            let can_be_refused =
+                !author.has_full_access() || matches!(automation, Automation::SnapshotCommand(..));
+            let is_checked = can_be_refused && automation.is_enabled(state);
             let reason = is_checked
-                .then(|| authorize(&api, &state, &automation))?
+                .then(|| authorize(&own, state, automation))?
                 .err()?;
-            Some((automation, reason))
+            Some((automation.clone(), reason))
         };
-        Automation::all(&state)
-            .into_iter()
-            .filter_map(refusal)
-            .collect()
-    })
-    .await
+        let mut refused = Vec::from_iter(state.authors.iter().filter_map(refusal));
+
+        // The author of a deleted automation is forgotten only later.
+        if !refused.is_empty() {
+            let existing = BTreeSet::from_iter(Automation::all(state));
+            refused.retain(|(automation, _)| existing.contains(automation));
+        }
+        refused
+    };
+    api.services.reports.refused.get(api.newest(), report).await
 }
 
 /// Returns the automations of a user or of `role/NAME`, or those without an author.

@@ -1,5 +1,7 @@
 //! Control plane status for `ctl status`. Any server can respond, even without a leader.
 
+use std::sync::Arc;
+
 use roadstead_proto::console::{
     AwsEndpoint, ControlPlaneMember, DescribeControlPlaneRequest, DescribeControlPlaneResponse,
     LoadBalancerNode,
@@ -33,7 +35,11 @@ pub(super) async fn describe(
         members: members.map(describe_member).collect(),
         term: i64::try_from(term).ok(),
         network_problems: [
-            crate::network::problems(&state),
+            api.services
+                .reports
+                .network
+                .get(Arc::clone(&state), crate::network::problems)
+                .await,
             tls_policy::problems(&state, &reports),
         ]
         .concat(),

@@ -45,7 +45,10 @@ async fn diagnose(api: &Api, _request: DiagnoseRequest) -> Result<DiagnoseRespon
             .into_iter()
             .filter_map(findings::from_health),
     );
-    findings.extend(no_effect::notes(&api.newest()).into_iter().map(from_note));
+    let state = api.newest();
+    findings.extend(
+        blocking(move || Vec::from_iter(no_effect::notes(&state).into_iter().map(from_note))).await,
+    );
     let state = api.newest();
     findings.extend(blocking(move || permissions::findings(&state, clock::now())).await);
     let state = api.newest();

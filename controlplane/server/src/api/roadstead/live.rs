@@ -144,10 +144,13 @@ async fn describe_traffic(
     api: &Api,
     _request: DescribeTrafficRequest,
 ) -> Result<DescribeTrafficResponse, Status> {
-    let reports = api.services.leader_terms.current()?.presence.reports();
-    let nodes = reports.iter().map(|report| report.as_ref().clone());
     Ok(DescribeTrafficResponse {
-        load_balancer_nodes: nodes.collect(),
+        load_balancer_nodes: api
+            .services
+            .leader_terms
+            .current()?
+            .presence
+            .complete_reports(),
     })
 }
 

@@ -6,18 +6,20 @@ use std::sync::Arc;
 use futures_util::future::join_all;
 use roadstead_core::alarm::Action;
 use roadstead_core::health::{self, Health, HealthObservations, Row, Server, Traffic, unreadable};
-use roadstead_core::id::{ClusterName, ServiceId, ServiceName};
+use roadstead_core::id::ServiceId;
 use roadstead_core::scaling::alarm_rule;
+use roadstead_core::state::author::Automation;
 use roadstead_core::state::document::DocumentId;
 use roadstead_core::{ClusterState, Command, Rejection};
 use roadstead_proto::console::console_client::ConsoleClient;
 use roadstead_proto::console::{
     DeleteUnreadableRecordRequest, DeleteUnreadableRecordResponse, DescribeControlPlaneRequest,
     ListJobProblemsRequest, ListJobProblemsResponse, ListProblemsRequest, ListProblemsResponse,
-    Problem, QueryMetricsRequest,
+    Problem,
 };
+use roadstead_store::metrics::{MetricsError, Selection, Series, Tier};
 
-use super::{control_plane, metrics};
+use super::control_plane;
 use crate::access::aws_roles;
 use crate::api::table::prelude::{Global, InCluster, Viewer, on, read};
 use crate::api::table::{Check, Request, Requirement, Spec};
@@ -27,6 +29,7 @@ use crate::clock;
 use crate::convert::name;
 use crate::error::ApiError;
 use crate::leader::forward;
+use crate::memo::Memo;
 
 operations! {
     [grpc(console::console_rpc)] {
@@ -38,9 +41,16 @@ operations! {
     }
 }
 
+/// The parts of the health check that are too expensive to repeat for an unchanged state.
+#[derive(Debug, Default)]
+pub(crate) struct Reports {
+    unreadable: parking_lot::Mutex<unreadable::Scanner>,
+    pub(super) network: Memo<Vec<String>>,
+    pub(super) refused: Memo<Vec<(Automation, String)>>,
+}
+
 const LEADER_TIMEOUT: std::time::Duration = std::time::Duration::from_secs(1);
-const REQUESTS: &str =
-    "sum by (cluster, service, code) (increase(roadstead_deployment_answers_total[1m]))";
+const TRAFFIC_SECONDS: u64 = 60;
 
 fn requirement(request: &Request<'_>) -> Requirement {
     const ONE_CLUSTER: Spec = read(InCluster(Viewer)).on(&[on::clusters]);
@@ -133,7 +143,7 @@ async fn delete_unreadable(
 
 async fn find_unreadable(api: &Api, state: Arc<ClusterState>) -> Vec<DocumentId> {
     let services = Arc::clone(&api.services);
-    blocking(move || services.unreadable.lock().scan(&state)).await
+    blocking(move || services.reports.unreadable.lock().scan(&state)).await
 }
 
 /// Returns the services, tasks, instances, certificates and alarms that are down or degraded, the worst first.
@@ -250,23 +260,35 @@ pub(super) async fn traffic(api: &Api) -> BTreeMap<ServiceId, Traffic> {
 }
 
 async fn observe_traffic(api: &Api, observed: &mut HealthObservations) -> Result<(), ApiError> {
-    let request = QueryMetricsRequest {
-        query: Some(REQUESTS.to_owned()),
-        ..Default::default()
-    };
-    for series in metrics::query(api, request).await?.series {
-        let label = |name| series.labels.get(name).map_or("", String::as_str);
-        let id = ServiceId {
-            cluster: ClusterName::new(label("cluster")),
-            service: ServiceName::new(label("service")),
-        };
-        let count = series.values.iter().sum::<f64>();
-        let traffic = observed.traffic.entry(id).or_default();
-        traffic.requests += count;
-        if label("code") == "5xx" {
-            traffic.errors += count;
+    let (state, now) = (api.newest(), crate::metrics::now());
+    let read = api.services.metrics.read(move |store| {
+        let mut all = BTreeMap::<_, Traffic>::new();
+        let services = state.live_services().into_iter();
+        for service in services
+            .filter(|service| !service.spec.load_balancers.is_empty())
+            .map(|service| &service.id)
+        {
+            let labels = [
+                ("cluster", service.cluster.as_str()),
+                ("service", service.service.as_str()),
+            ];
+            let prefix = Series::new("roadstead_deployment_answers_total", &labels);
+            let range = now.saturating_sub(TRAFFIC_SECONDS) + 1..now + 1;
+
+            for (series, points) in store.read(&Selection::new(&prefix, Tier::SECONDS, range))? {
+                let count: f64 = points.iter().map(|point| point.sum).sum();
+                let traffic = all.entry(service.clone()).or_default();
+                traffic.requests += count;
+                if series.label("code") == "5xx" {
+                    traffic.errors += count;
+                }
+            }
         }
-    }
+        Ok::<_, MetricsError>(all)
+    });
+    observed.traffic = read
+        .await
+        .map_err(|error| tonic::Status::unavailable(error.to_string()))?;
     Ok(())
 }
 

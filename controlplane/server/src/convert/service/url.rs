@@ -1,5 +1,7 @@
 //! The URLs at which load balancers serve a service.
 
+use std::collections::BTreeMap;
+
 use roadstead_core::ClusterState;
 use roadstead_core::state::document::project;
 use roadstead_core::state::load_balancer::{Action, Condition};
@@ -17,8 +19,14 @@ pub(crate) fn urls(state: &ClusterState, service: &Service) -> Vec<String> {
             .flat_map(ServiceLoadBalancer::target_groups);
         groups.any(|group| action.forwards().iter().any(|to| to.target_group == *group))
     };
+    let listeners = service
+        .spec
+        .target_groups()
+        .flat_map(|group| state.listeners_to(group));
+    let listeners = BTreeMap::from_iter(listeners.map(|listener| (&listener.id, listener)));
+
     let mut urls = Vec::new();
-    for listener in state.listeners.values() {
+    for listener in listeners.into_values() {
         let rules = listener.rules.iter();
         let rules = rules.map(|(_, rule)| (&rule.action, rule.conditions.as_slice()));
         let routes = [(&listener.default, &[][..])].into_iter().chain(rules);

@@ -2,40 +2,48 @@
 
 use std::collections::BTreeMap;
 
+use roadstead_core::id::ServiceId;
 use roadstead_core::state::container_instance::InstanceStatus;
+use roadstead_core::state::keys::ServiceKey;
 use roadstead_core::state::service::ServiceStatus;
 use roadstead_core::state::task::LastStatus;
 use roadstead_core::{ClusterState, health};
 
 use super::Round;
 
-pub(super) fn sample(round: &mut Round<'_>, state: &ClusterState) {
-    let mut clusters = BTreeMap::<_, [usize; 3]>::new();
-    for service in state
+pub(super) fn service(round: &mut Round<'_>, state: &ClusterState, id: &ServiceId) {
+    let Some(service) = state
         .services
-        .values()
+        .get(id)
         .filter(|service| service.status == ServiceStatus::Active)
-    {
-        let id = &service.id;
-        let labels = [
-            ("cluster", id.cluster.as_str()),
-            ("service", id.service.as_str()),
-        ];
-        let (running, _unreachable) = health::running_tasks(state, service);
-        let tasks = state.live_tasks_of(id);
-        let pending = tasks
-            .filter(|task| task.last_status == LastStatus::Pending)
-            .count();
-        round.gauge(
-            "service_desired_tasks",
-            &labels,
-            service.spec.desired_count.into(),
-        );
-        round.gauge("service_running_tasks", &labels, running as f64);
-        round.gauge("service_pending_tasks", &labels, pending as f64);
-        let [services, ..] = clusters.entry(&id.cluster).or_default();
-        *services += 1;
+    else {
+        return;
+    };
+    let (running, _unreachable) = health::running_tasks(state, service);
+    let pending = state
+        .live_tasks_of(id)
+        .filter(|task| task.last_status == LastStatus::Pending);
+
+    let labels = [
+        ("cluster", id.cluster.as_str()),
+        ("service", id.service.as_str()),
+    ];
+    round.gauge(
+        "service_desired_tasks",
+        &labels,
+        service.spec.desired_count.into(),
+    );
+    round.gauge("service_running_tasks", &labels, running as f64);
+    round.gauge("service_pending_tasks", &labels, pending.count() as f64);
+}
+
+pub(super) fn clusters(round: &mut Round<'_>, state: &ClusterState) {
+    let mut clusters = BTreeMap::<_, [usize; 3]>::new();
+    for cluster in state.clusters.keys() {
+        let services = state.services.total(&ServiceKey::ActiveIn(cluster.clone()));
+        clusters.extend((services > 0).then_some((cluster, [services, 0, 0])));
     }
+
     // Visiting every task is only necessary when a host can run those of another cluster.
     let borrowers = state.clusters.len() > 1;
     for instance in state

@@ -1,10 +1,12 @@
 //! Request metrics for each listener, target group and deployment, summed over all load balancers.
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
 
+use roadstead_core::id::TargetGroupName;
+use roadstead_core::state::service::Service;
 use roadstead_core::state::task::{DesiredStatus, TargetHealth};
 use roadstead_core::{ClusterState, arn};
+use roadstead_proto::counters::{Counters, Entries};
 use roadstead_proto::lb::{NodeReport, Traffic};
 
 use super::{INTERVAL, Labels, Round};
@@ -12,12 +14,36 @@ use super::{INTERVAL, Labels, Round};
 const CLASSES: [&str; 5] = ["1xx", "2xx", "3xx", "4xx", "5xx"];
 const UNBOUNDED: u64 = u64::MAX;
 
-/// A load balancer's report of an earlier round, and its newest.
-type Pair<'a> = (&'a NodeReport, &'a NodeReport);
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Kind {
+    Listener,
+    TargetGroup,
+    Deployment,
+}
+
+/// Names an entry of a load balancer's report.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct Key {
+    kind: Kind,
+    arn: String,
+    name: String,
+}
+
+/// One process of a load balancer.
+#[derive(Debug, Default)]
+pub(super) struct Node {
+    /// The last round that had its report.
+    pub(super) seen: u64,
+    /// Whether that round knew its increases.
+    pub(super) is_counted: bool,
+    counters: Counters,
+}
+
+type Nodes = BTreeMap<String, Node>;
 
 /// Request counts for one round.
 #[derive(Debug, Default)]
-struct Counted {
+pub(super) struct Counted {
     by_target: [f64; 5],
     by_load_balancer: [f64; 5],
     failed: f64,
@@ -25,92 +51,155 @@ struct Counted {
     buckets: BTreeMap<u64, f64>,
 }
 
+impl Kind {
+    fn entries(self, counters: &Counters) -> &Entries<Traffic> {
+        match self {
+            Self::Listener => &counters.listeners,
+            Self::TargetGroup => &counters.target_groups,
+            Self::Deployment => &counters.deployments,
+        }
+    }
+}
+
+/// Returns the increases since the last round, summed over all load balancers, and remembers the new totals.
+pub(super) fn count(nodes: &mut Nodes, reports: &[NodeReport], at: u64) -> BTreeMap<Key, Counted> {
+    let (nothing, mut all) = (Traffic::default(), BTreeMap::<_, Counted>::new());
+    for report in reports {
+        // Count from zero only for a new process: a previous leader may already have recorded an older one's counts.
+        let is_counted = nodes.contains_key(&report.incarnation)
+            || report.uptime_milliseconds <= (INTERVAL + 2) * 1000;
+        let node = nodes.entry(report.incarnation.clone()).or_default();
+
+        for (kind, list) in [
+            (Kind::Listener, &report.listeners),
+            (Kind::TargetGroup, &report.target_groups),
+            (Kind::Deployment, &report.deployments),
+        ] {
+            for now in list.iter().filter(|_| is_counted) {
+                let before = kind.entries(&node.counters).get(now).unwrap_or(&nothing);
+                let key = Key {
+                    kind,
+                    arn: now.arn.clone(),
+                    name: now.name.clone(),
+                };
+                all.entry(key)
+                    .or_default()
+                    .add(before, now, &report.bucket_bounds);
+            }
+        }
+        (node.seen, node.is_counted) = (at, is_counted);
+        node.counters.update(report);
+    }
+    all
+}
+
+/// Returns the keys of a service's deployments.
+pub(super) fn keys_of(state: &ClusterState, service: &Service) -> impl Iterator<Item = Key> {
+    service.spec.target_groups().flat_map(|group| {
+        let arn = state.arns().target_group(group);
+        service.deployments.iter().map(move |deployment| Key {
+            kind: Kind::Deployment,
+            arn: arn.clone(),
+            name: deployment.id.to_string(),
+        })
+    })
+}
+
 pub(super) fn sample(
     round: &mut Round<'_>,
     state: &ClusterState,
-    earlier: &BTreeMap<String, (u64, Arc<NodeReport>)>,
-    reports: &[Arc<NodeReport>],
+    key: &Key,
+    increases: &BTreeMap<Key, Counted>,
+    nodes: &Nodes,
 ) {
-    let nothing = NodeReport::default();
-    let pairs = reports.iter().filter_map(|now| {
-        let before = earlier.get(&now.incarnation).map(|(_, before)| &**before);
-        // Count from zero only for a new process: a previous leader may already have recorded an older one's counts.
-        let is_new = now.uptime_milliseconds <= (INTERVAL + 2) * 1000;
-        Some((before.or(is_new.then_some(&nothing))?, &**now))
-    });
-    let pairs: Vec<Pair<'_>> = pairs.collect();
-    for ((listener, port), counted) in count(&pairs, |report| &report.listeners) {
-        let labels = [("load_balancer", part(listener, 2)), ("port", port)];
-        counted.record(round, "listener", &labels, counted.requests());
+    let Key { kind, arn, name } = key;
+    let reporting = nodes
+        .values()
+        .filter(|node| node.seen == round.at && node.is_counted);
+    let mut entries = reporting.flat_map(|node| kind.entries(&node.counters).named(name));
+    if !increases.contains_key(key) && !entries.any(|entry| entry.arn == *arn) {
+        return;
     }
-    target_groups(round, state, &pairs);
-    deployments(round, state, &pairs);
+
+    let nothing = Counted::default();
+    let counted = increases.get(key).unwrap_or(&nothing);
+    match kind {
+        Kind::Listener => {
+            let labels = [("load_balancer", part(arn, 2)), ("port", name)];
+            counted.record(round, "listener", &labels, counted.requests());
+        }
+        Kind::TargetGroup => target_group(round, state, part(arn, 1), counted),
+        Kind::Deployment => deployment(round, state, part(arn, 1), name, counted),
+    }
 }
 
-fn target_groups(round: &mut Round<'_>, state: &ClusterState, pairs: &[Pair<'_>]) {
-    let mut targets: BTreeMap<_, _> = state
-        .target_groups
-        .keys()
-        .map(|name| (name.as_str(), (0.0_f64, 0.0)))
-        .collect();
-    let serving = state
-        .tasks
-        .values()
-        .filter(|task| task.desired_status == DesiredStatus::Running && !task.stopped());
-    for (group, health) in serving.flat_map(|task| &task.target_health) {
-        let (healthy, unhealthy) = targets.entry(group.as_str()).or_default();
-        match health {
-            TargetHealth::Healthy => *healthy += 1.0,
-            TargetHealth::Unhealthy { .. } => *unhealthy += 1.0,
-            TargetHealth::Initial { .. } => {}
-        }
-    }
-    for ((group, _), counted) in count(pairs, |report| &report.target_groups) {
-        let name = part(group, 1);
-        let labels = [("target_group", name)];
-        // These are AWS's RequestCount and RequestCountPerTarget, which omit requests that reached no target.
-        let requests: f64 = counted.by_target.iter().sum();
-        counted.record(round, "target_group", &labels, requests);
-        let healthy = targets
-            .get(name)
-            .map_or(1.0, |(healthy, _)| healthy.max(1.0));
-        round.counter(
-            "target_group_requests_per_target_total",
-            &labels,
-            requests / healthy,
-            1,
+pub(super) fn targets(round: &mut Round<'_>, state: &ClusterState, group: &TargetGroupName) {
+    if state.target_groups.contains_key(group) {
+        let ((healthy, unhealthy), labels) = (
+            count_targets(state, group),
+            [("target_group", group.as_str())],
         );
-    }
-    for (name, (healthy, unhealthy)) in targets {
-        let labels = [("target_group", name)];
         round.gauge("target_group_healthy_targets", &labels, healthy);
         round.gauge("target_group_unhealthy_targets", &labels, unhealthy);
     }
 }
 
-fn deployments(round: &mut Round<'_>, state: &ClusterState, pairs: &[Pair<'_>]) {
-    let mut known = BTreeMap::new();
-    for service in state.services.values() {
-        known.extend(service.deployments.iter().map(|deployment| {
-            (
-                deployment.id.to_string(),
-                (&service.id, &deployment.task_definition),
-            )
-        }));
+/// Counts a group's healthy and unhealthy targets.
+fn count_targets(state: &ClusterState, group: &TargetGroupName) -> (f64, f64) {
+    let tasks = state
+        .services_of_group(group)
+        .flat_map(|service| state.live_tasks_of(&service.id));
+    let serving = tasks.filter(|task| task.desired_status == DesiredStatus::Running);
+
+    let (mut healthy, mut unhealthy) = (0.0, 0.0);
+    for health in serving.filter_map(|task| task.target_health.get(group)) {
+        match health {
+            TargetHealth::Healthy => healthy += 1.0,
+            TargetHealth::Unhealthy { .. } => unhealthy += 1.0,
+            TargetHealth::Initial { .. } => {}
+        }
     }
-    for ((group, deployment), counted) in count(pairs, |report| &report.deployments) {
-        let Some((id, revision)) = known.get(deployment) else {
-            continue;
-        };
-        let revision = revision.to_string();
-        let labels = [
-            ("cluster", id.cluster.as_str()),
-            ("service", id.service.as_str()),
-            ("revision", &revision),
-            ("deployment", deployment),
-            ("target_group", part(group, 1)),
-        ];
-        counted.record(round, "deployment", &labels, counted.requests());
+    (healthy, unhealthy)
+}
+
+fn target_group(round: &mut Round<'_>, state: &ClusterState, name: &str, counted: &Counted) {
+    let labels = [("target_group", name)];
+    // These are AWS's RequestCount and RequestCountPerTarget, which omit requests that reached no target.
+    let requests: f64 = counted.by_target.iter().sum();
+    counted.record(round, "target_group", &labels, requests);
+
+    let (healthy, _) = count_targets(state, &TargetGroupName::new(name));
+    round.counter(
+        "target_group_requests_per_target_total",
+        &labels,
+        requests / healthy.max(1.0),
+        1,
+    );
+}
+
+fn deployment(
+    round: &mut Round<'_>,
+    state: &ClusterState,
+    group: &str,
+    id: &str,
+    counted: &Counted,
+) {
+    for service in state.services_of_group(&TargetGroupName::new(group)) {
+        if let Some(deployment) = service
+            .deployments
+            .iter()
+            .find(|deployment| deployment.id.to_string() == id)
+        {
+            let revision = deployment.task_definition.to_string();
+            let labels = [
+                ("cluster", service.id.cluster.as_str()),
+                ("service", service.id.service.as_str()),
+                ("revision", &revision),
+                ("deployment", id),
+                ("target_group", group),
+            ];
+            counted.record(round, "deployment", &labels, counted.requests());
+        }
     }
 }
 
@@ -119,28 +208,6 @@ fn part(arn: &str, index: usize) -> &str {
     arn::resource(arn)
         .and_then(|parts| parts.get(index).copied())
         .unwrap_or(arn)
-}
-
-/// Sums the counter increases in `list` across all reports, by ARN and name.
-fn count<'a>(
-    pairs: &[Pair<'a>],
-    list: fn(&NodeReport) -> &Vec<Traffic>,
-) -> BTreeMap<(&'a str, &'a str), Counted> {
-    let key = |traffic: &'a Traffic| (traffic.arn.as_str(), traffic.name.as_str());
-    let (nothing, mut all) = (Traffic::default(), BTreeMap::<_, Counted>::new());
-    for (earlier, report) in pairs {
-        let earlier: BTreeMap<_, _> = list(earlier)
-            .iter()
-            .map(|traffic| (key(traffic), traffic))
-            .collect();
-        for now in list(report) {
-            let before = earlier.get(&key(now)).copied().unwrap_or(&nothing);
-            all.entry(key(now))
-                .or_default()
-                .add(before, now, &report.bucket_bounds);
-        }
-    }
-    all
 }
 
 /// Returns a counter's increase, treating a decrease as a reset to zero.
@@ -220,12 +287,12 @@ mod tests {
                 by_target: vec![0, answers],
                 ..Traffic::default()
             };
-            Arc::new(NodeReport {
+            NodeReport {
                 incarnation: incarnation.to_owned(),
                 uptime_milliseconds: age * 1000,
                 target_groups: vec![web],
                 ..NodeReport::default()
-            })
+            }
         };
         let mut sampler = Sampler::default();
         let mut round = |at, reports: &[_]| {
@@ -233,7 +300,7 @@ mod tests {
                 at,
                 &ClusterState::default(),
                 BTreeMap::new(),
-                reports.iter().map(report).collect(),
+                &Vec::from_iter(reports.iter().map(report)),
             );
             let requests = points
                 .iter()
@@ -260,12 +327,12 @@ mod tests {
             by_load_balancer: vec![0, 0, 0, 0, 7],
             ..Traffic::default()
         };
-        let reports = vec![Arc::new(NodeReport {
+        let reports = [NodeReport {
             target_groups: vec![web],
             ..NodeReport::default()
-        })];
+        }];
         let points =
-            Sampler::default().sample(10, &ClusterState::default(), BTreeMap::new(), reports);
+            Sampler::default().sample(10, &ClusterState::default(), BTreeMap::new(), &reports);
         let sum = |name: &str, by: &str| -> f64 {
             let name = format!("roadstead_target_group_{name}");
             points

@@ -11,6 +11,7 @@ use roadstead_core::resources::Protocol;
 use roadstead_core::state::document::security_group::{
     ALL_PROTOCOLS, Peer, Rule, SecurityGroup, unchanged_defaults,
 };
+use roadstead_core::state::keys::LoadBalancerKey;
 use roadstead_core::state::load_balancer::{Listener, LoadBalancer};
 use roadstead_proto::lb;
 
@@ -61,7 +62,7 @@ fn admits(rule: &Rule, transport: Protocol, port: u16) -> bool {
 fn with_groups(state: &ClusterState) -> impl Iterator<Item = (&Listener, Protocol, &LoadBalancer)> {
     let balancers = state
         .load_balancers
-        .values()
+        .find(LoadBalancerKey::InVpc)
         .filter(|balancer| !balancer.settings.security_groups.is_empty());
     balancers.flat_map(|balancer| {
         state
@@ -90,7 +91,7 @@ impl SecurityGroups {
             return;
         }
         let (groups, rules) = (Self::from_state(state), Rules::from_state(state));
-        let arns = state.arns();
+        let (arns, mut by_listener) = (state.arns(), BTreeMap::new());
         for (listener, transport, balancer) in enforced {
             let (peers, arn) = (
                 rules.peers(balancer, transport, listener.port),
@@ -101,12 +102,17 @@ impl SecurityGroups {
                     groups.addresses(peer, groups.subnets.vpc(&balancer.settings.subnets), host)
                 })
                 .collect();
-            let listeners = table.listeners.iter_mut();
-            for listener in listeners.filter(|listener| {
-                listener.listener_arn == arn
-                    && (listener.protocol == "UDP") == (transport == Protocol::Udp)
-            }) {
-                restrict(listener, &IpNet::aggregate(&admitted));
+            by_listener.insert(
+                (arn, transport == Protocol::Udp),
+                IpNet::aggregate(&admitted),
+            );
+        }
+
+        for listener in &mut table.listeners {
+            if let Some(admitted) =
+                by_listener.get(&(listener.listener_arn.clone(), listener.protocol == "UDP"))
+            {
+                restrict(listener, admitted);
             }
         }
         groups.isolate_listeners(table, state);
@@ -114,7 +120,7 @@ impl SecurityGroups {
 
     /// Closes internal load balancers to the tasks of other VPCs, and applies network ACLs.
     fn isolate_listeners(&self, table: &mut lb::Table, state: &ClusterState) {
-        let arns = state.arns();
+        let (arns, mut by_listener) = (state.arns(), BTreeMap::new());
         for (name, balancer) in &state.load_balancers {
             let subnets = &balancer.settings.subnets;
             let denied = if self
@@ -140,18 +146,16 @@ impl SecurityGroups {
             } else {
                 continue;
             };
-            let own = Vec::from_iter(
-                state
-                    .listeners_of(name)
-                    .map(|listener| arns.listener(&listener.id)),
-            );
-            for listener in table
-                .listeners
-                .iter_mut()
-                .filter(|listener| own.contains(&listener.listener_arn))
-            {
-                listener.denied_source_ips.extend_from_slice(&denied);
-            }
+            let own = state.listeners_of(name);
+            by_listener.extend(own.map(|listener| (arns.listener(&listener.id), denied.clone())));
+        }
+
+        for listener in &mut table.listeners {
+            let denied = by_listener
+                .get(&listener.listener_arn)
+                .into_iter()
+                .flatten();
+            listener.denied_source_ips.extend(denied.cloned());
         }
     }
 

@@ -92,8 +92,7 @@ impl Notifier {
 
     async fn log_event(&self, group: &str, rule: &str, message: &str) -> Result<(), ApiError> {
         let mut state = self.store.newest();
-        if declared(&state, group, rule).is_none() && state.visible_log_groups().contains_key(group)
-        {
+        if declared(&state, group, rule).is_none() && state.has_visible_log_group(group) {
             state = document::change(&self.store, &LogStream::key(group, rule), |_, known| {
                 Ok(known.or(Some(LogStream {
                     created_at: clock::now(),

@@ -4,6 +4,7 @@ pub(in crate::api) mod tag;
 
 use std::collections::BTreeMap;
 
+use roadstead_core::id::CertificateId;
 use roadstead_core::state::certificate::{MAX_CHAIN_BYTES, MAX_KEY_BYTES};
 use roadstead_core::state::document::acme::Order;
 use roadstead_core::state::tagged::TaggedResource;
@@ -114,7 +115,11 @@ pub(super) async fn list(
     let wanted = PaginationParams::hundred(request.next_token.as_deref(), max);
     let (now, statuses) = (clock::now(), &request.certificate_statuses);
     let mut fitting = BTreeMap::new();
-    for certificate in state.certificates.values() {
+    let first = CertificateId::new(wanted.after()?.unwrap_or_default());
+    for (_, certificate) in state.certificates.range(first..) {
+        if fitting.len() == wanted.max_items_read() {
+            break;
+        }
         let summary = convert::summary(&state, certificate, now)?;
         if statuses.is_empty() || statuses.iter().any(|wanted| wanted == summary.status()) {
             fitting.insert(certificate.id.to_string(), summary);

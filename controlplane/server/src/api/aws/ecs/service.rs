@@ -1,6 +1,6 @@
 //! Operations on services.
 
-use roadstead_core::id::ServiceId;
+use roadstead_core::id::{ServiceId, ServiceName};
 use roadstead_core::network::vpc::{check_network_mode, check_one_vpc};
 use roadstead_core::state::document::project::{self, express};
 use roadstead_core::state::document::{DocumentId, DocumentKind};
@@ -13,7 +13,7 @@ use roadstead_proto::ecs::{
 };
 
 use super::hook_url;
-use crate::api::page::{PaginationParams, page};
+use crate::api::page::{PaginationParams, last_name, sorted_page};
 use crate::api::{Api, missing};
 use crate::convert::service::{self as convert, discovery, settings};
 use crate::convert::task::volume;
@@ -299,10 +299,24 @@ pub(super) async fn list(
     if !matches!(management, None | Some("ECS" | "CUSTOMER")) {
         return Err(Rejection::invalid("resourceManagementType must be ECS or CUSTOMER.").into());
     }
-    let listed = state.services.values().filter(|service| {
+    let wanted = PaginationParams {
+        token: request.next_token.as_deref(),
+        most: request.max_results,
+        default: 10,
+        descending: false,
+    };
+    let first = ServiceId {
+        cluster: cluster.clone(),
+        service: ServiceName::new(last_name(&wanted)?),
+    };
+
+    let all = state
+        .services
+        .range(first..)
+        .take_while(|(id, _)| id.cluster == cluster);
+    let listed = all.map(|(_, service)| service).filter(|service| {
         let own = settings::launch_type_to_proto(&service.spec.settings);
-        service.id.cluster == cluster
-            && service.status == ServiceStatus::Active
+        service.status == ServiceStatus::Active
             && service.spec.settings.managed_daemon().is_none()
             && scheduling
                 .as_ref()
@@ -310,16 +324,8 @@ pub(super) async fn list(
             && management.is_none_or(|wanted| wanted == express::management_type(service))
             && launch_type.is_none_or(|wanted| own.as_deref() == Some(wanted))
     });
-    let all = listed.map(|service| arns.service(&service.id));
-    let (service_arns, next_token) = page(
-        all,
-        &PaginationParams {
-            token: request.next_token.as_deref(),
-            most: request.max_results,
-            default: 10,
-            descending: false,
-        },
-    )?;
+    let mut all = listed.map(|service| arns.service(&service.id).into());
+    let (service_arns, next_token) = sorted_page(&mut all, &wanted)?;
     Ok(ListServicesResponse {
         service_arns,
         next_token,

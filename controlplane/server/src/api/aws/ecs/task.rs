@@ -11,7 +11,7 @@ use roadstead_proto::ecs::{
     StopTaskRequest, StopTaskResponse,
 };
 
-use crate::api::page::{PaginationParams, page};
+use crate::api::page::{PaginationParams, last_name, sorted_page};
 use crate::api::{Api, missing};
 use crate::clock;
 use crate::convert::service::settings;
@@ -84,14 +84,12 @@ pub(super) async fn list(
     state.active_cluster(&cluster)?;
     let filter = Filter::new(&state, &request)?;
     let arns = state.arns();
-    let found = state
-        .tasks
-        .values()
-        .filter(|task| task.cluster == cluster && filter.takes(task));
-    let all = found.map(|task| arns.task(&cluster, &task.id));
-    let (task_arns, next_token) = page(
-        all,
-        &PaginationParams::hundred(request.next_token.as_deref(), request.max_results),
+    let wanted = PaginationParams::hundred(request.next_token.as_deref(), request.max_results);
+    let all = state.tasks.range(TaskId::new(last_name(&wanted)?)..);
+    let found = all.filter(|(_, task)| task.cluster == cluster && filter.takes(task));
+    let (task_arns, next_token) = sorted_page(
+        &mut found.map(|(id, _)| arns.task(&cluster, id).into()),
+        &wanted,
     )?;
     Ok(ListTasksResponse {
         task_arns,

@@ -3,11 +3,12 @@
 pub(in crate::api) mod deletion;
 mod inheritance;
 
-use std::collections::BTreeSet;
+use std::num::NonZeroU32;
 
 use prost::Message;
 use roadstead_core::id::{Family, TaskDefinitionId};
-use roadstead_core::state::task_definition::{NewTaskDefinition, TaskDefinition};
+use roadstead_core::state::keys::RevisionKey;
+use roadstead_core::state::task_definition::NewTaskDefinition;
 use roadstead_core::{Cause, ClusterState, Command, Rejection};
 use roadstead_proto::ecs::{
     DeregisterTaskDefinitionRequest, DeregisterTaskDefinitionResponse,
@@ -18,7 +19,7 @@ use roadstead_proto::ecs::{
 };
 
 use crate::api::Api;
-use crate::api::page::{Item, PaginationParams, page};
+use crate::api::page::{Item, PaginationParams, sorted_page};
 use crate::clock;
 use crate::convert::{name, task_definition as convert};
 use crate::error::ApiError;
@@ -184,8 +185,9 @@ pub(super) async fn list(
     request: ListTaskDefinitionsRequest,
 ) -> Result<ListTaskDefinitionsResponse, ApiError> {
     let status = match request.status.as_deref() {
-        None => "ACTIVE",
-        Some(status @ ("ACTIVE" | "INACTIVE" | "DELETE_IN_PROGRESS")) => status,
+        None | Some("ACTIVE") => RevisionKey::Active,
+        Some("INACTIVE") => RevisionKey::Inactive,
+        Some("DELETE_IN_PROGRESS") => RevisionKey::Deleted,
         Some(other) => {
             let known = "ACTIVE, INACTIVE or DELETE_IN_PROGRESS";
             return Err(unknown("status", other, known).into());
@@ -198,37 +200,56 @@ pub(super) async fn list(
     };
     let state = api.read().await?;
     let arns = state.arns();
-    // The prefix is an exact family here, unlike in ListTaskDefinitionFamilies.
-    let wanted = request.family_prefix.map(Family::new);
-    let matches = |definition: &TaskDefinition| {
-        convert::status(definition) == status
-            && !definition.content.for_daemons
-            && wanted
-                .as_ref()
-                .is_none_or(|family| definition.id.family == *family)
+    let wanted = PaginationParams {
+        token: request.next_token.as_deref(),
+        most: request.max_results,
+        default: 100,
+        descending,
     };
-    let found = state
-        .task_definitions
-        .values()
-        .filter(|definition| matches(definition));
-    // Sort by family, then numerically: `web:10` comes after `web:9`. A space sorts before every character allowed in a
-    // name.
-    let all = found.map(|definition| Item {
-        key: format!("{} {:010}", definition.id.family, definition.id.revision),
-        text: arns.task_definition(&definition.id),
-    });
-    let (task_definition_arns, next_token) = page(
-        all,
-        &PaginationParams {
-            token: request.next_token.as_deref(),
-            most: request.max_results,
-            default: 100,
-            descending,
-        },
-    )?;
+
+    // The prefix is an exact family here, unlike in ListTaskDefinitionFamilies.
+    let family = request.family_prefix.map(Family::new);
+    let bound = |revision| {
+        Some(TaskDefinitionId {
+            family: family.clone()?,
+            revision,
+        })
+    };
+    let (mut first, mut last) = (bound(NonZeroU32::MIN), bound(NonZeroU32::MAX));
+    match wanted.after()?.and_then(from_sort_key) {
+        Some(id) if descending => last = last.into_iter().chain([id]).min(),
+        Some(id) => first = first.max(Some(id)),
+        None => {}
+    }
+
+    let found = state.task_definitions.find_ids(status, first, last);
+    let mut all = found
+        .filter(|definition| !definition.content.for_daemons)
+        .map(|definition| Item {
+            key: sort_key(&definition.id),
+            text: arns.task_definition(&definition.id),
+        });
+    let (task_definition_arns, next_token) = if descending {
+        sorted_page(&mut all.rev(), &wanted)?
+    } else {
+        sorted_page(&mut all, &wanted)?
+    };
     Ok(ListTaskDefinitionsResponse {
         task_definition_arns,
         next_token,
+    })
+}
+
+/// Sorts by family, then numerically: `web:10` comes after `web:9`. A space sorts before every character allowed in a name.
+fn sort_key(id: &TaskDefinitionId) -> String {
+    format!("{} {:010}", id.family, id.revision)
+}
+
+fn from_sort_key(key: &str) -> Option<TaskDefinitionId> {
+    let (family, revision) = key.split_once(' ')?;
+    Some(TaskDefinitionId {
+        family: Family::new(family),
+        revision: revision.parse().ok()?,
     })
 }
 
@@ -237,7 +258,6 @@ pub(super) async fn families(
     request: ListTaskDefinitionFamiliesRequest,
 ) -> Result<ListTaskDefinitionFamiliesResponse, ApiError> {
     let state = api.read().await?;
-    let active = active_families(&state);
     let wanted: fn(bool) -> bool = match request.status.as_deref() {
         None | Some("ALL") => |_| true,
         Some("ACTIVE") => |active| active,
@@ -245,34 +265,30 @@ pub(super) async fn families(
         Some(other) => return Err(unknown("status", other, "ACTIVE, INACTIVE or ALL").into()),
     };
     let prefix = request.family_prefix.unwrap_or_default();
-    // Skip families whose revisions are all deleted: only their revision counters remain.
-    let all = state
-        .task_definitions
-        .values()
-        .filter(|definition| !definition.content.for_daemons)
-        .map(|definition| &definition.id.family);
-    let all: BTreeSet<&Family> = all.collect();
+    let pages = PaginationParams::hundred(request.next_token.as_deref(), request.max_results);
+    let first = Family::new(pages.after()?.unwrap_or_default().max(&prefix));
+
+    let is_listed = |family: &&Family| {
+        // Of a family whose revisions are all deleted, only the counter remains.
+        let newest = state.revisions(family).next_back();
+        newest.is_some_and(|newest| !newest.content.for_daemons)
+            && wanted(
+                state
+                    .revisions(family)
+                    .rev()
+                    .any(|revision| revision.active()),
+            )
+    };
+    let all = state.families.range(first..).map(|(family, _)| family);
     let found = all
-        .into_iter()
-        .filter(|family| family.as_str().starts_with(&prefix) && wanted(active.contains(family)))
-        .map(ToString::to_string);
-    let (families, next_token) = page(
-        found,
-        &PaginationParams::hundred(request.next_token.as_deref(), request.max_results),
-    )?;
+        .take_while(|family| family.as_str().starts_with(&prefix))
+        .filter(is_listed);
+    let (families, next_token) =
+        sorted_page(&mut found.map(|family| family.to_string().into()), &pages)?;
     Ok(ListTaskDefinitionFamiliesResponse {
         families,
         next_token,
     })
-}
-
-fn active_families(state: &ClusterState) -> BTreeSet<&Family> {
-    state
-        .task_definitions
-        .values()
-        .filter(|definition| definition.active())
-        .map(|definition| &definition.id.family)
-        .collect()
 }
 
 fn unknown(field: &str, value: &str, known: &str) -> Rejection {

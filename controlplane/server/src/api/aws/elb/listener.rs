@@ -123,11 +123,13 @@ pub(super) async fn describe(
         let message = format!("Load balancer '{name}' not found");
         return Err(Rejection::new(Exception::LoadBalancerNotFound, message).into());
     }
-    let listed = state.listeners.values().filter(|listener| {
-        of.as_ref()
-            .is_none_or(|name| listener.id.load_balancer == *name)
-    });
-    let listed = listed.map(|listener| convert::to_proto(&arns, &weights.described(listener)));
+    let listed = match &of {
+        Some(name) => Vec::from_iter(state.listeners_of(name)),
+        None => state.listeners.values().map(AsRef::as_ref).collect(),
+    };
+    let listed = listed
+        .into_iter()
+        .map(|listener| convert::to_proto(&arns, &weights.described(listener)));
     Ok(DescribeListenersResponse {
         listeners: told(api, listed.collect()),
     })

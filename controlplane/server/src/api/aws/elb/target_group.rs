@@ -1,5 +1,7 @@
 //! Operations on target groups, and the health of their targets.
 
+use std::collections::BTreeSet;
+
 use roadstead_core::id::TargetGroupName;
 use roadstead_core::state::tagged::TaggedResource;
 use roadstead_core::state::target_group::DeclaredTargetSettings;
@@ -160,14 +162,10 @@ pub(super) async fn describe(
     if let Some(balancer) = request.load_balancer_arn.as_deref() {
         let balancer = name::load_balancer(Some(balancer))?;
         state.load_balancer(&balancer)?;
-        let listeners = state.listeners.values();
-        let listeners: Vec<_> = listeners
-            .filter(|listener| listener.id.load_balancer == balancer)
-            .collect();
-        let all = state.target_groups.keys();
-        let reached =
-            all.filter(|group| listeners.iter().any(|listener| listener.forwards_to(group)));
-        names.extend(reached.cloned());
+        let reached = state
+            .listeners_of(&balancer)
+            .flat_map(|listener| listener.target_groups());
+        names.extend(BTreeSet::from_iter(reached.cloned()));
     } else if names.is_empty() {
         names = state.target_groups.keys().cloned().collect();
     }
@@ -199,10 +197,7 @@ pub(super) async fn health(
     let arn = state.home_arns().target_group(&name);
     let addresses = &group.spec.elsewhere.remote | &group.spec.elsewhere.registered;
     let remote = report::remote_health(api, &arn, &addresses).await;
-    let found = targets::groups(&state)
-        .into_iter()
-        .find(|entry| entry.group.name == name);
-    let targets = found.map(|entry| entry.targets).unwrap_or_default();
+    let targets = targets::of_group(&state, group).targets;
     let in_use = state.target_group_in_use(&name);
     let described = targets.iter();
     let described = described.map(|target| target_health(&state, &name, in_use, target));

@@ -56,6 +56,9 @@ pub(in crate::api) fn problems(state: &ClusterState, reports: &[NodeReport]) -> 
             || !listener.attributes.trusted_proxies.is_empty()
             || balancer.is_some_and(|balancer| balancer.settings.drops_invalid_headers())
     };
+    if reports.iter().all(|report| report.enforces_tls_policies) {
+        return Vec::new();
+    }
     let Some(listener) = state
         .listeners
         .values()

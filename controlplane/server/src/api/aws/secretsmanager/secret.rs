@@ -200,7 +200,11 @@ pub(super) async fn list(
     let state = api.read().await?;
     let wanted = PaginationParams::hundred(request.next_token.as_deref(), request.max_results);
     let mut there = Vec::new();
-    for secret in state.secrets.values() {
+    let first = SecretName::new(wanted.after()?.unwrap_or_default());
+    for (_, secret) in state.secrets.range(first..) {
+        if there.len() == wanted.max_items_read() {
+            break;
+        }
         if secret.delete_at.is_none() && filter::fits(&request.filters, secret)? {
             there.push(secret);
         }

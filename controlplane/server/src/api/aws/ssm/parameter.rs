@@ -183,7 +183,11 @@ pub(super) async fn describe(
     let state = api.read().await?;
     let wanted = PaginationParams::hundred(request.next_token.as_deref(), request.max_results);
     let mut fitting = Vec::new();
-    for (name, parameter) in &state.parameters {
+    let first = ParameterName::new(wanted.after()?.unwrap_or_default());
+    for (name, parameter) in state.parameters.range(first..) {
+        if fitting.len() == wanted.max_items_read() {
+            break;
+        }
         let tags = state.tags(&TaggedResource::Parameter(name.clone()))?;
         if filter::fits(&request.parameter_filters, parameter, tags)? {
             fitting.push(name.to_string());

@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use roadstead_core::id::ClusterName;
 use roadstead_core::state::author::Automation;
+use roadstead_core::state::document::DueTimes;
 use roadstead_core::state::release::{ProjectId, ReleaseChange, Removal};
 use roadstead_core::{Rejection, removal};
 use roadstead_proto::console::{DeleteProjectRequest, DeleteProjectResponse};
@@ -207,8 +208,9 @@ pub(crate) fn jobs(api: &Api) -> Vec<Job<'_>> {
         .collect()
     });
 
-    let expiry = Job::new("expiry", EXPIRY_INTERVAL, |state| {
-        let due = removal::expired_previews(state, clock::now_for_expiry());
+    let mut times = DueTimes::default();
+    let expiry = Job::new("expiry", EXPIRY_INTERVAL, move |state| {
+        let due = removal::expired_previews(state, &mut times, clock::now_for_expiry()).into_iter();
         due.map(|id| {
             // With its author in the subject, a preview that was taken over does not wait for the next retry.
             let author = state.authors.get(&Automation::PreviewExpiry(id.key()));

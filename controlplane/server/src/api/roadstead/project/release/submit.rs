@@ -6,6 +6,7 @@ use std::time::Duration;
 use roadstead_core::id::{ClusterName, ServiceId, ServiceName, TaskDefinitionId};
 use roadstead_core::release::databases;
 use roadstead_core::state::document::project;
+use roadstead_core::state::keys::ReleaseKey;
 use roadstead_core::state::release::{
     Baseline, Kind, Member, Progress, ProjectId, Release, ReleaseChange, ReleaseId,
     Status as ReleaseStatus, Step, Verb,
@@ -65,12 +66,11 @@ pub(in crate::api) async fn start(
     policy: Option<Policy>,
 ) -> Result<ReleasePlan, Status> {
     let state = api.read().await?;
-    let is_repeat = |release: &Release| {
-        request.client_token.is_some()
-            && release.token == request.client_token
-            && release.author.principal == api.context.caller
-    };
-    if let Some(release) = state.releases.values().find(|release| is_repeat(release)) {
+    let repeated = request.client_token.clone().and_then(|token| {
+        let mut releases = state.releases.find(ReleaseKey::Token(token));
+        releases.find(|release| release.author.principal == api.context.caller)
+    });
+    if let Some(release) = repeated {
         return Ok(ReleasePlan {
             release: Some(describe::release(&state, release)),
             ..Default::default()

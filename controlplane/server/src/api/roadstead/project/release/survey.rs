@@ -6,6 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use roadstead_core::ClusterState;
 use roadstead_core::id::{Family, TargetGroupName};
+use roadstead_core::id::{LoadBalancerName, ServiceId, ServiceName};
 use roadstead_core::state::document::project::{self, ResourceKind};
 use roadstead_core::state::document::scalable_target::ScalableTarget;
 use roadstead_core::state::release::{Kind, ProjectId};
@@ -199,31 +200,42 @@ async fn services(
             .iter()
             .map(ecs::CreateServiceRequest::service_name),
     );
-    let is_own = |service: &Service| {
-        let name = service.id.service.as_str();
-        in_file.contains(name)
-            || project::owner(service) == Some(&project.record.name)
-            || project
-                .deletions(Kind::Service)
-                .any(|deleted| deleted == name)
-    };
-    let mut services = Vec::from_iter(state.services.values().filter(|service| {
+    let named = in_file
+        .iter()
+        .copied()
+        .chain(project.deletions(Kind::Service));
+    let named = named.filter_map(|name| {
+        state.services.get(&ServiceId {
+            cluster: client.cluster.clone(),
+            service: ServiceName::new(name),
+        })
+    });
+    let own = named.map(AsRef::as_ref).chain(project::services(
+        state,
+        &client.cluster,
+        &project.record.name,
+    ));
+    let is_active = |service: &&Service| {
         service.id.cluster == client.cluster && service.status == ServiceStatus::Active
-    }));
+    };
+    let mut services =
+        BTreeMap::from_iter(own.filter(is_active).map(|service| (&service.id, service)));
+
     let groups = BTreeSet::from_iter(
         services
-            .iter()
-            .filter(|service| is_own(service))
+            .values()
             .flat_map(|service| service.spec.target_groups().cloned()),
     );
-    services.retain(|service| {
-        is_own(service)
-            || service
-                .spec
-                .target_groups()
-                .any(|group| groups.contains(group))
-    });
-    for service in services {
+    for group in &groups {
+        let sharing = state.services_of_group(group).map(AsRef::as_ref);
+        services.extend(
+            sharing
+                .filter(is_active)
+                .map(|service| (&service.id, service)),
+        );
+    }
+
+    for service in services.into_values() {
         let name = service.id.service.to_string();
         let request = ecs::DescribeServicesRequest {
             cluster: client.cluster(),
@@ -300,17 +312,16 @@ async fn routes(
         names.extend(project.record.names(ResourceKind::LoadBalancer));
     }
     if project.prunes {
-        let leading_here = state
-            .listeners
-            .values()
-            .filter(|listener| own_groups.iter().any(|group| listener.forwards_to(group)));
+        let leading_here = own_groups
+            .iter()
+            .flat_map(|group| state.listeners_to(group));
         names.extend(leading_here.map(|listener| listener.id.load_balancer.as_str()));
     }
     let balancers = Vec::from_iter(
-        state
-            .load_balancers
-            .keys()
-            .filter(|name| names.contains(name.as_str())),
+        names
+            .into_iter()
+            .filter_map(|name| state.load_balancers.get(&LoadBalancerName::new(name)))
+            .map(|balancer| &balancer.name),
     );
     for name in balancers {
         let request = elb::DescribeLoadBalancersRequest {
