@@ -12,7 +12,7 @@ set -euo pipefail
 binaries=$(realpath "$1")
 here=$(dirname "$0")
 shift
-[ $# -gt 0 ] || set -- starts pulls rollouts failovers losses commits placements network memory lb links logs volumes postgres peers
+[ $# -gt 0 ] || set -- starts pulls rollouts failovers losses commits placements network memory aged lb links logs volumes postgres peers
 
 export ROADSTEAD_CTL=$binaries/ctl VOLUME_SCALES=${VOLUME_SCALES:-33} VOLUME_ROUNDS=3 POSTGRES_ROUNDS=5
 read -ra systems <<<"${SYSTEMS-}"

@@ -3,6 +3,7 @@
 //! Each comparison is one interleaved run against the same containerd, so background load affects both sides. Each
 //! figure is a median with its minimum and maximum.
 
+mod aged;
 mod agents;
 mod bare;
 mod baseline;
@@ -66,6 +67,8 @@ enum Part {
     Console,
     /// The rate at which the servers store the logs of one host.
     Intake,
+    /// A cluster with many sites and revisions, and one with ten times as many. It runs only if named.
+    Aged,
     /// Intake, size and searches of container logs. It runs only if named.
     Logs,
     /// Snapshots and moves of a database. It runs only if named.
@@ -88,6 +91,9 @@ struct Args {
     /// The unpacked size of the image to pull.
     #[arg(long, default_value_t = 1_000)]
     image_megabytes: usize,
+    /// The sites of the smaller aged cluster.
+    #[arg(long, default_value_t = 200)]
+    sites: usize,
     /// Simulated agents.
     #[arg(long, default_value_t = 1_000)]
     agents: usize,
@@ -216,6 +222,9 @@ async fn measure(args: Args) -> anyhow::Result<()> {
             Ok(vec![("log intake of one host, MB/s", rate)])
         })
         .await?;
+    }
+    if args.only.contains(&Part::Aged) {
+        Box::pin(aged::measure(&roadstead_tests::binaries::ctl(), args.sites)).await?;
     }
     if args.only.contains(&Part::Logs) {
         logs::measure(args.log_megabytes, args.log_rate).await?;

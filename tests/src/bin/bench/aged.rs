@@ -1,0 +1,248 @@
+//! The CPU time of a server and a load balancer with many sites and revisions, and with ten times as many.
+//!
+//! Each site is a project or a preview from `ctl up`, with its own load balancer and certificate, and without tasks.
+
+use std::fs;
+use std::ops::Range;
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+use anyhow::{Context, ensure};
+use futures_util::{StreamExt as _, TryStreamExt as _, stream};
+use roadstead_tests::cluster::Role;
+use roadstead_tests::proto::ecs::{ListServicesRequest, ListTaskDefinitionsRequest};
+use roadstead_tests::{Cluster, eventually, web};
+
+use crate::process;
+
+const REVISIONS_PER_SITE: usize = 25;
+/// Every project has this many previews, which keeps 2,000 sites below the limit on projects.
+const PREVIEWS: usize = 3;
+/// Three rounds of metrics.
+const IDLE: Duration = Duration::from_secs(30);
+/// Two rounds of metrics, after which the new sites are quiet.
+const SETTLE: Duration = Duration::from_secs(22);
+
+const SITE: &str = r#"services:
+  web:
+    image: sample:${VERSION}
+    deploy: {replicas: ${REPLICAS}, resources: {limits: {memory: 32M}}, update_config: {monitor: 0s}}
+    x-roadstead: {port: 8080}
+"#;
+
+/// The milliseconds of CPU time that one operation took.
+struct Figure {
+    name: &'static str,
+    /// The highest ratio between the two sizes that is acceptable.
+    goal: Option<f64>,
+    server: f64,
+    load_balancer: f64,
+}
+
+struct Bench {
+    cluster: Cluster,
+    pids: [i32; 2],
+    file: PathBuf,
+}
+
+pub(crate) async fn measure(ctl: &Path, sites: usize) -> anyhow::Result<()> {
+    let mut cluster = Cluster::start_binary(ctl, &[]).await?;
+    let server = i32::try_from(cluster.role(Role::Server)?.pid()?)?;
+    let load_balancer = i32::try_from(cluster.role(Role::LoadBalancer)?.pid()?)?;
+    let file = cluster.directory().join("compose.yaml");
+    let bench = Bench {
+        cluster,
+        pids: [server, load_balancer],
+        file,
+    };
+
+    bench.add_sites(0..sites).await?;
+    let small = bench.figures().await?;
+    bench.add_sites(sites..sites * 10).await?;
+    let large = bench.figures().await?;
+
+    println!(
+        "\n| CPU time of server + load balancer, ms | {sites} sites | {} sites | ratio | goal |\n|---|---|---|---|---|",
+        sites * 10
+    );
+    for (small, large) in small.iter().zip(&large) {
+        let ratio = (large.server + large.load_balancer) / (small.server + small.load_balancer);
+        let goal = small.goal.map_or_else(String::new, |goal| {
+            format!("{goal}{}", if ratio > goal { ", missed" } else { "" })
+        });
+        println!(
+            "| {} | {:.1} + {:.1} | {:.1} + {:.1} | {ratio:.2} | {goal} |",
+            small.name, small.server, small.load_balancer, large.server, large.load_balancer
+        );
+    }
+    bench.cluster.finish().await
+}
+
+impl Bench {
+    fn ctl(&self, words: &str) -> anyhow::Result<String> {
+        let output = self.cluster.ctl(&Vec::from_iter(words.split(' ')))?;
+        // `ctl status` and `ctl doctor` report the certificates from the cluster's own authority in their exit code.
+        let is_report = ["status", "doctor"].contains(&words) && !output.stdout.is_empty();
+        ensure!(
+            output.status.success() || is_report,
+            "ctl {words}: {}",
+            String::from_utf8_lossy(&output.stderr)
+        );
+        Ok(String::from_utf8(output.stdout)?)
+    }
+
+    fn up(&self, version: &str, replicas: u32, flags: &str) -> anyhow::Result<()> {
+        fs::write(
+            &self.file,
+            SITE.replace("${VERSION}", version)
+                .replace("${REPLICAS}", &replicas.to_string()),
+        )?;
+        self.ctl(&format!("up -f {} {flags}", self.file.display()))
+            .map(drop)
+    }
+
+    async fn add_sites(&self, numbers: Range<usize>) -> anyhow::Result<()> {
+        for site in numbers.clone() {
+            if site % 50 == 0 {
+                eprintln!("adding site {site} of {}", numbers.end);
+            }
+            let project = site / (PREVIEWS + 1);
+            let preview = match site % (PREVIEWS + 1) {
+                0 => String::new(),
+                number => format!(" --preview pr-{number}"),
+            };
+            self.up(
+                "v1",
+                0,
+                &format!("--no-wait -p site-{project} --host site-{project}.test{preview}"),
+            )?;
+        }
+
+        eprintln!("registering their revisions");
+        let revisions = numbers.flat_map(|site| std::iter::repeat_n(site, REVISIONS_PER_SITE - 1));
+        let registrations = stream::iter(revisions).map(|site| {
+            let mut definition = web::definition(&[web::container("sample:v1", &[])]);
+            definition.family = Some(format!("earlier-{site}"));
+            self.cluster.client.register(definition)
+        });
+        registrations
+            .buffer_unordered(16)
+            .try_for_each(async |_| Ok(()))
+            .await?;
+
+        eventually(Duration::from_mins(10), "the releases", async || {
+            Ok((!self.ctl("ps --all")?.contains("deploying")).then_some(()))
+        })
+        .await
+    }
+
+    async fn figures(&self) -> anyhow::Result<Vec<Figure>> {
+        let small = "-p small --host small.test";
+        self.up("v1", 2, small)?;
+        tokio::time::sleep(SETTLE).await;
+        let mut figures = vec![self.idle("idle, for each second").await?];
+
+        self.ctl("notify silence *")?;
+        self.ctl("notify add webhook http://127.0.0.1:9")?;
+        tokio::time::sleep(SETTLE).await;
+        figures.push(self.idle("idle with a notification channel").await?);
+        self.ctl("notify delete webhook")?;
+
+        let client = &self.cluster.client;
+        let register = async |_| {
+            client
+                .register(web::definition(&[web::container("sample:v1", &[])]))
+                .await
+                .map(drop)
+        };
+        figures.push(
+            self.time("register a task definition", Some(1.5), 200, &register)
+                .await?,
+        );
+        let page = async |_| {
+            client
+                .ecs()
+                .await?
+                .list_task_definitions(ListTaskDefinitionsRequest::default())
+                .await?;
+            client
+                .ecs()
+                .await?
+                .list_services(ListServicesRequest::default())
+                .await?;
+            Ok(())
+        };
+        figures.push(
+            self.time(
+                "a page of revisions and one of services",
+                Some(1.5),
+                200,
+                &page,
+            )
+            .await?,
+        );
+
+        let up = async |round| self.up(["v2", "v1"][round % 2], 2, small);
+        figures.push(
+            self.time("`ctl up` of two tasks", Some(1.5), 6, &up)
+                .await?,
+        );
+        let site =
+            async |round| self.up("v1", 0, &format!("-p new-{round} --host new-{round}.test"));
+        figures.push(self.time("`ctl up` of a new site", None, 3, &site).await?);
+        for round in 0..3 {
+            self.ctl(&format!("down -p new-{round} --yes"))?;
+        }
+
+        for (name, words) in [
+            ("`ctl status`", "status"),
+            ("`ctl doctor`", "doctor"),
+            ("`ctl ps --all`", "ps --all"),
+            ("`ctl task-definition list`", "task-definition list"),
+        ] {
+            // The write keeps the server from reusing a report.
+            let report = async |round| {
+                register(round)
+                    .await
+                    .and_then(|()| self.ctl(words).map(drop))
+            };
+            figures.push(self.time(name, Some(12.0), 3, &report).await?);
+        }
+        Ok(figures)
+    }
+
+    async fn idle(&self, name: &'static str) -> anyhow::Result<Figure> {
+        let second = async |_| {
+            tokio::time::sleep(Duration::from_secs(1)).await;
+            Ok(())
+        };
+        self.time(name, Some(2.0), IDLE.as_secs().try_into()?, &second)
+            .await
+    }
+
+    async fn time(
+        &self,
+        name: &'static str,
+        goal: Option<f64>,
+        rounds: usize,
+        operation: &impl AsyncFn(usize) -> anyhow::Result<()>,
+    ) -> anyhow::Result<Figure> {
+        eprintln!("measuring: {name}");
+        let [server, load_balancer] = self.pids.map(process::cpu);
+        for round in 0..rounds {
+            operation(round).await.context(name)?;
+        }
+
+        let since = |pid, before: anyhow::Result<Duration>| {
+            anyhow::Ok(
+                process::cpu(pid)?.saturating_sub(before?).as_secs_f64() * 1000.0 / rounds as f64,
+            )
+        };
+        Ok(Figure {
+            name,
+            goal,
+            server: since(self.pids[0], server)?,
+            load_balancer: since(self.pids[1], load_balancer)?,
+        })
+    }
+}
