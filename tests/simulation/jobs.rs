@@ -7,6 +7,7 @@ use roadstead_core::id::TaskDefinitionId;
 use roadstead_core::patching::{self, RoleStatus};
 use roadstead_core::release::{Next, rollback};
 use roadstead_core::state::document;
+use roadstead_core::state::document::DueTimes;
 use roadstead_core::state::document::host_patch::{HostPatch, Phase};
 use roadstead_core::state::document::project::{self, Project};
 use roadstead_core::state::join::Role;
@@ -31,12 +32,13 @@ pub(crate) fn start(world: &Arc<World>, server: &Server<Replica>, log: &Arc<Repl
         move |decision| Box::pin(release(Arc::clone(&release_log), decision)),
         move || {
             let (world, log, expiry_log) = (Arc::clone(&world), Arc::clone(&log), Arc::clone(&log));
+            let mut times = DueTimes::default();
             vec![
                 Job::every("host patching", INTERVAL, move || {
                     Box::pin(patch(Arc::clone(&world), Arc::clone(&log)))
                 }),
                 Job::new("expiry", INTERVAL, move |state| {
-                    let expired = removal::expired_previews(state, now());
+                    let expired = removal::expired_previews(state, &mut times, now()).into_iter();
                     expired
                         .map(|id| {
                             simulation::Step::new(

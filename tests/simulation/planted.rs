@@ -99,7 +99,7 @@ impl Plant {
 
 /// Forces every canary to its next step.
 pub(crate) fn hurry(state: &mut ClusterState) {
-    for (id, mut service) in state.services.clone() {
+    for (id, mut service) in (*state.services).clone() {
         if service.primary().progress.keeps_old_tasks() {
             Arc::make_mut(&mut service).deployments[0].progress.step += 1;
             state.services.insert(id, service);

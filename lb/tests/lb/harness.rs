@@ -85,6 +85,20 @@ impl Lb {
         self.table.revision
     }
 
+    /// Sends only the group `web`, with these targets. Returns the revision.
+    pub(crate) fn send_changes(&mut self, targets: &[lb::Target]) -> u64 {
+        self.table.target_groups[0].targets = targets.to_vec();
+        self.table.revision += 1;
+        self.control_plane.send(lb::Table {
+            revision: self.table.revision,
+            base_revision: self.table.revision - 1,
+            control_plane_id: self.table.control_plane_id.clone(),
+            target_groups: vec![self.table.target_groups[0].clone()],
+            ..lb::Table::default()
+        });
+        self.table.revision
+    }
+
     /// Replaces the targets of `web` and waits until the table is applied.
     pub(crate) async fn retarget(&mut self, targets: &[lb::Target]) {
         let revision = self.change(|table| table.target_groups[0].targets = targets.to_vec());

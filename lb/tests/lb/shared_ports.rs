@@ -81,11 +81,13 @@ async fn each_request_gets_the_rules_access_list_and_counters_of_its_host() {
         .await;
     assert_eq!(connection.answer().await.status, 403);
     lb.until(|report| {
-        let counts = report
-            .listeners
-            .iter()
-            .map(|listener| listener.by_load_balancer.iter().sum::<u64>());
-        counts.eq([1, 2, 2])
+        let counts = report.listeners.iter().map(|listener| {
+            (
+                listener.arn.as_str(),
+                listener.by_load_balancer.iter().sum::<u64>(),
+            )
+        });
+        counts.eq([("blog", 2), ("office", 2), ("shop", 1)])
     })
     .await;
 }

@@ -266,3 +266,45 @@ impl Round<'_> {
 fn series(name: &str, labels: &Labels<'_>) -> Series {
     Series::new(&format!("roadstead_{name}"), labels)
 }
+
+#[cfg(test)]
+mod tests {
+    use roadstead_proto::lb::Traffic;
+
+    use super::*;
+
+    #[test]
+    fn a_listener_without_requests_has_points_only_when_it_changes_and_once_an_hour() {
+        let mut sampler = Sampler::default();
+        let mut round = |at, has_only_changes, requests: Option<u64>| {
+            let listener = requests.map(|count| Traffic {
+                arn: "web".to_owned(),
+                by_target: vec![0, count],
+                ..Traffic::default()
+            });
+            let report = NodeReport {
+                has_only_changes,
+                listeners: Vec::from_iter(listener),
+                ..NodeReport::default()
+            };
+            let points = sampler.sample(at, &ClusterState::default(), BTreeMap::new(), &[report]);
+
+            let requests = points
+                .iter()
+                .rfind(|(series, _)| series.name() == "roadstead_listener_requests_total");
+            requests.map(|(_, point)| (point.at, point.sum, point.value))
+        };
+
+        assert_eq!(round(3550, false, Some(5)), Some((3550, 5.0, 5.0)));
+        assert_eq!(round(3560, true, None), Some((3561, 0.0, 5.0)));
+        assert_eq!(round(3570, true, None), None);
+        assert_eq!(round(3580, false, Some(5)), None);
+        assert_eq!(round(3600, false, Some(5)), Some((3601, 0.0, 5.0)));
+        assert_eq!(round(3610, true, Some(7)), Some((3610, 2.0, 7.0)));
+        assert_eq!(round(3620, true, None), Some((3621, 0.0, 7.0)));
+
+        // The listener is deleted.
+        assert_eq!(round(3630, false, None), Some((3630, 0.0, 7.0)));
+        assert_eq!(round(3640, false, None), None);
+    }
+}

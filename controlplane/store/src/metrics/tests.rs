@@ -215,3 +215,70 @@ fn a_damaged_file_is_set_aside() {
         assert!(directory.path().join(DAMAGED_FILE).exists());
     }
 }
+
+/// Runs of equal samples, each with its value and its number of rounds.
+const RUNS: [(f64, u64); 7] = [
+    (2.0, 3),
+    (0.0, 40),
+    (1.0, 1),
+    (0.0, 2),
+    (5.0, 8),
+    (0.0, 700),
+    (3.0, 2),
+];
+
+#[test]
+fn a_repeating_zero_reads_like_a_zero_in_every_round() {
+    let values = RUNS
+        .into_iter()
+        .chain([(0.0, 31)])
+        .flat_map(|(value, rounds)| (0..rounds).map(move |_| value));
+    let (directories, clock) = (
+        [(); 2].map(|()| tempdir().unwrap()),
+        Series::new("clock", &[]),
+    );
+    let [plain, sparse] = [&directories[0], &directories[1]].map(open);
+
+    let (mut last, mut all, mut marked) = (None, Vec::new(), Vec::new());
+    for (at, value) in (START..).step_by(10).zip(values) {
+        let point = Point::from_value(at, value);
+        all.push((web(), point));
+        marked.push((clock.clone(), Point::from_value(at, 1.0)));
+        if value != 0.0 {
+            marked.push((web(), point));
+        } else if last != Some(0.0) || at % 3600 == 0 {
+            marked.push((web(), point.repeating()));
+        }
+        last = Some(value);
+
+        // Rounds end up in memory, in the file, and on both sides of a flush.
+        if (at - START).is_multiple_of(370) {
+            plain
+                .record(&Batch::from_points(&std::mem::take(&mut all)))
+                .unwrap();
+            sparse
+                .record(&Batch::from_points(&std::mem::take(&mut marked)))
+                .unwrap();
+            compare(&plain, &sparse, at);
+        }
+        if (at - START).is_multiple_of(1110) {
+            plain.settle(at).unwrap();
+            sparse.settle(at).unwrap();
+            compare(&plain, &sparse, at);
+        }
+    }
+}
+
+fn compare(plain: &MetricStore, sparse: &MetricStore, now: u64) {
+    for tier in [Tier::SECONDS, Tier::MINUTES, Tier::HOURS] {
+        for start in [START, START + 300, now - now % tier.step] {
+            let (prefix, range) = (web(), start..now + 5000);
+            let selection = Selection::new(&prefix, tier, range);
+            assert_eq!(
+                sparse.read(&selection).unwrap(),
+                plain.read(&selection).unwrap(),
+                "{selection:?} at {now}"
+            );
+        }
+    }
+}
