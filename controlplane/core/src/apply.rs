@@ -27,6 +27,7 @@ mod project;
 mod registry;
 mod release;
 mod restore;
+mod retirement;
 mod role;
 mod schedule;
 mod secret;

@@ -17,7 +17,7 @@
 //! scheduler  verdict                which host runs a task; whether a target is healthy or drained
 //! automation  delegation            work done later for a user; resources that one cluster's operators manage
 //! no_effect  sealed_url             settings that are only stored; encrypted URLs of hooks and alarms
-//! stopping                          how long a stopping task may finish its requests
+//! stopping  retirement              how long a stopping task may finish its requests; which revisions are unused
 //! network  scaling                  links, names and zones; auto scaling
 //! fitness  max_runtime  alarm       whether a task is healthy; whether it has run too long; alarm evaluation
 //! targets  weights  registry        load balancer targets; traffic splits; image retention and copies
@@ -64,6 +64,7 @@ pub mod rejection;
 pub mod release;
 pub mod removal;
 pub mod resources;
+pub mod retirement;
 pub mod scaling;
 pub mod scheduler;
 pub mod sealed_url;

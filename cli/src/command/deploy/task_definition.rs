@@ -2,6 +2,7 @@
 
 pub(crate) mod from_flags;
 pub(crate) mod image;
+mod prune;
 
 use clap::Subcommand;
 use roadstead_base::connection::{Connection, every_page};
@@ -45,7 +46,9 @@ Examples:
         /// List only the revisions of this family.
         #[arg(long)]
         family: Option<String>,
-        /// Filter by status: ACTIVE, INACTIVE or DELETE_IN_PROGRESS [default: ACTIVE].
+        /// Filter by status: ACTIVE, INACTIVE, DELETE_IN_PROGRESS or UNUSED [default: ACTIVE].
+        ///
+        /// UNUSED lists the revisions that `ctl task-definition prune` deletes.
         #[arg(long)]
         status: Option<String>,
     },
@@ -82,6 +85,13 @@ Examples:
         #[arg(value_name = "FAMILY:REVISION")]
         task_definition: String,
     },
+    /// Delete the old revisions that nothing uses.
+    ///
+    /// The 20 newest active revisions of each family stay, and so does every revision of a service, task, schedule or stored release.
+    #[command(
+        after_help = "Examples:\n  ctl task-definition list --status UNUSED\n  ctl task-definition prune --family web"
+    )]
+    Prune(prune::Args),
 }
 
 pub(crate) async fn run(command: Command, connection: &Connection) -> Result<(), Error> {
@@ -113,6 +123,7 @@ pub(crate) async fn run(command: Command, connection: &Connection) -> Result<(),
                 view(response.task_definition.as_ref(), &response.tags)
             })
         }
+        Command::Prune(args) => prune::run(args, connection).await,
         Command::Deregister { task_definition } => {
             let request = DeregisterTaskDefinitionRequest {
                 task_definition: Some(task_definition),

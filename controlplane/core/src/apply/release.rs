@@ -39,7 +39,9 @@ impl ClusterState {
                 if let Progress::Applied(count) = *progress {
                     self.declare_steps(&release, count);
                 }
+                let first = release.next;
                 self.advance_release(&mut release, *progress, at);
+                self.mark_retirable(&release, first);
                 let pulls = crate::deployment::prefetch::during_job(self, &release);
                 let tasks = pulls
                     .into_iter()
@@ -74,6 +76,7 @@ impl ClusterState {
                 before,
                 after,
             } => self.change_removal(project, before.as_ref(), after),
+            ReleaseChange::RetireRevisions(ids) => Ok(self.retire_revisions(&ids, at)),
             ReleaseChange::DeleteReleases { cluster, project } => {
                 Ok(self.delete_releases(|id| id.cluster == cluster && id.project == project))
             }

@@ -51,6 +51,7 @@ impl ClusterState {
             deregistered_at: None,
             deleted_at: None,
             registered_for,
+            is_retirable: false,
         };
         self.families.insert(id.family.clone(), revision.get());
         self.task_definitions

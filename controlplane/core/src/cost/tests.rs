@@ -117,7 +117,11 @@ fn a_host_can_go_only_if_the_rest_outlives_another_loss() {
 fn constraints_keep_a_host_and_daemons_do_not() {
     let mut state = cluster(&[("10", 1); 3]);
     let mut can_go = |change: fn(&mut ServiceSettings)| {
-        change(&mut Arc::make_mut(&mut state.services[&web()]).spec.settings);
+        change(
+            &mut Arc::make_mut(state.services.get_mut(&web()).unwrap())
+                .spec
+                .settings,
+        );
         spare(&state, &default()).is_ok()
     };
     assert!(can_go(|_| {}));

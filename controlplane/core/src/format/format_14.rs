@@ -6,6 +6,7 @@ use super::first;
 use crate::Command;
 use crate::state::container_instance::InstanceCondition;
 use crate::state::load_balancer::Condition;
+use crate::state::registry::{RegistryChange, RepositoryChange};
 use crate::state::release::{Progress, Release, ReleaseChange, Step};
 use crate::state::settings::SettingChange;
 use crate::state::task::{NewTask, StopCode, TaskStateChange};
@@ -13,6 +14,7 @@ use crate::state::volume::VolumeChange;
 
 const CRASH_LOOPS: &str = "crash loops after a release";
 const DECLARATIONS: &str = "the declared fields of projects";
+const RETIREMENT: &str = "the retirement of revisions";
 const REQUEST_IDS: &str = "request IDs";
 const PRIORITIES: &str = "priorities";
 const ZERO_GRACE: &str = "an explicit grace period of 0";
@@ -63,7 +65,14 @@ pub(super) fn unknown_before(command: &Command) -> Option<&'static str> {
             condition: InstanceCondition::Load(_),
             ..
         } => Some("the load of hosts"),
+        Command::ChangeRegistry {
+            change: RegistryChange::Repository(_, RepositoryChange::PutImage { image, .. }),
+            ..
+        } => image.is_retired.then_some(RETIREMENT),
         Command::ChangeSetting(SettingChange::CpuOvercommitPercent(_)) => Some("cpu-overcommit"),
+        Command::ChangeSetting(SettingChange::RaiseLimits) => {
+            Some("the higher limits on uploads and log streams")
+        }
         Command::SubmitTaskStateChanges { changes, .. } => changes.iter().find_map(|change| {
             first([
                 (change.stop_code == Some(StopCode::Displaced), PRIORITIES),
@@ -73,7 +82,9 @@ pub(super) fn unknown_before(command: &Command) -> Option<&'static str> {
         }),
         Command::ChangeReleases { change, .. } => match change {
             ReleaseChange::MarkCrashLoop { .. } => Some(CRASH_LOOPS),
+            ReleaseChange::RetireRevisions(_) => Some(RETIREMENT),
             ReleaseChange::StartRelease { release, .. } => first([
+                (release.retires_revisions, RETIREMENT),
                 (release.crash_loop.is_some(), CRASH_LOOPS),
                 (release.request_id.is_some(), REQUEST_IDS),
                 (has_fields(&release.steps), DECLARATIONS),
@@ -153,6 +164,12 @@ impl Command {
             update.settings.names_zero_grace = false;
             update.settings.low_priority = None;
             update.keeps_tasks = false;
+        } else if let Self::ChangeReleases {
+            change: ReleaseChange::StartRelease { release, .. },
+            ..
+        } = self
+        {
+            release.retires_revisions = false;
         } else if let Self::Authored { command, .. } = self {
             command.drop_derived_values();
         } else if let Self::Atomic(parts) = self {

@@ -23,12 +23,10 @@ pub fn collect(
     let mut changes = Vec::new();
     for (name, contents) in &state.registry.repositories {
         let mut expired = orphans(contents, now);
-        expired.extend(
-            policies
-                .get(name)
-                .into_iter()
-                .flat_map(|policy| policy.expired(contents, now).into_keys()),
-        );
+        match policies.get(name) {
+            Some(policy) => expired.extend(policy.expired(contents, now).into_keys()),
+            None => expired.extend(retired(contents)),
+        }
         // A new image may still get its index, its subject or its task definition.
         expired.retain(|digest| now.since(contents.images[*digest].pushed_at) >= grace);
         if !expired.is_empty() {
@@ -66,6 +64,17 @@ fn orphans(contents: &Contents, now: Timestamp) -> BTreeSet<&Digest> {
                 || (image.is_cached && now.since(image.pushed_at) >= CACHED_FOR))
     });
     orphans.map(|(digest, _)| digest).collect()
+}
+
+/// Returns the images of retired revisions, unless a user has given one a tag or an index still lists it.
+fn retired(contents: &Contents) -> Vec<&Digest> {
+    let retired = contents.images.iter().filter(|(_, image)| image.is_retired);
+    let retired = retired.map(|(digest, _)| digest);
+    retired
+        .filter(|digest| {
+            contents.has_only_build_tags(digest) && contents.indexes_of(digest).next().is_none()
+        })
+        .collect()
 }
 
 fn some<T>(all: impl Iterator<Item = T>) -> Option<Vec<T>> {

@@ -15,7 +15,7 @@ use serde::{Deserialize, Serialize};
 use super::ClusterState;
 use super::author::Author;
 use crate::Timestamp;
-use crate::id::{ClusterName, DeploymentId, ServiceId, ServiceName, TaskId};
+use crate::id::{ClusterName, DeploymentId, ServiceId, ServiceName, TaskDefinitionId, TaskId};
 use crate::state::document::project::{Site, Writers};
 pub use change::{Progress, ReleaseChange};
 use configuration::{Configuration, Source, VariableChange};
@@ -99,6 +99,9 @@ pub struct Release {
     pub source: Option<Arc<Source>>,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub variables: Vec<VariableChange>,
+    /// Whether the revisions that it registers are retirable. Those of releases before format 14 are not.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub retires_revisions: bool,
 }
 
 /// The parts of the project's record that a rollback restores.
@@ -209,6 +212,7 @@ impl Release {
             request_id: None,
             source: None,
             variables: Vec::new(),
+            retires_revisions: false,
         }
     }
 
@@ -233,6 +237,20 @@ impl Release {
                 "Release {number} of {project} changed {} at {commit}.",
                 names.join(", ")
             ),
+        })
+    }
+
+    /// Returns the revisions that it has registered, deployed or replaced. A rollback may need any of them.
+    pub fn revisions(&self) -> impl Iterator<Item = TaskDefinitionId> {
+        self.steps.iter().flat_map(|step| {
+            let own = step
+                .outcome
+                .iter()
+                .flat_map(|outcome| &outcome.revision)
+                .chain(&step.previous_revision);
+            let schedule = step.before.iter().filter(|_| step.kind == Kind::Schedule);
+            own.cloned()
+                .chain(schedule.flat_map(|text| TaskDefinitionId::all_in(text)))
         })
     }
 

@@ -195,6 +195,9 @@ pub struct TaskDefinition {
     /// Set if the user who registered it had a role in these clusters only. Schedules and rules of other clusters do not follow it.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub registered_for: Vec<ClusterName>,
+    /// Set if a release of a project registered it. The leader deletes it once nothing uses it: see [`crate::retirement`].
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_retirable: bool,
 }
 
 impl TaskDefinition {

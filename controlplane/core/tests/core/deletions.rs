@@ -58,7 +58,7 @@ fn a_task_creates_a_deleted_log_group_again() {
         task.task_definition.clone(),
         Timestamp(task.created_at.0 + 1_000_000),
     );
-    Arc::make_mut(&mut state.task_definitions[&id])
+    Arc::make_mut(state.task_definitions.get_mut(&id).unwrap())
         .content
         .containers[0]
         .log_configuration = Some(LogConfiguration {

@@ -9,6 +9,7 @@ mod format_14;
 mod network;
 pub(crate) mod registry;
 mod releases;
+mod retirement;
 mod scaling;
 mod setup;
 mod steps;
@@ -88,7 +89,7 @@ impl World {
         DeploymentId(self.next_id)
     }
 
-    fn must(&mut self, command: &Command) {
+    pub(crate) fn must(&mut self, command: &Command) {
         self.apply(command)
             .unwrap_or_else(|error| panic!("{command:?}: {error}"));
     }

@@ -1,10 +1,11 @@
-//! Removes expired records: stopped tasks, deleted services and task definitions, deregistered instances, and secrets
-//! and volumes past their recovery period.
+//! Removes expired records: stopped tasks, deleted services and task definitions, unused revisions of releases,
+//! deregistered instances, and secrets and volumes past their recovery period.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
 
 use roadstead_core::id::{ContainerInstanceId, TaskId};
+use roadstead_core::retirement::Retirement;
 use roadstead_core::state::container_instance::InstanceStatus;
 use roadstead_core::state::keys::{SecretKey, ServiceKey};
 use roadstead_core::{ClusterState, Command, Timestamp};
@@ -20,6 +21,8 @@ const TASK_SCANS_PER_RETENTION: u32 = 60;
 #[derive(Debug, Default)]
 pub(super) struct Reaper {
     looked_at_tasks: Option<Instant>,
+    looked_at_uploads: Option<Instant>,
+    retirement: Retirement,
 }
 
 impl Reaper {
@@ -30,21 +33,34 @@ impl Reaper {
         retention: Duration,
     ) -> Vec<Command> {
         let (now, expiry) = (clock::now(), clock::now_for_expiry());
-        let (mut tasks, mut uploads) = (Vec::new(), Vec::new());
-        if self
-            .looked_at_tasks
-            .is_none_or(|at| at.elapsed() >= retention / TASK_SCANS_PER_RETENTION)
-        {
-            self.looked_at_tasks = Some(Instant::now());
+        let (mut tasks, mut unused) = (Vec::new(), Vec::new());
+        if is_due(
+            &mut self.looked_at_tasks,
+            retention / TASK_SCANS_PER_RETENTION,
+        ) {
             tasks = long_stopped(state, now, retention);
-            uploads = roadstead_core::state::document::project::unused_uploads(state, expiry);
+            unused.extend(self.retirement.decide(state, now));
         }
+        if is_due(&mut self.looked_at_uploads, retention) {
+            unused.extend(roadstead_core::state::document::project::unused_uploads(
+                state, expiry,
+            ));
+        }
+
         let silent = |id: &ContainerInstanceId| leader_term.presence.agent_silence(id) > retention;
         let mut commands = forget(state, tasks, now, retention, silent);
-        commands.extend(uploads);
+        commands.extend(unused);
         commands.extend(destroy_expired(state, expiry));
         commands
     }
+}
+
+fn is_due(last: &mut Option<Instant>, interval: Duration) -> bool {
+    let is_due = last.is_none_or(|at| at.elapsed() >= interval);
+    if is_due {
+        *last = Some(Instant::now());
+    }
+    is_due
 }
 
 /// Destroys the secrets, keys and volumes whose recovery period is over.

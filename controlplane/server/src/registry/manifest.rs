@@ -104,6 +104,7 @@ impl Manifest {
         layers.retain(|layer| !layer.is_foreign());
         let blobs: Vec<_> = document.config.into_iter().chain(layers).collect();
         let image = Image {
+            is_retired: false,
             media_type,
             artifact_type: document
                 .artifact_type

@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 use super::Document;
 use crate::id::{ClusterName, ContainerInstanceId};
 use crate::state::document::DocumentKind;
-use crate::state::keys::ServiceKey;
+use crate::state::keys::{ReleaseKey, SecretKey, ServiceKey};
 use crate::state::service::{Service, ServiceStatus};
 use crate::{ClusterState, Command, Timestamp};
 
@@ -135,7 +135,7 @@ pub fn uploader(secret: &str) -> Option<&str> {
     (hash.len() == 24 && hash.bytes().all(|byte| byte.is_ascii_hexdigit())).then_some(slug)
 }
 
-/// Deletes the uploads that are a day old, and that no recent revision, schedule, service or rollback needs.
+/// Deletes the uploads that are a day old, and that no recent revision, schedule, service or stored release needs.
 #[must_use]
 pub fn unused_uploads(state: &ClusterState, now: Timestamp) -> Vec<Command> {
     let slugs = BTreeSet::from_iter(
@@ -143,7 +143,7 @@ pub fn unused_uploads(state: &ClusterState, now: Timestamp) -> Vec<Command> {
             .documents_of(DocumentKind::Project)
             .filter_map(|(key, _)| Some(slug(key.split_once(':')?.1))),
     );
-    if slugs.is_empty() {
+    if slugs.is_empty() || !state.secrets.has(SecretKey::Upload) {
         return Vec::new();
     }
     let recent = state
@@ -162,7 +162,10 @@ pub fn unused_uploads(state: &ClusterState, now: Timestamp) -> Vec<Command> {
         Some(crate::arn::short_name(request["taskDefinition"].as_str()?).to_owned())
     }));
     let pinned = state.task_definitions.values().filter(|definition| {
-        !scheduled.is_empty() && scheduled.contains(&definition.id.to_string())
+        state
+            .releases
+            .has(ReleaseKey::Revision(definition.id.clone()))
+            || !scheduled.is_empty() && scheduled.contains(&definition.id.to_string())
     });
     let containers = recent
         .chain(pinned)
@@ -175,7 +178,7 @@ pub fn unused_uploads(state: &ClusterState, now: Timestamp) -> Vec<Command> {
     );
     let old = state
         .secrets
-        .values()
+        .find(SecretKey::Upload)
         .filter(|secret| now.since(secret.created_at) > Duration::from_hours(24))
         .map(|secret| &secret.name);
     old.filter(|name| {

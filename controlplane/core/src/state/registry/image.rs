@@ -31,6 +31,9 @@ pub struct Image {
     pub is_cached: bool,
     pub pushed_at: Timestamp,
     pub scan: Option<Scan>,
+    /// Set when a revision that ran it was retired, if `ctl up` has built it. It then expires once nothing uses it.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_retired: bool,
 }
 
 /// One manifest of an index.
@@ -57,6 +60,19 @@ impl Contents {
                 let message = format!("The repository has no image '{reference}'; {LIST_IMAGES}");
                 Rejection::new(Exception::ImageNotFoundException, message)
             })
+    }
+
+    /// Returns whether an image has only tags such as `ctl up` derives from an image's ID.
+    #[must_use]
+    pub fn has_only_build_tags(&self, digest: &Digest) -> bool {
+        let is_from_build = |tag: &str| {
+            tag.len() == 16
+                && tag
+                    .bytes()
+                    .all(|byte| matches!(byte, b'0'..=b'9' | b'a'..=b'f'))
+        };
+        let mut tags = self.tags.iter().filter(|(_, tagged)| *tagged == digest);
+        tags.all(|(tag, _)| is_from_build(tag))
     }
 
     /// Returns the tags of each image that has any.

@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 use super::{
     Declarations, Exemption, Failure, ProjectId, Release, ReleaseId, Removal, Status, Step,
 };
-use crate::id::{ClusterName, TaskId};
+use crate::id::{ClusterName, TaskDefinitionId, TaskId};
 use crate::{Command, Timestamp};
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -41,6 +41,8 @@ pub enum ReleaseChange {
         before: Option<Arc<Removal>>,
         after: Option<Arc<Removal>>,
     },
+    /// Deletes those of these revisions that are still [due](crate::retirement::Users::is_due).
+    RetireRevisions(Vec<TaskDefinitionId>),
     /// Also stops a release that is running.
     DeleteReleases {
         cluster: ClusterName,

@@ -69,6 +69,7 @@ fn registered(content: NewTaskDefinition) -> TaskDefinition {
         deregistered_at: None,
         deleted_at: None,
         registered_for: Vec::new(),
+        is_retirable: false,
     }
 }
 

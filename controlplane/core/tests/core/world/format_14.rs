@@ -35,6 +35,17 @@ impl World {
         self.add_crash_loop();
         self.add_capacity_settings();
         self.add_project_state();
+        self.add_retirement();
+    }
+
+    fn add_retirement(&mut self) {
+        self.push(2, Some("00112233445566ff"))
+            .expect("the repository exists");
+        self.release_image(&format!("s1:7480/app@{}", super::registry::digest(2)), true);
+        self.release_image("blog:2", true);
+        self.forget_releases_and_retire();
+        self.release_image("blog:3", true);
+        self.must(&Command::ChangeSetting(parse(json!("RaiseLimits"))));
     }
 
     fn add_project_state(&mut self) {

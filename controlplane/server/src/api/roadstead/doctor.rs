@@ -3,6 +3,7 @@
 mod aws;
 mod findings;
 mod permissions;
+mod unused;
 
 use std::cmp::Reverse;
 
@@ -46,13 +47,19 @@ async fn diagnose(api: &Api, _request: DiagnoseRequest) -> Result<DiagnoseRespon
             .filter_map(findings::from_health),
     );
     let state = api.newest();
-    findings.extend(
-        blocking(move || Vec::from_iter(no_effect::notes(&state).into_iter().map(from_note))).await,
-    );
-    let state = api.newest();
-    findings.extend(blocking(move || permissions::findings(&state, clock::now())).await);
-    let state = api.newest();
-    findings.extend(blocking(move || aws::findings(&state)).await);
+    let about_state = blocking(move || {
+        let notes = no_effect::notes(&state)
+            .into_iter()
+            .map(from_note)
+            .collect();
+        [
+            notes,
+            permissions::findings(&state, clock::now()),
+            aws::findings(&state),
+            unused::findings(&state),
+        ]
+    });
+    findings.extend(about_state.await.into_iter().flatten());
     findings.extend(sizes(api).await);
     findings.sort_by_key(|finding| Reverse(finding.severity));
     let to_proto = |finding: findings::Finding| Finding {

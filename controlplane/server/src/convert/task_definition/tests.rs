@@ -27,6 +27,7 @@ fn described(request: RegisterTaskDefinitionRequest) -> ecs::TaskDefinition {
         deregistered_at: None,
         deleted_at: None,
         registered_for: Vec::new(),
+        is_retirable: false,
     };
     to_proto(&ClusterState::default().arns(), &definition)
 }

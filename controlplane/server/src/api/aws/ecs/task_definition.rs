@@ -7,6 +7,7 @@ use std::num::NonZeroU32;
 
 use prost::Message;
 use roadstead_core::id::{Family, TaskDefinitionId};
+use roadstead_core::retirement::Users;
 use roadstead_core::state::keys::RevisionKey;
 use roadstead_core::state::task_definition::NewTaskDefinition;
 use roadstead_core::{Cause, ClusterState, Command, Rejection};
@@ -184,7 +185,8 @@ pub(super) async fn list(
     api: &Api,
     request: ListTaskDefinitionsRequest,
 ) -> Result<ListTaskDefinitionsResponse, ApiError> {
-    let status = match request.status.as_deref() {
+    let wants_unused = request.status() == "UNUSED" && !api.context.dialect.is_aws();
+    let status = match request.status.as_deref().filter(|_| !wants_unused) {
         None | Some("ACTIVE") => RevisionKey::Active,
         Some("INACTIVE") => RevisionKey::Inactive,
         Some("DELETE_IN_PROGRESS") => RevisionKey::Deleted,
@@ -223,8 +225,11 @@ pub(super) async fn list(
     }
 
     let found = state.task_definitions.find_ids(status, first, last);
+    let users = Users::new(&state);
     let mut all = found
-        .filter(|definition| !definition.content.for_daemons)
+        .filter(|definition| {
+            !definition.content.for_daemons && (!wants_unused || users.is_unused(definition))
+        })
         .map(|definition| Item {
             key: sort_key(&definition.id),
             text: arns.task_definition(&definition.id),

@@ -21,7 +21,8 @@ pub(super) async fn call(server: &Server, name: &str, request: &Value) -> Result
     }
     methods! {
         ecs::ecs_rpc {
-            CreateCluster CreateService DeleteCluster DeleteService DeregisterContainerInstance DeregisterTaskDefinition
+            CreateCluster CreateService DeleteCluster DeleteService DeleteTaskDefinitions
+            DeregisterContainerInstance DeregisterTaskDefinition
             DescribeClusters DescribeContainerInstances DescribeServices DescribeTaskDefinition DescribeTasks
             ListClusters ListContainerInstances ListServices ListTaskDefinitionFamilies ListTaskDefinitions ListTasks
             RegisterTaskDefinition RunTask StopTask UpdateCluster UpdateContainerInstancesState UpdateService

@@ -29,6 +29,12 @@ fn task_definitions() -> Vec<Case> {
             "include",
         ),
         refused(
+            "DeleteTaskDefinitions",
+            json!({"taskDefinitions": ["web"]}),
+            EITHER,
+            "revision",
+        ),
+        refused(
             "DeregisterTaskDefinition",
             unknown(),
             CLIENT,

@@ -1,9 +1,8 @@
-//! `DeleteTaskDefinitions`. It has no gRPC clients, so its messages are defined here.
+//! `DeleteTaskDefinitions`.
 
 use roadstead_core::id::TaskDefinitionId;
 use roadstead_core::{Cause, Command, Rejection};
-use roadstead_proto::ecs::{Failure, TaskDefinition};
-use serde::{Deserialize, Serialize};
+use roadstead_proto::ecs::{DeleteTaskDefinitionsRequest, DeleteTaskDefinitionsResponse, Failure};
 
 use crate::api::{Api, operations};
 use crate::clock;
@@ -11,22 +10,9 @@ use crate::convert::{name, task_definition as convert, within};
 use crate::error::ApiError;
 
 operations! {
-    [aws(Ecs)] {
+    [aws(Ecs), grpc(ecs::ecs_rpc)] {
         DeleteTaskDefinitions: delete, write(Global(Operator)).on(&[on::ecs::definition]);
     }
-}
-
-#[derive(Debug, Default, Deserialize)]
-#[serde(rename_all = "camelCase", default)]
-struct DeleteTaskDefinitionsRequest {
-    task_definitions: Vec<String>,
-}
-
-#[derive(Debug, Serialize)]
-#[serde(rename_all = "camelCase")]
-struct DeleteTaskDefinitionsResponse {
-    task_definitions: Vec<TaskDefinition>,
-    failures: Vec<Failure>,
 }
 
 async fn delete(

@@ -380,6 +380,7 @@ impl Submission {
             number,
         };
         let mut release = Release::new(id, api.context.to_author(state), clock::now());
+        release.retires_revisions = is_recorded;
         release.baseline = has_worked.then(|| Baseline {
             site: record.site,
             writers: record.known_writers.into_iter().collect(),
