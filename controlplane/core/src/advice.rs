@@ -13,6 +13,7 @@ pub(crate) const LIST_IMAGES: &str = "`ctl repository images` lists its images."
 pub(crate) const FORCE_DELETION: &str = "--force deletes them too.";
 pub(crate) const DESCRIBE_REGISTRY: &str = "`ctl registry describe` lists them.";
 pub(crate) const IMPORT_ADVISORIES: &str = "`ctl registry import-advisories` imports them";
+pub(crate) const LARGEST_USERS: &str = "Delete some: `ctl status` names the largest users.";
 pub(crate) const DELETE_PROJECT: &str = "Delete one with `ctl down`.";
 pub(crate) const DELETE_VOLUME: &str = "Delete one with `ctl volume delete`.";
 pub(crate) const SKIP_IF_RUNNING: &str = "--skip-if-running";

@@ -113,6 +113,10 @@ fn resources(command: &Command) -> Vec<String> {
                 before: None,
                 ..
             } => one("project", project.key()),
+            ReleaseChange::RetireRevisions(ids) => ids
+                .iter()
+                .flat_map(|id| one("task-definition", id.to_string()))
+                .collect(),
             // The commands of the step name the resources.
             ReleaseChange::AdvanceRelease { .. }
             | ReleaseChange::Declare { .. }

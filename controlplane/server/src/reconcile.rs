@@ -105,11 +105,14 @@ fn spawn<L: Log>(
         LoopTrigger::Seldom,
         Box::new(move |state, _| {
             let activations = [
-                state.limits_activation(),
-                deployment::source_activation(state),
+                (state.limits_activation(), 13),
+                (deployment::source_activation(state), 13),
+                (state.higher_limits_activation(), 14),
             ];
-            let allowed = activations.into_iter().flatten();
-            Vec::from_iter(allowed.filter(|_| !members.has_member_before_format(13)))
+            let allowed = |(command, format): (Option<_>, _)| {
+                command.filter(|_| !members.has_member_before_format(format))
+            };
+            activations.into_iter().filter_map(allowed).collect()
         }),
     );
     let members = Arc::clone(log);

@@ -6,12 +6,12 @@ use crate::id::AccessKeyId;
 use crate::state::ClusterState;
 use crate::state::access_key::AccessKey;
 use crate::state::document::{DocumentId, DocumentKind};
+use crate::state::limits::MAX_ACCESS_KEYS;
 use crate::state::sealed::Sealed;
 use crate::{Event, Exception, Rejection, Timestamp};
 
 /// Enough to give each application and machine its own key.
 const MAX_KEYS_PER_USER: usize = 50;
-const MAX_ACCESS_KEYS: usize = 5_000;
 const MAX_USER_LENGTH: usize = 64;
 
 impl ClusterState {

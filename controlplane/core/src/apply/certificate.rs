@@ -8,10 +8,8 @@ use crate::state::certificate::{
     Certificate, MAX_CHAIN_BYTES, MAX_KEY_BYTES, certificate_not_found,
 };
 use crate::state::document::{DocumentId, DocumentKind};
+use crate::state::limits::MAX_CERTIFICATES;
 use crate::{Event, Exception, Rejection};
-
-/// ACM: 2,500 imported certificates in a region.
-const MAX_CERTIFICATES: usize = 2_500;
 
 impl ClusterState {
     /// Records the sealing key, provided the current one is `replaces`. The first of several concurrent attempts wins.

@@ -7,8 +7,6 @@ use crate::state::document::{DocumentId, DocumentKind};
 use crate::state::service::scaling::service_of;
 use crate::{Event, Exception, Rejection};
 
-/// Maximum number of documents of each kind.
-const MAX_DOCUMENTS_PER_KIND: usize = 5_000;
 const MAX_DOCUMENT_BYTES: usize = 64 * 1024;
 
 impl ClusterState {
@@ -48,14 +46,15 @@ impl ClusterState {
         if now.is_none() && id.kind == DocumentKind::Project {
             self.enforce_project_limit(&after)?;
         }
+        let limit = self.max_documents(id.kind);
         if now.is_none()
-            && self.documents.len() >= MAX_DOCUMENTS_PER_KIND
-            && self.documents_of(id.kind).count() >= MAX_DOCUMENTS_PER_KIND
+            && self.documents.len() >= limit
+            && self.documents_of(id.kind).count() >= limit
         {
             return Err(Rejection::new(
                 Exception::LimitExceeded,
                 format!(
-                    "Cannot create {}: the control plane has reached its limit of {MAX_DOCUMENTS_PER_KIND} resources of type {:?}. Delete one first.",
+                    "Cannot create {}: the control plane has reached its limit of {limit} resources of type {:?}. Delete one first.",
                     id.name, id.kind
                 ),
             ));

@@ -4,10 +4,10 @@ use std::sync::Arc;
 
 use crate::state::ClusterState;
 use crate::state::environment_file::EnvironmentFile;
+use crate::state::limits::MAX_ENVIRONMENT_FILES;
 use crate::state::sealed::Sealed;
 use crate::{Event, Exception, Rejection, Timestamp};
 
-const MAX_FILES: usize = 1_000;
 /// A bucket's name, a slash and a key.
 const MAX_OBJECT_LENGTH: usize = 63 + 1 + 1024;
 
@@ -25,13 +25,13 @@ impl ClusterState {
         }
         let before = self.environment_files.get(&object);
         self.check_room_for(&content, before.map(|before| &before.content))?;
-        if self.environment_files.len() >= MAX_FILES
+        if self.environment_files.len() >= MAX_ENVIRONMENT_FILES
             && !self.environment_files.contains_key(&object)
         {
             return Err(Rejection::new(
                 Exception::LimitExceeded,
                 format!(
-                    "The limit of {MAX_FILES} environment files has been reached; delete some."
+                    "The limit of {MAX_ENVIRONMENT_FILES} environment files has been reached; delete some."
                 ),
             ));
         }

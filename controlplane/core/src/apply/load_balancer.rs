@@ -72,6 +72,7 @@ impl ClusterState {
         after.load_balancers.insert(name.clone(), Arc::new(changed));
         self.check_shared_ports(&after, name)?;
         self.load_balancers = after.load_balancers;
+        self.routes_version = Unstored(self.version);
         if changes_routing {
             self.note_routes_changed();
         }

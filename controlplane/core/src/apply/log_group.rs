@@ -3,6 +3,7 @@
 use crate::state::ClusterState;
 use crate::state::document::{DocumentId, DocumentKind};
 use crate::state::keys::RevisionKey;
+use crate::state::limits::MAX_LOG_GROUPS;
 use crate::state::log_group::{LogGroup, LogGroupChange, unknown};
 use crate::state::task_definition::tag;
 use crate::{Event, Exception, Rejection, Timestamp};
@@ -13,8 +14,6 @@ const RETENTIONS: [u32; 22] = [
     3288, 3653,
 ];
 const MAX_NAME_LENGTH: usize = 512;
-/// Higher than any manually managed setup needs.
-const MAX_GROUPS: usize = 10_000;
 /// How long a deleted group's tombstone is kept. A server that is offline for longer keeps the group's logs.
 const TOMBSTONE_RETENTION_MS: i64 = 30 * 24 * 3600 * 1000;
 
@@ -55,13 +54,13 @@ impl ClusterState {
             .log_groups
             .values()
             .filter(|group| !group.says_nothing());
-        if self.log_groups.len() < MAX_GROUPS
-            || said.count() < MAX_GROUPS
+        if self.log_groups.len() < MAX_LOG_GROUPS
+            || said.count() < MAX_LOG_GROUPS
             || self.log_groups.contains_key(group)
         {
             return Ok(());
         }
-        let message = format!("There are {MAX_GROUPS} log groups already; delete some.");
+        let message = format!("There are {MAX_LOG_GROUPS} log groups already; delete some.");
         Err(Rejection::new(Exception::LimitExceeded, message))
     }
 

@@ -5,13 +5,13 @@ use std::sync::Arc;
 use crate::apply::secret::check_description;
 use crate::id::ParameterName;
 use crate::state::ClusterState;
+use crate::state::limits::MAX_PARAMETERS;
 use crate::state::parameter::{
     DeclaredParameterSettings, NewParameter, Parameter, ParameterKind, ParameterVersion,
 };
 use crate::state::secret::check;
 use crate::{Event, Exception, Rejection, Timestamp};
 
-const MAX_PARAMETERS: usize = 10_000;
 const MAX_NAME_LENGTH: usize = 1011;
 const MAX_DESCRIPTION_LENGTH: usize = 1024;
 /// With the current one, this makes AWS's 100 versions.

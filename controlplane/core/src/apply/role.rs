@@ -4,10 +4,9 @@ use std::sync::Arc;
 
 use crate::id::RoleName;
 use crate::state::ClusterState;
+use crate::state::limits::MAX_ROLES;
 use crate::state::role::{Role, RoleChange};
 use crate::{Event, Exception, Rejection};
-
-const MAX_ROLES: usize = 5_000;
 
 impl ClusterState {
     pub(super) fn create_role(&mut self, role: Role) -> Result<Vec<Event>, Rejection> {

@@ -5,12 +5,12 @@ use std::sync::Arc;
 
 use crate::id::ClusterName;
 use crate::state::ClusterState;
+use crate::state::limits::MAX_SCHEDULES;
 use crate::state::schedule::{FailedRun, Run, Schedule, ScheduleId, ScheduledRun, outcome};
 use crate::state::task::Task;
 use crate::state::task_definition::validate::is_name;
 use crate::{Event, Exception, Rejection};
 
-const MAX_SCHEDULES: usize = 1000;
 const MAX_RUNS: usize = 20;
 const MAX_NAME_LENGTH: usize = 64;
 const MAX_REQUEST_SIZE: usize = 32 * 1024;

@@ -9,7 +9,6 @@ use crate::state::keys::ListenerKey;
 use crate::state::secret::{CURRENT, Secret, SecretProtection, SecretVersion, check};
 use crate::{Event, Exception, Rejection, Timestamp};
 
-const MAX_SECRETS: usize = 5_000;
 const MAX_NAME_LENGTH: usize = 512;
 const MAX_DESCRIPTION_LENGTH: usize = 2048;
 
@@ -36,12 +35,7 @@ impl ClusterState {
                 format!("There is a secret {name} already; PutSecretValue gives it a new value."),
             ));
         }
-        if self.secrets.len() >= MAX_SECRETS {
-            return Err(Rejection::new(
-                Exception::LimitExceeded,
-                format!("The limit of {MAX_SECRETS} secrets has been reached; delete some."),
-            ));
-        }
+        self.check_secret_limit(&name)?;
         let mut secret = Secret {
             name: name.clone(),
             description,
@@ -55,7 +49,7 @@ impl ClusterState {
             policy: None,
         };
         if let Some(version) = version {
-            self.check_room_for(&version.value, None)?;
+            self.check_room_for_version(&name, &version.value)?;
             secret.add(version, vec![CURRENT.to_owned()])?;
         }
         self.secrets.insert(name.clone(), Arc::new(secret));
@@ -68,7 +62,7 @@ impl ClusterState {
         version: SecretVersion,
         stages: Vec<String>,
     ) -> Result<Vec<Event>, Rejection> {
-        self.check_room_for(&version.value, None)?;
+        self.check_room_for_version(name, &version.value)?;
         self.change_secret(name, |secret| secret.add(version, stages))
     }
 

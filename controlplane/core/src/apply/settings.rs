@@ -43,6 +43,7 @@ impl ClusterState {
                 self.assign_subnets();
                 self.note_routes_changed();
             }
+            SettingChange::RaiseLimits => self.settings.has_higher_limits = true,
             SettingChange::RestartSources => self.settings.restarts_sources = true,
             SettingChange::StrictPermissions(on) => self.settings.strict_permissions = on,
             SettingChange::EncryptedDisks(on) => self.settings.encrypted_disks = on,

@@ -1,7 +1,7 @@
-//! Limits the numbers of projects, previews and volumes. Only creation is rejected, so existing resources above a limit
-//! remain.
+//! The limits that all users of a control plane share. Only growth is rejected, so existing resources above a limit remain.
+//! `health::limits` reports those that are nearly reached.
 //!
-//! Format 12 has none of these limits, and its commands must have the same result on every server. `apply` therefore
+//! Format 12 has no limit on projects, previews or volumes, and its commands must have the same result on every server. `apply` therefore
 //! enforces the limits only after the command from [`ClusterState::limits_activation`]. The scheduler and the API
 //! always check them. The same command lifts format 12's limit of 256 hosts in the task network.
 
@@ -10,15 +10,34 @@ use std::collections::BTreeSet;
 use serde::Deserialize;
 
 use super::ClusterState;
-use super::document::DocumentKind;
+use super::document::{DocumentKind, project};
+use super::keys::SecretKey;
 use super::settings::SettingChange;
-use crate::advice::{DELETE_PROJECT, DELETE_VOLUME};
-use crate::id::VolumeId;
+use crate::advice::{DELETE_PROJECT, DELETE_VOLUME, LARGEST_USERS};
+use crate::id::{SecretName, VolumeId};
 use crate::{Command, Exception, Rejection};
 
 pub const MAX_PROJECTS: usize = 1_000;
 pub const MAX_PREVIEWS: usize = 2_000;
 pub const MAX_VOLUMES: usize = 10_000;
+pub(crate) const MAX_SECRETS: usize = 5_000;
+/// ACM: 2,500 imported certificates in a region.
+pub(crate) const MAX_CERTIFICATES: usize = 2_500;
+pub(crate) const MAX_ACCESS_KEYS: usize = 5_000;
+pub(crate) const MAX_ROLES: usize = 5_000;
+pub(crate) const MAX_PARAMETERS: usize = 10_000;
+/// Higher than any manually managed setup needs.
+pub(crate) const MAX_LOG_GROUPS: usize = 10_000;
+pub(crate) const MAX_ENVIRONMENT_FILES: usize = 1_000;
+pub(crate) const MAX_SCHEDULES: usize = 1000;
+/// Maximum number of documents of each kind.
+pub(crate) const MAX_DOCUMENTS_PER_KIND: usize = 5_000;
+const MAX_LOG_STREAMS: usize = 50_000;
+/// Of secrets, parameters and environment files. Every server holds them in memory and in each snapshot, as it does uploads.
+pub(crate) const MAX_SEALED_BYTES: usize = 32 << 20;
+pub(crate) const MAX_UPLOADED_BYTES: usize = 256 << 20;
+/// Each has up to 64 KiB.
+pub(crate) const MAX_UPLOAD_PARTS: usize = 50_000;
 
 /// The only part of a project's document that `apply` reads. It must never change.
 #[derive(Deserialize)]
@@ -28,7 +47,13 @@ struct ProjectKind {
 }
 
 fn is_preview(document: &str) -> bool {
-    serde_json::from_str(document).is_ok_and(|kind: ProjectKind| kind.preview_of.is_some())
+    preview_of(document).is_some()
+}
+
+pub(crate) fn preview_of(document: &str) -> Option<String> {
+    serde_json::from_str::<ProjectKind>(document)
+        .ok()?
+        .preview_of
 }
 
 impl ClusterState {
@@ -40,8 +65,83 @@ impl ClusterState {
         let is_needed = !self.settings.enforces_limits
             && (self.volumes.len() >= MAX_VOLUMES / 2
                 || self.network.hosts.len() >= super::network::MESH_HOSTS / 2
-                || self.documents_of(DocumentKind::Project).count() >= MAX_PROJECTS / 2);
+                || self.has_documents(DocumentKind::Project, MAX_PROJECTS / 2));
         is_needed.then_some(Command::ChangeSetting(SettingChange::EnforceLimits))
+    }
+
+    /// Returns the command that gives uploads their own budget and allows more log streams, once the old limits are half used.
+    ///
+    /// A server of format 13 would reject what the higher limits allow, so `apply` uses them only after this command.
+    #[must_use]
+    pub fn higher_limits_activation(&self) -> Option<Command> {
+        let uploads_matter = || {
+            self.secrets.has(SecretKey::Upload)
+                && (self.secrets.len() >= MAX_SECRETS / 2
+                    || self.sealed_bytes() >= MAX_SEALED_BYTES / 2)
+        };
+        let streams_matter =
+            || self.has_documents(DocumentKind::LogStream, MAX_DOCUMENTS_PER_KIND / 2);
+        let is_needed = !self.settings.has_higher_limits && (uploads_matter() || streams_matter());
+        is_needed.then_some(Command::ChangeSetting(SettingChange::RaiseLimits))
+    }
+
+    /// Returns whether there are at least `count` documents of this kind. A small state answers without reading any.
+    fn has_documents(&self, kind: DocumentKind, count: usize) -> bool {
+        self.documents.len() >= count && self.documents_of(kind).take(count).count() == count
+    }
+
+    pub(crate) fn max_documents(&self, kind: DocumentKind) -> usize {
+        if kind == DocumentKind::LogStream && self.settings.has_higher_limits {
+            MAX_LOG_STREAMS
+        } else {
+            MAX_DOCUMENTS_PER_KIND
+        }
+    }
+
+    /// Returns whether a secret counts towards the limits on uploads instead of those on secrets.
+    pub(crate) fn counts_as_upload(&self, secret: &SecretName) -> bool {
+        self.settings.has_higher_limits && project::uploader(secret.as_str()).is_some()
+    }
+
+    /// Returns the number and the bytes of the secrets that [count as uploads](Self::counts_as_upload).
+    pub(crate) fn uploads(&self) -> [usize; 2] {
+        [SecretKey::Upload, SecretKey::UploadedBytes].map(|key| {
+            if self.settings.has_higher_limits {
+                self.secrets.total(&key)
+            } else {
+                0
+            }
+        })
+    }
+
+    /// Returns the bytes that count towards [`MAX_SEALED_BYTES`].
+    pub(crate) fn sealed_bytes(&self) -> usize {
+        let parameters = self.parameters.values().map(|parameter| &parameter.value);
+        let files = self.environment_files.values().map(|file| &file.content);
+        let keys = self.access_keys.values().map(|key| &key.secret);
+        let others: usize = parameters
+            .chain(files)
+            .chain(keys)
+            .map(|value| value.bytes.len())
+            .sum();
+
+        let [_, uploaded] = self.uploads();
+        self.secrets.total(&SecretKey::Bytes) - uploaded + others
+    }
+
+    /// Checks that one more secret with this name may be created.
+    pub(crate) fn check_secret_limit(&self, name: &SecretName) -> Result<(), Rejection> {
+        let [parts, _] = self.uploads();
+        let message = if self.counts_as_upload(name) {
+            (parts >= MAX_UPLOAD_PARTS).then(|| format!("Projects may upload {MAX_UPLOAD_PARTS} parts of files in total. {LARGEST_USERS}"))
+        } else {
+            (self.secrets.len() - parts >= MAX_SECRETS).then(|| {
+                format!("The limit of {MAX_SECRETS} secrets has been reached; delete some.")
+            })
+        };
+        message.map_or(Ok(()), |message| {
+            Err(Rejection::new(Exception::LimitExceeded, message))
+        })
     }
 
     /// Checks that one more project, or one more preview, may be created.
@@ -54,10 +154,10 @@ impl ClusterState {
         } else {
             (MAX_PROJECTS, "projects")
         };
-        let documents = || self.documents_of(DocumentKind::Project);
         // The first count avoids parsing.
-        if documents().count() < limit
-            || documents()
+        if !self.has_documents(DocumentKind::Project, limit)
+            || self
+                .documents_of(DocumentKind::Project)
                 .filter(|(_, text)| is_preview(text) == as_preview)
                 .count()
                 < limit

@@ -8,16 +8,15 @@ use std::fmt;
 use serde::{Deserialize, Serialize};
 
 use super::ClusterState;
-use super::keys::SecretKey;
+use super::limits::{MAX_SEALED_BYTES, MAX_UPLOADED_BYTES};
+use crate::advice::LARGEST_USERS;
+use crate::id::SecretName;
 use crate::{Exception, Rejection};
 
 /// Matches Secrets Manager's limit.
 pub const MAX_VALUE_BYTES: usize = 64 * 1024;
 /// Encryption overhead: a nonce and an authentication tag.
 const SEAL_BYTES: usize = 28;
-/// Maximum total size of secrets, parameters and environment files. Every server holds them in memory and in each
-/// snapshot.
-const MAX_BYTES: usize = 32 * 1024 * 1024;
 
 /// An encrypted value. Store it as this type, so that a key rotation finds it.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -46,6 +45,39 @@ impl ClusterState {
         value: &Sealed,
         before: Option<&Sealed>,
     ) -> Result<(), Rejection> {
+        self.check_value(value)?;
+        let replaced = before.map_or(0, |before| before.bytes.len());
+        if self.sealed_bytes() - replaced + value.bytes.len() > MAX_SEALED_BYTES {
+            let message = format!(
+                "Secrets, parameters and environment files are limited to 32 MiB in total. {LARGEST_USERS}"
+            );
+            return Err(Rejection::new(Exception::LimitExceeded, message));
+        }
+        Ok(())
+    }
+
+    /// Like [`Self::check_room_for`], for a new version of a secret, which may be an upload.
+    pub(crate) fn check_room_for_version(
+        &self,
+        secret: &SecretName,
+        value: &Sealed,
+    ) -> Result<(), Rejection> {
+        if !self.counts_as_upload(secret) {
+            return self.check_room_for(value, None);
+        }
+
+        self.check_value(value)?;
+        let [_, uploaded] = self.uploads();
+        if uploaded + value.bytes.len() > MAX_UPLOADED_BYTES {
+            let message = format!(
+                "The uploaded files of all projects are limited to 256 MiB in total. {LARGEST_USERS}"
+            );
+            return Err(Rejection::new(Exception::LimitExceeded, message));
+        }
+        Ok(())
+    }
+
+    fn check_value(&self, value: &Sealed) -> Result<(), Rejection> {
         if self.sealing_key.is_none() {
             return Err(Rejection::stale("the sealing key is not available yet"));
         }
@@ -55,21 +87,6 @@ impl ClusterState {
                 "The value has {length} bytes; at most {MAX_VALUE_BYTES} are allowed."
             )));
         }
-        let replaced = before.map_or(0, |before| before.bytes.len());
-        if self.sealed_bytes() - replaced + value.bytes.len() > MAX_BYTES {
-            return Err(Rejection::new(
-                Exception::LimitExceeded,
-                "Secrets, parameters and environment files are limited to 32 MiB in total; delete some.",
-            ));
-        }
         Ok(())
-    }
-
-    fn sealed_bytes(&self) -> usize {
-        let parameters = self.parameters.values().map(|parameter| &parameter.value);
-        let files = self.environment_files.values().map(|file| &file.content);
-        let keys = self.access_keys.values().map(|key| &key.secret);
-        let all = parameters.chain(files).chain(keys);
-        self.secrets.total(&SecretKey::Bytes) + all.map(|value| value.bytes.len()).sum::<usize>()
     }
 }

@@ -226,5 +226,16 @@ impl Secret {
     }
 }
 
+impl ClusterState {
+    /// Returns the names of the secrets that begin with `prefix`.
+    pub fn secrets_under<'a>(&'a self, prefix: &'a str) -> impl Iterator<Item = &'a SecretName> {
+        let names = self
+            .secrets
+            .range(SecretName::new(prefix)..)
+            .map(|(name, _)| name);
+        names.take_while(move |name| name.as_str().starts_with(prefix))
+    }
+}
+
 #[cfg(test)]
 mod tests;

@@ -35,6 +35,9 @@ pub struct Settings {
     /// Set by the leader. See [`crate::deployment::source_activation`].
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub restarts_sources: bool,
+    /// Set by the leader. See [`super::ClusterState::higher_limits_activation`].
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub has_higher_limits: bool,
     /// Set by the first atomic write. It shows that every server reads format 13, even one that cannot be asked.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub has_atomic_writes: bool,
@@ -76,6 +79,7 @@ impl Default for Settings {
             efs: std::sync::Arc::default(),
             enforces_limits: false,
             restarts_sources: false,
+            has_higher_limits: false,
             has_atomic_writes: false,
         }
     }
@@ -94,6 +98,7 @@ pub enum SettingChange {
     EfsAssumptions(std::collections::BTreeSet<efs::Assumption>),
     EnforceLimits,
     RestartSources,
+    RaiseLimits,
     EncryptedDisks(bool),
     CpuOvercommitPercent(Option<u32>),
 }
