@@ -1,15 +1,18 @@
 //! The CPU time of a server and a load balancer with many sites and revisions, and with ten times as many.
 //!
-//! Each site is a project or a preview from `ctl up`, with its own load balancer and certificate, and without tasks.
+//! Each site is a project or a preview from `ctl up`, with its own load balancer, and without tasks. A project and its previews
+//! share a certificate.
 
 use std::fs;
 use std::ops::Range;
 use std::path::{Path, PathBuf};
-use std::time::Duration;
+use std::time::{Duration, SystemTime};
 
 use anyhow::{Context, ensure};
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
+use roadstead_tests::certificate::Authority;
 use roadstead_tests::cluster::Role;
+use roadstead_tests::proto::acm::ImportCertificateRequest;
 use roadstead_tests::proto::ecs::{ListServicesRequest, ListTaskDefinitionsRequest};
 use roadstead_tests::{Cluster, eventually, web};
 
@@ -43,6 +46,7 @@ struct Bench {
     cluster: Cluster,
     pids: [i32; 2],
     file: PathBuf,
+    authority: Authority,
 }
 
 pub(crate) async fn measure(ctl: &Path, sites: usize) -> anyhow::Result<()> {
@@ -54,8 +58,10 @@ pub(crate) async fn measure(ctl: &Path, sites: usize) -> anyhow::Result<()> {
         cluster,
         pids: [server, load_balancer],
         file,
+        authority: Authority::new("bench")?,
     };
 
+    bench.import_certificate("small.test").await?;
     bench.add_sites(0..sites).await?;
     let small = bench.figures().await?;
     bench.add_sites(sites..sites * 10).await?;
@@ -81,7 +87,7 @@ pub(crate) async fn measure(ctl: &Path, sites: usize) -> anyhow::Result<()> {
 impl Bench {
     fn ctl(&self, words: &str) -> anyhow::Result<String> {
         let output = self.cluster.ctl(&Vec::from_iter(words.split(' ')))?;
-        // `ctl status` and `ctl doctor` report the certificates from the cluster's own authority in their exit code.
+        // `ctl status` and `ctl doctor` also fail if they find a problem, such as the lack of backups.
         let is_report = ["status", "doctor"].contains(&words) && !output.stdout.is_empty();
         ensure!(
             output.status.success() || is_report,
@@ -101,6 +107,22 @@ impl Bench {
             .map(drop)
     }
 
+    async fn import_certificate(&self, host: &str) -> anyhow::Result<()> {
+        let issued = self.authority.issue(&[host, &format!("*.{host}")])?;
+        let request = ImportCertificateRequest {
+            certificate: Some(issued.certificate.into()),
+            private_key: Some(issued.private_key.into()),
+            ..ImportCertificateRequest::default()
+        };
+        self.cluster
+            .client
+            .acm()
+            .await?
+            .import_certificate(request)
+            .await?;
+        Ok(())
+    }
+
     async fn add_sites(&self, numbers: Range<usize>) -> anyhow::Result<()> {
         for site in numbers.clone() {
             if site % 50 == 0 {
@@ -108,7 +130,10 @@ impl Bench {
             }
             let project = site / (PREVIEWS + 1);
             let preview = match site % (PREVIEWS + 1) {
-                0 => String::new(),
+                0 => self
+                    .import_certificate(&format!("site-{project}.test"))
+                    .await
+                    .map(|()| String::new())?,
                 number => format!(" --preview pr-{number}"),
             };
             self.up(
@@ -187,8 +212,13 @@ impl Bench {
             self.time("`ctl up` of two tasks", Some(1.5), 6, &up)
                 .await?,
         );
-        let site =
-            async |round| self.up("v1", 0, &format!("-p new-{round} --host new-{round}.test"));
+        let site = async |round| {
+            self.up(
+                "v1",
+                0,
+                &format!("-p new-{round} --host new-{round}.small.test"),
+            )
+        };
         figures.push(self.time("`ctl up` of a new site", None, 3, &site).await?);
         for round in 0..3 {
             self.ctl(&format!("down -p new-{round} --yes"))?;
@@ -212,6 +242,16 @@ impl Bench {
     }
 
     async fn idle(&self, name: &'static str) -> anyhow::Result<Figure> {
+        // The server writes its metrics to a file every ten minutes. A short measurement would count that twenty times over.
+        let since_flush = || {
+            SystemTime::UNIX_EPOCH
+                .elapsed()
+                .map_or(0, |time| time.as_secs() % 600)
+        };
+        while !(25..600 - IDLE.as_secs()).contains(&since_flush()) {
+            tokio::time::sleep(Duration::from_secs(1)).await;
+        }
+
         let second = async |_| {
             tokio::time::sleep(Duration::from_secs(1)).await;
             Ok(())

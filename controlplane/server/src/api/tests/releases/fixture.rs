@@ -14,6 +14,7 @@ use prost::Message as _;
 use roadstead_core::id::{ClusterName, ContainerInstanceId};
 use roadstead_core::resources::{Protocol, Resources};
 use roadstead_core::state::container_instance::InstanceRegistration;
+use roadstead_core::state::keys::ReleaseKey;
 use roadstead_core::state::principal::Principal;
 use roadstead_core::state::service::ServiceStatus;
 use roadstead_core::state::task::{
@@ -195,13 +196,8 @@ impl Fixture {
     }
 
     pub(super) async fn finish(&self, plan: &ReleasePlan, expected: &str) -> Release {
-        self.until(|state| {
-            state
-                .releases
-                .values()
-                .all(|release| !release.status.is_active())
-        })
-        .await;
+        self.until(|state| !state.releases.has(ReleaseKey::Active))
+            .await;
         let release = self.get(plan).await;
         assert_eq!(release.status(), expected, "{release:#?}");
         release
@@ -297,15 +293,18 @@ impl Fixture {
         };
         let outcome = timeout(TIMEOUT, play).await;
         let state = self.server.api.newest();
-        let events = Vec::from_iter(
-            state
-                .services
-                .values()
-                .map(|service| service.events.front()),
-        );
+        let events = || {
+            Vec::from_iter(
+                state
+                    .services
+                    .values()
+                    .map(|service| service.events.front()),
+            )
+        };
         assert!(
             outcome.is_ok(),
-            "{events:?}\n{:?}",
+            "{:?}\n{:?}",
+            events(),
             state.releases.values().next_back()
         );
     }
