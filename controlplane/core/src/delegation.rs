@@ -104,10 +104,8 @@ fn repository(state: &ClusterState, name: &str) -> Option<Repository> {
 #[must_use]
 pub fn repositories(state: &ClusterState, project: &str) -> Vec<Repository> {
     let prefix = format!("{}/", project::slug(project));
-    let named = state
-        .documents_of(DocumentKind::Repository)
-        .filter(|(name, _)| name.starts_with(&prefix));
-    named
+    state
+        .documents_under(DocumentKind::Repository, prefix)
         .filter_map(|(name, _)| repository(state, name))
         .collect()
 }

@@ -8,10 +8,12 @@ mod cause;
 mod control_plane;
 mod instance;
 mod jobs;
+mod limits;
 mod service;
 mod task;
 pub mod unreadable;
 mod volume;
+mod watch;
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -31,6 +33,7 @@ pub(crate) use jobs::BACKUPS;
 pub use jobs::add_unacknowledged_runs;
 pub use task::{row as task, unready_cause};
 pub use volume::row as volume;
+pub use watch::ProblemWatch;
 
 /// How long a failure affects health. Otherwise, a task that crashes every minute would usually look healthy.
 pub const RECENT: Duration = Duration::from_mins(10);
@@ -235,28 +238,32 @@ pub struct Traffic {
 /// Evaluates all resources. A service's row covers its tasks.
 #[must_use]
 pub fn rows(state: &ClusterState, observed: &HealthObservations, now: Timestamp) -> Rows {
-    let mut rows = dormant_rows(state, now);
-    rows.append(&mut live_rows(state, observed, now));
-    rows
-}
-
-/// Evaluates the certificates and the dormant services. Without a command, their rows change only slowly.
-fn dormant_rows(state: &ClusterState, now: Timestamp) -> Rows {
-    let certificates = state.certificates.values();
-    let mut rows =
-        Vec::from_iter(certificates.map(|entry| control_plane::certificate(state, entry, now)));
-
-    let services = state
-        .services
-        .values()
-        .filter(|service| state.is_dormant(service));
+    let mut rows = shared_rows(state, now);
     rows.extend(
-        services.filter_map(|service| service_row(state, service, Traffic::default(), now)),
+        state
+            .services
+            .values()
+            .filter_map(|service| dormant_row(state, service, now)),
     );
+    rows.extend(live_rows(state, observed, now));
     by_key(rows)
 }
 
-fn live_rows(state: &ClusterState, observed: &HealthObservations, now: Timestamp) -> Rows {
+/// Evaluates the certificates and the shared limits, which change slowly.
+fn shared_rows(state: &ClusterState, now: Timestamp) -> Vec<Row> {
+    let certificates = state.certificates.values();
+    let certificates = certificates.map(|entry| control_plane::certificate(state, entry, now));
+    certificates.chain(limits::rows(state)).collect()
+}
+
+fn dormant_row(state: &ClusterState, service: &Service, now: Timestamp) -> Option<Row> {
+    state
+        .is_dormant(service)
+        .then(|| service_row(state, service, Traffic::default(), now))?
+}
+
+/// Evaluates everything else.
+fn live_rows(state: &ClusterState, observed: &HealthObservations, now: Timestamp) -> Vec<Row> {
     let mut rows = control_plane::rows(state, observed);
     rows.extend(jobs::rows(state));
     rows.extend(observed.unreadable.iter().map(unreadable::row));
@@ -286,7 +293,7 @@ fn live_rows(state: &ClusterState, observed: &HealthObservations, now: Timestamp
     }));
     let hosts = state.container_instances.values();
     rows.extend(hosts.filter_map(|host| instance::row(state, host, observed, now)));
-    by_key(rows)
+    rows
 }
 
 /// Returns a service's row, with its project and the task whose log may explain a problem.
@@ -314,37 +321,6 @@ fn service_row(
 
 fn by_key(rows: Vec<Row>) -> Rows {
     rows.into_iter().map(|row| (row.key(), row)).collect()
-}
-
-/// Lists the problems again and again, without evaluating the unchanged certificates and dormant services each time.
-#[derive(Debug, Default)]
-pub struct ProblemWatch {
-    /// The version and the time at which `dormant` was evaluated.
-    evaluated: Option<(u64, Timestamp)>,
-    dormant: Vec<Row>,
-}
-
-impl ProblemWatch {
-    const MAX_AGE: Duration = Duration::from_mins(1);
-
-    /// Returns what [`problems`] returns for all [`rows`].
-    pub fn problems(
-        &mut self,
-        state: &ClusterState,
-        observed: &HealthObservations,
-        now: Timestamp,
-    ) -> Vec<Row> {
-        let is_current =
-            |(version, at)| version == state.version && now.distance(at) < Self::MAX_AGE;
-        if !self.evaluated.is_some_and(is_current) {
-            self.dormant = problems(dormant_rows(state, now));
-            self.evaluated = Some((state.version, now));
-        }
-
-        let mut rows = live_rows(state, observed, now);
-        rows.append(&mut by_key(self.dormant.clone()));
-        problems(rows)
-    }
 }
 
 /// Returns the rows that are down or degraded, the worst first.

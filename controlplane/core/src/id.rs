@@ -84,6 +84,23 @@ pub struct TaskDefinitionId {
     pub revision: NonZeroU32,
 }
 
+impl TaskDefinitionId {
+    /// Returns every `FAMILY:REVISION` that ends a string of a JSON text.
+    pub fn all_in(json: &str) -> impl Iterator<Item = Self> {
+        json.split('"').filter_map(|text| {
+            let (family, revision) = text
+                .trim_end_matches('\\')
+                .rsplit('/')
+                .next()?
+                .split_once(':')?;
+            Some(Self {
+                revision: revision.parse().ok()?,
+                family: Family::new(family),
+            })
+        })
+    }
+}
+
 impl fmt::Display for TaskDefinitionId {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(formatter, "{}:{}", self.family, self.revision)

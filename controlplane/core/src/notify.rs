@@ -9,12 +9,16 @@ pub mod rate;
 mod wording;
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 use std::time::Duration;
+
+use imbl::OrdMap;
+use imbl::ordmap::DiffItem;
 
 use crate::health::{BACKUPS, Kind, Row, Server};
 use crate::id::ClusterName;
-use crate::state::document;
 use crate::state::document::notification::{Alert, Channel, ChannelKind, Incident, Phase, Silence};
+use crate::state::document::{self, DocumentId, DocumentKind};
 use crate::{ClusterState, Command, Timestamp, arn, wildcard};
 
 /// A restart of an agent or a server is shorter.
@@ -33,6 +37,30 @@ pub struct Tracker {
     last_pass: Option<Timestamp>,
     sightings: BTreeMap<String, Sighting>,
     causes: causes::RecentCauses,
+    incidents: ParsedIncidents,
+}
+
+/// Keeps the result of [`incidents`] until one of them changes.
+#[derive(Debug, Default)]
+pub struct ParsedIncidents {
+    documents: OrdMap<DocumentId, Arc<str>>,
+    incidents: Arc<[Incident]>,
+}
+
+impl ParsedIncidents {
+    pub fn get(&mut self, state: &ClusterState) -> Arc<[Incident]> {
+        let seen = std::mem::replace(&mut self.documents, state.documents.clone());
+        let has_changed = seen.diff(&state.documents).any(|item| {
+            let (DiffItem::Add(id, _)
+            | DiffItem::Update { new: (id, _), .. }
+            | DiffItem::Remove(id, _)) = item;
+            id.kind == DocumentKind::Incident
+        });
+        if has_changed {
+            self.incidents = incidents(state).into();
+        }
+        Arc::clone(&self.incidents)
+    }
 }
 
 #[derive(Debug, Clone, Copy, Default)]
@@ -52,7 +80,10 @@ impl Tracker {
         servers: &[Server],
         now: Timestamp,
     ) -> Vec<Command> {
-        let (incidents, silences) = (incidents(state), document::readable::<Silence>(state));
+        let (incidents, silences) = (
+            self.incidents.get(state),
+            document::readable::<Silence>(state),
+        );
         let problems = alerts::from_problems(state, problems, servers, &incidents, now);
         let mut alerts = self.causes.alerts(problems, &incidents, now);
         self.observe(&alerts, &incidents, now);

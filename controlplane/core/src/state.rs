@@ -97,7 +97,7 @@ pub struct ClusterState {
     pub version: u64,
     /// The version at which a listener, rule, target group or target last changed.
     pub routing_version: u64,
-    /// The last `routing_version` that was caused by something other than a service or a task. It is zero after loading.
+    /// The version of the last change to routes, as opposed to their services and tasks. It is zero after loading.
     #[serde(skip)]
     pub routes_version: Unstored,
     pub clusters: OrdMap<ClusterName, Arc<Cluster>>,

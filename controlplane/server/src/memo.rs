@@ -1,6 +1,6 @@
 //! Remembers a report about the newest state, so that an idle cluster does not compute it again every few seconds.
 
-use std::sync::{Arc, Weak};
+use std::sync::Arc;
 use std::time::Duration;
 
 use parking_lot::Mutex;
@@ -13,25 +13,25 @@ use crate::blocking::blocking;
 const MAX_AGE: Duration = Duration::from_mins(1);
 
 #[derive(Debug, Default)]
-pub(crate) struct Memo<T>(Mutex<Option<(Weak<ClusterState>, Instant, T)>>);
+pub(crate) struct Memo<T>(Mutex<Option<(u64, Instant, T)>>);
 
 impl<T: Clone + Send + 'static> Memo<T> {
-    /// Runs `report` on another thread, unless it has recently run for this state.
+    /// Runs `report` on another thread, unless it has recently run for this `version` of the data that it reads.
     pub(crate) async fn get(
         &self,
         state: Arc<ClusterState>,
+        version: u64,
         report: impl FnOnce(&ClusterState) -> T + Send + 'static,
     ) -> T {
-        let key = Arc::downgrade(&state);
         if let Some((known, at, value)) = &*self.0.lock()
-            && known.ptr_eq(&key)
+            && *known == version
             && at.elapsed() < MAX_AGE
         {
             return value.clone();
         }
 
         let value = blocking(move || report(&state)).await;
-        *self.0.lock() = Some((key, Instant::now(), value.clone()));
+        *self.0.lock() = Some((version, Instant::now(), value.clone()));
         value
     }
 }

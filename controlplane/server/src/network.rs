@@ -33,11 +33,16 @@ const MAX_PROBLEMS: usize = 20;
 
 /// Lists the task network's problems.
 pub(crate) fn problems(state: &ClusterState) -> Vec<String> {
+    problems_with(state, state.shared_port_problems())
+}
+
+/// Lists the task network's problems, among them those of `shared_ports`.
+pub(crate) fn problems_with(state: &ClusterState, shared_ports: Vec<String>) -> Vec<String> {
     told(
         state,
         [
             SecurityGroups::listener_problems(state),
-            state.shared_port_problems(),
+            shared_ports,
             problems::of_hosts(state, |_| true),
         ]
         .concat(),

@@ -20,6 +20,7 @@ use futures_util::future::BoxFuture;
 use parking_lot::Mutex;
 use roadstead_client::delivery::Sender;
 use roadstead_core::health::HealthObservations;
+use roadstead_core::notify::ParsedIncidents;
 use roadstead_core::notify::rate::{Limit, Usage};
 
 use crate::container_logs::ContainerLogs;
@@ -83,9 +84,10 @@ impl Notifier {
 
     /// Each recipient is a subject of the job, so a slow one delays no other and its messages stay in order.
     fn outbox_job(&self) -> Job<'_> {
-        let job = Job::new("delivery", POLL_INTERVAL, |state| {
+        let mut incidents = ParsedIncidents::default();
+        let job = Job::new("delivery", POLL_INTERVAL, move |state| {
             let steps = [
-                self.channel_attempts(state),
+                self.channel_attempts(state, &incidents.get(state)),
                 self.topic_attempts(state),
                 self.alarm_attempts(state),
                 self.event_attempts(),

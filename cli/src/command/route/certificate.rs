@@ -135,9 +135,18 @@ async fn describe(
 
 /// Returns every certificate.
 pub(crate) async fn list(connection: &Connection) -> Result<Vec<CertificateSummary>, Error> {
+    list_for(connection, None).await
+}
+
+/// Lists at least the certificates that cover a host name.
+pub(crate) async fn list_for(
+    connection: &Connection,
+    host: Option<&str>,
+) -> Result<Vec<CertificateSummary>, Error> {
     every_page(async |next_token| {
         let request = ListCertificatesRequest {
             next_token,
+            covers: host.map(str::to_owned),
             ..ListCertificatesRequest::default()
         };
         let page = connection.call(acm_rpc::ListCertificates, &request).await?;

@@ -9,7 +9,7 @@ use crate::display::{self, plain_problem};
 use crate::fitness::{PROBATION, healthy_by_time};
 use crate::health::{running_tasks, unready_cause};
 use crate::id::subject::Subject;
-use crate::id::{ClusterName, DeploymentId, ServiceId};
+use crate::id::{ClusterName, DeploymentId, ServiceId, ServiceName};
 use crate::state::priority::Priority;
 use crate::state::service::Service;
 use crate::{ClusterState, Timestamp, arn, wording};
@@ -107,8 +107,15 @@ impl Name {
     /// Returns all matching resources in a cluster.
     #[must_use]
     pub fn in_state(&self, state: &ClusterState, cluster: &ClusterName) -> BTreeSet<Subject> {
-        let services = state.services.keys().filter(|id| id.cluster == *cluster);
-        let services = services.map(|id| Subject::Service(id.service.clone()));
+        let id = ServiceId {
+            cluster: cluster.clone(),
+            service: ServiceName::new(&self.text),
+        };
+        let services = state
+            .services
+            .contains_key(&id)
+            .then_some(Subject::Service(id.service))
+            .into_iter();
         let tasks = state.tasks.values().filter(|task| task.cluster == *cluster);
         let tasks = tasks.map(|task| Subject::Task(task.id.clone()));
         let mut found: BTreeSet<_> = services

@@ -3,7 +3,7 @@
 use super::rollout::Rollout;
 use crate::deployment::crashes::{self, Crash, MAX_OBSERVATION, WATCH_TIME};
 use crate::fitness::passes_checks;
-use crate::state::keys::ReleaseKey;
+use crate::state::keys::{ReleaseKey, ServiceKey};
 use crate::state::release::{Cause, Failure, Kind, Release, ReleaseChange, Status};
 use crate::state::service::Service;
 use crate::{ClusterState, Command, Timestamp, wording};
@@ -97,8 +97,13 @@ fn failure(name: &str, last: Crash<'_>) -> Failure {
 /// Returns the commands that record crash loops in the history of the releases that have caused them.
 #[must_use]
 pub fn mark_crash_loops(state: &ClusterState, now: Timestamp) -> Vec<Command> {
-    let [first, last] =
-        [now.before(2 * WATCH_TIME), Timestamp(i64::MAX)].map(ReleaseKey::SucceededAt);
+    let since = |age| [now.before(age), Timestamp(i64::MAX)];
+    let [first, last] = since(3 * WATCH_TIME).map(ServiceKey::FailedAt);
+    if state.services.find_between(first, last).next().is_none() {
+        return Vec::new();
+    }
+
+    let [first, last] = since(2 * WATCH_TIME).map(ReleaseKey::SucceededAt);
     let succeeded = state
         .releases
         .find_between(first, last)

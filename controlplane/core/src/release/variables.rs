@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use crate::ClusterState;
 use crate::id::SecretName;
+use crate::state::document;
 use crate::state::document::DocumentKind;
 use crate::state::document::project::{self, Project, variables_prefix};
 use crate::state::release::configuration::{Configuration, SecretChange, Variable, VariableChange};
@@ -21,8 +22,10 @@ impl ClusterState {
     /// Finds a project by its name, which is unique across clusters.
     #[must_use]
     pub fn find_project(&self, name: &str) -> Option<ProjectId> {
-        self.documents_of(DocumentKind::Project)
-            .find_map(|(key, _)| ProjectId::from_key(key).filter(|id| id.name == name))
+        self.document_owners(DocumentKind::Project)
+            .map(|cluster| format!("{cluster}:{name}"))
+            .find(|key| document::is_stored::<Project>(self, key))
+            .and_then(|key| ProjectId::from_key(&key))
     }
 }
 
@@ -50,16 +53,18 @@ pub fn secrets(state: &ClusterState, project: &ProjectId) -> BTreeMap<String, St
 #[must_use]
 pub fn secret_in_any_environment(state: &ClusterState, production: &str) -> BTreeSet<String> {
     let prefix = format!("{}-", project::slug(production));
-    let members = state
-        .documents_of(DocumentKind::Project)
-        .filter_map(|(key, text)| {
-            let id = ProjectId::from_key(key)?;
-            let is_environment = id.name.starts_with(&prefix)
-                && serde_json::from_str::<Project>(text)
-                    .is_ok_and(|record| record.environment_of.as_deref() == Some(production));
-            (id.name == production || is_environment).then_some(id)
-        });
-    members
+    let environments = state
+        .document_owners(DocumentKind::Project)
+        .flat_map(|cluster| {
+            state.documents_under(DocumentKind::Project, format!("{cluster}:{prefix}"))
+        })
+        .filter(|(_, text)| {
+            serde_json::from_str::<Project>(text)
+                .is_ok_and(|record| record.environment_of.as_deref() == Some(production))
+        })
+        .filter_map(|(key, _)| ProjectId::from_key(key));
+    environments
+        .chain(state.find_project(production))
         .flat_map(|id| secrets(state, &id).into_keys())
         .collect()
 }

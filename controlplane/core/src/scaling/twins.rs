@@ -9,6 +9,7 @@ use std::collections::BTreeMap;
 use crate::ClusterState;
 use crate::alarm::{Metric, Read, Series, Window};
 use crate::arn::name_id;
+use crate::state::keys::ServiceKey;
 
 const GROUP: &str = "TargetGroup";
 
@@ -53,7 +54,7 @@ fn pairs(state: &ClusterState) -> BTreeMap<&str, &str> {
     let mut pairs = BTreeMap::new();
     let services = state
         .services
-        .values()
+        .find(ServiceKey::Paired)
         .filter(|service| service.is_scalable());
     for balancer in services.flat_map(|service| &service.spec.load_balancers) {
         if let Some(advanced) = &balancer.advanced {

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 
 use super::ClusterState;
+use super::keys::CertifiedName;
 use crate::id::CertificateId;
 use crate::{Exception, Rejection, Timestamp};
 
@@ -62,6 +63,24 @@ pub(crate) fn certificate_not_found(id: &CertificateId) -> Rejection {
         Exception::CertificateNotFound,
         format!("Certificate '{id}' not found"),
     )
+}
+
+impl ClusterState {
+    /// Returns the certificates that have a host name or a wildcard for it, by ID.
+    #[must_use]
+    pub fn certificates_for(&self, host: &str) -> Vec<&Arc<Certificate>> {
+        let host = host.to_ascii_lowercase();
+        let wildcard = host
+            .split_once('.')
+            .map(|(_, parent)| format!("*.{parent}"));
+        let names = wildcard.into_iter().chain([host]);
+
+        let mut found =
+            Vec::from_iter(names.flat_map(|name| self.certificates.find(CertifiedName(name))));
+        found.sort_by_key(|certificate| &certificate.id);
+        found.dedup_by_key(|certificate| certificate.id.clone());
+        found
+    }
 }
 
 #[cfg(test)]

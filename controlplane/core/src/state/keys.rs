@@ -27,8 +27,10 @@ pub enum ServiceKey {
     Paired,
     /// It has names in Cloud Map or Service Connect.
     Registered,
-    /// When its newest past deployment ended.
-    DeploymentEnded(Timestamp),
+    /// When the newest past deployment without a final receipt ended.
+    AwaitsReceipt(Timestamp),
+    /// When a task of its primary deployment last failed.
+    FailedAt(Timestamp),
     /// Only a total: the number of active services in a cluster.
     ActiveIn(ClusterName),
     Project(String),
@@ -60,8 +62,14 @@ impl Row for Service {
             ),
         ]);
 
-        let ended = self.history.front().map(|past| past.deployment.updated_at);
-        keys.extend(ended.map(ServiceKey::DeploymentEnded));
+        let awaiting = self.history.iter().find(|past| past.awaits_receipt);
+        keys.extend(awaiting.map(|past| ServiceKey::AwaitsReceipt(past.deployment.updated_at)));
+        keys.extend(
+            self.deployments
+                .front()
+                .and_then(|primary| primary.failed_at)
+                .map(ServiceKey::FailedAt),
+        );
         keys.extend(project::owner(self).map(|name| ServiceKey::Project(name.to_owned())));
         keys.extend(spec.target_groups().cloned().map(ServiceKey::TargetGroup));
 
@@ -92,6 +100,8 @@ pub enum RevisionKey {
     Deleted,
     ForDaemons,
     HasMaxRuntime,
+    /// It is retirable, and not deleted yet.
+    Retirable,
     Network(String),
     /// The last part of a repository's name, as [`short_repository`] returns it.
     Image(String),
@@ -111,6 +121,7 @@ impl Row for TaskDefinition {
             (self.active(), RevisionKey::Active),
             (!self.active() && !is_deleted, RevisionKey::Inactive),
             (is_deleted, RevisionKey::Deleted),
+            (self.is_retirable && !is_deleted, RevisionKey::Retirable),
             (content.for_daemons, RevisionKey::ForDaemons),
             (
                 extensions.is_some_and(|own| own.max_runtime_seconds.is_some()),
@@ -259,6 +270,7 @@ pub enum ReleaseKey {
     Failed,
     SucceededAt(Timestamp),
     Token(String),
+    Revision(TaskDefinitionId),
 }
 
 impl Row for Release {
@@ -275,6 +287,7 @@ impl Row for Release {
             .filter(|_| self.status == Status::Succeeded);
         keys.extend(succeeded_at.map(ReleaseKey::SucceededAt));
         keys.extend(self.token.clone().map(ReleaseKey::Token));
+        keys.extend(self.revisions().map(ReleaseKey::Revision));
         keys
     }
 }

@@ -233,12 +233,14 @@ impl<R: Row> Table<R> {
         self.rows.iter()
     }
 
-    pub fn keys(&self) -> impl DoubleEndedIterator<Item = &R::Id> {
-        self.iter().map(|(id, _)| id)
+    pub fn keys(&self) -> ordmap::Keys<'_, R::Id, Arc<R>, DefaultSharedPtr> {
+        count_rows(self.rows.len());
+        self.rows.keys()
     }
 
-    pub fn values(&self) -> impl DoubleEndedIterator<Item = &Arc<R>> {
-        self.iter().map(|(_, row)| row)
+    pub fn values(&self) -> ordmap::Values<'_, R::Id, Arc<R>, DefaultSharedPtr> {
+        count_rows(self.rows.len());
+        self.rows.values()
     }
 
     pub fn range<B: RangeBounds<R::Id>>(

@@ -8,6 +8,7 @@ use roadstead_core::id::{LoadBalancerName, ServiceId, TargetGroupName};
 use roadstead_core::network::zones::names_pointing_to_balancers;
 use roadstead_core::policy::Context;
 use roadstead_core::state::document::user::OperatorRole::Operator;
+use roadstead_core::state::keys::ServiceKey;
 use roadstead_core::state::service::{ServiceLoadBalancer, ServiceStatus};
 use roadstead_core::state::tagged::TaggedResource;
 use roadstead_core::state::target_group::TargetGroupSpec;
@@ -150,12 +151,10 @@ fn to_write_group(
         )
     } else {
         // A service can outlive its target group, and would join a new one of that name.
-        let services = state
+        let users = state
             .services
-            .values()
+            .find(ServiceKey::TargetGroup(name.clone()))
             .filter(|service| service.status != ServiceStatus::Inactive);
-        let users =
-            services.filter(|service| service.spec.target_groups().any(|group| group == name));
         needs.extend(users.map(|service| {
             to_update(state, &service.id).because(&format!("that service uses target group {name}"))
         }));

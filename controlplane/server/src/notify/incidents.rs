@@ -7,8 +7,8 @@ use futures_util::TryFutureExt as _;
 use parking_lot::Mutex;
 use roadstead_core::ClusterState;
 use roadstead_core::health::{self, ProblemWatch};
+use roadstead_core::notify::Tracker;
 use roadstead_core::notify::rate::{self, Batch, Limit};
-use roadstead_core::notify::{self, Tracker};
 use roadstead_core::state::document::DocumentKind;
 use roadstead_core::state::document::notification::{Alert, Channel, ChannelKind, Incident, Phase};
 use roadstead_core::state::schedule::outcome;
@@ -75,8 +75,11 @@ impl Notifier {
         Ok(())
     }
 
-    pub(super) fn channel_attempts(&self, state: &ClusterState) -> Vec<Step<'_>> {
-        let incidents = notify::incidents(state);
+    pub(super) fn channel_attempts(
+        &self,
+        state: &ClusterState,
+        incidents: &[Incident],
+    ) -> Vec<Step<'_>> {
         let attempts = document::readable::<Channel>(state)
             .into_iter()
             .filter_map(|channel| {
@@ -84,7 +87,7 @@ impl Notifier {
                     .outbox
                     .usage
                     .lock()
-                    .batch(&channel, &incidents, clock::now());
+                    .batch(&channel, incidents, clock::now());
                 (!batch.separate.is_empty() || !batch.summarized.is_empty()).then(|| {
                     delivery(
                         format!("channel {}", channel.name),

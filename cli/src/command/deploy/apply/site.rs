@@ -180,17 +180,13 @@ async fn certificates(
     project: &mut Project,
     hosts: &[hosts::Host],
 ) -> Result<BTreeMap<String, String>, Error> {
-    if hosts.is_empty() {
-        return Ok(BTreeMap::new());
-    }
-    let existing = certificate::list(connection).await?;
-    let found = hosts.iter().map(|host| {
-        (
+    let mut found = Vec::new();
+    for host in hosts {
+        found.push((
             host.name.clone(),
-            covering_certificate(existing.clone(), &host.name),
-        )
-    });
-    let found = Vec::from_iter(found);
+            find_certificate(connection, &host.name).await?,
+        ));
+    }
 
     let missing = Vec::from_iter(
         found
@@ -218,7 +214,7 @@ pub(super) async fn find_certificate(
     host: &str,
 ) -> Result<Option<String>, Error> {
     Ok(covering_certificate(
-        certificate::list(connection).await?,
+        certificate::list_for(connection, Some(host)).await?,
         host,
     ))
 }

@@ -85,11 +85,7 @@ pub struct DocumentId {
 impl ClusterState {
     /// Returns the names and the texts of all documents of this kind.
     pub fn documents_of(&self, kind: DocumentKind) -> impl Iterator<Item = (&str, &str)> {
-        let name = String::new();
-        let all = self.documents.range(DocumentId { kind, name }..);
-        all.take_while(move |(id, _)| id.kind == kind)
-            .inspect(|_| crate::state::table::count_rows(1))
-            .map(|(id, text)| (id.name.as_str(), text.as_ref()))
+        self.documents_under(kind, String::new())
     }
 
     /// Returns the names and texts of the documents that are stored as `OWNER:NAME`.
@@ -98,13 +94,32 @@ impl ClusterState {
         kind: DocumentKind,
         owner: &str,
     ) -> impl Iterator<Item = (&str, &str)> + use<'_> {
-        // The semicolon follows the colon in ASCII.
-        let id = |separator| DocumentId {
-            kind,
-            name: format!("{owner}{separator}"),
-        };
-        self.documents
-            .range(id(':')..id(';'))
+        self.documents_under(kind, format!("{owner}:"))
+    }
+
+    /// Returns the names and texts of the documents whose names start with `prefix`.
+    pub fn documents_under(
+        &self,
+        kind: DocumentKind,
+        prefix: String,
+    ) -> impl Iterator<Item = (&str, &str)> {
+        let name = prefix.clone();
+        let all = self.documents.range(DocumentId { kind, name }..);
+        all.take_while(move |(id, _)| id.kind == kind && id.name.starts_with(&prefix))
+            .inspect(|_| crate::state::table::count_rows(1))
             .map(|(id, text)| (id.name.as_str(), text.as_ref()))
+    }
+
+    /// Returns each `OWNER` of the documents that are stored as `OWNER:NAME`, and reads only one document of each.
+    pub fn document_owners(&self, kind: DocumentKind) -> impl Iterator<Item = &str> {
+        let first_from = move |name| {
+            let (id, _) = self.documents.range(DocumentId { kind, name }..).next()?;
+            let (owner, _) = id.name.split_once(':').unwrap_or((&id.name, ""));
+            (id.kind == kind).then_some(owner)
+        };
+        // The semicolon follows the colon in ASCII.
+        std::iter::successors(first_from(String::new()), move |owner| {
+            first_from(format!("{owner};"))
+        })
     }
 }

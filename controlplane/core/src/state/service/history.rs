@@ -97,13 +97,13 @@ impl PastDeployment {
 }
 
 impl ClusterState {
-    /// Returns the services whose newest past deployment is recent enough to get a receipt.
+    /// Returns the services with a past deployment that is recent enough to get a receipt.
     pub(crate) fn services_awaiting_receipts(
         &self,
         now: Timestamp,
     ) -> impl Iterator<Item = &Arc<Service>> {
         let [first, last] =
-            [now.before(RECEIPT_WITHIN), Timestamp(i64::MAX)].map(ServiceKey::DeploymentEnded);
+            [now.before(RECEIPT_WITHIN), Timestamp(i64::MAX)].map(ServiceKey::AwaitsReceipt);
         self.services.find_between(first, last)
     }
 }

@@ -51,7 +51,12 @@ pub(super) async fn refused(api: &Api) -> Vec<(Automation, String)> {
         }
         refused
     };
-    api.services.reports.refused.get(api.newest(), report).await
+    let state = api.node.newest();
+    api.services
+        .reports
+        .refused
+        .get(Arc::clone(&state), state.version, report)
+        .await
 }
 
 /// Returns the automations of a user or of `role/NAME`, or those without an author.

@@ -1,7 +1,5 @@
 //! Control plane status for `ctl status`. Any server can respond, even without a leader.
 
-use std::sync::Arc;
-
 use roadstead_proto::console::{
     AwsEndpoint, ControlPlaneMember, DescribeControlPlaneRequest, DescribeControlPlaneResponse,
     LoadBalancerNode,
@@ -37,8 +35,7 @@ pub(super) async fn describe(
         network_problems: [
             api.services
                 .reports
-                .network
-                .get(Arc::clone(&state), crate::network::problems)
+                .network_problems(api.node.newest())
                 .await,
             tls_policy::problems(&state, &reports),
         ]

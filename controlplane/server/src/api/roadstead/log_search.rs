@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use roadstead_core::id::{ClusterName, TaskId};
 use roadstead_core::state::document::project::{self, Project, ResourceKind};
+use roadstead_core::state::keys::ServiceKey;
 use roadstead_core::{ClusterState, Exception, Rejection, arn};
 use roadstead_logs::insights::Query;
 use roadstead_logs::search::{Direction, Line, MAX_SCAN_TIME, Match, PageRequest};
@@ -50,10 +51,10 @@ pub(super) fn names(
     within(given.len(), MAX_NAMES, "names")?;
     let mut names = Vec::from_iter(given.iter().map(|name| arn::short_name(name).to_owned()));
     if let Some(project) = project {
-        let tag = (project::TAG.to_owned(), project.to_owned());
-        let services = state.services.values().filter(|service| {
-            service.id.cluster == *cluster && service.spec.settings.tags.contains(&tag)
-        });
+        let services = state
+            .services
+            .find(ServiceKey::Project(project.to_owned()))
+            .filter(|service| service.id.cluster == *cluster);
         names.extend(services.map(|service| service.id.service.to_string()));
         let record: Option<Project> =
             roadstead_core::state::document::find(state, &project::key(cluster, project))?;

@@ -10,6 +10,7 @@ use serde_json::json;
 
 use super::log_search;
 use crate::api::{Api, operations};
+use crate::blocking::blocking;
 use crate::container_logs::destination_secret;
 use crate::convert::{seconds, simple_name, within};
 use crate::error::ApiError;
@@ -40,13 +41,10 @@ pub(super) async fn list_groups(
         api.read().await?,
         api.services.logs.refresh_summary().await?,
     );
-    let mut groups = state.visible_log_groups();
-    for name in summary
-        .groups
-        .keys()
-        .filter(|name| !state.log_groups.contains_key(*name))
-    {
-        groups.insert(name.clone(), None);
+    let archive = document::find(&state, LogArchive::NAME)?.map(describe_archive);
+    let mut groups = blocking(move || state.visible_log_groups()).await;
+    for name in summary.groups.keys() {
+        groups.entry(name.clone()).or_insert(None);
     }
     let groups = groups.into_iter().map(|(name, group)| {
         let usage = summary.groups.get(&name).copied().unwrap_or_default();
@@ -62,7 +60,7 @@ pub(super) async fn list_groups(
     });
     Ok(wire::ListLogGroupsResponse {
         log_groups: groups.collect(),
-        archive: document::find(&state, LogArchive::NAME)?.map(describe_archive),
+        archive,
     })
 }
 

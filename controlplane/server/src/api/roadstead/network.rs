@@ -8,6 +8,7 @@ use roadstead_proto::console::{
 };
 
 use crate::api::{Api, operations};
+use crate::blocking::blocking;
 use crate::error::ApiError;
 use crate::network;
 
@@ -24,7 +25,8 @@ async fn describe_network(
     api: &Api,
     _request: DescribeNetworkRequest,
 ) -> Result<DescribeNetworkResponse, ApiError> {
-    Ok(describe(&*api.read().await?))
+    let state = api.read().await?;
+    Ok(blocking(move || describe(&state)).await)
 }
 
 async fn configure_network(
@@ -39,7 +41,8 @@ async fn configure_network(
             after: changed(before, &given)?,
         }))
     });
-    Ok(describe(&*state.await?))
+    let state = state.await?;
+    Ok(blocking(move || describe(&state)).await)
 }
 
 fn changed(

@@ -45,8 +45,28 @@ operations! {
 #[derive(Debug, Default)]
 pub(crate) struct Reports {
     unreadable: parking_lot::Mutex<unreadable::Scanner>,
-    pub(super) network: Memo<Vec<String>>,
+    shared_ports: Memo<Vec<String>>,
+    network: Memo<Vec<String>>,
     pub(super) refused: Memo<Vec<(Automation, String)>>,
+}
+
+impl Reports {
+    pub(super) async fn network_problems(&self, state: Arc<ClusterState>) -> Vec<String> {
+        let (version, routes) = (state.version, state.routes_version.0);
+        let shared_ports = self
+            .shared_ports
+            .get(
+                Arc::clone(&state),
+                routes,
+                ClusterState::shared_port_problems,
+            )
+            .await;
+        self.network
+            .get(state, version, |state| {
+                crate::network::problems_with(state, shared_ports)
+            })
+            .await
+    }
 }
 
 const LEADER_TIMEOUT: std::time::Duration = std::time::Duration::from_secs(1);

@@ -15,6 +15,7 @@ mod status;
 use std::collections::{BTreeMap, BTreeSet};
 
 use roadstead_core::delegation::{in_tags, repositories, retag};
+use roadstead_core::id::SecretName;
 use roadstead_core::id::{ClusterName, VolumeId};
 use roadstead_core::release::variables;
 use roadstead_core::state::document::DocumentKind;
@@ -30,6 +31,7 @@ use serde_json::json;
 use crate::api::Api;
 use crate::api::aws::ecs::container_instance;
 use crate::api::table::operations;
+use crate::blocking::blocking;
 use crate::convert::{given, mirror, name};
 use crate::error::ApiError;
 use crate::store::document;
@@ -148,10 +150,15 @@ fn check_name_is_free(
                 .split_once(':')
                 .is_some_and(|(_, other)| project::slug(other) == slug)
     };
-    let project = state
-        .documents_of(DocumentKind::Project)
-        .map(|(key, _)| key)
-        .find(is_namesake);
+    // A stored project has passed this search.
+    let project = if document::is_stored::<Project>(state, &own) {
+        None
+    } else {
+        state
+            .documents_of(DocumentKind::Project)
+            .map(|(key, _)| key)
+            .find(is_namesake)
+    };
     let repository = repositories(state, name)
         .into_iter()
         .find_map(|repository| {
@@ -244,14 +251,18 @@ async fn get(
     let containers = definitions.flat_map(|definition| &definition.content.containers);
     let used = BTreeSet::from_iter(containers.flat_map(ContainerDefinition::secret_references));
     let variables = variables::secrets(&state, &ProjectId::new(&cluster, name));
-    let secrets = state.secrets.keys().filter(|secret| {
-        if let Some(variable) = secret.as_str().strip_prefix(&prefixes[0]) {
-            return variables.contains_key(variable);
-        }
-        used.contains(secret.as_str())
-            || prefixes
-                .iter()
-                .any(|prefix| secret.as_str().starts_with(prefix))
+    let named = used
+        .iter()
+        .filter_map(|name| Some(&state.secrets.get(&SecretName::new(name))?.name));
+    let secrets = BTreeSet::from_iter(
+        prefixes
+            .iter()
+            .flat_map(|prefix| state.secrets_under(prefix))
+            .chain(named),
+    );
+    let secrets = secrets.into_iter().filter(|secret| {
+        let variable = secret.as_str().strip_prefix(&prefixes[0]);
+        variable.is_none_or(|variable| variables.contains_key(variable))
     });
     Ok(wire::GetProjectResponse {
         secrets: secrets.map(ToString::to_string).collect(),
@@ -268,11 +279,24 @@ async fn list(
     let cluster = name::cluster(request.cluster.as_deref());
     let state = api.read().await?;
     state.active_cluster(&cluster)?;
+    let traffic = super::problems::traffic(api).await;
+
+    blocking(move || {
+        let projects = listed_projects(&state, &cluster);
+        Ok(wire::ListProjectsResponse {
+            summaries: status::summaries(&state, &cluster, &projects, &traffic),
+            projects: mirror::to_proto(&projects)?,
+        })
+    })
+    .await
+}
+
+/// Returns a cluster's projects by name, without their resources.
+fn listed_projects(state: &ClusterState, cluster: &ClusterName) -> Vec<Project> {
     // Version 0.2.0 only tagged the services.
-    let services = state
-        .services
-        .values()
-        .filter(|service| service.id.cluster == cluster && service.status == ServiceStatus::Active);
+    let services = state.services.values().filter(|service| {
+        service.id.cluster == *cluster && service.status == ServiceStatus::Active
+    });
     let tagged = services
         .filter_map(|service| project::owner(service))
         .map(|name| Project {
@@ -306,10 +330,5 @@ async fn list(
             )
         },
     );
-    let projects = Vec::from_iter(BTreeMap::from_iter(summaries).into_values());
-    let traffic = super::problems::traffic(api).await;
-    Ok(wire::ListProjectsResponse {
-        summaries: status::summaries(&state, &cluster, &projects, &traffic),
-        projects: mirror::to_proto(&projects)?,
-    })
+    Vec::from_iter(BTreeMap::from_iter(summaries).into_values())
 }

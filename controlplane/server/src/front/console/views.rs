@@ -5,6 +5,7 @@
 //! leader.
 
 use std::cmp::Reverse;
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -216,21 +217,21 @@ fn deployment(entry: Entry<'_>) -> Value {
 }
 
 fn listeners(state: &ClusterState, service: &Service) -> Value {
-    let own = state.listeners.values().filter(|listener| {
-        service
-            .spec
-            .target_groups()
-            .any(|group| listener.forwards_to(group))
-    });
-    own.map(|listener| {
-        json!({
-            "loadBalancer": listener.id.load_balancer,
-            "protocol": listener.protocol.name(),
-            "port": listener.port,
-            "host": state.listener_host(listener),
+    let own = service
+        .spec
+        .target_groups()
+        .flat_map(|group| state.listeners_to(group));
+    let own = BTreeMap::from_iter(own.map(|listener| (&listener.id, listener)));
+    own.into_values()
+        .map(|listener| {
+            json!({
+                "loadBalancer": listener.id.load_balancer,
+                "protocol": listener.protocol.name(),
+                "port": listener.port,
+                "host": state.listener_host(listener),
+            })
         })
-    })
-    .collect()
+        .collect()
 }
 
 /// Names the revision that a rollback returns to, and the deployment that it stops, if any.

@@ -162,13 +162,16 @@ impl SecurityGroups {
     /// Reports listeners that admit no client, and groups from version 0.2.0 that would block clients if they were enforced.
     pub(in crate::network) fn listener_problems(state: &ClusterState) -> Vec<String> {
         let subnets = Subnets::from_state(state);
-        let blocked = state.load_balancers.iter().filter_map(|(name, balancer)| {
-            acl_problem(
-                &subnets,
-                &balancer.settings.subnets,
-                &format!("load balancer {name}"),
-            )
-        });
+        let blocked = state
+            .load_balancers
+            .find(LoadBalancerKey::InVpc)
+            .filter_map(|balancer| {
+                acl_problem(
+                    &subnets,
+                    &balancer.settings.subnets,
+                    &format!("load balancer {}", balancer.name),
+                )
+            });
         if with_groups(state).next().is_none() {
             return blocked.collect();
         }

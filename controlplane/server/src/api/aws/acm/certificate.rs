@@ -116,7 +116,21 @@ pub(super) async fn list(
     let (now, statuses) = (clock::now(), &request.certificate_statuses);
     let mut fitting = BTreeMap::new();
     let first = CertificateId::new(wanted.after()?.unwrap_or_default());
-    for (_, certificate) in state.certificates.range(first..) {
+    let candidates: Box<dyn Iterator<Item = _>> = match request.covers.as_deref() {
+        Some(host) => Box::new(
+            state
+                .certificates_for(host)
+                .into_iter()
+                .filter(|certificate| certificate.id >= first),
+        ),
+        None => Box::new(
+            state
+                .certificates
+                .range(first.clone()..)
+                .map(|(_, certificate)| certificate),
+        ),
+    };
+    for certificate in candidates {
         if fitting.len() == wanted.max_items_read() {
             break;
         }

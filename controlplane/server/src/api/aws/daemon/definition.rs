@@ -2,6 +2,7 @@
 //! served over gRPC, so their messages are defined here.
 
 use roadstead_core::id::TaskDefinitionId;
+use roadstead_core::state::keys::RevisionKey;
 use roadstead_core::state::task_definition::{NewTaskDefinition, TaskDefinition};
 use roadstead_core::{ClusterState, Command, Rejection};
 use roadstead_proto::ecs::{ContainerDefinition, RegisterTaskDefinitionRequest, Tag, Volume};
@@ -302,21 +303,23 @@ async fn list(
     .is_some();
     let descending = one_of(request.sort.as_deref(), "sort", &["ASC", "DESC"])? == Some("DESC");
     let state = api.read().await?;
-    let wanted = state.task_definitions.values().filter(|definition| {
-        let family = &definition.id.family;
-        definition.content.for_daemons
-            && family.as_str().starts_with(&request.family_prefix)
-            && request
-                .family
-                .as_ref()
-                .is_none_or(|wanted| wanted == family.as_str())
-            && (status == "ALL" || status == life(definition).status)
-            && (!only_last
-                || state
-                    .revisions(family)
-                    .next_back()
-                    .is_some_and(|last| last.id == definition.id))
-    });
+    let wanted = state
+        .task_definitions
+        .find(RevisionKey::ForDaemons)
+        .filter(|definition| {
+            let family = &definition.id.family;
+            family.as_str().starts_with(&request.family_prefix)
+                && request
+                    .family
+                    .as_ref()
+                    .is_none_or(|wanted| wanted == family.as_str())
+                && (status == "ALL" || status == life(definition).status)
+                && (!only_last
+                    || state
+                        .revisions(family)
+                        .next_back()
+                        .is_some_and(|last| last.id == definition.id))
+        });
     let items = wanted.map(|definition| Item {
         key: format!("{} {:010}", definition.id.family, definition.id.revision),
         text: arn(&state, &definition.id),

@@ -2,6 +2,7 @@
 
 use roadstead_core::id::DeploymentId;
 use roadstead_core::scheduler::capacity;
+use roadstead_core::state::keys::ServiceKey;
 use roadstead_core::state::service::{ManagedDaemon, PropagateTags, Service, ServiceStatus};
 use roadstead_core::state::task::{DesiredStatus, LastStatus};
 use roadstead_core::{ClusterState, arn};
@@ -47,7 +48,7 @@ pub(super) async fn list(
     };
     let daemons = state
         .services
-        .values()
+        .find(ServiceKey::Daemon)
         .filter_map(|service| as_daemon(service));
     let wanted = daemons.filter(|(service, daemon)| {
         service.id.cluster == cluster

@@ -22,6 +22,7 @@ use roadstead_proto::elb::{
 use crate::api::aws::ec2;
 use crate::api::aws::elb::tags;
 use crate::api::{Api, operations, unless_gone};
+use crate::blocking::blocking;
 use crate::clock;
 use crate::convert::listener::load_balancer_to_proto;
 use crate::convert::{name, within};
@@ -168,7 +169,7 @@ pub(super) async fn describe(
         names = state.load_balancers.keys().cloned().collect();
     }
     Ok(DescribeLoadBalancersResponse {
-        load_balancers: described(&state, &names)?,
+        load_balancers: blocking(move || described(&state, &names)).await?,
     })
 }
 

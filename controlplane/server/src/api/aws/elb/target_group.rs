@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use roadstead_core::id::TargetGroupName;
+use roadstead_core::state::load_balancer::Listener;
 use roadstead_core::state::tagged::TaggedResource;
 use roadstead_core::state::target_group::DeclaredTargetSettings;
 use roadstead_core::targets::{self, Target};
@@ -18,6 +19,7 @@ use roadstead_proto::elb::{
 
 use crate::api::aws::elb::{report, tags};
 use crate::api::{Api, unless_gone};
+use crate::blocking::blocking;
 use crate::convert::{attribute, name, target_group as convert, within};
 use crate::error::ApiError;
 
@@ -164,13 +166,13 @@ pub(super) async fn describe(
         state.load_balancer(&balancer)?;
         let reached = state
             .listeners_of(&balancer)
-            .flat_map(|listener| listener.target_groups());
+            .flat_map(Listener::target_groups);
         names.extend(BTreeSet::from_iter(reached.cloned()));
     } else if names.is_empty() {
         names = state.target_groups.keys().cloned().collect();
     }
     Ok(DescribeTargetGroupsResponse {
-        target_groups: told(api, described(&state, &names)?),
+        target_groups: told(api, blocking(move || described(&state, &names)).await?),
     })
 }
 

@@ -3,10 +3,11 @@
 use std::collections::BTreeSet;
 
 use roadstead_core::ClusterState;
+use roadstead_core::id::SecretName;
 use roadstead_core::id::{ClusterName, Family, LoadBalancerName, TargetGroupName, VolumeId};
 use roadstead_core::state::document::acme::Order;
 use roadstead_core::state::document::project::{self, Project, Resource, ResourceKind as Kind};
-use roadstead_core::state::document::{DocumentId, DocumentKind, readable};
+use roadstead_core::state::document::{self, DocumentId, DocumentKind};
 use roadstead_core::state::load_balancer::Listener;
 use roadstead_core::state::schedule::ScheduleId;
 use roadstead_core::state::service::ServiceStatus;
@@ -42,26 +43,27 @@ impl Inventory<'_> {
         let standalone = roadstead_core::removal::tasks(self.state, self.cluster, self.project)
             .filter(|task| task.service.is_none() && task.desired_status == DesiredStatus::Running);
         resources.extend(standalone.map(|task| resource(Kind::Task, task.id.as_str())));
-        let slug = project::slug(&self.project.name);
-        resources.extend(
-            self.state
-                .secrets
-                .keys()
-                .filter(|name| project::uploader(name.as_str()) == Some(&slug))
-                .map(|name| resource(Kind::Files, name.as_str())),
-        );
-        // `ctl secret set` adds variables without recording them. They can also predate a project that was never deployed.
-        let prefix = project::variables_prefix(&self.project.name);
+
         let files = project::files_prefix(&self.project.name);
-        let variables = self.state.secrets.keys().filter(|name| {
-            let name = name.as_str();
-            if self.project.is_delegated() {
-                // Otherwise the next project of this name, in any cluster, would use them.
-                return name.starts_with(&prefix)
-                    || (name.starts_with(&files) && project::uploader(name).is_none());
-            }
-            !self.project.resources.is_empty() && name.starts_with(&prefix)
-        });
+        let is_upload = |name: &&SecretName| project::uploader(name.as_str()).is_some();
+        let uploads = self.state.secrets_under(&files).filter(is_upload);
+        resources.extend(uploads.map(|name| resource(Kind::Files, name.as_str())));
+
+        // `ctl secret set` adds variables without recording them. They can also predate a project that was never deployed.
+        let (prefix, is_delegated) = (
+            project::variables_prefix(&self.project.name),
+            self.project.is_delegated(),
+        );
+        let variables = self
+            .state
+            .secrets_under(&prefix)
+            .filter(|_| is_delegated || !self.project.resources.is_empty());
+        // Otherwise the next project of this name, in any cluster, would use them.
+        let variables = variables.chain(
+            self.state
+                .secrets_under(&files)
+                .filter(|name| is_delegated && !is_upload(name)),
+        );
         resources.extend(variables.map(|name| resource(Kind::Secret, name.as_str())));
         resources.retain(|resource| !self.deletions(resource).is_empty());
         resources
@@ -229,13 +231,13 @@ pub(super) fn delete_action(kind: Kind) -> &'static str {
 /// Finds `LOAD-BALANCER:PORT`.
 pub(super) fn listener<'a>(state: &'a ClusterState, name: &str) -> Option<&'a Listener> {
     let (balancer, port) = name.split_once(':')?;
+    let (balancer, port) = (
+        state.load_balancers.get(&LoadBalancerName::new(balancer))?,
+        port.parse::<u16>().ok()?,
+    );
     state
-        .listeners
-        .values()
-        .find(|listener| {
-            listener.id.load_balancer.as_str() == balancer && port.parse() == Ok(listener.port)
-        })
-        .map(AsRef::as_ref)
+        .listeners_of(&balancer.name)
+        .find(|listener| listener.port == port)
 }
 
 fn rule_arn(state: &ClusterState, name: &str) -> Option<String> {
@@ -250,8 +252,9 @@ fn rule_arn(state: &ClusterState, name: &str) -> Option<String> {
 
 /// Returns the ARN of the certificate that was requested for exactly this domain. An imported one does not count.
 pub(super) fn ordered_certificate(state: &ClusterState, domain: &str) -> Option<String> {
-    let order = readable::<Order>(state).into_iter().find(|order| {
-        order.domains == [domain] && state.certificates.contains_key(&order.certificate)
-    })?;
+    let certificates = state.certificates_for(domain).into_iter();
+    let mut orders = certificates
+        .filter_map(|certificate| document::find::<Order>(state, certificate.id.as_str()).ok()?);
+    let order = orders.find(|order| order.domains == [domain])?;
     Some(state.arns().certificate(&order.certificate))
 }
