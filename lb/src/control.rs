@@ -21,11 +21,12 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
+use roadstead_client::tick::Ticks;
 use roadstead_client::with_causes;
 use roadstead_proto::counters::Counters;
 use roadstead_proto::lb::{NodeReport, Table};
 use tokio::sync::{Notify, mpsc, watch};
-use tokio::time::{MissedTickBehavior, interval, sleep_until};
+use tokio::time::sleep_until;
 use tokio_util::sync::CancellationToken;
 use tracing::{info, warn};
 
@@ -140,8 +141,7 @@ impl Control {
         stop: &CancellationToken,
     ) {
         let changed = Arc::clone(&self.changed);
-        let mut tick = interval(REPORT_INTERVAL);
-        tick.set_missed_tick_behavior(MissedTickBehavior::Delay);
+        let mut tick = Ticks::new(REPORT_INTERVAL);
         let mut addresses_read_at = Instant::now();
         loop {
             let deadline = self.registry.next_deadline(Instant::now());
@@ -153,7 +153,7 @@ impl Control {
                 Ok(()) = self.disk.saved.changed() => {}
                 Ok(()) = self.phase.changed() => self.save_whole(),
                 Ok(()) = self.held.changed() => {}
-                _ = tick.tick() => {
+                () = tick.tick() => {
                     self.shared.table.load().forget_idle(Instant::now());
                     if addresses_read_at.elapsed() >= ADDRESS_INTERVAL {
                         self.host_addresses = host_addresses();

@@ -12,8 +12,9 @@ use std::sync::Arc;
 use std::thread::JoinHandle;
 use std::time::Duration;
 
+use roadstead_client::tick::Ticks;
 use tokio::sync::{mpsc, oneshot};
-use tokio::time::{MissedTickBehavior, interval, sleep, timeout};
+use tokio::time::{sleep, timeout};
 use tokio_util::task::TaskTracker;
 use tracing::warn;
 
@@ -122,12 +123,11 @@ impl Worker {
 async fn work(shared: Arc<Shared>, index: usize, mut commands: mpsc::Receiver<Command>) {
     let connections = TaskTracker::new();
     let mut open: Vec<Arc<OpenListener>> = Vec::new();
-    let mut trim = interval(TRIM_INTERVAL);
-    trim.set_missed_tick_behavior(MissedTickBehavior::Delay);
+    let mut trim = Ticks::new(TRIM_INTERVAL);
     loop {
         let command = tokio::select! {
             command = commands.recv() => command,
-            _ = trim.tick() => {
+            () = trim.tick() => {
                 trim_pools(&shared, index);
                 continue;
             }

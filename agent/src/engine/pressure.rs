@@ -12,9 +12,9 @@ use std::net::Ipv4Addr;
 use std::time::{Duration, Instant};
 
 use roadstead_client::proto::agent::{DesiredTask, HostLoad, TaskReport};
+use roadstead_client::tick;
 use roadstead_client::with_causes;
 use tokio::sync::{mpsc, watch};
-use tokio::time::sleep;
 use tracing::{debug, warn};
 
 use super::disk::Eviction;
@@ -70,7 +70,7 @@ impl Monitor {
                 return;
             };
             state = polled;
-            sleep(pause).await;
+            tick::wait(pause).await;
         }
     }
 

@@ -12,11 +12,12 @@ use std::time::Duration;
 
 use futures_util::future::join_all;
 use roadstead_aws::Metadata;
+use roadstead_client::tick;
 use roadstead_client::with_causes;
 use tokio::io::{AsyncRead, AsyncReadExt as _};
 use tokio::process::Command;
 use tokio::sync::watch;
-use tokio::time::{sleep, timeout};
+use tokio::time::timeout;
 use tracing::{info, warn};
 
 use crate::config::TerminationNotice;
@@ -53,7 +54,7 @@ pub(crate) async fn watch(sources: &[TerminationNotice], published: watch::Sende
             }
             (Some(_), false) | (None, true) => {}
         }
-        sleep(INTERVAL).await;
+        tick::wait(INTERVAL).await;
     }
 }
 

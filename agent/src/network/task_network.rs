@@ -32,9 +32,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use roadstead_client::proto::agent::{NetworkView, Transport};
+use roadstead_client::tick::Ticks;
 use roadstead_client::with_causes;
 use tokio::sync::watch;
-use tokio::time::{MissedTickBehavior, interval};
 use tracing::{info, warn};
 
 use super::{Network, NetworkError, flows, link, mtu, namespace};
@@ -108,11 +108,10 @@ impl TaskNetwork {
     async fn apply_views(mut self) {
         let mut views = self.network.views.wanted();
         let mut silent = self.silent.subscribe();
-        let mut resync = interval(RESYNC);
-        resync.set_missed_tick_behavior(MissedTickBehavior::Delay);
+        let mut resync = Ticks::new(RESYNC);
         loop {
             tokio::select! {
-                _ = resync.tick() => {}
+                () = resync.tick() => {}
                 Ok(()) = views.changed() => {}
                 Ok(()) = silent.changed() => self.done = None,
             }

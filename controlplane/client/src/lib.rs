@@ -10,7 +10,7 @@
 //! registry  delivery  durable          the OCI client; delivery with retries; crash-safe file writes
 //! http  oauth  backoff  timeouts       clients for any URL and for identity providers; pauses and deadlines
 //! causes  network_namespace            formats an error with its causes; identifies the network namespace
-//! spawn  faults                        starts tasks with less generated code than tokio; crash points for tests
+//! spawn  tick  faults                  starts tasks with less generated code than tokio; aligned timers; crash points for tests
 //! ```
 
 pub mod accept;
@@ -30,6 +30,7 @@ pub mod oauth;
 pub mod registry;
 pub mod renewal;
 mod spawn;
+pub mod tick;
 mod timeouts;
 
 pub use backoff::Backoff;

@@ -4,7 +4,7 @@ use std::path::Path;
 use std::time::Duration;
 
 use nix::sys::statvfs::statvfs;
-use tokio::time::sleep;
+use roadstead_client::tick;
 use tracing::warn;
 
 /// Below this much free space, a server stops participating cleanly instead of failing in the middle of a write.
@@ -65,14 +65,14 @@ pub(crate) async fn until_full(directory: &Path) -> DiskFull {
         if let Err(full) = check_for(directory, MIN_FREE_BYTES) {
             return full;
         }
-        sleep(DISK_POLL_INTERVAL).await;
+        tick::wait(DISK_POLL_INTERVAL).await;
     }
 }
 
 /// Waits until there is enough space for the server to resume.
 pub(crate) async fn until_enough(directory: &Path) {
     while check_for(directory, RESUME_FREE_BYTES).is_err() {
-        sleep(DISK_POLL_INTERVAL).await;
+        tick::wait(DISK_POLL_INTERVAL).await;
     }
 }
 

@@ -12,7 +12,8 @@ use std::time::Duration;
 
 use futures_util::future::{BoxFuture, join_all};
 use futures_util::stream::FuturesUnordered;
-use futures_util::{FutureExt as _, StreamExt as _};
+use futures_util::{FutureExt as _, StreamExt as _, TryFutureExt as _};
+use roadstead_client::tick;
 use roadstead_core::ClusterState;
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep_until, timeout};
@@ -84,7 +85,7 @@ pub struct Job<'a> {
     pub(crate) due: Due<'a>,
     /// The longest time between two calls of `due`.
     pub(crate) interval: Duration,
-    /// The time between a successful step and its subject's next one.
+    /// The time between a successful step and its subject's next one. A few seconds may be shortened, to align the timers.
     pub(crate) pause: Duration,
     pub(crate) follows_state: bool,
     /// A step that has begun continues when the leadership moves. Otherwise it is cancelled.
@@ -164,7 +165,7 @@ async fn run(mut job: Job<'_>, term: &LeaderTerm, mut states: watch::Receiver<Ar
                 subjects.entry(name).and_modify(|subject| subject.finish(&job, result));
             }
             () = sleep_until(wake) => {}
-            Ok(()) = sleep_until(now + MIN_PAUSE).then(|()| states.changed()), if job.follows_state => {}
+            Ok(()) = states.changed().and_then(|()| sleep_until(now + MIN_PAUSE).map(Ok)), if job.follows_state => {}
         }
 
         now = Instant::now();
@@ -204,7 +205,7 @@ async fn run(mut job: Job<'_>, term: &LeaderTerm, mut states: watch::Receiver<Ar
             .values()
             .map(|subject| subject.at)
             .filter(|at| *at > now);
-        wake = starts.fold(now + job.interval, Instant::min);
+        wake = starts.fold(tick::next(job.interval), Instant::min);
     }
 
     if job.outlives_term && timeout(job.stuck_after, running.count()).await.is_err() {
@@ -243,11 +244,11 @@ impl Subject {
             error,
         });
 
-        let pause = self
-            .failure
-            .as_ref()
-            .map_or(job.pause, |failure| failure.retry);
-        (self.at, self.is_running) = (Instant::now() + pause, false);
+        self.at = match &self.failure {
+            Some(failure) => Instant::now() + failure.retry,
+            None => tick::next(job.pause),
+        };
+        self.is_running = false;
     }
 
     fn problem(&self, job: &Job<'_>, name: &str) -> Option<String> {

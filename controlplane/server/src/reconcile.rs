@@ -18,9 +18,10 @@ mod targets;
 use std::sync::Arc;
 use std::time::Duration;
 
+use roadstead_client::tick::Ticks;
 use roadstead_core::network::links::LinkEvaluator;
 use roadstead_core::{ClusterState, Command, deployment, volumes};
-use tokio::time::{Instant, MissedTickBehavior, interval, sleep_until};
+use tokio::time::{Instant, sleep_until};
 use tokio_util::task::TaskTracker;
 use tracing::warn;
 
@@ -233,19 +234,18 @@ async fn run<L: Log>(
     let mut newest = log.watch();
     let mut reports = leader_term.presence.watch();
     let with_changes = wakes == LoopTrigger::WithChanges;
-    let mut tick = interval(if wakes == LoopTrigger::Seldom {
+    let mut tick = Ticks::new(if wakes == LoopTrigger::Seldom {
         SLOW_TICK
     } else {
         TICK
     });
-    tick.set_missed_tick_behavior(MissedTickBehavior::Delay);
     loop {
         tokio::select! {
             // A fixed order keeps simulations deterministic. Starvation is harmless, because all branches except
             // cancellation run the same pass.
             biased;
             () = leader_term.ended.cancelled() => return,
-            _ = tick.tick() => {}
+            () = tick.tick() => {}
             changed = newest.changed(), if with_changes => if changed.is_err() { return },
             changed = reports.changed(), if with_changes => if changed.is_err() { return },
         }

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use tokio::time::sleep;
+use roadstead_client::tick;
 use tracing::{error, info};
 
 use super::{Maintenance, Role};
@@ -42,7 +42,7 @@ impl Maintenance {
                 return;
             };
             previous = state;
-            sleep(INTERVAL).await;
+            tick::wait(INTERVAL).await;
         }
     }
 

@@ -3,10 +3,11 @@
 use std::time::Duration;
 
 use futures_util::future::join_all;
+use roadstead_client::tick;
 use roadstead_core::health::Kind;
 use roadstead_core::notify::OPEN_AFTER;
 use roadstead_core::state::document::notification::{Alert, Channel, Incident, Phase, Silence};
-use tokio::time::{Instant, sleep, timeout};
+use tokio::time::{Instant, timeout};
 use tracing::warn;
 
 use super::Notifier;
@@ -20,7 +21,7 @@ impl Notifier {
     pub(super) async fn watch_quorum(&self) {
         let (mut last_quorum, mut incident) = (Instant::now(), None::<Incident>);
         loop {
-            sleep(INTERVAL).await;
+            tick::wait(INTERVAL).await;
             let (state, now) = (self.store.newest(), clock::now());
             let channels = document::readable::<Channel>(&state);
             if channels.is_empty()

@@ -42,6 +42,6 @@ impl Clock {
     pub(super) fn tick(&mut self) -> Instant {
         let now = Instant::now();
         self.missed += self.next_tick.map_or(Duration::ZERO, |tick| now - tick);
-        *self.next_tick.insert(now + TICK)
+        *self.next_tick.insert(roadstead_client::tick::next(TICK))
     }
 }

@@ -3,10 +3,11 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use roadstead_client::tick;
 use roadstead_core::network::links::LinkEvaluator;
 use roadstead_core::state::network::NetworkChange;
 use roadstead_core::{ClusterState, Command};
-use tokio::time::{Instant, sleep, timeout};
+use tokio::time::{Instant, sleep_until, timeout_at};
 
 use super::{TICK, targets};
 use crate::blocking::blocking;
@@ -81,10 +82,13 @@ pub(super) async fn issue_views<L: Log>(log: Arc<L>, leader_term: Arc<LeaderTerm
                 issued = current;
             }
             leader_term.network.note_issued(&state, now, clock::now());
-            sleep((began.elapsed() * PAUSE_FACTOR).clamp(MIN_PAUSE, MAX_PAUSE)).await;
-            if let Ok(Err(_)) = timeout(TICK, newest.changed()).await {
+
+            let resume =
+                Instant::now() + (began.elapsed() * PAUSE_FACTOR).clamp(MIN_PAUSE, MAX_PAUSE);
+            if let Ok(Err(_)) = timeout_at(tick::next(TICK), newest.changed()).await {
                 return;
             }
+            sleep_until(resume).await;
         }
     };
     leader_term.ended.run_until_cancelled(passes).await;

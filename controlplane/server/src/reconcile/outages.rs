@@ -7,10 +7,11 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use parking_lot::Mutex;
+use roadstead_client::tick;
 use roadstead_core::Timestamp;
 use roadstead_core::id::ContainerInstanceId;
 use roadstead_core::state::container_instance::ContainerInstance;
-use tokio::time::{Instant, sleep};
+use tokio::time::Instant;
 
 use crate::raft::log::Log;
 
@@ -22,7 +23,7 @@ impl Outages {
     pub(super) async fn observe(self, log: Arc<impl Log>) {
         loop {
             self.update(log.newest().container_instances.values().map(AsRef::as_ref));
-            sleep(super::SLOW_TICK).await;
+            tick::wait(super::SLOW_TICK).await;
         }
     }
 

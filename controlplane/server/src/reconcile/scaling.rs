@@ -7,11 +7,11 @@ mod timetable;
 
 use std::sync::Arc;
 
+use roadstead_client::tick::Ticks;
 use roadstead_core::alarm::{Action, Metric, Series, Window};
 use roadstead_core::scaling::{Autoscaler, Rules, alarm_rule};
 use roadstead_core::state::author::Automation;
 use roadstead_core::{ClusterState, Command, Rejection, Timestamp};
-use tokio::time::{MissedTickBehavior, interval};
 use tracing::warn;
 
 use super::{SLOW_TICK, propose};
@@ -32,8 +32,7 @@ pub(super) async fn run<L: Log>(log: Arc<L>, leader_term: Arc<LeaderTerm>, metri
 }
 
 async fn repeat(log: &impl Log, metrics: &Reader) {
-    let (mut passes, mut tick) = (Box::<Passes>::default(), interval(SLOW_TICK));
-    tick.set_missed_tick_behavior(MissedTickBehavior::Delay);
+    let (mut passes, mut tick) = (Box::<Passes>::default(), Ticks::new(SLOW_TICK));
     loop {
         tick.tick().await;
         let state = log.newest();
