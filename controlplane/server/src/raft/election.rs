@@ -17,7 +17,7 @@ use roadstead_client::Endpoint;
 use roadstead_proto::raft::{Payload, ProgressRequest};
 use serde::{Deserialize, Serialize};
 use tokio::net::TcpStream;
-use tokio::sync::RwLock;
+use tokio::sync::{RwLock, watch};
 use tokio::time::{Instant, sleep, sleep_until, timeout};
 use tracing::{debug, warn};
 
@@ -160,6 +160,13 @@ impl Elections {
             if metrics.running_state.is_err() {
                 return;
             }
+            if leads_alone(&metrics) {
+                if self.rest_while_alone().await.is_err() {
+                    return;
+                }
+                continue;
+            }
+
             let voters = voters(&metrics);
             let leads = metrics.state == ServerState::Leader;
             let alone = voters.iter().flatten().all(|voter| *voter == self.id);
@@ -196,6 +203,18 @@ impl Elections {
                 }
             }
         }
+    }
+
+    /// Stops raft's timer until another server joins. It only drives heartbeats, and each tick wakes everything that watches the metrics.
+    async fn rest_while_alone(&self) -> Result<(), watch::error::RecvError> {
+        self.raft.runtime_config().tick(false);
+        let mut metrics = self.raft.metrics();
+        let ended = metrics.wait_for(|metrics| !leads_alone(metrics));
+        let ended = ended.await.map(drop);
+
+        self.raft.runtime_config().tick(true);
+        self.hear();
+        ended
     }
 
     /// Returns whether to give a silent leader more time. One that only lacks CPU is not worth an election, which would add to the load.
@@ -342,6 +361,14 @@ pub(super) fn quorum_silence(metrics: &Metrics) -> Option<Duration> {
     let silence = metrics.millis_since_quorum_ack.map(Duration::from_millis);
     // A newly elected leader has no acknowledgement yet.
     (metrics.state == ServerState::Leader).then(|| silence.unwrap_or(Duration::MAX))
+}
+
+/// Returns whether this server is the leader and the only member, including learners.
+fn leads_alone(metrics: &Metrics) -> bool {
+    let mut members = metrics.membership_config.nodes();
+    metrics.running_state.is_ok()
+        && quorum_silence(metrics).is_some_and(|silence| silence < SOLE_VOTER_DELAY)
+        && members.all(|(id, _)| *id == metrics.id)
 }
 
 /// Returns the voter sets. A membership change has two, and needs a majority in each.

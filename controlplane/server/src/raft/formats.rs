@@ -58,9 +58,13 @@ impl Formats {
                         .filter_map(|(id, format)| Some((id, format.or(known.get(&id).copied())?)))
                         .collect();
                 }
-                if let Ok(Err(_raft_has_stopped)) =
-                    timeout(FORMAT_POLL_INTERVAL, servers.changed()).await
-                {
+
+                let pause = if members.nodes().all(|(id, _)| *id == own) {
+                    Duration::MAX
+                } else {
+                    FORMAT_POLL_INTERVAL
+                };
+                if let Ok(Err(_raft_has_stopped)) = timeout(pause, servers.changed()).await {
                     return;
                 }
             }
