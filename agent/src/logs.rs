@@ -3,6 +3,7 @@
 //! Files are read in batches, so memory use is bounded even with a large log or a slow client. Followers poll a few
 //! times per second, and finish reading a rotated file before moving to the new one.
 
+pub(crate) mod activity;
 pub(crate) mod firelens;
 pub(crate) mod forwarding;
 pub(crate) mod logger;

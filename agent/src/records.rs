@@ -15,6 +15,8 @@ use std::fs::{self, OpenOptions};
 use std::io::{self, Write};
 use std::os::unix::fs::OpenOptionsExt;
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
 
 use roadstead_client::durable;
 use serde::Deserialize;
@@ -29,6 +31,7 @@ const LEGACY_RECORD: &str = "record.json";
 #[derive(Debug, Clone)]
 pub(crate) struct Records {
     directory: PathBuf,
+    revision: Arc<AtomicU64>,
 }
 
 /// An error reading, writing or deleting a record.
@@ -69,7 +72,15 @@ impl Records {
             path: directory.clone(),
             cause,
         })?;
-        Ok(Self { directory })
+        Ok(Self {
+            directory,
+            revision: Arc::default(),
+        })
+    }
+
+    /// Returns a number that changes whenever a record is written or deleted, and therefore after each start of a container.
+    pub(crate) fn revision(&self) -> u64 {
+        self.revision.load(Ordering::SeqCst)
     }
 
     /// Loads all tasks, and lists the unreadable records.
@@ -122,6 +133,8 @@ impl Records {
     /// # Errors
     /// Fails if a file cannot be written.
     pub(crate) fn keep(&self, task: &Task) -> Result<(), RecordError> {
+        self.revision.fetch_add(1, Ordering::SeqCst);
+
         let directory = self.task(&task.definition.id);
         let (path, old_path) = (directory.join(RECORD), directory.join(LEGACY_RECORD));
         let record = Record::from(task);
@@ -164,7 +177,10 @@ impl Records {
         let path = self.task(task);
         remove(&path.join(RECORD))?;
         remove(&path.join(LEGACY_RECORD))?;
-        match fs::remove_dir_all(&path) {
+        let removed = fs::remove_dir_all(&path);
+        self.revision.fetch_add(1, Ordering::SeqCst);
+
+        match removed {
             Err(cause) if cause.kind() != io::ErrorKind::NotFound => Err(RecordError {
                 operation: "remove",
                 path,

@@ -22,11 +22,13 @@ use futures_util::{FutureExt as _, StreamExt as _};
 use parking_lot::Mutex;
 use roadstead_client::delivery::{Cause, Failure};
 use roadstead_client::proto::agent::{ForwardingTarget, ForwardingTargets};
-use tokio::time::{Instant, MissedTickBehavior, interval, sleep, sleep_until, timeout};
+use roadstead_client::tick::Ticks;
+use tokio::time::{Instant, sleep, sleep_until, timeout};
 use tracing::warn;
 
 use self::source::Source;
 use self::split::Loss;
+use crate::logs::activity::RESCAN_INTERVAL;
 use crate::logs::unsent::{self, SERVERS};
 use crate::logs::{Line, Position, blocking};
 use crate::records::Records;
@@ -121,13 +123,14 @@ impl Forwarding {
     }
 
     pub(crate) async fn run(self: Arc<Self>, records: Records, host: String) {
-        let (http, mut ticks) = (otlp::Client::default(), interval(INTERVAL));
+        let (http, mut ticks) = (otlp::Client::default(), Ticks::new(INTERVAL));
         let (mut sources, mut busy, mut rounds) =
             (BTreeMap::new(), Vec::new(), FuturesUnordered::new());
-        ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
+        // The inputs and the time of the last plan, if it had no destinations.
+        let mut idle: Option<(_, Instant)> = None;
         loop {
             tokio::select! {
-                _ = ticks.tick() => {}
+                () = ticks.tick() => {}
                 Some((key, backlog)) = rounds.next() => {
                     busy.retain(|other| *other != key);
                     if Backlog::Empty == backlog {
@@ -135,14 +138,29 @@ impl Forwarding {
                     }
                 }
             }
-            let (targets, listed, host) =
-                (self.targets.lock().clone(), records.clone(), host.clone());
+
+            let targets = self.targets.lock().clone();
+            let inputs = (records.revision(), targets.clone());
+            if idle
+                .as_ref()
+                .is_some_and(|(last, at)| *last == inputs && at.elapsed() < RESCAN_INTERVAL)
+            {
+                continue;
+            }
+
+            let (listed, host) = (records.clone(), host.clone());
             let plan = blocking(move || {
                 let sources = Source::refresh(&listed, sources, &host)?;
                 Ok((destinations(&sources, targets), sources))
             });
+            let plan = plan.await;
+            let is_idle = plan
+                .as_ref()
+                .is_ok_and(|(destinations, _)| destinations.is_empty());
+            idle = is_idle.then(|| (inputs, Instant::now()));
             let destinations;
-            (destinations, sources) = plan.await.unwrap_or_default();
+            (destinations, sources) = plan.unwrap_or_default();
+
             self.outages.lock().retain(|(key, directory), _| {
                 let destination = destinations
                     .iter()

@@ -11,12 +11,13 @@ use std::time::Duration;
 
 use roadstead_client::proto::agent::agent_session_client::AgentSessionClient;
 use roadstead_client::proto::agent::{KeepLogsRequest, LogPart};
-use roadstead_client::{Backoff, with_causes};
+use roadstead_client::{Backoff, tick, with_causes};
 use tokio::sync::watch;
-use tokio::time::{sleep, timeout};
+use tokio::time::{sleep, timeout, timeout_at};
 use tonic::{Code, Status};
 use tracing::{debug, warn};
 
+use crate::logs::activity::Activity;
 use crate::logs::forwarding::Forwarding;
 use crate::logs::unsent::SERVERS;
 use crate::logs::{Position, blocking};
@@ -48,15 +49,21 @@ pub(super) async fn run(
     let (mut flushed, mut must_call) = (0, true);
     // The positions that a full disk has rejected.
     let mut unsaved = BTreeMap::new();
+    let mut activity = Activity::default();
     for turn in 0_usize.. {
         let (requested, records, known) =
             (*flush.borrow_and_update(), records.clone(), unsaved.clone());
-        let batch = blocking(move || unsent(&records, turn, &known))
-            .await
-            .unwrap_or_else(|error| {
-                warn!(%error, "cannot list the containers' logs");
-                Batch::default()
-            });
+        if requested != flushed {
+            // A flush must also find a container whose start is not recorded yet.
+            activity.list_again();
+        }
+        let read = blocking(move || Ok((unsent(&records, &mut activity, turn, &known)?, activity)));
+        let batch;
+        (batch, activity) = read.await.unwrap_or_else(|error| {
+            warn!(%error, "cannot list the containers' logs");
+            Default::default()
+        });
+
         let request = KeepLogsRequest {
             container_instance_id: container_instance_id.clone(),
             parts: batch.parts,
@@ -89,7 +96,7 @@ pub(super) async fn run(
                 .unwrap_or_default();
         }
         if !batch.has_more {
-            drop(timeout(INTERVAL, flush.changed()).await);
+            drop(timeout_at(tick::next(INTERVAL), flush.changed()).await);
         }
     }
     std::future::pending().await
@@ -98,28 +105,35 @@ pub(super) async fn run(
 /// Starts with another container each turn, so that a noisy one cannot starve the others.
 fn unsent(
     records: &Records,
+    activity: &mut Activity,
     turn: usize,
     unsaved: &BTreeMap<PathBuf, Position>,
 ) -> io::Result<Batch> {
-    let mut containers = records.containers()?;
-    containers.sort();
+    let mut containers = activity.changed(records)?;
     let first = turn % containers.len().max(1);
     containers.rotate_left(first);
     let (mut batch, mut bytes) = (Batch::default(), 0);
-    for (task, index, directory) in containers {
+    for log in &containers {
+        let (task, index, directory) = (&log.task, log.index, &log.directory);
         let mut position = unsaved
-            .get(&directory)
+            .get(directory)
             .cloned()
-            .unwrap_or_else(|| Position::load(&directory, SERVERS));
+            .unwrap_or_else(|| Position::load(directory, SERVERS));
         let report = |error: &io::Error| warn!(%task, %error, "cannot read a container's log");
         // The second read reaches the next file after a rotation.
-        for _ in 0..2 {
-            let Ok(Some(chunk)) = position.next(&directory, MAX_BYTES).inspect_err(report) else {
+        for read in 0..2 {
+            let next = position.next(directory, MAX_BYTES).inspect_err(report);
+            // After a first read with lines, the servers may still reject them.
+            if read == 0 && matches!(next, Ok(None)) {
+                activity.finish(log);
+            }
+            let Ok(Some(chunk)) = next else {
                 break;
             };
+
             // A record that cannot be read has no names, so its log stays here.
             let Some(container) = records
-                .find(&task)
+                .find(task)
                 .ok()
                 .flatten()
                 .and_then(|task| Some(task.containers.get(index)?.name().to_owned()))
@@ -167,7 +181,8 @@ mod tests {
             fs::create_dir_all(&directory).unwrap();
             fs::write(directory.join("log"), text).unwrap();
         }
-        let batch = unsent(&records, 1, &BTreeMap::new()).unwrap();
+        let mut activity = Activity::default();
+        let batch = unsent(&records, &mut activity, 1, &BTreeMap::new()).unwrap();
         let named = batch
             .parts
             .iter()
@@ -176,15 +191,18 @@ mod tests {
             Vec::from_iter(named),
             [("side", &b"2 stdout b\n"[..]), ("web", b"1 stdout a\n")]
         );
+        // Until the servers have accepted them, the lines are read again.
+        let repeated = unsent(&records, &mut activity, 1, &BTreeMap::new()).unwrap();
+        assert_eq!(repeated.parts, batch.parts);
         assert!(
-            unsent(&records, 2, &batch.positions)
+            unsent(&records, &mut activity, 2, &batch.positions)
                 .unwrap()
                 .parts
                 .is_empty()
         );
         assert!(save(batch.positions).is_empty());
         assert!(
-            unsent(&records, 3, &BTreeMap::new())
+            unsent(&records, &mut Activity::default(), 3, &BTreeMap::new())
                 .unwrap()
                 .parts
                 .is_empty()
