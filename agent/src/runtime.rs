@@ -185,8 +185,8 @@ pub trait Runtime: Send + Sync + 'static {
     /// Reads a container's resource usage, or `None` if it is not running. May block on file I/O.
     fn usage(&self, id: &ContainerId) -> Option<Usage>;
 
-    /// Measures a container's writable layer in bytes, or returns `None` if it has none or the runtime does not answer.
-    fn layer_size(&self, id: &ContainerId) -> impl Future<Output = Option<u64>> + Send;
+    /// Returns the directory of a container's writable layer, or `None` if it has none or the runtime does not answer.
+    fn writable_layer(&self, id: &ContainerId) -> impl Future<Output = Option<PathBuf>> + Send;
 
     /// Returns the directory that holds the writable layers, if the runtime reports it.
     fn layer_directory(&self) -> impl Future<Output = Option<PathBuf>> + Send;

@@ -1,6 +1,6 @@
 //! Keeps tasks from filling the host's disk, which a server may share.
 //!
-//! The monitor reads the free space ten times a second, which is cheap, and measures the tasks only every few seconds or when space is
+//! The monitor reads the free space more often as it gets scarce, and measures the tasks only every few seconds or when space is
 //! low. `policy` decides which tasks to evict.
 
 mod policy;
@@ -12,8 +12,9 @@ use std::time::Duration;
 
 use nix::sys::statvfs::statvfs;
 use roadstead_client::proto::agent::TaskReport;
+use roadstead_client::tick;
 use tokio::sync::{mpsc, watch};
-use tokio::time::{Instant, sleep};
+use tokio::time::Instant;
 use tracing::{info, warn};
 
 pub(crate) use crate::host::size::directory_size;
@@ -23,9 +24,8 @@ use crate::volumes::Volumes;
 pub(crate) use policy::Eviction;
 use policy::{Space, Usage};
 
-const POLL_INTERVAL: Duration = Duration::from_millis(100);
 const MEASURE_INTERVAL: Duration = Duration::from_secs(10);
-/// The time limit for measuring a task volume. After it, the partial total is used.
+/// The time limit for measuring a task volume or a writable layer. After it, the partial total is used.
 const MEASURE_TIMEOUT: Duration = Duration::from_secs(5);
 
 #[derive(Debug)]
@@ -45,8 +45,9 @@ impl<R: Runtime> Monitor<R> {
         // Each task's usage when there was last enough space.
         let mut baseline = None;
         let (mut routine_at, mut urgent_at) = (Instant::now(), Instant::now());
+        let (mut pause, mut writable_layers) = (policy::MIN_POLL_INTERVAL, BTreeMap::new());
         loop {
-            sleep(POLL_INTERVAL).await;
+            tick::wait(pause).await;
             let disks = layers
                 .iter()
                 .chain([&self.data_dir])
@@ -54,7 +55,9 @@ impl<R: Runtime> Monitor<R> {
             let Some(space) = disks.min_by_key(|space| space.headroom()) else {
                 continue;
             };
+            pause = space.poll_interval();
             self.note_pressure(space);
+
             let began = Instant::now();
             if began
                 < if space.is_low() {
@@ -65,7 +68,7 @@ impl<R: Runtime> Monitor<R> {
             {
                 continue;
             }
-            let usage = self.measure(baseline.as_ref()).await;
+            let usage = self.measure(baseline.as_ref(), &mut writable_layers).await;
             for eviction in policy::evictions(space, &usage) {
                 if self.evictions.send(eviction).await.is_err() {
                     return;
@@ -100,31 +103,51 @@ impl<R: Runtime> Monitor<R> {
         self.pressure.send_replace(pressure);
     }
 
-    async fn measure(&self, baseline: Option<&BTreeMap<TaskId, u64>>) -> Vec<Usage> {
+    /// `known` holds the writable layers of the last measurement, because asking the runtime costs more than walking a small layer.
+    async fn measure(
+        &self,
+        baseline: Option<&BTreeMap<TaskId, u64>>,
+        known: &mut BTreeMap<ContainerId, PathBuf>,
+    ) -> Vec<Usage> {
         let report = self.report.borrow().clone();
-        let desired = self.desired.borrow().clone().unwrap_or_default();
-        let limits: BTreeMap<_, _> = desired.iter().map(|task| (&task.task_id, task)).collect();
-        let mut usage = Vec::new();
-        for observed in report
+        let live = report
             .tasks
             .iter()
-            .filter(|task| task.last_status != "STOPPED")
-        {
+            .filter(|task| task.last_status != "STOPPED");
+        let (mut before, mut tasks) = (std::mem::take(known), Vec::new());
+        for observed in live {
             let Some(task) = TaskId::parse(&observed.task_id) else {
                 continue;
             };
-            let directory = self.volumes.of_task(&task);
-            let volumes = roadstead_client::spawn_blocking(move || measure_volumes(&directory));
-            let volumes = volumes.await.unwrap_or_default();
-            let mut bytes: u64 = volumes.iter().map(|(_, bytes)| bytes).sum();
-            let limits = limits.get(&observed.task_id);
-            for index in 0..observed.containers.len() {
-                bytes += self
-                    .runtime
-                    .layer_size(&ContainerId::new(&task, index))
-                    .await
-                    .unwrap_or(0);
+            let mut layers = Vec::new();
+            for id in (0..observed.containers.len()).map(|index| ContainerId::new(&task, index)) {
+                let layer = match before.remove(&id) {
+                    Some(layer) => Some(layer),
+                    None => self.runtime.writable_layer(&id).await,
+                };
+                layers.extend(layer.map(|layer| (id, layer)));
             }
+            tasks.push(TaskFiles {
+                volumes: self.volumes.of_task(&task),
+                task,
+                layers,
+            });
+        }
+
+        let measured = roadstead_client::spawn_blocking(|| {
+            Vec::from_iter(tasks.into_iter().map(TaskFiles::measure))
+        });
+        let measured = measured.await.unwrap_or_default();
+
+        let desired = self.desired.borrow().clone().unwrap_or_default();
+        let limits: BTreeMap<_, _> = desired
+            .iter()
+            .map(|task| (task.task_id.as_str(), task))
+            .collect();
+        let mut usage = Vec::new();
+        for (TaskFiles { task, layers, .. }, bytes, volumes) in measured {
+            known.extend(layers);
+            let limits = limits.get(task.as_str());
             usage.push(Usage {
                 bytes,
                 // A task that a new agent finds may have been this large for a long time.
@@ -140,14 +163,35 @@ impl<R: Runtime> Monitor<R> {
     }
 }
 
-/// Returns the name and the used bytes of each volume in a task's directory.
-fn measure_volumes(directory: &Path) -> Vec<(String, u64)> {
-    let deadline = std::time::Instant::now() + MEASURE_TIMEOUT;
-    let entries = std::fs::read_dir(directory).into_iter().flatten().flatten();
-    Vec::from_iter(entries.map(|entry| {
-        let name = entry.file_name().to_string_lossy().into_owned();
-        (name, directory_size(&entry.path(), deadline).bytes)
-    }))
+/// The directories that count towards a task's ephemeral storage.
+struct TaskFiles {
+    task: TaskId,
+    volumes: PathBuf,
+    layers: Vec<(ContainerId, PathBuf)>,
+}
+
+impl TaskFiles {
+    /// Returns the total bytes, and those of each volume. It drops the layers that no longer exist, because a repeated launch has a new one.
+    fn measure(mut self) -> (Self, u64, Vec<(String, u64)>) {
+        let deadline = || std::time::Instant::now() + MEASURE_TIMEOUT;
+        let volumes_deadline = deadline();
+        let entries = std::fs::read_dir(&self.volumes)
+            .into_iter()
+            .flatten()
+            .flatten();
+        let volumes = Vec::from_iter(entries.map(|entry| {
+            let name = entry.file_name().to_string_lossy().into_owned();
+            (name, directory_size(&entry.path(), volumes_deadline).bytes)
+        }));
+
+        self.layers.retain(|(_, layer)| layer.exists());
+        let layers = self
+            .layers
+            .iter()
+            .map(|(_, layer)| directory_size(layer, deadline()).bytes);
+        let bytes = layers.chain(volumes.iter().map(|(_, bytes)| *bytes)).sum();
+        (self, bytes, volumes)
+    }
 }
 
 fn space(directory: &Path) -> Option<Space> {

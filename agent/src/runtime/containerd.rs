@@ -372,8 +372,9 @@ impl Runtime for Containerd {
         self.cgroups.usage(id)
     }
 
-    async fn layer_size(&self, id: &ContainerId) -> Option<u64> {
-        self.client.snapshot_size(&id.to_string()).await.ok()
+    async fn writable_layer(&self, id: &ContainerId) -> Option<PathBuf> {
+        let mounts = self.client.rootfs(&id.to_string()).await.ok()?;
+        snapshot::layers(&mounts).into_iter().next()
     }
 
     async fn layer_directory(&self) -> Option<PathBuf> {

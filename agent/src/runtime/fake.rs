@@ -243,7 +243,7 @@ impl Runtime for Fake {
         None
     }
 
-    async fn layer_size(&self, _id: &ContainerId) -> Option<u64> {
+    async fn writable_layer(&self, _id: &ContainerId) -> Option<std::path::PathBuf> {
         None
     }
 

@@ -1,11 +1,16 @@
 //! Decides when a disk is too full, and which tasks are to blame.
 
+use std::time::Duration;
+
 use crate::task::TaskId;
 
 const MIB: u64 = 1 << 20;
 const GIB: u64 = 1 << 30;
 /// Matches Fargate's default ephemeral storage.
 const MIN_DEFAULT_LIMIT: u64 = 20 * GIB;
+
+pub(super) const MIN_POLL_INTERVAL: Duration = Duration::from_millis(100);
+const MAX_POLL_INTERVAL: Duration = Duration::from_secs(1);
 
 /// A task to kill, with the reason that its user sees.
 #[derive(Debug, PartialEq, Eq)]
@@ -45,6 +50,12 @@ impl Space {
     /// Orders file systems by how close they are to their reserve.
     pub(super) fn headroom(self) -> i128 {
         i128::from(self.free) - i128::from(self.reserve())
+    }
+
+    /// A millisecond for each 8 MiB keeps up with tasks that write 8 GiB a second.
+    pub(super) fn poll_interval(self) -> Duration {
+        let spare = self.free.saturating_sub(2 * self.reserve());
+        Duration::from_millis(spare / (8 * MIB)).clamp(MIN_POLL_INTERVAL, MAX_POLL_INTERVAL)
     }
 
     pub(super) fn is_low(self) -> bool {
@@ -136,6 +147,19 @@ mod tests {
             .iter()
             .map(|eviction| eviction.task.to_string())
             .collect()
+    }
+
+    #[test]
+    fn a_fuller_disk_is_polled_more_often() {
+        let pause = |free_gib| {
+            Space {
+                free: free_gib * GIB,
+                total: 100 * GIB,
+            }
+            .poll_interval()
+            .as_millis()
+        };
+        assert_eq!([0, 2, 4, 50].map(pause), [100, 100, 256, 1000]);
     }
 
     #[test]

@@ -12,12 +12,15 @@ use std::time::Duration;
 use prost::Message as _;
 use roadstead_client::durable;
 use roadstead_client::proto::agent::NetworkView;
+use rustix::fs::inotify::{self, CreateFlags, WatchFlags};
+use tokio::io::Interest;
+use tokio::io::unix::AsyncFd;
 use tokio::process::{Child, Command};
 use tokio::time::{Instant, sleep, timeout};
 
 const DEADLINE: Duration = Duration::from_secs(20);
 const POLL: Duration = Duration::from_millis(10);
-/// How often a resolver checks whether it should exit.
+/// How often a resolver checks whether it should exit, once the PID file has changed.
 const PID_CHECK_INTERVAL: Duration = Duration::from_millis(250);
 /// How long a replaced resolver waits for its upstream queries to finish.
 const LINGER: Duration = Duration::from_secs(5);
@@ -121,6 +124,9 @@ impl Process {
 pub(super) async fn wait_until_replaced(files: &Files) -> io::Result<()> {
     let own = std::process::id();
     durable::replace(&files.pid_file(), own.to_string().as_bytes())?;
+    // The limit of inotify instances may be reached. The loop below works without one.
+    drop(wait_for_other_pid(files, own).await);
+
     let mut was_newest = Instant::now();
     loop {
         sleep(PID_CHECK_INTERVAL).await;
@@ -132,6 +138,23 @@ pub(super) async fn wait_until_replaced(files: &Files) -> io::Result<()> {
             Ok(_) | Err(_) => {}
         }
     }
+}
+
+/// Waits, without polling, until the PID file may have been replaced or removed.
+async fn wait_for_other_pid(files: &Files, own: u32) -> io::Result<()> {
+    let events = inotify::init(CreateFlags::CLOEXEC | CreateFlags::NONBLOCK)?;
+    let changes =
+        WatchFlags::ATTRIB | WatchFlags::MODIFY | WatchFlags::DELETE_SELF | WatchFlags::MOVE_SELF;
+    inotify::add_watch(&events, files.pid_file(), changes)?;
+
+    // SAFETY: an `OwnedFd` refers to the same open file for its whole lifetime.
+    #[expect(unsafe_code, reason = "tokio cannot know it of every type")]
+    let events = unsafe { AsyncFd::register_with_interest(events, Interest::READABLE) }?;
+
+    if files.newest()? == own {
+        drop(events.readable().await?);
+    }
+    Ok(())
 }
 
 /// Stops all resolvers that use these files, if any.

@@ -22,6 +22,7 @@ use nix::errno::Errno;
 use nix::fcntl::{Flock, FlockArg};
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::{Pid, setsid};
+use roadstead_client::tick;
 use roadstead_client::{Backoff, with_causes};
 use tokio::net::UnixStream;
 use tokio::time::{Instant, sleep};
@@ -35,7 +36,8 @@ use crate::config::Config;
 const START_DEADLINE: Duration = Duration::from_secs(30);
 const STOP_DEADLINE: Duration = Duration::from_secs(10);
 const POLL: Duration = Duration::from_millis(20);
-const UPGRADE_POLL: Duration = Duration::from_secs(1);
+/// A launch checks for itself, and waits for the restart.
+const UPGRADE_POLL: Duration = Duration::from_secs(5);
 
 /// An error starting or stopping the managed containerd.
 #[derive(Debug, thiserror::Error)]
@@ -129,7 +131,7 @@ impl ManagedContainerd {
 
     async fn until_outdated(&self) {
         loop {
-            sleep(UPGRADE_POLL).await;
+            tick::wait(UPGRADE_POLL).await;
             if self.restart_reason().await.is_some() {
                 return;
             }
@@ -305,7 +307,8 @@ impl ManagedContainerd {
 
     fn config(&self) -> String {
         let (directory, run_dir) = (self.directory.display(), self.run_dir.display());
-        // Disable the plugins that the agent does not use, to save memory and startup time.
+        // Disable the plugins that the agent does not use, to save memory and startup time. Without a pause threshold, the garbage
+        // collector looks for work once a second. With the default, it does so the more often the less it has to do.
         format!(
             r#"version = 2
 root = "{directory}/root"
@@ -313,6 +316,7 @@ state = "{run_dir}/state"
 disabled_plugins = [
   "io.containerd.grpc.v1.cri",
   "io.containerd.internal.v1.opt",
+  "io.containerd.internal.v1.restart",
   "io.containerd.internal.v1.tracing",
   "io.containerd.tracing.processor.v1.otlp",
   "io.containerd.snapshotter.v1.aufs",
@@ -326,6 +330,9 @@ address = "{run_dir}/containerd.sock"
 
 [debug]
 level = "warn"
+
+[plugins."io.containerd.gc.v1.scheduler"]
+pause_threshold = 0.0
 "#
         )
     }

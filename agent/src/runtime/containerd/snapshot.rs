@@ -10,7 +10,7 @@ use containerd_client::services::v1::diff_client::DiffClient;
 use containerd_client::services::v1::snapshots::snapshots_client::SnapshotsClient;
 use containerd_client::services::v1::snapshots::{
     CommitSnapshotRequest, MountsRequest, PrepareSnapshotRequest, RemoveSnapshotRequest,
-    StatSnapshotRequest, UsageRequest,
+    StatSnapshotRequest,
 };
 use containerd_client::types::Mount;
 use nix::unistd::syncfs;
@@ -71,18 +71,6 @@ impl Client {
         };
         let mut snapshots = SnapshotsClient::new(self.channel());
         Ok(answer(snapshots.mounts(self.request(request)).await)?.mounts)
-    }
-
-    /// Returns the bytes that a snapshot takes on disk, without its parents. For a container, containerd walks its files.
-    pub(super) async fn snapshot_size(&self, key: &str) -> Result<u64, ContainerdError> {
-        let request = UsageRequest {
-            snapshotter: SNAPSHOTTER.to_owned(),
-            key: key.to_owned(),
-        };
-        let mut snapshots = SnapshotsClient::new(self.channel());
-        Ok(answer(snapshots.usage(self.request(request)).await)?
-            .size
-            .unsigned_abs())
     }
 
     pub(super) async fn remove_snapshot(&self, key: &str) -> Result<(), ContainerdError> {
