@@ -4,6 +4,7 @@
 //! Both sides send complete sets, so a new session recovers from a lost connection without special handling. While
 //! disconnected, the engine keeps running the last desired set.
 
+mod heartbeats;
 mod push;
 mod ship;
 pub(crate) mod streams;
@@ -23,7 +24,7 @@ use roadstead_client::proto::agent::{
 };
 use roadstead_client::{Backoff, ConnectError, ControlPlane, with_causes};
 use tokio::sync::{Semaphore, mpsc, watch};
-use tokio::time::{MissedTickBehavior, interval, sleep, timeout};
+use tokio::time::{sleep, timeout};
 use tokio_stream::wrappers::ReceiverStream;
 use tokio_util::sync::CancellationToken;
 use tonic::transport::Channel;
@@ -40,9 +41,9 @@ use crate::runtime::gpu;
 use crate::runtime::secrets::Secrets;
 use crate::task::Desired;
 use crate::volumes::Volumes;
+use heartbeats::Heartbeats;
 use window::{Window, Windows};
 
-const HEARTBEAT: Duration = Duration::from_millis(500);
 /// The timeout for opening a session or sending a message.
 const DEADLINE: Duration = Duration::from_secs(5);
 const QUEUE: usize = 8;
@@ -165,8 +166,7 @@ impl Session {
             flushes,
         ));
         let mut job_reports = self.volume_jobs.reports.subscribe();
-        let mut heartbeat = interval(HEARTBEAT);
-        heartbeat.set_missed_tick_behavior(MissedTickBehavior::Delay);
+        let mut heartbeat = Heartbeats::new(reports.clone());
         loop {
             tokio::select! {
                 changed = self.report.changed() => {
@@ -181,7 +181,7 @@ impl Session {
                     let reports = job_reports.borrow_and_update().clone();
                     say(&send, Message::VolumeJobs(reports)).await?;
                 }
-                _ = heartbeat.tick() => {
+                () = heartbeat.due() => {
                     let changed = reports.as_mut().filter(|receiver| receiver.has_changed().unwrap_or(false));
                     let heartbeat = Heartbeat {
                         leaving: self.leaving.is_cancelled(),
