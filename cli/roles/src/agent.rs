@@ -108,7 +108,7 @@ pub fn run(command: Command, globals: &Globals, environment: &Environment) -> Re
         } => return remove(&data_dir, name, with_volumes),
         Command::Resolver { directory } => {
             let resolver = roadstead_agent::resolver(&directory);
-            return runtime::block_on(async {
+            return crate::binary_pages::run_role(async {
                 resolver.await.map_err(|error| Error::Daemon(error.into()))
             });
         }
@@ -137,7 +137,7 @@ pub fn run(command: Command, globals: &Globals, environment: &Environment) -> Re
         Some(programs),
     );
     maintenance.watch_address(address_watch);
-    runtime::block_on(work(config, control_plane, &maintenance))?;
+    crate::binary_pages::run_role(work(config, control_plane, &maintenance))?;
     drop(claim);
     maintenance.end()
 }

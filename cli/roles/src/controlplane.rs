@@ -13,7 +13,7 @@ use clap::Subcommand;
 use roadstead_base::config::{self, ConfigError};
 use roadstead_base::error::Error;
 use roadstead_base::join::{self, Record};
-use roadstead_base::{logging, runtime, stop};
+use roadstead_base::{logging, stop};
 use roadstead_client::{ControlPlane, Endpoint};
 use roadstead_server::Config;
 use serde::{Deserialize, Serialize};
@@ -195,7 +195,7 @@ pub fn run(args: Args) -> Result<(), Error> {
     if let Some(address) = remote.and_then(|remote| remote.endpoint.host()?.parse().ok()) {
         maintenance.watch_address(AddressWatch::new(&data_dir, address));
     }
-    let served = runtime::block_on(serve(config, &maintenance));
+    let served = crate::binary_pages::run_role(serve(config, &maintenance));
     member::check_log(&data_dir)?;
     drop(claim);
     served.and_then(|()| maintenance.end())

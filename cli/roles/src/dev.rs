@@ -18,7 +18,7 @@ use roadstead_base::context::dev::{DEFAULT_DATA_DIR, socket};
 use roadstead_base::context::{Context, ContextFile};
 use roadstead_base::error::Error;
 use roadstead_base::output::{self, Format};
-use roadstead_base::{logging, runtime, stop};
+use roadstead_base::{logging, stop};
 use roadstead_client::{ControlPlane, Endpoint};
 use tokio_util::sync::CancellationToken;
 
@@ -122,7 +122,7 @@ pub fn run(args: Args) -> Result<(), Error> {
     // Save the settings first, so that `down` can clean up after a failed start.
     agent::record(&plan.agent.data_dir, &plan.agent_settings)?;
     config::write_file(&context_path(&plan.data_dir), &context_file(&plan.endpoint))?;
-    runtime::block_on(supervise(plan))
+    crate::binary_pages::run_role(supervise(plan))
 }
 
 /// Returns the agent's folder below a data directory.

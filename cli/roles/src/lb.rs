@@ -9,7 +9,7 @@ use clap::Subcommand;
 use roadstead_base::config::{self, ConfigError};
 use roadstead_base::context::{self, Environment, Globals};
 use roadstead_base::error::Error;
-use roadstead_base::{join, logging, output, runtime, stop};
+use roadstead_base::{join, logging, output, stop};
 use roadstead_client::join::Applicant;
 use roadstead_client::{ControlPlane, Credentials};
 use roadstead_lb::{Config, Source};
@@ -112,7 +112,7 @@ fn run_node(args: Args, globals: &Globals, environment: &Environment) -> Result<
         }
     };
     let claim = claim.map_err(anyhow::Error::from)?;
-    runtime::block_on(serve(config, source, claim, predecessor, kept, programs))
+    crate::binary_pages::run_role(serve(config, source, claim, predecessor, kept, programs))
 }
 
 fn join_as_load_balancer(join: &join::Invitation, data_dir: &Path) -> Result<(), Error> {

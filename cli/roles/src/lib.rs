@@ -12,6 +12,7 @@
 //! maintenance  systemd             certificate renewal and commands from the leader; readiness and stored sockets
 //! address  program  data_dir       the host's address; which binary runs during an upgrade; the directory's lock
 //! descriptor  open_files           inherited file descriptors; the limit of open files
+//! binary_pages                     unmaps unused code while a role is idle
 //! backup  demo                     verifies a backup; `ctl demo`
 //! ```
 
@@ -24,6 +25,7 @@ extern crate roadstead_base;
 mod address;
 pub mod agent;
 pub mod backup;
+mod binary_pages;
 pub mod controlplane;
 mod data_dir;
 pub mod demo;
