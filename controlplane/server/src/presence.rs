@@ -297,9 +297,12 @@ impl Presence {
             counters,
         };
         inner.nodes.insert(id, node);
-        for watcher in &inner.watchers {
-            watcher.send_replace(());
-        }
+        inner.wake_watchers();
+    }
+
+    /// Makes the loops that follow reports run now.
+    pub(crate) fn wake_watchers(&self) {
+        self.inner.lock().wake_watchers();
     }
 
     /// Returns for how long a load balancer has been silent.
@@ -339,6 +342,12 @@ impl Presence {
 }
 
 impl Inner {
+    fn wake_watchers(&self) {
+        for watcher in &self.watchers {
+            watcher.send_replace(());
+        }
+    }
+
     /// Forgets which targets a load balancer has released, because that claim only holds while its session lasts. Keeps
     /// the target health that it reported.
     fn distrust(&mut self, id: &NodeId) {

@@ -161,6 +161,17 @@ pub(crate) fn has_left(
     since.is_none_or(|since| in_force.since(since) >= MARGIN || now.distance(since) >= MAX_WAIT)
 }
 
+/// Returns the next time after `now` at which a draining task may stop, if all hosts have applied their views.
+#[must_use]
+pub fn next_margin_end(state: &ClusterState, now: Timestamp) -> Option<Timestamp> {
+    state
+        .draining_tasks()
+        .filter(|task| leaves_first(state, task))
+        .filter_map(|task| Some(task.stopping_at?.after(MARGIN)))
+        .filter(|end| *end > now)
+        .min()
+}
+
 /// Finishes draining tasks that were only waiting for DNS. `verdict` handles tasks in a target group.
 #[must_use]
 pub fn finish_drains(state: &ClusterState, in_force: Timestamp, now: Timestamp) -> Vec<Command> {

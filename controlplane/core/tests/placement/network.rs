@@ -288,6 +288,14 @@ fn a_task_is_named_while_it_is_healthy_and_leaves_the_names_before_it_stops() {
             "{in_force} {now}"
         );
     }
+    let margin_end = at.after(Duration::from_millis(500));
+    assert_eq!(names::next_margin_end(&fleet.state, at), Some(margin_end));
+    assert_eq!(names::next_margin_end(&fleet.state, margin_end), None);
+    assert_eq!(
+        names::finish_drains(&fleet.state, margin_end, margin_end).len(),
+        1
+    );
+
     let set_back = roadstead_core::Timestamp(at.0 - 3_600_000);
     assert_eq!(
         names::finish_drains(&fleet.state, set_back, set_back).len(),

@@ -5,8 +5,9 @@ use std::time::Duration;
 
 use roadstead_client::tick;
 use roadstead_core::network::links::LinkEvaluator;
+use roadstead_core::network::names;
 use roadstead_core::state::network::NetworkChange;
-use roadstead_core::{ClusterState, Command};
+use roadstead_core::{ClusterState, Command, Timestamp};
 use tokio::time::{Instant, sleep_until, timeout_at};
 
 use super::{TICK, targets};
@@ -44,7 +45,7 @@ pub(super) fn decide(
 
 pub(super) async fn issue_views<L: Log>(log: Arc<L>, leader_term: Arc<LeaderTerm>) {
     let mut newest = log.watch();
-    let mut issued = None;
+    let (mut issued, mut margin_end) = (None, None::<Timestamp>);
     let (mut earlier, mut names_version) = (log.newest(), 0);
     let passes = async {
         loop {
@@ -83,9 +84,17 @@ pub(super) async fn issue_views<L: Log>(log: Arc<L>, leader_term: Arc<LeaderTerm
             }
             leader_term.network.note_issued(&state, now, clock::now());
 
+            // A draining task would otherwise wait for this loop's next tick, and then for that of `targets`.
+            if margin_end.is_some_and(|end| end <= now) {
+                leader_term.presence.wake_watchers();
+            }
+            margin_end = names::next_margin_end(&state, now);
+            let tick = tick::next(TICK);
+            let wake = margin_end.map_or(tick, |end| tick.min(began + end.since(now)));
+
             let resume =
                 Instant::now() + (began.elapsed() * PAUSE_FACTOR).clamp(MIN_PAUSE, MAX_PAUSE);
-            if let Ok(Err(_)) = timeout_at(tick::next(TICK), newest.changed()).await {
+            if let Ok(Err(_)) = timeout_at(wake, newest.changed()).await {
                 return;
             }
             sleep_until(resume).await;
