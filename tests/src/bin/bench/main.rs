@@ -85,7 +85,8 @@ struct Args {
     /// An earlier `ctl` to compare rollouts, commits, placements, projects, memory and log intake with.
     #[arg(long)]
     baseline: Option<PathBuf>,
-    /// How many times to run the benchmarks of pulls, rollouts, commits, projects, memory and log intake.
+    /// How many times to run the benchmarks of pulls, rollouts, commits, projects, memory and log intake, and the failover
+    /// after the placements.
     #[arg(long, default_value_t = 3)]
     rounds: usize,
     /// The unpacked size of the image to pull.
@@ -191,7 +192,7 @@ async fn measure(args: Args) -> anyhow::Result<()> {
     }
     if wanted(Part::Placements) {
         compare(baseline, 1, async |ctl| {
-            placements::measure(ctl, args.agents, args.tasks, args.decisions).await
+            placements::measure(ctl, args.agents, args.tasks, args.decisions, args.rounds).await
         })
         .await?;
     }

@@ -31,6 +31,7 @@ pub(crate) async fn measure(
     count: usize,
     tasks: usize,
     decisions: usize,
+    failovers: usize,
 ) -> anyhow::Result<Figures> {
     let mut hosts = baseline::hosts(ctl, u8::try_from(SERVERS)?)?;
     hosts.start_control_plane(&[0]).await?;
@@ -65,14 +66,20 @@ pub(crate) async fn measure(
     println!("| memory of the server with all of it, RSS | {resident:.0} MiB |");
     back_up_and_restore(hosts.host(0), &sockets[0]).await?;
     println!("| sessions lost until here | {} |", agents.counts().ended);
-    let failover = lose_the_leader(&mut hosts, &mut agents, count).await?;
+
+    add_servers(&mut hosts).await?;
+    let mut recoveries = Samples::default();
+    for round in 0..failovers {
+        let name = format!("after-kill-{round}");
+        recoveries.push(lose_the_leader(&mut hosts, &mut agents, count, &name).await?);
+    }
     drop(agents);
     hosts.finish().await?;
     Ok(vec![
         ("placements per second", rate),
         (
             "from a failover until every agent is up to date, s",
-            failover.as_secs_f64(),
+            recoveries.median().as_secs_f64(),
         ),
     ])
 }
@@ -195,12 +202,7 @@ async fn back_up_and_restore(host: &Host, socket: &Path) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Returns the time until every agent has its tasks from the new leader.
-async fn lose_the_leader(
-    hosts: &mut Hosts,
-    agents: &mut Agents,
-    count: usize,
-) -> anyhow::Result<Duration> {
+async fn add_servers(hosts: &mut Hosts) -> anyhow::Result<()> {
     let begun = Instant::now();
     hosts.add_servers_within(DEADLINE, 0, &[1, 2]).await?;
     for host in 0..SERVERS {
@@ -211,13 +213,23 @@ async fn lose_the_leader(
         .await?;
     }
     row("two more servers have joined", begun.elapsed());
+    Ok(())
+}
+
+/// Returns the time until every agent has its tasks from the new leader. The first write creates the cluster `name`.
+async fn lose_the_leader(
+    hosts: &mut Hosts,
+    agents: &mut Agents,
+    count: usize,
+    name: &str,
+) -> anyhow::Result<Duration> {
     let is_whole = |counts: &Counts| counts.connected == count;
     agents.until("the agents", is_whole).await?;
 
     let (client, leader) = (hosts.client()?, hosts.leader().await?);
     let (killed, before) = (Instant::now(), agents.counts());
     hosts.host(leader).role(Role::Server)?.kill()?;
-    failovers::write(&client, "after-the-kill").await?;
+    failovers::write(&client, name).await?;
     row(
         "leader killed: until the next acknowledged write",
         killed.elapsed(),
@@ -228,12 +240,13 @@ async fn lose_the_leader(
         })
         .await?;
     let (taken, after) = (killed.elapsed(), agents.counts());
+    row("until every agent is up to date", taken);
     println!(
         "| tasks before and after | {}, {} |",
         before.tasks, after.tasks
     );
     ensure!(after.gone == 0, "agents have lost tasks: {after:?}");
     hosts.host(leader).role(Role::Server)?.start_again()?;
-    failovers::caught_up(&hosts.client_of(leader)?, "after-the-kill").await?;
+    failovers::caught_up(&hosts.client_of(leader)?, name).await?;
     Ok(taken)
 }
