@@ -10,6 +10,7 @@
 #   PROFILE=1    also prints the CPU time, context switches and memory of each of Roadstead's idle processes
 #
 # Each system has its own network, mount and process namespaces and its own HOME. No packet leaves, and no process outlives its system.
+# The peers' daemons still share the machine's kernel, control groups and devices, so run them only on a machine that may crash.
 set -euo pipefail
 
 script=$(realpath "$0")
@@ -141,8 +142,19 @@ done
 # All systems use runc. Roadstead would prefer a working crun.
 ln -s /bin/false "$work/bin/crun"
 
+# A program that was just built or copied is cached in large folios, and Linux 6.18 maps a whole folio when one byte of it is used.
+# Its PSS would then depend on how it was installed, so every program is read from the disk again, as after a boot.
+evict_programs() {
+    local program
+    for program in "$work"/bin/*; do
+        sync "$program"
+        dd if="$program" iflag=nocache count=0 status=none
+    done
+}
+
 status=0
 for system in "$@"; do
+    evict_programs
     rm -f "${out:?}/${system:?}".{json,*.log}
     mkdir "$work/home"
     env --ignore-environment PATH="$work/bin:$system_path" HOME="$work/home" ADDRESS=10.77.80.2 TAG=$tag ROUNDS="$ROUNDS" \

@@ -4,7 +4,7 @@
 #   tests/bench/run.sh DIRECTORY [PART...]     DIRECTORY has the optimised ctl, bench, load and sample-service
 #
 # A PART is `lb`, `links`, `peers`, or a value of `bench --only`. BASELINE names the optimised ctl of an earlier version to compare with.
-# SYSTEMS limits `peers` to some orchestrators; peers.sh lists them, and its other options.
+# `peers` runs only if it is named, because it needs a disposable machine. SYSTEMS limits it to some orchestrators: see peers.sh.
 set -euo pipefail
 
 [ $# -ge 1 ] || { echo "usage: $0 DIRECTORY [PART...]" >&2; exit 2; }
@@ -12,7 +12,7 @@ set -euo pipefail
 binaries=$(realpath "$1")
 here=$(dirname "$0")
 shift
-[ $# -gt 0 ] || set -- starts pulls rollouts failovers losses commits placements network memory aged lb links logs volumes postgres peers
+[ $# -gt 0 ] || set -- starts pulls rollouts failovers losses commits placements network memory aged lb links logs volumes postgres
 
 export ROADSTEAD_CTL=$binaries/ctl VOLUME_SCALES=${VOLUME_SCALES:-33} VOLUME_ROUNDS=3 POSTGRES_ROUNDS=5
 read -ra systems <<<"${SYSTEMS-}"
