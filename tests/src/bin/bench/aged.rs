@@ -14,7 +14,7 @@ use roadstead_tests::certificate::Authority;
 use roadstead_tests::cluster::Role;
 use roadstead_tests::proto::acm::ImportCertificateRequest;
 use roadstead_tests::proto::ecs::{ListServicesRequest, ListTaskDefinitionsRequest};
-use roadstead_tests::{Cluster, eventually, web};
+use roadstead_tests::{Cluster, browser, eventually, web};
 
 use crate::process;
 
@@ -238,6 +238,12 @@ impl Bench {
             };
             figures.push(self.time(name, Some(12.0), 3, &report).await?);
         }
+
+        let overview = async |_| browser::run("overview", &self.cluster.socket(), &[]).await;
+        figures.push(
+            self.time("the console's overview", Some(12.0), 3, &overview)
+                .await?,
+        );
         Ok(figures)
     }
 

@@ -1,0 +1,9 @@
+// Loads the overview of a cluster with projects once. `bench --only aged` measures what that costs the server.
+
+import { settled, story } from "./browser.mjs";
+
+await story(async (open) => {
+  const page = await open();
+  await page.locator(".card.project").first().waitFor();
+  await settled(page);
+});
