@@ -169,12 +169,15 @@ async fn describe(client: &Client, service: &str) -> anyhow::Result<Service> {
 }
 
 /// Times a backup, its restore, and the start of a server on it until its first read.
+///
+/// Each runs in an empty network namespace, because `ctl restore` refuses to continue if it can reach the original.
 async fn back_up_and_restore(host: &Host, socket: &Path) -> anyhow::Result<()> {
     let [key, file, restored] =
         ["key", "backup", "restored"].map(|name| host.data_directory(name).display().to_string());
     let timed = async |line: String| {
         let begun = Instant::now();
-        let mut ctl = Command::new(&host.program);
+        let mut ctl = Command::new("unshare");
+        ctl.arg("--net").arg(&host.program);
         ctl.env("ROADSTEAD_ENDPOINT", format!("unix:{}", socket.display()));
         let done = ctl.args(line.split(' ')).output().await?;
         let said = String::from_utf8_lossy(&done.stderr);
@@ -187,10 +190,11 @@ async fn back_up_and_restore(host: &Host, socket: &Path) -> anyhow::Result<()> {
     let restore = format!("restore {file} --key-file {key} --data-dir {restored}");
     row("`ctl restore`", timed(restore).await?);
     let (begun, directory) = (Instant::now(), format!("{restored}/server"));
+    let program = host.program.display().to_string();
     let _server = Process::start(
         "restored",
-        &host.program,
-        ["controlplane", "--data-dir", &directory],
+        Path::new("unshare"),
+        ["--net", &program, "controlplane", "--data-dir", &directory],
         format!("{restored}/log").into(),
     )?;
     let client = Client::new(&Path::new(&directory).join("server.sock"))?;
