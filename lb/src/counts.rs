@@ -7,6 +7,7 @@ pub(crate) mod trial;
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
+use std::time::{Duration, Instant};
 
 use roadstead_proto::lb::DeploymentCounts;
 
@@ -14,12 +15,15 @@ use crate::counter::Counter;
 
 /// How many deployments without a target group are retained. Older ones had their receipts written long ago.
 pub(crate) const MAX_RETIRED: usize = 256;
+/// How long a page counts as open after it has loaded a script. The control plane waits as long.
+const OPEN_PAGE_TIME: Duration = Duration::from_secs(30);
 
 /// How the requests of one deployment ended.
 #[derive(Debug)]
 pub(crate) struct Counts {
     shards: Box<[Shard]>,
     pub(crate) trial: trial::Trial,
+    created_at: Instant,
 }
 
 #[derive(Debug, Default)]
@@ -29,6 +33,8 @@ pub(crate) struct Shard {
     pub(crate) retried: Counter,
     pub(crate) failed: Counter,
     pub(crate) cut: Counter,
+    /// In seconds since the counts were created.
+    pages_open_until: Counter,
 }
 
 impl Counts {
@@ -36,7 +42,21 @@ impl Counts {
         Self {
             shards: (0..workers).map(|_| Shard::default()).collect(),
             trial: trial::Trial::default(),
+            created_at: Instant::now(),
         }
+    }
+
+    /// Records that a browser has requested a script.
+    pub(crate) fn note_open_page(&self, worker: usize, now: Instant) {
+        let until = now.duration_since(self.created_at) + OPEN_PAGE_TIME;
+        self.shards[worker].pages_open_until.set(until.as_secs());
+    }
+
+    fn has_open_pages(&self, now: Instant) -> bool {
+        let age = now.duration_since(self.created_at).as_secs();
+        self.shards
+            .iter()
+            .any(|shard| age < shard.pages_open_until.get())
     }
 
     /// Returns the counters that `worker` alone writes.
@@ -75,6 +95,14 @@ impl Ledger {
             .entry(deployment.to_owned())
             .or_insert_with(|| Arc::new(Counts::new(self.workers)));
         Arc::clone(counts)
+    }
+
+    /// Tells a rollout about the pages that were opened just before it. It could otherwise end before any of them loads another script.
+    pub(crate) fn pass_on_open_pages(&mut self, old: &str, new: &str, now: Instant) {
+        let old = self.deployments.get(old);
+        if old.is_some_and(|counts| counts.has_open_pages(now)) {
+            self.of(new).trial.count_old_script();
+        }
     }
 
     /// Retires the deployments that are not `in_use`. Beyond `MAX_RETIRED`, those that were retired first are forgotten.
@@ -133,6 +161,17 @@ mod tests {
         ledger.of("d1").of(1).failed.add(1);
         let report = ledger.report();
         assert_eq!((report[0].served, report[0].failed), (2, 1));
+    }
+
+    #[test]
+    fn a_page_is_open_for_half_a_minute_after_its_last_script() {
+        let counts = Counts::new(2);
+        let at = |seconds| counts.created_at + Duration::from_secs(seconds);
+        assert!(!counts.has_open_pages(at(0)));
+
+        counts.note_open_page(1, at(100));
+        assert!(counts.has_open_pages(at(129)));
+        assert!(!counts.has_open_pages(at(130)));
     }
 
     #[test]

@@ -213,6 +213,10 @@ impl Registry {
             )),
             deployment: String::new(),
         });
+        if group.rollout.is_some() && kept.deployment != group.deployment {
+            self.ledger
+                .pass_on_open_pages(&kept.deployment, &group.deployment, Instant::now());
+        }
         kept.deployment.clone_from(&group.deployment);
         let (rounds, room) = (Arc::clone(&kept.rounds), Arc::clone(&kept.room));
         let traffic = Arc::clone(&kept.traffic);

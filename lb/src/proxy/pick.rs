@@ -228,6 +228,8 @@ impl<'a> Search<'a> {
             let sticky = stickiness::target(asked.headers, group).filter(|index| {
                 [Standing::Healthy, Standing::Far].contains(&seen.usual_standing(*index))
             });
+            versions::note_open_page(group, asked, client.worker, now);
+
             // Rotated, so that the choice of the target does not depend on that of the group.
             let draw = self.draw.rotate_left(16);
             let (chosen, visit) = if group.rollout.is_some() {

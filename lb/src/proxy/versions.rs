@@ -42,6 +42,21 @@ fn wants_new(rollout: &Rollout, request: &RequestAttributes<'_>) -> Option<bool>
     is_steered.then(|| request::position(request) < rollout.settings.new_permille.into())
 }
 
+/// Remembers a browser's request for a script, with or without a rollout.
+#[inline]
+pub(super) fn note_open_page(
+    group: &TargetGroup,
+    request: &RequestAttributes<'_>,
+    worker: usize,
+    now: Instant,
+) {
+    if request::is_page_script(request)
+        && let Some(counts) = &group.counts
+    {
+        counts.note_open_page(worker, now);
+    }
+}
+
 /// Corrects a random choice between the two groups of a canary or linear deployment.
 #[cold]
 pub(super) fn steer_group<'a>(
@@ -158,7 +173,7 @@ impl Visit {
                 && (is_diverted || (wants_new == Some(true) && pick(true).is_none())),
             is_health_path: rollout.health_path.as_deref() == Some(request.path),
             is_asset: request::is_asset(request.path),
-            is_page_script: request::is_script(request.path) && request::is_from_browser(request),
+            is_page_script: request::is_page_script(request),
             route,
         };
         Some((index, Box::new(visit)))

@@ -150,6 +150,30 @@ async fn an_open_page_loads_its_scripts_from_the_old_version() {
 }
 
 #[tokio::test]
+async fn a_rollout_knows_the_pages_that_were_opened_before_it() {
+    for (agent, old_scripts) in [("Mozilla/5.0", 1), ("curl/8.0", 0)] {
+        let backend = site("old").await;
+        let mut lb = Lb::start(&[target("old", backend.address)]).await;
+        let agent = format!("User-Agent: {agent}");
+        let answer = lb.get_with("/old.js", &["Host: lb", &agent]).await;
+        assert_eq!(answer.status, 200);
+
+        lb.apply(|table| {
+            table.target_groups[0].deployment = "next".to_owned();
+            split(table, 0);
+        })
+        .await;
+        lb.until(|report| {
+            report.counts.iter().any(|counts| {
+                counts.deployment == "next"
+                    && counts.trial.unwrap_or_default().old_scripts == old_scripts
+            })
+        })
+        .await;
+    }
+}
+
+#[tokio::test]
 async fn a_version_without_traffic_serves_no_asset() {
     let (lb, _backends) = start(0).await;
     assert_eq!(browse(&lb, 1, "/new.js").await.status, 404);

@@ -19,7 +19,11 @@ pub(super) fn is_from_browser(request: &RequestAttributes<'_>) -> bool {
         .is_some_and(|agent| agent.as_bytes().starts_with(b"Mozilla/"))
 }
 
-pub(super) fn is_script(path: &str) -> bool {
+pub(super) fn is_page_script(request: &RequestAttributes<'_>) -> bool {
+    is_script(request.path) && is_from_browser(request)
+}
+
+fn is_script(path: &str) -> bool {
     path.rsplit_once('.')
         .is_some_and(|(_, extension)| SCRIPTS.contains(&extension))
 }
