@@ -28,8 +28,10 @@ async function postMessage() {
 async function openSession() {
   const socket = io(site, { ...options, reconnectionAttempts: 1 });
   try {
-    await new Promise((resolve, reject) => socket.on("connect", resolve).io.on("reconnect_error", reject));
-    return { version: await socket.emitWithAck("join") };
+    return await new Promise((resolve, reject) => {
+      socket.on("connect", () => socket.emit("join", (version) => resolve({ version })));
+      socket.io.on("reconnect_error", reject);
+    });
   } finally {
     socket.close();
   }
