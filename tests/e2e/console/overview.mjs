@@ -2,8 +2,11 @@
 
 import { settled, story } from "./browser.mjs";
 
-await story(async (open) => {
+/** @param {() => Promise<any>} open */
+async function load(open) {
   const page = await open();
   await page.locator(".card.project").first().waitFor();
   await settled(page);
-});
+}
+
+await story(load);
