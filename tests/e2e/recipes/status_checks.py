@@ -24,7 +24,8 @@ volumes: {data: {labels: {roadstead.per-replica: "true"}}}
 
 
 def answers():
-    return set(shell("for name in db db db shop-db shop-db; do wget -qO- $name 2>/dev/null || echo none; done", "shop-client").split())
+    # A connection that starts while a primary exits may get no answer, and TCP would outlast the test's deadline.
+    return set(shell("for name in db db db shop-db shop-db; do timeout 10 wget -qO- $name 2>/dev/null || echo none; done", "shop-client").split())
 
 
 def problems():
