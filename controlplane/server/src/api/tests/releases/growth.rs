@@ -8,7 +8,6 @@ use std::collections::BTreeMap;
 use std::ops::Range;
 use std::time::Duration;
 
-use futures_util::future::join_all;
 use roadstead_core::Command;
 use roadstead_core::id::{ContainerInstanceId, Family};
 use roadstead_core::state::keys::ReleaseKey;
@@ -144,7 +143,8 @@ async fn add_sites(fixture: &Fixture, numbers: Range<usize>) {
         );
     api.write_each(receipts).await.unwrap();
 
-    let registrations = numbers.map(async |number| {
+    // All sites at once would queue writes for longer than their timeout.
+    for number in numbers {
         let mut definition = api
             .newest()
             .revisions(&Family::new(format!("site-{number}")))
@@ -160,8 +160,7 @@ async fn add_sites(fixture: &Fixture, numbers: Range<usize>) {
         api.write_each(vec![command; REVISIONS_PER_SITE - 1])
             .await
             .unwrap();
-    });
-    join_all(registrations).await;
+    }
 
     // The lists of metrics are complete only after the next sample.
     let filter = json!({"Dimensions": [{"Name": "ServiceName", "Value": last}]});
