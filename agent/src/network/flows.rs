@@ -1,7 +1,9 @@
-//! Deletes stale conntrack entries for UDP host ports and service addresses, and frees a table that one task has filled.
+//! Deletes stale conntrack entries for host ports and service addresses, and frees a table that one task has filled.
 //!
 //! NAT is decided on a flow's first packet, and UDP has no close. A client that keeps sending from one socket would
 //! stay routed to a removed container. After its entry is deleted, its next packet starts a new flow.
+//!
+//! The same holds for a TCP connection that got no answer. Its entry lasts two minutes, and also captures later connections from its port.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
@@ -24,10 +26,15 @@ const DELETE: u16 = 0x0102;
 /// Attributes of a flow (`CTA_…`).
 const ORIGINAL: u16 = 1;
 const REPLY: u16 = 2;
+const STATUS: u16 = 3;
 const TIMEOUT: u16 = 7;
 const ID: u16 = 12;
 const ZONE: u16 = 18;
+const TCP: u8 = 6;
 const UDP: u8 = 17;
+
+/// `IPS_SEEN_REPLY`, a bit of the status.
+const SEEN_REPLY: u32 = 1 << 1;
 
 /// One end of a flow.
 type End = (Ipv4Addr, u16);
@@ -35,6 +42,7 @@ type End = (Ipv4Addr, u16);
 /// A conntrack entry.
 #[derive(Debug, PartialEq, Eq)]
 struct Flow {
+    protocol: u8,
     /// The original destination.
     to: End,
     /// The source of replies.
@@ -43,9 +51,9 @@ struct Flow {
     key: Vec<u8>,
 }
 
-/// Deletes the flows to these ports that have an outdated destination.
+/// Deletes the UDP flows to these ports that have an outdated destination.
 pub(super) fn forget(routes: &Routes) -> io::Result<()> {
-    delete(&|flow| is_stale(flow, routes, is_here))
+    delete(&|flow| flow.protocol == UDP && is_stale(flow, routes, is_here))
 }
 
 /// Deletes the flows to these addresses that lead to none of their targets.
@@ -124,11 +132,22 @@ fn is_here(address: Ipv4Addr) -> bool {
     UdpSocket::bind((address, 0)).is_ok()
 }
 
-/// Parses a conntrack entry. Returns `None` unless it is UDP over IPv4.
+/// Parses a conntrack entry. Returns `None` unless the flow can move to another destination: it is UDP, or TCP without an answer.
 fn flow(message: &[u8]) -> Option<Flow> {
     let entry = message.get(HEADER + IPV4.len()..)?;
+    let original = within(entry, ORIGINAL)?;
+
+    // `CTA_PROTO_NUM` (1) in `CTA_TUPLE_PROTO` (2).
+    let protocol = *[2, 1].into_iter().try_fold(original, within)?.first()?;
+    let status = within(entry, STATUS).and_then(<[u8]>::first_chunk);
+    let is_unanswered = status.is_some_and(|bits| u32::from_be_bytes(*bits) & SEEN_REPLY == 0);
+    if !(protocol == UDP || protocol == TCP && is_unanswered) {
+        return None;
+    }
+
     Some(Flow {
-        to: ends(within(entry, ORIGINAL)?)?.1,
+        protocol,
+        to: ends(original)?.1,
         answers: ends(within(entry, REPLY)?)?.0,
         key: key(entry),
     })
@@ -161,10 +180,6 @@ fn ends(tuple: &[u8]) -> Option<(End, End)> {
         let found = attributes(addresses).find(|attribute| attribute.0 == kind)?;
         Some(Ipv4Addr::from(*found.1.first_chunk::<4>()?))
     };
-    let mut of_protocol = attributes(protocol);
-    if of_protocol.next()?.1 != [UDP] {
-        return None;
-    }
     let port = |kind| {
         let found = attributes(protocol).find(|attribute| attribute.0 == kind)?;
         Some(u16::from_be_bytes(*found.1.first_chunk::<2>()?))
@@ -196,10 +211,15 @@ mod tests {
     }
 
     fn listed(protocol: u8, answers: End) -> Option<Flow> {
+        with_status(protocol, answers, SEEN_REPLY)
+    }
+
+    fn with_status(protocol: u8, answers: End, status: u32) -> Option<Flow> {
         let client = (Ipv4Addr::new(10, 0, 0, 9), 40_000);
         let tuples = [
             tuple(ORIGINAL, protocol, client, (HOST, 5353)),
             tuple(REPLY, protocol, answers, client),
+            attribute(STATUS, &status.to_be_bytes()),
         ];
         flow(&message(GET, 0, &[&IPV4, &tuples.concat()]))
     }
@@ -233,6 +253,11 @@ mod tests {
         let flow = listed(UDP, OLD).unwrap();
         let client = (Ipv4Addr::new(10, 0, 0, 9), 40_000);
         assert_eq!(flow.key, tuple(ORIGINAL, UDP, client, (HOST, 5353)));
-        assert_eq!(listed(6, OLD), None);
+    }
+
+    #[test]
+    fn a_tcp_flow_moves_only_until_it_is_answered() {
+        assert_eq!(with_status(TCP, OLD, 0).unwrap().answers, OLD);
+        assert_eq!(with_status(TCP, OLD, SEEN_REPLY), None);
     }
 }

@@ -161,8 +161,8 @@ impl TaskNetwork {
                 .firewall
                 .set_network(table, topology.own.subnet)
                 .await?;
+            self.move_flows(&named).await;
             self.close_stale_connections(&named).await?;
-            self.move_udp_flows(&named).await;
             let written = network.resolver.write_view(&named);
             written.map_err(|cause| NetworkError::System("give the resolver its names", cause))?;
             self.done = Some(Arc::clone(view));
@@ -199,8 +199,8 @@ impl TaskNetwork {
         tunnel.and(routed)
     }
 
-    /// A client that sends from one socket would stay with its first task for ever. A failure affects only such clients.
-    async fn move_udp_flows(&mut self, view: &NetworkView) {
+    /// A client that sends UDP from one socket, or repeats a SYN, would stay with a task that has gone. A failure affects only such clients.
+    async fn move_flows(&mut self, view: &NetworkView) {
         let before = std::mem::replace(&mut self.targets, virtual_addresses::targets(view));
         let mut changed = self.targets.clone();
         changed.retain(|address, tasks| {
@@ -214,7 +214,7 @@ impl TaskNetwork {
 
         let moved = roadstead_client::spawn_blocking(move || flows::move_to(&changed)).await;
         if let Err(error) = moved.unwrap_or_else(|error| Err(error.into())) {
-            warn!(%error, "clients that send UDP to a service may not reach its new tasks");
+            warn!(%error, "some clients of a service may not reach its new tasks");
         }
     }
 
