@@ -24,8 +24,7 @@ volumes: {data: {labels: {roadstead.per-replica: "true"}}}
 
 
 def answers():
-    # A connection that starts while a primary exits may get no answer, and TCP would outlast the test's deadline.
-    return set(shell("for name in db db db shop-db shop-db; do timeout 10 wget -qO- $name 2>/dev/null || echo none; done", "shop-client").split())
+    return set(shell("for name in db db db shop-db shop-db; do wget -qO- $name 2>/dev/null || echo none; done", "shop-client").split())
 
 
 def problems():
@@ -69,11 +68,15 @@ eventually(lambda: "warns" not in problems())
 assert query("task list") == tasks
 
 # A primary gets new connections until it has handed over.
+former_address = shell("hostname -i", "shop-db-1")
 ctl(f"task stop {next(line for line in ctl('task list').splitlines() if '(primary)' in line).split()[0]}")
 eventually(lambda: (files("shop_data-1") / "stopping").exists() and "STOPPING" in ctl(f"task describe {' '.join(tasks['taskArns'])}"))
 assert answers() == {"1"}
 (files("shop_data-1") / "primary").unlink()
 eventually(lambda: answers() == {"0"})
+
+# The service's own name resolves to a task's address, which a client may still have.
+eventually(lambda: "refused" in shell(f"timeout 2 wget -qO- {former_address} 2>&1; true", "client"))
 
 # Neither a new name nor fewer replicas could elect a primary. Shrinking needs the direct command first.
 edit("compose.yaml", "  db:", "  store:")

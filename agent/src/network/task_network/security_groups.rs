@@ -79,10 +79,16 @@ pub(super) fn add(table: &mut Table, view: &NetworkView, own: Host, bridge: Subn
             "type ipv4_addr : verdict;",
             verdicts,
         );
+        // A client can still have the address of a task that has just exited. Without an answer, it would wait for two minutes.
+        let without_task = if egress {
+            ""
+        } else {
+            "meta l4proto tcp reject with tcp reset"
+        };
         table.chain(
             &format!("check_{direction}"),
             "",
-            &format!("{task} vmap @tasks_{direction}\n goto refuse"),
+            &format!("{task} vmap @tasks_{direction}\n {without_task}\n goto refuse"),
         );
         for (vpc, groups) in &combinations {
             let isolation = view.vpcs.contains_key(*vpc).then(|| {
