@@ -77,6 +77,7 @@ pub fn read<T: DeserializeOwned>(value: &Value) -> Result<T, Vec<Problem>> {
         path: String::new(),
         around: Vec::new(),
         verbatim: false,
+        is_environment: false,
         problems: &problems,
     });
     let problems = problems.into_inner();
@@ -130,6 +131,8 @@ struct Reader<'a> {
     /// The paths and field names of the enclosing messages, outermost first.
     around: Vec<(String, &'static [&'static str])>,
     verbatim: bool,
+    /// Whether the value is the list of a container's variables.
+    is_environment: bool,
     problems: &'a RefCell<Vec<Problem>>,
 }
 
@@ -167,6 +170,7 @@ impl<'a> Reader<'a> {
             path,
             around: self.around.clone(),
             verbatim: self.verbatim,
+            is_environment: false,
             problems: self.problems,
         }
     }
@@ -227,6 +231,7 @@ impl<'a> Reader<'a> {
         let values = values.iter().enumerate();
         values
             .filter(|(_, value)| self.verbatim || !value.is_empty())
+            .filter(|(_, value)| !(self.is_environment && empty::is_unset_variable(value)))
             .map(|(at, value)| self.within(format!("{}[{at}]", self.path), value))
             .collect()
     }
@@ -299,6 +304,7 @@ impl<'a> Reader<'a> {
                     let mut reader = self.within(path, value);
                     reader.around.push((self.path.clone(), fields));
                     reader.verbatim = verbatim || is_cleared;
+                    reader.is_environment = empty::is_environment(message, field);
                     known.push((field, reader));
                 }
                 None if defaults::is_neutral_value(name, value) => {}

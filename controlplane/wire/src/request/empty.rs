@@ -23,6 +23,7 @@ const CLEARED: &[(&str, &str)] = &[
     ("ExpressContainer", "command"),
     ("ExpressContainer", "environment"),
     ("ExpressContainer", "secrets"),
+    ("KeyValuePair", "value"),
     ("UpdateRoleRequest", "Description"),
     ("UpdateSecretRequest", "Description"),
     ("UpdateSecretRequest", "KmsKeyId"),
@@ -69,6 +70,24 @@ pub(super) fn clears(message: &str, member: &str, value: &Value) -> bool {
     cleared
         .iter()
         .any(|(of, name)| *of == message && name.eq_ignore_ascii_case(member))
+}
+
+/// Returns whether an entry of a container's `environment` has a name but no value. ECS drops it, so the image's value applies.
+pub(super) fn is_unset_variable(entry: &Value) -> bool {
+    let Value::Members(fields) = entry else {
+        return false;
+    };
+    let is_name = |name: &str| name.eq_ignore_ascii_case("name");
+    fields.iter().any(|(name, _)| is_name(name))
+        && fields
+            .iter()
+            .all(|(name, value)| is_name(name) || *value == Value::Null)
+}
+
+/// Returns whether a field is the `environment` of a container's definition.
+pub(super) fn is_environment(message: &str, field: &str) -> bool {
+    field == "environment"
+        && (message.ends_with("ContainerDefinition") || message == "ExpressContainer")
 }
 
 /// Returns whether a value is empty. In a verbatim map such as labels, only null values count as empty.

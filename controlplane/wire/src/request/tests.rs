@@ -152,3 +152,15 @@ fn an_unsupported_field_is_accepted_only_if_it_changes_nothing() {
         assert_eq!(problems(text).len(), 1, "{text}");
     }
 }
+
+#[test]
+fn a_variable_without_a_value_is_dropped_and_an_empty_one_is_not() {
+    let read = container(
+        r#""environment": [{"name": "A"}, {"Name": "B", "value": null}, {"name": "C", "value": ""}]"#,
+    );
+    let empty = KeyValuePair {
+        name: Some("C".to_owned()),
+        value: Some(String::new()),
+    };
+    assert_eq!(read.environment, [empty]);
+}
