@@ -12,6 +12,7 @@ use crate::state::document::acme::Order;
 use crate::state::document::project::{self, Project, ResourceKind as Kind};
 use crate::state::document::repository::Repository;
 use crate::state::document::{self, DocumentKind};
+use crate::state::secret::secret_behind_parameter;
 use crate::state::service::ServiceStatus;
 use crate::state::tagged::TaggedResource;
 use crate::state::task_definition::host_access::HOST_FOLDER;
@@ -123,6 +124,7 @@ pub fn is_name_unused(state: &ClusterState, cluster: &ClusterName, name: &str) -
     let prefix = format!("{}/", project::slug(name));
     let compose_prefix = project::compose_prefix(name);
     let is_below = |reference: &str| {
+        let reference = secret_behind_parameter(reference).unwrap_or(reference);
         reference
             .split_once(":secret:")
             .map_or(reference, |(_, name)| name)

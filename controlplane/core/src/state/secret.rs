@@ -11,7 +11,7 @@ use super::ClusterState;
 use super::sealed::Sealed;
 use crate::id::SecretName;
 use crate::{Exception, Rejection, Timestamp};
-pub use reference::{Source, ValueSourceError};
+pub use reference::{Source, ValueSourceError, secret_behind_parameter};
 
 /// The stage used by default.
 pub const CURRENT: &str = "AWSCURRENT";

@@ -10,7 +10,7 @@ use roadstead_core::state::document::{self, DocumentKind};
 use roadstead_core::state::principal::Session;
 use roadstead_core::state::priority::Priority;
 use roadstead_core::state::sealed::Sealed;
-use roadstead_core::state::secret::{Source, ValueSourceError};
+use roadstead_core::state::secret::{Source, ValueSourceError, secret_behind_parameter};
 use roadstead_core::state::task::{NewTask, Task};
 use roadstead_core::state::task_definition::{ContainerDefinition, NewTaskDefinition, Reach};
 use roadstead_core::{ClusterState, Rejection, arn};
@@ -270,6 +270,18 @@ fn task_secret(state: &ClusterState, name: &SecretName) -> Permission {
     value(GET_SECRET, state.arns().secret(name))
 }
 
+fn future_secret(state: &ClusterState, reference: &str) -> Permission {
+    let behind_parameter = secret_behind_parameter(reference);
+    match behind_parameter.unwrap_or(reference) {
+        arn if arn.starts_with("arn:") => value(GET_SECRET, arn.to_owned()),
+        name if behind_parameter.is_some() => {
+            let without_version = name.split_once(':').map_or(name, |(name, _)| name);
+            task_secret(state, &SecretName::new(without_version))
+        }
+        name => task_secret(state, &SecretName::new(name)),
+    }
+}
+
 /// Returns the permissions to read a container's secrets, parameters and environment files.
 fn values(state: &ClusterState, container: &ContainerDefinition) -> Vec<Permission> {
     let mut rights = Vec::new();
@@ -311,10 +323,7 @@ fn values(state: &ClusterState, container: &ContainerDefinition) -> Vec<Permissi
                 );
             }
             // The secret may be created later.
-            Err(_) if reference.starts_with("arn:") => {
-                rights.push(value(GET_SECRET, reference.to_owned()));
-            }
-            Err(_) => rights.push(task_secret(state, &SecretName::new(reference))),
+            Err(_) => rights.push(future_secret(state, reference)),
         }
     }
     let files = container.advanced.environment_files.iter();

@@ -7,6 +7,9 @@ use crate::state::sealed::Sealed;
 use crate::state::secret::SecretVersion;
 use crate::{ClusterState, advice};
 
+/// The path under which Parameter Store shows the secrets of Secrets Manager.
+const SECRETS_PATH: &str = "aws/reference/secretsmanager/";
+
 /// The secret or parameter that holds a value.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Source<'a> {
@@ -62,6 +65,10 @@ impl ClusterState {
     /// # Errors
     /// Fails if the reference is malformed or its target is missing.
     pub fn value_source<'a>(&'a self, value_from: &'a str) -> Result<Source<'a>, ValueSourceError> {
+        if let Some(reference) = secret_behind_parameter(value_from) {
+            return self.referenced_secret(reference, value_from);
+        }
+
         let Some(resource) = resource(value_from) else {
             let found = self.parameter_source(value_from)?;
             return found
@@ -146,6 +153,32 @@ impl ClusterState {
         })
     }
 
+    /// Reads `NAME`, `NAME:STAGE` or `NAME:VERSION-ID`, where the name may be an ARN.
+    fn referenced_secret<'a>(
+        &'a self,
+        reference: &'a str,
+        value_from: &str,
+    ) -> Result<Source<'a>, ValueSourceError> {
+        if let Some(("secretsmanager", secret)) = resource(reference) {
+            return self.secret_source(secret, value_from)?.unless_deleted();
+        }
+
+        let (name, label) = reference.split_once(':').unwrap_or((reference, CURRENT));
+        let secret = self
+            .secret_by_name(name)
+            .ok_or_else(|| ValueSourceError::Secret(name.to_owned()))?;
+        let version = secret.staged(label).or_else(|| secret.version(label));
+        let source = Source::Secret {
+            secret,
+            version: version.ok_or_else(|| ValueSourceError::Version {
+                secret: secret.name.clone(),
+                what: format!("version {label}"),
+            })?,
+            json_key: None,
+        };
+        source.unless_deleted()
+    }
+
     /// Reads `NAME` or `NAME:VERSION`.
     fn parameter_source(&self, reference: &str) -> Result<Option<Source<'_>>, ValueSourceError> {
         let (name, version) = reference.split_once(':').unzip();
@@ -172,6 +205,17 @@ impl ClusterState {
     fn secret_by_name(&self, name: &str) -> Option<&Secret> {
         self.secrets.get(&SecretName::new(name)).map(AsRef::as_ref)
     }
+}
+
+/// Returns the secret that a parameter's name or ARN stands for, such as `db` for `/aws/reference/secretsmanager/db`.
+#[must_use]
+pub fn secret_behind_parameter(parameter: &str) -> Option<&str> {
+    let name = match resource(parameter) {
+        Some(("ssm", resource)) => resource.strip_prefix("parameter")?,
+        Some((_, _)) => return None,
+        None => parameter,
+    };
+    name.trim_start_matches('/').strip_prefix(SECRETS_PATH)
 }
 
 /// Splits an ARN into service and resource. Returns `None` if it is not an ARN.

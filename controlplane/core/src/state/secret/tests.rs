@@ -146,6 +146,23 @@ fn definitions_from_aws_find_what_has_the_same_name_here() {
         ("prod/db", "v2 whole"),
         ("arn:aws:ssm:us-east-1:1:parameter/prod/url", "prod/url"),
         ("/prod/url", "prod/url"),
+        ("/aws/reference/secretsmanager/prod/db", "v2 whole"),
+        (
+            "/aws/reference/secretsmanager/prod/db:AWSPREVIOUS",
+            "v1 whole",
+        ),
+        (
+            &format!("/aws/reference/secretsmanager/{secret}-AbC123"),
+            "v2 whole",
+        ),
+        (
+            "arn:aws:ssm:us-east-1:1:parameter/aws/reference/secretsmanager/prod/db",
+            "v2 whole",
+        ),
+        (
+            "/aws/reference/secretsmanager/prod/url",
+            "there is no secret prod/url; create it with `ctl secret set prod/url`",
+        ),
         (
             &format!("{secret}:::v9"),
             "secret prod/db has no version v9; `ctl secret describe prod/db` lists its versions",
