@@ -147,7 +147,10 @@ impl fmt::Display for Ineligible {
             }
             Self::AwaitsDaemon => "is waiting for a critical daemon to run",
             Self::AgentDisconnected => AGENT_ERROR,
-            Self::MissingAttribute(_) => "is missing an attribute required by your task",
+            Self::MissingAttribute(required) => {
+                write!(formatter, "is missing an attribute required by your task: {required}")?;
+                return formatter.write_str(required.origin());
+            }
             Self::Lacks(ResourceShortage::Gpu) => "has insufficient GPU resource available",
             Self::Lacks(ResourceShortage::Cpu) => "has insufficient CPU units available",
             Self::Lacks(ResourceShortage::Memory) => "has insufficient memory available",

@@ -23,6 +23,7 @@ const EXTENSIONS: &str = "roadstead.capability.extensions";
 const STATUS_CHECKS: &str = "roadstead.capability.status-checks";
 const PRE_STOP: &str = "roadstead.capability.pre-stop";
 const EFS: &str = "ecs.capability.efs";
+const ARCHITECTURE: &str = "ecs.cpu-architecture";
 /// The agent enforces the size of a volume that is `configuredAtLaunch`.
 const VOLUME_SIZE: &str = "roadstead.capability.volume-size";
 
@@ -46,7 +47,7 @@ impl fmt::Display for Requirement {
 impl From<CpuArchitecture> for Requirement {
     fn from(architecture: CpuArchitecture) -> Self {
         Self {
-            attribute: "ecs.cpu-architecture",
+            attribute: ARCHITECTURE,
             value: Some(architecture.name()),
         }
     }
@@ -61,6 +62,15 @@ impl ContainerInstance {
 }
 
 impl Requirement {
+    /// Returns the end of a sentence that says why a host can lack this attribute.
+    pub(crate) fn origin(&self) -> &'static str {
+        match self.attribute {
+            ARCHITECTURE => ", which the task definition sets in runtimePlatform.cpuArchitecture",
+            name if name.starts_with("roadstead.capability.") => ", which needs a newer agent",
+            _ => "",
+        }
+    }
+
     pub(crate) fn is_task_address(&self) -> bool {
         self.attribute == TASK_ADDRESS
     }
