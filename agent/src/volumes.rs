@@ -33,6 +33,8 @@ pub struct VolumeMount {
     pub read_only: bool,
     /// Whether the mount is inherited through `volumesFrom`.
     pub inherited: bool,
+    /// Whether it stands in for an EBS volume, which every user of the task may write to.
+    pub is_ebs: bool,
 }
 
 /// The storage that backs a volume.
@@ -209,6 +211,7 @@ impl Volumes {
                 ),
                 read_only: archive.read_only(),
                 inherited: false,
+                is_ebs: false,
             });
         }
         let own = Owner {
@@ -252,6 +255,7 @@ impl Volumes {
                             .any(|mount| mount.volume == volume.name && mount.read_only())
                         || options(volume).any(|option| option == "ro"),
                     inherited: owner.inherited,
+                    is_ebs: volume.configured_at_launch(),
                 });
             }
         }
@@ -310,6 +314,7 @@ impl Volumes {
                     source: Source::Own(directory.join(index.to_string())),
                     read_only: owner.read_only,
                     inherited: owner.inherited,
+                    is_ebs: false,
                 });
             }
         }

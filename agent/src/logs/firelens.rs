@@ -76,6 +76,7 @@ pub(crate) fn prepare(
         source: Source::Host(source),
         read_only,
         inherited: false,
+        is_ebs: false,
     };
     Ok(vec![
         mount(sockets, "/var/run", false),

@@ -104,8 +104,7 @@ messages! {
         host: Option<HostVolumeProperties>,
         docker_volume_configuration: Option<DockerVolumeConfiguration>,
         efs_volume_configuration: Option<EfsVolumeConfiguration>,
-        // It is mounted like any other task volume.
-        - configured_at_launch,
+        configured_at_launch: Option<bool>,
     }
     FirelensConfiguration {
         r#type: Option<String>,

@@ -94,6 +94,25 @@ async fn a_shared_volume_outlives_its_task_and_the_others_do_not() {
 
 #[tokio::test]
 #[ignore = "needs root: `make test`"]
+async fn a_non_root_user_can_write_to_an_ebs_volume_but_not_to_another_new_one() {
+    let instance = Instance::start().await;
+    let mut one = container("one", "touch /ebs/a && ! touch /scratch/a");
+    one.user = Some("1000:1000".into());
+    one.mount_points = vec![mount("ebs", "/ebs"), mount("scratch", "/scratch")];
+    let ebs = Volume {
+        name: Some("ebs".into()),
+        configured_at_launch: Some(true),
+        ..Volume::default()
+    };
+
+    let mut desired = task(1, vec![one]);
+    desired.volumes = vec![ebs, docker_volume("scratch", "task")];
+    assert_eq!(run(&instance, desired).await, [Some(0)]);
+    instance.remove().await;
+}
+
+#[tokio::test]
+#[ignore = "needs root: `make test`"]
 async fn containers_wait_for_each_other_and_share_volumes() {
     let instance = Instance::start().await;
     let mut migration = container("migration", "sleep 0.2; echo done > /shared/state");

@@ -158,6 +158,8 @@ impl Containerd {
             let user = user::resolve(&wanted_user, &layers)
                 .and_then(|user| user::add_groups(user, groups, &layers));
             let user = user.map_err(|error| at(Step::Create)(error.into()))?;
+            let user =
+                volume::admit(launch, user).map_err(|error| at(Step::Create)(error.into()))?;
             efs::mount_all(launch, &user).await?;
             if user != User::default() {
                 self.respecify(attempt, specified(&user)?).await?;

@@ -19,6 +19,7 @@ use tokio::sync::oneshot;
 use tokio::time::timeout;
 
 use super::snapshot::lower_directories;
+use super::user::User;
 use crate::runtime::Launch;
 use crate::volumes::Source;
 
@@ -107,6 +108,30 @@ pub(super) async fn prepare(launch: &Launch, rootfs: &[Mount]) -> Result<(), Vol
         }
     }
     Ok(())
+}
+
+/// Lets a non-root user write to the container's EBS volume, as ECS does: the volume's group gets write access, and the user joins it.
+pub(super) fn admit(launch: &Launch, mut user: User) -> Result<User, VolumeError> {
+    for volume in launch
+        .volumes
+        .iter()
+        .filter(|volume| volume.is_ebs && !volume.read_only)
+    {
+        let Source::Own(path) = &volume.source else {
+            continue;
+        };
+        let metadata = fs::metadata(path).map_err(failed("inspect", path))?;
+        if user.uid == 0 || user.uid == metadata.uid() {
+            continue;
+        }
+
+        let mode = fs::Permissions::from_mode(metadata.mode() | 0o070);
+        fs::set_permissions(path, mode).map_err(failed("set the mode of", path))?;
+        if user.gid != metadata.gid() && !user.additional_gids.contains(&metadata.gid()) {
+            user.additional_gids.push(metadata.gid());
+        }
+    }
+    Ok(user)
 }
 
 /// Returns whether the image has a directory at `path`. The image is briefly mounted under `scratch`.
