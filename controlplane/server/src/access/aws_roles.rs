@@ -14,6 +14,7 @@ use roadstead_core::state::task::{LastStatus, Task};
 use roadstead_core::{ClusterState, Timestamp};
 use tracing::warn;
 
+use super::task_role::aws_role_of;
 use super::web_identity;
 use crate::clock;
 use crate::error::ApiError;
@@ -86,6 +87,33 @@ impl AwsRoles {
             result
         };
         cache.get(clock::system_time(), Box::pin(fetch)).await
+    }
+
+    /// Starts to assume the role of a task that is about to start. Some SDKs wait only a second for their credentials.
+    pub(crate) fn prefetch(
+        self: &Arc<Self>,
+        store: &Store,
+        state: &Arc<ClusterState>,
+        id: &TaskId,
+    ) {
+        let Some(task) = state.tasks.get(id) else {
+            return;
+        };
+        let definition = state.task_definitions.get(&task.task_definition);
+        let Some(role) = definition.and_then(|definition| aws_role_of(state, task, definition))
+        else {
+            return;
+        };
+        if self.sessions.lock().by_task.contains_key(id) {
+            return;
+        }
+
+        let (roles, store, state) = (Arc::clone(self), store.clone(), Arc::clone(state));
+        let (task, role) = (Arc::clone(task), role.to_owned());
+        roadstead_client::spawn(async move {
+            // A failure is recorded as a problem, and the container's own request tries again.
+            let _recorded = roles.credentials(&store, &state, &task, &role).await;
+        });
     }
 
     /// Returns a client that acts as a task's execution role.

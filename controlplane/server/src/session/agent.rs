@@ -38,6 +38,7 @@ use crate::raft::Node;
 use crate::raft::log::Log;
 use crate::sealing::Sealing;
 use crate::session::agent_secrets::SecretSources;
+use crate::store::Store;
 use crate::{clock, error, network};
 use open::Session;
 
@@ -95,8 +96,13 @@ impl<L: Log> Agents<L> {
 
     /// Enables delivery of task secrets to agents.
     #[must_use]
-    pub(crate) fn with_secrets(self, sealing: &Arc<Sealing>, roles: &Arc<AwsRoles>) -> Self {
-        let secrets = Some(Arc::new(SecretSources::new(sealing, roles)));
+    pub(crate) fn with_secrets(
+        self,
+        store: Store,
+        sealing: &Arc<Sealing>,
+        roles: &Arc<AwsRoles>,
+    ) -> Self {
+        let secrets = Some(Arc::new(SecretSources::new(store, sealing, roles)));
         Self { secrets, ..self }
     }
 

@@ -27,6 +27,7 @@ use crate::access::aws_dependencies::missing_secret;
 use crate::access::aws_roles::AwsRoles;
 use crate::access::container::check_execution_role;
 use crate::sealing::{self, Sealing, SealingError};
+use crate::store::Store;
 
 /// Waiting longer for a key could make the session's agent appear disconnected.
 const SECRETS_TIMEOUT: Duration = Duration::from_secs(1);
@@ -35,13 +36,17 @@ const SECRETS_TIMEOUT: Duration = Duration::from_secs(1);
 pub(super) struct SecretSources {
     sealing: Arc<Sealing>,
     aws: Arc<aws::Fetcher>,
+    roles: Arc<AwsRoles>,
+    store: Store,
 }
 
 impl SecretSources {
-    pub(super) fn new(sealing: &Arc<Sealing>, roles: &Arc<AwsRoles>) -> Self {
+    pub(super) fn new(store: Store, sealing: &Arc<Sealing>, roles: &Arc<AwsRoles>) -> Self {
         Self {
             sealing: Arc::clone(sealing),
             aws: Arc::new(aws::Fetcher::new(roles)),
+            roles: Arc::clone(roles),
+            store,
         }
     }
 }
@@ -76,6 +81,9 @@ pub(super) async fn add(
     let opened = timeout(SECRETS_TIMEOUT, async {
         let mut is_complete = true;
         for task in desired.tasks.iter_mut().filter(|task| begins(task)) {
+            sources
+                .roles
+                .prefetch(&sources.store, state, &TaskId::new(&task.task_id));
             match of_task(task, state, sources).await {
                 Ok(secrets) => task.secrets = secrets,
                 Err(Failure::Fetching) => is_complete = false,

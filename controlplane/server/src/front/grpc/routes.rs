@@ -28,6 +28,7 @@ use crate::raft::MAX_MESSAGE;
 use crate::registry::{AgentRegistryService, PeerRegistryService};
 use crate::sealing;
 use crate::session::{Agents, LoadBalancers};
+use crate::store::Store;
 
 const SERVERS: &[Role] = &[Role::Server];
 const AGENTS: &[Role] = &[Role::Agent];
@@ -78,7 +79,11 @@ pub(crate) fn routes(api: &Api, sealing_keys: Arc<sealing::Store>) -> Routes {
         registry: Arc::clone(registry),
     })
     .with_clients(&services.streams, &services.metrics.usage)
-    .with_secrets(&services.sealing, &services.aws_roles);
+    .with_secrets(
+        Store::new(node, None),
+        &services.sealing,
+        &services.aws_roles,
+    );
     let load_balancers =
         LoadBalancers::new(node, &services.leader_terms, stop.clone()).sealed_by(&services.sealing);
     let raft = RaftService {
