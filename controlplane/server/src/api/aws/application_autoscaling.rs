@@ -3,6 +3,7 @@
 
 mod activity;
 mod policy;
+mod resource_id;
 mod scheduled_action;
 
 use std::collections::BTreeMap;
@@ -24,6 +25,7 @@ use crate::clock;
 use crate::convert::seconds;
 use crate::error::ApiError;
 use crate::store::document;
+use resource_id::{ResourceId, as_written, selects};
 
 operations! {
     [aws(ApplicationAutoScaling)] {
@@ -103,7 +105,7 @@ fn arn(state: &ClusterState, resource: &str) -> String {
 #[serde(rename_all = "PascalCase", default)]
 struct RegisterScalableTargetRequest {
     service_namespace: Option<String>,
-    resource_id: Option<String>,
+    resource_id: ResourceId,
     scalable_dimension: Option<String>,
     min_capacity: Option<i32>,
     max_capacity: Option<i32>,
@@ -127,7 +129,7 @@ async fn register(
         request.service_namespace.as_deref(),
         request.scalable_dimension.as_deref(),
     )?;
-    let resource = request.resource_id.unwrap_or_default();
+    let resource = request.resource_id.key;
     let state = document::change(api, &resource, |state, known: Option<ScalableTarget>| {
         check_service(state, &resource)?;
         let both = (request.min_capacity, request.max_capacity);
@@ -210,7 +212,7 @@ fn check_service(state: &ClusterState, resource: &str) -> Result<(), ApiError> {
 #[serde(rename_all = "PascalCase", default)]
 struct DescribeScalableTargetsRequest {
     service_namespace: Option<String>,
-    resource_ids: Vec<String>,
+    resource_ids: Vec<ResourceId>,
     scalable_dimension: Option<String>,
     /// Ignored: all targets are returned in one page.
     #[serde(rename = "MaxResults")]
@@ -250,7 +252,7 @@ async fn describe(
     let state = api.read().await?;
     let wanted = &request.resource_ids;
     let targets = document::readable::<ScalableTarget>(&state).into_iter();
-    let targets = targets.filter(|target| wanted.is_empty() || wanted.contains(&target.resource));
+    let targets = targets.filter(|target| selects(wanted, &target.resource));
     let targets = targets.map(|target| ScalableTargetDescription {
         service_namespace: NAMESPACE,
         scalable_dimension: DIMENSION,
@@ -265,7 +267,7 @@ async fn describe(
         creation_time: seconds(target.created_at),
         suspended_state: target.suspended,
         arn: arn(&state, &target.resource),
-        resource_id: target.resource,
+        resource_id: as_written(wanted, target.resource),
     });
     Ok(DescribeScalableTargetsResponse {
         scalable_targets: targets.collect(),
@@ -276,7 +278,7 @@ async fn describe(
 #[serde(rename_all = "PascalCase", default)]
 struct DeregisterScalableTargetRequest {
     service_namespace: Option<String>,
-    resource_id: Option<String>,
+    resource_id: ResourceId,
     scalable_dimension: Option<String>,
 }
 
@@ -289,7 +291,7 @@ async fn deregister(
         request.service_namespace.as_deref(),
         request.scalable_dimension.as_deref(),
     )?;
-    let resource = request.resource_id.unwrap_or_default();
+    let resource = request.resource_id.key;
     policy::delete_all(api, &resource).await?;
     scheduled_action::delete_all(api, &resource).await?;
     let deleted = document::change(api, &resource, |_, known: Option<ScalableTarget>| {

@@ -7,6 +7,7 @@ use roadstead_core::id::ServiceId;
 use roadstead_core::state::service::scaling::{ActivityEnd, ScalingActivity};
 use serde::{Deserialize, Serialize};
 
+use super::resource_id::ResourceId;
 use super::{DIMENSION, NAMESPACE, check, invalid};
 use crate::api::Api;
 use crate::convert::seconds;
@@ -19,7 +20,7 @@ const MAX_PAGE: i32 = 50;
 pub(super) struct DescribeScalingActivitiesRequest {
     service_namespace: Option<String>,
     scalable_dimension: Option<String>,
-    resource_id: Option<String>,
+    resource_id: Option<ResourceId>,
     max_results: Option<i32>,
     next_token: Option<String>,
     /// Ignored: decisions not to scale are not stored.
@@ -75,7 +76,7 @@ pub(super) async fn describe(
         if request
             .resource_id
             .as_ref()
-            .is_none_or(|resource| *resource == format!("service/{id}"))
+            .is_none_or(|resource| resource.key == format!("service/{id}"))
         {
             found.extend(
                 activities

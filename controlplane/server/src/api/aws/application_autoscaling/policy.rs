@@ -12,6 +12,7 @@ use roadstead_core::state::document::scaling_policy::{
 use roadstead_wire::Fault;
 use serde::{Deserialize, Serialize};
 
+use super::resource_id::{ResourceId, as_written, selects};
 use super::{DIMENSION, NAMESPACE, Nothing, ScalableTarget, check, invalid, missing};
 use crate::api::Api;
 use crate::clock;
@@ -48,7 +49,7 @@ fn alarms_of(state: &ClusterState, alarms: &[Alarm], policy: &ScalingPolicy) -> 
 pub(super) struct PutScalingPolicyRequest {
     policy_name: String,
     service_namespace: Option<String>,
-    resource_id: String,
+    resource_id: ResourceId,
     scalable_dimension: Option<String>,
     policy_type: Option<String>,
     step_scaling_policy_configuration: Option<StepScalingPolicyConfiguration>,
@@ -71,7 +72,7 @@ pub(super) async fn put(
         request.service_namespace.as_deref(),
         request.scalable_dimension.as_deref(),
     )?;
-    let (name, resource) = (request.policy_name, request.resource_id);
+    let (name, resource) = (request.policy_name, request.resource_id.key);
     if name.is_empty() || name.len() > 256 {
         return Err(invalid("PolicyName must have 1 to 256 characters"));
     }
@@ -127,7 +128,7 @@ fn unknown(name: &str) -> ApiError {
 pub(super) struct DescribeScalingPoliciesRequest {
     policy_names: Vec<String>,
     service_namespace: Option<String>,
-    resource_id: Option<String>,
+    resource_id: Option<ResourceId>,
     scalable_dimension: Option<String>,
     /// Ignored: all policies are returned in one page.
     #[serde(rename = "MaxResults")]
@@ -167,13 +168,10 @@ pub(super) async fn describe(
         request.scalable_dimension.as_deref(),
     )?;
     let state = api.read().await?;
-    let (names, resource) = (&request.policy_names, &request.resource_id);
+    let (names, resource) = (&request.policy_names, request.resource_id.as_slice());
     let policies = document::readable::<ScalingPolicy>(&state).into_iter();
     let policies = policies.filter(|policy| {
-        let is_of = resource
-            .as_ref()
-            .is_none_or(|name| *name == policy.resource);
-        is_of && (names.is_empty() || names.contains(&policy.name))
+        selects(resource, &policy.resource) && (names.is_empty() || names.contains(&policy.name))
     });
     let alarms = rules(&state)?;
     let policies = policies.map(|policy| ScalingPolicyDescription {
@@ -181,7 +179,7 @@ pub(super) async fn describe(
         arn: arn(&state, &policy),
         policy_name: policy.name,
         service_namespace: NAMESPACE,
-        resource_id: policy.resource,
+        resource_id: as_written(resource, policy.resource),
         scalable_dimension: DIMENSION,
         policy_type: policy.kind,
         target_tracking_scaling_policy_configuration: policy.tracking,
@@ -198,7 +196,7 @@ pub(super) async fn describe(
 pub(super) struct DeleteScalingPolicyRequest {
     policy_name: String,
     service_namespace: Option<String>,
-    resource_id: String,
+    resource_id: ResourceId,
     scalable_dimension: Option<String>,
 }
 
@@ -210,7 +208,7 @@ pub(super) async fn delete(
         request.service_namespace.as_deref(),
         request.scalable_dimension.as_deref(),
     )?;
-    let key = key(&request.resource_id, &request.policy_name);
+    let key = key(&request.resource_id.key, &request.policy_name);
     let deleted = document::change(api, &key, |_, known: Option<ScalingPolicy>| {
         known.ok_or_else(|| unknown(&request.policy_name))?;
         Ok(None)

@@ -6,6 +6,7 @@ use roadstead_core::state::document::scheduled_action::{ScalableTargetAction, Sc
 use roadstead_wire::Fault;
 use serde::{Deserialize, Serialize};
 
+use super::resource_id::{ResourceId, as_written, selects};
 use super::{DIMENSION, NAMESPACE, Nothing, ScalableTarget, check, invalid, missing};
 use crate::api::Api;
 use crate::clock;
@@ -31,7 +32,7 @@ fn arn(state: &ClusterState, action: &ScheduledAction) -> String {
 pub(super) struct PutScheduledActionRequest {
     scheduled_action_name: String,
     service_namespace: Option<String>,
-    resource_id: String,
+    resource_id: ResourceId,
     scalable_dimension: Option<String>,
     schedule: Option<String>,
     timezone: Option<String>,
@@ -49,7 +50,7 @@ pub(super) async fn put(
         request.service_namespace.as_deref(),
         request.scalable_dimension.as_deref(),
     )?;
-    let (name, resource) = (&request.scheduled_action_name, &request.resource_id);
+    let (name, resource) = (&request.scheduled_action_name, &request.resource_id.key);
     if name.is_empty() || name.len() > 256 {
         return Err(invalid("ScheduledActionName must have 1 to 256 characters"));
     }
@@ -87,7 +88,7 @@ pub(super) async fn put(
 pub(super) struct DescribeScheduledActionsRequest {
     scheduled_action_names: Vec<String>,
     service_namespace: Option<String>,
-    resource_id: Option<String>,
+    resource_id: Option<ResourceId>,
     scalable_dimension: Option<String>,
     /// Ignored: all actions are returned in one page.
     #[serde(rename = "MaxResults")]
@@ -129,13 +130,13 @@ pub(super) async fn describe(
         request.scalable_dimension.as_deref(),
     )?;
     let state = api.read().await?;
-    let (names, resource) = (&request.scheduled_action_names, &request.resource_id);
+    let (names, resource) = (
+        &request.scheduled_action_names,
+        request.resource_id.as_slice(),
+    );
     let actions = document::readable::<ScheduledAction>(&state).into_iter();
     let actions = actions.filter(|action| {
-        let is_of = resource
-            .as_ref()
-            .is_none_or(|name| *name == action.resource);
-        is_of && (names.is_empty() || names.contains(&action.name))
+        selects(resource, &action.resource) && (names.is_empty() || names.contains(&action.name))
     });
     let actions = actions.map(|action| ScheduledActionDescription {
         arn: arn(&state, &action),
@@ -143,7 +144,7 @@ pub(super) async fn describe(
         service_namespace: NAMESPACE,
         schedule: action.schedule,
         timezone: action.timezone,
-        resource_id: action.resource,
+        resource_id: as_written(resource, action.resource),
         scalable_dimension: DIMENSION,
         start_time: action.start,
         end_time: action.end,
@@ -160,7 +161,7 @@ pub(super) async fn describe(
 pub(super) struct DeleteScheduledActionRequest {
     scheduled_action_name: String,
     service_namespace: Option<String>,
-    resource_id: String,
+    resource_id: ResourceId,
     scalable_dimension: Option<String>,
 }
 
@@ -173,7 +174,7 @@ pub(super) async fn delete(
         request.scalable_dimension.as_deref(),
     )?;
     let name = &request.scheduled_action_name;
-    let key = key(&request.resource_id, name);
+    let key = key(&request.resource_id.key, name);
     let deleted = document::change(api, &key, |_, known: Option<ScheduledAction>| {
         known.ok_or_else(|| {
             let text = format!("No scheduled action found for {name}");
