@@ -2,8 +2,10 @@
 //! messages are defined here.
 
 mod get;
+mod label;
 mod math;
 mod put;
+mod search;
 
 use roadstead_client::with_causes;
 use roadstead_store::metrics::MetricsError;
@@ -40,6 +42,12 @@ struct Metric {
     namespace: String,
     metric_name: String,
     dimensions: Vec<Dimension>,
+}
+
+impl Metric {
+    fn parse(&self) -> Result<cloudwatch::Metric, ApiError> {
+        named(&self.namespace, &self.metric_name, &self.dimensions)
+    }
 }
 
 #[derive(Debug, Default, Deserialize)]

@@ -92,3 +92,38 @@ async fn expressions_combine_metrics_and_other_expressions() {
             .await;
     }
 }
+
+#[tokio::test]
+async fn a_search_returns_a_labelled_series_for_each_metric() {
+    let server = Server::start().await;
+    let start = metrics::now() / 60 * 60 - 600;
+    let data = [("mail", 3), ("video", 5), ("other", 7)].map(|(queue, value)| {
+        json!({"MetricName": "Jobs", "Dimensions": [{"Name": "Queue", "Value": queue}], "Timestamp": start, "Value": value})
+    });
+    server
+        .ok(
+            "cloudwatch:PutMetricData",
+            json!({"Namespace": "Shop", "MetricData": data}),
+        )
+        .await;
+
+    // As Grafana sends it.
+    let expression = r#"REMOVE_EMPTY(SEARCH('{"Shop","Queue"} MetricName="Jobs" "Queue"=("mail" OR "video")', 'Sum', 60))"#;
+    let query =
+        json!({"Id": "a", "Expression": expression, "Label": "${LABEL}|&|${PROP('Dim.Queue')}"});
+    let get = async |start: u64| {
+        let input =
+            json!({"MetricDataQueries": [query], "StartTime": start, "EndTime": start + 300});
+        let response = server.ok("cloudwatch:GetMetricData", input).await;
+        let results = response["MetricDataResults"].as_array().unwrap().iter();
+        Value::from_iter(
+            results.map(|result| json!([result["Id"], result["Label"], result["Values"]])),
+        )
+    };
+
+    assert_eq!(
+        get(start).await,
+        json!([["a", "mail|&|mail", [3.0]], ["a", "video|&|video", [5.0]]])
+    );
+    assert_eq!(get(start + 120).await, json!([]));
+}

@@ -2,12 +2,14 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
+use std::sync::Arc;
 
 use roadstead_store::metrics::Tier;
 use serde::{Deserialize, Serialize};
 
-use super::math::{Math, Scope};
-use super::{Dimension, MAX_NAME_LENGTH, Metric, at_most, invalid, named, text, time};
+use super::math::{Math, Scope, Source};
+use super::search::Search;
+use super::{Dimension, MAX_NAME_LENGTH, Metric, at_most, invalid, label, text, time};
 use crate::api::Api;
 use crate::error::ApiError;
 use crate::metrics::{self, MetricQuery, Statistic, cloudwatch};
@@ -15,6 +17,8 @@ use crate::metrics::{self, MetricQuery, Statistic, cloudwatch};
 /// CloudWatch's limits.
 const MAX_QUERIES: usize = 500;
 pub(super) const MAX_DATAPOINTS: usize = 100_800;
+const MAX_FOUND: usize = 500;
+const MAX_SEARCHES: usize = 20;
 const MAX_PERIODS: u64 = 1440;
 
 #[derive(Debug, Default, Deserialize)]
@@ -26,7 +30,7 @@ pub(super) struct GetMetricDataRequest {
     scan_by: Option<String>,
     max_datapoints: Option<i32>,
     next_token: Option<String>,
-    /// Its time zone applies only to dynamic labels, which are not expanded.
+    /// Its time zone applies only to the times in dynamic labels, which are not expanded.
     #[serde(rename = "LabelOptions")]
     _label_options: LabelOptions,
 }
@@ -105,26 +109,29 @@ pub(super) async fn data(
     let start = start.transpose()?.unwrap_or_default();
     let (mut results, mut next) = (Vec::new(), None);
     let scope = scope(&request.metric_data_queries, &range)?;
-    for (index, asked) in request.metric_data_queries.iter().enumerate() {
-        if asked.return_data == Some(false) || index < start.query || next.is_some() {
-            continue;
+    let series = series(api, &request.metric_data_queries, &scope, &range).await?;
+    for (index, series) in series.into_iter().enumerate().skip(start.query) {
+        if next.is_some() {
+            break;
         }
-        let (mut points, label) = match scope.metrics.get(asked.id.as_str()).cloned() {
-            Some((query, unit)) => (
-                api.services
-                    .metrics
+        let mut points = match series.source {
+            Some((query, unit)) => {
+                let metrics = &api.services.metrics;
+                metrics
                     .read(move |store| cloudwatch::read(store, &query, unit.as_deref()))
                     .await?
-                    .0,
-                &asked.metric_stat.metric.metric_name,
-            ),
-            None => (
-                Math::new(&scope, &asked.id, asked.period, &range)?
+                    .0
+            }
+            None => {
+                Math::new(&scope, &series.query.id, series.query.period, &range)?
                     .evaluate(api)
-                    .await?,
-                &asked.id,
-            ),
+                    .await?
+            }
         };
+        if points.is_empty() && series.skips_empty {
+            continue;
+        }
+
         if descending {
             points.reverse();
         }
@@ -138,8 +145,8 @@ pub(super) async fn data(
         room -= points.len();
         let (timestamps, values) = points.iter().map(|point| (point.at, point.value)).unzip();
         results.push(MetricDataResult {
-            id: asked.id.clone(),
-            label: asked.label.as_ref().unwrap_or(label).clone(),
+            id: series.query.id.clone(),
+            label: series.label,
             timestamps,
             values,
             status_code: if next.is_some() {
@@ -154,6 +161,96 @@ pub(super) async fn data(
         messages: [],
         next_token: next,
     })
+}
+
+/// One result of a request, before it is read. A `SEARCH` has one for each metric that it finds.
+struct Series<'a> {
+    query: &'a MetricDataQuery,
+    label: String,
+    /// `None` for metric math.
+    source: Option<Source>,
+    skips_empty: bool,
+}
+
+async fn series<'a>(
+    api: &Api,
+    queries: &'a [MetricDataQuery],
+    scope: &Scope<'_>,
+    range: &Range<u64>,
+) -> Result<Vec<Series<'a>>, ApiError> {
+    let (mut all, mut searches) = (Vec::new(), 0);
+    for query in queries
+        .iter()
+        .filter(|query| query.return_data != Some(false))
+    {
+        if let Some(search) = query.expression.as_deref().and_then(Search::parse) {
+            searches += 1;
+            at_most(searches, MAX_SEARCHES, "The list of SEARCH expressions")?;
+            let search = search.map_err(|reason| {
+                invalid(format!("Error in expression {}: {reason}.", query.id))
+            })?;
+            all.extend(found_series(api, query, search, range).await?);
+            continue;
+        }
+
+        let source = scope.metrics.get(query.id.as_str()).cloned();
+        let label = match (&query.label, &source) {
+            (Some(template), Some((metric, _))) => {
+                label::expand(template, &metric.name, metric, &query.metric_stat.stat)
+            }
+            (Some(label), None) => label.clone(),
+            (None, Some((metric, _))) => metric.name.clone(),
+            (None, None) => query.id.clone(),
+        };
+        all.push(Series {
+            query,
+            label,
+            source,
+            skips_empty: false,
+        });
+    }
+    Ok(all)
+}
+
+async fn found_series<'a>(
+    api: &Api,
+    request: &'a MetricDataQuery,
+    search: Search,
+    range: &Range<u64>,
+) -> Result<Vec<Series<'a>>, ApiError> {
+    let (search, since) = (Arc::new(search), range.start.saturating_sub(3600));
+    let filter = Arc::clone(&search);
+    let listed = api.services.metrics.read(move |store| {
+        cloudwatch::list(store, since, |namespace, _| filter.searches(namespace))
+    });
+    let mut found = listed.await?;
+    found.retain(|metric| search.matches(metric));
+    if found.len() > MAX_FOUND {
+        return Err(invalid(format!(
+            "Expression {} finds {} metrics, and the limit is {MAX_FOUND}. Name more dimensions.",
+            request.id,
+            found.len()
+        )));
+    }
+
+    let period = search.period.or(request.period).unwrap_or(300);
+    let has_one_name = found
+        .iter()
+        .all(|metric| found.first().is_some_and(|first| first.name == metric.name));
+    let to_series = |metric: cloudwatch::Metric| {
+        let name = (!has_one_name || metric.dimensions.is_empty()).then_some(&metric.name);
+        let default =
+            Vec::from_iter(metric.dimensions.values().chain(name).map(String::as_str)).join(" ");
+        let query = query(metric, &search.statistic, period, range)?;
+        let template = request.label.as_deref().unwrap_or("${LABEL}");
+        Ok(Series {
+            query: request,
+            label: label::expand(template, &default, &query, &search.statistic),
+            source: Some((query, None)),
+            skips_empty: search.skips_empty,
+        })
+    };
+    found.into_iter().map(to_series).collect()
 }
 
 fn scope<'a>(queries: &'a [MetricDataQuery], range: &Range<u64>) -> Result<Scope<'a>, ApiError> {
@@ -187,7 +284,7 @@ fn scope<'a>(queries: &'a [MetricDataQuery], range: &Range<u64>) -> Result<Scope
             None => scope.metrics.extend([(
                 id.as_str(),
                 (
-                    query(metric, stat, outer.unwrap_or(*period), range)?,
+                    query(metric.parse()?, stat, outer.unwrap_or(*period), range)?,
                     unit.clone(),
                 ),
             )]),
@@ -265,7 +362,7 @@ pub(super) async fn statistics(
     };
     let mut datapoints = BTreeMap::<_, Datapoint>::new();
     for name in names {
-        let query = query(&metric, &name, request.period, &range)?;
+        let query = query(metric.parse()?, &name, request.period, &range)?;
         let periods = (range.end - range.start) / u64::from(query.period);
         if periods > MAX_PERIODS {
             return Err(invalid(format!(
@@ -308,7 +405,7 @@ fn range(start: &str, end: &str) -> Result<Range<u64>, ApiError> {
 
 /// Builds a query, widening the range to whole steps of the tier that serves it.
 fn query(
-    metric: &Metric,
+    metric: cloudwatch::Metric,
     statistic: &str,
     period: i32,
     range: &Range<u64>,
@@ -326,7 +423,7 @@ fn query(
         namespace,
         name,
         dimensions,
-    } = named(&metric.namespace, &metric.metric_name, &metric.dimensions)?;
+    } = metric;
     let query = MetricQuery {
         namespace,
         name,

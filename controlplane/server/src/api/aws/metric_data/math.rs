@@ -14,7 +14,7 @@ use crate::metrics::MetricQuery;
 use crate::metrics::cloudwatch::{self, Datapoint};
 
 /// A metric with the unit that it must have.
-type Source = (MetricQuery, Option<String>);
+pub(super) type Source = (MetricQuery, Option<String>);
 
 /// The queries of one request, by their IDs.
 #[derive(Debug, Default)]
