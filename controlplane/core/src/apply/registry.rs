@@ -2,7 +2,9 @@
 
 use crate::state::ClusterState;
 use crate::state::registry::scan::Advisories;
-use crate::state::registry::{Edit, Reference, RegistryChange, RepositoryChange, document};
+use crate::state::registry::{
+    Contents, Edit, Reference, Registry, RegistryChange, RepositoryChange, document,
+};
 use crate::{Event, Rejection, Timestamp};
 
 impl ClusterState {
@@ -50,19 +52,7 @@ impl ClusterState {
                         .chain([Reference::Digest(digest.clone())]);
                     pushed = Some((name.clone(), Vec::from_iter(references)));
                 }
-                let edit = Edit {
-                    state: self,
-                    registry: &mut registry,
-                    name: &name,
-                    contents: self.repository(&name)?,
-                    at,
-                };
-                if let Some(contents) = edit.apply(change)? {
-                    registry.repositories.insert(name, contents);
-                } else {
-                    registry.repositories.remove(&name);
-                    self.documents.remove(&document(&name));
-                }
+                self.change_repository(&mut registry, name, change, at)?;
             }
         }
         self.registry = registry;
@@ -70,5 +60,38 @@ impl ClusterState {
             self.retry_services_with_image(&repository, &references);
         }
         Ok(vec![Event::RegistryChanged])
+    }
+
+    fn change_repository(
+        &mut self,
+        registry: &mut Registry,
+        name: String,
+        change: RepositoryChange,
+        at: Timestamp,
+    ) -> Result<(), Rejection> {
+        let is_collection = matches!(
+            change,
+            RepositoryChange::ExpireImages(_) | RepositoryChange::CollectLinks(_)
+        );
+        let remains = self.deleted_repository(&name).filter(|_| is_collection);
+        let is_deleted = remains.is_some() || change == RepositoryChange::ForceDelete;
+
+        let edit = Edit {
+            contents: remains.map_or_else(|| self.repository(&name), Ok)?,
+            state: self,
+            registry,
+            name: &name,
+            at,
+        };
+        let contents = edit.apply(change)?;
+
+        if is_deleted || contents.is_none() {
+            self.documents.remove(&document(&name));
+        }
+        match contents.filter(|contents| !is_deleted || *contents != Contents::default()) {
+            Some(contents) => registry.repositories.insert(name, contents),
+            None => registry.repositories.remove(&name),
+        };
+        Ok(())
     }
 }

@@ -69,6 +69,10 @@ pub(super) fn unknown_before(command: &Command) -> Option<&'static str> {
             change: RegistryChange::Repository(_, RepositoryChange::PutImage { image, .. }),
             ..
         } => image.is_retired.then_some(RETIREMENT),
+        Command::ChangeRegistry {
+            change: RegistryChange::Repository(_, RepositoryChange::ForceDelete),
+            ..
+        } => Some("the deletion of a repository that is in use"),
         Command::ChangeSetting(SettingChange::CpuOvercommitPercent(_)) => Some("cpu-overcommit"),
         Command::ChangeSetting(SettingChange::RaiseLimits) => {
             Some("the higher limits on uploads and log streams")

@@ -35,7 +35,7 @@ pub use users::{User, Users};
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 pub struct Registry {
     pub settings: Arc<RegistrySettings>,
-    /// Keyed by name. Contains only repositories that have been pushed to.
+    /// Keyed by name. Contains only repositories that have been pushed to, and deleted ones whose images are still in use.
     pub repositories: OrdMap<String, Contents>,
     pub blobs: OrdMap<Digest, Blob>,
     /// The generation of the newest blob.
@@ -111,6 +111,8 @@ pub enum RepositoryChange {
     Delete {
         force: bool,
     },
+    /// Deletes the repository whatever uses it. The images that services run stay, without tags, until they are unused.
+    ForceDelete,
 }
 
 impl RepositoryChange {
@@ -136,6 +138,13 @@ impl ClusterState {
             .get(name)
             .cloned()
             .unwrap_or_default())
+    }
+
+    /// Returns the images that outlive a deleted repository. Only hosts can pull them.
+    #[must_use]
+    pub fn deleted_repository(&self, name: &str) -> Option<Contents> {
+        let contents = self.registry.repositories.get(name)?;
+        (!self.documents.contains_key(&document(name))).then(|| contents.clone())
     }
 }
 
@@ -172,6 +181,7 @@ impl Edit<'_> {
             RepositoryChange::ExpireImages(images) => self.expire(&images),
             RepositoryChange::SetScan { image, scan } => self.set_scan(&image, scan)?,
             RepositoryChange::Delete { force } => return self.clear(force).map(|()| None),
+            RepositoryChange::ForceDelete => self.keep_only_deployed(),
         }
         Ok(Some(self.contents))
     }

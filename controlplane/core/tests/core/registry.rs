@@ -4,11 +4,13 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use proptest::prelude::*;
+use roadstead_core::Command;
 use roadstead_core::registry::lifecycle::LifecyclePolicy;
 use roadstead_core::registry::{copies, garbage};
 use roadstead_core::state::registry::{
     Digest, Location, Reference, Registry, RegistryChange, RepositoryChange, Scan,
 };
+use roadstead_core::state::service::{ResolvedImage, ServiceUpdate};
 use serde_json::{Value, json};
 
 use crate::world::World;
@@ -216,4 +218,66 @@ fn the_first_rule_that_selects_an_image_decides_and_parts_do_not_count() {
         ]),
         [(2, 1)]
     );
+}
+
+#[test]
+fn a_forced_deletion_keeps_the_images_of_a_service_until_it_is_gone() {
+    let mut world = world();
+    for (number, tag) in [(1, None), (11, Some("live")), (2, Some("old"))] {
+        world.push(number, tag).unwrap();
+    }
+    world.scan(1).unwrap();
+    world.name_in_a_definition("live");
+    let update = ServiceUpdate {
+        task_definition: world
+            .state
+            .task_definitions
+            .keys()
+            .find(|id| id.family.as_str() == "user")
+            .cloned(),
+        images: vec![ResolvedImage {
+            container: world
+                .state
+                .task_definitions
+                .values()
+                .next()
+                .unwrap()
+                .content
+                .containers[0]
+                .name
+                .clone(),
+            architecture: None,
+            digest: digest(1).to_string(),
+        }],
+        load_balancers: Some(Vec::new()),
+        ..ServiceUpdate::default()
+    };
+    world.update(0, update);
+    let collect = |world: &mut World| {
+        for _ in 0..4 {
+            world.now = world.now.after(Duration::from_hours(2));
+            for change in garbage::collect(&world.state, &BTreeMap::new(), world.now) {
+                world.change_registry(change).unwrap();
+            }
+            check_references(&world.state.registry);
+        }
+    };
+
+    world
+        .change_registry(RepositoryChange::ForceDelete.of("app"))
+        .unwrap();
+    collect(&mut world);
+    world.state.repository("app").unwrap_err();
+    let remains = world.state.deleted_repository("app").unwrap();
+    assert!(remains.images.keys().eq([&digest(1), &digest(11)]) && remains.tags.is_empty());
+
+    let (id, at) = (world.service(0).id.clone(), world.now);
+    world.must(&Command::DeleteService {
+        id,
+        force: true,
+        at,
+    });
+    collect(&mut world);
+    assert!(world.state.registry.repositories.is_empty());
+    assert!(world.replay_equals() && world.restored_equals());
 }

@@ -97,16 +97,23 @@ impl AgentRegistryService {
             return Ok(None);
         };
         let mut state = self.0.pull_through(state, &name).await?;
+
+        // Services keep the images that they ran when their repository was deleted.
+        let remains = state.deleted_repository(&name.repository);
+        let remains = remains.filter(|contents| contents.image(&name.reference).is_ok());
+        let is_deleted = remains.is_some();
+        let contents = remains.map_or_else(|| state.repository(&name.repository), Ok);
+
         // Images can be migrated from ECR individually.
-        let is_here = state
-            .repository(&name.repository)
+        let is_here = contents
+            .as_ref()
             .is_ok_and(|contents| contents.image(&name.reference).is_ok());
         let demands_keys = document::find::<Repository>(&state, &name.repository)?
             .is_some_and(|repository| repository.signing_keys.is_some());
         if is_at_ecr(&written) && !is_here && !demands_keys {
             return Ok(None);
         }
-        let contents = state.repository(&name.repository)?;
+        let contents = contents?;
         let by_name =
             |unknown: Rejection| Rejection::new(unknown.exception, format!("{written}: {unknown}"));
         let (mut digest, image) = contents.image(&name.reference).map_err(by_name)?;
@@ -136,7 +143,9 @@ impl AgentRegistryService {
                 )
                 .await?;
         }
-        Box::pin(self.0.check_may_start(&state, &name.repository, digest)).await?;
+        if !is_deleted {
+            Box::pin(self.0.check_may_start(&state, &name.repository, digest)).await?;
+        }
         Ok(Some(digest.clone()))
     }
 

@@ -278,6 +278,43 @@ impl Edit<'_> {
         Ok(())
     }
 
+    pub(super) fn keep_only_deployed(&mut self) {
+        let (users, before) = (self.users(), self.contents.clone());
+
+        // A host of another platform needs the index and its other manifests.
+        let mut kept = BTreeSet::from_iter(
+            before
+                .images
+                .keys()
+                .filter(|digest| users.is_deployed(digest)),
+        );
+        kept.extend(Vec::from_iter(
+            kept.iter().flat_map(|digest| before.indexes_of(digest)),
+        ));
+        let children = kept
+            .iter()
+            .flat_map(|digest| &before.images[*digest].children);
+        kept.extend(Vec::from_iter(children.map(|child| &child.digest)));
+
+        let others = before.images.keys().filter(|digest| !kept.contains(digest));
+        self.remove_images(&others.cloned().collect());
+        self.contents.tags.clear();
+        for digest in kept {
+            let Some(image) = self.contents.images.get_mut(digest).map(Arc::make_mut) else {
+                continue;
+            };
+            image.is_retired = true;
+            if let Some(report) = image.scan.take().as_ref().and_then(Scan::report) {
+                self.registry.remove_reference(report, self.at);
+            }
+        }
+        for (digest, link) in &self.contents.links.clone() {
+            if link.references == 0 {
+                self.remove_link(digest);
+            }
+        }
+    }
+
     fn remove_images(&mut self, digests: &BTreeSet<Digest>) {
         for (tag, digest) in &self.contents.tags.clone() {
             if digests.contains(digest) {

@@ -252,8 +252,14 @@ struct DeleteRepositoryRequest {
 async fn delete(api: &Api, request: DeleteRepositoryRequest) -> Result<OneRepository, ApiError> {
     let name = given(request.repository_name.as_deref(), "repositoryName")?;
     let before = found(&*api.read().await?, name)?;
-    let change = RepositoryChange::Delete {
-        force: request.force,
+
+    // Terraform deletes a repository while it still deletes the services that use it.
+    let change = if request.force && api.node.has_format_14() {
+        RepositoryChange::ForceDelete
+    } else {
+        RepositoryChange::Delete {
+            force: request.force,
+        }
     }
     .of(name);
     let state = api
