@@ -12,6 +12,7 @@ pub(crate) mod caller;
 pub(crate) mod container;
 pub(crate) mod file_system;
 pub(crate) mod grant;
+pub(crate) mod infrastructure;
 pub(crate) mod permission;
 pub(crate) mod policies;
 mod resource_policy;

@@ -17,7 +17,7 @@ use std::sync::Arc;
 
 use roadstead_core::id::AccessKeyId;
 use roadstead_core::state::access_key::AccessKey;
-use roadstead_core::state::author::Author;
+use roadstead_core::state::author::{Author, InfrastructureRole};
 use roadstead_core::{ClusterState, Exception, Rejection};
 use tokio_util::sync::CancellationToken;
 
@@ -116,6 +116,7 @@ impl Api {
         api.context = RequestContext {
             origin: Origin::from_author(author),
             is_deferred: true,
+            infrastructure_role: author.infrastructure_role.clone(),
             ..RequestContext::native(Some(author.principal.clone()), author.name.clone())
         };
         api
@@ -125,6 +126,17 @@ impl Api {
     fn as_author(&self, author: &Author) -> Self {
         let api = self.for_author(author);
         api.for_request(api.context.clone(), None)
+    }
+
+    /// Returns the API of the same request and transaction, whose caller has passed a role.
+    fn with_infrastructure_role(&self, role: InfrastructureRole) -> Self {
+        let mut api = self.clone();
+        api.context.infrastructure_role = Some(Arc::new(role));
+        api.store.guard = Some(Arc::new(RequestGuard {
+            node: Arc::clone(&self.node),
+            context: api.context.clone(),
+        }));
+        api
     }
 
     /// Returns an API that collects its writes until they are passed to [`Store::commit`].

@@ -14,6 +14,7 @@ use crate::state::volume::VolumeChange;
 
 const CRASH_LOOPS: &str = "crash loops after a release";
 const DECLARATIONS: &str = "the declared fields of projects";
+const INFRASTRUCTURE_ROLES: &str = "infrastructure roles";
 const RETIREMENT: &str = "the retirement of revisions";
 const REQUEST_IDS: &str = "request IDs";
 const PRIORITIES: &str = "priorities";
@@ -27,6 +28,11 @@ const ZERO_GRACE: &str = "an explicit grace period of 0";
 pub(super) fn unknown_before(command: &Command) -> Option<&'static str> {
     match command {
         Command::Atomic(parts) => parts.iter().find_map(unknown_before),
+        Command::Authored { author, .. } | Command::SetAuthor { author, .. }
+            if author.infrastructure_role.is_some() =>
+        {
+            Some(INFRASTRUCTURE_ROLES)
+        }
         Command::Authored { command, .. } => unknown_before(command),
         Command::ChangeVolumes {
             change: VolumeChange::KeepSecret(..),
@@ -89,6 +95,10 @@ pub(super) fn unknown_before(command: &Command) -> Option<&'static str> {
             ReleaseChange::RetireRevisions(_) => Some(RETIREMENT),
             ReleaseChange::StartRelease { release, .. } => first([
                 (release.retires_revisions, RETIREMENT),
+                (
+                    release.author.infrastructure_role.is_some(),
+                    INFRASTRUCTURE_ROLES,
+                ),
                 (release.crash_loop.is_some(), CRASH_LOOPS),
                 (release.request_id.is_some(), REQUEST_IDS),
                 (has_fields(&release.steps), DECLARATIONS),

@@ -2,6 +2,7 @@
 
 use std::fmt;
 use std::net::IpAddr;
+use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
@@ -9,7 +10,7 @@ use super::ClusterState;
 use super::join::Role;
 use crate::id::{ServiceId, VolumeId};
 use crate::state::document::user;
-use crate::state::principal::Principal;
+use crate::state::principal::{Principal, Session};
 use crate::state::schedule::ScheduleId;
 use crate::wording;
 
@@ -26,6 +27,15 @@ pub struct Author {
     pub address: Option<IpAddr>,
     pub is_secure: bool,
     pub region: String,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub infrastructure_role: Option<Arc<InfrastructureRole>>,
+}
+
+/// A role that a user has passed to ECS, so that it manages the resources of one Express service.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct InfrastructureRole {
+    pub service: ServiceId,
+    pub session: Session,
 }
 
 impl Author {

@@ -17,6 +17,7 @@ use roadstead_wire::Fault;
 use roadstead_wire::protocol::{Protocol, Service};
 
 use crate::access::grant::{self, MinimumRole};
+use crate::access::infrastructure::{self, Performer};
 use crate::access::policies::{self, Rights};
 use crate::access::resource_policy::{self, Verdict};
 use crate::clock;
@@ -143,7 +144,18 @@ impl<'a> Actor<'a> {
         let mut context = context(state, &author.principal, Origin::from_author(author));
         context.insert(REGION_KEY.to_owned(), vec![author.region.clone()]);
         context.extend(request_keys);
-        check_all(state, &author.principal, &rights, permissions, context)
+
+        let Some(role) = &author.infrastructure_role else {
+            return check_all(state, &author.principal, &rights, permissions, context);
+        };
+        let is_granted =
+            |permission: &Permission| match infrastructure::performer(state, role, permission) {
+                Performer::Ecs => true,
+                Performer::Role => decide_for_role(state, &role.session, permission).is_ok(),
+                Performer::Caller => false,
+            };
+        let own = Vec::from_iter(permissions.iter().filter(|need| !is_granted(need)).cloned());
+        check_all(state, &author.principal, &rights, &own, context)
     }
 }
 
@@ -190,6 +202,7 @@ pub(crate) fn author(
         address: origin.map(|origin| origin.address.ip()),
         is_secure: origin.is_none_or(|origin| origin.secure),
         region: state.identity.region.clone(),
+        infrastructure_role: None,
     }
 }
 
@@ -242,20 +255,34 @@ pub(super) fn is_allowed_to_execution_role(
     state: &ClusterState,
     permission: &Permission,
 ) -> Result<bool, Denial> {
-    let Some(role) = permission.execution_role.clone().map(Principal::Session) else {
+    let Some(role) = &permission.execution_role else {
         return Ok(false);
     };
+    match decide_for_role(state, role, permission) {
+        Err(cause @ (Decision::Denied, _)) => Err(denial(
+            state,
+            &Principal::Session(role.clone()),
+            permission,
+            cause,
+        )),
+        decision => Ok(decision.is_ok()),
+    }
+}
+
+fn decide_for_role(
+    state: &ClusterState,
+    role: &Session,
+    permission: &Permission,
+) -> Result<(), Cause> {
+    let role = Principal::Session(role.clone());
     let rights = policies::rights(state, &role).expect("only an operator has unlimited rights");
-    match decide(
+    decide(
         state,
         &role,
         &rights,
         permission,
         &mut context(state, &role, None),
-    ) {
-        Err(cause @ (Decision::Denied, _)) => Err(denial(state, &role, permission, cause)),
-        decision => Ok(decision.is_ok()),
-    }
+    )
 }
 
 /// The decision that was not `Allowed`, and the kind of policy that made it.

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use roadstead_core::state::author::Author;
+use roadstead_core::state::author::{Author, InfrastructureRole};
 use roadstead_core::state::principal::Principal;
 use roadstead_core::{ClusterState, Command};
 
@@ -52,6 +52,10 @@ pub(crate) struct RequestContext {
     pub(crate) is_deferred: bool,
     /// The call is a step of a project's release, whose planner keeps the restrictions that the file does not own.
     pub(crate) is_planned: bool,
+    /// The `User-Agent` header names Terraform's AWS provider.
+    pub(crate) is_terraform: bool,
+    /// The caller has passed this role to manage an Express service.
+    pub(crate) infrastructure_role: Option<Arc<InfrastructureRole>>,
 }
 
 impl RequestContext {
@@ -66,6 +70,8 @@ impl RequestContext {
             empty_fields: None,
             is_deferred: false,
             is_planned: false,
+            is_terraform: false,
+            infrastructure_role: None,
         }
     }
 
@@ -82,6 +88,7 @@ impl RequestContext {
     pub(crate) fn to_author(&self, state: &ClusterState) -> Author {
         Author {
             name: self.peer.clone(),
+            infrastructure_role: self.infrastructure_role.clone(),
             ..permission::author(state, &self.caller, self.origin)
         }
     }

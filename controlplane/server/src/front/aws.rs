@@ -65,6 +65,8 @@ pub(super) async fn respond_to(
         let context = RequestContext {
             is_deferred: false,
             is_planned: false,
+            is_terraform: is_terraform(&head.headers),
+            infrastructure_role: None,
             caller,
             dialect: Dialect::Aws,
             origin: Some(from),
@@ -101,6 +103,13 @@ pub(super) async fn respond_to(
         request_id: &request_id,
     };
     answer.write()
+}
+
+fn is_terraform(headers: &HeaderMap) -> bool {
+    let agent = headers.get(http::header::USER_AGENT);
+    agent
+        .and_then(|agent| agent.to_str().ok())
+        .is_some_and(|agent| agent.contains("terraform-provider-aws/"))
 }
 
 /// Returns the WebSocket URL at which the client can reach this server.

@@ -149,6 +149,7 @@ impl World {
 
     fn keep_authors(&mut self) {
         let author = Box::new(Author {
+            infrastructure_role: None,
             name: "alice".to_owned(),
             principal: Principal::User("alice".to_owned()),
             user_id: Some("AIDA1".to_owned()),

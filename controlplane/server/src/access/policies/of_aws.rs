@@ -109,7 +109,7 @@ const POWER: [&str; 21] = [
 ];
 
 /// The policies used by ECS tasks, hosts and pipelines, with their allowed actions.
-const AWS: [(&str, &[&[&str]]); 48] = [
+const AWS: [(&str, &[&[&str]]); 49] = [
     (
         "service-role/AmazonECSTaskExecutionRolePolicy",
         &[&PULL, &WRITE_LOGS],
@@ -133,6 +133,16 @@ const AWS: [(&str, &[&[&str]]); 48] = [
     (
         "service-role/AmazonECSInfrastructureRolePolicyForVolumes",
         &[&["ec2:*"]],
+    ),
+    (
+        "service-role/AmazonECSInfrastructureRoleforExpressGatewayServices",
+        &[&[
+            "acm:DeleteCertificate",
+            "acm:DescribeCertificate",
+            "acm:RequestCertificate",
+            "application-autoscaling:*",
+            "elasticloadbalancing:*",
+        ]],
     ),
     ("AmazonECS_FullAccess", &[&ECS]),
     ("AmazonEC2ContainerRegistryFullAccess", &[&["ecr:*"]]),

@@ -3,23 +3,22 @@
 //! No configuration is stored. A description is read from the project's resources, so it is also true after a rollback or a direct change.
 
 mod describe;
+mod manager;
 mod spec;
 
 use roadstead_core::id::{ServiceId, ServiceName};
 use roadstead_core::state::document::project::{self, Project, express};
 use roadstead_core::state::service::{Service, ServiceStatus};
 use roadstead_core::{ClusterState, Exception, Rejection};
-use roadstead_proto::console::{ProjectSpec, ReleaseRequest};
 use serde::Deserialize;
 use serde_json::{Value, json};
 
-use crate::api::roadstead::project::release::submit;
-use crate::api::roadstead::project::removal;
 use crate::api::{Api, operations};
 use crate::convert::{given, name};
 use crate::error::ApiError;
 use crate::id;
 use crate::store::document;
+use manager::Manager;
 use spec::ExpressRequest;
 
 operations! {
@@ -66,7 +65,8 @@ async fn create(api: &Api, request: ExpressRequest) -> Result<Value, ApiError> {
         format!("Project {project} already exists. Delete it with `ctl down --project {project}`.")
     } else {
         let spec = request.to_spec(api, &id, None)?;
-        return Ok(json!({"service": release(api, &id, spec).await?}));
+        let manager = Manager::new(api, &id, request.infrastructure_role_arn.as_deref());
+        return Ok(json!({"service": manager.release(&id, spec).await?}));
     };
     Err(Rejection::invalid(conflict).into())
 }
@@ -75,28 +75,14 @@ async fn update(api: &Api, request: ExpressRequest) -> Result<Value, ApiError> {
     let state = api.read().await?;
     let service = find_active(&state, request.service_arn.as_deref())?;
     let spec = request.to_spec(api, &service.id, Some(service))?;
-    let mut described = release(api, &service.id, spec).await?;
+    let mut described = Manager::for_service(api, service)
+        .release(&service.id, spec)
+        .await?;
     described["targetConfiguration"] = described["activeConfigurations"].take()[0].take();
     for field in ["infrastructureRoleArn", "currentDeployment", "tags"] {
         described[field].take();
     }
     Ok(json!({"service": super::without_nulls(described)}))
-}
-
-/// Returns the description of the changed service.
-async fn release(api: &Api, id: &ServiceId, spec: ProjectSpec) -> Result<Value, ApiError> {
-    let request = ReleaseRequest {
-        cluster: Some(id.cluster.to_string()),
-        spec: Some(spec),
-        ..Default::default()
-    };
-    Box::pin(submit::start(
-        api,
-        request,
-        Some(roadstead_project::Policy::for_express()),
-    ))
-    .await?;
-    Ok(describe::service(&api.newest(), id, true)?)
 }
 
 async fn get(api: &Api, request: ExpressReference) -> Result<Value, ApiError> {
@@ -110,8 +96,9 @@ async fn get(api: &Api, request: ExpressReference) -> Result<Value, ApiError> {
 
 async fn delete(api: &Api, request: ExpressReference) -> Result<Value, ApiError> {
     let state = api.read().await?;
-    let id = &find_active(&state, request.service_arn.as_deref())?.id;
-    let kept = removal::delete_at_once(api, &id.cluster, &express::name(id)).await?;
+    let service = find_active(&state, request.service_arn.as_deref())?;
+    let id = &service.id;
+    let kept = Manager::for_service(api, service).delete(id).await?;
     let mut described = describe::service(&api.newest(), id, true)?;
     if !kept.is_empty() {
         described["status"]["statusReason"] = format!("Not deleted: {}", kept.join("; ")).into();

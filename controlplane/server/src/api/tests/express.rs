@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use roadstead_core::ClusterState;
 use roadstead_core::state::document::DocumentKind;
+use roadstead_core::state::principal::Principal;
 use roadstead_core::state::release::{ReleaseChange, Status};
 use roadstead_core::state::service::ServiceStatus;
 use roadstead_proto::console::{projects_rpc, releases_rpc, settings_rpc};
@@ -12,7 +13,9 @@ use serde_json::{Value, from_value, json};
 use super::permissions::user;
 use super::server::Server;
 use crate::api::table;
+use crate::front::json_call::Via;
 
+const AWS: Via = Via::Aws(roadstead_wire::protocol::Protocol::Json);
 const CREATE: &str = "ecs:CreateExpressGatewayService";
 const DESCRIBE: &str = "ecs:DescribeExpressGatewayService";
 const UPDATE: &str = "ecs:UpdateExpressGatewayService";
@@ -146,10 +149,13 @@ async fn every_field_reads_back_and_can_be_changed_and_cleared() {
 
     let bare = json!({"image": "v3", "containerPort": 8002, "awsLogsConfiguration": {"logGroup": "v2", "logStreamPrefix": "v2"}});
     let cleared = json!({"taskRoleArn": null, "primaryContainer": bare});
+    let omitting = web(&merged(second.clone(), &cleared));
+    server.ok(UPDATE, omitting.clone()).await;
+    assert_configuration(&server, &second).await;
+
     // Terraform omits the settings that it removes.
-    server
-        .ok(UPDATE, web(&merged(second.clone(), &cleared)))
-        .await;
+    let terraform = Principal::Operator("terraform".to_owned());
+    server.call(terraform, AWS, UPDATE, omitting).await.unwrap();
     assert_configuration(&server, &cleared).await;
 
     server.ok(UPDATE, web(&second)).await;
@@ -503,4 +509,92 @@ async fn an_update_removes_security_groups_that_no_release_has_recorded() {
 
     server.ok(UPDATE, web(&groups(&[]))).await;
     assert!(!has_group());
+}
+
+/// Creates the role of `ROLE`, with AWS's managed policy for it.
+async fn create_infrastructure_role(server: &Server, trusted: &str) {
+    let trust = json!({"Statement": [{"Effect": "Allow", "Principal": {"Service": trusted}, "Action": "sts:AssumeRole"}]});
+    let role = json!({"RoleName": "app", "AssumeRolePolicyDocument": trust.to_string()});
+    server.ok("iam:CreateRole", role).await;
+    let policy =
+        "arn:aws:iam::aws:policy/service-role/AmazonECSInfrastructureRoleforExpressGatewayServices";
+    server
+        .ok(
+            "iam:AttachRolePolicy",
+            json!({"RoleName": "app", "PolicyArn": policy}),
+        )
+        .await;
+}
+
+#[tokio::test]
+async fn a_pipeline_needs_only_the_express_actions_and_the_infrastructure_role() {
+    let server = start().await;
+    create_infrastructure_role(&server, "ecs.amazonaws.com").await;
+    let pipeline = user(
+        &server,
+        "ci",
+        &[CREATE, UPDATE, DELETE, "iam:PassRole"],
+        &[],
+    )
+    .await;
+    let call = async |action, input| {
+        server
+            .call(pipeline.clone(), AWS, action, input)
+            .await
+            .unwrap()
+    };
+    let has_succeeded = |state: &ClusterState| {
+        state
+            .releases
+            .values()
+            .all(|release| release.status == Status::Succeeded)
+    };
+
+    call(
+        CREATE,
+        new(&json!({"tags": [{"key": "team", "value": "shop"}]})),
+    )
+    .await;
+    until(&server, has_succeeded).await;
+    let change = json!({"primaryContainer": {"image": "app:2"}, "healthCheckPath": "/", "scalingTarget": {"maxTaskCount": 3}});
+    call(UPDATE, web(&change)).await;
+    until(&server, has_succeeded).await;
+
+    call(DELETE, web(&json!({}))).await;
+    assert_nothing_remains(&server);
+}
+
+#[tokio::test]
+async fn the_infrastructure_role_adds_no_other_right() {
+    for (trusted, allowed, more, expected) in [
+        (
+            "ecs.amazonaws.com",
+            CREATE,
+            json!({}),
+            "you do not have iam:PassRole",
+        ),
+        (
+            "ecs-tasks.amazonaws.com",
+            "iam:PassRole",
+            json!({}),
+            "does not trust ecs.amazonaws.com",
+        ),
+        (
+            "ecs.amazonaws.com",
+            "iam:PassRole",
+            json!({"primaryContainer": {"image": "app", "secrets": [{"name": "A", "valueFrom": "other"}]}}),
+            "secretsmanager:GetSecretValue",
+        ),
+    ] {
+        let server = start().await;
+        create_infrastructure_role(&server, trusted).await;
+        let pipeline = user(&server, "ci", &[CREATE, allowed], &[]).await;
+
+        let fault = server
+            .call(pipeline, AWS, CREATE, new(&more))
+            .await
+            .unwrap_err();
+        assert!(fault.message.contains(expected), "{}", fault.message);
+        assert_nothing_remains(&server);
+    }
 }

@@ -131,6 +131,8 @@ impl Server {
             context: RequestContext {
                 is_deferred: false,
                 is_planned: false,
+                is_terraform: caller.name() == "terraform",
+                infrastructure_role: None,
                 peer: caller.name().to_owned(),
                 caller,
                 dialect: Dialect::Aws,

@@ -96,6 +96,8 @@ impl Tab {
         let context = RequestContext {
             is_deferred: false,
             is_planned: false,
+            is_terraform: false,
+            infrastructure_role: None,
             empty_fields: None,
             origin: Some(self.from),
             caller,

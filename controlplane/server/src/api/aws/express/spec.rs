@@ -126,7 +126,8 @@ impl ExpressRequest {
             let host = add_load_balancer(api, &mut spec, &name, subnets)?;
             (service, group, Some(host))
         };
-        let (revision, port) = self.revision(&state, id, current, &mut spec)?;
+        let is_complete = api.context.is_terraform;
+        let (revision, port) = self.revision(&state, id, current, is_complete, &mut spec)?;
         service["serviceName"] = id.service.as_str().into();
         service["taskDefinition"] = revision.into();
         service["loadBalancers"] =
@@ -178,6 +179,7 @@ impl ExpressRequest {
         state: &ClusterState,
         id: &ServiceId,
         current: Option<&Service>,
+        is_complete: bool,
         spec: &mut ProjectSpec,
     ) -> Result<(String, Value), ApiError> {
         let settings = [
@@ -201,7 +203,7 @@ impl ExpressRequest {
                     |service| describe::definition(state, service),
                 );
                 definition["family"] = express::name(id).into();
-                let port = self.edit(&mut definition)?;
+                let port = self.edit(&mut definition, is_complete)?;
                 spec.task_definitions.push(read(&definition)?);
                 return Ok((express::name(id), port));
             }
@@ -212,13 +214,10 @@ impl ExpressRequest {
     }
 
     /// Applies the request to a task definition, and returns its port.
-    fn edit(&self, definition: &mut Value) -> Result<Value, Rejection> {
-        // Terraform always sends these fields, and omits the settings that were removed from its configuration.
-        let is_complete = [&self.execution_role_arn, &self.cpu, &self.memory]
-            .into_iter()
-            .all(Option::is_some)
-            && self.primary_container.is_some()
-            && self.scaling_target.is_some();
+    ///
+    /// Terraform's provider sends its whole configuration, and has no way to clear a setting other than to omit it. Its requests are
+    /// therefore complete. For every other client, an omitted field keeps its value.
+    fn edit(&self, definition: &mut Value, is_complete: bool) -> Result<Value, Rejection> {
         let replace: fn(&mut Value, Value) = if is_complete {
             |field, value| *field = value
         } else {

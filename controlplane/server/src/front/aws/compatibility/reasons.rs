@@ -287,12 +287,6 @@ pub(super) const INERT: &[(&str, &[&str], &[&str], &str)] = &[
     ),
     (
         "ecs",
-        &["CreateExpressGatewayService"],
-        &["infrastructureRoleArn"],
-        "the resources are managed with the caller's permissions",
-    ),
-    (
-        "ecs",
         &["CreateService", "UpdateService"],
         &["logConfiguration", "timeout", "ingressPortOverride"],
         "Service Connect has no proxy",
@@ -439,7 +433,7 @@ pub(super) const INERT: &[(&str, &[&str], &[&str], &str)] = &[
         "monitoring",
         &["GetMetricData"],
         &["LabelOptions"],
-        "dynamic labels are not expanded",
+        "the times in dynamic labels are not expanded",
     ),
     (
         "ecs",

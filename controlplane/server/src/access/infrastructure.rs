@@ -1,0 +1,94 @@
+//! Divides the work on an Express service between its caller, its infrastructure role and ECS itself, as AWS does.
+
+use roadstead_core::ClusterState;
+use roadstead_core::id::ServiceId;
+use roadstead_core::policy::{Context, Decision, RequestPrincipal};
+use roadstead_core::state::author::InfrastructureRole;
+use roadstead_core::state::document::user::OperatorRole::{Admin, Operator};
+use roadstead_core::state::principal::Session;
+
+use super::grant::MinimumRole::Global;
+use super::permission::{Actor, Permission};
+use super::policies;
+use super::task_role::role_arn;
+
+const ECS: &str = "ecs.amazonaws.com";
+
+/// The services whose resources the role manages.
+const OF_THE_ROLE: [&str; 3] = ["elasticloadbalancing", "acm", "application-autoscaling"];
+
+/// Whose permission an action needs.
+pub(super) enum Performer {
+    /// The permission for the Express operation implies it.
+    Ecs,
+    /// The role's permission is enough, and so is the caller's.
+    Role,
+    Caller,
+}
+
+/// Everything that decides what a task can reach, such as its roles and secrets, stays with the caller.
+pub(super) fn performer(
+    state: &ClusterState,
+    role: &InfrastructureRole,
+    permission: &Permission,
+) -> Performer {
+    let is_own_service = || permission.resource == state.arns().service(&role.service);
+    match permission.action.split_once(':') {
+        Some((service, _)) if OF_THE_ROLE.contains(&service) => Performer::Role,
+        Some(("ecs", "CreateService" | "UpdateService" | "DeleteService" | "TagResource"))
+            if is_own_service() =>
+        {
+            Performer::Ecs
+        }
+        Some(("ecs", action)) if action.starts_with("Describe") => Performer::Ecs,
+        Some(
+            ("ecs", "RegisterTaskDefinition" | "DeregisterTaskDefinition")
+            | ("roadstead", "PutProject"),
+        ) => Performer::Ecs,
+        _ => Performer::Caller,
+    }
+}
+
+/// Lets the caller hand a role to ECS for one service. The error says why the role cannot be used.
+pub(crate) fn pass(
+    state: &ClusterState,
+    caller: Actor<'_>,
+    role: &str,
+    service: &ServiceId,
+) -> Result<InfrastructureRole, String> {
+    let arn = role_arn(state, role);
+
+    // The operators of one cluster may pass task roles, but this role reaches every cluster's load balancers.
+    let minimum = Global(if state.settings.strict_permissions {
+        Admin
+    } else {
+        Operator
+    });
+    let to_pass = [Permission::new("iam:PassRole", arn.clone(), minimum)];
+    let keys = Context::from([("iam:PassedToService".to_owned(), vec![ECS.to_owned()])]);
+    if caller.check(state, &to_pass, keys).is_err() {
+        return Err(format!("you do not have iam:PassRole for {arn}"));
+    }
+
+    let ecs = RequestPrincipal {
+        kind: "Service",
+        names: &[ECS.to_owned()],
+    };
+    let source = [
+        ("aws:SourceAccount", state.identity.account.clone()),
+        ("aws:SourceArn", state.arns().service(service)),
+    ];
+    let source = Context::from(source.map(|(key, value)| (key.to_owned(), vec![value])));
+    match policies::trust(state, &arn) {
+        Some((role, trust))
+            if trust.trusts(ecs, "sts:AssumeRole", &source) == Decision::Allowed =>
+        {
+            Ok(InfrastructureRole {
+                service: service.clone(),
+                session: Session::new(role, "ecs-express".to_owned()),
+            })
+        }
+        Some(_) => Err(format!("{arn} does not trust {ECS}")),
+        None => Err(format!("{arn} does not exist")),
+    }
+}
