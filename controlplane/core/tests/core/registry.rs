@@ -228,28 +228,20 @@ fn a_forced_deletion_keeps_the_images_of_a_service_until_it_is_gone() {
     }
     world.scan(1).unwrap();
     world.name_in_a_definition("live");
+    let mut definitions = world.state.task_definitions.iter();
+    let (id, user) = definitions
+        .find(|(id, _)| id.family.as_str() == "user")
+        .unwrap();
     let update = ServiceUpdate {
-        task_definition: world
-            .state
-            .task_definitions
-            .keys()
-            .find(|id| id.family.as_str() == "user")
-            .cloned(),
+        task_definition: Some(id.clone()),
         images: vec![ResolvedImage {
-            container: world
-                .state
-                .task_definitions
-                .values()
-                .next()
-                .unwrap()
-                .content
-                .containers[0]
-                .name
-                .clone(),
+            container: user.content.containers[0].name.clone(),
             architecture: None,
             digest: digest(1).to_string(),
         }],
         load_balancers: Some(Vec::new()),
+        // Only a rollback pins its images before a task reports them.
+        rolls_back: true,
         ..ServiceUpdate::default()
     };
     world.update(0, update);

@@ -44,13 +44,13 @@ fn what_says_nothing_is_dropped_at_every_level() {
            "logConfiguration": {"logDriver": null, "options": {}},
            "environment": [{}, {"name": "EMPTY", "value": ""}, {"name": "ABSENT", "value": null}]"#,
     );
-    let variable = |name: &str| KeyValuePair {
-        name: Some(name.to_owned()),
-        value: None,
+    let empty = KeyValuePair {
+        name: Some("EMPTY".to_owned()),
+        value: Some(String::new()),
     };
     let expected = ContainerDefinition {
         name: Some("web".to_owned()),
-        environment: vec![variable("EMPTY"), variable("ABSENT")],
+        environment: vec![empty],
         // An explicit value is kept even if it equals the default.
         privileged: Some(false),
         linux_parameters: Some(LinuxParameters {
